@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+pub(crate) use aligned::is_zero;
 pub use aligned::{ALIGN_BYTES, AlignedBuf, align_up};
 pub use real::RealDisk;
 #[cfg(any(test, feature = "testkit"))]

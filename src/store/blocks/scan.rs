@@ -10,7 +10,7 @@ use super::format::{
     is_record_start,
 };
 use super::{Key, Matches, Place};
-use crate::disk::{ALIGN_BYTES, DiskError, DiskFile, align_up};
+use crate::disk::{ALIGN_BYTES, DiskError, DiskFile, align_up, is_zero};
 
 const CHUNK_BYTES: u64 = 1 << 20;
 /// A search checks this many times its own bytes: forged headers must not make it check all of them
@@ -202,10 +202,6 @@ fn data_of<'a>(record: &'a [u8], header: &RecordHeader) -> Option<&'a [u8]> {
 fn listing(header: &RecordHeader, offset: u64) -> Listing {
     let unit = (offset / RECORD_UNIT_BYTES) as u32;
     Listing { key: header.key, unit, len: header.len }
-}
-
-fn is_zero(bytes: &[u8]) -> bool {
-    bytes.iter().all(|byte| *byte == 0)
 }
 
 /// Up to `len` bytes; less where the file ends.

@@ -10,6 +10,12 @@ pub const fn align_up(n: u64) -> u64 {
     n.next_multiple_of(ALIGN_BYTES as u64)
 }
 
+/// Whether all bytes are zero. Every start asks this of the preallocated ends of segments, so it compares whole pages.
+pub(crate) fn is_zero(bytes: &[u8]) -> bool {
+    static ZEROS: [u8; ALIGN_BYTES] = [0; ALIGN_BYTES];
+    bytes.chunks(ALIGN_BYTES).all(|page| *page == ZEROS[..page.len()])
+}
+
 /// A fixed-capacity byte buffer aligned for direct I/O.
 ///
 /// It over-allocates by one unit and starts at the first aligned byte within; the allocation never

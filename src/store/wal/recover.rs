@@ -2,7 +2,7 @@
 
 use super::frame::{self, FrameHeader, HEADER_BYTES, RECORD_HEADER_BYTES};
 use super::{Location, Replayed, Tail, Wal, WalError};
-use crate::disk::{ALIGN_BYTES, AlignedBuf, DiskFile, Io, ListedKind, Open, align_up};
+use crate::disk::{ALIGN_BYTES, AlignedBuf, DiskFile, Io, ListedKind, Open, align_up, is_zero};
 use std::sync::Arc;
 
 /// How much is read at once while looking for batches behind damage.
@@ -237,7 +237,7 @@ impl Wal {
             }
             for (index, block) in chunk[..n].chunks(ALIGN_BYTES).enumerate() {
                 let offset = at + (index * ALIGN_BYTES) as u64;
-                if block.iter().all(|byte| *byte == 0) {
+                if is_zero(block) {
                     continue;
                 }
                 rest = Rest::Garbage;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use super::faults::{FailingSync, Full, NO_ROOM};
-use crate::disk::{DiskError, DiskErrorKind, join, parent_of};
+use crate::disk::{DiskError, DiskErrorKind, is_zero, join, parent_of};
 
 pub(super) const SECTOR_BYTES: usize = 512;
 
@@ -73,7 +73,7 @@ impl Content {
     pub(super) fn write(&mut self, offset: usize, data: &[u8]) {
         // Zeros over zeros leave nothing to store: preallocated files stay small.
         let end = offset + data.len();
-        if self.bytes.len() < end && !(offset >= self.bytes.len() && data.iter().all(|b| *b == 0)) {
+        if self.bytes.len() < end && !(offset >= self.bytes.len() && is_zero(data)) {
             self.bytes.resize(end, 0);
         }
         if self.bytes.len() >= end {
