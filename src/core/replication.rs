@@ -17,7 +17,7 @@ use crate::command::Op;
 use crate::delta::Change;
 use crate::id::{Cid, NodeId};
 use crate::member::{Liveness, RaftStanding};
-use crate::pin::{Pin, ReplicaState, SharedPin};
+use crate::pin::{Pin, SharedPin};
 use crate::placement::Fleet;
 use crate::state::ClusterState;
 
@@ -83,8 +83,8 @@ pub struct Planner {
     concerns: Concerns,
     paused: Option<MassLoss>,
     leaving: BTreeSet<NodeId>,
-    /// Pins that are being copied for the first time, with the member that has their content.
-    sources: BTreeMap<Cid, NodeId>,
+    /// For each leaving member that alone has the content of some pins, one of those pins.
+    sources: BTreeMap<NodeId, Cid>,
     /// Members that are not heard of and do not count as lost yet.
     away: BTreeSet<NodeId>,
     /// Members whose removal was proposed, until when an answer is awaited.
@@ -98,11 +98,9 @@ pub struct Planner {
     is_regular: bool,
 }
 
-/// Who has the content of a pin that is being copied while no copy is durable yet: the member that it was added
-/// through.
+/// Who has the content of a pin while no copy is durable yet: the member that it was added through.
 fn only_source(pin: &Pin) -> Option<NodeId> {
-    let is_copied = pin.replicas.values().any(|replica| replica.state == ReplicaState::Assigned);
-    pin.spec.origin.filter(|_| is_copied && pin.pinned_on().next().is_none())
+    pin.spec.origin.filter(|_| pin.pinned_on().next().is_none())
 }
 
 impl Planner {
@@ -209,8 +207,12 @@ impl Planner {
     fn note_member(&mut self, node: NodeId, state: &ClusterState) {
         let member = state.members().get(&node);
         if member.is_some_and(|member| member.liveness == Liveness::Draining) {
-            self.leaving.insert(node);
+            if self.leaving.insert(node) {
+                // No index says what was added through it.
+                self.scans.request_all();
+            }
         } else {
+            self.sources.remove(&node);
             self.leaving.remove(&node);
             self.removing.remove(&node);
         }
@@ -249,18 +251,15 @@ impl Planner {
     ) {
         self.repairs.remove(cid);
         self.tidies.remove(cid);
-        let Some(pin) = state.pins().get(cid).map(SharedPin::read) else {
-            self.sources.remove(cid);
+        let pin = state.pins().get(cid).map(SharedPin::read);
+        self.note_source(cid, pin.as_ref().and_then(only_source));
+        let Some(pin) = pin else {
             self.proposed.remove(cid);
             self.repairing.remove(cid);
             self.retries.remove(cid);
             self.agenda.remove(cid);
             self.clear_concern(cid, out);
             return;
-        };
-        match only_source(&pin) {
-            Some(node) => self.sources.insert(cid.clone(), node),
-            None => self.sources.remove(cid),
         };
         if self.proposed.get(cid).is_some_and(|proposed| proposed.revision == pin.revision) {
             return;
@@ -289,6 +288,18 @@ impl Planner {
             && at_ms > now_ms
         {
             self.agenda.put(cid, at_ms);
+        }
+    }
+
+    /// One pin is enough to keep a leaving member. When that one needs it no more, a scan looks for another.
+    fn note_source(&mut self, cid: &Cid, source: Option<NodeId>) {
+        let before = self.sources.len();
+        self.sources.retain(|node, needs| needs != cid || Some(*node) == source);
+        if self.sources.len() < before {
+            self.scans.request_all();
+        }
+        if let Some(node) = source.filter(|node| self.leaving.contains(node)) {
+            self.sources.insert(node, cid.clone());
         }
     }
 
@@ -461,7 +472,7 @@ impl Planner {
                 state.members().get(node).is_some_and(|member| member.raft == RaftStanding::None);
             let is_needed = state.holding_count(*node) > 0
                 || self.scans.is_running()
-                || self.sources.values().any(|source| source == node);
+                || self.sources.contains_key(node);
             if voteless && !is_needed && !self.removing.contains_key(node) {
                 self.removing.insert(*node, deadline_ms);
                 out.push(Effect::Propose(Op::Remove { node: *node }));

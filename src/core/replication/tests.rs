@@ -7,7 +7,7 @@ use crate::command::Outcome;
 use crate::fixture::{World, cid, pin_spec, spec};
 use crate::invariant;
 use crate::member::{HoldPolicy, Role};
-use crate::pin::PinSpec;
+use crate::pin::{PinSpec, ReplicaState};
 use crate::table::Edit;
 
 mod cordons;
@@ -202,8 +202,10 @@ fn a_draining_member_is_emptied_add_before_remove_and_then_removed() {
 #[test]
 fn a_leaving_member_stays_until_what_was_added_through_it_is_copied() {
     let mut world = World::with_workers(3);
-    let spec = PinSpec { origin: Some(NodeId(2)), ..pin_spec(1, 1, 1) };
-    world.run(Op::Pin { spec, holders: vec![NodeId(3)] });
+    for number in 1..=3 {
+        let spec = PinSpec { origin: Some(NodeId(2)), ..pin_spec(number, 1, 1) };
+        world.run(Op::Pin { spec, holders: vec![NodeId(3)] });
+    }
     let mut cluster = Cluster::of(world);
     cluster.set_liveness(2, Liveness::Draining);
     cluster.step(Input::Tick);
