@@ -181,9 +181,7 @@ impl Task {
                 .filter_map(|m| raft::RaftId::new(m.id.0));
             raft::DesiredMembers { voters: masters.collect(), ..Default::default() }
         });
-        let ticks = self.deps.settings.election_ticks as u32;
-        let policy = raft::MembershipPolicy::for_election_ticks(ticks);
-        match raft::next_step(&status, &desired, &policy) {
+        match raft::next_step(&status, &desired, &self.core.membership_policy()) {
             raft::MembershipStep::Propose(change) => self.propose_change(change),
             raft::MembershipStep::TransferLeadership { to } => {
                 if let Err(reason) = self.core.transfer_leader(to) {

@@ -147,6 +147,7 @@ fn config(deps: &Deps) -> raft::Config {
     raft::Config {
         election_ticks: settings.election_ticks as u32,
         heartbeat_ticks: settings.heartbeat_ticks as u32,
+        silent_elections: settings.silent_elections,
         read_retry_ticks: settings.election_ticks as u32,
         ..raft::Config::new(raft_id(deps.node), deps.seed, deps.incarnation.0)
     }

@@ -131,6 +131,8 @@ pub struct RaftSettings {
     pub election_ticks: usize,
     /// Ticks between a leader's heartbeats.
     pub heartbeat_ticks: usize,
+    /// For how many election timeouts a silent master still counts towards a majority when the voters change.
+    pub silent_elections: u32,
     /// Applied entries after which a checkpoint is written.
     pub checkpoint_entries: u64,
     /// Entries kept behind a checkpoint, so that a short absence needs no snapshot.
@@ -143,6 +145,7 @@ impl Default for RaftSettings {
             tick_ms: 50,
             election_ticks: 20,
             heartbeat_ticks: 4,
+            silent_elections: 1,
             checkpoint_entries: 10_000,
             tail_entries: 10_000,
         }

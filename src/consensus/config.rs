@@ -28,6 +28,8 @@ pub struct Config {
     pub election_ticks: u32,
     /// The time between two heartbeats of a leader. Well below `election_ticks`.
     pub heartbeat_ticks: u32,
+    /// For how many election timeouts a silent member still counts towards a majority when the voters change.
+    pub silent_elections: u32,
     /// How long an unanswered read round waits before it is sent again.
     pub read_retry_ticks: u32,
     /// How long a snapshot transfer may make no progress before it counts as failed.
@@ -63,6 +65,7 @@ impl Config {
             incarnation,
             election_ticks: 10,
             heartbeat_ticks: 2,
+            silent_elections: 1,
             read_retry_ticks: 10,
             snapshot_stall_ticks: 600,
             append_max_bytes: MIB,

@@ -37,14 +37,6 @@ pub struct MembershipPolicy {
     pub silent_ticks: u64,
 }
 
-impl MembershipPolicy {
-    /// The usual policy for a group with this election timeout: within 256 entries, and heard
-    /// within one election timeout.
-    pub fn for_election_ticks(election_ticks: u32) -> Self {
-        Self { promote_lag_entries: 256, silent_ticks: election_ticks.into() }
-    }
-}
-
 /// What to do next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MembershipStep {

@@ -9,7 +9,7 @@ use crate::conf::{CONTEXT_MAX_BYTES, MembershipChange, MembershipEntry, RequestI
 use crate::error::{ProposeError, TransferError};
 use crate::id::RaftId;
 use crate::log::LogView;
-use crate::membership::check_change;
+use crate::membership::{MembershipPolicy, check_change};
 
 /// Where proposed entries stand in the leader's log. They are committed if and only if entries
 /// with these indexes *and* this term are handed out; another term at an index means that they
@@ -25,6 +25,13 @@ pub struct Proposed {
 }
 
 impl<L: LogView> RaftCore<L> {
+    /// When a change of members is safe in this group.
+    pub fn membership_policy(&self) -> MembershipPolicy {
+        let (ticks, elections) = (self.config.election_ticks, self.config.silent_elections);
+        let silent_ticks = u64::from(ticks) * u64::from(elections);
+        MembershipPolicy { promote_lag_entries: 256, silent_ticks }
+    }
+
     /// Appends entries to the leader's log, in one message to each member. Many entries in one
     /// call cost far less than many calls. Give every command a request id: a proposal whose fate
     /// is unknown will be repeated.
@@ -71,7 +78,7 @@ impl<L: LogView> RaftCore<L> {
         if self.node.raft.has_pending_conf() {
             return Err(ProposeError::MembershipPending);
         }
-        check_change(&self.status(), &change, self.config.election_ticks.into())?;
+        check_change(&self.status(), &change, self.membership_policy().silent_ticks)?;
         let mut entry = pb::Entry::default();
         entry.set_entry_type(EntryType::EntryConfChangeV2);
         entry.data = MembershipEntry { change, request, context }.to_raft_bytes();
