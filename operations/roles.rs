@@ -33,7 +33,7 @@ impl Operations {
     }
 
     /// Members that are below the floor of the role that they have, as far as this node knows.
-    pub(super) fn role_notes(&self) -> Vec<String> {
+    pub(super) fn weak_members(&self) -> Vec<String> {
         let Some(cluster) = &self.parts.cluster else { return Vec::new() };
         let floors = self.floors();
         let members: Vec<_> = cluster.view.read(|view| {
@@ -43,9 +43,14 @@ impl Operations {
             let concern = floors.concern(&self.probe_of(node)?, role)?;
             Some(format!("{node} is a weak {role}: {concern}"))
         };
-        let weak = members.into_iter().filter_map(note);
-        let plan = self.role_plan().filter(|_| cluster.consensus.leading());
-        weak.chain(plan.and_then(|plan| plan.advice)).collect()
+        members.into_iter().filter_map(note).collect()
+    }
+
+    /// What people could do about roles; only the leader knows all of it.
+    pub(super) fn role_notes(&self) -> Vec<String> {
+        let leads = self.parts.consensus().is_some_and(|consensus| consensus.leading());
+        let plan = leads.then(|| self.role_plan()).flatten();
+        plan.map_or_else(|| self.weak_members(), |plan| plan.advice)
     }
 }
 

@@ -51,8 +51,12 @@ impl Operations {
         let cluster = self.parts.cluster.as_ref()?;
         let now_ms = cluster.consensus.masters_ms(cluster.node, self.parts.clock.wall_ms());
         let interval = cluster.outlook.interval;
-        let plan = masters::plan(&cluster.consensus, &cluster.heard, interval, now_ms);
-        Some(RolePlan::of(&plan, now_ms))
+        let mut plan =
+            masters::consult(&cluster.consensus, &cluster.heard, interval, now_ms, |facts, fit| {
+                RolePlan::of(&facts.plan(fit), facts.exchange(fit), now_ms)
+            });
+        plan.advice.extend(self.weak_members());
+        Some(plan)
     }
 
     async fn configure(&self, edit: Edit, asker: Asker) -> Result<ConfigInfo, Failure> {

@@ -118,7 +118,8 @@ async fn change_all(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
 
 async fn settings(cluster: &LocalCluster) -> Result<()> {
     let after = format!("{}s", REPLACE_AFTER.as_secs());
-    say(cluster, &["cluster", "config", "set", "masters.replace_after", &after]).await?;
+    say(cluster, &["role", "policy", "set", "--replace-after", &after, "--cooldown", &after])
+        .await?;
     say(cluster, &["cluster", "config", "set", "leechers.replicas_max", "7"]).await?;
     let revision = ask(cluster, &["cluster", "config", "get"]).await?["revision"].clone();
     let before = revision.as_u64().context("no revision")? - 1;

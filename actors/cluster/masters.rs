@@ -7,7 +7,7 @@ use std::time::Duration;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::role::decision::Decisions;
-use ipfs_kit_core::role::policy::{Facts, Plan};
+use ipfs_kit_core::role::policy::Facts;
 use ipfs_kit_core::setting::config::Config;
 
 use crate::cluster::monitoring::HeardOf;
@@ -17,13 +17,17 @@ use crate::shared::Shared;
 /// Heartbeats that a worker may miss and still become a master.
 const MISSED_MAX: u32 = 3;
 
-/// What is decided next; `interval` is the time between two heartbeats.
-pub fn plan(
+/// How fit a member is to be a master; `None` if it is not.
+pub type Suitability<'a> = &'a dyn Fn(&Member) -> Option<u32>;
+
+/// Asks the policy; `interval` is the time between two heartbeats.
+pub fn consult<T>(
     consensus: &ConsensusHandle,
     heard: &Shared<BTreeMap<NodeId, HeardOf>>,
     interval: Duration,
     now_ms: u64,
-) -> Plan {
+    ask: impl FnOnce(Facts<'_>, Suitability<'_>) -> T,
+) -> T {
     consensus.state.read(|state| {
         let (no_config, no_decisions) = (Config::default(), Decisions::default());
         let floors = state.config().unwrap_or(&no_config).floors();
@@ -43,6 +47,6 @@ pub fn plan(
             decisions: state.decisions().unwrap_or(&no_decisions),
             now_ms,
         };
-        facts.plan(suitability)
+        ask(facts, &suitability)
     })
 }

@@ -145,31 +145,33 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: RoleCommand) -> Ve
                 session.print(&plan, &[], "/due_in_ms")?;
                 return Ok(Done::Fully);
             }
-            let words = match (&plan.next, &plan.advice) {
-                (Some(next), _) => {
-                    let wait_s = plan.due_in_ms.unwrap_or_default().div_ceil(1_000);
-                    format!(
-                        "in {wait_s} s {} becomes a {}: {}\n",
-                        next.node, next.role, next.reason
-                    )
-                }
-                (None, Some(advice)) => format!("{advice}\n"),
-                (None, None) => "nothing is missing\n".to_owned(),
-            };
-            session.out.prose(&words)?;
+            let next = plan.next.map(|next| {
+                let wait_s = plan.due_in_ms.unwrap_or_default().div_ceil(1_000);
+                format!("in {wait_s} s {} becomes a {}: {}", next.node, next.role, next.reason)
+            });
+            if next.is_none() && plan.advice.is_empty() {
+                session.out.prose("nothing is missing\n")?;
+            }
+            for line in next.iter().chain(&plan.advice) {
+                session.out.prose(&format!("{}\n", printable(line)))?;
+            }
         }
         RoleCommand::Policy(PolicyCommand::Show) => {
             let info = session.client.run::<ClusterConfig>(&Nothing {}).await?;
             show(session, &info, POLICY)?;
         }
-        RoleCommand::Policy(PolicyCommand::Set { wanted, replace_after }) => {
-            let values = [("masters.wanted", wanted), ("masters.replace_after", replace_after)];
+        RoleCommand::Policy(PolicyCommand::Set { wanted, replace_after, cooldown }) => {
+            let values = [
+                ("masters.wanted", wanted),
+                ("masters.replace_after", replace_after),
+                ("masters.cooldown", cooldown),
+            ];
             let given = values.into_iter().filter_map(|(key, value)| Some((key.into(), value?)));
             let values: BTreeMap<String, String> = given.collect();
             if values.is_empty() {
                 let message = "nothing to change".to_owned();
                 return Err(CliError::new(Code::Usage, message)
-                    .hint("say --wanted, --replace-after or both")
+                    .hint("say --wanted, --replace-after or --cooldown")
                     .into());
             }
             set(session, values, None, POLICY).await?;

@@ -108,7 +108,8 @@ pub fn check_rest(state: &ClusterState) -> Found {
         });
         for place in places {
             let counts = |member: &Member| stays(member) && place.constraint.admits(member);
-            let capacity = members.values().filter(|member| counts(member)).count();
+            let capacity =
+                members.values().filter(takes_more).filter(|member| counts(member)).count();
             let min = usize::from(place.replicas_min).min(capacity);
             let live = pin.pinned_on().filter(|node| members.get(node).is_some_and(counts)).count();
             expect(&mut found, PIN_1, live >= min, || {

@@ -5,6 +5,7 @@
 //! of them counts. A node that still has a place in Raft keeps its master child: without it nobody would
 //! serve what the voters promise.
 
+pub mod advice;
 pub mod decision;
 pub mod floors;
 pub mod forecast;

@@ -7,7 +7,7 @@ use ipfs_kit_core::role::policy::{Plan, Planned};
 use ipfs_kit_core::setting::config::{Edit, Key};
 
 use super::Monitoring;
-use crate::cluster::masters::plan;
+use crate::cluster::masters::consult;
 use crate::supervision::Ctx;
 
 /// Heartbeats for which a new leader listens before it decides on roles: until then it knows too little of who is there.
@@ -49,7 +49,8 @@ impl Monitoring {
     fn decide_roles(&self, ctx: &mut Ctx<Self>) {
         let consensus = &self.deps.consensus;
         let now_ms = consensus.masters_ms(self.deps.node, self.deps.clock.wall_ms());
-        let planned = plan(consensus, &self.deps.heard, self.deps.heartbeat, now_ms);
+        let (heard, interval) = (&self.deps.heard, self.deps.heartbeat);
+        let planned = consult(consensus, heard, interval, now_ms, |facts, fit| facts.plan(fit));
         if let Plan::Next(Planned { due_ms, decision }) = planned
             && due_ms <= now_ms
         {

@@ -39,6 +39,9 @@ pub enum PolicyCommand {
         /// How long a master may be lost before a worker takes its place, such as 10m
         #[arg(long, value_name = "DURATION")]
         replace_after: Option<String>,
+        /// Shortest time between two changes that the cluster makes by itself, such as 1m
+        #[arg(long, value_name = "DURATION")]
+        cooldown: Option<String>,
     },
     /// Leave every change of a role to people
     Off,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::NodeId;
 use crate::member::Role;
+use crate::role::advice::Exchange;
 use crate::role::decision::{Candidate, Decided, Decision, Why};
 use crate::role::policy::{Obstacle, Plan};
 use crate::setting::config::{self, Cause, Config, Edit, KEYS};
@@ -166,8 +167,8 @@ pub struct RolePlan {
     pub next: Option<RoleDecision>,
     /// Milliseconds until then.
     pub due_in_ms: Option<u64>,
-    /// What is missing and left to people, with the reason.
-    pub advice: Option<String>,
+    /// What is left to people, each with its reason.
+    pub advice: Vec<String>,
 }
 
 impl RoleDecision {
@@ -186,11 +187,11 @@ impl RoleHistory {
 }
 
 impl RolePlan {
-    /// As users see it.
-    pub fn of(plan: &Plan, now_ms: u64) -> Self {
-        let mut shown = Self { next: None, due_in_ms: None, advice: None };
+    /// As users see it. An exchange is advised only while no master is missing.
+    pub fn of(plan: &Plan, exchange: Option<Exchange>, now_ms: u64) -> Self {
+        let mut shown = Self { next: None, due_in_ms: None, advice: Vec::new() };
         match plan {
-            Plan::Settled => {}
+            Plan::Settled => shown.advice.extend(exchange.as_ref().map(Exchange::to_string)),
             Plan::Next(planned) => {
                 shown.due_in_ms = Some(planned.due_ms.saturating_sub(now_ms));
                 shown.next =
@@ -201,7 +202,7 @@ impl RolePlan {
                     Some(lost) => format!("master {lost} is lost"),
                     None => "there are fewer masters than wanted".to_owned(),
                 };
-                shown.advice = Some(format!("{missing}: {}", words(*obstacle)));
+                shown.advice.push(format!("{missing}: {}", words(*obstacle)));
             }
         }
         shown

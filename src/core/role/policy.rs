@@ -5,7 +5,7 @@
 //! decision: the worker becomes a master and the lost one a worker, so there is never one master too many, and the lost
 //! one can't come back as one. Raft's members follow in safe steps. Everything else is for people.
 //!
-//! What keeps it calm: a master has to be lost, and a worker there, for a while; there is a pause between two decisions;
+//! What keeps it calm: a master has to be lost, and a worker there, for a while; there is a cooldown between two decisions;
 //! and nothing is decided while a master is on its way into Raft or out of it. All of that is told by committed stamps, so
 //! a new leader begins no new count.
 
@@ -21,8 +21,6 @@ use crate::table::Rows;
 
 /// How long a worker has to be there before it may become a master, in milliseconds.
 const SETTLED_MS: u64 = 10_000;
-/// Pause between two decisions, in milliseconds. An even number of masters is not left standing for so long.
-pub const PAUSE_MS: u64 = 60_000;
 
 /// Masters that a cluster should have if nobody says: one may fail.
 const MASTERS_ADVISED: usize = 3;
@@ -122,9 +120,11 @@ impl Facts<'_> {
             (None, _) => (None, 0),
         };
         let stuck = |obstacle| Plan::Stuck { lost: subject.map(|lost| lost.id), obstacle };
-        let is_moving = |master: &&Member| {
-            master.liveness == Liveness::Draining
-                || master.liveness == Liveness::Alive && master.raft != RaftStanding::Voter
+        let is_moving = |master: &&Member| match master.liveness {
+            Liveness::Alive => master.raft != RaftStanding::Voter,
+            // It may be unable to give up its vote until the lost one is replaced.
+            Liveness::Draining => subject.is_none(),
+            Liveness::Lost => false,
         };
         if let Some(moving) = masters().find(is_moving) {
             return stuck(Obstacle::Moving(moving.id));
@@ -142,10 +142,11 @@ impl Facts<'_> {
             }
             None => Why::Fills { masters: present as u32, wanted: (present + free) as u32 },
         };
+        // An even number of masters is not left standing for a whole cooldown.
         let is_odd = present % 2 == 1;
         let rested_ms = self.decisions.last_automatic_ms().filter(|_| is_odd || subject.is_some());
-        let pause_ms = PAUSE_MS.min(self.config.get(Key::ReplaceAfter).unwrap_or(PAUSE_MS));
-        let rested_ms = rested_ms.map_or(0, |last_ms| last_ms.saturating_add(pause_ms));
+        let cooldown_ms = self.config.number(Key::Cooldown);
+        let rested_ms = rested_ms.map_or(0, |last_ms| last_ms.saturating_add(cooldown_ms));
         let candidates = candidates.into_iter().map(|(candidate, _)| candidate);
         let candidates = candidates.take(CANDIDATES_MAX).collect();
         let decision = Decision { node: best.node, role: Role::Master, why, candidates };
@@ -159,7 +160,10 @@ impl Facts<'_> {
 
     /// Workers that could be masters, the best first, and since when they have been there for long enough: first those in
     /// zones without a master, then by suitability.
-    fn candidates(&self, suitability: impl Fn(&Member) -> Option<u32>) -> Vec<(Candidate, u64)> {
+    pub(super) fn candidates(
+        &self,
+        suitability: impl Fn(&Member) -> Option<u32>,
+    ) -> Vec<(Candidate, u64)> {
         let is_there = |member: &&Member| member.liveness == Liveness::Alive;
         let members = || self.members.values().filter(is_there);
         let zones: BTreeSet<&str> = members()

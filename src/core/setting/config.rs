@@ -51,6 +51,8 @@ pub enum Key {
     MasterRestarts,
     /// Free disk space of a worker.
     WorkerDisk,
+    /// The pause between two changes of role that the cluster makes by itself.
+    Cooldown,
 }
 
 /// What is known of a value.
@@ -111,6 +113,14 @@ pub static KEYS: &[KeyInfo] = &[
         may_be_none: true,
         default: Some(10 * 60 * SECOND_MS),
         help: "How long a master may be lost before a worker takes its place. none: people decide.",
+    },
+    KeyInfo {
+        key: Key::Cooldown,
+        name: "masters.cooldown",
+        form: Form::Duration { min_ms: 0, max_ms: DAY_MS },
+        may_be_none: false,
+        default: Some(60 * SECOND_MS),
+        help: "Shortest time between two changes of role that the cluster makes by itself.",
     },
     KeyInfo {
         key: Key::LeecherReplicas,

@@ -165,3 +165,43 @@ fn a_newcomer_is_a_master_where_one_is_missing_and_it_can_be_one() {
     cluster.lose(3, 0);
     assert_eq!(super::advise(&cluster.members, None, &floors, &strong).0, Role::Master);
 }
+
+#[test]
+fn a_master_that_waits_to_leave_does_not_keep_a_lost_one_from_being_replaced() {
+    let mut cluster = Cluster::of(3, 1);
+    cluster.lose(3, 0);
+    cluster.edit(2, |member| member.liveness = Liveness::Draining);
+    assert_eq!(cluster.next(10 * MINUTE_MS).1.node, NodeId(4));
+}
+
+/// The advice for three masters and some workers, each with its zone and its suitability.
+fn advice(machines: &[(&str, u32)]) -> Option<String> {
+    let mut cluster = Cluster::of(3, machines.len() as u64 - 3);
+    for (node, (zone, _)) in (1..).zip(machines) {
+        cluster.edit(node, |member| member.spec.zone = (*zone).into());
+    }
+    let Cluster { members, config, decisions } = &cluster;
+    let facts = Facts { members, config, decisions, now_ms: MINUTE_MS };
+    let exchange = facts.exchange(|member| Some(machines[member.id.0 as usize - 1].1));
+    exchange.map(|exchange| exchange.to_string())
+}
+
+#[test]
+fn a_zone_with_most_masters_is_named_if_a_worker_elsewhere_would_help() {
+    assert_eq!(
+        advice(&[("a", 700), ("a", 800), ("b", 800), ("b", 900), ("c", 600)]).unwrap(),
+        "if zone \"a\" fails, the masters lose their majority: promote n5, then demote n1"
+    );
+    assert_eq!(advice(&[("a", 700), ("a", 800), ("b", 800), ("b", 900)]), None, "then b is full");
+    assert_eq!(advice(&[("", 700), ("", 800), ("", 800), ("b", 900)]), None, "nobody knows where");
+}
+
+#[test]
+fn a_much_better_worker_is_named_unless_it_would_crowd_a_zone() {
+    assert_eq!(
+        advice(&[("", 800), ("", 200), ("", 800), ("", 900)]).unwrap(),
+        "n4 (900) would be a much better master than n2 (200): promote n4, then demote n2"
+    );
+    assert_eq!(advice(&[("", 800), ("", 400), ("", 0), ("", 900)]), None);
+    assert_eq!(advice(&[("a", 800), ("b", 200), ("c", 800), ("a", 900)]), None);
+}
