@@ -231,6 +231,7 @@ impl Checkers {
             if index > self.newest {
                 self.newest = index;
                 seen.extend(self.history.observe(state));
+                seen.extend(roles::cooled_down(state));
                 self.tell_changes(state, trace);
             }
         });

@@ -4,6 +4,7 @@ mod joining;
 pub mod machine;
 pub mod node;
 pub mod process;
+mod profile;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,16 +14,16 @@ use ipfs_kit_actors::content::gateways::Gateways;
 use ipfs_kit_actors::node as actors_node;
 use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::node::membership;
-use ipfs_kit_actors::node::settings::{Membership, NodeSettings, RaftSettings, Timing};
+use ipfs_kit_actors::node::settings::{Membership, NodeSettings};
 use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::id::{ClusterId, Incarnation, NodeId};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
-use ipfs_kit_core::replication;
 
 pub use self::joining::{JoinSite, join};
 pub use self::machine::{Machine, Part};
 use self::node::{Handle, Phase, Run};
+pub use self::profile::{Profile, Sabotage};
 use crate::rng::{self, Rng};
 use crate::trace::Trace;
 use crate::world::entropy::SimEntropy;
@@ -33,63 +34,6 @@ use crate::world::{HostId, World};
 const RESTART_AFTER_MS: u64 = 2_000;
 /// Zones, unless a run has others.
 const ZONES: usize = 3;
-
-/// A part of the product that is switched off, to see that the checkers notice.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Sabotage {
-    /// Followers get no answer when they ask for what they missed.
-    Feed,
-    /// The leader re-replicates nothing.
-    Copies,
-    /// What an incarnation of an actor has begun outlives it.
-    Fence,
-    /// A demoted master goes on as one.
-    StepDown,
-}
-
-/// What all nodes of a run are told alike.
-#[derive(Clone, Debug)]
-pub struct Profile {
-    /// Liveness and dissemination.
-    pub timing: Timing,
-    /// Raft.
-    pub raft: RaftSettings,
-    /// The leader's planner.
-    pub replication: replication::Config,
-    /// Bytes a second that a node fetches in order to hold pins that others hold already; 0: no limit.
-    pub repair_bytes_s: u64,
-    /// Whether a demoted master goes on as one.
-    pub stays_master: bool,
-    /// Whether nothing that an incarnation of an actor has begun outlives it, as in the product.
-    pub is_fenced: bool,
-}
-
-impl Profile {
-    /// Draws what a run's nodes are told: the product's own timing, and logs short enough to be compacted.
-    #[must_use]
-    pub fn draw(seed: u64, sabotage: &BTreeSet<Sabotage>) -> Self {
-        let mut rng = Rng::new(seed, "profile");
-        let checkpoint_entries = rng.within(10..=200);
-        let tail_entries = rng.within(0..=100);
-        let mut replication = replication::Config {
-            retry_ms: 5_000,
-            retry_ms_max: 20_000,
-            rescan_ms: 60_000,
-            ..replication::Config::default()
-        };
-        if sabotage.contains(&Sabotage::Copies) {
-            replication.repair_concurrency = 0;
-        }
-        Self {
-            timing: Timing { gc_ms: 20_000, ..Timing::default() },
-            raft: RaftSettings { checkpoint_entries, tail_entries, ..RaftSettings::default() },
-            replication,
-            repair_bytes_s: 0,
-            stays_master: sabotage.contains(&Sabotage::StepDown),
-            is_fenced: !sabotage.contains(&Sabotage::Fence),
-        }
-    }
-}
 
 /// All of them.
 #[derive(Debug)]

@@ -66,22 +66,9 @@ struct Arguments {
     /// Switches the repair paths off: the checkers must notice. Exits 0 if every seed fails.
     #[arg(long)]
     disable_repair: bool,
-    /// Switches one part off: the checkers must notice.
+    /// Switches one part off: the checkers must notice. For those about roles, one seed that fails is enough.
     #[arg(long, value_enum, value_name = "PART")]
-    disable: Vec<Part>,
-}
-
-/// What can be switched off.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Part {
-    /// Followers asking for what they missed.
-    Feed,
-    /// The leader replacing lost copies.
-    Copies,
-    /// The end of what an incarnation of an actor has begun.
-    Fence,
-    /// The step-down of a demoted master.
-    StepDown,
+    disable: Vec<Sabotage>,
 }
 
 fn size(text: &str) -> Result<usize, String> {
@@ -100,15 +87,7 @@ fn range(text: &str) -> Result<Range<u64>, String> {
 
 impl Arguments {
     fn options(&self) -> Options {
-        let mut sabotage: BTreeSet<Sabotage> = BTreeSet::new();
-        for part in &self.disable {
-            sabotage.insert(match part {
-                Part::Feed => Sabotage::Feed,
-                Part::Copies => Sabotage::Copies,
-                Part::Fence => Sabotage::Fence,
-                Part::StepDown => Sabotage::StepDown,
-            });
-        }
+        let mut sabotage: BTreeSet<Sabotage> = self.disable.iter().copied().collect();
         if self.disable_repair {
             sabotage.extend([Sabotage::Feed, Sabotage::Copies]);
         }
@@ -147,6 +126,7 @@ fn main() -> ExitCode {
     }
     println!("{} {}: {options:?}", env!("CARGO_BIN_NAME"), env!("CARGO_PKG_VERSION"));
     let (mut played, mut failed, mut diverged) = (0u64, 0u64, 0u64);
+    let one_is_enough = options.sabotage.iter().any(|part| part.is_seldom_felt());
     let watchdog = Watchdog::start(arguments.patience);
     for seed in arguments.seeds() {
         watchdog.watch(seed);
@@ -166,13 +146,15 @@ fn main() -> ExitCode {
         if !report.passed() {
             failed += 1;
             explain(&report, &options);
+            if one_is_enough {
+                break;
+            }
         }
     }
     println!("{played} seeds, {failed} failed, {diverged} were not deterministic");
     let expected = match &options.sabotage {
         none if none.is_empty() => failed == 0,
-        // Not every seed demotes a master.
-        parts if parts.contains(&Sabotage::StepDown) => failed > 0,
+        _ if one_is_enough => failed > 0,
         _ => failed == played,
     };
     if expected && diverged == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::invariant;
-use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
+use ipfs_kit_core::member::{Liveness, Member, RaftStanding, Role};
+use ipfs_kit_core::ops::Moving;
 use ipfs_kit_core::pin::{Pin, ReplicaState};
+use ipfs_kit_core::{drain, invariant};
 
 use super::roles;
 use crate::cluster::Cluster;
@@ -29,8 +30,9 @@ pub fn at_rest(cluster: &Cluster) -> Result<u64, String> {
     let committed: BTreeMap<NodeId, Role> = handle
         .state(|state| state.members().iter().map(|(node, m)| (*node, m.spec.role)).collect())
         .unwrap_or_default();
-    let masters = committed.iter().filter(|(_, role)| **role == Role::Master);
-    let masters: Vec<NodeId> = masters.map(|(node, _)| *node).collect();
+    let masters: Vec<NodeId> = handle
+        .state(|state| state.members().values().filter(|m| should_vote(m)).map(|m| m.id).collect())
+        .unwrap_or_default();
     if raft.voters != masters {
         return Err(format!("the voters are {:?}, the masters {masters:?}", raft.voters));
     }
@@ -56,14 +58,28 @@ pub fn at_rest(cluster: &Cluster) -> Result<u64, String> {
     settled(&handle).map(|()| index)
 }
 
+fn should_vote(member: &Member) -> bool {
+    member.spec.role == Role::Master && member.liveness != Liveness::Draining
+}
+
 /// What the leader's state says is still to be done.
 fn settled(leader: &crate::cluster::node::Handle) -> Result<(), String> {
     let missing = leader.state(|state| {
         for (node, member) in state.members() {
-            if member.liveness != Liveness::Alive {
+            let leaves = member.liveness == Liveness::Draining;
+            if member.liveness == Liveness::Lost || leaves && state.holding_count(*node) == 0 {
                 return Some(format!("{node} is {:?}", member.liveness));
             }
-            if member.spec.role == Role::Master && member.raft != RaftStanding::Voter {
+            if leaves || !member.may_hold() {
+                let mut moving = Moving::of(*node);
+                drain::look(state, *node, None, usize::MAX, &mut moving);
+                if moving.pins > moving.stuck_count {
+                    let held = state.holdings(*node).map(|pin| describe(&pin.read()));
+                    let held: Vec<String> = held.collect();
+                    return Some(format!("{node} keeps what could be moved: {}", held.join("; ")));
+                }
+            }
+            if should_vote(member) && member.raft != RaftStanding::Voter {
                 return Some(format!("{node} is no voter yet"));
             }
         }

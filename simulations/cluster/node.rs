@@ -53,7 +53,7 @@ pub struct Run {
 #[derive(Clone)]
 pub struct Handle {
     api: Arc<dyn api::Node>,
-    cluster: Option<Cluster>,
+    cluster: Option<Rc<Cluster>>,
     blocks: BlockStore,
     held: Rc<dyn Fn() -> Vec<Cid>>,
     tree: Tree,
@@ -163,7 +163,7 @@ impl Handle {
         let holdings = parts.holdings.clone();
         Self {
             api: running.api(),
-            cluster: parts.cluster.clone(),
+            cluster: parts.cluster.clone().map(Rc::new),
             blocks: parts.blocks.clone(),
             held: Rc::new(move || holdings.roots()),
             tree: running.tree().clone(),

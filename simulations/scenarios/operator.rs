@@ -3,6 +3,9 @@
 //! Whatever the product has for it is a line of [`ACTS`]. An act may be refused or get lost; it is the product's part
 //! to refuse what would harm. Only what no product can know is left out here: nobody throws away the last copy.
 
+mod maintenance;
+mod settings;
+
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -12,12 +15,12 @@ use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 use ipfs_kit_actors::api;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::member::{Liveness, Role};
+use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
 use ipfs_kit_core::ops::{
-    ClusterLimitsSet, NodeLeave, NodeLs, NodeRequest, NodeRm, NodeRole, NodeRoleRequest, Nothing,
-    TokenCreate, TokenCreateRequest,
+    NodeLeave, NodeLs, NodeRequest, NodeRm, NodeRole, NodeRoleRequest, Nothing, TokenCreate,
+    TokenCreateRequest,
 };
-use ipfs_kit_core::setting::LeecherLimits;
+use ipfs_kit_core::role::decision::{Decided, Why};
 use ipfs_kit_core::token::JoinToken;
 use tokio::task::JoinHandle;
 
@@ -47,12 +50,17 @@ struct Act {
 }
 
 /// All of them. What the product learns to do to a cluster gets a line here.
-static ACTS: [Act; 9] = [
+static ACTS: [Act; 14] = [
     Act { weight: 4, run: |operator| operator.promote().boxed_local() },
     Act { weight: 4, run: |operator| operator.demote().boxed_local() },
     Act { weight: 1, run: |operator| operator.retire_to_leecher().boxed_local() },
     Act { weight: 2, run: |operator| operator.let_leave().boxed_local() },
-    Act { weight: 1, run: |operator| operator.replace_wreck().boxed_local() },
+    Act { weight: 3, run: |operator| operator.replace_wreck().boxed_local() },
+    Act { weight: 3, run: |operator| operator.cordon().boxed_local() },
+    Act { weight: 2, run: |operator| operator.hand_over().boxed_local() },
+    Act { weight: 3, run: |operator| operator.service_masters().boxed_local() },
+    Act { weight: 3, run: |operator| operator.configure().boxed_local() },
+    Act { weight: 1, run: |operator| operator.roll_back().boxed_local() },
     Act { weight: 3, run: |operator| operator.welcome().boxed_local() },
     Act { weight: 1, run: |operator| operator.reweigh().boxed_local() },
     Act { weight: 1, run: |operator| operator.limit().boxed_local() },
@@ -69,6 +77,10 @@ pub struct Operator {
     roles: BTreeMap<NodeId, Role>,
     /// Members for whom some change was not answered: it may take effect at any time.
     unsure: BTreeSet<NodeId>,
+    /// The one member that is ever cordoned, so that others remain to hold copies.
+    cordoned: Option<NodeId>,
+    /// The newest revision of the settings that was acknowledged.
+    revision: u64,
 }
 
 /// An operator at work.
@@ -103,6 +115,8 @@ pub fn begin(stage: &Stage) -> Option<AtWork> {
             is_over: is_over.clone(),
             roles: BTreeMap::new(),
             unsure: BTreeSet::new(),
+            cordoned: None,
+            revision: 0,
         };
         AtWork { is_over, task: tokio::task::spawn_local(operator.live()) }
     })
@@ -110,6 +124,11 @@ pub fn begin(stage: &Stage) -> Option<AtWork> {
 
 impl Operator {
     async fn live(mut self) {
+        if self.rng.chance(500)
+            && let Err(reason) = self.set_policy().await
+        {
+            self.tell(&format!("could not: {reason}"));
+        }
         loop {
             let pause_ms = self.rng.within(PAUSE_MIN_MS..=PAUSE_MAX_MS);
             tokio::time::sleep(Duration::from_millis(pause_ms)).await;
@@ -189,14 +208,27 @@ impl Operator {
     }
 
     /// Enough holders stay for every pin, and somebody who may be lost.
+    fn can_spare_a_holder(&self) -> Result<(), String> {
+        let cluster = self.cluster.borrow();
+        let holders =
+            cluster.members().filter(|m| m.role != Role::Leecher).filter_map(|m| m.node());
+        match holders.filter(|node| !cluster.may_be_gone(*node)).count() {
+            holders @ ..=4 => Err(format!("only {holders} can hold copies")),
+            _ => Ok(()),
+        }
+    }
+
     async fn let_leave(&mut self) -> Result<(), String> {
-        let holders = self.cluster.borrow().members().filter(|m| m.role != Role::Leecher).count();
         let role = self.rng.pick(&[Role::Worker, Role::Worker, Role::Master, Role::Leecher]);
         let role = role.copied().unwrap_or_default();
-        if role != Role::Leecher && holders <= 4 {
-            return Err(format!("only {holders} can hold copies"));
+        if role != Role::Leecher {
+            self.can_spare_a_holder()?;
         }
         let (_, node) = self.any(role)?;
+        self.send_off(node).await
+    }
+
+    async fn send_off(&mut self, node: NodeId) -> Result<(), String> {
         self.roles.remove(&node);
         self.cluster.borrow_mut().may_go(node);
         self.operate::<NodeLeave>(NodeRequest { node: node.to_string() }).await.map(drop)
@@ -204,17 +236,10 @@ impl Operator {
 
     /// A machine that burns down is taken out of the cluster, once everything that it had is elsewhere.
     async fn replace_wreck(&mut self) -> Result<(), String> {
-        let (host, node) = self.any(Role::Worker)?;
-        let holders = self.cluster.borrow().members().filter(|m| m.role != Role::Leecher).count();
-        if holders <= 4 {
-            return Err(format!("only {holders} can hold copies"));
-        }
-        self.tell(&format!("{host} is broken"));
-        {
-            let mut cluster = self.cluster.borrow_mut();
-            cluster.crash(host, Outage::Power);
-            cluster.machine_mut(host).is_wrecked = true;
-        }
+        self.can_spare_a_holder()?;
+        let role = if self.rng.chance(500) { Role::Master } else { Role::Worker };
+        let (host, node) = self.any(role)?;
+        self.switch_off(host, Outage::Power);
         for _ in 0..LOOKS {
             tokio::time::sleep(LOOK).await;
             if self.is_spare(node) == Some(true) {
@@ -223,11 +248,22 @@ impl Operator {
                 return self.remove(node).await;
             }
         }
-        self.tell(&format!("{host} is repaired: it is needed"));
+        self.switch_on(host);
+        Ok(())
+    }
+
+    /// Nobody but the operator starts it again.
+    fn switch_off(&self, host: HostId, outage: Outage) {
+        self.tell(&format!("{host} is off"));
+        let mut cluster = self.cluster.borrow_mut();
+        cluster.crash(host, outage);
+        cluster.machine_mut(host).is_wrecked = true;
+    }
+
+    fn switch_on(&self, host: HostId) {
         let mut cluster = self.cluster.borrow_mut();
         cluster.machine_mut(host).is_wrecked = false;
         cluster.start(host);
-        Ok(())
     }
 
     /// Nobody else can take a wreck out: it is asked for until it is so.
@@ -242,14 +278,17 @@ impl Operator {
         }
     }
 
-    /// Whether the cluster has given a member up, and every pin has a copy elsewhere.
+    /// Whether the cluster has given a member up, needs no vote of it, and every pin has a copy elsewhere.
     fn is_spare(&self, node: NodeId) -> Option<bool> {
         let (_, leader) = self.cluster.borrow().leader()?;
         leader.state(|state| {
             let is_there = |other: &NodeId| {
                 *other != node && state.members().get(other).is_some_and(|m| m.is_present())
             };
-            let is_lost = state.members().get(&node).is_none_or(|m| m.liveness == Liveness::Lost);
+            let is_lost = state
+                .members()
+                .get(&node)
+                .is_none_or(|m| m.liveness == Liveness::Lost && m.raft == RaftStanding::None);
             is_lost
                 && state.pins().values().all(|pin| pin.read().pinned_on().any(|on| is_there(&on)))
         })
@@ -297,13 +336,6 @@ impl Operator {
         Ok(())
     }
 
-    /// Limits that no user of these runs meets.
-    async fn limit(&mut self) -> Result<(), String> {
-        let bytes = self.rng.within(1..=8) << 30;
-        let limits = LeecherLimits { bytes_max: Some(bytes), ..LeecherLimits::default() };
-        self.operate::<ClusterLimitsSet>(limits).await.map(drop)
-    }
-
     /// Whoever answers a linearizable question shows what was acknowledged before, a former master too.
     async fn look(&mut self) -> Result<(), String> {
         let running = self.cluster.borrow().running();
@@ -314,11 +346,24 @@ impl Operator {
         for info in listed.await?.items {
             if let Some(role) = self.roles.get(&info.node)
                 && *role != info.role
+                && !self.was_moved_by_policy(info.node)
             {
                 let detail = format!("{} became a {role}, and {at} says {}", info.node, info.role);
                 self.ledger.borrow_mut().accuse("ROLE-3", detail);
             }
         }
-        Ok(())
+        self.look_at_settings(at).await
+    }
+
+    fn was_moved_by_policy(&self, node: NodeId) -> bool {
+        let is_of = |Decided { decision, .. }: &Decided| match decision.why {
+            Why::Asked { .. } => false,
+            Why::Replaces { lost, .. } => lost == node || decision.node == node,
+            Why::Fills { .. } => decision.node == node,
+        };
+        self.cluster.borrow().running().iter().any(|(_, handle)| {
+            let knows = handle.state(|state| Some(state.decisions()?.all().iter().any(is_of)));
+            knows.flatten() == Some(true)
+        })
     }
 }
