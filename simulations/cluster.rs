@@ -137,6 +137,32 @@ impl Cluster {
         self.leaving.contains(&node)
     }
 
+    /// The masters that a machine's folder names.
+    fn known_masters(&self, host: HostId) -> impl Iterator<Item = NodeId> {
+        let known = self.recall(host).into_iter().flat_map(|membership| membership.members);
+        known.filter(|member| member.spec.role == Role::Master).map(|member| member.id)
+    }
+
+    /// Whether some member would know no way into the cluster without this one.
+    #[must_use]
+    pub fn is_last_contact(&self, node: NodeId) -> bool {
+        self.members().filter(|machine| machine.node() != Some(node)).any(|machine| {
+            let is_gone =
+                |known| known == node || self.may_be_gone(known) || Some(known) == machine.node();
+            let mut known = self.known_masters(machine.host);
+            known.any(|known| known == node) && self.known_masters(machine.host).all(is_gone)
+        })
+    }
+
+    /// Whether a former member can't learn of its removal, since only masters know of it.
+    fn is_stranded(&self, machine: &Machine) -> bool {
+        let is_master =
+            |node| self.members().any(|m| m.node() == Some(node) && m.role == Role::Master);
+        machine.part == Part::Former
+            && machine.node().is_some_and(|node| self.may_be_gone(node))
+            && !self.known_masters(machine.host).any(is_master)
+    }
+
     /// The machine of a member.
     #[must_use]
     pub fn host_of(&self, node: NodeId) -> Option<HostId> {
@@ -266,6 +292,9 @@ impl Cluster {
         let now_ms = self.world.trace.now_ms();
         for number in 0..self.machines.len() {
             let host = HostId(number);
+            if self.machine(host).run.is_some() && self.is_stranded(self.machine(host)) {
+                self.crash(host, Outage::Process);
+            }
             let machine = &mut self.machines[number];
             if let Some(at_ms) = machine.restart_at_ms {
                 if at_ms <= now_ms {

@@ -29,7 +29,7 @@ use crate::cluster::guide::Guide;
 use crate::cluster::outlook::Session;
 use crate::cluster::probing::{self, Probing};
 use crate::cluster::rpc::{Rpc, RpcError, unexpected};
-use crate::cluster::state_sync::StateSync;
+use crate::cluster::state_sync::{Referred, StateSync};
 use crate::consensus::ConsensusHandle;
 use crate::deadlines;
 use crate::events::{BeaconHeard, ConnectionChanged, LeadershipChanged, ViewMoved};
@@ -376,6 +376,14 @@ impl Monitoring {
         leader.or_else(|| guide.for_master(self.tries))
     }
 
+    /// A heartbeat did not reach the leader: the next one goes elsewhere, with what this one carried.
+    fn note_unheard(&mut self, sent: Vec<ReplicaReport>) {
+        self.tries = self.tries.wrapping_add(1);
+        self.herald.not_heard();
+        let room = REPORTS_WAITING_MAX.saturating_sub(self.waiting.len());
+        self.waiting.extend(sent.into_iter().take(room));
+    }
+
     fn note_accepted(&self) {
         self.deps.accepted.write(|accepted| *accepted = Some(Instant::now()));
     }
@@ -412,6 +420,11 @@ impl Handler<HeartbeatCame> for Monitoring {
                 None => Response::Unavailable { reason: "this leader is not ready".into() },
             };
             return Answer::now(answer);
+        }
+        if let Some(referral) =
+            self.deps.view.read(|view| view.refer(self.deps.node, heartbeat.index))
+        {
+            return Answer::now(Response::Heartbeat(HeartbeatReply::Referred(referral)));
         }
         let leader = self.deps.consensus.leader().filter(|leader| *leader != self.deps.node);
         let Some(leader) = leader else {
@@ -570,12 +583,17 @@ impl Handler<Answered> for Monitoring {
             Ok(HeartbeatReply::Outdated { level }) => {
                 (self.deps.expelled)(Expelled::Outdated { level });
             }
+            Ok(HeartbeatReply::Referred(referral)) => {
+                self.deps.guide.denied(answered.master, None);
+                self.note_unheard(answered.sent);
+                if let Err(reason) = self.deps.state_sync.tell(Referred(answered.master, referral))
+                {
+                    tracing::debug!(%reason, "state-sync did not take a referral");
+                }
+            }
             Err(reason) => {
                 tracing::debug!(master = %answered.master, %reason, "heartbeat not answered");
-                self.tries = self.tries.wrapping_add(1);
-                self.herald.not_heard();
-                let room = REPORTS_WAITING_MAX.saturating_sub(self.waiting.len());
-                self.waiting.extend(answered.sent.into_iter().take(room));
+                self.note_unheard(answered.sent);
             }
         }
     }

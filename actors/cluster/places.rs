@@ -67,6 +67,7 @@ impl Places {
         }
         let kind = match request {
             Request::Feed { .. }
+            | Request::ViewPart { .. }
             | Request::Blocks { .. }
             | Request::StateHashes { .. }
             | Request::StateChunk { .. } => &self.large,

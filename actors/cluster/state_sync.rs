@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
 use ipfs_kit_core::delta::Delta;
-use ipfs_kit_core::follow::{Scope, View};
-use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::follow::{Outgoing, Referral, Scope, View};
+use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::proto::{Gossip, Request, Response, Topic};
 use ipfs_kit_core::sync::{self, Arrivals, Effect, Input, Leadership, Note, Question, Syncer};
 use tokio::sync::oneshot;
@@ -27,6 +27,9 @@ use crate::supervision::{Answer, Ctx, supervised};
 mod inbox;
 
 pub use inbox::{Inbox, Piece};
+
+/// How long one part of a large view may take.
+const PART_WITHIN: Duration = Duration::from_secs(20);
 
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
@@ -67,6 +70,7 @@ pub struct StateSync {
     /// Who waits for an answer, by ticket.
     askers: BTreeMap<u64, oneshot::Sender<Response>>,
     last_ticket: u64,
+    outgoing: Outgoing,
 }
 
 /// Consensus has applied something: it is in the inbox.
@@ -100,6 +104,23 @@ pub struct ServeFeed {
     pub wait_ms: u32,
 }
 
+/// A follower asks for more of a large view.
+#[derive(Message, Debug, Clone)]
+#[rtype(result = "Response")]
+pub struct ServeViewPart {
+    /// Who asks.
+    pub member: NodeId,
+    /// The view's index.
+    pub index: u64,
+    /// The last root that it has.
+    pub after: Cid,
+}
+
+/// A former master has named its successors.
+#[derive(Message, Debug, Clone)]
+#[rtype(result = "()")]
+pub struct Referred(pub NodeId, pub Referral);
+
 /// The node's role keeps another part of the pins: the view is taken anew.
 #[derive(Message, Debug, Clone, Copy)]
 #[rtype(result = "()")]
@@ -128,6 +149,7 @@ impl StateSync {
             wake: None,
             askers: BTreeMap::new(),
             last_ticket: 0,
+            outgoing: Outgoing::default(),
         }
     }
 
@@ -170,7 +192,8 @@ impl StateSync {
             Effect::Answer { ticket, answer } => self.answer(ticket, answer),
             Effect::AnswerWhole { ticket, scope } => {
                 let view = self.deps.consensus.state.read(|state| View::of(state, scope));
-                self.answer(ticket, Response::snapshot(view));
+                let answer = self.outgoing.begin(self.now_ms(), view);
+                self.answer(ticket, answer);
             }
             Effect::ReadState(scope) => {
                 let view = self.deps.consensus.state.read(|state| View::of(state, scope));
@@ -208,6 +231,21 @@ impl StateSync {
         });
     }
 
+    /// The machine hears of a view only when it is complete.
+    fn ask_on(&mut self, ctx: &mut Ctx<Self>, master: NodeId, begun: Box<View>) {
+        let Some(request) = begun.next_part() else { return self.drive(ctx, Input::Unanswered) };
+        let guide = self.deps.guide.clone();
+        ctx.task("feed", deadlines::PULSE, async move {
+            let unfit =
+                || RpcError::Unexpected { node: master, reason: "no part of the view".into() };
+            let part = guide.ask(master, &request, PART_WITHIN).await;
+            FeedCame {
+                master,
+                answer: part.and_then(|part| begun.with_part(part).ok_or_else(unfit)),
+            }
+        });
+    }
+
     fn answer(&mut self, ticket: u64, answer: Response) {
         // Whoever asked may have stopped waiting.
         let _ = self.askers.remove(&ticket).map(|asker| asker.send(answer));
@@ -226,6 +264,7 @@ impl StateSync {
         // A word that found the mailbox full is not said again if nothing happens.
         self.take_applied(ctx);
         self.drive(ctx, Input::Beat);
+        self.outgoing.expire(self.now_ms());
     }
 
     fn wake_at(&mut self, ctx: &mut Ctx<Self>, at_ms: u64) {
@@ -309,11 +348,28 @@ impl Handler<ServeFeed> for StateSync {
     }
 }
 
+impl Handler<ServeViewPart> for StateSync {
+    type Result = Answer<Response>;
+
+    fn handle(&mut self, asked: ServeViewPart, _: &mut Ctx<Self>) -> Self::Result {
+        Answer::now(self.outgoing.part(self.now_ms(), asked.member, asked.index, &asked.after))
+    }
+}
+
+impl Handler<Referred> for StateSync {
+    type Result = ();
+
+    fn handle(&mut self, Referred(by, referral): Referred, ctx: &mut Ctx<Self>) {
+        self.drive(ctx, Input::Referred { by, referral });
+    }
+}
+
 impl Handler<FeedCame> for StateSync {
     type Result = ();
 
     fn handle(&mut self, FeedCame { master, answer }: FeedCame, ctx: &mut Ctx<Self>) {
         let input = match answer {
+            Ok(Response::ViewBegun(view)) => return self.ask_on(ctx, master, view),
             Ok(answer) => Input::Answered { master, answer },
             Err(reason) => {
                 tracing::debug!(%reason, "feed request failed");

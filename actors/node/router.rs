@@ -22,7 +22,7 @@ use crate::cluster::admission::{self, Admissions};
 use crate::cluster::monitoring::{GoodbyeCame, HeartbeatCame, IdentityTaken, Monitoring, Removed};
 use crate::cluster::places::Places;
 use crate::cluster::rpc::answer;
-use crate::cluster::state_sync::{DeltaHeard, ServeFeed, StateSync};
+use crate::cluster::state_sync::{DeltaHeard, ServeFeed, ServeViewPart, StateSync};
 use crate::consensus::{ConsensusHandle, ProposeError, StatePart};
 use crate::content::ipfs::{IpfsActor, ServeBlocks, ServeHave, ServeProof};
 use crate::deadlines;
@@ -195,6 +195,9 @@ impl Router {
             Request::Feed { from: index, epoch, scope, wait_ms } => {
                 let feed = ServeFeed { member: from, from: index, epoch, scope, wait_ms };
                 asked(self.state_sync.ask(feed).await)
+            }
+            Request::ViewPart { index, after } => {
+                asked(self.state_sync.ask(ServeViewPart { member: from, index, after }).await)
             }
             Request::Blocks { cids } => asked(self.ipfs.ask(ServeBlocks { cids }).await),
             Request::Have { cids } => asked(self.ipfs.ask(ServeHave { cids }).await),

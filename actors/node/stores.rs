@@ -113,10 +113,12 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
     Ok(Stores { disk, blocks, guards, holdings, log, journal, view: Some(view), taken, runs })
 }
 
-/// Whether a view has every remembered master where it was remembered.
+/// Whether a view has every remembered master as one, and where it was remembered.
 fn knows(view: &View, membership: &Membership) -> bool {
     membership.members.iter().all(|member| {
-        view.members().get(&member.id).is_some_and(|known| known.spec.addrs == member.spec.addrs)
+        view.members().get(&member.id).is_some_and(|known| {
+            known.spec.role == member.spec.role && known.spec.addrs == member.spec.addrs
+        })
     })
 }
 

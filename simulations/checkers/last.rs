@@ -33,7 +33,7 @@ pub fn last(cluster: &Cluster, ledger: &Ledger) -> Vec<Violation> {
     let borrowed: Vec<(String, &ClusterState)> =
         states.iter().map(|(name, state)| (name.clone(), state)).collect();
     let mut found = invariant::check_masters_bytewise(&borrowed);
-    let Some((name, state)) = states.first() else {
+    let Some((name, state)) = states.iter().max_by_key(|(_, state)| state.index()) else {
         found.push(violation("LOG-1", "no master shows a state".to_owned()));
         return found;
     };

@@ -40,13 +40,16 @@ pub fn at_rest(cluster: &Cluster) -> Result<u64, String> {
         let name = &cluster.world.host(*host).name;
         let role = handle.node().and_then(|node| committed.get(&node));
         let role = role.ok_or_else(|| format!("{name} runs and is no member"))?;
-        if let Some(raft) = handle.raft()
+        // A master that has to keep some copy waits outside of Raft for its leave.
+        let is_waiting =
+            *role == Role::Master && handle.node().is_some_and(|node| !masters.contains(&node));
+        if let Some(raft) = handle.raft().filter(|_| !is_waiting)
             && raft.leader != leader_node
         {
             return Err(format!("{name} follows {:?}, not {leader_node:?}", raft.leader));
         }
         let state_index = handle.state(|state| state.index());
-        if state_index.is_some_and(|at| at != index) {
+        if !is_waiting && state_index.is_some_and(|at| at != index) {
             return Err(format!("{name} has applied {state_index:?}, the leader {index}"));
         }
         let view_index = handle.view(|view| view.index());

@@ -1,7 +1,8 @@
 //! The operator: changes the cluster itself while users work in it and things go wrong.
 //!
 //! Whatever the product has for it is a line of [`ACTS`]. An act may be refused or get lost; it is the product's part
-//! to refuse what would harm. Only what no product can know is left out here: nobody throws away the last copy.
+//! to refuse what would harm. Only what no product can know is left out here: nobody throws away the last copy,
+//! or the last master that some member knows.
 
 mod maintenance;
 mod settings;
@@ -229,6 +230,9 @@ impl Operator {
     }
 
     async fn send_off(&mut self, node: NodeId) -> Result<(), String> {
+        if self.cluster.borrow().is_last_contact(node) {
+            return Err(format!("somebody knows no master but {node}"));
+        }
         self.roles.remove(&node);
         self.cluster.borrow_mut().may_go(node);
         self.operate::<NodeLeave>(NodeRequest { node: node.to_string() }).await.map(drop)
@@ -242,7 +246,7 @@ impl Operator {
         self.switch_off(host, Outage::Power);
         for _ in 0..LOOKS {
             tokio::time::sleep(LOOK).await;
-            if self.is_spare(node) == Some(true) {
+            if self.is_spare(node) == Some(true) && !self.cluster.borrow().is_last_contact(node) {
                 self.roles.remove(&node);
                 self.cluster.borrow_mut().may_go(node);
                 return self.remove(node).await;

@@ -117,3 +117,24 @@ fn a_demoted_master_stays_out_of_raft_after_a_restart() {
         });
     }
 }
+
+#[test]
+fn members_that_missed_the_exchange_of_all_masters_find_the_new_ones() {
+    let members =
+        [("m1", Role::Master), ("w1", Role::Worker), ("w2", Role::Worker), ("l1", Role::Leecher)];
+    let (cut_off, off) = (HostId(2), HostId(3));
+    play_scene_with(&members, 52, async |stage| {
+        story::gather(stage).await?;
+        stage.pass(REMEMBERED_MS).await?;
+        stage.apply(&Fault::Partition { side: vec![cut_off], cut: Cut::Both });
+        stage.apply(&Fault::Crash { host: off, outage: Outage::Power });
+        stage.pass(A_WHILE_MS).await?;
+        for (host, role) in [(OTHER, Role::Master), (MASTER, Role::Worker)] {
+            demand(stage, host, role).await?;
+            stage.pass(A_WHILE_MS).await?;
+        }
+        convergence::heal(&mut stage.cluster.borrow_mut());
+        stage.until("all follow the new master", 2 * A_WHILE_MS, at_rest).await?;
+        story::add(stage, off, 0).await.map(drop)
+    });
+}

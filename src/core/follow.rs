@@ -17,6 +17,11 @@ use crate::table::Rows;
 pub use crate::table::Scope;
 
 pub mod first;
+mod parts;
+mod referral;
+
+pub use parts::Outgoing;
+pub use referral::Referral;
 
 /// A follower's view at one log index.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]

@@ -43,6 +43,10 @@ pub enum Feature {
     Cordons,
     /// Heartbeats say which role's parts a member runs.
     RunningRoles,
+    /// A former master tells members that have missed the change who the masters are.
+    Referrals,
+    /// A large view is sent in parts.
+    ViewParts,
 }
 
 impl Level {
@@ -56,7 +60,12 @@ impl Level {
         let since = match feature {
             Feature::Settings | Feature::NamedFields | Feature::LevelInTokens => 2,
             Feature::Claims | Feature::SharedTokens => 3,
-            Feature::Config | Feature::Probes | Feature::Cordons | Feature::RunningRoles => 4,
+            Feature::Config
+            | Feature::Probes
+            | Feature::Cordons
+            | Feature::RunningRoles
+            | Feature::Referrals
+            | Feature::ViewParts => 4,
         };
         self.0 >= since
     }

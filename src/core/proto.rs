@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use crate::command::{Command, Outcome, RequestId};
 use crate::delta::{Beacon, Delta};
 use crate::error_code::{AnyCode, Code};
-use crate::follow::{self, Scope, View};
+use crate::follow::{self, Referral, Scope, View};
 use crate::id::{Cid, ClusterId, Incarnation, NodeId};
 use crate::level::{Feature, Level, Program};
 use crate::member::{Member, MemberSpec};
-use crate::pin::ReplicaReport;
+use crate::pin::{ReplicaReport, SharedPin};
 use crate::role::probe::Probe;
 use crate::token::JoinToken;
 
@@ -94,6 +94,13 @@ pub enum Request {
     Program,
     /// A heartbeat with what the member has measured of itself.
     Measured(Heartbeat, Probe),
+    /// The next pins of the view that [`Response::ViewBegun`] began.
+    ViewPart {
+        /// The view's log index.
+        index: u64,
+        /// The last root that the follower has of it.
+        after: Cid,
+    },
 }
 
 /// What shows that a block is there: its bytes, hashed with a key that the one who asks has just drawn.
@@ -207,6 +214,15 @@ pub enum Response {
     Program(Program),
     /// [`Response::Snapshot`] with all that a view has.
     View(Box<View>),
+    /// A view with its first pins only; [`Request::ViewPart`] brings the others.
+    ViewBegun(Box<View>),
+    /// More pins of such a view.
+    ViewPart {
+        /// In the order of their roots.
+        pins: Vec<SharedPin>,
+        /// Whether the view is complete with them.
+        is_last: bool,
+    },
 }
 
 impl Response {
@@ -317,6 +333,8 @@ pub enum HeartbeatReply {
         /// The cluster's.
         level: Level,
     },
+    /// Who was asked is no master any more: ask these.
+    Referred(Referral),
 }
 
 /// A gossip message.

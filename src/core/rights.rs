@@ -142,6 +142,7 @@ pub fn authorise(
         | Request::Heartbeat(_)
         | Request::Measured(..)
         | Request::Feed { .. }
+        | Request::ViewPart { .. }
         | Request::Blocks { .. }
         | Request::Have { .. }
         | Request::Prove { .. }

@@ -131,6 +131,12 @@ impl Syncer {
             Input::Rescoped(scope) => self.rescope(now_ms, view, scope, out),
             Input::Delta { author, delta } => self.hear_delta(now_ms, view, author, delta, out),
             Input::Beacon(beacon) => self.hear_beacon(now_ms, view, &beacon, out),
+            Input::Referred { by, referral } => {
+                if view.take_referral(self.node, by, referral) {
+                    self.follower.note_lag(now_ms);
+                    out.push(Effect::Moved { index: view.index(), changes: None });
+                }
+            }
             Input::Answered { master, answer } => {
                 self.follower.take_answer(now_ms, view, master, answer, out);
                 self.follow(now_ms, view, out);

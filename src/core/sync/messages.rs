@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::delta::{Beacon, Change, Delta, SetHash};
-use crate::follow::{Refused, Scope, View};
+use crate::follow::{Referral, Refused, Scope, View};
 use crate::id::NodeId;
 use crate::member::Member;
 use crate::proto::{Request, Response};
@@ -95,6 +95,13 @@ pub enum Input {
     },
     /// The leader's beacon came, by gossip or in answer to a heartbeat.
     Beacon(Beacon),
+    /// A former master has answered a heartbeat.
+    Referred {
+        /// Which.
+        by: NodeId,
+        /// Whom it names.
+        referral: Referral,
+    },
     /// A member wants to know what happened. Exactly one [`Effect::Answer`] or [`Effect::AnswerWhole`] has its ticket.
     Asked {
         /// Stands for whoever waits for the answer.
