@@ -133,7 +133,8 @@ async fn settings(cluster: &LocalCluster) -> Result<()> {
     Ok(())
 }
 
-/// A master's disk is lost; a worker takes its place, and a new machine that of the worker.
+/// A master's disk is lost; a worker takes its place, and a new machine that of the worker. It is drained
+/// first: users keep some content in one copy only.
 async fn lose_a_master(cluster: &mut LocalCluster, round: u64) -> Result<()> {
     let list = cluster.members().await.map_err(plain)?;
     // Every second time it is the leader.
@@ -141,6 +142,7 @@ async fn lose_a_master(cluster: &mut LocalCluster, round: u64) -> Result<()> {
     let lost = list.items.iter().find(wanted).context("nobody to lose")?;
     let (name, number) = (lost.name.clone(), lost.node);
     let at = cluster.find(&name).context("it is none of this cluster")?;
+    say(cluster, &["node", "drain", &name]).await?;
     let begun = Instant::now();
     cluster.wipe(at).await.map_err(plain)?;
     let is_lost = |list: &NodeList| {
@@ -228,6 +230,11 @@ async fn recover(cluster: &mut LocalCluster) -> Result<()> {
     let [left, lost @ ..] = &all[..] else { return Err(anyhow!("no master runs")) };
     let numbers = masters(cluster).await?;
     let own = run_json(cluster, *left, &["node", "show"]).await?["node"].clone();
+    // Masters that were workers hold content, of which some has no other copy.
+    for at in lost {
+        command(cluster, *left, &["node", "drain", &cluster.nodes()[*at].name]).await?;
+    }
+    rest(cluster, REST_WITHIN).await.map_err(|missing| anyhow!("after the drain: {missing}"))?;
     for at in lost {
         cluster.wipe(*at).await.map_err(plain)?;
     }
@@ -295,5 +302,5 @@ async fn command(cluster: &LocalCluster, at: usize, args: &[&str]) -> Result<Str
     let ended = ended.await?;
     let (out, err) = (String::from_utf8(ended.stdout)?, String::from_utf8_lossy(&ended.stderr));
     ensure!(ended.status.success(), "ipfs-kit {}: {err}", args.join(" "));
-    Ok(if out.is_empty() { err.into_owned() } else { out })
+    Ok(if args.contains(&"json") { out } else { format!("{err}{out}") })
 }
