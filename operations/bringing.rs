@@ -1,5 +1,6 @@
 //! What a node had pinned for its own user before it belonged to a cluster becomes the cluster's. Until the cluster has
-//! committed a pin, and its copies are made from here, its root is held as before.
+//! committed a pin, and its copies are made from here, its root is held as before. The same goes for what it held in
+//! an earlier history of the cluster and the present one does not ask of it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,7 +47,8 @@ impl Operations {
         let mut told = None;
         loop {
             match self.bring_once(cluster).await {
-                Ok(None) => return,
+                Ok(None) if !self.parts.holdings.has_to_offer() => return,
+                Ok(None) => {}
                 Ok(Some(refused)) | Err(refused) => {
                     if told.as_ref() != Some(&refused.message) {
                         let (code, reason) = (&refused.code, &refused.message);

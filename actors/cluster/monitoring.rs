@@ -176,8 +176,8 @@ pub struct Monitoring {
     herald: Herald,
     measuring: bool,
     pings: u32,
-    /// A newer history of the cluster, of which a master has spoken.
-    newer: Option<Newer>,
+    /// A newer history of the cluster, and when a master spoke of it last.
+    newer: Option<(Newer, Instant)>,
 }
 
 /// A heartbeat came in, from a member or passed on by another master, perhaps with what the member has measured.

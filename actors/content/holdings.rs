@@ -99,29 +99,22 @@ impl Holdings {
         executor: Arc<dyn Executor>,
         identity: [u8; 16],
     ) -> Result<Self, WalError> {
-        let Bounds { segment_bytes, slack_records } = bounds;
-        let mut table = Table::default();
-        let mut records = 0;
-        let options = WalOptions { identity, segment_bytes, max_batch_bytes: BATCH_BYTES_MAX };
-        let mut unreadable = 0u64;
-        let (wal, recovery) = Wal::open(disk, DIR, options, &mut |record: Replayed<'_>| {
-            records += 1;
-            match Entry::read(&record) {
-                Some(entry) => table.apply(entry),
-                // Written by a newer program; what it says of a root is fetched or released again.
-                None => unreadable += 1,
-            }
-            Ok::<(), WalError>(())
-        })?;
-        if unreadable > 0 {
-            tracing::warn!(unreadable, "records of held roots were skipped");
-        }
-        if let Some(CutTail { segment, offset }) = recovery.cut {
-            // What it said of a root is found out again: the tracker compares with what is asked.
-            tracing::warn!(segment, offset, "cut the end off the records of held roots");
-        }
-        let inner = Arc::new(Mutex::new(Inner { wal, table, records, slack_records }));
+        let inner = Arc::new(Mutex::new(Inner::open(bounds, disk, identity)?));
         Ok(Self { executor, inner, waiting: Arc::default(), failure: Arc::default() })
+    }
+
+    /// Marks every assignment in a stopped node's folder as one of an earlier history; durable on return.
+    pub fn leave_history(disk: Arc<dyn Disk>, identity: [u8; 16]) -> Result<(), WalError> {
+        let mut inner = Inner::open(BOUNDS, disk, identity)?;
+        for held in inner.table.assigned().collect::<Vec<_>>() {
+            inner.table.apply(Entry::Held(Held { granted: Held::FORMER, ..held }));
+        }
+        inner.rewrite()
+    }
+
+    /// Whether there are own pins, or roots of an earlier history that may become some.
+    pub fn has_to_offer(&self) -> bool {
+        lock(&self.inner).table.has_to_offer()
     }
 
     /// Everything held for the cluster, in order, after everything that was said before this call.
@@ -250,6 +243,31 @@ struct Writing {
 }
 
 impl Inner {
+    fn open(bounds: Bounds, disk: Arc<dyn Disk>, identity: [u8; 16]) -> Result<Self, WalError> {
+        let Bounds { segment_bytes, slack_records } = bounds;
+        let mut table = Table::default();
+        let mut records = 0;
+        let options = WalOptions { identity, segment_bytes, max_batch_bytes: BATCH_BYTES_MAX };
+        let mut unreadable = 0u64;
+        let (wal, recovery) = Wal::open(disk, DIR, options, &mut |record: Replayed<'_>| {
+            records += 1;
+            match Entry::read(&record) {
+                Some(entry) => table.apply(entry),
+                // Written by a newer program; what it says of a root is fetched or released again.
+                None => unreadable += 1,
+            }
+            Ok::<(), WalError>(())
+        })?;
+        if unreadable > 0 {
+            tracing::warn!(unreadable, "records of held roots were skipped");
+        }
+        if let Some(CutTail { segment, offset }) = recovery.cut {
+            // What it said of a root is found out again: the tracker compares with what is asked.
+            tracing::warn!(segment, offset, "cut the end off the records of held roots");
+        }
+        Ok(Self { wal, table, records, slack_records })
+    }
+
     fn take_turns(&mut self, waiting: &Mutex<Waiting>, failure: &OnceLock<String>) {
         loop {
             let turns = lock(waiting).next_turns();
@@ -268,8 +286,8 @@ impl Inner {
                         // Whoever asked may be gone.
                         if matches!(entry, Entry::Held(_)) && whole.is_none() && now.is_none() {
                             let _ = written.send(Err(format!("{root} is not held")));
-                        } else if entry.changes(now) {
-                            ahead.insert(root.clone(), entry.leaves());
+                        } else if let Some(entry) = entry.over(now) {
+                            ahead.insert(entry.cid().clone(), entry.leaves());
                             batch.push(Writing { entry, written, _whole: whole });
                         } else {
                             let _ = written.send(Ok(()));

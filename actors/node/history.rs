@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use ipfs_kit_core::id::PeerKey;
-use ipfs_kit_core::member::{Member, Role};
+use ipfs_kit_core::member::{Member, RaftStanding, Role};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_store::checkpoint::{Checkpoints, Damaged};
 use ipfs_kit_store::disk::{Disk, DiskError, ListedKind, join};
@@ -15,6 +15,7 @@ use ipfs_kit_store::raft_log::{Position, RaftLog, RaftLogOptions};
 use ipfs_kit_store::wal::WalOptions;
 
 use crate::consensus::{self, RecoveryError, Replayed};
+use crate::content::holdings::Holdings;
 use crate::node::journal::{self, JournalError, raft_dir};
 use crate::node::settings::{Membership, Newer};
 use crate::node::world::StartError;
@@ -96,25 +97,31 @@ pub fn begin(
 
 /// Has the node go over to a newer history. It takes what it holds along, and of Raft nothing: a master becomes a
 /// worker.
-pub fn follow(disk: &dyn Disk, newer: Newer) -> Result<(), HistoryError> {
-    let Some(membership) = journal::load_membership(disk)? else { return Ok(()) };
+pub fn follow(disk: &Arc<dyn Disk>, newer: Newer) -> Result<(), HistoryError> {
+    let Some(membership) = journal::load_membership(&**disk)? else { return Ok(()) };
     if membership.epoch >= newer.epoch {
         return Ok(());
     }
-    let view = journal::load_view(disk);
+    let view = journal::load_view(&**disk);
     let of_view = view.iter().flat_map(|view| view.members().values());
-    // The view is newer, but it may lack addresses at which a member was reached.
-    let known: Vec<Member> = of_view.chain(&membership.members).cloned().collect();
-    let find = |node| known.iter().find(|member| member.id == node).cloned();
-    let own = find(membership.node).map(|mut own| {
+    // The membership is saved at every change of the masters; a master's view may be very old.
+    let known: Vec<&Member> = membership.members.iter().chain(of_view).collect();
+    let find = |node| known.iter().copied().find(|member| member.id == node).cloned();
+    let (mut master, mut own) = (find(newer.by), find(membership.node));
+    if let Some(master) = &mut master {
+        master.spec.role = Role::Master;
+    }
+    if let Some(own) = &mut own {
+        own.raft = RaftStanding::None;
         if own.spec.role == Role::Master {
             own.spec.role = Role::Worker;
         }
-        own
-    });
-    let members = find(newer.by).into_iter().chain(own).collect();
+        Holdings::leave_history(Arc::clone(disk), identity_of(&own.spec.key))
+            .map_err(StartError::from)?;
+    }
+    let members = master.into_iter().chain(own).collect();
     let followed = Membership { epoch: newer.epoch, founder: false, members, ..membership };
-    Ok(journal::save_membership(disk, &followed)?)
+    Ok(journal::save_membership(&**disk, &followed)?)
 }
 
 /// Removes all files below a folder, which need not exist.

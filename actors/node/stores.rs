@@ -97,7 +97,9 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
     }
     let taken = journal::load_role(&**disk)?;
     let scope = scope_of(membership.node, taken.map_or(settings.spec.role, |taken| taken.role));
-    let known = journal.load_view().filter(|view| view.scope() == scope);
+    // A view that has lost trust in itself has no epoch, and still knows the members.
+    let is_of_use = |view: &View| view.scope() == scope && [0, epoch].contains(&view.epoch());
+    let known = journal.load_view().filter(is_of_use);
     let view = match known {
         Some(view) if knows(&view, membership) => view,
         // What is remembered of the masters is newer than the view: a snapshot will replace it.

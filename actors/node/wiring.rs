@@ -150,7 +150,7 @@ pub(super) fn wire(
             .child(consensus_spec(role.read(|role| *role), &part.consensus));
     }
     root = root.child(roles::role_spec(role.read(|role| *role), &role_deps));
-    if let Some(part) = part.as_ref().filter(|_| stores.holdings.has_own()) {
+    if let Some(part) = part.as_ref().filter(|_| stores.holdings.has_to_offer()) {
         root = root.child(Arc::clone(&service).bringing(&part.cluster));
     }
     let handle = Arc::clone(&service).handle();

@@ -12,6 +12,9 @@ mod tests;
 /// How long a master has to have run for the leader that it hears to be more than others who came back with it.
 const SETTLED_MS: u64 = 60_000;
 
+/// How long word of a newer history counts. Its master repeats it at every dial, unless it was stopped as a mistake.
+const HEARD_MS_MAX: u64 = 20_000;
+
 /// What a member knows when it hears of a newer history.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts {
@@ -21,6 +24,8 @@ pub struct Facts {
     pub raft: RaftStanding,
     /// How long ago a leader of its own history answered it last; `None`: not in this run.
     pub led_ms_ago: Option<u64>,
+    /// How long ago it heard of the newer history last.
+    pub heard_ms_ago: u64,
     /// How long it has been running.
     pub up_ms: u64,
     /// How long a session lives without an answer.
@@ -44,6 +49,7 @@ pub fn judge(facts: &Facts) -> Verdict {
     let is_led = facts.led_ms_ago.unwrap_or(facts.up_ms) < facts.lease_ms;
     let is_master = facts.role == Role::Master || facts.raft != RaftStanding::None;
     match (is_master, is_led) {
+        _ if facts.heard_ms_ago > HEARD_MS_MAX => Verdict::Stay,
         (true, true) if facts.up_ms >= SETTLED_MS => Verdict::Stay,
         (true, _) => Verdict::Stop,
         (false, true) => Verdict::Stay,

@@ -106,8 +106,11 @@ impl Remains {
         let node = place.membership.node;
         let has = place.state()?.ok_or(RecoverError::NoMaster { node })?;
         let own = has.state.members().get(&node);
-        if !own.is_some_and(|own| own.spec.role == Role::Master && own.raft == RaftStanding::Voter)
-        {
+        // With or without a vote: the end of its log may have a change that never took effect. But the log of a
+        // former master ends before its demotion.
+        let is_master = own.is_some_and(|own| own.spec.role == Role::Master);
+        let taken = journal::load_role(&*place.disk)?;
+        if !is_master || taken.is_some_and(|taken| taken.role != Role::Master) {
             return Err(RecoverError::NoMaster { node }.into());
         }
         Ok(Self { place, has })
@@ -123,9 +126,9 @@ impl Remains {
         &self.has
     }
 
-    /// The other masters that vote.
+    /// The other masters, also those on their way into Raft or out of it: Raft may still count their votes.
     pub fn others(&self) -> Vec<&Member> {
-        let votes = |m: &&Member| m.raft == RaftStanding::Voter && m.id != self.node();
+        let votes = |m: &&Member| m.raft != RaftStanding::None && m.id != self.node();
         self.has.state.members().values().filter(votes).collect()
     }
 
@@ -133,7 +136,9 @@ impl Remains {
     pub fn go_on(self) -> Result<u64, EngineError> {
         let Self { place, has: Replayed { mut state, term, .. } } = self;
         let node = place.membership.node;
-        state.go_on_with(node).map_err(|_| RecoverError::NoMaster { node })?;
+        state
+            .go_on_with(node, SystemClock.wall_ms())
+            .map_err(|_| RecoverError::NoMaster { node })?;
         let epoch = state.epoch();
         let members = state.members().get(&node).cloned().into_iter().collect();
         let membership = Membership { epoch, founder: false, members, ..place.membership };
@@ -154,9 +159,12 @@ pub fn restore(settings: &Settings, mut state: ClusterState) -> Result<LeftBehin
         None if !founder => return Err(RecoverError::NoMaster { node }.into()),
         None => {}
         Some(Replayed { state: now, .. }) => {
-            // Restored before, or founded and not used yet: nothing is lost.
+            // Founded and not used yet, or restored from this backup and never started: nothing is lost.
             let (members, pins) = (now.members().len(), now.pins().len());
-            if members > 1 || !now.pins().keys().all(|cid| state.pins().contains_key(&cid)) {
+            let is_restored = now.epoch() > state.epoch()
+                && now.index() == state.index() + 1
+                && now.pins().keys().eq(state.pins().keys());
+            if members > 1 || (pins > 0 && !is_restored) {
                 return Err(RecoverError::InUse { members, pins }.into());
             }
         }
@@ -177,7 +185,7 @@ pub fn rejoin(settings: &Settings) -> Result<Newer, EngineError> {
     let place = Place::open(settings)?;
     let newer = journal::load_newer(&*place.disk)?.ok_or(RecoverError::NothingNewer)?;
     remove_join_token(&settings.folder)?;
-    history::follow(&*place.disk, newer).map_err(RecoverError::from)?;
+    history::follow(&place.disk, newer).map_err(RecoverError::from)?;
     Ok(newer)
 }
 
@@ -194,7 +202,7 @@ impl Running {
         self.front.leave().await;
         let disk = Arc::clone(self.lock.disk());
         // Behind whatever the run that has ended still had to write.
-        let follow = move || history::follow(&*disk, newer);
+        let follow = move || history::follow(&disk, newer);
         let followed = work(&*executor, WorkLane::Files, follow).await;
         let dropped = |_| EngineError::Threads(std::io::Error::other("a thread has ended"));
         Ok(followed.map_err(dropped)?.map_err(RecoverError::from)?)

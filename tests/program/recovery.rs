@@ -165,3 +165,37 @@ async fn one_master_goes_on_and_the_workers_follow_with_what_they_hold() {
     assert_eq!(second.says(&["cat", &new]).await, "content of new");
     second.works("after another master was lost").await;
 }
+
+#[tokio::test]
+async fn content_that_the_last_master_never_heard_of_is_pinned_again() {
+    let place = Place::new();
+    let [first, second, third] = masters(&place).await;
+    let worker = place.worker("w", &first).await;
+    let known = add(&worker, &place, "known", &["--replicas", "1"]).await;
+    third.until(&["pin", "status", &known], |pin| pin["replicas_live"] == 1).await;
+    let left = third.stopped().await;
+    let late = add(&worker, &place, "late", &["--replicas", "1", "--on", "n4"]).await;
+    first.kill().await;
+    second.kill().await;
+
+    let recovered = kit(&left, &["cluster", "recover", "--yes"], &[]).await;
+    assert!(recovered.status.success(), "{recovered:?}");
+    let master = Node::up(&left, &[]).await;
+    let is_kept = |pin: &Value| pin["name"] == "recovered" && pin["replicas_live"] != 0;
+    master.until(&["pin", "status", &late], is_kept).await;
+    assert_eq!(master.says(&["cat", &late]).await, "content of late");
+    assert_eq!(master.json(&["pin", "status", &known]).await["name"], "known");
+}
+
+#[tokio::test]
+async fn a_backup_does_not_replace_what_was_claimed_since() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let cid = add(&master, &place, "kept", &["--expire", "1h"]).await;
+    let file = place.path("cluster.backup");
+    master.says(&["cluster", "backup", file.to_str().unwrap()]).await;
+    master.says(&["pin", "add", &cid, "--name", "for ever"]).await;
+    let ended =
+        kit(&master.stopped().await, &["cluster", "restore", file.to_str().unwrap()], &[]).await;
+    ended.refused(8, "E_CONFLICT", &["is in use"]);
+}

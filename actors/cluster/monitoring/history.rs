@@ -3,6 +3,7 @@
 use actix::Handler;
 use ipfs_kit_core::follow::View;
 use ipfs_kit_core::history::{self, Facts, Verdict};
+use tokio::time::Instant;
 
 use super::{Expelled, Monitoring};
 use crate::node::settings::Newer;
@@ -11,7 +12,7 @@ use crate::supervision::Ctx;
 impl Monitoring {
     /// Whether to leave this history for the newer one that a master has spoken of.
     pub(super) fn judge_history(&self) {
-        let Some(newer) = self.newer else { return };
+        let Some((newer, heard)) = self.newer else { return };
         let own = self.deps.node;
         let place = |view: &View| view.members().get(&own).map(|m| (m.spec.role, m.raft));
         let Some((role, raft)) = self.deps.view.read(place) else { return };
@@ -20,6 +21,7 @@ impl Monitoring {
             role,
             raft,
             led_ms_ago: led.map(|at| at.elapsed().as_millis() as u64),
+            heard_ms_ago: heard.elapsed().as_millis() as u64,
             up_ms: self.deps.since.elapsed().as_millis() as u64,
             lease_ms: self.deps.failure.lease_ms,
         });
@@ -35,7 +37,7 @@ impl Handler<Newer> for Monitoring {
     type Result = ();
 
     fn handle(&mut self, newer: Newer, _: &mut Ctx<Self>) {
-        self.newer = Some(newer);
+        self.newer = Some((newer, Instant::now()));
         self.judge_history();
     }
 }

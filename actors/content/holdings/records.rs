@@ -22,6 +22,9 @@ const LABEL_BYTES_MAX: usize = 256 * 1024;
 /// cluster's first assignment is a later log index.
 const OWN: u64 = 0;
 
+/// The name of what was held for an earlier history of the cluster and is unknown to the present one.
+const RECOVERED: &str = "recovered";
+
 /// What is remembered of a node's own pin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Label {
@@ -74,9 +77,19 @@ impl Entry {
         }
     }
 
-    /// Whether there is something to write, with the root held for `now` before.
-    pub fn changes(&self, now: Option<u64>) -> bool {
-        !matches!(self, Self::Disowned(_)) || now == Some(OWN)
+    /// What there is to write, with the root held for `now` before.
+    ///
+    /// A history that lets go of what an earlier one had assigned may never have heard of it, and this may be the only
+    /// copy. It becomes an own pin, and so is offered to the cluster.
+    pub fn over(self, now: Option<u64>) -> Option<Self> {
+        match (self, now) {
+            (Self::Released(cid), Some(Held::FORMER)) => {
+                Some(Self::Own(cid, Label { name: RECOVERED.into(), ..Label::default() }))
+            }
+            (Self::Released(_), Some(OWN)) => None,
+            (Self::Disowned(_), now) if now != Some(OWN) => None,
+            (entry, _) => Some(entry),
+        }
     }
 
     /// About how many bytes its label takes.
@@ -159,6 +172,11 @@ impl Table {
     pub fn assigned(&self) -> impl Iterator<Item = Held> {
         let assigned = self.held.iter().filter(|(_, granted)| **granted != OWN);
         assigned.map(|(cid, granted)| Held { cid: cid.clone(), granted: *granted })
+    }
+
+    /// Whether something is an own pin, or may become one.
+    pub fn has_to_offer(&self) -> bool {
+        self.held.values().any(|granted| matches!(*granted, OWN | Held::FORMER))
     }
 
     /// What this node's own user has pinned, by root.

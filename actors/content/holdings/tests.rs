@@ -73,8 +73,8 @@ impl Subject for Roots {
             next.remove(&root);
             now(open.release(&root))
         } else {
-            next.insert(root.clone(), self.steps);
-            now(open.hold(self.steps, whole(&root)))
+            next.insert(root.clone(), Held::ENDED + self.steps);
+            now(open.hold(Held::ENDED + self.steps, whole(&root)))
         };
         match &done {
             Ok(()) => self.before = std::mem::replace(&mut self.held, next),
@@ -173,14 +173,14 @@ fn waiting() -> (Arc<Later>, Holdings) {
 #[test]
 fn whoever_asks_hears_of_everything_that_was_said_before() {
     let (later, open) = waiting();
-    let first = open.hold(1, whole(&cid(1)));
-    let _nobody_waits = open.hold(1, whole(&cid(2)));
+    let first = open.hold(5, whole(&cid(1)));
+    let _nobody_waits = open.hold(5, whole(&cid(2)));
     drop(open.release(&cid(1)));
     let held = open.assigned();
-    let _said_later = open.hold(1, whole(&cid(3)));
+    let _said_later = open.hold(5, whole(&cid(3)));
     later.run_all();
     assert_eq!(now(first), Ok(()));
-    assert_eq!(now(held), Ok(vec![Held { cid: cid(2), granted: 1 }]));
+    assert_eq!(now(held), Ok(vec![Held { cid: cid(2), granted: 5 }]));
     assert_eq!(open.roots(), [cid(2), cid(3)]);
 }
 
@@ -209,7 +209,7 @@ fn a_root_is_guarded_until_its_record_is_in_the_set() {
     let guards = Guards::new(blocks);
     let root = cid(1).to_cid();
     let (later, open) = waiting();
-    drop(open.hold(1, guards.guard(root).imported(&Flights::default().begin())));
+    drop(open.hold(5, guards.guard(root).imported(&Flights::default().begin())));
     assert_eq!(guards.roots(), [root]);
     later.run_all();
     assert_eq!((guards.roots(), open.roots()), (vec![], vec![cid(1)]));
@@ -252,7 +252,7 @@ fn own_pins_keep_their_labels_and_are_apart_from_assignments() {
             (wanted.clone(), Assigned::clone(&assigned))
         );
         assert_eq!(now(holdings.own(Some(cid(0)), "3".into(), 9)).unwrap(), [wanted[1].clone()]);
-        now(holdings.hold(round + 1, whole(&cid(50)))).unwrap();
+        now(holdings.hold(round + 5, whole(&cid(50)))).unwrap();
         now(holdings.release(&cid(50))).unwrap();
     }
 }

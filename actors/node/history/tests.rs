@@ -50,7 +50,7 @@ fn founded(seed: u64) -> (SimDisk, Membership) {
 fn recover(disk: &Arc<dyn Disk>) -> Result<(), HistoryError> {
     let membership = journal::load_membership(&**disk)?.unwrap();
     let Replayed { mut state, term, .. } = read_state(disk, &KEY, &membership)?.unwrap();
-    state.go_on_with(membership.node).unwrap();
+    state.go_on_with(membership.node, 0).unwrap();
     let next = Membership { epoch: state.epoch(), founder: false, ..membership };
     begin(disk, &KEY, &state, term + 1, &next)
 }
@@ -109,12 +109,12 @@ fn an_interrupted_beginning_leaves_the_old_history_or_the_new_one_and_can_be_rep
 fn who_goes_over_knows_the_master_and_has_nothing_of_raft() {
     let (sim, membership) = founded(3);
     let disk: Arc<dyn Disk> = Arc::new(sim);
-    follow(&*disk, Newer { epoch: 7, by: membership.node }).unwrap();
+    follow(&disk, Newer { epoch: 7, by: membership.node }).unwrap();
     let now = journal::load_membership(&*disk).unwrap().unwrap();
     assert_eq!((now.epoch, now.node, now.founder), (7, membership.node, false));
     assert!(now.members.iter().any(|member| member.spec.role == Role::Worker));
     assert!(read_state(&disk, &KEY, &now).unwrap().is_none());
     // An older one is nothing to go over to.
-    follow(&*disk, Newer { epoch: 6, by: membership.node }).unwrap();
+    follow(&disk, Newer { epoch: 6, by: membership.node }).unwrap();
     assert_eq!(journal::load_membership(&*disk).unwrap().unwrap(), now);
 }

@@ -6,7 +6,7 @@ const LEASE_MS: u64 = 10_000;
 
 fn judged(role: Role, led_ms_ago: Option<u64>, up_ms: u64) -> Verdict {
     let raft = if role == Role::Master { RaftStanding::Voter } else { RaftStanding::None };
-    judge(&Facts { role, raft, led_ms_ago, up_ms, lease_ms: LEASE_MS })
+    judge(&Facts { role, raft, led_ms_ago, heard_ms_ago: 0, up_ms, lease_ms: LEASE_MS })
 }
 
 #[test]
@@ -37,8 +37,19 @@ fn a_worker_that_is_still_leaving_raft_counts_as_a_master() {
         role: Role::Worker,
         raft: RaftStanding::Learner,
         led_ms_ago: None,
+        heard_ms_ago: 0,
         up_ms: 90_000,
         lease_ms: LEASE_MS,
     };
     assert_eq!(judge(&facts), Verdict::Stop);
+}
+
+#[test]
+fn a_recovery_that_was_stopped_long_ago_moves_nobody_at_the_next_outage() {
+    for (role, raft) in [(Role::Worker, RaftStanding::None), (Role::Master, RaftStanding::Voter)] {
+        let (led_ms_ago, heard_ms_ago) = (Some(LEASE_MS), 600_000);
+        let facts =
+            Facts { role, raft, led_ms_ago, heard_ms_ago, up_ms: 900_000, lease_ms: LEASE_MS };
+        assert_eq!(judge(&facts), Verdict::Stay);
+    }
 }

@@ -206,7 +206,8 @@ fn act(
         }
         (want, Local::Recording { again_ms: due_ms }) => {
             if *due_ms <= now_ms {
-                let granted = if let Want::Held(desire) = want { desire.granted } else { 0 };
+                let granted =
+                    if let Want::Held(desire) = want { desire.granted } else { Held::ENDED };
                 out.push(Effect::Record(Held { cid: cid.clone(), granted }));
                 *due_ms = again_ms;
             }

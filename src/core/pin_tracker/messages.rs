@@ -113,8 +113,16 @@ pub enum FailureClass {
 pub struct Held {
     /// The root.
     pub cid: Cid,
-    /// The newest assignment that it was recorded under; 0: none.
+    /// The newest assignment that it was recorded under, or one of the two stand-ins.
     pub granted: u64,
+}
+
+// No pin is assigned by the entries with which a log begins.
+impl Held {
+    /// In place of an assignment of an earlier history, whose log indexes mean nothing now.
+    pub const FORMER: u64 = 1;
+    /// In place of an assignment that ended while its record was being written.
+    pub const ENDED: u64 = 2;
 }
 
 /// What became of blocks that were fetched together.

@@ -52,13 +52,15 @@ impl ClusterState {
     /// Begins a new history in which one master goes on alone. The other masters stay members, as workers: what they
     /// hold still counts, and they are made masters again when they have come back.
     ///
+    /// The history is numbered by the time: two masters that were both told to go on must not pass for one cluster.
+    ///
     /// # Errors
     /// It is no member.
-    pub fn go_on_with(&mut self, master: NodeId) -> Result<(), Refusal> {
+    pub fn go_on_with(&mut self, master: NodeId, now_ms: u64) -> Result<(), Refusal> {
         if !self.members.contains_key(&master) {
             return Err(Refusal::UnknownNode { node: master });
         }
-        self.begin_history(self.epoch + 1);
+        self.begin_history(now_ms.max(self.epoch + 1));
         let members: Vec<Member> = self.members.values().cloned().collect();
         for mut member in members {
             if member.id == master {

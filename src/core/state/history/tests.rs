@@ -27,7 +27,7 @@ fn one_master_goes_on_and_what_the_others_hold_still_counts() {
     world.pin(1, (1, 2), &[2, others[0].0]);
     let before = world.state.clone();
     let state = &mut world.state;
-    state.go_on_with(others[1]).unwrap();
+    state.go_on_with(others[1], 0).unwrap();
     is_sound(state);
     assert_eq!((state.epoch(), state.index()), (before.epoch() + 1, before.index() + 1));
     let role = |node: NodeId| (state.members()[&node].spec.role, state.members()[&node].raft);
@@ -37,7 +37,10 @@ fn one_master_goes_on_and_what_the_others_hold_still_counts() {
     }
     assert_eq!(state.pins()[&cid(1)], before.pins()[&cid(1)]);
     assert!(state.tokens().is_empty(), "tokens of the old history admit nobody");
-    assert!(state.go_on_with(NodeId(77)).is_err());
+    assert!(state.go_on_with(NodeId(77), 0).is_err());
+    let mut rival = before;
+    rival.go_on_with(others[0], 5_000).unwrap();
+    assert!(rival.epoch() > state.epoch(), "a second recovery is another history");
 }
 
 #[test]
