@@ -11,6 +11,7 @@ use ipfs_kit::cli::local_cluster::{Addresses, LocalCluster, Timing};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
 use ipfs_kit_core::ops::{NodeInfo, NodeList};
+use ipfs_kit_core::setting::config::{NONE, master_floors};
 use serde_json::Value;
 use tokio::process::Command;
 use tokio::time::Instant;
@@ -117,6 +118,9 @@ async fn change_all(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
 }
 
 async fn settings(cluster: &LocalCluster) -> Result<()> {
+    for floor in master_floors() {
+        say(cluster, &["cluster", "config", "set", floor, NONE]).await?;
+    }
     let after = format!("{}s", REPLACE_AFTER.as_secs());
     say(cluster, &["role", "policy", "set", "--replace-after", &after, "--cooldown", &after])
         .await?;

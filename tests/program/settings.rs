@@ -1,5 +1,6 @@
 //! What holds for the whole cluster: its configuration, and masters that are replaced.
 
+use ipfs_kit_core::setting::config::{NONE, master_floors};
 use serde_json::Value;
 
 use super::harness::Place;
@@ -59,6 +60,10 @@ async fn a_master_that_is_lost_for_good_is_replaced_by_a_worker() {
     second.until(&["node", "ls"], three_vote).await;
     second.until(&["cluster", "config", "get"], |info| info["revision"] == 1).await;
     second.says(&["cluster", "config", "set", "members.repair_grace", "0s"]).await;
+    // However busy this machine is.
+    for floor in master_floors() {
+        second.says(&["cluster", "config", "set", floor, NONE]).await;
+    }
     second.says(&["role", "policy", "set", "--replace-after", "1s"]).await;
 
     let lost = master.json(&["node", "show"]).await["node"].clone();

@@ -7,6 +7,7 @@ use ipfs_kit_core::ops::{
     ClusterConfigSet, ConfigSetRequest, NodeInfo, NodeList, Nothing, RolesDecided,
 };
 use ipfs_kit_core::role::decision::Why;
+use ipfs_kit_core::setting::config::{NONE, master_floors};
 use tokio::time::Instant;
 
 use super::{CliError, LocalCluster, Report, SHAPE, Story};
@@ -19,7 +20,10 @@ pub(super) async fn lose_a_master_for_good(
     cluster: &mut LocalCluster,
     report: &mut Report,
 ) -> Result<(), CliError> {
-    let values = [("masters.replace_after".to_owned(), REPLACE_AFTER.to_owned())].into();
+    // All nodes share one machine: if it is slow or small, that must not keep every worker from the role.
+    let floors = master_floors().map(|floor| (floor, NONE));
+    let values = floors.chain([("masters.replace_after", REPLACE_AFTER)]);
+    let values = values.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
     let request = ConfigSetRequest { values, base: None };
     cluster.any_master()?.run::<ClusterConfigSet>(&request).await?;
     let list = cluster.members().await?;

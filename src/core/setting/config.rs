@@ -204,6 +204,11 @@ pub static KEYS: &[KeyInfo] = &[
     },
 ];
 
+/// The names of a master's floors.
+pub fn master_floors() -> impl Iterator<Item = &'static str> {
+    KEYS.iter().map(|info| info.name).filter(|name| name.starts_with("floors.master."))
+}
+
 /// The entry of that name.
 pub fn find(name: &str) -> Option<&'static KeyInfo> {
     KEYS.iter().find(|info| info.name == name)
