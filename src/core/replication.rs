@@ -209,7 +209,7 @@ impl Planner {
         if member.is_some_and(|member| member.liveness == Liveness::Draining) {
             if self.leaving.insert(node) {
                 // No index says what was added through it.
-                self.scans.request_all();
+                self.look_at_all();
             }
         } else {
             self.sources.remove(&node);
@@ -296,7 +296,7 @@ impl Planner {
         let before = self.sources.len();
         self.sources.retain(|node, needs| needs != cid || Some(*node) == source);
         if self.sources.len() < before {
-            self.scans.request_all();
+            self.look_at_all();
         }
         if let Some(node) = source.filter(|node| self.leaving.contains(node)) {
             self.sources.insert(node, cid.clone());
