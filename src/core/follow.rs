@@ -130,8 +130,7 @@ impl View {
         }
     }
 
-    /// Moves forward. A delta that overlaps what is known already is refused: its hash holds for the whole
-    /// range only, and the masters send ranges that begin where the follower is.
+    /// Moves forward. A delta that overlaps what is known already is refused; see [`View::trim`].
     pub fn apply(&mut self, delta: &Delta) -> Result<(), Refused> {
         self.check_range(delta)?;
         let hash = delta.changes.iter().fold(self.hash, |hash, change| change.fold(hash));
@@ -140,6 +139,23 @@ impl View {
         }
         self.advance(delta);
         Ok(())
+    }
+
+    /// Cuts off what this view has of a delta already: gossip and the feed do not end their ranges at the same entries.
+    /// Changes carry no index, but the set's hash is a sum, so it tells how many of the last ones are missing here.
+    pub fn trim(&self, delta: &mut Delta) {
+        if !matches!(self.check_range(delta), Err(Refused::Overlap { .. })) {
+            return;
+        }
+        let (mut hash, mut known) = (self.hash, delta.changes.len());
+        while hash != delta.hash && known > 0 {
+            known -= 1;
+            hash = delta.changes[known].fold(hash);
+        }
+        if hash == delta.hash {
+            delta.changes.drain(..known);
+            delta.from = self.index + 1;
+        }
     }
 
     /// Moves forward by what a master's own state has just become, which has hashed every item already.

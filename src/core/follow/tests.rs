@@ -3,8 +3,9 @@
 use super::*;
 use crate::codec::{self, Kind};
 use crate::command::Op;
-use crate::fixture::{World, cid};
+use crate::fixture::{World, cid, member};
 use crate::id::NodeId;
+use crate::member::Role;
 use crate::pin::ReplicaState;
 use crate::proto::Response;
 use crate::table::Edit;
@@ -176,4 +177,40 @@ fn followers_take_the_level_and_a_snapshot_of_each_level_reads_back() {
     assert_eq!((view.level(), world.state.level()), (Level::KNOWN, Level::KNOWN));
     assert!(reads_back(&view));
     assert!(matches!(world.run(raise), crate::command::Outcome::Refused(_)), "it only rises");
+}
+
+#[test]
+fn the_rest_of_a_delta_is_taken_wherever_the_view_stands_in_it() {
+    let mut world = World::with_workers(2);
+    let mut merged = delta(&mut world, pin(1, 2));
+    let mut views = Vec::new();
+    for op in [pin(2, 3), Op::Expire, pin(1, 3), pin(3, 2), Op::Expire] {
+        views.push(View::of(&world.state, HOLDER));
+        let next = delta(&mut world, op);
+        merged =
+            Delta { from: merged.from, changes: [merged.changes, next.changes].concat(), ..next };
+    }
+    for mut view in views {
+        let mut forged = Delta { hash: SetHash::default(), ..merged.clone() };
+        view.trim(&mut forged);
+        assert!(view.apply(&forged).is_err());
+        let mut rest = merged.clone();
+        view.trim(&mut rest);
+        view.apply(&rest).unwrap();
+        assert_eq!(view, View::of(&world.state, HOLDER));
+    }
+}
+
+#[test]
+fn only_who_is_taken_for_a_master_may_name_new_ones() {
+    let mut view = View::of(&World::with_workers(2).state, HOLDER);
+    let (own, master, worker) = (NodeId(2), NodeId(1), NodeId(3));
+    let now = view.index();
+    let naming =
+        |node: NodeId, index| Referral { index, masters: vec![member(node.0, Role::Master)] };
+    assert!(!view.take_referral(own, worker, naming(worker, now + 1)), "it names itself");
+    assert!(!view.take_referral(own, master, naming(worker, now)), "it knows no better");
+    assert!(!view.take_referral(own, master, naming(own, now + 1)), "that is for the log");
+    assert!(view.take_referral(own, master, naming(worker, now + 1)));
+    assert_eq!(view.members()[&worker].spec.role, Role::Master);
 }

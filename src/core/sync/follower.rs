@@ -306,9 +306,10 @@ impl Follower {
         &mut self,
         now_ms: u64,
         view: &mut View,
-        delta: Delta,
+        mut delta: Delta,
         out: &mut Vec<Effect>,
     ) -> Step {
+        view.trim(&mut delta);
         match view.apply(&delta) {
             Ok(()) => {
                 let changes = Some(Arc::new(delta.changes));
