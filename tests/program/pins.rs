@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 
-use super::harness::{Node, Place, http_post};
+use super::harness::{Place, http_post};
 
 #[tokio::test]
 async fn a_pin_without_a_number_promises_no_less_because_a_member_is_away() {
     let place = Place::new();
     let master = place.master("m").await;
-    let folder = master.stopped().await;
-    let master = Node::up(&folder, &[("IPFS_KIT_CLUSTER_REPAIR_GRACE", "1s")]).await;
+    master.until(&["cluster", "config", "get"], |info| info["revision"] == 1).await;
+    master.says(&["cluster", "config", "set", "members.repair_grace", "1s"]).await;
     let worker = place.worker("w", &master).await;
     master.until(&["node", "ls"], |list| list.as_array().is_some_and(|l| l.len() == 2)).await;
     let block = place.file("block", "kept twice, or not at all");
