@@ -14,6 +14,8 @@ use crate::program::{Node, Program, leader_and_other};
 use crate::sample;
 
 const BULK: u64 = 100_000;
+/// Pins of content that nobody has.
+const MISSING: u64 = 1_000_000;
 const BLOCK_BYTES: u64 = 100;
 /// Of each pin.
 const COPIES: u64 = 2;
@@ -41,10 +43,13 @@ impl<'a> Crowd<'a> {
         Ok(Self { nodes, leader, place: place.to_owned() })
     }
 
-    /// The CIDs of so many new blocks that one member has, in a file.
-    fn blocks(&self, seed: u64, count: u64) -> Result<PathBuf> {
+    /// The CIDs of so many new DAGs of `blocks` each that one member has, in a file.
+    fn roots(&self, seed: u64, count: u64, blocks: u64) -> Result<PathBuf> {
         let (folder, file) = (self.place.join("blocks"), self.place.join(format!("cids-{seed}")));
-        sample::folder(&folder, seed, count, BLOCK_BYTES)?;
+        match blocks - 1 {
+            0 => sample::folder(&folder, seed, count, BLOCK_BYTES)?,
+            each => sample::folders(&folder, seed, count * each, each, BLOCK_BYTES)?,
+        }
         let path = folder.to_str().context("the temporary folder has no name in UTF-8")?;
         // Not where the pins are asked for: that one would keep its own blocks until others have them.
         let root = self.nodes[3].run(&["-q", "add", "--replicas", "1", path])?;
@@ -68,8 +73,8 @@ impl<'a> Crowd<'a> {
         Ok(Load { address, token, ask, count, outstanding: UNBOUNDED, seed: 7, cids })
     }
 
-    /// Outcomes of holders that the leader has heard: all are copies that were made.
-    fn copies(&self) -> Result<u64> {
+    /// Outcomes of holders that the leader has heard: copies that were made or given up.
+    fn outcomes(&self) -> Result<u64> {
         let metrics = self.nodes[self.leader].json(&["call", "metrics"])?;
         let ways = ["outcomes_by_gossip", "outcomes_by_heartbeat"];
         let counts = ways.map(|way| metrics["cluster"][way].as_u64());
@@ -83,16 +88,16 @@ impl<'a> Crowd<'a> {
     /// Pins a second from the first request until the last one has its copies; `meanwhile` runs again and again.
     fn keep(
         &self,
-        seed: u64,
+        roots: PathBuf,
         count: u64,
         mut meanwhile: impl FnMut() -> Result<u64>,
     ) -> Result<f64> {
-        let load = self.load(Some(self.blocks(seed, count)?), count)?;
-        let mut wanted = self.copies()? + COPIES * count;
+        let load = self.load(Some(roots), count)?;
+        let mut wanted = self.outcomes()? + COPIES * count;
         let begun = Instant::now();
         std::thread::scope(|scope| {
             let streaming = scope.spawn(|| load.in_process());
-            while self.copies()? < wanted {
+            while self.outcomes()? < wanted {
                 ensure!(begun.elapsed() < PINNED_WITHIN, "{wanted} copies are not made in time");
                 wanted += COPIES * meanwhile()?;
                 std::thread::sleep(LOOK_AGAIN);
@@ -137,8 +142,9 @@ pub fn pin_to_pinned(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let place = tempfile::tempdir()?;
     let crowd = Crowd::start(program, place.path())?;
     let count = scale.of(BULK);
+    let roots = crowd.roots(1, count, 1)?;
     let before_s = crowd.cpu_s()?;
-    let rate = crowd.keep(1, count, || Ok(0))?;
+    let rate = crowd.keep(roots, count, || Ok(0))?;
     let cpu_us = (crowd.cpu_s()? - before_s) * 1e6 / count as f64;
     let figure = |name: &str, value, unit, goal| Figure {
         name: name.into(),
@@ -153,14 +159,47 @@ pub fn pin_to_pinned(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     ])
 }
 
+/// The same number of blocks in DAGs of 10 and of 1,000.
+pub fn dags_to_pinned(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
+    let place = tempfile::tempdir()?;
+    let crowd = Crowd::start(program, place.path())?;
+    let figure = |blocks| {
+        let count = scale.of(BULK / blocks);
+        let value = crowd.keep(crowd.roots(blocks, count, blocks)?, count, || Ok(0))?;
+        let name = format!("dags_to_pinned_{blocks}");
+        Ok(Figure { name, value, unit: "/s", limit: None, goals: Vec::new() })
+    };
+    [10, 1_000].into_iter().map(figure).collect()
+}
+
+/// The largest master and the largest worker, once holders have given up as many copies as were asked for.
+pub fn memory_missing(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
+    let place = tempfile::tempdir()?;
+    let crowd = Crowd::start(program, place.path())?;
+    let count = scale.of(MISSING);
+    crowd.load(None, count)?.in_process()?;
+    let begun = Instant::now();
+    while crowd.outcomes()? < COPIES * count {
+        ensure!(begun.elapsed() < PINNED_WITHIN, "the holders do not give up in time");
+        std::thread::sleep(LOOK_AGAIN);
+    }
+    let figure = |(role, nodes): (&str, &[Node<'_>])| {
+        let bytes = nodes.iter().map(Node::resident_bytes).collect::<Result<Vec<u64>>>()?;
+        let value = bytes.into_iter().max().unwrap_or_default() as f64 / 1e6;
+        let name = format!("memory_missing_{role}");
+        Ok(Figure { name, value, unit: "MB", limit: None, goals: Vec::new() })
+    };
+    ["master", "worker"].into_iter().zip(crowd.nodes.chunks(3)).map(figure).collect()
+}
+
 /// Single adds beside a bulk of pins: of content that is here, and of content that nobody has.
 pub fn crowd(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let place = tempfile::tempdir()?;
     let crowd = Crowd::start(program, place.path())?;
     let count = scale.of(BULK);
-    let alone = crowd.keep(1, count, || Ok(0))?;
+    let alone = crowd.keep(crowd.roots(1, count, 1)?, count, || Ok(0))?;
     let mut adds_ms = Vec::new();
-    let beside = crowd.keep(2, count, || {
+    let beside = crowd.keep(crowd.roots(2, count, 1)?, count, || {
         adds_ms.push(crowd.add(adds_ms.len() as u64)?);
         Ok(1)
     })?;

@@ -140,6 +140,16 @@ const BENCHES: &[Bench] = &[
         run: crowd::pin_to_pinned,
     },
     Bench {
+        name: "dags_to_pinned",
+        what: "the same for 10,000 pins of 10 blocks, and for 100 of 1,000",
+        run: crowd::dags_to_pinned,
+    },
+    Bench {
+        name: "memory_missing",
+        what: "resident memory with a million pins of content that nobody has",
+        run: crowd::memory_missing,
+    },
+    Bench {
         name: "crowd",
         what: "a single add beside 100,000 pins, of content that is here and of content that nobody has",
         run: crowd::crowd,

@@ -49,11 +49,16 @@ pub fn folder(path: &Path, seed: u64, files: u64, len_bytes: u64) -> Result<()> 
 
 /// A tree of so many files of one size.
 pub fn tree(path: &Path, seed: u64, files: u64, len_bytes: u64) -> Result<()> {
+    folders(path, seed, files, FOLDER_FILES, len_bytes)
+}
+
+/// The same, with `each` files in a folder.
+pub fn folders(path: &Path, seed: u64, files: u64, each: u64, len_bytes: u64) -> Result<()> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let mut content = vec![0; len_bytes as usize];
     for number in 0..files {
-        let folder = path.join(format!("d{}", number / FOLDER_FILES));
-        if number % FOLDER_FILES == 0 {
+        let folder = path.join(format!("d{}", number / each));
+        if number % each == 0 {
             std::fs::create_dir_all(&folder)?;
         }
         random.fill_bytes(&mut content);
