@@ -11,6 +11,7 @@ use ipfs_kit_core::limits::REQUEST_BYTES_MAX;
 use ipfs_kit_core::member::{HoldPolicy, Liveness, Member, MemberSpec, RaftStanding, Role};
 use ipfs_kit_core::proto::{Heartbeat, Request, Usage};
 use ipfs_kit_core::role::decision::Decisions;
+use ipfs_kit_core::role::floors::Floors;
 use ipfs_kit_core::role::policy::{Facts, Plan};
 use ipfs_kit_core::role::probe::Probe;
 use ipfs_kit_core::setting::config::Config as Setting;
@@ -96,7 +97,7 @@ pub fn roles(_: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     });
     let (members, config, decisions) =
         (members.collect(), Setting::default(), Decisions::default());
-    let floors = config.floors();
+    let floors = Floors::of(&config);
     let probe =
         Probe { processors: Some(8), sync_us: Some(900), uptime_ms: 60_000, ..Probe::default() };
     let facts =

@@ -10,7 +10,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::role::floors::Floors;
 use ipfs_kit_core::role::policy;
 use ipfs_kit_core::role::probe::Probe;
-use ipfs_kit_core::setting::config::{Config, Key};
+use ipfs_kit_core::setting::config::Key;
 
 use super::{Asker, Operations, no_cluster};
 
@@ -18,8 +18,7 @@ impl Operations {
     /// What roles need at least.
     fn floors(&self) -> Floors {
         let consensus = self.parts.consensus();
-        let config =
-            consensus.and_then(|c| c.state.read(|state| state.config().map(Config::floors)));
+        let config = consensus.and_then(|c| c.state.read(|state| state.config().map(Floors::of)));
         config.unwrap_or_default()
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::role::decision::Decisions;
+use ipfs_kit_core::role::floors::Floors;
 use ipfs_kit_core::role::policy::Facts;
 use ipfs_kit_core::setting::config::Config;
 
@@ -30,7 +31,7 @@ pub fn consult<T>(
 ) -> T {
     consensus.state.read(|state| {
         let (no_config, no_decisions) = (Config::default(), Decisions::default());
-        let floors = state.config().unwrap_or(&no_config).floors();
+        let floors = Floors::of(state.config().unwrap_or(&no_config));
         let suitability = |member: &Member| {
             let (at, probe) =
                 heard.read(|heard| heard.get(&member.id).map(|of| (of.at, of.probe())))?;

@@ -15,6 +15,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 use ipfs_kit_actors::api;
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
 use ipfs_kit_core::ops::{
@@ -276,7 +277,7 @@ impl Operator {
             let request = NodeRequest { node: node.to_string() };
             match self.operate::<NodeRm>(request).await {
                 Ok(_) => return Ok(()),
-                Err(reason) if reason.contains("E_NOT_FOUND") => return Ok(()),
+                Err(reason) if reason.starts_with(Code::NotFound.name()) => return Ok(()),
                 Err(_) => tokio::time::sleep(LOOK).await,
             }
         }

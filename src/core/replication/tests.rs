@@ -7,7 +7,7 @@ use crate::command::Outcome;
 use crate::fixture::{World, cid, pin_spec, spec};
 use crate::invariant;
 use crate::member::{HoldPolicy, Role};
-use crate::pin::{PinSpec, ReplicaState};
+use crate::pin::ReplicaState;
 use crate::table::Edit;
 
 mod cordons;
@@ -183,37 +183,6 @@ fn a_replacement_under_way_is_called_off_when_the_lost_holder_returns() {
     let op = cluster.proposals.pop().unwrap();
     cluster.commit(op);
     assert_eq!(cluster.pin(1).replicas.keys().map(|n| n.0).collect::<Vec<_>>(), [2, 3]);
-}
-
-#[test]
-fn a_draining_member_is_emptied_add_before_remove_and_then_removed() {
-    let mut cluster = five_workers();
-    cluster.set_liveness(3, Liveness::Draining);
-    let Some(Op::Reassign { add, remove, .. }) = cluster.proposals.last() else {
-        panic!("{:?}", cluster.proposals)
-    };
-    assert!(add.len() == 1 && remove.is_empty(), "the old copy goes only when the new one stands");
-    cluster.settle();
-    assert_eq!(cluster.live(1), 2);
-    assert!(!cluster.world.state.members().contains_key(&NodeId(3)));
-    assert!(!cluster.pin(1).replicas.contains_key(&NodeId(3)));
-}
-
-#[test]
-fn a_leaving_member_stays_until_what_was_added_through_it_is_copied() {
-    let mut world = World::with_workers(3);
-    for number in 1..=3 {
-        let spec = PinSpec { origin: Some(NodeId(2)), ..pin_spec(number, 1, 1) };
-        world.run(Op::Pin { spec, holders: vec![NodeId(3)] });
-    }
-    let mut cluster = Cluster::of(world);
-    cluster.set_liveness(2, Liveness::Draining);
-    cluster.step(Input::Tick);
-    let lets_go = Op::Remove { node: NodeId(2) };
-    assert!(!cluster.proposals.contains(&lets_go), "{:?}", cluster.proposals);
-    cluster.settle();
-    assert!(!cluster.world.state.members().contains_key(&NodeId(2)));
-    assert_eq!(cluster.live(1), 1);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::probe::Probe;
 use crate::member::Role;
-use crate::setting::config::Config;
+use crate::setting::config::{Config, Key};
 
 #[cfg(test)]
 mod tests;
@@ -42,7 +42,7 @@ impl Default for Floors {
     /// Those of a cluster in which nobody has set others. The latencies are a tenth of the time after which masters elect
     /// another leader, shared by a write and its way.
     fn default() -> Self {
-        Config::default().floors()
+        Self::of(&Config::default())
     }
 }
 
@@ -127,6 +127,22 @@ impl fmt::Display for Shortfall {
 }
 
 impl Floors {
+    /// As a cluster has set them.
+    pub fn of(config: &Config) -> Self {
+        let at_least = |key| config.get(key).unwrap_or_default();
+        let at_most =
+            |key| config.get(key).and_then(|max| u32::try_from(max).ok()).unwrap_or(u32::MAX);
+        Self {
+            master_memory_bytes: at_least(Key::MasterMemory),
+            master_disk_bytes: at_least(Key::MasterDisk),
+            worker_disk_bytes: at_least(Key::WorkerDisk),
+            master_uptime_ms: at_least(Key::MasterUptime),
+            master_sync_us: at_most(Key::MasterSync).saturating_mul(1_000),
+            master_round_trip_us: at_most(Key::MasterRoundTrip).saturating_mul(1_000),
+            master_restarts: at_most(Key::MasterRestarts),
+        }
+    }
+
     /// The floors of a role that a node misses, those that hurt others most first.
     pub fn missed(&self, probe: &Probe, role: Role) -> impl Iterator<Item = Shortfall> + use<> {
         use Factor::{DiskSpace, DiskSync, Memory, Restarts, RoundTrip, Uptime};

@@ -10,7 +10,6 @@ use super::LeecherLimits;
 use super::value::{DAY_MS, Form, HOUR_MS, MIB, SECOND_MS};
 use crate::id::NodeId;
 use crate::limits::{MASTERS_MAX, REPLICAS_MAX};
-use crate::role::floors::Floors;
 
 /// The word for a value that is not there.
 pub const NONE: &str = "none";
@@ -369,22 +368,6 @@ impl Config {
     pub fn replicas(&self) -> (u16, u16) {
         let copies = |key| u16::try_from(self.number(key)).unwrap_or(REPLICAS_MAX);
         (copies(Key::ReplicasMin), copies(Key::ReplicasMax))
-    }
-
-    /// What roles need at least.
-    pub fn floors(&self) -> Floors {
-        let at_least = |key| self.get(key).unwrap_or_default();
-        let at_most =
-            |key| self.get(key).and_then(|max| u32::try_from(max).ok()).unwrap_or(u32::MAX);
-        Floors {
-            master_memory_bytes: at_least(Key::MasterMemory),
-            master_disk_bytes: at_least(Key::MasterDisk),
-            worker_disk_bytes: at_least(Key::WorkerDisk),
-            master_uptime_ms: at_least(Key::MasterUptime),
-            master_sync_us: at_most(Key::MasterSync).saturating_mul(1_000),
-            master_round_trip_us: at_most(Key::MasterRoundTrip).saturating_mul(1_000),
-            master_restarts: at_most(Key::MasterRestarts),
-        }
     }
 
     /// What the users of a leecher may have kept.

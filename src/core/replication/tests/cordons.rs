@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::member::Cordon;
+use crate::pin::PinSpec;
 
 #[test]
 fn a_cordoned_member_keeps_what_it_has_and_gets_nothing_more() {
@@ -44,4 +45,35 @@ fn a_drain_never_gives_up_the_last_copy() {
     cluster.commit(Op::Cordon { node: NodeId(2), cordon: Some(Cordon::Drained) });
     cluster.pass(3_600_000);
     assert_eq!(cluster.pinned(1), BTreeSet::from([2]));
+}
+
+#[test]
+fn a_draining_member_is_emptied_add_before_remove_and_then_removed() {
+    let mut cluster = five_workers();
+    cluster.set_liveness(3, Liveness::Draining);
+    let Some(Op::Reassign { add, remove, .. }) = cluster.proposals.last() else {
+        panic!("{:?}", cluster.proposals)
+    };
+    assert!(add.len() == 1 && remove.is_empty(), "the old copy goes only when the new one stands");
+    cluster.settle();
+    assert_eq!(cluster.live(1), 2);
+    assert!(!cluster.world.state.members().contains_key(&NodeId(3)));
+    assert!(!cluster.pin(1).replicas.contains_key(&NodeId(3)));
+}
+
+#[test]
+fn a_leaving_member_stays_until_what_was_added_through_it_is_copied() {
+    let mut world = World::with_workers(3);
+    for number in 1..=3 {
+        let spec = PinSpec { origin: Some(NodeId(2)), ..pin_spec(number, 1, 1) };
+        world.run(Op::Pin { spec, holders: vec![NodeId(3)] });
+    }
+    let mut cluster = Cluster::of(world);
+    cluster.set_liveness(2, Liveness::Draining);
+    cluster.step(Input::Tick);
+    let lets_go = Op::Remove { node: NodeId(2) };
+    assert!(!cluster.proposals.contains(&lets_go), "{:?}", cluster.proposals);
+    cluster.settle();
+    assert!(!cluster.world.state.members().contains_key(&NodeId(2)));
+    assert_eq!(cluster.live(1), 1);
 }
