@@ -53,7 +53,7 @@ impl Operations {
             let placed = consensus.state.read(|state| {
                 let mut fleet = Fleet::of(state);
                 let place = |(at, request)| {
-                    let wanted = self.wanted(request, state.members(), now_ms);
+                    let wanted = self.wanted(request, state, now_ms);
                     (at, wanted.and_then(|wanted| placed(state, &mut fleet, wanted, &avoid)))
                 };
                 slice.into_iter().map(place).collect::<Vec<_>>()

@@ -1,6 +1,6 @@
 //! Pins: the leader places them, any master shows them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::level::Feature;
-use ipfs_kit_core::member::{Liveness, Member};
+use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::ops::{
     self, Assignment, CidRequest, Handles, Nothing, PinAddRequest, PinInfo, PinKnownRequest,
     PinLsRequest, PinPage, PinRemoved, PinRmRequest, PinStatusKind, PinWaitRequest,
@@ -22,6 +22,7 @@ use ipfs_kit_core::pin_tracker::Desire;
 use ipfs_kit_core::placement::{Fleet, Wish, capacity};
 use ipfs_kit_core::query;
 use ipfs_kit_core::rights::Right;
+use ipfs_kit_core::setting::config::Config;
 use ipfs_kit_core::state::{ClusterState, check_constraint, check_pin};
 use tokio::time::Instant;
 
@@ -48,21 +49,22 @@ pub(super) struct PassedOver {
 }
 
 impl Operations {
-    /// What a request asks of a cluster with these members, within its bounds.
+    /// What a request asks of a cluster in this state, within its bounds.
     pub(super) fn wanted(
         &self,
         request: PinAddRequest,
-        members: &BTreeMap<NodeId, Member>,
+        state: &ClusterState,
         now_ms: u64,
     ) -> Result<(PinSpec, Constraint), Failure> {
         check_pinnable(&request.cid)?;
         let constraint = request.constraint;
         // Nobody asked for a number: a cluster that is still small does what it can, and says so.
         let may_lower = request.replicas_min.is_none() && request.replicas_max.is_none();
-        let defaults = self.default_replicas();
+        let defaults = state.config().map_or(self.parts.replicas, Config::replicas);
         let max = request.replicas_max.or(request.replicas_min).unwrap_or(defaults.1);
         let min = request.replicas_min.unwrap_or(defaults.0.min(max));
-        let min = if may_lower { min.min(capacity(members, &constraint).max(1)) } else { min };
+        let min =
+            if may_lower { min.min(capacity(state.members(), &constraint).max(1)) } else { min };
         let ends_ms = request.expires_in_ms.map(|life_ms| now_ms.saturating_add(life_ms));
         let spec = PinSpec {
             cid: request.cid,
@@ -321,7 +323,7 @@ impl Handles<ops::PinAdd, Asker> for Operations {
         let cid = request.cid.clone();
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
         let claim = consensus.state.read(|state| {
-            let (spec, constraint) = self.wanted(request, state.members(), now_ms)?;
+            let (spec, constraint) = self.wanted(request, state, now_ms)?;
             place(state, &Fleet::of(state), spec, constraint, &avoid)
         })?;
         let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {

@@ -18,13 +18,6 @@ use ipfs_kit_core::state::ClusterState;
 use super::{Asker, Operations, failure, no_cluster};
 
 impl Operations {
-    /// Copies of a pin that does not say: fewest and wanted.
-    pub(super) fn default_replicas(&self) -> (u16, u16) {
-        let consensus = self.parts.consensus();
-        let config = consensus.and_then(|c| c.state.read(|s| s.config().map(Config::replicas)));
-        config.unwrap_or(self.parts.replicas)
-    }
-
     /// The member whose user asks.
     pub(super) fn by(&self, asker: Asker) -> Result<NodeId, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
