@@ -96,13 +96,14 @@ impl<'a> Crowd<'a> {
         let mut wanted = self.outcomes()? + COPIES * count;
         let begun = Instant::now();
         std::thread::scope(|scope| {
-            let streaming = scope.spawn(|| load.in_process());
+            let mut streaming = Some(scope.spawn(|| load.in_process()));
             while self.outcomes()? < wanted {
+                streaming.take_if(|streaming| streaming.is_finished()).map(ended).transpose()?;
                 ensure!(begun.elapsed() < PINNED_WITHIN, "{wanted} copies are not made in time");
                 wanted += COPIES * meanwhile()?;
                 std::thread::sleep(LOOK_AGAIN);
             }
-            ended(streaming)?;
+            streaming.map(ended).transpose()?;
             Ok(count as f64 / begun.elapsed().as_secs_f64())
         })
     }
