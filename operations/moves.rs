@@ -24,11 +24,10 @@ impl Operations {
     fn forecast(&self, node: NodeId, to: Role) -> Result<RoleForecast, Failure> {
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         let (away, leader) = (self.away(), consensus.leader());
-        let foreseen = consensus.state.read(|state| {
+        consensus.state.read(|state| {
             let member = state.members().get(&node).ok_or_else(|| gone(node))?;
             forecast(state.members(), &away, leader, member, to).map_err(|why| refused(&why))
-        });
-        foreseen
+        })
     }
 
     /// Whom a word means, where a user may cordon that member.

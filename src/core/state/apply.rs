@@ -85,15 +85,7 @@ impl ClusterState {
                 member.spec.role = role;
                 member.spec.hold = spec.hold.with_cordon(cordon);
             }),
-            Op::SetLiveness { node, liveness } => {
-                let at_ms = self.clock_ms;
-                self.edit_member(*node, out, |member| {
-                    if member.liveness != *liveness {
-                        member.liveness = *liveness;
-                        member.since_ms = at_ms;
-                    }
-                })
-            }
+            Op::SetLiveness { node, liveness } => self.set_liveness(*node, *liveness, out),
             Op::SetRole { node, role } => {
                 self.edit_member(*node, out, |member| member.spec.role = *role)
             }
@@ -131,6 +123,15 @@ impl ClusterState {
             Op::Claim { owner, claims } => self.claim_many(*owner, claims, out),
             Op::Release { cid, owner, which } => self.release(cid, *owner, which, out),
         }
+    }
+
+    fn set_liveness(&mut self, node: NodeId, to: Liveness, out: &mut Vec<Change>) -> Executed {
+        let at_ms = self.clock_ms;
+        self.edit_member(node, out, |member| {
+            if member.liveness != to {
+                (member.liveness, member.since_ms) = (to, at_ms);
+            }
+        })
     }
 
     pub(super) fn done(&self) -> Executed {
