@@ -294,8 +294,7 @@ impl FollowActor {
     fn whole_view(&self) -> Option<Input> {
         let me = self.deps.node;
         self.deps.view.read(|view| {
-            // Before the first word of a master nothing is known, which is not the same as nothing.
-            let index = (view.index() > 0).then(|| view.index())?;
+            let index = view.tells_pins_of(me).then(|| view.index())?;
             let desires =
                 view.pins().values().filter_map(|pin| Desire::of(&pin.read(), me)).collect();
             Some(Input::View { index, desires })
@@ -306,6 +305,9 @@ impl FollowActor {
     fn wishes(&self, changes: &[Change]) -> Vec<Input> {
         let me = self.deps.node;
         self.deps.view.read(|view| {
+            if !view.tells_pins_of(me) {
+                return Vec::new();
+            }
             let index = view.index();
             let wish = |change: &Change| {
                 let Change::Pin(edit) = change else { return None };

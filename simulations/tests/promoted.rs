@@ -1,6 +1,8 @@
 //! Roles that have changed outlive restarts: a promoted worker takes part in Raft from its first moment on, or two
 //! masters would never decide again, and a demoted master stays out of it.
 
+use std::time::Duration;
+
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{NodeRole, NodeRoleRequest};
 use ipfs_kit_simulations::checkers::at_rest;
@@ -136,5 +138,25 @@ fn members_that_missed_the_exchange_of_all_masters_find_the_new_ones() {
         convergence::heal(&mut stage.cluster.borrow_mut());
         stage.until("all follow the new master", 2 * A_WHILE_MS, at_rest).await?;
         story::add(stage, off, 0).await.map(drop)
+    });
+}
+
+#[test]
+fn a_worker_keeps_its_copies_while_it_is_a_leecher_for_a_moment() {
+    play_scene_with(&[("m1", Role::Master), ("w1", Role::Worker)], 53, async |stage| {
+        story::gather(stage).await?;
+        let root = story::add(stage, MASTER, 0).await?;
+        let worker = stage.cluster.borrow().machine(OTHER).handle().expect("it runs");
+        for moment_ms in (0..40).map(|round| round * 20) {
+            stage.apply(&Fault::SlowDisk { host: OTHER, longest_ms: 1 + moment_ms % 3 * 20 });
+            for (role, ms) in [(Role::Leecher, moment_ms), (Role::Worker, 1_000)] {
+                demand(stage, OTHER, role).await?;
+                for _ in 0..ms {
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                    assert!(worker.held().contains(&root), "as a {role}, after {moment_ms} ms");
+                }
+            }
+        }
+        Ok(())
     });
 }

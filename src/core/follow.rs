@@ -7,7 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::delta::{Beacon, Change, Delta, SetHash};
-use crate::id::PeerKey;
+use crate::id::{NodeId, PeerKey};
 use crate::level::Level;
 use crate::member::Member;
 use crate::pin::SharedPin;
@@ -216,6 +216,12 @@ impl View {
     /// Which pins it keeps.
     pub fn scope(&self) -> Scope {
         self.scope
+    }
+
+    /// Whether it says which pins a member is to hold. To know none is not the same as to be asked for none: so it is
+    /// before the first word of a master, and in the view that a new worker had as a leecher.
+    pub fn tells_pins_of(&self, node: NodeId) -> bool {
+        self.index > 0 && self.scope == Scope::Holder(node)
     }
 
     /// The history epoch.
