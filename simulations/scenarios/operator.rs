@@ -1,6 +1,6 @@
 //! The operator: changes the cluster itself while users work in it and things go wrong.
 //!
-//! Whatever the product has for it is a line of [`ACTS`]. An act may be refused or get lost; it is the product's part
+//! Whatever the product has for it is a line of `ACTS`. An act may be refused or get lost; it is the product's part
 //! to refuse what would harm. Only what no product can know is left out here: nobody throws away the last copy,
 //! or the last master that some member knows.
 
