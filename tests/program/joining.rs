@@ -41,7 +41,9 @@ async fn a_node_alone_joins_or_founds_a_cluster_and_its_pins_with_it() {
         // A token that the cluster refuses costs nothing but another one.
         let id = |list: &Value| list[0]["id"].clone();
         let used = master.token(&["--role", role]).await;
-        assert!(kit(&folder, &["init", "--join", &used], &[]).await.status.success());
+        let addr = free_address();
+        let join = ["init", "--join", &used, "--listen", &addr, "--advertise", &addr];
+        assert!(kit(&folder, &join, &[]).await.status.success());
         let tokens = master.json(&["cluster", "token", "ls"]).await;
         let unused = tokens.as_array().unwrap().iter().find(|token| token["used_by"].is_null());
         let unused = id(&Value::Array(vec![unused.unwrap().clone()]));
