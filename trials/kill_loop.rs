@@ -11,6 +11,7 @@ use anyhow::{Context, Result, anyhow};
 use ipfs_kit::cli::error::CliError;
 use ipfs_kit::cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
 use ipfs_kit::cli::output::Format;
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::kill::Kill;
@@ -121,21 +122,15 @@ impl Trial {
         self.world.over.store(false, Ordering::Relaxed);
         let at_work: Vec<_> = self.users.drain(..).map(|user| tokio::spawn(user.live())).collect();
         let mut killed = Vec::new();
-        let mut result = Ok(());
         for _ in 0..self.rng.within(KILLS) {
-            match self.kill().await {
-                Ok(what) => killed.push(what),
-                Err(error) => {
-                    result = Err(error);
-                    break;
-                }
-            }
+            // Users wait for nodes to come back, and would wait for ever for one that can't start.
+            let abort = |_: &anyhow::Error| at_work.iter().for_each(JoinHandle::abort);
+            killed.push(self.kill().await.inspect_err(abort)?);
         }
         self.world.over.store(true, Ordering::Relaxed);
         for user in at_work {
             self.users.push(user.await.context("a user stopped")??);
         }
-        result?;
         let resting = Instant::now();
         let pins = match rest(&self.cluster, REST_WITHIN).await {
             Ok(pins) => pins,

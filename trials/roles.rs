@@ -98,10 +98,11 @@ async fn story(plan: &Plan, cluster: &mut LocalCluster, ledger: &Arc<Ledger>) ->
     let at_work: Vec<_> = users.map(|user| tokio::spawn(user.live())).collect();
     let changed = change_all(plan, cluster).await;
     world.over.store(true, Ordering::Relaxed);
+    // Before the users are awaited: they wait for nodes that may never come back.
+    changed?;
     for user in at_work {
         user.await.context("a user stopped")??.end_abandoned().await;
     }
-    changed?;
     check(plan, cluster, ledger, "after all changes").await?;
     restore(plan, cluster).await?;
     recover(cluster).await?;

@@ -95,10 +95,11 @@ async fn soak(plan: &Plan, cluster: &mut LocalCluster) -> Result<bool> {
     let mut samples = Samples::default();
     let watched = watch(plan, cluster, &mut samples).await;
     world.over.store(true, Ordering::Relaxed);
+    // Before the users are awaited: they wait for nodes that may never come back.
+    let kills = watched?;
     for user in users {
         user.await.context("a user stopped")??;
     }
-    let kills = watched?;
     let pins = rest(cluster, REST_WITHIN).await.map_err(|missing| anyhow!(missing))?;
     let mut rng = Rng::new(plan.seed, "reading");
     let seen = verify(cluster, &ledger, &pins, READ_MAX, &mut rng).await.map_err(plain)?;

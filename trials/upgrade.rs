@@ -97,10 +97,11 @@ async fn upgrade(plan: &Plan, cluster: &mut LocalCluster, ledger: &Arc<Ledger>) 
     world.has_claims.store(true, Ordering::Relaxed);
     tokio::time::sleep(WITH_CLAIMS).await;
     world.over.store(true, Ordering::Relaxed);
+    // Before the users are awaited: they wait for nodes that may never come back.
+    restarted?;
     for user in at_work {
         user.await.context("a user stopped")??.end_abandoned().await;
     }
-    restarted?;
     let programs = programs?;
     println!("level {}: {}", programs.level, describe(&programs));
     let pins = rest(cluster, REST_WITHIN).await.map_err(|missing| anyhow!(missing))?;
