@@ -42,6 +42,8 @@ pub(super) struct Follower {
     known: (u64, u64),
     /// The view was the cluster's at least once since it was begun.
     has_caught_up: bool,
+    /// A delta has moved the view since it caught up.
+    has_followed: bool,
     /// How often a question was of no use lately.
     tries: u32,
     /// When it was the last time.
@@ -116,6 +118,7 @@ impl Follower {
     /// The view is begun anew, and is to have at least what it has now.
     pub fn begin(&mut self, view: &View) {
         self.has_caught_up = false;
+        self.has_followed = false;
         if view.epoch() != 0 {
             self.known = (view.epoch(), view.index());
         }
@@ -282,13 +285,19 @@ impl Follower {
         deltas: Vec<Delta>,
         out: &mut Vec<Effect>,
     ) -> bool {
+        // The master that this node caught up with may have lagged: what comes right after that may have been
+        // gossiped before this node listened.
+        let is_seam = !self.has_followed;
         let mut moved = false;
         for delta in deltas {
             if self.advance(now_ms, view, delta, out) == Step::Moved {
-                self.count(Way::Feed, out);
+                if !is_seam {
+                    self.count(Way::Feed, out);
+                }
                 moved = true;
             }
         }
+        self.has_followed |= moved && self.has_caught_up;
         self.advance_early(now_ms, view, out);
         moved
     }
@@ -355,8 +364,9 @@ impl Follower {
     }
 
     /// What happened before this node had caught up could come by no other way than the feed, and is not counted.
-    fn count(&self, way: Way, out: &mut Vec<Effect>) {
+    fn count(&mut self, way: Way, out: &mut Vec<Effect>) {
         if self.has_caught_up {
+            self.has_followed = true;
             out.push(Effect::Arrived(way));
         }
     }

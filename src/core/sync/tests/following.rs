@@ -222,6 +222,20 @@ fn deltas_are_counted_by_the_way_they_came_first() {
 }
 
 #[test]
+fn what_was_gossiped_before_a_newcomer_listened_is_no_repair() {
+    let mut world = World::with_workers(1);
+    let mut node = Node::new(WORKER, View::of(&world.state, Scope::Holder(WORKER)));
+    node.at(0, Input::Started);
+    node.at(10, feed([], beacon(&world)));
+    let repairs = [20, 30].map(|now_ms| {
+        let news = pins(&mut world, 1);
+        let effects = node.at(now_ms, feed([&news[0]], beacon(&world)));
+        effects.iter().filter(|effect| matches!(effect, Effect::Arrived(Way::Feed))).count()
+    });
+    assert_eq!(repairs, [0, 1]);
+}
+
+#[test]
 fn a_master_follows_only_when_raft_has_left_it_behind() {
     let mut world = World::with_workers(1);
     let mut node = Node::master(MASTER, &world);
