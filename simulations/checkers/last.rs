@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::collections::btree_map::{BTreeMap, Entry};
 
+use ipfs_kit_actors::content::leases::leased_import;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::invariant::{self, Violation};
@@ -105,11 +106,14 @@ pub fn keys_below(blocks: &BlockStore, root: &Cid) -> Result<BTreeSet<Key>, Stri
 /// What is below roots, for whoever asks again and again: to walk them is to read and hash every block.
 pub type Below = BTreeMap<Cid, BTreeSet<Key>>;
 
-/// GC-1: after enough rest a node keeps nothing but what it holds. `Ok` when that is so.
-pub fn collected(handle: &Handle, below: &mut Below) -> Result<(), String> {
+/// GC-1: after enough rest a node keeps nothing but what it holds, and what it has added for a pin that is `short` of its
+/// minimum. `Ok` when that is so.
+pub fn collected(handle: &Handle, short: &BTreeSet<Cid>, below: &mut Below) -> Result<(), String> {
     let blocks = handle.blocks();
+    let leases = blocks.leases();
+    let added = leases.iter().filter_map(leased_import).map(|root| Cid::from(&root));
     let mut kept = BTreeSet::new();
-    for root in handle.held() {
+    for root in added.filter(|root| short.contains(root)).chain(handle.held()) {
         let keys = match below.entry(root) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(unknown) => {
@@ -134,6 +138,6 @@ pub fn collected(handle: &Handle, below: &mut Below) -> Result<(), String> {
     if surplus == 0 {
         return Ok(());
     }
-    let leases: Vec<String> = blocks.leases().into_iter().map(|lease| lease.reason).collect();
+    let leases: Vec<String> = leases.into_iter().map(|lease| lease.reason).collect();
     Err(format!("{surplus} blocks that nobody needs are kept, leases: {leases:?}"))
 }

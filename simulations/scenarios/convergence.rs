@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::pin::SharedPin;
 
 use super::client;
 use super::operator::AtWork;
@@ -95,8 +96,15 @@ fn scan(stage: &Stage) -> Result<(), Broken> {
 }
 
 fn collected(cluster: &Cluster, below: &mut Below) -> Result<(), String> {
+    let (_, leader) = cluster.leader().ok_or("nobody leads")?;
+    let short = leader.state(|state| {
+        let pins = state.pins().values().map(SharedPin::read);
+        let short = pins.filter(|pin| pin.pinned_on().count() < pin.spec.replicas_min.into());
+        short.map(|pin| pin.spec.cid).collect()
+    });
+    let short = short.unwrap_or_default();
     for (host, handle) in cluster.running() {
-        crate::checkers::last::collected(&handle, below)
+        crate::checkers::last::collected(&handle, &short, below)
             .map_err(|missing| format!("{}: {missing}", cluster.world.host(host).name))?;
     }
     Ok(())
