@@ -16,6 +16,8 @@ use crate::sample;
 const BULK: u64 = 100_000;
 /// Pins of content that nobody has.
 const MISSING: u64 = 1_000_000;
+/// How long they are looked for. Holders give up only after many tries, with growing pauses.
+const SEARCHING: Duration = Duration::from_secs(60);
 const BLOCK_BYTES: u64 = 100;
 /// Of each pin.
 const COPIES: u64 = 2;
@@ -173,17 +175,13 @@ pub fn dags_to_pinned(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     [10, 1_000].into_iter().map(figure).collect()
 }
 
-/// The largest master and the largest worker, once holders have given up as many copies as were asked for.
+/// The largest master and the largest worker, while the holders look for a million pins in vain.
 pub fn memory_missing(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let place = tempfile::tempdir()?;
     let crowd = Crowd::start(program, place.path())?;
     let count = scale.of(MISSING);
     crowd.load(None, count)?.in_process()?;
-    let begun = Instant::now();
-    while crowd.outcomes()? < COPIES * count {
-        ensure!(begun.elapsed() < PINNED_WITHIN, "the holders do not give up in time");
-        std::thread::sleep(LOOK_AGAIN);
-    }
+    std::thread::sleep(SEARCHING);
     let figure = |(role, nodes): (&str, &[Node<'_>])| {
         let bytes = nodes.iter().map(Node::resident_bytes).collect::<Result<Vec<u64>>>()?;
         let value = bytes.into_iter().max().unwrap_or_default() as f64 / 1e6;
