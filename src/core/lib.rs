@@ -67,6 +67,7 @@ pub mod silence;
 pub mod state;
 pub mod sync;
 pub mod table;
+pub mod task;
 pub mod throttle;
 pub mod token;
 pub mod whom;

@@ -1,0 +1,96 @@
+//! A job: one run of a program on one worker, as an executor sees it.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+const MIB: u64 = 1 << 20;
+
+/// What one run may use. It is ended when it takes more.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Debug)]
+#[serde(default, deny_unknown_fields)]
+pub struct JobLimits {
+    /// Memory, in bytes.
+    pub memory_bytes: u64,
+    /// Time on the clock, in milliseconds.
+    pub wall_ms: u64,
+    /// Processor time, in milliseconds; without it, only the clock counts.
+    pub cpu_ms: Option<u64>,
+    /// Output and scratch files together, in bytes.
+    pub disk_bytes: u64,
+    /// Standard output and standard error together, in bytes.
+    pub log_bytes: u64,
+    /// Open files of each process.
+    pub open_files: u32,
+    /// Processes at once.
+    pub processes: u32,
+    /// Units of work of a WebAssembly module, about one for each instruction.
+    pub fuel: Option<u64>,
+}
+
+impl Default for JobLimits {
+    fn default() -> Self {
+        Self {
+            memory_bytes: 512 * MIB,
+            wall_ms: 3_600_000,
+            cpu_ms: None,
+            disk_bytes: 1024 * MIB,
+            log_bytes: MIB,
+            open_files: 256,
+            processes: 64,
+            fuel: None,
+        }
+    }
+}
+
+/// Whose fault a failure is, which decides whether it is tried again.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Debug)]
+#[serde(rename_all = "snake_case")]
+pub enum FailureClass {
+    /// The task itself: its arguments, its inputs or its program. It would fail again.
+    User,
+    /// Something that may pass: the network, the worker's disk, an input that was not found.
+    Transient,
+    /// The worker went away, or gave the work back.
+    NodeLost,
+    /// It took more than its limits.
+    Resource,
+}
+
+impl fmt::Display for FailureClass {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::User => "user",
+            Self::Transient => "transient",
+            Self::NodeLost => "node lost",
+            Self::Resource => "resource",
+        })
+    }
+}
+
+/// Why a run gave no result.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Debug, thiserror::Error)]
+#[error("{reason} ({class})")]
+pub struct JobFailure {
+    /// Whose fault it is.
+    pub class: FailureClass,
+    /// What happened, in one line.
+    pub reason: String,
+}
+
+impl JobFailure {
+    /// A failure of this class.
+    pub fn new(class: FailureClass, reason: impl Into<String>) -> Self {
+        Self { class, reason: reason.into() }
+    }
+}
+
+/// What kept a run from the rest of the machine, beside its limits.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Debug)]
+pub struct Confinement {
+    /// Landlock kept it to its own files.
+    pub landlock: bool,
+    /// A seccomp filter kept it from the network and from other processes.
+    pub seccomp: bool,
+}
