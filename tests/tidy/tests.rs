@@ -42,6 +42,10 @@ const BANNED: &[(&str, &[&str])] = &[
     ("src/consensus/Cargo.toml", &["tokio", "actix", "libp2p", "getrandom", "ipfs-kit-"]),
     ("src/content/Cargo.toml", &["tokio", "actix", "libp2p", "raft", "getrandom", "ipfs-kit-"]),
     ("src/store/Cargo.toml", &["tokio", "actix", "libp2p", "raft", "getrandom", "ipfs-kit-"]),
+    (
+        "src/executor/Cargo.toml",
+        &["tokio", "actix", "libp2p", "wasmtime", "ipfs-kit-store", "ipfs-kit-actors"],
+    ),
     ("src/frames/Cargo.toml", &["actix", "libp2p", "raft", "axum", "getrandom", "ipfs-kit-"]),
     (
         "src/net/Cargo.toml",

@@ -1,0 +1,79 @@
+//! A job's folder, as the node sees it: before, during and after the run.
+
+use std::fs::{self, Metadata, Permissions};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+
+use ipfs_kit_core::task::job::JobFailure;
+
+use crate::failure::{Blame, Limit, resource, user};
+use crate::job::{INPUTS, Job, OUTPUT, SCRATCH};
+use crate::walk::Walk;
+
+/// Empty files take no bytes, but they take inodes, and memory of whoever adds the output.
+const ENTRIES_MAX: usize = 100_000;
+
+pub(crate) fn prepare(job: &Job) -> Result<(), JobFailure> {
+    job.folder.join(INPUTS).metadata().or_worker("find the job's inputs")?;
+    for name in [OUTPUT, SCRATCH] {
+        fs::create_dir(job.folder.join(name)).or_worker(format_args!("make {name}/"))?;
+    }
+    Ok(())
+}
+
+fn written(job: &Job) -> impl Iterator<Item = io::Result<(PathBuf, Metadata)>> {
+    [OUTPUT, SCRATCH].into_iter().flat_map(|name| Walk::new(job.folder.join(name)))
+}
+
+/// Counts lengths, not blocks: a sparse file is as large as any other once it is read.
+pub(crate) fn check_size(job: &Job, deleted_bytes: u64) -> Result<(), JobFailure> {
+    let mut bytes = deleted_bytes;
+    for (count, entry) in written(job).enumerate() {
+        if entry.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied) {
+            return Err(user("the job made a folder that can't be measured; keep them readable"));
+        }
+        let (_, metadata) = entry.or_task("measure the job's files")?;
+        if !metadata.is_dir() {
+            bytes = bytes.saturating_add(metadata.len());
+        }
+        if bytes > job.limits.disk_bytes {
+            return Err(Limit::Disk.exceeded(&job.limits));
+        }
+        if count >= ENTRIES_MAX {
+            return Err(resource(format!(
+                "the job made more than {ENTRIES_MAX} files and folders; split it, or write an archive"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Lets the node read and remove all that the job has left. No process of the job may be alive: it could swap a file
+/// for a link.
+pub(crate) fn reclaim(job: &Job) -> io::Result<()> {
+    for entry in written(job) {
+        let (path, metadata) = entry?;
+        let needed = if metadata.is_dir() { 0o700 } else { 0o400 };
+        let mode = metadata.permissions().mode();
+        if !metadata.is_symlink() && mode & needed != needed {
+            fs::set_permissions(path, Permissions::from_mode(mode | needed))?;
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn check_output(job: &Job) -> Result<(), JobFailure> {
+    let output = job.folder.join(OUTPUT);
+    if output.is_symlink() || !output.is_dir() {
+        return Err(user("the job removed or replaced output/; write into it instead"));
+    }
+    for entry in Walk::new(output) {
+        let (path, metadata) = entry.or_task("read the job's output")?;
+        if !(metadata.is_file() || metadata.is_dir() || metadata.is_symlink()) {
+            let path = path.strip_prefix(&job.folder).unwrap_or(&path).display();
+            return Err(user(format!("{path} is not a file, folder or link; keep it in scratch/")));
+        }
+    }
+    Ok(())
+}

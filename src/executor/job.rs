@@ -1,0 +1,71 @@
+//! What the node asks of a child, and what it gets back.
+
+use std::path::PathBuf;
+use std::{io, iter};
+
+use ipfs_kit_core::task::job::{Confinement, JobFailure, JobLimits};
+use serde::{Deserialize, Serialize};
+
+/// Where in its folder a job finds its inputs.
+pub const INPUTS: &str = "inputs";
+/// Where in its folder a job leaves its result.
+pub const OUTPUT: &str = "output";
+/// Where in its folder a job keeps temporary files.
+pub const SCRATCH: &str = "scratch";
+
+pub(crate) type Outcome = Result<Confinement, JobFailure>;
+
+/// What does a job's work.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub enum Program {
+    /// Describes every file of the inputs.
+    Analyze,
+    /// Copies, joins, filters, converts, archives or compresses the inputs.
+    Transform,
+    /// A program that the operator has allowed.
+    Exec {
+        /// Its file; `PATH` is not searched.
+        path: PathBuf,
+        /// Further paths that it may read and execute, and devices that it may use.
+        readable: Vec<PathBuf>,
+    },
+    /// A WebAssembly module.
+    Wasm {
+        /// The executable that runs modules.
+        executor: PathBuf,
+        /// The module's file.
+        module: PathBuf,
+        /// The file for this module's compiled form, outside the job's folder.
+        cache: PathBuf,
+    },
+}
+
+/// One run of a program.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Job {
+    /// What is run.
+    pub program: Program,
+    /// Its arguments, without its own name.
+    pub args: Vec<String>,
+    /// A folder for this run alone, with [`INPUTS`] filled and neither [`OUTPUT`] nor [`SCRATCH`].
+    pub folder: PathBuf,
+    /// What it may use.
+    pub limits: JobLimits,
+}
+
+impl Job {
+    /// The same job for a process with another working directory.
+    pub(crate) fn with_absolute_paths(&self) -> io::Result<Self> {
+        let mut job = self.clone();
+        job.folder = job.folder.canonicalize()?;
+        let paths = match &mut job.program {
+            Program::Analyze | Program::Transform => Vec::new(),
+            Program::Exec { path, readable } => iter::once(path).chain(readable).collect(),
+            Program::Wasm { executor, module, cache } => vec![executor, module, cache],
+        };
+        for path in paths {
+            *path = std::path::absolute(&path)?;
+        }
+        Ok(job)
+    }
+}

@@ -1,0 +1,9 @@
+//! The built-in kinds. They work in the job's folder, stream their files, and give the same bytes on every machine.
+
+pub(crate) mod analyze;
+mod arguments;
+mod condition;
+mod files;
+mod rows;
+mod text;
+pub(crate) mod transform;

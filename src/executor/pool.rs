@@ -1,0 +1,101 @@
+//! Children that are started ahead of time, so that a job need not wait for one.
+
+use std::collections::VecDeque;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use ipfs_kit_core::task::job::{Confinement, JobFailure};
+
+use crate::child::Child;
+use crate::failure::{Blame, in_one_line};
+use crate::folder;
+use crate::job::{Job, Program};
+use crate::watch::{Watch, cancelled};
+
+/// Runs jobs, as many at once as there are threads that ask. Its spare children end with it.
+#[derive(Debug)]
+pub struct Pool {
+    program: PathBuf,
+    args: Vec<String>,
+    spares: usize,
+    idle: Mutex<VecDeque<Child>>,
+}
+
+impl Pool {
+    /// A pool whose children are `program` with `args`, which must call [`serve`](fn@crate::serve). From the first
+    /// job on, it keeps `spares` of them waiting.
+    pub fn new(program: PathBuf, args: Vec<String>, spares: usize) -> Self {
+        Self { program, args, spares, idle: Mutex::default() }
+    }
+
+    /// Runs a job and blocks until none of its processes is left. On success its output is within the limits and holds
+    /// only files, folders and symbolic links, which may point anywhere.
+    ///
+    /// `log` gets standard output and standard error as they come. Neither it nor `is_cancelled` may block: this
+    /// thread also watches the limits.
+    pub fn run(
+        &self,
+        job: &Job,
+        is_cancelled: &dyn Fn() -> bool,
+        log: &mut dyn FnMut(&[u8]),
+    ) -> Result<Confinement, JobFailure> {
+        if is_cancelled() {
+            return Err(cancelled());
+        }
+        let job = job.with_absolute_paths().or_worker("find the job's files")?;
+        folder::prepare(&job)?;
+        self.hand_over(&job)
+            .and_then(|child| Watch::new(&job, child, log).finish(is_cancelled))
+            .map_err(in_one_line)
+    }
+
+    fn hand_over(&self, job: &Job) -> Result<Child, JobFailure> {
+        let mut line = serde_json::to_vec(job).or_worker("encode the job")?;
+        line.push(b'\n');
+        if let Program::Wasm { executor, .. } = &job.program {
+            return send_to_new(executor, &[], &line);
+        }
+        let child = match self.send_to_spare(&line) {
+            Some(child) => child,
+            None => send_to_new(&self.program, &self.args, &line)?,
+        };
+        self.refill();
+        Ok(child)
+    }
+
+    fn send_to_spare(&self, line: &[u8]) -> Option<Child> {
+        loop {
+            let mut spare = self.idle().pop_front()?;
+            // That a spare was killed while it waited is no reason to fail a job.
+            if spare.send(line).is_ok() {
+                return Some(spare);
+            }
+        }
+    }
+
+    fn refill(&self) {
+        let missing = self.spares.saturating_sub(self.idle().len());
+        for _ in 0..missing {
+            // If the trouble lasts, the first job that finds no spare reports it.
+            let Ok(spare) = Child::start(&self.program, &self.args) else { return };
+            let mut idle = self.idle();
+            if idle.len() < self.spares {
+                idle.push_back(spare);
+            }
+            if idle.len() == self.spares {
+                return;
+            }
+        }
+    }
+
+    fn idle(&self) -> MutexGuard<'_, VecDeque<Child>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn send_to_new(program: &Path, args: &[String], line: &[u8]) -> Result<Child, JobFailure> {
+    let mut child =
+        Child::start(program, args).or_worker(format_args!("start {}", program.display()))?;
+    child.send(line).or_worker("hand the job to its process")?;
+    Ok(child)
+}

@@ -1,0 +1,123 @@
+//! The child's side: takes one job, confines itself, does the job and reports.
+
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::process::{self, Command, ExitCode, ExitStatus, Stdio};
+use std::sync::Arc;
+use std::thread;
+
+use ipfs_kit_core::task::job::{Confinement, JobFailure};
+use rustix::io::retry_on_intr;
+use rustix::process::{
+    Pid, Signal, WaitOptions, getpid, kill_process_group, set_child_subreaper,
+    set_parent_process_death_signal, wait,
+};
+
+use crate::confine::{calls, files, resources};
+use crate::failure::{Blame, check_status, in_one_line, transient};
+use crate::job::{Job, Outcome, Program, SCRATCH};
+use crate::kinds::{analyze, transform};
+
+const PATH: &str = "/usr/local/bin:/usr/bin:/bin";
+
+/// The `main` of a pool's child. It must be called before any thread is started: only the calling thread, and those
+/// that it starts, are confined.
+pub fn serve() -> ExitCode {
+    let work = |job: &Job, ()| match &job.program {
+        Program::Analyze => analyze::run(&job.args),
+        Program::Transform => transform::run(&job.args),
+        Program::Exec { path, .. } => exec(path, job),
+        Program::Wasm { .. } => Err(transient("this executor runs no modules; check the worker")),
+    };
+    exit_code(answer(|_| Ok(()), work))
+}
+
+/// The `main` of the executable that [`Program::Wasm`] names. `load` can still reach the module and its cache, and must
+/// start no thread; `work` runs fully confined, in the job's folder.
+pub fn serve_engine<T>(
+    load: impl FnOnce(&Job) -> Result<T, JobFailure>,
+    work: impl FnOnce(&Job, T) -> Result<(), JobFailure>,
+) -> ExitCode {
+    // No thread watches the socket during `load`. The signal comes when the thread that started this process ends,
+    // which rules it out for spares, but an engine is started by the thread that waits for it.
+    let tied = set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from);
+    exit_code(tied.and_then(|()| answer(load, work)))
+}
+
+fn exit_code(result: io::Result<()>) -> ExitCode {
+    let Err(error) = result else { return ExitCode::SUCCESS };
+    eprintln!("can't serve a job: {error}; only a node starts this program");
+    ExitCode::FAILURE
+}
+
+fn answer<T>(
+    load: impl FnOnce(&Job) -> Result<T, JobFailure>,
+    work: impl FnOnce(&Job, T) -> Result<(), JobFailure>,
+) -> io::Result<()> {
+    let mut control = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    // What is the same for all jobs is done before one waits for it.
+    let seccomp = resources::give_up_privileges().and_then(|()| calls::restrict());
+    let mut line = String::new();
+    if BufReader::new(&control).read_line(&mut line)? == 0 {
+        return Ok(());
+    }
+    let job: Job = serde_json::from_str(&line)?;
+    let outcome: Outcome = seccomp.or_worker("confine the job").and_then(|seccomp| {
+        let loaded = load(&job)?;
+        let landlock = enter(&job)?;
+        work(&job, loaded)?;
+        Ok(Confinement { landlock, seccomp })
+    });
+    let sent = control.write_all(&serde_json::to_vec(&outcome.map_err(in_one_line))?);
+    if matches!(job.program, Program::Exec { .. }) {
+        // The node would kill what the program has left behind, but it may die first.
+        kill_process_group(getpid(), Signal::KILL)?;
+    }
+    sent
+}
+
+/// Says whether Landlock applies.
+fn enter(job: &Job) -> Result<bool, JobFailure> {
+    std::env::set_current_dir(&job.folder).or_worker("enter the job's folder")?;
+    resources::limit_forks(&job.limits).or_worker("limit the job's processes")?;
+    let landlock = files::restrict(job)?;
+    thread::Builder::new().spawn(die_with_node).or_worker("start a thread")?;
+    resources::limit(&job.limits).or_worker("set the job's limits")?;
+    Ok(landlock)
+}
+
+fn die_with_node() {
+    // Nothing follows the job, so an end and an error mean the same, and nobody is left to be told.
+    let _closed = io::stdin().read_line(&mut String::new());
+    if kill_process_group(getpid(), Signal::KILL).is_err() {
+        process::abort();
+    }
+}
+
+fn exec(path: &Path, job: &Job) -> Result<(), JobFailure> {
+    // This process has to outlive the program's grace. Unlike an ignored signal, a handled one is not inherited.
+    signal_hook::flag::register(Signal::TERM.as_raw(), Arc::default())
+        .or_worker("handle signals")?;
+    // Orphans are reaped here, so that their processor time stays in the group.
+    set_child_subreaper(Some(getpid())).or_worker("adopt the job's processes")?;
+    let scratch = job.folder.join(SCRATCH);
+    let program = Command::new(path)
+        .args(&job.args)
+        .env_clear()
+        .envs([("PATH", Path::new(PATH)), ("HOME", &scratch), ("TMPDIR", &scratch)])
+        .stdin(Stdio::null())
+        .spawn()
+        .or_task(format_args!("start {}", path.display()))?;
+    loop {
+        let ended =
+            retry_on_intr(|| wait(WaitOptions::empty())).or_worker("wait for the program")?;
+        if let Some((pid, status)) = ended
+            && pid == Pid::from_child(&program)
+        {
+            return check_status(ExitStatus::from_raw(status.as_raw()), &job.limits);
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! What a job can reach. Each test holds the reported confinement against what happened, on any kernel.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use ipfs_kit_core::task::job::FailureClass::{Transient, User};
+use ipfs_kit_executor::Program;
+
+use crate::case::{Case, pool};
+
+#[test]
+fn landlock_is_reported_exactly_when_it_keeps_a_job_in() {
+    for attempt in [
+        "cat ../key",
+        "cat inputs/link",
+        "ls ..",
+        "echo >>inputs/a",
+        "rm inputs/a",
+        "echo >../new",
+        "ln ../key output/key",
+    ] {
+        let case = Case::shell(&format!("({attempt}) || echo refused"));
+        let mut case = case.input("a", "1").link("link", "../../key");
+        fs::write(case.node.path().join("key"), "secret").unwrap();
+        let confinement = case.run(&pool(0)).unwrap();
+        assert_eq!(case.log.contains("refused"), confinement.landlock, "{attempt}");
+    }
+}
+
+#[test]
+fn seccomp_is_reported_exactly_when_it_keeps_a_job_in() {
+    let node = std::process::id();
+    let mut case = Case::shell(&format!(r#""$0" probe; kill -0 {node} 2>&- && echo node; true"#));
+    let confinement = case.run(&pool(0)).unwrap();
+    assert_eq!(case.log == "streams\n", confinement.seccomp, "{}", case.log);
+}
+
+#[test]
+fn the_operator_can_share_paths_but_not_the_nodes() {
+    let mut case = Case::shell("cat ../model");
+    let model = case.node.path().join("model");
+    fs::write(&model, "weights").unwrap();
+    case.job.program = Program::Exec { path: "/bin/sh".into(), readable: vec![model] };
+    assert_eq!(case.succeeds().log, "weights");
+
+    let mut case = Case::shell("true");
+    let readable = vec![case.node.path().into()];
+    case.job.program = Program::Exec { path: "/bin/sh".into(), readable };
+    case.fails(Transient, "holds the node's files");
+}
+
+#[test]
+fn the_environment_is_clean() {
+    let program = Program::Exec { path: "/usr/bin/env".into(), readable: Vec::new() };
+    let case = Case::new(program, &[]).succeeds();
+    let log = case.log.replace(case.job.folder.to_str().unwrap(), "JOB");
+    assert_eq!(log, "HOME=JOB/scratch\nPATH=/usr/local/bin:/usr/bin:/bin\nTMPDIR=JOB/scratch\n");
+}
+
+#[test]
+fn the_output_is_fit_to_be_read() {
+    Case::shell("mkfifo output/pipe").fails(User, "output/pipe is not a file");
+    let script = "cd output; ln -s / link; mkdir d; echo >d/a; chmod 0 d/a; chmod 500 d";
+    let case = Case::shell(script).succeeds();
+    let mode = |name| case.output(name).metadata().unwrap().permissions().mode() & 0o777;
+    assert_eq!([mode("d"), mode("d/a")], [0o700, 0o400]);
+
+    let mut case = Case::shell("rmdir output && ln -s .. output");
+    assert_eq!(case.run(&pool(0)).unwrap_err().class, User);
+}

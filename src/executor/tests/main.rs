@@ -1,0 +1,8 @@
+//! Jobs in real children.
+#![cfg(test)]
+
+mod case;
+mod confinement;
+mod kinds;
+mod lifetime;
+mod limits;

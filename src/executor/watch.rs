@@ -1,0 +1,141 @@
+//! Follows a running job to its end: its log, its limits, and the wish to cancel it.
+
+use std::io::{ErrorKind, Read};
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use ipfs_kit_core::task::job::{FailureClass, JobFailure};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+use rustix::process::Signal;
+
+use crate::child::Child;
+use crate::failure::{Blame, Limit, of_signal, transient};
+use crate::folder;
+use crate::job::{Job, Outcome};
+use crate::meter::{Meter, TICK};
+
+/// The time between SIGTERM and SIGKILL.
+const GRACE: Duration = Duration::from_secs(2);
+const READ_BYTES: usize = 16 << 10;
+const REPORT_BYTES_MAX: u64 = 4 << 10;
+
+pub(crate) fn cancelled() -> JobFailure {
+    JobFailure::new(FailureClass::NodeLost, "the job was cancelled on its worker")
+}
+
+pub(crate) struct Watch<'a> {
+    job: &'a Job,
+    child: Child,
+    meter: Meter<'a>,
+    log: &'a mut dyn FnMut(&[u8]),
+    log_bytes_left: u64,
+    is_log_open: bool,
+    report: Vec<u8>,
+    cancelled_at: Option<Duration>,
+}
+
+impl<'a> Watch<'a> {
+    pub(crate) fn new(job: &'a Job, child: Child, log: &'a mut dyn FnMut(&[u8])) -> Self {
+        Self {
+            job,
+            meter: Meter::start(job, child.group().as_raw_pid()),
+            child,
+            log,
+            log_bytes_left: job.limits.log_bytes,
+            is_log_open: true,
+            report: Vec::new(),
+            cancelled_at: None,
+        }
+    }
+
+    pub(crate) fn finish(mut self, is_cancelled: &dyn Fn() -> bool) -> Outcome {
+        let followed = self.follow(is_cancelled);
+        let status = self.child.end().or_worker("end the job's processes")?;
+        let drained = self.drain_log();
+        let reclaimed = folder::reclaim(self.job).or_task("read the job's files");
+        if self.cancelled_at.is_some() {
+            return Err(cancelled());
+        }
+        followed.and(drained).and(reclaimed)?;
+        // Before the outcome: a program whose write was refused at the limit just says that it failed.
+        folder::check_size(self.job, 0)?;
+        let confinement = self.outcome(status)?;
+        folder::check_output(self.job)?;
+        Ok(confinement)
+    }
+
+    fn follow(&mut self, is_cancelled: &dyn Fn() -> bool) -> Result<(), JobFailure> {
+        loop {
+            self.wait()?;
+            self.pass_log()?;
+            if self.read_report()? {
+                return Ok(());
+            }
+            match self.cancelled_at {
+                Some(at) if self.meter.elapsed() > at + GRACE => return Ok(()),
+                None if is_cancelled() => {
+                    self.cancelled_at = Some(self.meter.elapsed());
+                    self.child.signal(Signal::TERM).or_worker("signal the job")?;
+                }
+                _ => {}
+            }
+            self.meter.check()?;
+        }
+    }
+
+    fn wait(&self) -> Result<(), JobFailure> {
+        let mut sources = vec![PollFd::new(&self.child.control, PollFlags::IN)];
+        sources.extend(self.is_log_open.then(|| PollFd::new(&self.child.log, PollFlags::IN)));
+        let tick = Timespec { tv_sec: 0, tv_nsec: TICK.subsec_nanos().into() };
+        match poll(&mut sources, Some(&tick)) {
+            Ok(_) | Err(Errno::INTR) => Ok(()),
+            Err(error) => Err(error).or_worker("wait for the job"),
+        }
+    }
+
+    /// Passes on one piece of the log, and says whether there was one.
+    fn pass_log(&mut self) -> Result<bool, JobFailure> {
+        let mut buffer = [0; READ_BYTES];
+        let read = match self.child.log.read(&mut buffer) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(false),
+            read => read.or_worker("read the job's log")? as u64,
+        };
+        self.is_log_open = read > 0;
+        let allowed = read.min(self.log_bytes_left);
+        self.log_bytes_left -= allowed;
+        if allowed > 0 {
+            (self.log)(&buffer[..allowed as usize]);
+        }
+        if allowed < read {
+            return Err(Limit::Log.exceeded(&self.job.limits));
+        }
+        Ok(self.is_log_open)
+    }
+
+    fn drain_log(&mut self) -> Result<(), JobFailure> {
+        while self.pass_log()? {}
+        Ok(())
+    }
+
+    /// Says whether the child has ended its report, which it does by exiting.
+    fn read_report(&mut self) -> Result<bool, JobFailure> {
+        let room = REPORT_BYTES_MAX - self.report.len() as u64;
+        match (&self.child.control).take(room).read_to_end(&mut self.report) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(false),
+            Err(error) if error.kind() == ErrorKind::ConnectionReset => Ok(true),
+            read => read.map(|_| true).or_worker("read the job's outcome"),
+        }
+    }
+
+    fn outcome(&self, status: ExitStatus) -> Outcome {
+        match (serde_json::from_slice(&self.report), status.signal()) {
+            (Ok(outcome), _) => outcome,
+            (Err(_), Some(signal)) => Err(of_signal(signal, &self.job.limits)),
+            (Err(_), None) => {
+                Err(transient(format!("the executor gave no outcome ({status}); see the log")))
+            }
+        }
+    }
+}
