@@ -29,7 +29,6 @@ const REFUSED: &[i64] = &[
     libc::SYS_setsid,
     libc::SYS_setpgid,
     // Memory that no process is charged for, or that belongs to others.
-    libc::SYS_memfd_create,
     libc::SYS_shmget,
     libc::SYS_shmat,
     libc::SYS_shmctl,
@@ -66,10 +65,12 @@ const X32: i64 = 0x4000_0000;
 const X32_OWN: [i64; 5] = [521, 524, 536, 539, 540];
 const SOCKET_TYPE: u64 = 0xf;
 
-/// Says whether the kernel took the filter.
+/// Says whether the kernel took the filters.
 pub(crate) fn restrict() -> io::Result<bool> {
     let Ok(arch) = TargetArch::try_from(std::env::consts::ARCH) else { return Ok(false) };
-    match seccompiler::apply_filter(&filter(arch).map_err(io::Error::other)?) {
+    let filters =
+        [refusals(arch).map_err(io::Error::other)?, no_memfd(arch).map_err(io::Error::other)?];
+    match filters.iter().try_for_each(|filter| seccompiler::apply_filter(filter)) {
         Ok(()) => Ok(true),
         Err(seccompiler::Error::Seccomp(error))
             if matches!(error.raw_os_error(), Some(libc::ENOSYS | libc::EINVAL | libc::EPERM)) =>
@@ -80,7 +81,15 @@ pub(crate) fn restrict() -> io::Result<bool> {
     }
 }
 
-fn filter(arch: TargetArch) -> Result<BpfProgram, BackendError> {
+/// No process is charged for a file in memory. Programs, wasmtime among them, do without one if the kernel seems to lack
+/// the call, but give up if it is refused.
+fn no_memfd(arch: TargetArch) -> Result<BpfProgram, BackendError> {
+    let rules = [0, X32].map(|bit| (libc::SYS_memfd_create | bit, Vec::new()));
+    let missing = SeccompAction::Errno(libc::ENOSYS.cast_unsigned());
+    SeccompFilter::new(rules.into(), SeccompAction::Allow, missing, arch)?.try_into()
+}
+
+fn refusals(arch: TargetArch) -> Result<BpfProgram, BackendError> {
     let mut rules: BTreeMap<i64, _> = REFUSED.iter().map(|call| (*call, Vec::new())).collect();
     let mut refuse = |call: i64, when: &[(u8, SeccompCmpOp, i32)]| {
         let conditions = when.iter().cloned().map(|(argument, comparison, value)| {

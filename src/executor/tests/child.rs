@@ -33,6 +33,10 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
             probe("socket", UdpSocket::bind("127.0.0.1:0"));
             probe("datagrams", UnixDatagram::pair());
             probe("streams", UnixStream::pair());
+            probe(
+                "memfd",
+                rustix::fs::memfd_create("a", rustix::fs::MemfdFlags::empty()).map_err(Into::into),
+            );
             probe("setsid", rustix::process::setsid().map_err(Into::into));
             probe("setpgid", rustix::process::setpgid(None, None).map_err(Into::into));
         }
