@@ -159,28 +159,24 @@ fn dependencies_are_read_from_a_manifest() {
 
 #[test]
 fn every_version_stands_in_the_workspace_manifest_with_its_reason() {
-    let manifest = std::fs::read_to_string(root().join("Cargo.toml")).unwrap();
-    let mut inside = false;
     let mut violations = Vec::new();
-    for (at, line) in manifest.lines().enumerate() {
-        if line.starts_with('[') {
-            inside = line == "[workspace.dependencies]";
-        }
-        let named = inside && line.contains('=') && !line.starts_with('#');
-        if named && !line.contains("path =") && !line.contains(" # ") {
-            let rule = "a dependency gives its reason in a comment".to_owned();
-            violations.push(Violation { path: "Cargo.toml".into(), line: at + 1, rule });
-        }
-    }
     for source in sources(&["Cargo.toml"]).unwrap() {
-        if source.path.components().count() == 1 {
-            continue;
-        }
+        let is_workspace = source.text.lines().any(|line| line == "[workspace]");
+        let mut inside = false;
         for (at, line) in source.text.lines().enumerate() {
-            let versioned = line.contains("version = \"") && !line.starts_with("version");
-            if versioned {
-                let rule = "versions stand in the workspace's manifest".to_owned();
-                violations.push(Violation { path: source.path.clone(), line: at + 1, rule });
+            let mut broken = |rule: &str| {
+                let path = source.path.clone();
+                violations.push(Violation { path, line: at + 1, rule: rule.to_owned() });
+            };
+            if line.starts_with('[') {
+                inside = line == "[workspace.dependencies]";
+            }
+            let named = inside && line.contains('=') && !line.starts_with('#');
+            if named && !line.contains("path =") && !line.contains(" # ") {
+                broken("a dependency gives its reason in a comment");
+            }
+            if !is_workspace && line.contains("version = \"") && !line.starts_with("version") {
+                broken("versions stand in the workspace's manifest");
             }
         }
     }
