@@ -19,6 +19,7 @@ mod folder;
 mod group;
 mod job;
 mod kinds;
+mod lease;
 mod meter;
 mod pool;
 mod serve;
@@ -27,5 +28,6 @@ mod watch;
 
 pub use failure::{Limit, check_exit_code};
 pub use job::{INPUTS, Job, OUTPUT, Program, SCRATCH};
+pub use lease::lease_clock_ms;
 pub use pool::Pool;
 pub use serve::{serve, serve_engine};

@@ -10,6 +10,7 @@ use crate::child::Child;
 use crate::failure::{Blame, in_one_line};
 use crate::folder;
 use crate::job::{Job, Program};
+use crate::lease::lease_clock_ms;
 use crate::watch::{Watch, cancelled};
 
 /// Runs jobs, as many at once as there are threads that ask. Its spare children end with it.
@@ -39,19 +40,29 @@ impl Pool {
         is_cancelled: &dyn Fn() -> bool,
         log: &mut dyn FnMut(&[u8]),
     ) -> Result<Confinement, JobFailure> {
-        if is_cancelled() {
+        self.run_leased(job, &|| if is_cancelled() { 0 } else { u64::MAX }, log)
+    }
+
+    /// The same for a job that is cancelled when [`lease_clock_ms`] reaches `until_ms`, even if this process is frozen.
+    pub fn run_leased(
+        &self,
+        job: &Job,
+        until_ms: &dyn Fn() -> u64,
+        log: &mut dyn FnMut(&[u8]),
+    ) -> Result<Confinement, JobFailure> {
+        if lease_clock_ms() >= until_ms() {
             return Err(cancelled());
         }
         let job = job.with_absolute_paths().or_worker("find the job's files")?;
         folder::prepare(&job)?;
-        self.hand_over(&job)
-            .and_then(|child| Watch::new(&job, child, log).finish(is_cancelled))
+        self.hand_over(&job, until_ms())
+            .and_then(|child| Watch::new(&job, child, log).finish(until_ms))
             .map_err(in_one_line)
     }
 
-    fn hand_over(&self, job: &Job) -> Result<Child, JobFailure> {
+    fn hand_over(&self, job: &Job, until_ms: u64) -> Result<Child, JobFailure> {
         let mut line = serde_json::to_vec(job).or_worker("encode the job")?;
-        line.push(b'\n');
+        line.extend(format!("\n{until_ms}\n").bytes());
         if let Program::Wasm { executor, .. } = &job.program {
             return send_to_new(executor, &[], &line);
         }

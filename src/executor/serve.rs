@@ -1,6 +1,6 @@
 //! The child's side: takes one job, confines itself, does the job and reports.
 
-use std::io::{self, BufRead, BufReader, Write};
+use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
@@ -20,6 +20,7 @@ use crate::confine::{calls, files, resources};
 use crate::failure::{Blame, check_status, in_one_line, transient};
 use crate::job::{Job, Outcome, Program, SCRATCH};
 use crate::kinds::{analyze, transform};
+use crate::lease;
 
 const PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
@@ -61,9 +62,10 @@ fn answer<T>(
     // What is the same for all jobs is done before one waits for it.
     let seccomp = resources::give_up_privileges().and_then(|()| calls::restrict());
     let mut line = String::new();
-    if BufReader::new(&control).read_line(&mut line)? == 0 {
+    if io::stdin().read_line(&mut line)? == 0 {
         return Ok(());
     }
+    control.set_read_timeout(Some(lease::LOOK))?;
     let job: Job = serde_json::from_str(&line)?;
     let outcome: Outcome = seccomp.or_worker("confine the job").and_then(|seccomp| {
         let loaded = load(&job)?;
@@ -84,14 +86,13 @@ fn enter(job: &Job) -> Result<bool, JobFailure> {
     std::env::set_current_dir(&job.folder).or_worker("enter the job's folder")?;
     resources::limit_forks(&job.limits).or_worker("limit the job's processes")?;
     let landlock = files::restrict(job)?;
-    thread::Builder::new().spawn(die_with_node).or_worker("start a thread")?;
+    thread::Builder::new().spawn(die_with_lease).or_worker("start a thread")?;
     resources::limit(&job.limits).or_worker("set the job's limits")?;
     Ok(landlock)
 }
 
-fn die_with_node() {
-    // Nothing follows the job, so an end and an error mean the same, and nobody is left to be told.
-    let _closed = io::stdin().read_line(&mut String::new());
+fn die_with_lease() {
+    lease::outlast();
     if kill_process_group(getpid(), Signal::KILL).is_err() {
         process::abort();
     }

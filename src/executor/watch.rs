@@ -1,6 +1,6 @@
 //! Follows a running job to its end: its log, its limits, and the wish to cancel it.
 
-use std::io::{ErrorKind, Read};
+use std::io::{ErrorKind, Read, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -14,10 +14,9 @@ use crate::child::Child;
 use crate::failure::{Blame, Limit, of_signal, transient};
 use crate::folder;
 use crate::job::{Job, Outcome};
+use crate::lease::{GRACE, lease_clock_ms};
 use crate::meter::{Meter, TICK};
 
-/// The time between SIGTERM and SIGKILL.
-const GRACE: Duration = Duration::from_secs(2);
 const READ_BYTES: usize = 16 << 10;
 const REPORT_BYTES_MAX: u64 = 4 << 10;
 
@@ -50,8 +49,8 @@ impl<'a> Watch<'a> {
         }
     }
 
-    pub(crate) fn finish(mut self, is_cancelled: &dyn Fn() -> bool) -> Outcome {
-        let followed = self.follow(is_cancelled);
+    pub(crate) fn finish(mut self, until_ms: &dyn Fn() -> u64) -> Outcome {
+        let followed = self.follow(until_ms);
         let status = self.child.end().or_worker("end the job's processes")?;
         let drained = self.drain_log();
         let reclaimed = folder::reclaim(self.job).or_task("read the job's files");
@@ -66,23 +65,36 @@ impl<'a> Watch<'a> {
         Ok(confinement)
     }
 
-    fn follow(&mut self, is_cancelled: &dyn Fn() -> bool) -> Result<(), JobFailure> {
+    fn follow(&mut self, until_ms: &dyn Fn() -> u64) -> Result<(), JobFailure> {
+        let mut told_ms = 0;
         loop {
             self.wait()?;
             self.pass_log()?;
+            let until_ms = until_ms();
+            let is_over = lease_clock_ms() >= until_ms;
             if self.read_report()? {
+                // Without a report, it has ended itself with its lease.
+                if is_over && self.report.is_empty() {
+                    self.cancelled_at = Some(self.meter.elapsed());
+                }
                 return Ok(());
             }
             match self.cancelled_at {
                 Some(at) if self.meter.elapsed() > at + GRACE => return Ok(()),
-                None if is_cancelled() => {
+                None if is_over => {
                     self.cancelled_at = Some(self.meter.elapsed());
                     self.child.signal(Signal::TERM).or_worker("signal the job")?;
                 }
+                // A child that takes no line now has ended, or is told at the next turn.
+                None if until_ms != told_ms && self.renew(until_ms) => told_ms = until_ms,
                 _ => {}
             }
             self.meter.check()?;
         }
+    }
+
+    fn renew(&self, until_ms: u64) -> bool {
+        (&self.child.control).write_all(format!("{until_ms}\n").as_bytes()).is_ok()
     }
 
     fn wait(&self) -> Result<(), JobFailure> {

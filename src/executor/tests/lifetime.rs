@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 use ipfs_kit_core::task::job::FailureClass::{NodeLost, Transient, User};
-use ipfs_kit_executor::{Pool, Program};
+use ipfs_kit_executor::{Pool, Program, lease_clock_ms};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
@@ -103,4 +103,19 @@ fn threads_share_a_pool_whose_spares_outlive_them() {
             }
         });
     }
+}
+
+#[test]
+fn a_job_ends_with_its_lease_although_its_node_stands_still() {
+    let mut stand_still = |pid: &[u8]| {
+        let pid = Pid::from_raw(str::from_utf8(pid).unwrap().trim().parse().unwrap()).unwrap();
+        // On a very slow machine it is gone already.
+        let Ok(process) = pidfd_open(pid, PidfdFlags::empty()) else { return };
+        let patience = Timespec { tv_sec: 50, tv_nsec: 0 };
+        assert_eq!(poll(&mut [PollFd::new(&process, PollFlags::IN)], Some(&patience)), Ok(1));
+    };
+    let case = Case::shell("echo $$; exec sleep 100");
+    let until_ms = lease_clock_ms() + 1_000;
+    let outcome = pool(0).run_leased(&case.job, &|| until_ms, &mut stand_still);
+    assert_eq!(outcome.unwrap_err().class, NodeLost);
 }
