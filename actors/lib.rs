@@ -12,7 +12,7 @@
 //! ```
 //!
 //! How to read it: [`ports`] is the world as the shells need it, [`api`] what interfaces hold; [`node`] puts a node
-//! together, [`supervision`] keeps it alive; [`cluster`], [`consensus`], [`pins`] and [`content`] are its concerns.
+//! together, [`supervision`] keeps it alive; [`cluster`], [`consensus`], [`pins`], [`tasks`] and [`content`] are its concerns.
 
 pub mod api;
 pub mod causes;
@@ -27,5 +27,6 @@ pub mod node;
 pub mod pins;
 pub mod ports;
 pub mod shared;
+pub mod tasks;
 
 pub use ipfs_kit_supervision as supervision;

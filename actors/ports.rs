@@ -17,6 +17,7 @@ use tokio::sync::oneshot;
 use crate::api::Failure;
 use crate::supervision::{Fence, as_caller};
 
+pub mod jobs;
 pub mod network;
 
 pub use network::{

@@ -47,7 +47,21 @@ impl Operations {
         options: AddOptions,
         events: mpsc::Sender<AddEvent>,
     ) -> Result<Added, Failure> {
-        let plan = self.plan(&options)?;
+        let (imported, flight) = self.import(source, &options, &events).await?;
+        if options.only_hash {
+            return Ok(added(&imported, &Kept::default()));
+        }
+        self.keep_imported(&imported, flight, &options, &events).await
+    }
+
+    /// The first half of an add. Nothing is collected until the flight ends.
+    pub(super) async fn import(
+        &self,
+        source: Box<dyn ImportSource>,
+        options: &AddOptions,
+        events: &mpsc::Sender<AddEvent>,
+    ) -> Result<(Imported, Flight), Failure> {
+        let plan = self.plan(options)?;
         if self.parts.cluster.is_none() {
             let copies = options.replicas_max.or(options.replicas_min);
             let ends = options.expires_in_ms.is_some();
@@ -61,9 +75,17 @@ impl Operations {
         let import = Import { source, plan, events: events.clone() };
         let imported = self.parts.ipfs.ask_within(import, IMPORT_DEADLINE).await;
         let imported = imported.map_err(|e| busy(&e))?.map_err(|error| import_failure(&error))?;
-        if options.only_hash {
-            return Ok(added(&imported, &Kept::default()));
-        }
+        Ok((imported, flight))
+    }
+
+    /// The second half.
+    pub(super) async fn keep_imported(
+        &self,
+        imported: &Imported,
+        flight: Flight,
+        options: &AddOptions,
+        events: &mpsc::Sender<AddEvent>,
+    ) -> Result<Added, Failure> {
         let wish = Wish {
             cid: imported.root.clone(),
             name: options.name.clone(),
@@ -75,9 +97,9 @@ impl Operations {
             expires_in_ms: options.expires_in_ms,
             constraint: options.constraint.clone(),
         };
-        let kept = self.keep(vec![wish], options.ack, flight, &events).await?;
+        let kept = self.keep(vec![wish], options.ack, flight, events).await?;
         let kept = kept.first().cloned().unwrap_or_default();
-        Ok(added(&imported, &kept))
+        Ok(added(imported, &kept))
     }
 
     /// Pins roots whose blocks are all here and durable. All of them are leased before the first is
@@ -166,7 +188,7 @@ impl Operations {
         }
     }
 
-    fn plan(&self, options: &AddOptions) -> Result<ImportPlan, Failure> {
+    pub(super) fn plan(&self, options: &AddOptions) -> Result<ImportPlan, Failure> {
         let name = options.profile.as_deref().unwrap_or(&self.parts.profile);
         let profile: Profile = name.parse().map_err(|error| {
             failure(Code::Usage, format!("{error}"))

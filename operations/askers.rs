@@ -31,7 +31,7 @@ impl Asker {
 
 impl Operations {
     /// The asker's node, and the role that the cluster has given it, whatever it says of itself.
-    fn standing(&self, asker: Asker) -> Result<(NodeId, Role), Failure> {
+    pub(super) fn standing(&self, asker: Asker) -> Result<(NodeId, Role), Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let node = asker.member.unwrap_or(cluster.node);
         let role_of = |view: &View| view.members().get(&node).map(|member| member.spec.role);

@@ -4,7 +4,8 @@
 //! [`over`] makes the operations of a node. `site` sends each one where it belongs, `committed` is what consensus decides
 //! for them, `handle` what interfaces hold; the other files are the operations themselves, by family.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
@@ -13,9 +14,10 @@ use ipfs_kit_actors::node::Parts;
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
-use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_supervision::AskError;
+use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use tallies::Tallies;
@@ -33,6 +35,7 @@ mod handle;
 mod health;
 mod here;
 mod index;
+mod jobs;
 mod joining;
 mod limits;
 mod many_pins;
@@ -49,9 +52,11 @@ mod roles;
 mod service;
 mod settings;
 mod site;
+mod small_files;
 mod status;
 mod streams;
 mod tallies;
+mod tasks;
 mod tokens;
 
 pub use askers::Asker;
@@ -67,6 +72,9 @@ const DIRECT_WITHIN: Duration = Duration::from_secs(5);
 /// Pause before another member is asked while nobody leads.
 const LEADER_PAUSE: Duration = Duration::from_millis(40);
 
+/// The paths of a fan-out, once they are read.
+type List = Arc<OnceCell<Vec<String>>>;
+
 /// Runs operations. Shared by the local interfaces and the other members' requests.
 pub struct Operations {
     parts: Parts,
@@ -78,13 +86,22 @@ pub struct Operations {
     dialled: Shared<BTreeMap<NodeId, Instant>>,
     /// Pins as they were counted a moment ago.
     tallies: Shared<Option<(Instant, Tallies)>>,
+    /// The lists that jobs have read last: every item of a fan-out needs the same one.
+    lists: Shared<VecDeque<(Cid, List)>>,
 }
 
 impl Operations {
     /// Over the node's shells.
     pub fn new(parts: Parts, role: Shared<Role>) -> Self {
         let (recent, tallies) = (Shared::new(None), Shared::new(None));
-        Self { parts, role, recent, dialled: Shared::new(BTreeMap::new()), tallies }
+        Self {
+            parts,
+            role,
+            recent,
+            dialled: Shared::new(BTreeMap::new()),
+            tallies,
+            lists: Shared::default(),
+        }
     }
 }
 

@@ -9,10 +9,12 @@ use ipfs_kit_actors::content::leases::LeaseVerdict;
 use ipfs_kit_actors::node::service::Service;
 use ipfs_kit_actors::node::{Cluster, Parts};
 use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_actors::tasks::runner::Job;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{self, Component, Desk, Handles, OpInfo, Operation, Visitor};
 use ipfs_kit_core::proto::{Forwarded, Response};
+use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_supervision::ChildSpec;
 
 use super::{Asker, Operations, bringing, handle};
@@ -72,6 +74,10 @@ impl Service for Operations {
 
     fn judge_leases(&self, roots: Vec<Cid>) -> BoxFuture<'_, Vec<LeaseVerdict>> {
         Box::pin(self.judge(roots))
+    }
+
+    fn perform(self: Arc<Self>, job: Job) -> BoxFuture<'static, Ending> {
+        Box::pin(async move { self.do_job(&job).await })
     }
 
     fn bringing(self: Arc<Self>, cluster: &Cluster) -> ChildSpec {

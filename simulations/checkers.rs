@@ -7,6 +7,7 @@
 pub mod last;
 pub mod rest;
 mod roles;
+mod tasks;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -100,12 +101,20 @@ impl Checkers {
                 // It is no master now. When it is one again its disk tells it the term.
                 seen.last = (seen.last.0, 0, 0);
             }
+            let newest = self.newest;
             self.observe_state(machine.host, name, &handle, ledger, &trace, &mut found);
+            if self.newest > newest {
+                let jobs = &cluster.world.jobs;
+                handle.state(|state| {
+                    jobs.read(|jobs| found.extend(tasks::check(state, ledger, jobs)))
+                });
+            }
             if let Some((index, hash)) = handle.view(|view| (view.index(), view.hash())) {
                 // A view that was seeded with its members only has no index yet.
                 self.observe_hash(index, hash, &format!("the view of {name}"), &mut found);
             }
         }
+        cluster.world.jobs.write(|jobs| found.append(&mut jobs.violations));
         let now_ms = trace.now_ms();
         self.roles.observe(cluster, now_ms, &mut found);
         if now_ms >= self.trees_at_ms {

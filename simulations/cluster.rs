@@ -284,6 +284,9 @@ impl Cluster {
     /// Starts again, after a moment, what ended by itself, as an operator's tool does.
     pub fn tend(&mut self) {
         self.follow_members();
+        if self.profile.ignores_tokens {
+            self.running().iter().for_each(|(_, handle)| handle.ignore_tokens());
+        }
         if self.profile.stays_master {
             for (_, handle) in self.running() {
                 handle.stay_master();
@@ -354,6 +357,7 @@ impl Cluster {
             hash_threads: 0,
         };
         let place = self.world.host(host);
+        place.jobs.start_clock();
         let entropy = SimEntropy::new(self.world.seed, host, machine.runs);
         let world = actors_node::World {
             gateways: Gateways::default(),
@@ -362,11 +366,26 @@ impl Cluster {
             clock: place.clock(),
             executor: place.executor(),
             machine: place.machine(),
+            jobs: Arc::new(place.jobs.clone()),
             disk: place.disk(),
             entropy: Arc::new(entropy),
             service: ipfs_kit_operations::over,
             interfaces: Vec::new(),
         };
         machine.run = Some(Run::launch(settings, world, self.profile.is_fenced));
+    }
+
+    /// Stops a machine where it is, while time goes on.
+    pub fn freeze(&self, host: HostId) {
+        self.machine(host).run().into_iter().for_each(Run::freeze);
+        if self.profile.stops_lease_clock {
+            self.world.host(host).jobs.stop_clock();
+        }
+    }
+
+    /// Lets it go on.
+    pub fn thaw(&self, host: HostId) {
+        self.world.host(host).jobs.start_clock();
+        self.machine(host).run().into_iter().for_each(Run::thaw);
     }
 }

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::invariant::Violation;
 use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_core::task::TaskId;
 
 use crate::content::Content;
 
@@ -55,6 +56,8 @@ pub struct Ledger {
     items: BTreeMap<Cid, Item>,
     /// Roots that are pinned and let go without anybody reading them.
     crowd: BTreeSet<Cid>,
+    /// Tasks that were acknowledged, with the log index and the name.
+    pub tasks: BTreeMap<TaskId, (u64, String)>,
     /// Reads that gave other bytes than were added, or missed what was acknowledged.
     violations: Vec<Violation>,
     /// Requests whose answer is known.
@@ -134,7 +137,9 @@ impl Ledger {
                 found.push(Violation { id: "PIN-3", detail });
             }
         }
-        let is_expected = |cid: &Cid| self.items.contains_key(cid) || self.crowd.contains(cid);
+        let is_of_task = |cid: &Cid| state.pins()[cid].read().spec.name.starts_with("task ");
+        let is_expected =
+            |cid: &Cid| self.items.contains_key(cid) || self.crowd.contains(cid) || is_of_task(cid);
         for cid in state.pins().keys().filter(|cid| !is_expected(cid)) {
             let detail = format!("{cid} is pinned at {name} and nobody asked for it");
             found.push(Violation { id: "PIN-6", detail });

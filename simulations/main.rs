@@ -66,7 +66,7 @@ struct Arguments {
     /// Switches the repair paths off: the checkers must notice. Exits 0 if every seed fails.
     #[arg(long)]
     disable_repair: bool,
-    /// Switches one part off: the checkers must notice. For those about roles, one seed that fails is enough.
+    /// Switches one part off: the checkers must notice. For those about roles and tasks, one seed that fails is enough.
     #[arg(long, value_enum, value_name = "PART")]
     disable: Vec<Sabotage>,
 }

@@ -8,6 +8,7 @@ pub mod faultless;
 pub mod idle;
 pub mod operator;
 pub mod story;
+pub mod tasks;
 
 use std::collections::BTreeSet;
 

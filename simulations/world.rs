@@ -4,6 +4,7 @@ pub mod clock;
 pub mod disk;
 pub mod entropy;
 pub mod executor;
+pub mod jobs;
 pub mod machine;
 pub mod net;
 
@@ -11,6 +12,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use ipfs_kit_actors::ports::{Clock, Executor, Machine, Network, Peers, WorkLane};
+use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_core::id::PeerKey;
 use ipfs_kit_store::disk::Disk;
 use tokio::task::AbortHandle;
@@ -18,6 +20,7 @@ use tokio::task::AbortHandle;
 use self::clock::SimClock;
 use self::disk::HostDisk;
 use self::executor::SimExecutor;
+use self::jobs::{JobRecord, SimJobs};
 use self::machine::SimMachine;
 use self::net::{Conditions, Outage, SimNetwork, SimPort};
 use crate::rng::Rng;
@@ -54,6 +57,8 @@ pub struct Host {
     pub executor: SimExecutor,
     /// What it is made of.
     pub machine: SimMachine,
+    /// Its child processes.
+    pub jobs: SimJobs,
 }
 
 impl Host {
@@ -103,6 +108,8 @@ pub struct World {
     pub trace: Trace,
     /// The network.
     pub net: SimNetwork,
+    /// What jobs did, on any machine.
+    pub jobs: Shared<JobRecord>,
     hosts: Vec<Host>,
     delivery: AbortHandle,
 }
@@ -120,6 +127,7 @@ impl World {
         let net = SimNetwork::new(seed, trace.clone());
         let delivery = tokio::task::spawn_local(net.clone().deliver()).abort_handle();
         let mut rng = Rng::new(seed, "identities");
+        let jobs = Shared::default();
         let hosts = names.iter().enumerate().map(|(number, name)| {
             let mut key = PeerKey([0; 32]);
             rng.fill(&mut key.0);
@@ -132,6 +140,7 @@ impl World {
                 key,
                 port: net.attach(key, addr.clone()),
                 addr,
+                jobs: SimJobs::new(trace.clone(), jobs.clone()),
                 disk: HostDisk::new(seed, id, trace.clone()),
                 clock: SimClock::new(trace.clone()),
                 executor: SimExecutor::new(seed, id, trace.clone()),
@@ -139,7 +148,7 @@ impl World {
             }
         });
         let hosts = hosts.collect();
-        Self { seed, trace, net, hosts, delivery }
+        Self { seed, trace, net, jobs, hosts, delivery }
     }
 
     /// All machines in order.

@@ -6,6 +6,7 @@ pub mod executor;
 pub mod gateway;
 pub mod groups;
 pub mod http_client;
+pub mod jobs;
 pub mod machine;
 pub mod network;
 pub mod process;

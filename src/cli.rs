@@ -13,6 +13,7 @@ use std::time::Duration;
 use clap::Parser;
 use clap::error::ErrorKind;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::task::job::CHILD_VERB;
 
 use args::{ApiCommand, Cli, ClientCommand, Command, Globals, MemberCommand, NodeCommand};
 use error::{CliError, Done, Halt, VerbResult};
@@ -59,6 +60,7 @@ mod roles;
 pub mod session;
 pub mod signals;
 mod status;
+pub mod task;
 pub mod up;
 
 /// Threads of a client command: one for the network, one for the disk.
@@ -72,9 +74,12 @@ const API_VARIABLE: &str = "IPFS_KIT_API";
 
 /// Runs what was typed. `run_node` does what makes or runs nodes, which is the composition root's.
 pub fn main(run_node: impl FnOnce(&Globals, NodeCommand) -> VerbResult) -> ExitCode {
+    let typed: Vec<OsString> = std::env::args_os().collect();
+    if matches!(&typed[..], [_, verb] if verb == CHILD_VERB) {
+        return ipfs_kit_executor::serve();
+    }
     // There is hardly a command that does not read the API's token, or more.
     keep_secrets();
-    let typed: Vec<OsString> = std::env::args_os().collect();
     let cli = match Cli::try_parse_from(&typed) {
         Ok(cli) => cli,
         Err(error) => {
@@ -172,6 +177,7 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Pin(command) => pin::run(session, command).await,
         ClientCommand::Node(command) => cluster::members(session, command).await,
         ClientCommand::Cluster(command) => cluster::run(session, command).await,
+        ClientCommand::Task(command) => task::run(session, command).await,
         ClientCommand::Role(command) => roles::run(session, command).await,
         ClientCommand::Index(command) => status::index(session, command).await,
         ClientCommand::Api(ApiCommand::Token(command)) => api::token(session, command).await,

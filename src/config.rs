@@ -76,6 +76,8 @@ pub struct Settings {
     pub labels: Vec<String>,
     /// Servers outside the cluster to ask for what no member has, best first.
     pub gateways: Vec<GatewayUrl>,
+    /// What tasks may use here.
+    pub tasks: TaskSettings,
     /// Memory cache of blocks.
     pub cache: CacheSettings,
     /// How files become blocks.
@@ -142,6 +144,25 @@ pub struct ClusterSettings {
     /// How long after the end of its session a member's copies are replaced.
     #[serde(with = "quantity::duration")]
     pub repair_grace: Duration,
+}
+
+/// What tasks may use on this node.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TaskSettings {
+    /// Processors. `None`: all.
+    #[serde(with = "quantity::count_or_auto")]
+    pub cpus: Option<u32>,
+    /// Memory; 0 is half of the machine's.
+    #[serde(rename = "memory", with = "quantity::size")]
+    pub memory_bytes: u64,
+    /// Disk space; 0 is half of what is free at the start.
+    #[serde(rename = "disk", with = "quantity::size")]
+    pub disk_bytes: u64,
+    /// Programs that `exec` may run, by their file names.
+    pub programs: Vec<PathBuf>,
+    /// What those may read beside the system's folders.
+    pub readable: Vec<PathBuf>,
 }
 
 /// Raft's clock.

@@ -20,6 +20,7 @@ use crate::adapters::clock::SystemClock;
 use crate::adapters::entropy::SystemEntropy;
 use crate::adapters::executor::Threads;
 use crate::adapters::gateway::gateways;
+use crate::adapters::jobs::ChildJobs;
 use crate::adapters::machine::{Syncs, SystemMachine, TimedDisk};
 use crate::adapters::network::Libp2pNetwork;
 use crate::api::Tokens;
@@ -136,11 +137,13 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
         is_alone.then(|| Entering::new(settings, incarnation, &disk, &executor, &runtime)).unzip();
     let role = role_of(settings, membership.as_ref());
     let told = node_settings(settings, key, role, membership, incarnation);
+    let machine = Arc::new(SystemMachine::new(Arc::clone(&disk), syncs));
     let world = World {
         network: network.map(|n| (Arc::clone(&n) as Arc<dyn Network>, n as Arc<dyn Peers>)),
         clock: Arc::new(SystemClock),
+        jobs: Arc::new(ChildJobs::new(settings, &machine.size(), executor.clone())),
         executor,
-        machine: Arc::new(SystemMachine::new(Arc::clone(&disk), syncs)),
+        machine,
         disk,
         entropy: Arc::new(SystemEntropy),
         gateways: Gateways::new(gateways(&settings.gateways)?),

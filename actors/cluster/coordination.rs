@@ -14,6 +14,7 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::Site;
 use ipfs_kit_core::proto::{Forwarded, OperationFailure, Request, Response};
 use ipfs_kit_core::quorum::NoQuorum;
+use ipfs_kit_core::task::TaskRefusal;
 use tokio::time::Instant;
 
 use crate::cluster::guide::Guide;
@@ -379,6 +380,19 @@ pub fn refusal_failure(refusal: &Refusal) -> OperationFailure {
         | Refusal::TokenUsed
         | Refusal::RoleAboveCap { .. } => {
             (Code::Token, Some("`cluster.token.create` makes a new one"))
+        }
+        Refusal::Task(TaskRefusal::Unknown { .. }) => {
+            (Code::NotFound, Some("`task.ls` shows the tasks that are remembered"))
+        }
+        Refusal::Task(TaskRefusal::Full) => (Code::Busy, Some("try again when some have ended")),
+        Refusal::Task(TaskRefusal::NotForLeechers { .. }) => {
+            (Code::NotPermitted, Some("`cluster.config` shows what leechers may do"))
+        }
+        Refusal::Task(TaskRefusal::Invalid { .. }) => {
+            (Code::Usage, Some("nothing was submitted; `task.kinds` shows what can be run"))
+        }
+        Refusal::Task(TaskRefusal::Untimely { .. }) => {
+            (Code::Conflict, Some("`task.show` says where it stands"))
         }
         Refusal::OutOfBounds { .. } => (Code::Usage, None),
         Refusal::NameTaken { .. } => {

@@ -19,6 +19,7 @@ use crate::pins::pin_news::PinNews;
 use crate::ports::{FrameSink, Peers, Registry};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::Signal;
+use crate::tasks::messages::TaskGossip;
 
 /// Who hears that the view moved, in this order.
 pub(super) fn listeners(
@@ -65,10 +66,11 @@ pub(super) fn listeners(
 }
 
 /// What this node takes of what it publishes itself.
-pub(super) fn own_word(outcomes: &Outcomes) -> OwnWord {
+pub(super) fn own_word(outcomes: &Outcomes, tasks: TaskGossip) -> OwnWord {
     let outcomes = outcomes.clone();
     Arc::new(move |gossip| match gossip {
         Gossip::Outcomes { node, reports, .. } => outcomes.heard_by_gossip(*node, reports.clone()),
+        Gossip::Notices(_) | Gossip::Endings(_) => tasks.hear(gossip),
         // State-sync says what its own view has, and then tells everybody here.
         Gossip::Delta(_) | Gossip::Beacon(_) => {}
     })
@@ -133,12 +135,13 @@ pub(super) fn on_applied(refs: &Refs, inbox: Inbox) -> Arc<dyn Fn(Applied) + Sen
 
 pub(super) fn on_leadership(refs: &Refs) -> Arc<dyn Fn(LeadershipChanged) -> bool + Send + Sync> {
     let (state_sync, monitoring) = (refs.state_sync.clone(), refs.monitoring.clone());
-    let cluster_ctl = refs.cluster_ctl.clone();
+    let (cluster_ctl, scheduler) = (refs.cluster_ctl.clone(), refs.scheduler.clone());
     Arc::new(move |changed| {
         let told = [
             state_sync.tell(changed).map_err(|error| error.to_string()),
             monitoring.tell(changed).map_err(|error| error.to_string()),
             cluster_ctl.tell(changed).map_err(|error| error.to_string()),
+            scheduler.tell(changed).map_err(|error| error.to_string()),
         ];
         let unheard = told.into_iter().filter_map(Result::err);
         // A shell that starts later asks the glance.

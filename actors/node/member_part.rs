@@ -26,6 +26,7 @@ use crate::node::ended::{End, Ended};
 use crate::node::listeners::{listeners, on_applied, on_leadership, own_word};
 use crate::node::parts::Cluster;
 use crate::node::refs::Refs;
+use crate::node::service::Service;
 use crate::node::settings::{Membership, NodeSettings};
 use crate::node::stores::{Stores, no_state};
 use crate::node::world::World;
@@ -37,6 +38,7 @@ use crate::pins::pin_news::PinNews;
 use crate::ports::{Network, Peers};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::Signal;
+use crate::tasks::{runner, scheduler};
 
 /// Everything of a node that belongs to a cluster.
 pub(super) struct ClusterPart {
@@ -97,7 +99,7 @@ impl ClusterPart {
             asked_for: auditor::asked_for(),
         };
         let outcomes = Outcomes::new(handle.clone(), refs.coordination.clone(), auditor.clone());
-        rpc.hear_oneself(own_word(&outcomes));
+        rpc.hear_oneself(own_word(&outcomes, refs.task_gossip(node)));
         let timing = settings.timing;
         let (log, checkpoints) = stores.log.clone().expect("a member has a raft log");
         let outlook = Outlook {
@@ -247,6 +249,8 @@ impl ClusterPart {
             arrivals,
             pin_news,
             follow: refs.follow.clone(),
+            scheduler: refs.scheduler.clone(),
+            runner: refs.runner.clone(),
             heard,
             planner,
             late_plans,
@@ -273,5 +277,18 @@ impl ClusterPart {
             members,
             taken: Shared::new(stores.taken),
         }
+    }
+
+    pub(super) fn scheduler(&self, world: &World) -> scheduler::Deps {
+        let Cluster { node, consensus, requests, rpc, runner, outlook, .. } = self.cluster.clone();
+        let (runner, clock) = (runner.recipient(), Arc::clone(&world.clock));
+        scheduler::Deps { node, consensus, requests, rpc, runner, clock, outlook }
+    }
+
+    pub(super) fn runner(&self, world: &World, service: &Arc<dyn Service>) -> runner::Deps {
+        let Cluster { node, requests, guide, rpc, scheduler, .. } = self.cluster.clone();
+        let (jobs, service) = (Arc::clone(&world.jobs), Arc::clone(service));
+        let perform = Arc::new(move |job| Arc::clone(&service).perform(job));
+        runner::Deps { node, requests, guide, rpc, scheduler, jobs, perform }
     }
 }

@@ -35,9 +35,12 @@ use crate::pins::auditor::Auditor;
 use crate::pins::follow::FollowActor;
 use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
+use crate::ports::jobs::Jobs;
 use crate::ports::{Clock, Entrance, Entropy, Executor};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{ActorRef, Tree};
+use crate::tasks::runner::RunnerActor;
+use crate::tasks::scheduler::SchedulerActor;
 
 /// What operations reach of a node.
 pub struct Parts {
@@ -61,6 +64,8 @@ pub struct Parts {
     pub gateways: Gateways,
     /// How the node joins a cluster while it runs, if it is alone.
     pub entrance: Option<Arc<dyn Entrance>>,
+    /// Where jobs run.
+    pub jobs: Arc<dyn Jobs>,
     /// The index.
     pub index: ActorRef<IndexActor>,
     /// Runs blocking work.
@@ -114,6 +119,10 @@ pub struct Cluster {
     pub pin_news: PinNews,
     /// Makes what this node holds match what it is asked to hold; it runs on masters and workers.
     pub follow: ActorRef<FollowActor>,
+    /// Hands out tasks while this node leads.
+    pub scheduler: ActorRef<SchedulerActor>,
+    /// Runs this node's jobs.
+    pub runner: ActorRef<RunnerActor>,
     /// What the leader has heard.
     pub heard: Shared<BTreeMap<NodeId, HeardOf>>,
     /// What the leader's planner is at.

@@ -1,5 +1,7 @@
 //! References to every shell, made before any of them: so each can know all others.
 
+use ipfs_kit_core::id::NodeId;
+
 use crate::cluster::coordination::Coordination;
 use crate::cluster::dynamic_role::DynamicRole;
 use crate::cluster::monitoring::Monitoring;
@@ -11,6 +13,9 @@ use crate::index::IndexActor;
 use crate::pins::cluster_ctl::ClusterCtlActor;
 use crate::pins::follow::FollowActor;
 use crate::supervision::ActorRef;
+use crate::tasks::messages::TaskGossip;
+use crate::tasks::runner::RunnerActor;
+use crate::tasks::scheduler::SchedulerActor;
 
 /// References to all actors of a node.
 #[derive(Clone, Default)]
@@ -23,6 +28,14 @@ pub(crate) struct Refs {
     pub dynamic_role: ActorRef<DynamicRole>,
     pub cluster_ctl: ActorRef<ClusterCtlActor>,
     pub follow: ActorRef<FollowActor>,
+    pub scheduler: ActorRef<SchedulerActor>,
+    pub runner: ActorRef<RunnerActor>,
     pub index: ActorRef<IndexActor>,
     pub cache: ActorRef<CacheActor>,
+}
+
+impl Refs {
+    pub fn task_gossip(&self, node: NodeId) -> TaskGossip {
+        TaskGossip { node, scheduler: self.scheduler.recipient(), runner: self.runner.recipient() }
+    }
 }

@@ -1,4 +1,4 @@
-//! The role trees: the shells that a role has, as [`Part`] says; every role has the cache.
+//! The role trees: the shells that a role has, as [`Part`] says; every role has the runner and the cache.
 
 use std::time::Duration;
 
@@ -11,6 +11,8 @@ use crate::node::refs::Refs;
 use crate::pins::cluster_ctl::{self, ClusterCtlActor};
 use crate::pins::follow::{self, FollowActor};
 use crate::supervision::{ChildSpec, Strategy, SupervisorSpec};
+use crate::tasks::runner::{self, RunnerActor};
+use crate::tasks::scheduler::{self, SchedulerActor};
 
 /// What the role children are made of.
 #[derive(Clone)]
@@ -18,6 +20,8 @@ pub(crate) struct RoleDeps {
     pub refs: Refs,
     pub cluster_ctl: Option<cluster_ctl::Deps>,
     pub follow: Option<follow::Deps>,
+    pub scheduler: Option<scheduler::Deps>,
+    pub runner: Option<runner::Deps>,
     pub index: Option<index::Deps>,
     pub cache: cache::Deps,
 }
@@ -47,6 +51,20 @@ pub(crate) fn role_spec(role: Role, deps: &RoleDeps) -> ChildSpec {
             })
             .capacity(CHANGES_MAILBOX),
         );
+    }
+    if let Some(scheduler) = deps.scheduler.clone().filter(|_| Part::Scheduler.is_in(role)) {
+        spec = spec.child(
+            ChildSpec::actor("scheduler", &deps.refs.scheduler, move |_| {
+                SchedulerActor::new(scheduler.clone())
+            })
+            .capacity(CHANGES_MAILBOX),
+        );
+    }
+    // A leecher is offered nothing, but a former worker has to say that its jobs are over.
+    if let Some(runner) = deps.runner.clone() {
+        spec = spec.child(ChildSpec::actor("runner", &deps.refs.runner, move |_| {
+            RunnerActor::new(runner.clone())
+        }));
     }
     if let Some(index) = deps.index.clone().filter(|_| Part::Index.is_in(role)) {
         spec = spec.child(ChildSpec::actor("index", &deps.refs.index, move |_| {

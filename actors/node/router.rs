@@ -32,6 +32,9 @@ use crate::node::settings::Newer;
 use crate::ports::{Inbound, Verdict};
 use crate::shared::SharedView;
 use crate::supervision::{ActorRef, AskError, TaskCtx};
+use crate::tasks::messages::{CheckInCame, NoticeCame, TaskGossip};
+use crate::tasks::runner::{RunnerActor, ServeLog};
+use crate::tasks::scheduler::SchedulerActor;
 
 /// Strangers' requests to join that are worked on at once.
 const JOINS_MAX: usize = 64;
@@ -59,6 +62,12 @@ pub struct Router {
     pub service: Arc<dyn Service>,
     /// Takes gossiped outcomes.
     pub outcomes: crate::pins::outcomes::Outcomes,
+    /// Answers check-ins.
+    pub scheduler: ActorRef<SchedulerActor>,
+    /// Takes summonses, serves logs.
+    pub runner: ActorRef<RunnerActor>,
+    /// Takes gossip about tasks.
+    pub task_gossip: TaskGossip,
 }
 
 impl Router {
@@ -213,6 +222,13 @@ impl Router {
             Request::Forwarded(forwarded) => {
                 in_time(self.service.serve_forwarded(from, forwarded)).await
             }
+            Request::CheckIn(check_in) => {
+                asked(self.scheduler.ask_within(CheckInCame(check_in), OPERATION_DEADLINE).await)
+            }
+            Request::Summon(notice) => told(self.runner.tell(NoticeCame(notice))),
+            Request::JobLog { lease, offset } => {
+                asked(self.runner.ask(ServeLog { lease, offset }).await)
+            }
             Request::Alive => Response::Ok,
             Request::Program => Response::Program(Program::own()),
             Request::Prove { nonce, cids } => {
@@ -253,6 +269,17 @@ impl Router {
             (Topic::Status, Gossip::Outcomes { node, reports, .. }) => {
                 *node == author && reports.len() <= limits::REPORTS_MAX
             }
+            (Topic::Tasks, Gossip::Notices(_)) => {
+                let role = self.view.read(|view| view.members().get(&author).map(|m| m.spec.role));
+                if !role.is_some_and(rights::may_order_runners) {
+                    // It may be a master by now. The verdict that is left out counts as ignored.
+                    return;
+                }
+                true
+            }
+            (Topic::Tasks, Gossip::Endings(reports)) => {
+                reports.runner.node == author && reports.leases.len() == 1 && reports.is_bounded()
+            }
             _ => false,
         };
         let _ = verdict.send(match is_honest {
@@ -284,6 +311,7 @@ impl Router {
                 }
             }
             Gossip::Outcomes { node, reports, .. } => self.outcomes.heard_by_gossip(node, reports),
+            Gossip::Notices(_) | Gossip::Endings(_) => self.task_gossip.hear(&gossip),
         }
     }
 

@@ -7,12 +7,14 @@ use futures_util::future::BoxFuture;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::proto::{Forwarded, Response};
+use ipfs_kit_core::task::messages::Ending;
 
 use crate::api;
 use crate::content::leases::LeaseVerdict;
 use crate::node::parts::{Cluster, Parts};
 use crate::shared::Shared;
 use crate::supervision::ChildSpec;
+use crate::tasks::runner::Job;
 
 /// Makes a node's service, over its shells and the role that they run in now.
 pub type MakeService = fn(Parts, Shared<Role>) -> Arc<dyn Service>;
@@ -33,6 +35,9 @@ pub trait Service: Send + Sync {
 
     /// What the leases of some roots are good for, in their order.
     fn judge_leases(&self, roots: Vec<Cid>) -> BoxFuture<'_, Vec<LeaseVerdict>>;
+
+    /// Does a job of a task; see [`crate::tasks::runner::Perform`].
+    fn perform(self: Arc<Self>, job: Job) -> BoxFuture<'static, Ending>;
 
     /// The part of a member that brings its cluster what was pinned here before; it ends when that is done.
     fn bringing(self: Arc<Self>, cluster: &Cluster) -> ChildSpec;

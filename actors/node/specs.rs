@@ -81,6 +81,9 @@ impl ClusterPart {
             },
             service: Arc::clone(service),
             outcomes: self.cluster.outcomes.clone(),
+            scheduler: refs.scheduler.clone(),
+            runner: refs.runner.clone(),
+            task_gossip: refs.task_gossip(node),
         };
         let routing = ChildSpec::task("router", move |ctx| {
             let (router, inbox) = (router.clone(), inbox.borrow_mut().take());

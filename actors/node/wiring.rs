@@ -86,6 +86,7 @@ pub(super) fn wire(
         ipfs: refs.ipfs.clone(),
         gateways: world.gateways.clone(),
         entrance: world.entrance.clone(),
+        jobs: Arc::clone(&world.jobs),
         index: refs.index.clone(),
         executor: Arc::clone(&world.executor),
         clock: Arc::clone(&world.clock),
@@ -103,6 +104,8 @@ pub(super) fn wire(
         refs: refs.clone(),
         cluster_ctl: part.as_ref().map(|part| part.cluster_ctl.clone()),
         follow: part.as_ref().map(|part| part.follow.clone()),
+        scheduler: part.as_ref().map(|part| part.scheduler(&world)),
+        runner: part.as_ref().map(|part| part.runner(&world, &service)),
         index: part.as_ref().map(|part| part.index.clone()),
         cache: cache_deps,
     };

@@ -15,6 +15,7 @@ use crate::consensus::RecoveryError;
 use crate::content::gateways::Gateways;
 use crate::node::journal::JournalError;
 use crate::node::service::MakeService;
+use crate::ports::jobs::Jobs;
 use crate::ports::{Clock, Entrance, Entropy, Executor, Machine, Network, Peers};
 use crate::supervision::{ChildSpec, SpecError};
 
@@ -28,6 +29,8 @@ pub struct World {
     pub executor: Arc<dyn Executor>,
     /// What the node runs on.
     pub machine: Arc<dyn Machine>,
+    /// Where jobs run.
+    pub jobs: Arc<dyn Jobs>,
     /// The node's folder.
     pub disk: Arc<dyn Disk>,
     /// Secrets.

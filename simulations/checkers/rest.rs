@@ -8,7 +8,7 @@ use ipfs_kit_core::ops::Moving;
 use ipfs_kit_core::pin::{Pin, ReplicaState};
 use ipfs_kit_core::{drain, invariant};
 
-use super::roles;
+use super::{roles, tasks};
 use crate::cluster::Cluster;
 
 /// What keeps a cluster from being at rest; `Ok` with the common index if nothing does.
@@ -88,6 +88,9 @@ fn settled(leader: &crate::cluster::node::Handle) -> Result<(), String> {
         }
         if state.next_expiry_ms().is_some_and(|at_ms| at_ms <= state.clock_ms()) {
             return Some("a pin is past its end".to_owned());
+        }
+        if let Some(unfinished) = tasks::unfinished(state) {
+            return Some(unfinished);
         }
         let violation = invariant::check_rest(state).into_iter().next()?;
         let pins =

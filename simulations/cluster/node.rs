@@ -11,6 +11,7 @@ use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::consensus::RaftStatus;
 use ipfs_kit_actors::node::settings::NodeSettings;
 use ipfs_kit_actors::node::{self, Cluster, Ended, RunningNode};
+use ipfs_kit_actors::tasks::scheduler::IgnoreTokens;
 use ipfs_kit_core::follow::View;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::ops::Operation;
@@ -240,6 +241,14 @@ impl Handle {
             && let Ok(path) = ActorPath::parse("/node/cluster/dynamic-role")
         {
             self.tree.inject_task(&path, "swap", TaskInjection::Stall(FOR_EVER));
+        }
+    }
+
+    /// Lets its scheduler, if it has one, ignore fencing tokens.
+    pub fn ignore_tokens(&self) {
+        if let Some(cluster) = &self.cluster {
+            // Only masters have one.
+            let _ = cluster.scheduler.tell(IgnoreTokens);
         }
     }
 

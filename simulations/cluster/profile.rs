@@ -22,13 +22,20 @@ pub enum Sabotage {
     Quorum,
     /// The cluster changes one role right after another.
     Cooldown,
+    /// The ending of a job counts whatever its token.
+    Tokens,
+    /// The clock of a worker's leases stands still while the worker does.
+    LeaseClock,
 }
 
 impl Sabotage {
-    /// Whether it matters only in seeds that change roles in a certain way.
+    /// Whether it matters only in seeds in which certain things come together.
     #[must_use]
     pub fn is_seldom_felt(self) -> bool {
-        matches!(self, Self::StepDown | Self::Quorum | Self::Cooldown)
+        matches!(
+            self,
+            Self::StepDown | Self::Quorum | Self::Cooldown | Self::Tokens | Self::LeaseClock
+        )
     }
 }
 
@@ -49,6 +56,10 @@ pub struct Profile {
     pub stays_master: bool,
     /// Whether nothing that an incarnation of an actor has begun outlives it, as in the product.
     pub is_fenced: bool,
+    /// Whether schedulers ignore fencing tokens.
+    pub ignores_tokens: bool,
+    /// Whether the clock of leases stops in a pause.
+    pub stops_lease_clock: bool,
 }
 
 impl Profile {
@@ -82,6 +93,8 @@ impl Profile {
             cooldown_ms: if sabotage.contains(&Sabotage::Cooldown) { 0 } else { Self::COOLDOWN_MS },
             stays_master: sabotage.contains(&Sabotage::StepDown),
             is_fenced: !sabotage.contains(&Sabotage::Fence),
+            ignores_tokens: sabotage.contains(&Sabotage::Tokens),
+            stops_lease_clock: sabotage.contains(&Sabotage::LeaseClock),
         }
     }
 }

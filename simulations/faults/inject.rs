@@ -7,7 +7,6 @@ use ipfs_kit_supervision::{Injection, SeenTask, TaskInjection};
 
 use super::{Child, ChildFailure, Cut, Fault};
 use crate::cluster::Cluster;
-use crate::cluster::node::Run;
 use crate::world::HostId;
 
 /// Carries out a fault that is no crash and no restart.
@@ -34,8 +33,8 @@ pub fn inject(cluster: &Cluster, fault: &Fault) {
             world.net.block(*other, *one);
         }
         Fault::Heal => world.net.heal(),
-        Fault::Freeze { host } => cluster.machine(*host).run().into_iter().for_each(Run::freeze),
-        Fault::Thaw { host } => cluster.machine(*host).run().into_iter().for_each(Run::thaw),
+        Fault::Freeze { host } => cluster.freeze(*host),
+        Fault::Thaw { host } => cluster.thaw(*host),
         Fault::Conditions(conditions) => world.net.set_conditions(conditions.clone()),
         Fault::Disconnect { host } => world.net.cut(*host),
         Fault::NetworkFails { host } => world.net.fail_run(*host),

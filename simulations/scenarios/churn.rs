@@ -3,6 +3,7 @@
 use super::client::Client;
 use super::operator::{self, AtWork};
 use super::shape_of;
+use super::tasks::TaskUser;
 use crate::faults::FaultPlan;
 use crate::stage::{Broken, Stage};
 
@@ -29,6 +30,7 @@ pub async fn run(
     let clients: Vec<_> = (0..CLIENTS)
         .map(|number| Client::new(stage, number, CLIENTS, FIRST_TREE))
         .map(|client| tokio::task::spawn_local(client.live()))
+        .chain([tokio::task::spawn_local(TaskUser::new(stage).live())])
         .collect();
     let operator = operator::begin(stage);
     let passed = stage.pass(churn_ms).await;

@@ -11,7 +11,6 @@ use super::operator::AtWork;
 use crate::checkers::last::Below;
 use crate::checkers::{at_rest, last};
 use crate::cluster::Cluster;
-use crate::cluster::node::Run;
 use crate::stage::{Broken, Stage};
 use crate::world::HostId;
 
@@ -67,12 +66,13 @@ async fn read(stage: &mut Stage, cid: &Cid, ended: usize) -> Result<(), Broken> 
     client::read_back(stage, reader, cid).await
 }
 
-/// Every pin that the leader knows.
+/// Every pin of the users that the leader knows.
 fn pinned(stage: &Stage) -> Result<Vec<Cid>, Broken> {
     let cluster = stage.cluster.borrow();
     let (_, leader) =
         cluster.leader().ok_or_else(|| Broken::new("LIVE-1", "nobody leads".into()))?;
-    Ok(leader.state(|state| state.pins().keys().collect()).unwrap_or_default())
+    let is_added = |cid: &Cid| stage.ledger.borrow().items().contains_key(cid);
+    Ok(leader.state(|state| state.pins().keys().filter(is_added).collect()).unwrap_or_default())
 }
 
 /// Ends everything that was wrong, and starts whatever is down.
@@ -83,7 +83,7 @@ pub fn heal(cluster: &mut Cluster) {
         handle.tree().spare_tasks();
     }
     for number in 0..cluster.machines().len() {
-        cluster.machine(HostId(number)).run().into_iter().for_each(Run::thaw);
+        cluster.thaw(HostId(number));
         if cluster.machine(HostId(number)).is_wanted() {
             cluster.start(HostId(number));
         }

@@ -9,16 +9,19 @@ use ipfs_kit_core::id::{NodeId, TokenId};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::{Liveness, Role};
 use ipfs_kit_core::ops::{
-    self, ClusterLimitsSet, NodeCordon, NodeDrain, NodeLeave, NodeRequest, NodeRm, NodeRole,
-    NodeRoleRequest, NodeUncordon, Operation, Packing, PinAdd, PinAddRequest, PinAdopt, PinRm,
-    PinRmRequest, TokenCreate, TokenCreateRequest, TokenRequest, TokenRevoke,
+    self, ClusterConfigSet, ClusterLimitsSet, ConfigSetRequest, NodeCordon, NodeDrain, NodeLeave,
+    NodeRequest, NodeRm, NodeRole, NodeRoleRequest, NodeUncordon, Operation, Packing, PinAdd,
+    PinAddRequest, PinAdopt, PinRm, PinRmRequest, TaskCancel, TaskLogs, TaskLogsRequest,
+    TaskRequest, TaskRetry, TaskSpecShow, TasksSubmit, TasksSubmitRequest, TokenCreate,
+    TokenCreateRequest, TokenRequest, TokenRevoke,
 };
 use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::setting::LeecherLimits;
 use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_core::task::spec::{Kind as TaskKind, Step, TaskSpec};
 use ipfs_kit_simulations::cluster::node::Handle;
 use ipfs_kit_simulations::runner::play_scene;
-use ipfs_kit_simulations::scenarios::{LEECHER, story};
+use ipfs_kit_simulations::scenarios::{LEECHER, WORKERS, story, tasks};
 use ipfs_kit_simulations::stage::{Broken, Stage};
 use ipfs_kit_simulations::world::HostId;
 
@@ -209,6 +212,41 @@ fn who_names_no_member_means_itself_wherever_that_is_decided() {
         });
         let staying = staying.expect("it leads");
         assert_eq!((staying.len(), staying.contains(&leecher)), (6, false));
+        Ok(())
+    });
+}
+
+#[test]
+fn a_task_is_its_submitters_and_leechers_have_only_what_they_are_allowed() {
+    play_scene(19, async |stage| {
+        story::gather(stage).await?;
+        let (at, handle) = leader(stage);
+        let to = node(stage, at);
+        let of = |step, count| TasksSubmitRequest { tasks: vec![TaskSpec::of(step); count] };
+        let (long, noop) = (|| tasks::work(60_000, ""), || Step::of(TaskKind::Noop, &[]));
+        let id = asked::<TasksSubmit>(stage, WORKER, to, of(long(), 1)).await?.expect("it may").id;
+        for from in [LEECHER, WORKERS[1]] {
+            let (task, why) = (TaskRequest { id }, "those of a master may");
+            refused::<TaskCancel>(stage, from, task, why).await?;
+            refused::<TaskRetry>(stage, from, task, why).await?;
+            refused::<TaskSpecShow>(stage, from, task, why).await?;
+            refused::<TaskLogs>(
+                stage,
+                from,
+                TaskLogsRequest { id, item: 0, attempt: 0, offset: 0 },
+                why,
+            )
+            .await?;
+        }
+        asked::<TaskCancel>(stage, WORKER, to, TaskRequest { id }).await?.expect("it is its own");
+
+        refused::<TasksSubmit>(stage, LEECHER, of(noop(), 1), "leechers.tasks_max").await?;
+        let values = [("leechers.tasks_max".to_owned(), "2".to_owned())].into();
+        let allow = handle.operate::<ClusterConfigSet>(ConfigSetRequest { values, base: None });
+        stage.during(allow).await?.expect("a master may");
+        refused::<TasksSubmit>(stage, LEECHER, of(noop(), 3), "more than 2").await?;
+        refused::<TasksSubmit>(stage, LEECHER, of(long(), 1), "kind exec").await?;
+        asked::<TasksSubmit>(stage, LEECHER, to, of(noop(), 2)).await?.expect("it is allowed");
         Ok(())
     });
 }

@@ -29,10 +29,9 @@ impl SystemMachine {
     pub fn new(disk: Arc<dyn Disk>, syncs: Arc<Syncs>) -> Self {
         Self { disk, syncs }
     }
-}
 
-impl Machine for SystemMachine {
-    fn look(&self) -> Probe {
+    /// What can be told without trying the disk.
+    pub fn size(&self) -> Probe {
         let memory = memory();
         let space = self.disk.space().ok();
         Probe {
@@ -42,9 +41,14 @@ impl Machine for SystemMachine {
             memory_free_bytes: memory.map(|memory| memory.free_bytes),
             disk_total_bytes: space.map(|space| space.total_bytes),
             disk_free_bytes: space.map(|space| space.free_bytes),
-            sync_us: self.syncs.median_us(&*self.disk),
             ..Probe::default()
         }
+    }
+}
+
+impl Machine for SystemMachine {
+    fn look(&self) -> Probe {
+        Probe { sync_us: self.syncs.median_us(&*self.disk), ..self.size() }
     }
 }
 

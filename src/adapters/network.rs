@@ -220,6 +220,7 @@ impl Peers for Libp2pNetwork {
             Topic::Pins => net::Topic::Pins,
             Topic::Status => net::Topic::Status,
             Topic::Discovery => net::Topic::Discovery,
+            Topic::Tasks => net::Topic::Tasks,
         };
         self.shared.runtime.spawn(async move {
             // The repair path carries what gossip could not.

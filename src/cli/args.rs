@@ -14,6 +14,7 @@ mod pins;
 mod raft;
 mod recovery;
 mod roles;
+mod tasks;
 mod values;
 
 pub use api::{ApiCommand, ApiTokenCommand, CallArgs, IndexCommand};
@@ -30,6 +31,7 @@ pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, WaitArgs, WaitFor};
 pub use raft::{LeaderCommand, RaftCommand};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
+pub use tasks::{TaskCommand, TaskRunArgs};
 pub use values::Replicas;
 
 /// Run an IPFS cluster on your own machines
@@ -92,6 +94,9 @@ pub enum ClientCommand {
     /// Manage pins
     #[command(subcommand)]
     Pin(PinCommand),
+    /// Run work on the workers, near its data
+    #[command(subcommand)]
+    Task(TaskCommand),
     /// Manage the members of the cluster
     #[command(subcommand)]
     Node(MemberCommand),

@@ -52,6 +52,16 @@ impl Progress {
         Self { label, form, total_bytes }
     }
 
+    /// Begins one by items, with an estimate of the time that is left. Its stages say how many are done.
+    pub fn items(total: u64, verbosity: Verbosity) -> Self {
+        let progress = Self::bytes("", Some(total), verbosity);
+        if let Form::Bar(bar) = &progress.form {
+            let template = if total > 1 { "{msg} [{bar:30}] {eta}" } else { "{msg} {elapsed}" };
+            bar.set_style(bar.style().template(template).expect("both templates are fixed"));
+        }
+        progress
+    }
+
     /// Says how far it is.
     pub fn set(&mut self, done_bytes: u64) {
         match &mut self.form {

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ipfs_kit_core::limits::{ADDRS_MAX, LABEL_LEN_BYTES_MAX, LABELS_MAX, NODE_NAME_LEN_BYTES_MAX};
+use ipfs_kit_core::limits::{
+    ADDRS_MAX, LABEL_LEN_BYTES_MAX, LABELS_MAX, NODE_NAME_LEN_BYTES_MAX, TASK_PROGRAMS_MAX,
+};
 use serde_json::Value;
 
 use super::address::{ApiAddress, GatewayUrl, HostPort};
@@ -33,6 +35,8 @@ pub enum Form {
     Gateways,
     /// A list of short names.
     Labels,
+    /// A list of absolute paths.
+    Paths,
     /// A level, then `module=level` for modules.
     LogFilter,
     /// A size between two bounds, in bytes.
@@ -77,7 +81,7 @@ impl Form {
                 let value = text.parse::<u64>().map_or_else(|_| Value::from(text), Value::from);
                 self.read(&value)
             }
-            Self::Addresses(_) | Self::Gateways | Self::Labels => {
+            Self::Addresses(_) | Self::Gateways | Self::Labels | Self::Paths => {
                 let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
                 self.read(&items.map(Value::from).collect())
             }
@@ -97,6 +101,7 @@ impl Form {
             (Self::Addresses(purpose), Value::Array(items)) => read_addresses(items, *purpose),
             (Self::Gateways, Value::Array(items)) => read_gateways(items),
             (Self::Labels, Value::Array(items)) => read_labels(items),
+            (Self::Paths, Value::Array(items)) => read_paths(items),
             (Self::Api, Value::String(text)) if text.is_empty() => Ok(value.clone()),
             (Self::Api, Value::String(text)) => {
                 let address: ApiAddress = text.parse().map_err(sentence)?;
@@ -141,6 +146,7 @@ impl Form {
             Self::Labels => format!(
                 "a list of at most {LABELS_MAX} labels of letters, digits, '.', '_' and '-'"
             ),
+            Self::Paths => format!("a list of at most {TASK_PROGRAMS_MAX} absolute paths"),
             Self::Api => "host:port or unix:PATH".to_owned(),
             Self::LogFilter => {
                 "off, error, warn, info, debug or trace, then MODULE=LEVEL with commas, such as \
@@ -181,9 +187,10 @@ impl Form {
         let hint = match (self, value) {
             (Self::Name(_), Value::Number(_) | Value::Bool(_)) => " (put it in quotes)",
             (Self::Size(..) | Self::Duration(..), Value::Number(_)) => " (a unit is missing)",
-            (Self::Addresses(_) | Self::Gateways | Self::Labels, Value::String(_)) => {
-                " (write it as a list)"
-            }
+            (
+                Self::Addresses(_) | Self::Gateways | Self::Labels | Self::Paths,
+                Value::String(_),
+            ) => " (write it as a list)",
             _ => "",
         };
         format!("expected {}, found {found}{hint}", self.describe())
@@ -251,6 +258,16 @@ fn read_labels(items: &[Value]) -> Result<Value, String> {
         return Err(format!("more than {LABELS_MAX} labels"));
     }
     Ok(labels.into_iter().map(Value::from).collect())
+}
+
+fn read_paths(items: &[Value]) -> Result<Value, String> {
+    match items.iter().find(|item| !item.as_str().is_some_and(|path| path.starts_with('/'))) {
+        Some(item) => Err(format!("{item} is no absolute path")),
+        None if items.len() > TASK_PROGRAMS_MAX => {
+            Err(format!("more than {TASK_PROGRAMS_MAX} paths"))
+        }
+        None => Ok(items.into()),
+    }
 }
 
 /// Distinct addresses, not too many.

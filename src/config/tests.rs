@@ -72,12 +72,14 @@ fn sample(path: &str, variant: usize) -> &'static str {
     match path {
         "role" => ["worker", "master", "leecher"][variant],
         "name" | "zone" | "api.group" => ["a", "b", "c"][variant],
-        "folder" => ["/a", "/b", "/c"][variant],
+        "folder" | "tasks.programs" | "tasks.readable" => ["/a", "/b", "/c"][variant],
         "listen" | "advertise" => ["10.0.0.1:1", "10.0.0.2:2,[::1]:3", "host.example:4"][variant],
         "api.listen" => ["127.0.0.1:1", "unix:/s", "[::1]:3"][variant],
         "storage.max"
         | "storage.reserve"
         | "cache.max"
+        | "tasks.memory"
+        | "tasks.disk"
         | "transfer.max"
         | "transfer.repair_max" => ["2GiB", "3MiB", "4000000B"][variant],
         "storage.scrub" => ["0s", "7d", "1h"][variant],
@@ -95,7 +97,7 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "pins.replicas_min" => ["1", "3", "1"][variant],
         "pins.replicas_max" => ["4", "5", "6"][variant],
         "pins.masters_hold" => ["always", "never", "auto"][variant],
-        "weight" | "import.hash_threads" => ["1", "2", "auto"][variant],
+        "weight" | "tasks.cpus" | "import.hash_threads" => ["1", "2", "auto"][variant],
         "import.profile" => ["unixfs-v0-2015", "unixfs-v1-2025", "unixfs-v0-2015"][variant],
         "log.level" => ["debug", "info,net=trace", "off,raft=error"][variant],
         "log.format" => ["json", "text", "json"][variant],

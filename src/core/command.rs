@@ -9,6 +9,8 @@ use crate::member::{Cordon, Liveness, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport};
 use crate::role::decision::Decision;
 use crate::setting::{Setting, config};
+use crate::task::messages::TaskOp;
+use crate::task::{TaskId, TaskRefusal};
 
 mod words;
 
@@ -208,6 +210,8 @@ pub enum Op {
         /// What becomes of what it holds; `None`: it is not cordoned any more.
         cordon: Option<Cordon>,
     },
+    /// Changes tasks.
+    Task(TaskOp),
 }
 
 /// A pin and the holders that the leader chose for it.
@@ -252,6 +256,13 @@ pub enum Outcome {
         /// Places of the refused items, in order, and why.
         refused: Vec<(u32, Refusal)>,
     },
+    /// Tasks were added, with consecutive numbers.
+    Submitted {
+        /// The first one's.
+        first: TaskId,
+        /// The index.
+        index: u64,
+    },
 }
 
 impl Outcome {
@@ -259,9 +270,10 @@ impl Outcome {
     #[must_use]
     pub fn index(&self) -> Option<u64> {
         match self {
-            Self::Done { index } | Self::Admitted { index, .. } | Self::Each { index, .. } => {
-                Some(*index)
-            }
+            Self::Done { index }
+            | Self::Admitted { index, .. }
+            | Self::Each { index, .. }
+            | Self::Submitted { index, .. } => Some(*index),
             Self::Refused(_) => None,
         }
     }
@@ -400,4 +412,7 @@ pub enum Refusal {
     /// The members are not as they were when it was decided; decide again.
     #[error("the members changed since that was decided")]
     StaleDecision,
+    /// It is about tasks.
+    #[error(transparent)]
+    Task(#[from] TaskRefusal),
 }

@@ -188,6 +188,7 @@ codes! {
     Start: "E_START", Failure, "the node could not be started, or gave up";
     Store: "E_STORE", Storage, "the node's storage failed";
     Stream: "E_STREAM", Usage, "the operation is a stream, which a call can't carry";
+    Task: "E_TASK", Failure, "the task failed, expired or was cancelled";
     Timeout: "E_TIMEOUT", Timeout, later, "not finished in time; it may still happen";
     Token: "E_TOKEN", Unauthorised, "the join token is wrong, used, expired or too weak";
     TooFewHolders: "E_TOO_FEW_HOLDERS", Failure, later, "fewer members can hold it than copies are needed";

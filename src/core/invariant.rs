@@ -47,6 +47,7 @@ invariants! {
     STATE_1 = "STATE-1", "the derived indexes say what the pins say";
     STATE_2 = "STATE-2", "the state's hash is the hash of its rows";
     STATE_3 = "STATE-3", "everything in the state is within its bound";
+    TASK_1 = "TASK-1", "the queues and indexes of tasks say what their rows say";
     TOKEN_1 = "TOKEN-1", "a token admits no more nodes than it may, and a node comes by at most one token";
     VIEW_1 = "VIEW-1", "a follower's view is the projection of the masters' state at its index";
 }
@@ -84,6 +85,9 @@ pub fn check_state(state: &ClusterState) -> Found {
     check_bounds(state, &mut found);
     check_members(state, &mut found);
     check_tokens(state, &mut found);
+    if !state.tasks().is_consistent() {
+        found.push(Violation { id: TASK_1.id, detail: format!("not at index {}", state.index()) });
+    }
     found
 }
 

@@ -47,13 +47,15 @@ pub enum Feature {
     Referrals,
     /// A large view is sent in parts.
     ViewParts,
+    /// There are tasks.
+    Tasks,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(4);
+    pub const KNOWN: Self = Self(5);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -66,6 +68,7 @@ impl Level {
             | Feature::RunningRoles
             | Feature::Referrals
             | Feature::ViewParts => 4,
+            Feature::Tasks => 5,
         };
         self.0 >= since
     }

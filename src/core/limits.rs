@@ -110,6 +110,43 @@ pub const REACH_MEMBERS_MAX: usize = 64;
 /// Items in one page of a listing.
 pub const PAGE_MAX: usize = 1000;
 
+/// Most tasks that are submitted in one command.
+pub const TASKS_AT_ONCE_MAX: usize = 1024;
+/// Largest encoded specification of a task.
+pub const TASK_SPEC_BYTES_MAX: usize = 32 * KIB;
+/// Arguments that stand in the table; longer ones are stored as content.
+pub const TASK_ARGS_BYTES_MAX: usize = 4 * KIB;
+/// Largest list that is stored as content for a task: its arguments, or the inputs of its fan-out.
+pub const TASK_LIST_BYTES_MAX: usize = 32 * MIB;
+/// Most inputs that every item of a task gets.
+pub const TASK_INPUTS_MAX: usize = 64;
+/// Most items of a fan-out, and most results of other tasks that one job gets.
+pub const TASK_ITEMS_MAX: u32 = 100_000;
+/// Largest log of one job.
+pub const TASK_LOG_BYTES_MAX: u64 = 16 * MIB as u64;
+/// Bytes of a log in one answer.
+pub const TASK_LOG_PART_BYTES_MAX: usize = 64 * KIB;
+/// Largest WebAssembly module.
+pub const TASK_MODULE_BYTES_MAX: usize = 64 * MIB;
+/// Longest time that a specification may name, in milliseconds.
+pub const TASK_TIME_MS_MAX: u64 = 3650 * 24 * 3600 * 1000;
+/// What all tasks may weigh, in estimated bytes of memory. Ended ones make room for new ones.
+pub const TASKS_BYTES_MAX: u64 = 256 * MIB as u64;
+/// Ended tasks that are remembered.
+pub const TASKS_ENDED_MAX: usize = 50_000;
+/// How long an ended task is remembered, in milliseconds.
+pub const TASK_RETENTION_MS: u64 = 7 * 24 * 3600 * 1000;
+/// Unfinished tasks of one member's users that differ in their namespace or their needs.
+pub const TASK_QUEUES_MAX: usize = 256;
+/// Claims on one root beyond which tasks that come to the same result share one.
+pub const TASK_CLAIMS_MAX: usize = 64;
+/// Most leases of one worker.
+pub const LEASES_MAX: usize = 256;
+/// Most leases that a worker reports on: its own, and some that have just become void.
+pub const LEASE_REPORTS_MAX: usize = 2 * LEASES_MAX;
+/// Most programs that a worker's operator may allow.
+pub const TASK_PROGRAMS_MAX: usize = 64;
+
 const _: () = {
     assert!(ENTRY_BYTES_MAX < REQUEST_BYTES_MAX);
     assert!(FEED_BYTES_MAX + ENTRY_BYTES_MAX < RESPONSE_BYTES_MAX);

@@ -34,6 +34,7 @@ mod schema;
 mod settings;
 mod status;
 mod table;
+mod tasks;
 #[cfg(test)]
 mod tests;
 
@@ -74,6 +75,11 @@ pub use settings::{
 };
 pub use status::{ClusterStatus, NodeStatus};
 pub use table::*;
+pub use tasks::{
+    Explanation, ItemInfo, ItemPage, KindInfo, KindList, LogPart, TaskEvents, TaskEventsRequest,
+    TaskInfo, TaskItemsRequest, TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest,
+    TaskSubmitted, TaskWaitRequest, TasksSubmitRequest, WorkerFit,
+};
 
 /// What stands in the registry for one operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]

@@ -18,6 +18,8 @@ use crate::level::{Feature, Level, Program};
 use crate::member::{Member, MemberSpec};
 use crate::pin::{ReplicaReport, SharedPin};
 use crate::role::probe::Probe;
+use crate::task::LeaseId;
+use crate::task::messages::{CheckIn, Notice, Orders, Reports};
 use crate::token::JoinToken;
 
 /// A unary request between members.
@@ -101,6 +103,17 @@ pub enum Request {
         /// The last root that the follower has of it.
         after: Cid,
     },
+    /// A runner tells the leader of its leases.
+    CheckIn(CheckIn),
+    /// The leader asks a runner to check in.
+    Summon(Notice),
+    /// What a running job has printed; the answer waits a moment if there is nothing new.
+    JobLog {
+        /// The job.
+        lease: LeaseId,
+        /// From which byte on.
+        offset: u64,
+    },
 }
 
 /// What shows that a block is there: its bytes, hashed with a key that the one who asks has just drawn.
@@ -112,6 +125,9 @@ impl Request {
     /// Whether it tells that a member lives, or asks: it must get through whatever else is asked.
     #[must_use]
     pub fn is_pulse(&self) -> bool {
+        if let Self::CheckIn(check_in) = self {
+            return check_in.is_small();
+        }
         matches!(self, Self::Heartbeat(_) | Self::Measured(..) | Self::Goodbye { .. } | Self::Alive)
     }
 }
@@ -223,6 +239,10 @@ pub enum Response {
         /// Whether the view is complete with them.
         is_last: bool,
     },
+    /// The answer to a check-in.
+    Orders(Orders),
+    /// A part of a job's log; `None`: no such job runs there.
+    JobLog(Option<Bytes>),
 }
 
 impl Response {
@@ -353,6 +373,10 @@ pub enum Gossip {
         /// The outcomes.
         reports: Vec<ReplicaReport>,
     },
+    /// From the leader: offers and cancels, by worker.
+    Notices(Vec<(NodeId, Notice)>),
+    /// From a runner: jobs that have ended.
+    Endings(Reports),
 }
 
 /// Gossip topics.
@@ -364,6 +388,8 @@ pub enum Topic {
     Status,
     /// Beacons.
     Discovery,
+    /// Offers, cancels and endings of jobs.
+    Tasks,
 }
 
 /// What a node that is no member yet may say, and nothing else.

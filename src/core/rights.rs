@@ -67,6 +67,14 @@ pub enum Refusal {
         /// Its role.
         role: Role,
     },
+    /// An order to a runner.
+    #[error("runners answer to masters only, {from} is a {role}")]
+    RunnersForMasters {
+        /// Who asks.
+        from: NodeId,
+        /// Its role.
+        role: Role,
+    },
     /// An operation that there is not, or that the role may not run.
     #[error(transparent)]
     Operation(#[from] ops::Refusal),
@@ -87,13 +95,18 @@ pub fn may_send_raft(role: Role, raft: RaftStanding) -> bool {
 pub fn may_author(role: Role, topic: Topic) -> bool {
     match topic {
         Topic::Pins | Topic::Discovery => role == Role::Master,
-        Topic::Status => matches!(role, Role::Master | Role::Worker),
+        Topic::Status | Topic::Tasks => matches!(role, Role::Master | Role::Worker),
     }
 }
 
 /// Whether a member is believed when it says that the cluster has removed this node, which ends it: only
 /// masters know who was removed.
 pub fn may_expel(role: Role) -> bool {
+    role == Role::Master
+}
+
+/// Whether a member may offer jobs, cancel them and read their logs.
+pub fn may_order_runners(role: Role) -> bool {
     role == Role::Master
 }
 
@@ -128,6 +141,10 @@ pub fn authorise(
         Request::StateHashes { .. } | Request::StateChunk { .. } if role != Role::Master => {
             Err(Refusal::StateForMasters { from, role })
         }
+        Request::CheckIn(check_in) => own_name(from, check_in.reports.runner.node),
+        Request::Summon(_) | Request::JobLog { .. } if !may_order_runners(role) => {
+            Err(Refusal::RunnersForMasters { from, role })
+        }
         Request::Operation { name, .. } => may_run(role, name),
         // Masters pass these on too, and lend nobody their own rights.
         Request::Forwarded(Forwarded { request, name, .. }) => {
@@ -139,6 +156,8 @@ pub fn authorise(
         Request::ReadIndex
         | Request::Alive
         | Request::Program
+        | Request::Summon(_)
+        | Request::JobLog { .. }
         | Request::Heartbeat(_)
         | Request::Measured(..)
         | Request::Feed { .. }

@@ -19,6 +19,7 @@ use crate::role::decision::Decisions;
 use crate::setting::config::Config;
 use crate::setting::{self, LeecherLimits, Setting};
 use crate::table::Rows;
+use crate::task::table::Tasks;
 
 mod apply;
 mod claims;
@@ -28,6 +29,7 @@ mod judge;
 mod persist;
 mod pins;
 mod settings;
+mod tasks;
 #[cfg(test)]
 mod tests;
 mod window;
@@ -89,6 +91,7 @@ pub struct ClusterState {
     pub(crate) pins: Pins,
     pub(crate) claims: Claims,
     pub(crate) settings: Rows<Setting>,
+    pub(crate) tasks: Tasks,
     pub(crate) windows: BTreeMap<NodeId, Window>,
     pub(crate) hash: SetHash,
     /// Derived: what each member is asked to hold.

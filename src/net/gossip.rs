@@ -39,23 +39,26 @@ pub enum Topic {
     Status,
     /// Role and address announcements.
     Discovery,
+    /// Offers, cancels and endings of jobs.
+    Tasks,
 }
 
 impl Topic {
     /// Every topic.
-    pub const ALL: [Self; 3] = [Self::Pins, Self::Status, Self::Discovery];
+    pub const ALL: [Self; 4] = [Self::Pins, Self::Status, Self::Discovery, Self::Tasks];
 
     fn name(self) -> &'static str {
         match self {
             Self::Pins => "pins",
             Self::Status => "status",
             Self::Discovery => "discovery",
+            Self::Tasks => "tasks",
         }
     }
 }
 
 /// The topics of one cluster.
-pub(crate) struct Topics([(Topic, IdentTopic, TopicHash); 3]);
+pub(crate) struct Topics([(Topic, IdentTopic, TopicHash); Topic::ALL.len()]);
 
 impl Topics {
     pub(crate) fn new(cluster_id: ClusterId) -> Self {

@@ -36,8 +36,10 @@ impl Rights {
     pub const AUTHOR_DISCOVERY: Self = Self(1 << 2);
     /// May send frames, which are Raft's messages (voters and learners).
     pub const RAFT: Self = Self(1 << 3);
+    /// May author messages on the tasks topic.
+    pub const AUTHOR_TASKS: Self = Self(1 << 4);
     /// Every right.
-    pub const ALL: Self = Self(0b1111);
+    pub const ALL: Self = Self(0b1_1111);
 
     /// Whether every right of `other` is in this set.
     pub const fn contains(self, other: Self) -> bool {
@@ -49,6 +51,7 @@ impl Rights {
             Topic::Pins => Self::AUTHOR_PINS,
             Topic::Status => Self::AUTHOR_STATUS,
             Topic::Discovery => Self::AUTHOR_DISCOVERY,
+            Topic::Tasks => Self::AUTHOR_TASKS,
         }
     }
 }
@@ -67,6 +70,7 @@ impl fmt::Debug for Rights {
             (Self::AUTHOR_PINS, "author-pins"),
             (Self::AUTHOR_STATUS, "author-status"),
             (Self::AUTHOR_DISCOVERY, "author-discovery"),
+            (Self::AUTHOR_TASKS, "author-tasks"),
             (Self::RAFT, "raft"),
         ];
         let held = names.iter().filter(|(right, _)| self.contains(*right)).map(|(_, name)| name);

@@ -6,6 +6,7 @@
 //! ends its node. What is broken is read from the live tree, so that a new child is covered at once.
 
 mod injection;
+mod jobs;
 mod policy;
 mod queue;
 mod seldom;
@@ -77,10 +78,17 @@ fn every_child_of_the_leecher_comes_back() {
 }
 
 /// What a role's tree must have at least: a tree that misses a branch would pass by not being tested.
-const MASTER: &[&str] =
-    &["consensus/raft", "role/cluster-ctl", "role/follow", "role/index", "role/cache"];
-const WORKERS: &[&str] = &["role/follow", "role/index", "role/cache"];
-const LEECHERS: &[&str] = &["role/cache"];
+const MASTER: &[&str] = &[
+    "consensus/raft",
+    "role/cluster-ctl",
+    "role/follow",
+    "role/scheduler",
+    "role/runner",
+    "role/index",
+    "role/cache",
+];
+const WORKERS: &[&str] = &["role/follow", "role/runner", "role/index", "role/cache"];
+const LEECHERS: &[&str] = &["role/runner", "role/cache"];
 
 /// Whoever changed its role runs another tree than its node began with.
 #[test]

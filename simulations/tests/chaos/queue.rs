@@ -19,6 +19,9 @@ use ipfs_kit_actors::events::ViewMoved;
 use ipfs_kit_actors::index::{Find, IndexActor};
 use ipfs_kit_actors::pins::cluster_ctl::ClusterCtlActor;
 use ipfs_kit_actors::pins::follow::FollowActor;
+use ipfs_kit_actors::tasks::messages::NoticeCame;
+use ipfs_kit_actors::tasks::runner::RunnerActor;
+use ipfs_kit_actors::tasks::scheduler::{SchedulerActor, TasksChanged};
 use ipfs_kit_core::follow::Scope;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::IndexFindRequest;
@@ -132,6 +135,8 @@ fn question(tree: &Tree, path: &ActorPath) -> Option<Answer> {
         "dynamic-role" => ask!(DynamicRole, nothing_moved()),
         "cluster-ctl" => ask!(ClusterCtlActor, nothing_moved()),
         "follow" => ask!(FollowActor, nothing_moved()),
+        "scheduler" => ask!(SchedulerActor, TasksChanged),
+        "runner" => ask!(RunnerActor, NoticeCame(Default::default())),
         "index" => ask!(IndexActor, Find(IndexFindRequest::default())),
         "cache" => ask!(CacheActor, CacheGet { cids: Vec::new() }),
         _ => None,

@@ -16,7 +16,7 @@ use ipfs_kit_supervision::{SeenTask, TaskInjection, Tree};
 
 use super::*;
 use crate::injection::failed;
-use crate::{injection, seldom, works};
+use crate::{injection, jobs, seldom, works};
 
 /// How long a task may take to run again, in virtual milliseconds: the longest pause of those that run by themselves.
 const AGAIN_MS: u64 = 45_000;
@@ -49,7 +49,9 @@ fn every_task_in_the_sources_is_tried() {
             }
         }
     }
-    let tried = [LEADERS, FOLLOWERS, WORKERS, LEECHERS, seldom::TRIED].concat();
+    let tried =
+        [LEADERS, FOLLOWERS, WORKERS, LEECHERS, seldom::TRIED, jobs::SCHEDULERS, jobs::RUNNERS]
+            .concat();
     assert_eq!(named, tried.into_iter().map(str::to_owned).collect());
 }
 
@@ -151,7 +153,7 @@ async fn fail_task(
 }
 
 /// Waits until the tree says how a task has failed.
-async fn is_shown(
+pub async fn is_shown(
     stage: &mut Stage,
     tree: &Tree,
     path: &ActorPath,

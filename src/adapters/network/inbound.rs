@@ -120,6 +120,7 @@ impl Translator {
             net::Topic::Pins => Topic::Pins,
             net::Topic::Status => Topic::Status,
             net::Topic::Discovery => Topic::Discovery,
+            net::Topic::Tasks => Topic::Tasks,
         };
         let Some(author) = self.members.node_of(&message.author) else {
             message.validate.judge(net::Verdict::Ignore);

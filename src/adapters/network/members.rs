@@ -105,6 +105,7 @@ fn rights_of(role: Role, raft: RaftStanding) -> net::Rights {
         (may_author(role, Topic::Pins), net::Rights::AUTHOR_PINS),
         (may_author(role, Topic::Status), net::Rights::AUTHOR_STATUS),
         (may_author(role, Topic::Discovery), net::Rights::AUTHOR_DISCOVERY),
+        (may_author(role, Topic::Tasks), net::Rights::AUTHOR_TASKS),
         (may_send_raft(role, raft), net::Rights::RAFT),
     ];
     let held = held.into_iter().filter(|(may, _)| *may).map(|(_, right)| right);

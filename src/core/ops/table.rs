@@ -5,18 +5,21 @@ use serde_json::Value;
 use super::{
     Assignment, BlockInfo, BlockRemoved, CidRequest, ClockAnswer, CollectReport, ConfigHistory,
     ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo, CopyChecked, DagFigures,
-    IndexFindRequest, IndexPage, Joined, LeaderInfo, LeaderTransferRequest, LsPage, LsRequest,
-    Moving, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, NodeRequest, NodeRoleRequest,
-    NodeSketch, NodeStatus, Nothing, PathRequest, PinAddRequest, PinCheckRequest, PinInfo,
-    PinKnownRequest, PinLsRequest, PinPage, PinRemoved, PinRmRequest, PinWaitRequest,
-    PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo, PinsStatusRequest, ProbeAnswer, ProbeRequest,
-    ProgramList, RaftLogPage, RaftLogRequest, RaftPeers, RaftSnapshot, ReachList, RoleAdvice,
-    RoleForecast, RoleHistory, RoleList, RolePlan, RoleShowRequest, StoreFigures,
-    TokenCreateRequest, TokenCreated, TokenInfo, TokenList, TokenRequest,
+    Explanation, IndexFindRequest, IndexPage, ItemPage, Joined, KindList, LeaderInfo,
+    LeaderTransferRequest, LogPart, LsPage, LsRequest, Moving, NodeInfo, NodeJoinRequest, NodeList,
+    NodeRemoved, NodeRequest, NodeRoleRequest, NodeSketch, NodeStatus, Nothing, PathRequest,
+    PinAddRequest, PinCheckRequest, PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved,
+    PinRmRequest, PinWaitRequest, PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo,
+    PinsStatusRequest, ProbeAnswer, ProbeRequest, ProgramList, RaftLogPage, RaftLogRequest,
+    RaftPeers, RaftSnapshot, ReachList, RoleAdvice, RoleForecast, RoleHistory, RoleList, RolePlan,
+    RoleShowRequest, StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest,
+    TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest,
+    TasksSubmitRequest, TokenCreateRequest, TokenCreated, TokenInfo, TokenList, TokenRequest,
 };
 use crate::health::NodeHealth;
 use crate::metrics::NodeMetrics;
 use crate::setting::LeecherLimits;
+use crate::task::spec::TaskSpec;
 
 const CID: &str = r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e"}"#;
 const PATH: &str = r#"{"path":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e"}"#;
@@ -25,6 +28,8 @@ const GET: &str =
 const EXPORT: &str =
     r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","to":"dag.car"}"#;
 const NODE: &str = r#"{"node":"n2"}"#;
+const TASK: &str = r#"{"id":1}"#;
+const SPEC: &str = r#"{"run":{"kind":"noop"}}"#;
 
 crate::operations! {
     unary {
@@ -202,6 +207,51 @@ crate::operations! {
         /// the block store in figures
         StoreStat = "store.stat" [Everyone, Ipfs, Local]:
             Nothing => StoreFigures, "{}";
+        /// end a task and stop its jobs
+        TaskCancel = "task.cancel" [Everyone, Cluster, Leader]:
+            TaskRequest => TaskInfo, TASK;
+        /// check a task and say who could run it, without storing or submitting anything
+        TaskCheck = "task.check" [Everyone, Cluster, Local]:
+            TaskSpec => Explanation, SPEC;
+        /// tasks that have changed, as soon as there are some
+        TaskChanges = "task.events" [Everyone, Cluster, Master]:
+            TaskEventsRequest => TaskEvents, "{}";
+        /// why a task waits, or where it went and why
+        TaskExplain = "task.explain" [Everyone, Cluster, Leader]:
+            TaskRequest => Explanation, TASK;
+        /// who could run a task whose fan-out is listed already
+        TaskForecast = "task.forecast" [Everyone, Cluster, Leader]:
+            TaskSpec => Explanation, SPEC;
+        /// the items of a task with their results, a page at a time
+        TaskItems = "task.items" [Everyone, Cluster, Master]:
+            TaskItemsRequest => ItemPage, TASK;
+        /// the kinds of tasks, and who can run them
+        TaskKinds = "task.kinds" [Everyone, Cluster, Leader]:
+            Nothing => KindList, "{}";
+        /// what a task has printed, a part at a time
+        TaskLogs = "task.logs" [Everyone, Cluster, Master]:
+            TaskLogsRequest => LogPart, TASK;
+        /// tasks, a page at a time
+        TaskLs = "task.ls" [Everyone, Cluster, Master]:
+            TaskLsRequest => TaskPage, r#"{"state":"failed"}"#;
+        /// queue again what has not succeeded of a task that has ended
+        TaskRetry = "task.retry" [Everyone, Cluster, Leader]:
+            TaskRequest => TaskInfo, TASK;
+        /// submit a task
+        TaskRun = "task.run" [Everyone, Cluster, Local]:
+            TaskSpec => TaskSubmitted, SPEC;
+        /// one task
+        TaskShow = "task.show" [Everyone, Cluster, Master]:
+            TaskRequest => TaskInfo, TASK;
+        /// what a task asks for
+        TaskSpecShow = "task.spec" [Everyone, Cluster, Master]:
+            TaskRequest => TaskSpec, TASK;
+        /// one task, as soon as it has changed or ended
+        TaskWait = "task.wait" [Everyone, Cluster, Leader]:
+            TaskWaitRequest => TaskInfo, r#"{"id":1,"within_ms":1000}"#;
+        /// submit many tasks, all or none
+        TasksSubmit = "tasks.submit" [Everyone, Cluster, Leader]:
+            TasksSubmitRequest => TaskSubmitted, r#"{"tasks":[{"run":{"kind":"noop"}}]}"#;
     }
     streamed {
         /// import files and pin them

@@ -14,6 +14,8 @@ pub enum Right {
     LetOthersLeave,
     /// Cordon or drain another member, or take it back.
     CordonOthers,
+    /// Cancel or retry the tasks of another member's users, or read their logs and arguments.
+    ManageAllTasks,
     /// Make join tokens that admit up to this role.
     Admit(Role),
 }
@@ -34,7 +36,10 @@ impl Right {
     /// The lowest role whose users have it; those of higher ones do, too.
     pub fn least(self) -> Role {
         match self {
-            Self::EndAllClaims | Self::LetOthersLeave | Self::CordonOthers => Role::Master,
+            Self::EndAllClaims
+            | Self::LetOthersLeave
+            | Self::CordonOthers
+            | Self::ManageAllTasks => Role::Master,
             Self::Admit(Role::Leecher) => Role::Worker,
             Self::Admit(Role::Worker | Role::Master) => Role::Master,
         }
@@ -54,6 +59,7 @@ impl Right {
             Self::EndAllClaims => "end the claims of others",
             Self::LetOthersLeave => "let another member leave",
             Self::CordonOthers => "cordon or drain another member",
+            Self::ManageAllTasks => "manage the tasks of other members' users",
             Self::Admit(Role::Leecher) => "make join tokens",
             Self::Admit(Role::Worker) => "make join tokens for workers",
             Self::Admit(Role::Master) => "make join tokens for masters",

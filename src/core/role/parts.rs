@@ -13,6 +13,8 @@ pub enum Part {
     Follow,
     /// The index of what was added.
     Index,
+    /// Hands out tasks.
+    Scheduler,
 }
 
 impl Part {
@@ -20,7 +22,7 @@ impl Part {
     #[must_use]
     pub const fn roles(self) -> &'static [Role] {
         match self {
-            Self::Consensus | Self::ClusterCtl => &[Role::Master],
+            Self::Consensus | Self::ClusterCtl | Self::Scheduler => &[Role::Master],
             Self::Follow | Self::Index => &[Role::Master, Role::Worker],
         }
     }

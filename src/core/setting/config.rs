@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::LeecherLimits;
 use super::value::{DAY_MS, Form, HOUR_MS, MIB, SECOND_MS};
 use crate::id::NodeId;
-use crate::limits::{MASTERS_MAX, REPLICAS_MAX};
+use crate::limits::{MASTERS_MAX, REPLICAS_MAX, TASK_ITEMS_MAX};
 
 /// The word for a value that is not there.
 pub const NONE: &str = "none";
@@ -52,6 +52,8 @@ pub enum Key {
     WorkerDisk,
     /// The pause between two changes of role that the cluster makes by itself.
     Cooldown,
+    /// Most unfinished items of the tasks of one leecher's users.
+    LeecherTasks,
 }
 
 /// What is known of a value.
@@ -144,6 +146,14 @@ pub static KEYS: &[KeyInfo] = &[
         may_be_none: true,
         default: None,
         help: "Longest time for which the users of a leecher pin something.",
+    },
+    KeyInfo {
+        key: Key::LeecherTasks,
+        name: "leechers.tasks_max",
+        form: Form::Count { min: 0, max: TASK_ITEMS_MAX as u64 },
+        may_be_none: false,
+        default: Some(0),
+        help: "Most unfinished tasks of the users of one leecher; each item of a fan-out counts.",
     },
     KeyInfo {
         key: Key::MasterMemory,

@@ -121,6 +121,7 @@ impl ClusterState {
                 member.spec.hold = member.spec.hold.with_cordon(*cordon);
             }),
             Op::Claim { owner, claims } => self.claim_many(*owner, claims, out),
+            Op::Task(op) => Ok(self.execute_task(op, out)),
             Op::Release { cid, owner, which } => self.release(cid, *owner, which, out),
         }
     }

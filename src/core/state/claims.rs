@@ -201,7 +201,7 @@ impl ClusterState {
     }
 
     /// Makes a claim, or changes the one that its owner has by this name.
-    fn claim(&mut self, owner: Owner, wanted: &PlacedClaim, out: &mut Vec<Change>) {
+    pub(super) fn claim(&mut self, owner: Owner, wanted: &PlacedClaim, out: &mut Vec<Change>) {
         let Placed { spec, holders } = &wanted.placed;
         let Some((root, mut claims)) = self.open(&spec.cid) else {
             return self.claim_first(owner, wanted, out);

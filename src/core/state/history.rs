@@ -121,6 +121,7 @@ impl ClusterState {
         self.index += 1;
         self.tokens.clear();
         self.shared_tokens.clear();
+        self.tasks.begin_history(self.moment());
     }
 
     /// Who the members are, and how many pins each has.

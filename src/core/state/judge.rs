@@ -86,6 +86,7 @@ impl ClusterState {
                 Err(out_of_bounds("a setting with a history", "it changes by its own command"))
             }
             Op::Set { .. } => Ok(()),
+            Op::Task(op) => Ok(self.judge_task(op)?),
             Op::Report { .. } | Op::Expire => Ok(()),
             op => self.judge_pins(op),
         }

@@ -12,6 +12,8 @@ use crate::id::{Cid, ClusterId, NodeId, PeerKey, TokenId};
 use crate::member::Member;
 use crate::pin::SharedPin;
 use crate::setting::Setting;
+use crate::task::TaskId;
+use crate::task::row::Task;
 
 /// Items in one piece.
 const PIECE_ITEMS_MAX: usize = 1024;
@@ -49,6 +51,12 @@ enum Piece {
     },
     /// Whom the tokens for several nodes admitted.
     SharedTokens(Vec<(TokenId, Shared)>),
+    /// Tasks, once there has been one.
+    Tasks {
+        /// The highest number that was given out.
+        last: TaskId,
+        rows: Vec<(TaskId, Task)>,
+    },
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -111,6 +119,7 @@ impl ClusterState {
             Piece::SharedTokens,
             &mut put,
         )?;
+        self.save_tasks(&mut put)?;
         let end = Piece::End { digest: *hasher.finalize().as_bytes() };
         write_piece(&codec::seal(Kind::State, &end), &mut sink)
     }
@@ -133,6 +142,20 @@ impl ClusterState {
         // Without any claim there may have been some.
         let is_missing = !piece.is_empty() || (roots.is_empty() && last != ClaimId::default());
         if is_missing { put(&Piece::Claims { last, roots: piece }) } else { Ok(()) }
+    }
+
+    fn save_tasks<E>(&self, put: &mut impl FnMut(&Piece) -> Result<(), E>) -> Result<(), E> {
+        let last = self.tasks.last;
+        let (mut rows, mut items) = (Vec::new(), 0);
+        for (id, entry) in self.tasks.after(TaskId::default()) {
+            items += entry.task.items.len();
+            rows.push((id, entry.task.clone()));
+            if items >= PIECE_ITEMS_MAX {
+                put(&Piece::Tasks { last, rows: std::mem::take(&mut rows) })?;
+                items = 0;
+            }
+        }
+        if last == TaskId::default() { Ok(()) } else { put(&Piece::Tasks { last, rows }) }
     }
 
     /// The same without join tokens, and without the memory of requests.
@@ -277,6 +300,10 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
             }
         }
         Piece::SharedTokens(items) => state.shared_tokens.extend(items),
+        Piece::Tasks { last, rows } => {
+            state.tasks.last = last;
+            rows.into_iter().for_each(|(id, task)| state.tasks.insert(id, task));
+        }
         Piece::End { .. } => {}
     }
 }

@@ -5,6 +5,7 @@ use super::{ClusterState, judge};
 use crate::command::Refusal;
 use crate::delta::Change;
 use crate::id::NodeId;
+use crate::level::Feature;
 use crate::member::{Liveness, RaftStanding, Role};
 use crate::role::decision::{CANDIDATES_MAX, Decided, Decision, Why};
 use crate::setting::Setting;
@@ -21,6 +22,12 @@ impl ClusterState {
 
     /// The configuration as it would be.
     pub(super) fn edited(&self, by: NodeId, edit: &config::Edit) -> Result<Config, Refusal> {
+        if let config::Edit::Set { values, .. } = edit
+            && values.contains_key(&config::Key::LeecherTasks)
+            && !self.level().has(Feature::Tasks)
+        {
+            return Err(Refusal::Config { reason: "not every member knows tasks yet".to_owned() });
+        }
         let now = self.config().cloned().unwrap_or_default();
         now.edited(edit, by, self.clock_ms).map_err(|error| match error {
             EditError::Value { name, rule } => judge::out_of_bounds(name, &rule),

@@ -5,6 +5,9 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The only argument of this program when it is a child that serves a job.
+pub const CHILD_VERB: &str = "serve-job";
+
 const MIB: u64 = 1 << 20;
 
 /// What one run may use. It is ended when it takes more.
@@ -17,7 +20,7 @@ pub struct JobLimits {
     pub wall_ms: u64,
     /// Processor time, in milliseconds; without it, only the clock counts.
     pub cpu_ms: Option<u64>,
-    /// Output and scratch files together, in bytes.
+    /// Inputs, in bytes; output and scratch files together may have as many again.
     pub disk_bytes: u64,
     /// Standard output and standard error together, in bytes.
     pub log_bytes: u64,
@@ -41,6 +44,18 @@ impl Default for JobLimits {
             processes: 64,
             fuel: None,
         }
+    }
+}
+
+impl JobLimits {
+    /// Whether a run under these limits takes no more of a worker than one under those.
+    pub fn is_within(&self, others: &Self) -> bool {
+        self.memory_bytes <= others.memory_bytes
+            && self.wall_ms <= others.wall_ms
+            && self.disk_bytes <= others.disk_bytes
+            && self.log_bytes <= others.log_bytes
+            && self.open_files <= others.open_files
+            && self.processes <= others.processes
     }
 }
 

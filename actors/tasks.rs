@@ -1,0 +1,5 @@
+//! Tasks: the leader's [`scheduler`] hands them out, and each worker's [`runner`] sees them done.
+
+pub mod messages;
+pub mod runner;
+pub mod scheduler;

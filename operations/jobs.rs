@@ -1,0 +1,182 @@
+//! A job on its worker: fetch the inputs, run, store the result and the log.
+
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use ipfs_kit_actors::api::{AddOptions, Failure, ImportSource};
+use ipfs_kit_actors::ports::jobs::{Launch, Program};
+use ipfs_kit_actors::tasks::runner::Job;
+use ipfs_kit_core::error_code::{Class, Code};
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::limits;
+use ipfs_kit_core::ops::{CidRequest, PinStatus};
+use ipfs_kit_core::task::job::{FailureClass, JobFailure};
+use ipfs_kit_core::task::messages::{Ending, Work};
+use ipfs_kit_core::task::shared_claim_name;
+use ipfs_kit_core::task::spec::{Kind, Step};
+
+use super::Operations;
+use crate::small_files::{OneFile, unwatched};
+
+mod in_node;
+mod inputs;
+
+/// How long the log of a job that was stopped may take to be stored: somebody may wait to start it again.
+const LAST_LOG_WITHIN: Duration = Duration::from_secs(2);
+
+/// What a run has made.
+type Output = Option<Box<dyn ImportSource>>;
+
+/// Whose fault a failed operation is. What is not found may be on a member that comes back.
+fn classed(failure: Failure) -> JobFailure {
+    let is_content = [Code::Content, Code::NotUnixfs].iter().any(|code| failure.code == *code);
+    let is_users = is_content || matches!(failure.code.class(), Class::Usage | Class::Role);
+    let class = if is_users { FailureClass::User } else { FailureClass::Transient };
+    JobFailure::new(class, failure.message)
+}
+
+/// A stage that ends with its lease or its time.
+async fn stage<T>(
+    job: &Job,
+    (what, within_ms): (&str, u64),
+    stage: impl Future<Output = Result<T, JobFailure>>,
+) -> Result<T, JobFailure> {
+    let late =
+        |_| JobFailure::new(FailureClass::Transient, format!("{what} took over {within_ms} ms"));
+    tokio::select! {
+        biased;
+        () = job.control.stopped() => Err(stopped()),
+        done = tokio::time::timeout(Duration::from_millis(within_ms), stage) => done.map_err(late)?,
+    }
+}
+
+fn stopped() -> JobFailure {
+    JobFailure::new(FailureClass::NodeLost, "it was stopped: cancelled, or its lease ran out")
+}
+
+/// How what a job has made is claimed, under a name that tasks share: any number of them may print the same.
+fn claimed(Work { lease, spec, .. }: &Work, what: &str) -> AddOptions {
+    let keep_ms = spec.keep_ms(lease.item.number);
+    AddOptions {
+        name: shared_claim_name(what, keep_ms, spec.results.replicas),
+        // The same CID on every worker, whatever their own settings.
+        profile: Some("unixfs-v1-2025".to_owned()),
+        chunker: spec.results.chunker.clone(),
+        replicas_min: spec.results.replicas,
+        replicas_max: spec.results.replicas,
+        expires_in_ms: Some(keep_ms),
+        ..AddOptions::default()
+    }
+}
+
+impl Operations {
+    pub(super) async fn do_job(&self, job: &Job) -> Ending {
+        let (step, mut ending) =
+            (job.work.spec.step(job.work.lease.item.number), Ending::default());
+        if step.kind != Kind::Noop {
+            // Boxed, so that a job with nothing to do is not as large as one with everything.
+            ending.failure = self.attempt(job, step, &mut ending).boxed().await.err();
+            self.store_log(job, &mut ending).boxed().await;
+        }
+        ending
+    }
+
+    async fn attempt(&self, job: &Job, step: &Step, ending: &mut Ending) -> Result<(), JobFailure> {
+        let spec = &job.work.spec;
+        let output = if step.kind.is_child()
+            && !(step.kind == Kind::Analyze && step.args == ["dag"])
+        {
+            let fetch = async {
+                let launch = self.launch(&job.work, step).await.map_err(classed)?;
+                Ok((launch, self.fill_folder(&job.work).await?))
+            };
+            let fetched = stage(job, ("fetching the inputs", spec.timeouts.start_ms), fetch).await;
+            let (launch, folder) = fetched?;
+            if !job.control.may_run() {
+                return Err(stopped());
+            }
+            let ran = folder.run(launch, job.control.clone()).await?;
+            ending.confinement = Some(ran.confinement);
+            ran.output
+        } else {
+            stage(job, ("the work", spec.limits.wall_ms), self.run_in_node(job, step.kind)).await?
+        };
+        let Some(output) = output else { return Ok(()) };
+        (job.publishing)();
+        let store = async { self.store_result(&job.work, output).await.map_err(classed) };
+        ending.result =
+            Some(stage(job, ("storing the result", spec.timeouts.publish_ms), store).await?);
+        Ok(())
+    }
+
+    /// Under its task's name, unless it is only for a reduce step or very many have claimed the same.
+    async fn store_result(
+        &self,
+        work: &Work,
+        output: Box<dyn ImportSource>,
+    ) -> Result<Cid, Failure> {
+        let (item, mut options) = (work.lease.item, claimed(work, "result"));
+        unwatched(|events| async move {
+            let (imported, flight) = self.import(output, &options, &events).await?;
+            if work.spec.last_item().is_none_or(|last| last == item.number) {
+                let claims =
+                    match self.ask::<PinStatus>(CidRequest { cid: imported.root.clone() }).await {
+                        Err(failure) if failure.code == Code::NotFound => 0,
+                        pin => pin?.claim_count,
+                    };
+                if claims < limits::TASK_CLAIMS_MAX as u64 {
+                    options.name = item.task.claim_name(&work.spec.name);
+                }
+            }
+            self.keep_imported(&imported, flight, &options, &events).await
+        })
+        .await
+    }
+
+    async fn launch(&self, work: &Work, step: &Step) -> Result<Launch, Failure> {
+        let program = match step.kind {
+            Kind::Wasm => {
+                let (cid, bytes) =
+                    self.read_small(&step.program, limits::TASK_MODULE_BYTES_MAX).await?;
+                Program::Wasm(cid, bytes)
+            }
+            Kind::Exec => Program::Exec(step.program.clone()),
+            Kind::Transform => Program::Transform,
+            _ => Program::Analyze,
+        };
+        let args = match &step.args_file {
+            Some(file) => self.load_list(file, limits::REQUEST_BYTES_MAX).await?,
+            None => step.args.clone(),
+        };
+        Ok(Launch { program, args, limits: work.spec.limits })
+    }
+
+    /// What a job prints may be all that it is run for, so it has not succeeded unless that is stored too.
+    async fn store_log(&self, job: &Job, ending: &mut Ending) {
+        let bytes = job.control.log(0, usize::MAX);
+        if bytes.is_empty() {
+            return;
+        }
+        (job.publishing)();
+        let store = self.store(Box::new(OneFile { name: "", bytes }), claimed(&job.work, "log"));
+        let given_up = async {
+            let within = Duration::from_millis(job.work.spec.timeouts.publish_ms);
+            if tokio::time::timeout(within, job.control.stopped()).await.is_ok() {
+                tokio::time::sleep(LAST_LOG_WITHIN).await;
+            }
+        };
+        let stored = tokio::select! {
+            biased;
+            stored = store => stored.map_err(|failure| failure.message),
+            () = given_up => Err("it took too long".to_owned()),
+        };
+        match stored {
+            Ok(log) => ending.log = Some(log),
+            Err(reason) => {
+                let reason = format!("the log was not stored: {reason}");
+                tracing::warn!(task = %job.work.lease.item.task, "{reason}");
+                ending.failure.get_or_insert(JobFailure::new(FailureClass::Transient, reason));
+            }
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Work that needs the node itself, and no process of its own.
+
+use futures_util::TryStreamExt;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::tasks::runner::Job;
+use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{
+    self, CidRequest, PathRequest, PinAddRequest, PinRmRequest, PinStatusKind, PinWaitRequest,
+};
+use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_core::task::spec::{Kind, TaskSpec};
+
+use super::{Output, classed, stopped};
+use crate::content::split_path;
+use crate::small_files::OneFile;
+use crate::{Operations, failure};
+
+impl Operations {
+    /// Runs `pin`, `unpin`, `retrieve` or `analyze dag` on each input.
+    pub(super) async fn run_in_node(&self, job: &Job, kind: Kind) -> Result<Output, JobFailure> {
+        let mut shapes = String::new();
+        for (name, path) in self.inputs(&job.work).await? {
+            let cid = self.cid_at(path).await.map_err(classed)?;
+            if !job.control.may_run() {
+                return Err(stopped());
+            }
+            let done = match kind {
+                Kind::Pin => self.pin_input(cid, &job.work.spec).await,
+                Kind::Unpin => self.unpin_input(cid, job).await,
+                Kind::Retrieve => self.export_car(cid).await.map_ok(drop).try_collect().await,
+                _ => self.ask::<ops::DagStat>(CidRequest { cid }).await.map(|dag| {
+                    let (cid, blocks, bytes) = (dag.cid, dag.blocks, dag.size_bytes);
+                    let line = serde_json::json!({ "path": name, "cid": cid, "blocks": blocks, "block_bytes": bytes });
+                    shapes += &format!("{line}\n");
+                }),
+            };
+            done.map_err(classed)?;
+        }
+        let file = OneFile { name: "dag.jsonl", bytes: shapes.into() };
+        Ok(if file.bytes.is_empty() { None } else { Some(Box::new(file)) })
+    }
+
+    async fn cid_at(&self, path: String) -> Result<Cid, Failure> {
+        if let (root, "") = split_path(&path)? {
+            return Ok(root);
+        }
+        let found = self.content_stat(PathRequest { path: path.clone() }).await?.cid;
+        found.ok_or_else(|| failure(Code::Content, format!("{path} has no CID that can be read")))
+    }
+
+    async fn pin_input(&self, cid: Cid, spec: &TaskSpec) -> Result<(), Failure> {
+        let (name, copies) = (spec.name.clone(), spec.results.replicas);
+        let request = PinAddRequest {
+            name,
+            replicas_min: copies,
+            replicas_max: copies,
+            ..PinAddRequest::of(cid)
+        };
+        let mut pin = self.ask_for_user::<ops::PinAdd>(request).await?;
+        loop {
+            let (copies, needed) = match pin.claim(Owner::Cluster, &spec.name) {
+                Some(claim) => (claim.copies, claim.replicas_min),
+                None => (pin.durable_copies(), pin.replicas_min),
+            };
+            if copies >= needed {
+                return Ok(());
+            }
+            if pin.status == PinStatusKind::Failed {
+                let message = format!("{} is pinned, but has {copies} of {needed} copies", pin.cid);
+                return Err(failure(Code::Replication, message));
+            }
+            pin = self.pin_wait(PinWaitRequest::after(&pin)).await?;
+        }
+    }
+
+    async fn unpin_input(&self, cid: Cid, job: &Job) -> Result<(), Failure> {
+        let request = PinRmRequest { cid, name: Some(job.work.spec.name.clone()), all: false };
+        let is_absent = |failure: &Failure| {
+            failure.code == Code::NotFound || failure.code == Code::NotPermitted
+        };
+        match self.ask::<ops::PinRm>(request).await {
+            // An earlier attempt may have ended the claim.
+            Err(absent) if is_absent(&absent) && job.work.attempt > 1 => {
+                job.control.print(format!("{}\n", absent.message).as_bytes());
+                Ok(())
+            }
+            Err(absent) if is_absent(&absent) => Err(failure(Code::Usage, absent.message)),
+            other => other.map(drop),
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! A job's inputs, and their way into its folder.
+
+use std::io;
+use std::sync::Arc;
+
+use futures_util::TryStreamExt;
+use ipfs_kit_actors::api::{ByteRange, WalkEntry, WalkKind, Walked};
+use ipfs_kit_actors::ports::jobs::{InputPart, JobFolder};
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_content::name;
+use ipfs_kit_core::task::job::{FailureClass, JobFailure};
+use ipfs_kit_core::task::messages::{TaskResult, Work};
+use ipfs_kit_core::task::spec::{Input, Source};
+
+use super::{classed, stopped};
+use crate::Operations;
+
+/// What an entry counts as beside its bytes, so that a DAG of empty folders has an end too.
+const ENTRY_BYTES: u64 = 4096;
+
+/// An input's path in the job's folder, and the path of its content.
+pub(super) type Named = (String, String);
+
+fn users(reason: String) -> JobFailure {
+    JobFailure::new(FailureClass::User, reason)
+}
+
+fn named_results(name: &str, result: &TaskResult) -> Vec<Named> {
+    match result {
+        TaskResult::Whole(cid) => {
+            cid.iter().map(|cid| (name.to_owned(), cid.to_string())).collect()
+        }
+        TaskResult::Items(items) => {
+            let folder = if name.is_empty() { String::new() } else { format!("{name}/") };
+            items
+                .iter()
+                .map(|(item, cid)| (format!("{folder}{item:06}"), cid.to_string()))
+                .collect()
+        }
+    }
+}
+
+/// A folder that is being filled.
+struct Filling<'a> {
+    node: &'a Operations,
+    folder: Arc<dyn JobFolder>,
+    room_bytes: u64,
+}
+
+impl Operations {
+    /// All inputs of a job.
+    pub(super) async fn inputs(&self, work: &Work) -> Result<Vec<Named>, JobFailure> {
+        let (spec, item) = (&work.spec, work.lease.item);
+        let mut inputs: Vec<Input> = spec.parsed_inputs().collect();
+        match &spec.fan_out {
+            Some(fan_out) if item.number >= fan_out.count => {
+                inputs = vec![Input { name: String::new(), source: Source::Task(item.task) }];
+            }
+            Some(fan_out) => {
+                let own = self.list_item(&fan_out.list, item.number).await.map_err(classed)?;
+                let own = own.and_then(|text| Input::parse(inputs.len(), &text));
+                let missing =
+                    || users(format!("{} has no path for item {}", fan_out.list, item.number));
+                inputs.push(own.ok_or_else(missing)?);
+            }
+            None => {}
+        }
+        let mut named = Vec::new();
+        for Input { name, source } in inputs {
+            match source {
+                Source::Content { path, .. } => named.push((name, path)),
+                Source::Task(task) => {
+                    let found = work.results.iter().find(|(of, _)| *of == task);
+                    let (_, result) =
+                        found.ok_or_else(|| users(format!("task {task} is no input")))?;
+                    named.extend(named_results(&name, result));
+                }
+            }
+        }
+        Ok(named)
+    }
+
+    /// A new folder with a job's inputs in it.
+    pub(super) async fn fill_folder(&self, work: &Work) -> Result<Arc<dyn JobFolder>, JobFailure> {
+        let (jobs, lease) = (Arc::clone(&self.parts.jobs), work.lease);
+        let folder = self.on_disk(move || jobs.folder(lease)).await?;
+        let mut filling = Filling { node: self, folder, room_bytes: work.spec.limits.disk_bytes };
+        for (name, path) in self.inputs(work).await? {
+            filling.add(&name, &path).await?;
+        }
+        Ok(filling.folder)
+    }
+
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        job: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> Result<T, JobFailure> {
+        let done = work(&*self.parts.executor, WorkLane::Bulk, job).await.map_err(|_| stopped())?;
+        done.map_err(|error| match error.kind() {
+            io::ErrorKind::AlreadyExists => {
+                users("two inputs have the same name; give one another with NAME=".to_owned())
+            }
+            io::ErrorKind::InvalidFilename | io::ErrorKind::InvalidInput => {
+                users(format!("an input can't be a file: {error}"))
+            }
+            _ => JobFailure::new(
+                FailureClass::Transient,
+                format!("the inputs can't be written: {error}"),
+            ),
+        })
+    }
+}
+
+impl Filling<'_> {
+    async fn add(&mut self, name: &str, content: &str) -> Result<(), JobFailure> {
+        let top: Vec<Vec<u8>> = name.split('/').map(name::parse).collect();
+        if let Some(reason) = top.iter().find_map(|part| name::impossible(part)) {
+            return Err(users(format!("{name} can't be an input: {reason}")));
+        }
+        let mut walk = self.node.walk_tree(content).await.map_err(classed)?;
+        while let Some(walked) = walk.try_next().await.map_err(classed)? {
+            match walked {
+                Walked::Entry(entry) => self.write([&top[..], &entry.path].concat(), entry).await?,
+                Walked::LeftOut { reason, .. } => return Err(users(format!("{name}: {reason}"))),
+            }
+        }
+        Ok(())
+    }
+
+    async fn write(&mut self, path: Vec<Vec<u8>>, entry: WalkEntry) -> Result<(), JobFailure> {
+        let bytes = if let WalkKind::File { size_bytes, .. } = entry.kind { size_bytes } else { 0 };
+        let left = self.room_bytes.checked_sub(bytes.saturating_add(ENTRY_BYTES));
+        let reason = "the inputs are larger than the limit on disk space; raise it";
+        self.room_bytes = left.ok_or_else(|| JobFailure::new(FailureClass::Resource, reason))?;
+        let put = |part| {
+            let (folder, path) = (Arc::clone(&self.folder), path.clone());
+            self.node.on_disk(move || folder.put(&path, part))
+        };
+        match entry.kind {
+            WalkKind::Directory => put(InputPart::Directory).await,
+            WalkKind::Symlink { target } => put(InputPart::Symlink(target)).await,
+            WalkKind::File { bytes: Some(bytes), .. } => put(InputPart::File(bytes)).await,
+            WalkKind::File { bytes: None, .. } => {
+                let file = self.node.open_file(&entry.cid.to_string(), ByteRange::default()).await;
+                let mut parts = file.map_err(classed)?.bytes;
+                put(InputPart::File(bytes::Bytes::new())).await?;
+                while let Some(part) = parts.try_next().await.map_err(classed)? {
+                    put(InputPart::More(part)).await?;
+                }
+                Ok(())
+            }
+        }
+    }
+}

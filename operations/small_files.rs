@@ -1,0 +1,103 @@
+//! Files that the node itself stores and reads whole: logs, modules, and the lists of tasks.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::TryStreamExt;
+use ipfs_kit_actors::api::{
+    AddEvent, AddOptions, Added, Attributes, ByteRange, Failure, ImportError, ImportSink,
+    ImportSource, OpenFile,
+};
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::limits;
+use tokio::sync::mpsc;
+
+use super::refusals::stopping;
+use super::{Operations, failure};
+
+/// Lists that are kept in memory.
+const LISTS_MAX: usize = 4;
+/// Two around each text of a list, and some within.
+const QUOTES_MAX: usize = 8 * limits::TASK_ITEMS_MAX as usize;
+
+/// One file to import.
+pub(super) struct OneFile {
+    /// Its name in a folder of its own; empty: it is the root itself.
+    pub name: &'static str,
+    pub bytes: Bytes,
+}
+
+impl ImportSource for OneFile {
+    fn drive(self: Box<Self>, sink: &mut dyn ImportSink) -> Result<(), ImportError> {
+        if !self.name.is_empty() {
+            sink.directory(&[], Attributes::default())?;
+        }
+        sink.file(self.name.as_bytes(), Attributes::default(), &mut &self.bytes[..])
+    }
+}
+
+/// The bytes of a range that is known to be small.
+pub(super) async fn bytes_of(file: OpenFile) -> Result<Bytes, Failure> {
+    Ok(file.bytes.try_collect::<Vec<Bytes>>().await?.concat().into())
+}
+
+/// The root of an add whose progress nobody watches.
+pub(super) async fn unwatched<F: Future<Output = Result<Added, Failure>>>(
+    add: impl FnOnce(mpsc::Sender<AddEvent>) -> F,
+) -> Result<Cid, Failure> {
+    let (events, mut told) = mpsc::channel(8);
+    let listen = async move { while told.recv().await.is_some() {} };
+    Ok(futures_util::future::join(add(events), listen).await.0?.root)
+}
+
+impl Operations {
+    /// Adds something of the node's own.
+    pub(super) async fn store(
+        &self,
+        source: Box<dyn ImportSource>,
+        options: AddOptions,
+    ) -> Result<Cid, Failure> {
+        unwatched(|events| self.add(source, options, events)).await
+    }
+
+    /// A whole file of at most so many bytes.
+    pub(super) async fn read_small(&self, path: &str, max: usize) -> Result<(Cid, Bytes), Failure> {
+        let file = self.open_file(path, ByteRange::default()).await?;
+        if file.size_bytes > max as u64 {
+            return Err(failure(Code::TooLarge, format!("{path} has more than {max} bytes")));
+        }
+        Ok((file.cid.clone(), bytes_of(file).await?))
+    }
+
+    /// One line of a fan-out's list, which is read once for all items that start here.
+    pub(super) async fn list_item(&self, cid: &Cid, item: u32) -> Result<Option<String>, Failure> {
+        let list = self.lists.write(|lists| {
+            let known = lists.iter().position(|(of, _)| of == cid).and_then(|at| lists.remove(at));
+            let list = known.map(|(_, list)| list).unwrap_or_default();
+            lists.truncate(LISTS_MAX - 1);
+            lists.push_front((cid.clone(), Arc::clone(&list)));
+            list
+        });
+        let list =
+            list.get_or_try_init(|| self.load_list(cid, limits::TASK_LIST_BYTES_MAX)).await?;
+        Ok(list.get(item as usize).cloned())
+    }
+
+    /// A file of at most so many bytes with a JSON list of texts.
+    pub(super) async fn load_list(&self, cid: &Cid, max: usize) -> Result<Vec<String>, Failure> {
+        let (_, bytes) = self.read_small(&cid.to_string(), max).await?;
+        let parse = move || {
+            // Very many short texts would take many times their bytes.
+            if bytes.iter().filter(|byte| **byte == b'"').count() > QUOTES_MAX {
+                return Err("it is too long".to_owned());
+            }
+            serde_json::from_slice(&bytes).map_err(|error| error.to_string())
+        };
+        let parsed =
+            work(&*self.parts.executor, WorkLane::Bulk, parse).await.map_err(|_| stopping())?;
+        parsed
+            .map_err(|reason| failure(Code::Usage, format!("{cid} is no list of texts: {reason}")))
+    }
+}

@@ -1,0 +1,144 @@
+//! What the node of a task's user does before the leader hears of it: whatever is long becomes content.
+
+use std::collections::BTreeSet;
+use std::mem;
+
+use futures_util::TryStreamExt;
+use globset::{GlobBuilder, GlobMatcher};
+use ipfs_kit_actors::api::{AddOptions, Failure, WalkEntry, WalkKind, Walked};
+use ipfs_kit_content::name;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::limits;
+use ipfs_kit_core::member::Role;
+use ipfs_kit_core::ops::{self, Desk, Explanation, Handles, TaskSubmitted, TasksSubmitRequest};
+use ipfs_kit_core::task::shared_claim_name;
+use ipfs_kit_core::task::spec::{FanOut, TaskSpec};
+
+use crate::content::split_path;
+use crate::small_files::OneFile;
+use crate::{Asker, Operations, failure};
+
+/// Entries that one pattern is tried on: a small DAG can name folders without end.
+const ENTRIES_MAX: u32 = 10_000_000;
+
+impl Handles<ops::TaskRun, Asker> for Operations {
+    async fn handle(&self, mut spec: TaskSpec, _: Asker) -> Result<TaskSubmitted, Failure> {
+        let lists = self.prepare(&mut spec).await?;
+        if !lists.is_empty() {
+            // Nothing is stored for a task that is refused.
+            self.ask::<ops::TaskForecast>(spec.clone()).await?;
+        }
+        let life_ms = match self.role() {
+            Role::Leecher => spec.keep_ms(0),
+            Role::Master | Role::Worker => spec.results.keep_ms.max(limits::TASK_RETENTION_MS),
+        };
+        let replicas_max = spec.results.replicas.filter(|_| self.role() == Role::Leecher);
+        for list in lists {
+            let options = AddOptions {
+                name: shared_claim_name("list", life_ms, replicas_max),
+                expires_in_ms: Some(life_ms),
+                replicas_max,
+                ..AddOptions::default()
+            };
+            self.store(Box::new(list), options).await?;
+        }
+        self.ask::<ops::TasksSubmit>(TasksSubmitRequest { tasks: vec![spec] }).await
+    }
+}
+
+impl Handles<ops::TaskCheck, Asker> for Operations {
+    async fn handle(&self, mut spec: TaskSpec, _: Asker) -> Result<Explanation, Failure> {
+        self.prepare(&mut spec).await?;
+        self.ask::<ops::TaskForecast>(spec).await
+    }
+}
+
+impl Operations {
+    /// Replaces what is long in a task by CIDs, and returns the files that have to be stored for them.
+    async fn prepare(&self, spec: &mut TaskSpec) -> Result<Vec<OneFile>, Failure> {
+        let mut files = Vec::new();
+        for step in [Some(&mut spec.run), spec.reduce.as_mut()] {
+            if let Some(step) = step.filter(|step| step.has_long_args() && step.args_file.is_none())
+            {
+                step.args_file = Some(self.listed(mem::take(&mut step.args), &mut files).await?);
+            }
+        }
+        if !spec.each.is_empty() {
+            let (mut paths, mut roots) = (Vec::new(), BTreeSet::new());
+            for pattern in mem::take(&mut spec.each) {
+                roots.insert(self.expand(&pattern, &mut paths).await?);
+            }
+            let roots = roots.into_iter().take(limits::TASK_INPUTS_MAX).collect();
+            let count = paths.len() as u32;
+            spec.fan_out =
+                Some(FanOut { list: self.listed(paths, &mut files).await?, count, roots });
+        }
+        Ok(files)
+    }
+
+    async fn listed(&self, texts: Vec<String>, files: &mut Vec<OneFile>) -> Result<Cid, Failure> {
+        let bytes = bytes::Bytes::from(serde_json::Value::from(texts).to_string());
+        if bytes.len() > limits::TASK_LIST_BYTES_MAX {
+            return Err(too_many("32 MiB of arguments or paths"));
+        }
+        files.push(OneFile { name: "", bytes: bytes.clone() });
+        let options = AddOptions { only_hash: true, ..AddOptions::default() };
+        self.store(Box::new(OneFile { name: "", bytes }), options).await
+    }
+
+    /// Adds the paths of the files that a pattern means, in order; returns its root.
+    async fn expand(&self, pattern: &str, paths: &mut Vec<String>) -> Result<Cid, Failure> {
+        let (base, glob) = split_pattern(pattern)?;
+        let (mut walk, before) = (self.walk_tree(base).await?, paths.len());
+        let text = |path: &[Vec<u8>]| {
+            path.iter().map(|part| name::text(part)).collect::<Vec<_>>().join("/")
+        };
+        for seen in 0.. {
+            let Some(walked) = walk.try_next().await? else { break };
+            if seen == ENTRIES_MAX {
+                return Err(too_many("ten million entries to choose from"));
+            }
+            let below = match walked {
+                Walked::Entry(WalkEntry { path, kind: WalkKind::File { .. }, .. }) => text(&path),
+                Walked::Entry(_) => continue,
+                Walked::LeftOut { path, reason } => {
+                    return Err(failure(
+                        Code::Content,
+                        format!("{base}/{}: {reason}", text(&path)),
+                    ));
+                }
+            };
+            if glob.as_ref().is_none_or(|glob| glob.is_match(&below)) {
+                paths.push(if below.is_empty() {
+                    base.to_owned()
+                } else {
+                    format!("{base}/{below}")
+                });
+            }
+            if paths.len() > limits::TASK_ITEMS_MAX as usize {
+                return Err(too_many("100000 items"));
+            }
+        }
+        if paths.len() == before {
+            return Err(failure(Code::NotFound, format!("no file is at or below {pattern}"))
+                .hint("`ls` shows what is there; **/ stands for any folders"));
+        }
+        paths[before..].sort_unstable_by(|one, next| one.split('/').cmp(next.split('/')));
+        Ok(split_path(base)?.0)
+    }
+}
+
+/// The path before the first name with a wildcard, and what files below it have to match.
+fn split_pattern(pattern: &str) -> Result<(&str, Option<GlobMatcher>), Failure> {
+    let Some(at) = pattern.find(['*', '?']).and_then(|at| pattern[..at].rfind('/')) else {
+        return Ok((pattern.trim_end_matches('/'), None));
+    };
+    let glob = GlobBuilder::new(&pattern[at + 1..]).literal_separator(true).build();
+    let glob = glob.map_err(|error| failure(Code::Usage, error.to_string()))?;
+    Ok((&pattern[..at], Some(glob.compile_matcher())))
+}
+
+fn too_many(bound: &str) -> Failure {
+    failure(Code::TooLarge, format!("a task has at most {bound}")).hint("make several tasks of it")
+}

@@ -1,0 +1,127 @@
+//! One job's folder.
+
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use ipfs_kit_actors::api::{ImportError, ImportSink, ImportSource};
+use ipfs_kit_actors::ports::jobs::{InputPart, JobControl, JobFolder, Launch, Ran};
+use ipfs_kit_actors::ports::{Executor, WorkLane, work};
+use ipfs_kit_content::name;
+use ipfs_kit_core::task::job::{FailureClass, JobFailure};
+use ipfs_kit_executor::{INPUTS, Job, OUTPUT};
+
+use super::output;
+use super::programs::Programs;
+
+pub(super) struct Folder {
+    pub path: PathBuf,
+    pub programs: Arc<Programs>,
+    pub executor: Arc<dyn Executor>,
+}
+
+impl Folder {
+    fn run_child(self: Arc<Self>, launch: Launch, control: &JobControl) -> Result<Ran, JobFailure> {
+        let program = self.programs.find(launch.program, &self.path)?;
+        let job =
+            Job { program, args: launch.args, folder: self.path.clone(), limits: launch.limits };
+        let confinement =
+            self.programs
+                .pool
+                .run_leased(&job, &|| control.until_ms(), &mut |bytes| control.print(bytes))?;
+        // A folder that can't be read is not taken for an empty one: its import says what is wrong.
+        let is_empty =
+            fs::read_dir(self.path.join(OUTPUT)).is_ok_and(|mut all| all.next().is_none());
+        Ok(Ran { confinement, output: if is_empty { None } else { Some(Box::new(Output(self))) } })
+    }
+}
+
+impl JobFolder for Folder {
+    fn put(&self, path: &[Vec<u8>], part: InputPart) -> io::Result<()> {
+        put(self.path.join(INPUTS), path, part)
+    }
+
+    fn run(
+        self: Arc<Self>,
+        launch: Launch,
+        control: JobControl,
+    ) -> BoxFuture<'static, Result<Ran, JobFailure>> {
+        Box::pin(async move {
+            let executor = Arc::clone(&self.executor);
+            let ran =
+                work(&*executor, WorkLane::Bulk, move || self.run_child(launch, &control)).await;
+            ran.map_err(|dropped| JobFailure::new(FailureClass::NodeLost, dropped.to_string()))?
+        })
+    }
+}
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        let path = std::mem::take(&mut self.path);
+        self.executor.run(WorkLane::Bulk, Box::new(move || remove(&path)));
+    }
+}
+
+/// Keeps the folder until its output is imported.
+struct Output(Arc<Folder>);
+
+impl ImportSource for Output {
+    fn drive(self: Box<Self>, sink: &mut dyn ImportSink) -> Result<(), ImportError> {
+        output::import(&self.0.path.join(OUTPUT), sink)
+    }
+}
+
+/// Writes below a folder in which nobody else writes. Names and links come from content, and so from anybody.
+pub(super) fn put(mut at: PathBuf, path: &[Vec<u8>], part: InputPart) -> io::Result<()> {
+    for name in path {
+        if let Some(reason) = name::impossible(name) {
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
+        }
+        true_folder(&at)?;
+        at.push(OsStr::from_bytes(name));
+    }
+    match part {
+        InputPart::Directory => true_folder(&at),
+        InputPart::Symlink(target) => symlink(OsStr::from_bytes(&target), at),
+        InputPart::File(bytes) => File::create_new(at)?.write_all(&bytes),
+        InputPart::More(bytes) => File::options().append(true).open(at)?.write_all(&bytes),
+    }
+}
+
+/// Makes a folder unless one is there; a link to one will not do.
+fn true_folder(path: &Path) -> io::Result<()> {
+    if path.symlink_metadata().is_ok_and(|found| found.is_dir()) {
+        Ok(())
+    } else {
+        fs::create_dir(path)
+    }
+}
+
+/// Removes a folder, also where a job has taken its own rights away.
+pub(super) fn remove(path: &Path) {
+    let removed = fs::remove_dir_all(path).or_else(|error| match error.kind() {
+        io::ErrorKind::NotFound => Ok(()),
+        _ => unlock(path).and_then(|()| fs::remove_dir_all(path)),
+    });
+    if let Err(reason) = removed {
+        tracing::warn!(path = %path.display(), %reason, "the files of a job stay until the next start");
+    }
+}
+
+fn unlock(top: &Path) -> io::Result<()> {
+    let mut open = vec![top.to_owned()];
+    while let Some(path) = open.pop() {
+        if path.symlink_metadata()?.is_dir() {
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o700))?;
+            for entry in fs::read_dir(path)? {
+                open.push(entry?.path());
+            }
+        }
+    }
+    Ok(())
+}

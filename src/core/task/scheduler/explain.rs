@@ -1,0 +1,127 @@
+//! Why a task waits, or where it went and why.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::fleet::{Fleet, Misfit};
+use super::workers::{excuse, runners, takers};
+use super::{Scheduler, Sight};
+use crate::id::NodeId;
+use crate::member::Member;
+use crate::ops::{Explanation, KindInfo, WorkerFit};
+use crate::task::messages::{Capacity, Choice, WASM_LABEL};
+use crate::task::row::{Item, Needs, Stage};
+use crate::task::spec::{Kind, TaskSpec};
+use crate::task::table::{Entry, Tasks};
+use crate::task::{TaskId, TaskRefusal};
+
+impl Scheduler {
+    /// What has become of a task so far, and what it waits for.
+    ///
+    /// # Errors
+    /// It is not known.
+    pub fn explain(&self, sight: Sight, task: TaskId) -> Result<Explanation, TaskRefusal> {
+        let tasks = sight.state.tasks();
+        let entry = tasks.get(task)?;
+        let mut explanation = self.fits(sight, task, &entry.task.spec, &entry.needs);
+        let mut reasons = history(tasks, entry);
+        if entry.next_ready(0).is_some() {
+            let queue = tasks.queues().get(&entry.needs);
+            let ahead = queue.map_or(0, |queue| queue.range(..(entry.rank(), task)).count());
+            let namespace = &entry.needs.namespace;
+            reasons.push(format!("it waits behind {ahead} tasks like it in namespace {namespace}"));
+            reasons.append(&mut explanation.reasons);
+        }
+        Ok(Explanation { reasons, ..explanation })
+    }
+
+    /// Who could run a task that is not submitted.
+    pub fn foresee(&self, sight: Sight, spec: &TaskSpec) -> Explanation {
+        self.fits(sight, TaskId::default(), spec, &Needs::of(spec, 0))
+    }
+
+    fn fits(&self, sight: Sight, task: TaskId, spec: &TaskSpec, needs: &Needs) -> Explanation {
+        let fleet = Fleet::of(sight.state, sight.away, &self.workers, &[]);
+        let holders = fleet.holders(spec);
+        let fit = |member: &Member| {
+            let node = member.id;
+            let obstacle = match fleet.rooms.get(&node) {
+                None => Some(excuse(member, sight.away).unwrap_or("has not checked in").to_owned()),
+                Some(_) if fleet.has_enough(task, spec, node) => {
+                    Some("has as many items as the task allows".to_owned())
+                }
+                Some(room) => room.misfit(needs).map(|misfit| misfit.to_string()),
+            };
+            let input_bytes = holders.get(&node).copied().unwrap_or_default();
+            WorkerFit { node, name: member.spec.name.clone(), input_bytes, obstacle }
+        };
+        let workers: Vec<WorkerFit> = runners(sight.state).map(fit).collect();
+        let mut misfits = fleet.rooms.values().map(|room| room.misfit(needs));
+        let reason = if workers.iter().any(|worker| worker.obstacle.is_none()) {
+            "a worker has room for it"
+        } else if misfits
+            .any(|misfit| matches!(misfit, None | Some(Misfit::Busy(_) | Misfit::Full)))
+        {
+            "the workers that could run it are busy"
+        } else {
+            "no worker can run it"
+        };
+        Explanation { items: spec.item_count(), reasons: vec![reason.to_owned()], workers }
+    }
+
+    /// Every kind, and who can run it.
+    pub fn kinds(&self, sight: Sight) -> Vec<KindInfo> {
+        let takers = takers(sight.state, sight.away);
+        let all: Vec<&Capacity> = takers.filter_map(|node| self.workers.capacity(node)).collect();
+        let info = |(kind, _, summary): (Kind, &str, &str)| {
+            let able = all.iter().filter(|capacity| match kind {
+                Kind::Wasm => capacity.labels.contains(WASM_LABEL),
+                Kind::Exec => !capacity.programs.is_empty(),
+                _ => true,
+            });
+            let programs = match kind {
+                Kind::Exec => all.iter().flat_map(|one| one.programs.iter().cloned()).collect(),
+                _ => BTreeSet::new(),
+            };
+            KindInfo { kind, summary: summary.to_owned(), workers: able.count() as u32, programs }
+        };
+        Kind::ALL.map(info).into()
+    }
+}
+
+fn history(tasks: &Tasks, entry: &Entry) -> Vec<String> {
+    let task = &entry.task;
+    if let Some(equal) = task.reused {
+        return vec![format!("it took the result of task {equal}, which is equal to it")];
+    }
+    let mut went = BTreeMap::<(NodeId, &str), u32>::new();
+    for lease in task.items.iter().filter_map(Item::last_lease) {
+        let why = match lease.choice {
+            Choice::HoldsInputs => "holds the inputs",
+            Choice::HoldersBusy => "had least to do while no holder of the inputs could take more",
+            Choice::LeastLoaded => "had least to do",
+        };
+        *went.entry((lease.node, why)).or_default() += 1;
+    }
+    let part = |count| match task.items.len() {
+        1 => "it".to_owned(),
+        all => format!("{count} of {all} items"),
+    };
+    let went = went.into_iter();
+    let mut lines: Vec<String> = went
+        .map(|((node, why), count)| format!("{} went to {node}, which {why}", part(count)))
+        .collect();
+    if let Some(end) = &task.end {
+        let why = end.failure.as_ref().map(|why| format!(", {why}")).unwrap_or_default();
+        lines.push(format!("it has ended: {}{why}", end.state));
+        return lines;
+    }
+    let is_open = |task: &&TaskId| tasks.get(**task).is_ok_and(|entry| entry.task.end.is_none());
+    lines.extend(
+        entry.references.iter().filter(is_open).map(|id| format!("it waits for task {id}")),
+    );
+    let failed = task.items.iter().filter(|item| matches!(item.stage, Stage::BackingOff { .. }));
+    if let Some(why) = failed.clone().find_map(Item::failure) {
+        lines.push(format!("{} will be tried again: {why}", part(failed.count() as u32)));
+    }
+    lines
+}

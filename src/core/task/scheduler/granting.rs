@@ -1,0 +1,86 @@
+//! Whose turn it is: the namespace that has least, and within it the task that ranks first.
+//!
+//! Tasks with equal needs stand in one queue, so that any number of them that no worker can take cost one look.
+
+use std::collections::{BTreeMap, btree_set};
+
+use super::fleet::Fleet;
+use crate::id::NodeId;
+use crate::task::messages::Grant;
+use crate::task::{ItemId, TaskId};
+
+/// A queue, as far as this round has got in it.
+struct Cursor<'a> {
+    /// The tasks behind the present one.
+    rest: btree_set::Iter<'a, (u64, TaskId)>,
+    /// The present one's items before this are granted.
+    from: u32,
+    holders: Option<BTreeMap<NodeId, u64>>,
+}
+
+/// A namespace's queues, by their first tasks.
+#[derive(Default)]
+struct Heads<'a>(BTreeMap<(u64, TaskId), Cursor<'a>>);
+
+impl<'a> Heads<'a> {
+    fn push(&mut self, mut rest: btree_set::Iter<'a, (u64, TaskId)>) {
+        if let Some(head) = rest.next() {
+            self.0.insert(*head, Cursor { rest, from: 0, holders: None });
+        }
+    }
+
+    /// The namespace's next grant; `None` if there is no more in this round.
+    fn grant(&mut self, fleet: &mut Fleet<'a>) -> Option<Grant> {
+        loop {
+            let mut head = self.0.first_entry()?;
+            let (task, cursor) = (head.key().1, head.get_mut());
+            let entry = fleet.state.tasks().get(task).ok()?;
+            if let Some(number) = entry.next_ready(cursor.from) {
+                let item = ItemId { task, number };
+                let holders = cursor.holders.get_or_insert_with(|| match entry.is_reducing() {
+                    true => BTreeMap::new(),
+                    false => fleet.holders(&entry.task.spec),
+                });
+                if let Some((node, choice)) = fleet.place(item, entry, holders) {
+                    cursor.from = number + 1;
+                    return Some(Grant { item, node, choice });
+                }
+                if !fleet.has_room(&entry.needs) {
+                    fleet.reserve(&entry.needs);
+                    head.remove();
+                    continue;
+                }
+            }
+            let rest = head.remove().rest;
+            self.push(rest);
+        }
+    }
+}
+
+/// At most `max` grants. `served` says when each namespace had its last one, which decides between equal shares.
+pub(super) fn grants(
+    fleet: &mut Fleet,
+    served: &mut BTreeMap<String, u64>,
+    max: usize,
+) -> Vec<Grant> {
+    let mut namespaces = BTreeMap::<&str, Heads>::new();
+    for (needs, queue) in fleet.state.tasks().queues() {
+        namespaces.entry(&needs.namespace).or_default().push(queue.iter());
+    }
+    served.retain(|name, _| namespaces.contains_key(name.as_str()));
+    let mut turns: BTreeMap<_, _> = namespaces
+        .into_iter()
+        .map(|(name, heads)| ((fleet.share(name), served.get(name).copied(), name), heads))
+        .collect();
+    let mut grants = Vec::new();
+    while grants.len() < max
+        && let Some(((.., name), mut heads)) = turns.pop_first()
+    {
+        if let Some(grant) = heads.grant(fleet) {
+            grants.push(grant);
+            served.insert(name.to_owned(), fleet.turns);
+            turns.insert((fleet.share(name), Some(fleet.turns), name), heads);
+        }
+    }
+    grants
+}

@@ -1,0 +1,66 @@
+//! Who gets what, and in which order.
+
+use super::*;
+use crate::pin::ReplicaState;
+
+#[test]
+fn a_burst_is_spread_evenly_and_as_its_task_allows() {
+    let mut rig = Rig::new(3, 100);
+    rig.submit(fan_out(30));
+    assert_eq!(rig.jobs_by_worker(), [10; 3]);
+    rig.submit(with(fan_out(30), |spec| spec.schedule.per_worker = Some(2)));
+    rig.submit(fan_out(3));
+    assert_eq!(rig.jobs_by_worker(), [13; 3]);
+}
+
+#[test]
+fn work_goes_to_its_data_while_there_is_room_and_elsewhere_then() {
+    let mut rig = Rig::new(3, 4);
+    rig.world.pin(1, (1, 1), &[3]);
+    rig.world.report(1, 3, ReplicaState::Pinned);
+    rig.submit(fan_out(4));
+    assert_eq!(rig.jobs_by_worker(), [0, 4, 0]);
+    rig.submit(fan_out(4));
+    assert_eq!(rig.jobs_by_worker(), [2, 4, 2]);
+}
+
+#[test]
+fn a_task_that_nobody_can_run_holds_up_no_other_and_says_why() {
+    let mut rig = Rig::new(2, 1);
+    let gpu = rig.submit(with(analyze(), |spec| spec.schedule.labels = ["gpu".into()].into()));
+    let plain = rig.submit(analyze());
+    assert_eq!(rig.end(made(1)), plain);
+    let why = rig.scheduler.explain(sight(rig.now_ms, &rig.world), gpu).unwrap();
+    assert_eq!(why.reasons.last().unwrap(), "no worker can run it");
+    assert_eq!(why.workers[0].obstacle.as_deref(), Some("lacks the label gpu"));
+    rig.runners.get_mut(&NodeId(3)).unwrap().1.labels.insert("gpu".into());
+    rig.pass(11_000);
+    assert_eq!(rig.jobs_by_worker(), [0, 1]);
+}
+
+#[test]
+fn namespaces_take_turns_even_for_one_processor() {
+    let mut rig = Rig::new(1, 1);
+    let bulk = rig.submit(with(fan_out(100), |spec| spec.schedule.priority = 255));
+    let few = rig.submit(with(fan_out(2), |spec| spec.schedule.namespace = "other".into()));
+    assert_eq!([(); 5].map(|()| rig.end(made(1))), [bulk, few, bulk, few, bulk]);
+}
+
+#[test]
+fn priority_goes_first_until_others_have_waited_longer() {
+    let mut rig = Rig::new(1, 1);
+    let [first, old] = [(); 2].map(|()| rig.submit(analyze()));
+    rig.pass(130_000);
+    let [new, urgent] =
+        [0, 2].map(|points| rig.submit(with(analyze(), |spec| spec.schedule.priority = points)));
+    assert_eq!([(); 4].map(|()| rig.end(made(1))), [first, old, urgent, new]);
+}
+
+#[test]
+fn small_tasks_do_not_starve_a_large_one() {
+    let mut rig = Rig::new(1, 2);
+    let before = rig.submit(fan_out(2));
+    let large = rig.submit(with(analyze(), |spec| spec.schedule.cpu_millis = Some(2_000)));
+    let after = rig.submit(fan_out(100));
+    assert_eq!([(); 4].map(|()| rig.end(made(1))), [before, before, large, after]);
+}
