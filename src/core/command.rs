@@ -415,4 +415,10 @@ pub enum Refusal {
     /// It is about tasks.
     #[error(transparent)]
     Task(#[from] TaskRefusal),
+    /// Only a member that is on its way out has the content.
+    #[error("{node} is leaving the cluster or is no member; add it through another one")]
+    OriginLeaves {
+        /// The member.
+        node: NodeId,
+    },
 }

@@ -49,6 +49,8 @@ pub enum Feature {
     ViewParts,
     /// There are tasks.
     Tasks,
+    /// New content is not pinned from a member that leaves.
+    StayingOrigins,
 }
 
 impl Level {
@@ -68,7 +70,7 @@ impl Level {
             | Feature::RunningRoles
             | Feature::Referrals
             | Feature::ViewParts => 4,
-            Feature::Tasks => 5,
+            Feature::Tasks | Feature::StayingOrigins => 5,
         };
         self.0 >= since
     }

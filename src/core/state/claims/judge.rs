@@ -7,7 +7,9 @@ use crate::claim::{self, Claim, ClaimId, Owner, Placement, Which};
 use crate::command::{Placed, PlacedClaim, Refusal};
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
+use crate::level::Feature;
 use crate::limits;
+use crate::member::Liveness;
 use crate::pin::PinSpec;
 use crate::setting::LeecherLimits;
 use crate::state::ClusterState;
@@ -23,6 +25,7 @@ impl ClusterState {
     ) -> Result<(), Refusal> {
         let PlacedClaim { placed, constraint } = wanted;
         check_pin(&placed.spec, &placed.holders)?;
+        self.check_origin(&placed.spec)?;
         if let Owner::Node(node) = owner {
             self.check_limits(node, &placed.spec)?;
         }
@@ -49,6 +52,21 @@ impl ClusterState {
             return Err(out_of_bounds("claims", rule));
         }
         Ok(())
+    }
+
+    /// A member that leaves is let go as soon as nobody copies from it, which may be decided before this claim is seen.
+    /// So it must not become the only source of anything.
+    fn check_origin(&self, spec: &PinSpec) -> Result<(), Refusal> {
+        let leaves = |node: &NodeId| {
+            self.members.get(node).is_none_or(|member| member.liveness == Liveness::Draining)
+        };
+        let Some(node) = spec.origin.filter(leaves) else { return Ok(()) };
+        let has_copy =
+            self.pins.get(&spec.cid).is_some_and(|pin| pin.read().pinned_on().count() > 0);
+        if has_copy || !self.level().has(Feature::StayingOrigins) {
+            return Ok(());
+        }
+        Err(Refusal::OriginLeaves { node })
     }
 
     /// Whether there may be copies in particular places for one more claim, so that all of them find room in the pin,

@@ -5,8 +5,10 @@ use proptest::prelude::*;
 use super::*;
 use crate::command::{Op, Refusal};
 use crate::fixture::{World, cid, pin_spec};
+use crate::level::Level;
+use crate::member::Liveness;
 use crate::ops::{IndexFindRequest, PinLsRequest};
-use crate::pin::SharedPin;
+use crate::pin::{ReplicaState, SharedPin};
 use crate::setting::{LeecherLimits, Setting};
 use crate::{index, invariant, query};
 
@@ -382,5 +384,25 @@ proptest! {
         }
         prop_assert_eq!(invariant::check_state(&world.state), []);
         prop_assert_eq!(world.state.to_bytes(), replayed.state.to_bytes(), "a checkpoint and a replay agree");
+    }
+}
+
+#[test]
+fn a_member_that_leaves_becomes_the_only_source_of_nothing() {
+    let (mut world, node) = (World::with_workers(2), NodeId(2));
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    world.pin(1, (1, 1), &[3]);
+    world.report(1, 3, ReplicaState::Pinned);
+    world.pin(2, (1, 1), &[3]);
+    for step in [Op::SetLiveness { node, liveness: Liveness::Draining }, Op::Remove { node }] {
+        world.run(step);
+        let refused = [1, 2, 3].map(|n| {
+            let spec = PinSpec { origin: Some(node), ..pin_spec(n, 1, 1) };
+            let placed = Placed { spec, holders: vec![NodeId(3)] };
+            let claims = vec![PlacedClaim { placed, constraint: Constraint::default() }];
+            let outcome = world.run(Op::Claim { owner: Owner::Cluster, claims });
+            outcome == Outcome::Refused(Refusal::OriginLeaves { node })
+        });
+        assert_eq!(refused, [false, true, true]);
     }
 }
