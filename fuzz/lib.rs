@@ -74,6 +74,8 @@ pub const TARGETS: &[Target] = &[
     #[cfg(feature = "program")]
     target("tar", program::tar, program::tar_seeds),
     #[cfg(feature = "program")]
+    target("task_spec", program::task_spec, program::task_spec_seeds),
+    #[cfg(feature = "program")]
     target("texts", program::texts, program::texts_seeds),
     target("unixfs", content::unixfs, content::unixfs_seeds),
     target("unixfs_tree", content::tree, content::tree_seeds),

@@ -5,7 +5,11 @@ use std::io;
 
 use ipfs_kit::config::{ApiAddress, HostPort, Sources, load, quantity};
 use ipfs_kit_client::tarball::{self, EntryKind, TarError};
+use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
+use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::ops;
+use ipfs_kit_core::state::{ClusterState, Standing};
+use ipfs_kit_core::task::messages::TaskOp;
 
 fn config(name: &str, bytes: &[u8]) {
     let folder = tempfile::tempdir().expect("a place for a file");
@@ -148,4 +152,31 @@ pub fn texts_seeds() -> Vec<Vec<u8>> {
     ]
     .map(|text| text.as_bytes().to_vec())
     .into()
+}
+
+/// Whatever is read is refused or stands in the table, and is the same after a restart.
+pub fn task_spec(bytes: &[u8]) {
+    let Ok(spec) = ipfs_kit::cli::task::spec::parse(&String::from_utf8_lossy(bytes)) else {
+        return;
+    };
+    let request = RequestId { node: NodeId(1), incarnation: Incarnation(1), seq: 1 };
+    let op = Op::Task(TaskOp::Submit { by: NodeId(1), specs: vec![spec] });
+    let mut state = ClusterState::default();
+    state.apply(
+        1,
+        &Entry { stamped_ms: 1, commands: vec![Command { request, op }] },
+        Standing::Normal,
+    );
+    let again = ClusterState::from_bytes(&state.to_bytes()).expect("what was saved is read");
+    assert_eq!(again.tasks(), state.tasks());
+}
+
+pub fn task_spec_seeds() -> Vec<Vec<u8>> {
+    let seeds = [
+        "run: {kind: transform, args: [concat]}\ninputs: [a=bafkqaaa/b, bafkqaaa]\nlimits: {wall_ms: 9}",
+        "run: {kind: wasm, program: bafkqaaa}\nfan_out: {list: bafkqaaa, count: 3, roots: []}\n\
+         reduce: {kind: exec, program: sum}\nschedule: {priority: 7, labels: [gpu], per_worker: 1}",
+        r#"{"run":{"kind":"noop"},"inputs":["task:1"],"timeouts":{"queue_ms":18446744073709551615}}"#,
+    ];
+    seeds.map(|seed| seed.as_bytes().to_vec()).into()
 }

@@ -65,6 +65,8 @@ mod signals;
 #[cfg(test)]
 mod streams;
 #[cfg(test)]
+mod tasks;
+#[cfg(test)]
 mod three_machines;
 #[cfg(test)]
 mod undecided;

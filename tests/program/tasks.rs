@@ -1,0 +1,174 @@
+//! Tasks on the smallest clusters, with real child processes.
+
+use std::process::Stdio;
+
+use serde_json::Value;
+use tokio::io::{AsyncBufReadExt, BufReader};
+
+use super::harness::{Node, PATIENCE, Place, spawn_kit};
+
+/// A worker that allows a shell, whatever the size of this machine.
+const SETTINGS: &[(&str, &str)] = &[
+    ("IPFS_KIT_TASKS_PROGRAMS", "/bin/sh"),
+    ("IPFS_KIT_TASKS_CPUS", "2"),
+    ("IPFS_KIT_TASKS_MEMORY", "4GiB"),
+    ("IPFS_KIT_TASKS_DISK", "16GiB"),
+];
+const NOWHERE: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
+
+/// A master, a worker, and the root of some files.
+async fn cluster(place: &Place) -> (Node, Node, String) {
+    let master = place.master("m").await;
+    let worker = Node::up(&place.worker("w", &master).await.stopped().await, SETTINGS).await;
+    master.until(&["task", "kinds"], |kinds| kinds[7]["programs"][0] == "sh").await;
+    std::fs::create_dir_all(place.path("data/more")).unwrap();
+    place.file("data/a.csv", "name,age\nada,36\nbob,9\n");
+    place.file("data/more/b.csv", "name,age\neve,51\n");
+    place.file("data/note.txt", "no table\n");
+    let root = master.says(&["-q", "add", place.path("data").to_str().unwrap()]).await;
+    (master, worker, root.trim().to_owned())
+}
+
+async fn submit(node: &Node, args: &[&str]) -> String {
+    node.says(&[&["-q", "task", "run"], args].concat()).await.trim().to_owned()
+}
+
+/// Runs a task that has to succeed.
+async fn run(node: &Node, args: &[&str]) -> Value {
+    node.json(&[&["task", "run", "--watch"], args].concat()).await
+}
+
+async fn output(node: &Node, task: &Value, name: &str) -> String {
+    node.says(&["cat", &format!("{}/{name}", task["result"].as_str().unwrap())]).await
+}
+
+#[tokio::test]
+async fn a_fan_out_feeds_a_later_task_and_an_equal_one_is_not_run() {
+    let place = Place::new();
+    let (master, worker, root) = cluster(&place).await;
+    let tables = format!("{root}/**/*.csv");
+    let rows = [
+        "transform",
+        "convert",
+        "to=jsonl",
+        "--each",
+        &tables,
+        "--reduce",
+        "transform concat name=all.jsonl",
+    ];
+    let dry = master.json(&[&["task", "run", "--dry-run"], &rows[..]].concat()).await;
+    assert_eq!(dry["items"], 3, "{dry}");
+    assert_eq!(submit(&worker, &rows).await, "1");
+    let adults = "name: adults\nrun: {kind: transform, args: [filter, field=age, min=18]}\ninputs: ['rows=task:1']\n";
+    let adults = run(&master, &["--file", place.file("task.yaml", adults).to_str().unwrap()]).await;
+    let kept = output(&master, &adults, "rows/all.jsonl").await;
+    let names: Vec<Value> = kept
+        .lines()
+        .map(|row| serde_json::from_str::<Value>(row).unwrap()["name"].take())
+        .collect();
+    assert_eq!(names, ["ada", "eve"]);
+    assert_eq!(master.json(&["index", "find", "adults"]).await[0]["cid"], adults["result"]);
+    assert_eq!(run(&master, &rows).await["reused"], 1);
+    assert_eq!(
+        master.json(&["task", "items", "1"]).await[1]["input"],
+        format!("{root}/more/b.csv")
+    );
+    assert!(
+        master.says(&["task", "explain", "1"]).await.contains("went to n2, which holds the inputs")
+    );
+    let changed = master.json(&["call", "task.events", "{}"]).await;
+    assert_eq!(changed["items"].as_array().unwrap().len(), 3);
+}
+
+#[tokio::test]
+async fn a_master_without_workers_runs_every_built_in_kind() {
+    let place = Place::new();
+    let master = Node::up(&place.master("m").await.stopped().await, SETTINGS).await;
+    master.until(&["task", "kinds"], |kinds| kinds[0]["workers"] == 1).await;
+    let words: String = (0..300_000).map(|number| format!("{number}\n")).collect();
+    let cid = master.says(&["-q", "add", place.file("words", &words).to_str().unwrap()]).await;
+    let cid = cid.trim();
+    for (kind, claims) in [("pin", 2), ("retrieve", 2), ("unpin", 1)] {
+        run(&master, &[kind, "--name", "beside", "-i", cid]).await;
+        assert_eq!(master.json(&["pin", "status", cid]).await["claim_count"], claims);
+    }
+    let analyzed = run(&master, &["analyze", "-i", cid]).await;
+    assert!(output(&master, &analyzed, "analysis.jsonl").await.contains("\"words\":300000"));
+    let cut = run(&master, &["transform", "copy", "--chunker", "size-500000", "-i", cid]).await;
+    assert_eq!(output(&master, &cut, "00").await, words);
+    let shape = run(&master, &["analyze", "dag", "-i", &format!("task:{}", cut["id"])]).await;
+    assert!(output(&master, &shape, "dag.jsonl").await.contains("\"blocks\":6"));
+    let long = format!("echo {} | wc -c > output/count", "x".repeat(9_999));
+    let counted = run(&master, &["exec", "sh", "--", "-c", &long]).await;
+    assert_eq!(output(&master, &counted, "count").await, "10000\n");
+}
+
+#[tokio::test]
+async fn bad_tasks_fail_by_their_class_and_the_worker_goes_on() {
+    let place = Place::new();
+    let (master, worker, root) = cluster(&place).await;
+    let script = |limit, value, script| vec![limit, value, "exec", "sh", "--", "-c", script];
+    let bad = [
+        (vec!["analyze", "--retries", "0", "-i", NOWHERE], "(transient)"),
+        (vec!["transform", "sideways", "-i", &root], "(user)"),
+        (vec!["transform", "decompress", "-i", &root], "(user)"),
+        (vec!["unpin", "--name", "nobody's", "-i", &root], "(user)"),
+        (vec!["analyze", "--disk", "1KiB", "-i", &root], "(resource)"),
+        (script("--time", "200ms", "while :; do :; done"), "(resource)"),
+        (script("--memory", "32MiB", "head -c 200M /dev/zero | tail | sleep 600"), "(resource)"),
+        (script("--disk", "1MiB", "yes > output/flood"), "(resource)"),
+        (script("--name", "log", "yes"), "(resource)"),
+        (script("--name", "forks", "for i in $(seq 200); do sleep 600 & done; wait"), "(resource)"),
+    ];
+    for (args, class) in &bad {
+        master.run(&[&["-q", "task", "run", "--watch"], &args[..]].concat()).await.refused(
+            1,
+            "E_TASK",
+            &[class],
+        );
+    }
+    assert_eq!(master.says(&["task", "logs", "9"]).await.len(), 1 << 20);
+    assert_eq!(
+        master.json(&["task", "ls", "--state", "failed"]).await.as_array().unwrap().len(),
+        bad.len()
+    );
+    master.run(&["task", "run", "analyze", "-i", "photos"]).await.refused(
+        2,
+        "E_USAGE",
+        &["input 1"],
+    );
+    worker.works("hello world").await;
+    master.says(&["task", "retry", "1"]).await;
+    master.says(&["task", "result", "1"]).await;
+}
+
+#[tokio::test]
+async fn a_log_is_followed_until_its_task_is_cancelled() {
+    let place = Place::new();
+    let (master, worker, _) = cluster(&place).await;
+    let id = submit(&worker, &["exec", "sh", "--", "-c", "echo $$; exec sleep 600"]).await;
+    let mut follow = spawn_kit(&worker.folder, &["task", "logs", "-f", &id]);
+    let mut follow = follow.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(follow.stdout.take().unwrap()).lines();
+    let mut line =
+        async || tokio::time::timeout(PATIENCE, lines.next_line()).await.unwrap().unwrap();
+    let process = format!("/proc/{}/cwd", line().await.unwrap());
+    assert!(std::fs::read_link(&process).is_ok());
+    master.says(&["task", "cancel", &id]).await;
+    assert_eq!(line().await, None);
+    assert!(follow.wait().await.unwrap().success());
+    assert!(std::fs::read_link(&process).is_err(), "the job runs on");
+}
+
+#[tokio::test]
+async fn a_killed_workers_jobs_run_again_unless_they_may_run_only_once() {
+    let place = Place::new();
+    let (master, worker, _) = cluster(&place).await;
+    let sleeps = ["--at-most-once", "exec", "sh", "--", "-c", "exec sleep 600"];
+    let (once, again) = (submit(&master, &sleeps).await, submit(&master, &sleeps[1..]).await);
+    master.until(&["task", "ls", "--state", "running"], |tasks| tasks[1].is_object()).await;
+    let worker = Node::up(&worker.folder_after_kill().await, SETTINGS).await;
+    master.until(&["task", "items", &again], |items| items[0]["attempts"] == 2).await;
+    master.run(&["-q", "task", "result", &once]).await.refused(1, "E_TASK", &["(node lost)"]);
+    worker.stop().await;
+}
