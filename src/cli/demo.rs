@@ -27,6 +27,7 @@ use super::signals::StopSignals;
 
 mod compare;
 mod succession;
+mod tasks;
 
 /// Pins whose commit is timed.
 const COMMITS_TIMED: usize = 21;
@@ -48,6 +49,9 @@ struct Report {
     failover_ms: u64,
     repair_ms: u64,
     rejoin_ms: u64,
+    tasks_ok: bool,
+    tasks: u32,
+    tasks_per_s: f64,
     promoted: String,
     promotion_ms: u64,
     verified_files: u64,
@@ -91,7 +95,7 @@ pub async fn run(args: &DemoArgs, output: &mut Output<impl Write>) -> Result<Don
     let told = tokio::select! {
         biased;
         signal = stop.received() => Err(signal),
-        told = tell(&story, &mut cluster, walk, &source) => Ok(told),
+        told = tell(&story, &mut cluster, walk, &source, args.tasks) => Ok(told),
     };
     match told {
         Err(signal) => {
@@ -138,6 +142,7 @@ async fn tell(
     cluster: &mut LocalCluster,
     walk: Walk,
     source: &Path,
+    analyzes_all: bool,
 ) -> Result<Report, CliError> {
     let mut report = Report::default();
     cluster.start(&SHAPE, Timing::Brisk, &mut |line| story.say(&line)).await?;
@@ -146,10 +151,12 @@ async fn tell(
     let worker = lose_a_holder(story, cluster, &root, &mut report).await?;
     let (master, note) = lose_the_leader(story, cluster, &mut report).await?;
     rejoin(story, cluster, &[worker, master], &mut report).await?;
+    tasks::analyze(story, cluster, (source, &root), analyzes_all, &mut report).await?;
     succession::lose_a_master_for_good(story, cluster, &mut report).await?;
     read_back(story, cluster, source, (&root, &survey), &note, &mut report).await?;
     count_arrivals(story, cluster, &mut report).await;
     report.ok = report.replicas_ok
+        && report.tasks_ok
         && report.verified_files == report.files + 1
         && report.verified_bytes == report.bytes + note.bytes.len() as u64;
     report.total_s = round(story.begun.elapsed().as_secs_f64());
@@ -538,6 +545,7 @@ fn table(report: &Report) -> String {
         ("copies repaired", format!("{} ms", report.repair_ms)),
         ("failover to next pin", format!("{} ms", report.failover_ms)),
         ("rejoined and trimmed", format!("{} ms", report.rejoin_ms)),
+        ("files analyzed by tasks", format!("{}, {} a second", report.tasks, report.tasks_per_s)),
         (
             "a worker became a master",
             format!("{} after {} ms", report.promoted, report.promotion_ms),

@@ -80,6 +80,9 @@ pub struct UpArgs {
 pub struct DemoArgs {
     /// Folder or file to add [default: the current folder without hidden files and `target`]
     pub path: Option<PathBuf>,
+    /// Analyze every file in a task, and not only the first hundred
+    #[arg(long)]
+    pub tasks: bool,
     /// Print the results as one JSON object at the end
     #[arg(long)]
     pub json: bool,
