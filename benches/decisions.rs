@@ -113,7 +113,8 @@ pub fn roles(_: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     Ok(vec![Figure { name: "roles".into(), value, unit: "ms", limit: None, goals }])
 }
 
-fn spec(node: NodeId) -> MemberSpec {
+/// What a worker says of itself.
+pub fn spec(node: NodeId) -> MemberSpec {
     let mut key = [0; 32];
     key[..8].copy_from_slice(&node.0.to_le_bytes());
     MemberSpec {

@@ -26,8 +26,10 @@ mod load;
 mod memory;
 mod program;
 mod sample;
+mod scheduling;
 mod smallest;
 mod supervision;
+mod tasks;
 mod transfer;
 
 use figure::Figure;
@@ -168,6 +170,16 @@ const BENCHES: &[Bench] = &[
         name: "roles",
         what: "who of 1,000 members becomes a master in place of a lost one, decided once",
         run: decisions::roles,
+    },
+    Bench {
+        name: "tasks",
+        what: "tasks that do nothing on 3 masters and 3 workers: rate, spread, start; locality",
+        run: tasks::tasks,
+    },
+    Bench {
+        name: "scheduling",
+        what: "grants that the leader decides in a second, for 1,000 workers and 100,000 tasks",
+        run: scheduling::scheduling,
     },
     Bench {
         name: "memory",

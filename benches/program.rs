@@ -63,6 +63,11 @@ impl Program {
         folder.filter(|name| PROFILES.contains(name)).unwrap_or("unknown")
     }
 
+    /// Its file.
+    pub fn binary(&self) -> &Path {
+        &self.binary
+    }
+
     /// The same with a setting, by the name of its environment variable.
     pub fn with(&self, name: &'static str, value: &'static str) -> Self {
         let mut program = self.clone();
