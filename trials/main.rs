@@ -25,6 +25,7 @@ mod soak;
 mod upgrade;
 mod users;
 mod verify;
+mod wordcount;
 
 use program::Build;
 
@@ -106,6 +107,8 @@ enum Trial {
         #[arg(long, value_name = "FILE")]
         binary: Option<PathBuf>,
     },
+    /// Counts words in a fan-out while a worker and the leader are killed; examples/wordcount/trial.sh builds its parts
+    Wordcount(wordcount::Plan),
     /// Upgrades a cluster from one program to the next, a node at a time, under load
     Upgrade {
         /// The program that it begins with
@@ -166,6 +169,7 @@ fn run(args: Args) -> Result<bool> {
             let program = program::find(Build::Plain, binary)?;
             runtime.block_on(roles::run(roles::Plan { program, rounds, seed, users }))
         }
+        Trial::Wordcount(plan) => runtime.block_on(wordcount::run(plan)),
         Trial::Upgrade { before, seed, users, binary } => {
             let before = program::find(Build::Plain, Some(before))?;
             let after = program::find(Build::Plain, binary)?;
