@@ -311,6 +311,46 @@ def daemon_status(kit: ipfs_kit) -> dict[str, Any]:
     }
 
 
+@named("submit_cluster_task", "create_task", needs_cluster=True)
+def submit_task(
+    kit: ipfs_kit,
+    task_type: Any,
+    payload: dict[str, Any] | None = None,
+    priority: int | None = None,
+    timeout: float | None = None,
+) -> dict[str, Any]:
+    """Submits a task of a kind, each run of which may take ``timeout`` seconds.
+
+    The payload has ``cid``, ``program`` and ``args`` as far as the kind needs them, and any field of ``task.run``.
+    """
+    spec = dict(payload or {})
+    run = {key: spec.pop(key) for key in ("program", "args") if key in spec}
+    spec["run"] = {"kind": text(task_type, "task_type"), **run}
+    if "cid" in spec:
+        spec["inputs"] = [spec.pop("cid"), *spec.get("inputs", [])]
+    if priority is not None:
+        spec["schedule"] = {**spec.get("schedule", {}), "priority": priority}
+    if timeout is not None:
+        spec["limits"] = {**spec.get("limits", {}), "wall_ms": round(timeout * 1000)}
+    return {"task_id": kit.ask("task.run", spec)["id"]}
+
+
+@named("get_task_status", needs_cluster=True)
+def task_status(kit: ipfs_kit, task_id: int | str, wait: bool = False) -> dict[str, Any]:
+    """Where a task stands; with ``wait``, once it has ended."""
+    task = kit.ask("task.show", {"id": int(task_id)})
+    while wait and task["ended_ms"] is None:
+        task = kit.ask("task.wait", {"id": task["id"], "within_ms": 1000})
+    return {"task_id": task["id"], "status": task["state"], "result": task["result"], "task": task}
+
+
+@named("cancel_task", needs_cluster=True)
+def cancel_task(kit: ipfs_kit, task_id: int | str) -> dict[str, Any]:
+    """Ends a task and stops its jobs."""
+    task = kit.ask("task.cancel", {"id": int(task_id)})
+    return {"task_id": task["id"], "status": task["state"]}
+
+
 def pages(kit: ipfs_kit, operation: str, request: dict[str, Any], after: str) -> Iterator[Any]:
     """The items of all pages."""
     request = {"limit": PAGE, **request}

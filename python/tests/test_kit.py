@@ -105,3 +105,18 @@ def test_hints_name_what_a_kit_has():
     assert in_calls(hint) == (
         "node_ls() shows them; ipfs_pin_rm('bafy'), cluster_token_create(role='master') or set `listen`"
     )
+
+
+def test_a_task_is_submitted_and_awaited(tmp_path: Path, shared_home: Path) -> None:
+    master = ipfs_kit(role="master", ipfs_path=tmp_path / "master")
+    try:
+        cid = master.add_bytes(b"one two three", {})["root"]
+        limits = {"disk_bytes": 1 << 20}
+        task = master.submit_cluster_task("analyze", {"cid": cid, "limits": limits}, priority=3, timeout=60)
+        status = master.get_task_status(task["task_id"], wait=True)
+        assert status["status"] == "succeeded"
+        assert b'"words":3' in master.read(f"{status['result']}/analysis.jsonl")
+        assert not master.cancel_task(task["task_id"])["success"]
+        assert not master.submit_cluster_task("sleep")["success"]
+    finally:
+        master.stop()
