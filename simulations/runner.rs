@@ -145,7 +145,8 @@ pub fn play_twice(seed: u64, options: &Options) -> Result<Report, Box<(Report, D
     let (first, trace) = play_with(seed, options, Lines::Record);
     let recording: Arc<Recording> = Arc::new(trace.take_recording());
     let (second, trace) = play_with(seed, options, Lines::Compare(recording));
-    if let Some(divergence) = trace.divergence() {
+    // A run that broke off is torn down after virtual time has ended, which is no part of it.
+    if let Some(divergence) = trace.divergence().filter(|at| at.index < first.events) {
         return Err(Box::new((first, divergence)));
     }
     if first.hash != second.hash {
