@@ -67,7 +67,7 @@ pub fn write(state: &ClusterState) -> Vec<u8> {
     bytes
 }
 
-/// Reads what [`write`] made.
+/// Reads what [`write()`] made.
 ///
 /// # Errors
 /// See [`BackupError`].
