@@ -134,7 +134,8 @@ impl Scheduler {
         if !tasks.queues().is_empty() && self.has_met_all(sight) {
             let mut fleet = Fleet::of(sight.state, sight.away, &self.workers, &round.reports);
             round.grants = granting::grants(&mut fleet, &mut self.served, ROUND_MAX);
-            round.grants.iter().for_each(|grant| self.workers.note_grant(grant.node));
+            let takers: Vec<NodeId> = fleet.rooms.into_keys().collect();
+            self.workers.note_grants(&round.grants, &takers);
         }
         is_due |= round != Round::default();
         self.has_committed |= is_due;

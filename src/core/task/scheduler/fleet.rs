@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::workers::{Workers, takers};
 use crate::id::{Cid, NodeId};
-use crate::limits;
 use crate::state::ClusterState;
 use crate::task::messages::{Capacity, Choice, Progress, Reports, Resources};
 use crate::task::row::Needs;
@@ -33,6 +32,7 @@ pub(super) struct Room<'a> {
     capacity: &'a Capacity,
     free: Resources,
     leases: usize,
+    window: usize,
     turn: u64,
 }
 
@@ -48,7 +48,7 @@ impl Room<'_> {
             .or_else(|| program.map(|name| Misfit::Program(name)))
             .or_else(|| resources.lacks(needs.resources).map(Misfit::TooSmall))
             .or_else(|| self.free.lacks(needs.resources).map(Misfit::Busy))
-            .or_else(|| (self.leases >= limits::LEASES_MAX).then_some(Misfit::Full))
+            .or_else(|| (self.leases >= self.window).then_some(Misfit::Full))
     }
 
     fn load(&self) -> Load {
@@ -79,7 +79,16 @@ impl<'a> Fleet<'a> {
     ) -> Self {
         let room = |node| {
             let (capacity, turn) = (workers.capacity(node)?, workers.turn(node));
-            Some((node, Room { capacity, free: capacity.resources, leases: 0, turn }))
+            Some((
+                node,
+                Room {
+                    capacity,
+                    free: capacity.resources,
+                    leases: 0,
+                    window: workers.window(node),
+                    turn,
+                },
+            ))
         };
         let rooms = takers(state, away).filter_map(room).collect();
         let (by_load, shares, counted) = Default::default();

@@ -3,14 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::id::NodeId;
+use crate::limits::LEASES_MAX;
 use crate::member::{Liveness, Member, Role};
 use crate::state::ClusterState;
-use crate::task::messages::{Capacity, CheckIn, RunnerId};
+use crate::task::messages::{Capacity, CheckIn, Grant, RunnerId};
 
 /// How long grants wait for a worker that was summoned for the first time.
 const MEETING_MS: u64 = 250;
 /// Between two summonses of a worker that does not check in.
 const SUMMON_MS: u64 = 500;
+/// A longer lead is forgotten: such a worker is simply faster.
+const LEAD_MAX: usize = 4 * LEASES_MAX;
 
 /// Members that run tasks: the workers, or the masters of a cluster without any.
 pub(super) fn runners(state: &ClusterState) -> impl Iterator<Item = &Member> {
@@ -49,6 +52,8 @@ struct Worker {
     summon_from_ms: u64,
     /// When it was served last, in grants.
     turn: u64,
+    /// Grants that it has had beyond the worker with the fewest, as far as they are held against it.
+    lead: usize,
 }
 
 pub(super) struct Workers {
@@ -106,9 +111,23 @@ impl Workers {
         is_time
     }
 
-    pub fn note_grant(&mut self, node: NodeId) {
-        self.turns += 1;
-        self.known.entry(node).or_default().turn = self.turns;
+    pub fn note_grants(&mut self, grants: &[Grant], takers: &[NodeId]) {
+        for grant in grants {
+            self.turns += 1;
+            let worker = self.known.entry(grant.node).or_default();
+            (worker.turn, worker.lead) = (self.turns, worker.lead + 1);
+        }
+        let least = takers.iter().filter_map(|node| Some(self.known.get(node)?.lead)).min();
+        for worker in self.known.values_mut() {
+            worker.lead = worker.lead.saturating_sub(least.unwrap_or(0)).min(LEAD_MAX);
+        }
+    }
+
+    /// How many leases it may have. Very short jobs come and go by whole windows, so a worker whose check-ins happen to
+    /// fit the rounds would get far more of a burst; its window narrows, down to half, while it is ahead.
+    pub fn window(&self, node: NodeId) -> usize {
+        let lead = self.known.get(&node).map_or(0, |worker| worker.lead);
+        LEASES_MAX - lead.min(LEASES_MAX) / 2
     }
 
     /// It gets nothing until it checks in.

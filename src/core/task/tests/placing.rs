@@ -64,3 +64,19 @@ fn small_tasks_do_not_starve_a_large_one() {
     let after = rig.submit(fan_out(100));
     assert_eq!([(); 4].map(|()| rig.end(made(1))), [before, before, large, after]);
 }
+
+#[test]
+fn a_worker_that_is_ahead_gets_fewer_at_a_time_but_never_none() {
+    let mut rig = Rig::new(2, 1_000);
+    rig.submit(fan_out(2_000));
+    let windows = [(); 3].map(|()| {
+        for (lease, node) in
+            rig.running.extract_if(.., |_, on| *on == NodeId(2)).collect::<Vec<_>>()
+        {
+            rig.tell(node, Input::Ended(lease, Box::default()));
+        }
+        rig.pass(300);
+        rig.jobs_by_worker()[0]
+    });
+    assert_eq!(windows, [256, 128, 128]);
+}
