@@ -41,7 +41,13 @@ async fn one_that_is_taken_out_is_cut_off([one, mut two, mut three]: [Node; 3]) 
     one.peers.set_registry(Registry { me: Some(one.id), peers, removed });
     two.until_disconnected(one.id).await;
     assert_eq!(one.peers.connected(), [three.id]);
-    let answer = two.call(one.id, "what about me?").await;
+    // Both ends dial, so a call may still meet a connection that is just being closed.
+    let answer = loop {
+        match two.call(one.id, "what about me?").await {
+            Err(CallError::Broken { .. }) => tokio::task::yield_now().await,
+            answer => break answer,
+        }
+    };
     assert!(matches!(answer, Err(CallError::Unreachable { .. })), "{answer:?}");
     // It dials on, and is told why that is in vain.
     let by = two.until("the reason", |event| match event {
