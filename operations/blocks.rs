@@ -1,5 +1,6 @@
 //! Single blocks, and the store as a whole.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,7 +11,7 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, BlockInfo, BlockRemoved, CidRequest, CollectReport, Handles, Nothing, StoreFigures,
 };
-use ipfs_kit_store::blocks::{Checked, Checker, Key, Place};
+use ipfs_kit_store::blocks::{BlockStore, Checked, Checker, Key, Place};
 
 use super::content::read_failure;
 use super::refusals::stopping;
@@ -45,10 +46,10 @@ impl Operations {
             checker: Some(self.parts.blocks.checker()),
             executor: self.parts.executor.clone(),
             from: Place::START,
-            known: self.parts.blocks.damaged(),
+            store: self.parts.blocks.clone(),
+            named: BTreeSet::new(),
             blocks: 0,
             bytes: 0,
-            bad: 0,
         };
         let lines = stream::unfold(Some(check), |check| async move {
             let mut check = check?;
@@ -135,11 +136,11 @@ struct Check {
     checker: Option<Checker>,
     executor: std::sync::Arc<dyn Executor>,
     from: Place,
-    /// What is known to be damaged, which is checked no more; not told yet.
-    known: Vec<(Key, Place)>,
+    store: BlockStore,
+    /// The damaged blocks that were told.
+    named: BTreeSet<Key>,
     blocks: u64,
     bytes: u64,
-    bad: u64,
 }
 
 type Lines = Vec<Result<VerifyLine, Failure>>;
@@ -147,10 +148,6 @@ type Lines = Vec<Result<VerifyLine, Failure>>;
 impl Check {
     /// The next lines, and whether there are more.
     async fn next(&mut self) -> Result<(Lines, bool), Failure> {
-        if !self.known.is_empty() {
-            let known = std::mem::take(&mut self.known);
-            return Ok((self.name(known), true));
-        }
         let Some(mut checker) = self.checker.take() else { return Err(stopping()) };
         let from = self.from;
         let job = move || {
@@ -158,13 +155,17 @@ impl Check {
             checked.map(|checked| (checker, checked))
         };
         let checked = work(&*self.executor, WorkLane::Bulk, job).await.map_err(|_| stopping())?;
-        let (checker, Checked { next, blocks, bytes, damaged }) =
+        let (checker, Checked { next, blocks, bytes, mut damaged }) =
             checked.map_err(|error| failure(Code::Store, error.to_string()))?;
         self.checker = Some(checker);
         self.blocks += blocks;
         self.bytes += bytes;
+        if from == Place::START || next.is_none() {
+            // What is known to be damaged is checked no more, and the scrub or a reader may find some meanwhile.
+            damaged.extend(self.store.damaged());
+        }
         let mut lines = self.name(damaged);
-        let Self { blocks, bytes, bad, .. } = *self;
+        let (blocks, bytes, bad) = (self.blocks, self.bytes, self.named.len() as u64);
         lines.push(Ok(match next {
             Some(_) => VerifyLine::Progress { blocks, bytes },
             None => VerifyLine::Done { blocks, bytes, bad },
@@ -174,8 +175,8 @@ impl Check {
     }
 
     fn name(&mut self, bad: Vec<(Key, Place)>) -> Lines {
-        self.bad += bad.len() as u64;
-        bad.iter().map(|(key, place)| Ok(damaged(key, *place))).collect()
+        let new = bad.iter().filter(|(key, _)| self.named.insert(*key));
+        new.map(|(key, place)| Ok(damaged(key, *place))).collect()
     }
 }
 
