@@ -46,7 +46,12 @@ impl Task {
             raft::Committed::Membership { term, context, .. } => {
                 self.applied_term = term;
                 let entry = decode(index, &context)?;
-                match self.core.apply_membership(index, raft::Decision::Accept)? {
+                let decision =
+                    match self.deps.handle.state.read(|state| state.admits_membership(&entry)) {
+                        true => raft::Decision::Accept,
+                        false => raft::Decision::Reject,
+                    };
+                match self.core.apply_membership(index, decision)? {
                     raft::MembershipOutcome::Changed(conf) => {
                         tracing::info!(voters = ?conf.voters, learners = ?conf.learners, "raft members");
                         self.conf = conf;

@@ -51,6 +51,8 @@ pub enum Feature {
     Tasks,
     /// New content is not pinned from a member that leaves.
     StayingOrigins,
+    /// A change of Raft's members has no effect if its learner is no master by then.
+    JudgedLearners,
 }
 
 impl Level {
@@ -70,7 +72,7 @@ impl Level {
             | Feature::RunningRoles
             | Feature::Referrals
             | Feature::ViewParts => 4,
-            Feature::Tasks | Feature::StayingOrigins => 5,
+            Feature::Tasks | Feature::StayingOrigins | Feature::JudgedLearners => 5,
         };
         self.0 >= since
     }

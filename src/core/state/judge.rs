@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 
 use super::{ClusterState, Shared, Standing};
 use crate::address::is_address;
-use crate::command::{Command, Op, Outcome, Refusal};
+use crate::command::{Command, Entry, Op, Outcome, Refusal};
 use crate::constraint::Constraint;
 use crate::id::{NodeId, PeerKey, TokenId};
+use crate::level::Feature;
 use crate::limits;
 use crate::member::{Member, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport, ReplicaState};
@@ -31,6 +32,19 @@ impl ClusterState {
             op => self.judge(op, Standing::Normal),
         };
         judged.err().map(Outcome::Refused)
+    }
+
+    /// Whether the change of Raft's members that an entry belongs to may take effect. It was decided on an earlier state,
+    /// and a demotion may have come before it in the log.
+    pub fn admits_membership(&self, entry: &Entry) -> bool {
+        let is_stale = |command: &Command| match command.op {
+            Op::SetRaft { node, standing: RaftStanding::Learner } => {
+                let member = self.members.get(&node);
+                member.is_none_or(|m| m.spec.role != Role::Master && m.raft == RaftStanding::None)
+            }
+            _ => false,
+        };
+        !self.level().has(Feature::JudgedLearners) || !entry.commands.iter().any(is_stale)
     }
 
     /// A join of who was admitted with the same token gets the same answer.
