@@ -349,7 +349,7 @@ pub(super) fn place(
     constraint: Constraint,
     PassedOver { distrusted, away }: &PassedOver,
 ) -> Result<PlacedClaim, Failure> {
-    if constraint != *Constraint::ANYWHERE && !state.level().has(Feature::Claims) {
+    if !constraint.is_anywhere() && !state.level().has(Feature::Claims) {
         let message = "not every member can keep copies in particular places yet".to_owned();
         return Err(failure(Code::Conflict, message)
             .hint("upgrade the other members first; `cluster.programs` shows what they run"));
@@ -385,7 +385,7 @@ pub(super) fn place(
             "{} copies are the minimum, and only {reached} members hold one or can{why}",
             spec.replicas_min
         );
-        let hint = match constraint == *Constraint::ANYWHERE {
+        let hint = match constraint.is_anywhere() {
             true => "ask for fewer replicas, or add workers: `cluster.token.create`",
             false => "ask for fewer replicas, or for other places; `node.ls` shows the zones",
         };

@@ -29,7 +29,7 @@ pub(super) fn check_own(
         return Err(failure(Code::TooFewHolders, message)
             .hint(format!("ask for one replica, or {}", Step::Join)));
     }
-    if constraint != Constraint::ANYWHERE {
+    if !constraint.is_anywhere() {
         return Err(needs_cluster("a node without a cluster has no other places for copies"));
     }
     if ends {

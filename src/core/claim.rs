@@ -170,7 +170,7 @@ pub struct Placement {
 /// What a root's claims want where, the particular places first; empty if none of them minds.
 pub(crate) fn placements<'a>(claims: impl Iterator<Item = &'a Claim> + Clone) -> Vec<Placement> {
     let mut placements: Vec<Placement> = Vec::new();
-    if claims.clone().all(|claim| claim.constraint == *Constraint::ANYWHERE) {
+    if claims.clone().all(|claim| claim.constraint.is_anywhere()) {
         return placements;
     }
     for claim in claims {

@@ -30,9 +30,14 @@ impl Constraint {
     /// That of whoever does not mind where.
     pub const ANYWHERE: &Self = &Self { zones: BTreeSet::new(), nodes: BTreeSet::new() };
 
+    /// Whether it names no place. Every pin is asked several times, and comparing sets costs far more.
+    pub fn is_anywhere(&self) -> bool {
+        self.zones.is_empty() && self.nodes.is_empty()
+    }
+
     /// Whether a copy on this member counts.
     pub fn admits(&self, member: &Member) -> bool {
-        self == Self::ANYWHERE
+        self.is_anywhere()
             || self.zones.contains(&member.spec.zone)
             || self.nodes.contains(&member.id)
     }
@@ -40,7 +45,7 @@ impl Constraint {
 
 impl fmt::Display for Constraint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self == Self::ANYWHERE {
+        if self.is_anywhere() {
             return f.write_str("anywhere");
         }
         let zones = self.zones.iter().map(|zone| format!("zone {zone}"));

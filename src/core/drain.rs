@@ -100,7 +100,7 @@ fn obstacle_in(
             .map(|(other, why)| format!("{other} {why}")),
     );
     let why: Vec<String> = why.take(MEMBERS_NAMED_MAX).collect();
-    let what = match constraint == Constraint::ANYWHERE {
+    let what = match constraint.is_anywhere() {
         true => "no other member can hold it".to_owned(),
         false => format!("it has to be in {constraint}, and nobody else there can hold it"),
     };

@@ -79,7 +79,7 @@ impl Claims {
         if claims.len() > 1 {
             self.roots.insert(slot, Claimed::Often(claims));
         } else if let Some(Claim { id, owner, constraint, .. }) = claims.pop() {
-            let constraint = (constraint != *Constraint::ANYWHERE).then(|| Box::new(constraint));
+            let constraint = (!constraint.is_anywhere()).then(|| Box::new(constraint));
             if (id, owner) != (ClaimId::FIRST, Owner::Cluster) || constraint.is_some() {
                 self.roots.insert(slot, Claimed::Once { id, owner, constraint });
             }
@@ -257,6 +257,10 @@ impl ClusterState {
         let replicas = self.joined(Replicas::default(), holders, limits::ALLOCATIONS_MAX);
         let pin = Pin { spec: spec.clone(), created_ms, revision: self.index, replicas };
         self.put_pin(&spec.cid, Some(pin), out);
+        if owner == Owner::Cluster && wanted.constraint.is_anywhere() {
+            // Its pin says all of it.
+            return;
+        }
         if let Some(slot) = self.pins.slot(&spec.cid) {
             self.claims.put(slot, vec![Claim::of(spec, &wanted.constraint, owner, id, created_ms)]);
         }

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use super::{Claimed, is_meant};
 use crate::claim::{self, Claim, ClaimId, Owner, Placement, Which};
 use crate::command::{Placed, PlacedClaim, Refusal};
-use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
@@ -29,8 +28,11 @@ impl ClusterState {
         if let Owner::Node(node) = owner {
             self.check_limits(node, &placed.spec)?;
         }
-        if constraint != Constraint::ANYWHERE {
+        if !constraint.is_anywhere() {
             self.check_constraint(owner, wanted)?;
+        }
+        if self.claims.roots.is_empty() {
+            return Ok(());
         }
         let slot = self.pins.slot(&placed.spec.cid);
         let Some(Claimed::Often(claims)) = slot.and_then(|slot| self.claims.roots.get(&slot))
@@ -79,8 +81,7 @@ impl ClusterState {
             let others = claims.iter().filter(|old| old.owner != owner || old.name != spec.name);
             let all = others.chain([&new]);
             let copies = |placements: Vec<Placement>| -> usize {
-                let particular =
-                    placements.iter().filter(|one| one.constraint != *Constraint::ANYWHERE);
+                let particular = placements.iter().filter(|one| !one.constraint.is_anywhere());
                 particular.map(|one| usize::from(one.replicas_max)).sum()
             };
             if copies(claim::placements(all.clone())) > limits::REPLICAS_MAX.into() {
