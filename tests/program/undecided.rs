@@ -41,7 +41,9 @@ async fn without_a_quorum_every_node_says_so_and_shows_what_it_knew() {
         // That nobody leads is known at once; whether somebody will, a moment later.
         let is_undecided =
             |status: &Value| status["warnings"].to_string().contains("nothing can be changed now");
-        let status = node.until(&["status"], is_undecided).await;
+        node.until(&["status"], is_undecided).await;
+        // The parts of that one may be from before and after the moment.
+        let status = node.json(&["status"]).await;
         assert!(status["view"]["leader"].is_null(), "{status}");
         assert_eq!(status["view"]["away"], 2, "{status}");
 
