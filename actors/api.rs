@@ -13,7 +13,7 @@ pub use ipfs_kit_core::ops::{
     Ack, AddEvent, AddOptions, Added, ByteRange, CarImported, CarOptions, CarRoot, Put, PutOptions,
     VerifyLine,
 };
-use ipfs_kit_core::ops::{ContentInfo, Operation};
+use ipfs_kit_core::ops::{ContentInfo, Operation, TableFormat, TablePageRequest};
 pub use ipfs_kit_core::proto::OperationFailure as Failure;
 use tokio::sync::mpsc;
 
@@ -55,6 +55,13 @@ pub trait Node: Dag + Send + Sync {
         path: String,
         names_only: bool,
     ) -> BoxStream<'static, Result<ContentInfo, Failure>>;
+
+    /// All rows of a table that a query asks for.
+    fn table(
+        &self,
+        request: TablePageRequest,
+        format: TableFormat,
+    ) -> BoxStream<'static, Result<Bytes, Failure>>;
 
     /// A backup of the cluster's state, in the form of `ipfs_kit_core::backup`; masters only.
     fn backup(&self) -> BoxStream<'static, Result<Bytes, Failure>>;

@@ -19,7 +19,7 @@ use crate::program::{Node, Program, leader_and_other, wait};
 const RUNS: u64 = 3;
 const BULK: u64 = 1_000_000;
 /// What a client that does not wait has under way; the node takes in less.
-const UNBOUNDED: u64 = 16_384;
+pub const UNBOUNDED: u64 = 16_384;
 const MB: f64 = 1e6;
 
 /// Three masters, and the places of two workers.
@@ -39,7 +39,7 @@ impl<'a> Cluster<'a> {
         Ok(Self { nodes })
     }
 
-    fn load(&self, ask: Ask, seed: u64, count: u64, outstanding: u64) -> Result<f64> {
+    pub fn load(&self, ask: Ask, seed: u64, count: u64, outstanding: u64) -> Result<f64> {
         let (leader, _) = leader_and_other(&self.nodes)?;
         let place = &self.nodes[leader].folder;
         let address = folder::read_address(place)?.context("the node has no address")?.to_string();

@@ -21,6 +21,7 @@ mod decisions;
 mod failover;
 mod figure;
 mod forward;
+mod index;
 mod limits;
 mod load;
 mod memory;
@@ -155,6 +156,16 @@ const BENCHES: &[Bench] = &[
         name: "crowd",
         what: "a single add beside 100,000 pins, of content that is here and of content that nobody has",
         run: crowd::crowd,
+    },
+    Bench {
+        name: "index",
+        what: "a million records: inserted, looked up, paged and scanned, beside Parquet's writer and Arrow's kernel",
+        run: index::index,
+    },
+    Bench {
+        name: "index_served",
+        what: "the same on a running master, through its API: flush, page, look-up, export, and memory",
+        run: index::served::served,
     },
     Bench {
         name: "supervision",

@@ -11,6 +11,9 @@ mod content;
 #[path = "targets/core.rs"]
 mod core;
 #[cfg(feature = "program")]
+#[path = "targets/index.rs"]
+mod index;
+#[cfg(feature = "program")]
 #[path = "targets/net.rs"]
 mod net;
 #[cfg(feature = "program")]
@@ -59,6 +62,10 @@ pub const TARGETS: &[Target] = &[
     target("hello", net::hello, net::hello_seeds),
     #[cfg(feature = "program")]
     target("http_json", program::http_json, program::http_json_seeds),
+    #[cfg(feature = "program")]
+    target("index_content", index::content, index::content_seeds),
+    #[cfg(feature = "program")]
+    target("index_query", index::query, index::query_seeds),
     #[cfg(feature = "program")]
     target("join_exchange", net::join, net::join_seeds),
     target("join_token", core::token, core::token_seeds),

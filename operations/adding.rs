@@ -272,7 +272,7 @@ impl Operations {
         }
     }
 
-    async fn lease(&self, root: &Cid) -> Result<LeaseId, Failure> {
+    pub(super) async fn lease(&self, root: &Cid) -> Result<LeaseId, Failure> {
         let (blocks, root) = (self.parts.blocks.clone(), root.to_cid());
         let job = move || lease_import(&blocks, &root);
         let leased = work(&*self.parts.executor, WorkLane::Files, job).await;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, ContentInfo, Desk};
+use ipfs_kit_core::ops::{self, ContentInfo, Desk, TableFormat, TablePageRequest};
 use tokio::sync::mpsc;
 
 use crate::Operations;
@@ -66,6 +66,18 @@ impl api::Node for Handle {
     ) -> BoxStream<'static, Result<ContentInfo, Failure>> {
         let operations = Arc::clone(&self.0);
         opened(async move { operations.list_directory(&path, names_only).await })
+    }
+
+    fn table(
+        &self,
+        request: TablePageRequest,
+        format: TableFormat,
+    ) -> BoxStream<'static, Result<Bytes, Failure>> {
+        let operations = Arc::clone(&self.0);
+        opened(async move {
+            let export = operations.open::<ops::IndexExport>((request, format)).await?;
+            Ok(export.bytes(operations))
+        })
     }
 
     fn backup(&self) -> BoxStream<'static, Result<Bytes, Failure>> {

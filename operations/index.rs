@@ -1,15 +1,113 @@
-//! The index.
+//! The index and the other tables. Masters answer pages in Arrow; a user's own node turns them into what was asked for.
 
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{self, Handles, IndexFindRequest, IndexPage};
-
-use super::{Asker, Operations, busy, failure};
+use futures_util::future::try_join_all;
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::index::Find;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::index::ShardId;
+use ipfs_kit_core::limits;
+use ipfs_kit_core::ops::{
+    self, CidRequest, Handles, IndexPage, IndexStats, Nothing, Table, TablePage, TablePageRequest,
+    TableQuery,
+};
+use ipfs_kit_core::rights::Right;
+use ipfs_kit_index::tables::{Source, StateQuery};
+use ipfs_kit_index::{Query, formats};
+
+use super::{Asker, Operations, failure, no_cluster};
+
+mod compacting;
+mod export;
+mod loading;
+mod upkeep;
+
+use loading::index_failure;
+
+/// Records in a page of JSON when the caller does not say.
+const PAGE_DEFAULT: usize = 100;
+
+impl Operations {
+    /// A page of a table from a master, unless the query is for this node's part or that is all there is.
+    async fn table_page(&self, request: TablePageRequest) -> Result<TablePage, Failure> {
+        let is_alone = self.parts.cluster.is_none();
+        if request.table == Table::Content && (request.query.local || is_alone) {
+            let query = Query::new(&request.query).map_err(index_failure)?;
+            let own = self.own_part().await?;
+            return self.index_work(move || query.page(&[own])).await;
+        }
+        if is_alone {
+            return Err(no_cluster());
+        }
+        self.ask::<ops::IndexPageOf>(request).await
+    }
+
+    async fn find_records(&self, query: TableQuery) -> Result<IndexPage, Failure> {
+        let limit = Some(query.limit.unwrap_or(PAGE_DEFAULT).min(limits::PAGE_MAX));
+        let request =
+            TablePageRequest { table: Table::Content, query: TableQuery { limit, ..query } };
+        let TablePage { arrow, next, undescribed } = self.table_page(request).await?;
+        let items =
+            self.index_work(move || Ok(formats::objects(&formats::unpack(&arrow)?).collect()));
+        Ok(IndexPage { items: items.await?, next, undescribed })
+    }
+}
+
+impl Handles<ops::IndexPageOf, Asker> for Operations {
+    async fn handle(&self, request: TablePageRequest, asker: Asker) -> Result<TablePage, Failure> {
+        if let Some(query) =
+            StateQuery::new(request.table, &request.query).map_err(index_failure)?
+        {
+            let (away, (node, role)) = (self.away(), self.standing(asker)?);
+            let specs_of = Right::ManageAllTasks.check(role).is_err().then_some(node);
+            let state = self.parts.consensus().ok_or_else(no_cluster)?.state.clone();
+            self.linearizable(|_| ()).await?;
+            let page = move || {
+                query
+                    .page(state.read(|state| query.slice(&Source { state, away: &away, specs_of })))
+            };
+            return self.index_work(page).await;
+        }
+        let query = Query::new(&request.query).map_err(index_failure)?;
+        self.linearizable(|_| ()).await?;
+        let loaded = try_join_all(ShardId::all().map(|shard| self.current(shard))).await?;
+        if let Some((_, why)) = loaded.iter().find_map(|loaded| loaded.unreadable.as_ref()) {
+            let message = format!("a part of the index can't be read: {}", why.message);
+            return Err(failure(Code::Unavailable, message)
+                .hint("try again when its holders are back, or do without them: `index.rebuild`"));
+        }
+        let shards: Vec<_> = loaded.into_iter().map(|loaded| loaded.current).collect();
+        self.index_work(move || query.page(&shards)).await
+    }
+}
 
 impl Handles<ops::IndexFind, Asker> for Operations {
-    async fn handle(&self, request: IndexFindRequest, _: Asker) -> Result<IndexPage, Failure> {
-        let found = self.parts.index.ask(Find(request)).await.map_err(|error| busy(&error))?;
-        found.map_err(|error| failure(Code::Usage, error.to_string()))
+    async fn handle(&self, query: TableQuery, _: Asker) -> Result<IndexPage, Failure> {
+        self.find_records(query).await
+    }
+}
+
+impl Handles<ops::IndexShow, Asker> for Operations {
+    async fn handle(&self, CidRequest { cid }: CidRequest, _: Asker) -> Result<IndexPage, Failure> {
+        let query = TableQuery { filter: format!("cid == {cid}"), ..TableQuery::default() };
+        let page = self.find_records(query).await?;
+        if page.items.is_empty() {
+            return Err(failure(Code::NotFound, format!("the index has no record of {cid}")).hint(
+                "what is in a folder has records if its pin asks for them, after `index.flush`",
+            ));
+        }
+        Ok(page)
+    }
+}
+
+impl Handles<ops::IndexStatsShow, Asker> for Operations {
+    async fn handle(&self, _: Nothing, _: Asker) -> Result<IndexStats, Failure> {
+        self.linearizable(|_| ()).await?;
+        let info = |shard: ShardId| async move {
+            let loaded = self.current(shard).await?;
+            let mut info = loaded.current.info(shard, loaded.head);
+            let failed = self.parts.shards.problems.read(|all| all[shard.number()].clone());
+            info.problem = loaded.unreadable.map(|(_, failure)| failure.message).or(failed);
+            Ok::<_, Failure>(info)
+        };
+        Ok(IndexStats { items: try_join_all(ShardId::all().map(info)).await? })
     }
 }

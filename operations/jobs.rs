@@ -131,6 +131,7 @@ impl Operations {
             self.keep_imported(&imported, flight, &options, &events).await
         })
         .await
+        .map(|added| added.root)
     }
 
     async fn launch(&self, work: &Work, step: &Step) -> Result<Launch, Failure> {

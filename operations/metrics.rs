@@ -101,7 +101,11 @@ async fn count_pins(cluster: &Cluster) -> PinTally {
     in_slices(|after| {
         cluster.consensus.state.read(|state| {
             let pins = state.pins_after(after).take(SLICE);
-            count(pins, |pin| tally.add(query::pin_status(state, &away, pin).0))
+            count(pins, |pin| {
+                if !state.is_index_only(&pin.spec.cid) {
+                    tally.add(query::pin_status(state, &away, pin).0);
+                }
+            })
         })
     })
     .await;

@@ -11,6 +11,7 @@ use ipfs_kit_actors::node::{Cluster, Parts};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_actors::tasks::runner::Job;
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{self, Component, Desk, Handles, OpInfo, Operation, Visitor};
 use ipfs_kit_core::proto::{Forwarded, Response};
@@ -78,6 +79,10 @@ impl Service for Operations {
 
     fn perform(self: Arc<Self>, job: Job) -> BoxFuture<'static, Ending> {
         Box::pin(async move { self.do_job(&job).await })
+    }
+
+    fn flush_index(self: Arc<Self>, shard: ShardId) -> BoxFuture<'static, Result<(), Failure>> {
+        Box::pin(async move { self.flush_as_leader(shard).await })
     }
 
     fn bringing(self: Arc<Self>, cluster: &Cluster) -> ChildSpec {

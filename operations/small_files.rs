@@ -1,12 +1,12 @@
-//! Files that the node itself stores and reads whole: logs, modules, and the lists of tasks.
+//! Files that the node itself stores and reads whole: logs, modules, the lists of tasks, and the index.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use ipfs_kit_actors::api::{
-    AddEvent, AddOptions, Added, Attributes, ByteRange, Failure, ImportError, ImportSink,
-    ImportSource, OpenFile,
+    AddEvent, AddOptions, Attributes, ByteRange, Failure, ImportError, ImportSink, ImportSource,
+    OpenFile,
 };
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::error_code::Code;
@@ -38,18 +38,31 @@ impl ImportSource for OneFile {
     }
 }
 
+/// A folder of files to import, by their names.
+pub(super) struct Folder(pub Vec<(String, Bytes)>);
+
+impl ImportSource for Folder {
+    fn drive(self: Box<Self>, sink: &mut dyn ImportSink) -> Result<(), ImportError> {
+        sink.directory(&[], Attributes::default())?;
+        let mut files = self.0.iter();
+        files.try_for_each(|(name, bytes)| {
+            sink.file(name.as_bytes(), Attributes::default(), &mut &bytes[..])
+        })
+    }
+}
+
 /// The bytes of a range that is known to be small.
 pub(super) async fn bytes_of(file: OpenFile) -> Result<Bytes, Failure> {
     Ok(file.bytes.try_collect::<Vec<Bytes>>().await?.concat().into())
 }
 
-/// The root of an add whose progress nobody watches.
-pub(super) async fn unwatched<F: Future<Output = Result<Added, Failure>>>(
+/// What comes of an add whose progress nobody watches.
+pub(super) async fn unwatched<F: Future>(
     add: impl FnOnce(mpsc::Sender<AddEvent>) -> F,
-) -> Result<Cid, Failure> {
+) -> F::Output {
     let (events, mut told) = mpsc::channel(8);
     let listen = async move { while told.recv().await.is_some() {} };
-    Ok(futures_util::future::join(add(events), listen).await.0?.root)
+    futures_util::future::join(add(events), listen).await.0
 }
 
 impl Operations {
@@ -59,7 +72,7 @@ impl Operations {
         source: Box<dyn ImportSource>,
         options: AddOptions,
     ) -> Result<Cid, Failure> {
-        unwatched(|events| self.add(source, options, events)).await
+        Ok(unwatched(|events| self.add(source, options, events)).await?.root)
     }
 
     /// A whole file of at most so many bytes.

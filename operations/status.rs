@@ -20,7 +20,7 @@ impl Operations {
         let away = cluster.outlook.away();
         let arrivals = cluster.arrivals.read(|arrivals| *arrivals);
         let outcomes = cluster.outcomes.arrivals();
-        let all_pins = cluster.consensus.state.read(|state| state.pins().len());
+        let all_pins = cluster.consensus.state.read(|state| state.user_pin_count());
         Some(cluster.view.read(|view| {
             let members = view.members().values();
             let lost = members.clone().filter(|m| m.liveness == Liveness::Lost).count();

@@ -67,19 +67,19 @@ impl Operations {
     }
 
     /// Whether every member knows tasks. A new cluster needs a moment to find that out.
-    async fn check_task_level(&self) -> Result<(), Failure> {
-        let has_tasks = |state: &ClusterState| state.level().has(Feature::Tasks);
-        self.until_state(WAIT_MS_MAX / 2, has_tasks).await;
-        if self.parts.consensus().is_some_and(|consensus| consensus.state.read(has_tasks)) {
+    pub(super) async fn check_level(&self, feature: Feature, what: &str) -> Result<(), Failure> {
+        let has_it = |state: &ClusterState| state.level().has(feature);
+        self.until_state(WAIT_MS_MAX / 2, has_it).await;
+        if self.parts.consensus().is_some_and(|consensus| consensus.state.read(has_it)) {
             return Ok(());
         }
-        Err(failure(Code::Conflict, "not every member knows tasks yet".into())
+        Err(failure(Code::Conflict, format!("not every member knows {what} yet"))
             .hint("upgrade the other members first; `cluster.programs` shows what they run"))
     }
 
     /// The command that submits these for the asker.
     async fn submission(&self, mut specs: Vec<TaskSpec>, asker: Asker) -> Result<TaskOp, Failure> {
-        self.check_task_level().await?;
+        self.check_level(Feature::Tasks, "tasks").await?;
         let (by, role) = self.standing(asker)?;
         for spec in &mut specs {
             if let chunker @ Some(_) = spec.results.chunker.clone() {
@@ -110,7 +110,7 @@ impl Operations {
 
     async fn survey(&self) -> Result<Tenure, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
-        self.check_task_level().await?;
+        self.check_level(Feature::Tasks, "tasks").await?;
         cluster.scheduler.ask(Survey).await.map_err(|error| busy(&error))?.ok_or_else(not_leader)
     }
 }

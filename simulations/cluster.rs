@@ -350,6 +350,8 @@ impl Cluster {
             storage_bytes_max: 1 << 30,
             storage_reserve_bytes: 0,
             scrub_ms: 60_000,
+            index_flush_ms: self.profile.index_flush_ms,
+            index_bytes_max: 64 << 10,
             transfer_bytes_s: 0,
             repair_bytes_s: self.profile.repair_bytes_s,
             labels: Vec::new(),

@@ -138,8 +138,12 @@ impl Ledger {
             }
         }
         let is_of_task = |cid: &Cid| state.pins()[cid].read().spec.name.starts_with("task ");
-        let is_expected =
-            |cid: &Cid| self.items.contains_key(cid) || self.crowd.contains(cid) || is_of_task(cid);
+        let is_expected = |cid: &Cid| {
+            self.items.contains_key(cid)
+                || self.crowd.contains(cid)
+                || is_of_task(cid)
+                || state.is_index_only(cid)
+        };
         for cid in state.pins().keys().filter(|cid| !is_expected(cid)) {
             let detail = format!("{cid} is pinned at {name} and nobody asked for it");
             found.push(Violation { id: "PIN-6", detail });

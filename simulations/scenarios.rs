@@ -6,6 +6,7 @@ pub mod convergence;
 pub mod crowd;
 pub mod faultless;
 pub mod idle;
+pub mod librarian;
 pub mod operator;
 pub mod story;
 pub mod tasks;
@@ -17,6 +18,7 @@ use ipfs_kit_core::member::Role;
 use crate::cluster::{Cluster, Machine, Part, Profile, Sabotage};
 use crate::faults::{FaultPlan, Shape};
 use crate::layout::Layout;
+use crate::rng::Rng;
 use crate::stage::{Broken, Stage};
 use crate::trace::Trace;
 use crate::world::HostId;
@@ -80,6 +82,7 @@ pub fn stage_of(seed: u64, layout: &Layout, sabotage: &BTreeSet<Sabotage>, trace
     {
         let mut cluster = stage.cluster.borrow_mut();
         cluster.zones = layout.zones;
+        cluster.profile.index_flush_ms = Rng::new(seed, "flush").within(5_000..=30_000);
         for number in layout.members().len()..machines.len() {
             cluster.machine_mut(HostId(number)).part = Part::Spare;
         }

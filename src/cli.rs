@@ -40,7 +40,8 @@ mod engine_error;
 pub mod error;
 mod hint;
 mod ignored;
-pub mod init;
+pub mod index;
+mod init;
 mod joining;
 mod local;
 pub mod local_cluster;
@@ -179,7 +180,7 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Cluster(command) => cluster::run(session, command).await,
         ClientCommand::Task(command) => task::run(session, command).await,
         ClientCommand::Role(command) => roles::run(session, command).await,
-        ClientCommand::Index(command) => status::index(session, command).await,
+        ClientCommand::Index(command) => index::run(session, command).await,
         ClientCommand::Api(ApiCommand::Token(command)) => api::token(session, command).await,
         ClientCommand::Actors => status::actors(session).await,
         ClientCommand::Call(args) => call::run(session, args).await,

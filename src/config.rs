@@ -82,8 +82,22 @@ pub struct Settings {
     pub cache: CacheSettings,
     /// How files become blocks.
     pub import: ImportSettings,
+    /// The metadata index.
+    pub index: IndexSettings,
     /// The node's own log.
     pub log: LogSettings,
+}
+
+/// The metadata index, while this node is a master.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct IndexSettings {
+    /// How long a change may wait for its flush; 0 means until a user asks.
+    #[serde(with = "quantity::duration")]
+    pub flush: Duration,
+    /// Most bytes of decoded columns.
+    #[serde(rename = "memory", with = "quantity::size")]
+    pub memory_bytes: u64,
 }
 
 /// The local API's listener.

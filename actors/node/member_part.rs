@@ -51,7 +51,6 @@ pub(super) struct ClusterPart {
     pub consensus: consensus::Deps,
     pub cluster_ctl: cluster_ctl::Deps,
     pub follow: follow::Deps,
-    pub index: index::Deps,
     pub members: Members,
     /// The role that the node took on last, if it ever changed.
     pub taken: Shared<Option<Taken>>,
@@ -273,7 +272,6 @@ impl ClusterPart {
             consensus,
             cluster_ctl,
             follow,
-            index: index::Deps { consensus: handle, view: view.clone() },
             members,
             taken: Shared::new(stores.taken),
         }
@@ -283,6 +281,14 @@ impl ClusterPart {
         let Cluster { node, consensus, requests, rpc, runner, outlook, .. } = self.cluster.clone();
         let (runner, clock) = (runner.recipient(), Arc::clone(&world.clock));
         scheduler::Deps { node, consensus, requests, rpc, runner, clock, outlook }
+    }
+
+    pub(super) fn index(&self, flush_ms: u64, service: &Arc<dyn Service>) -> index::Deps {
+        let (blocks, shards) =
+            (service.parts().blocks.clone(), Arc::clone(&service.parts().shards));
+        let service = Arc::clone(service);
+        let flush = Arc::new(move |shard| Arc::clone(&service).flush_index(shard));
+        index::Deps { consensus: self.cluster.consensus.clone(), blocks, shards, flush_ms, flush }
     }
 
     pub(super) fn runner(&self, world: &World, service: &Arc<dyn Service>) -> runner::Deps {

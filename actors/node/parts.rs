@@ -31,6 +31,7 @@ use crate::content::ipfs::IpfsActor;
 use crate::content::leases::Flights;
 use crate::content::store::StoreActor;
 use crate::index::IndexActor;
+use crate::index::shards::Shards;
 use crate::pins::auditor::Auditor;
 use crate::pins::follow::FollowActor;
 use crate::pins::outcomes::Outcomes;
@@ -68,6 +69,8 @@ pub struct Parts {
     pub jobs: Arc<dyn Jobs>,
     /// The index.
     pub index: ActorRef<IndexActor>,
+    /// What is loaded of it.
+    pub shards: Arc<Shards>,
     /// Runs blocking work.
     pub executor: Arc<dyn Executor>,
     /// The wall clock.

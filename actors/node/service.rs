@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
@@ -38,6 +39,10 @@ pub trait Service: Send + Sync {
 
     /// Does a job of a task; see [`crate::tasks::runner::Perform`].
     fn perform(self: Arc<Self>, job: Job) -> BoxFuture<'static, Ending>;
+
+    /// Flushes a shard of the index, as long as this node leads.
+    fn flush_index(self: Arc<Self>, shard: ShardId)
+    -> BoxFuture<'static, Result<(), api::Failure>>;
 
     /// The part of a member that brings its cluster what was pinned here before; it ends when that is done.
     fn bringing(self: Arc<Self>, cluster: &Cluster) -> ChildSpec;

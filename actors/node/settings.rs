@@ -41,6 +41,10 @@ pub struct NodeSettings {
     pub repair_bytes_s: u64,
     /// What its configuration says of it, for whoever looks for a node with a graphics processor or the like.
     pub labels: Vec<String>,
+    /// How long a change may wait until the index is flushed, in milliseconds; 0: until a user asks.
+    pub index_flush_ms: u64,
+    /// Bytes of the index's decoded columns.
+    pub index_bytes_max: u64,
     /// Import profile by name.
     pub profile: String,
     /// Threads that hash an import; 0: no threads, and none that writes blocks, as the simulations need.

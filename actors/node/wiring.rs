@@ -11,6 +11,7 @@ use crate::content::ipfs::{self, IpfsActor};
 use crate::content::leases::Flights;
 use crate::content::leases::LeaseJudge;
 use crate::content::store::{self, StoreActor};
+use crate::index::shards::Shards;
 use crate::node::ended::{End, Ended};
 use crate::node::farewell::Farewell;
 use crate::node::listeners::on_damaged;
@@ -88,6 +89,7 @@ pub(super) fn wire(
         entrance: world.entrance.clone(),
         jobs: Arc::clone(&world.jobs),
         index: refs.index.clone(),
+        shards: Arc::new(Shards::new(Arc::clone(&world.executor), settings.index_bytes_max)),
         executor: Arc::clone(&world.executor),
         clock: Arc::clone(&world.clock),
         entropy: Arc::clone(&world.entropy),
@@ -106,7 +108,7 @@ pub(super) fn wire(
         follow: part.as_ref().map(|part| part.follow.clone()),
         scheduler: part.as_ref().map(|part| part.scheduler(&world)),
         runner: part.as_ref().map(|part| part.runner(&world, &service)),
-        index: part.as_ref().map(|part| part.index.clone()),
+        index: part.as_ref().map(|part| part.index(settings.index_flush_ms, &service)),
         cache: cache_deps,
     };
     let judge_lease = Shared::new(None);

@@ -50,6 +50,8 @@ pub struct Profile {
     pub replication: replication::Config,
     /// Bytes a second that a node fetches in order to hold pins that others hold already; 0: no limit.
     pub repair_bytes_s: u64,
+    /// How long a change waits until the index is flushed, in milliseconds; 0: until a user asks.
+    pub index_flush_ms: u64,
     /// The cooldown that an operator sets for the policy on roles, in milliseconds.
     pub cooldown_ms: u64,
     /// Whether a demoted master goes on as one.
@@ -90,6 +92,7 @@ impl Profile {
             raft,
             replication,
             repair_bytes_s: 0,
+            index_flush_ms: 0,
             cooldown_ms: if sabotage.contains(&Sabotage::Cooldown) { 0 } else { Self::COOLDOWN_MS },
             stays_master: sabotage.contains(&Sabotage::StepDown),
             is_fenced: !sabotage.contains(&Sabotage::Fence),

@@ -1,6 +1,7 @@
 //! Churn: users go on working while an operator changes the cluster and everything that the seed has drawn goes wrong.
 
 use super::client::Client;
+use super::librarian::Librarian;
 use super::operator::{self, AtWork};
 use super::shape_of;
 use super::tasks::TaskUser;
@@ -31,6 +32,7 @@ pub async fn run(
         .map(|number| Client::new(stage, number, CLIENTS, FIRST_TREE))
         .map(|client| tokio::task::spawn_local(client.live()))
         .chain([tokio::task::spawn_local(TaskUser::new(stage).live())])
+        .chain([tokio::task::spawn_local(Librarian::new(stage).live())])
         .collect();
     let operator = operator::begin(stage);
     let passed = stage.pass(churn_ms).await;

@@ -11,6 +11,7 @@ use ipfs_kit_actors::ports::WorkLane;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::index::DEPTH_KEY;
 use ipfs_kit_core::ops::{
     CidRequest, Nothing, PinAdd, PinAddRequest, PinRm, PinRmRequest, PinStatus, StoreGc,
 };
@@ -238,6 +239,7 @@ impl Client {
         let life_ms = self.rng.within(LIFE_MIN_MS..=LIFE_MAX_MS);
         let options = AddOptions {
             name: format!("tree-{number}"),
+            metadata: [(DEPTH_KEY.into(), (number % 3).to_string())].into(),
             replicas_min: Some(self.rng.within(1..=u64::from(max)) as u16),
             replicas_max: Some(max),
             expires_in_ms: expires.then_some(life_ms),

@@ -6,8 +6,8 @@ use std::time::Duration;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::SharedPin;
 
-use super::client;
 use super::operator::AtWork;
+use super::{client, librarian};
 use crate::checkers::last::Below;
 use crate::checkers::{at_rest, last};
 use crate::cluster::Cluster;
@@ -42,6 +42,7 @@ pub async fn run(stage: &mut Stage, operator: Option<AtWork>) -> Result<(), Brok
     for cid in &pinned(stage)? {
         read(stage, cid, ended).await?;
     }
+    librarian::check(stage, REST_MS).await?;
     let mut below = Below::new();
     let collected = |cluster: &Cluster| collected(cluster, &mut below);
     stage.until_every(1_000, "only what is needed is kept", COLLECT_MS, collected).await?;

@@ -249,6 +249,14 @@ impl Node for Shared {
         }
     }
 
+    fn table(
+        &self,
+        request: ipfs_kit_core::ops::TablePageRequest,
+        format: ipfs_kit_core::ops::TableFormat,
+    ) -> BoxStream<'static, Result<Bytes, Failure>> {
+        stream::iter([Ok(format!("{:?} as {format:?}", request.table).into())]).boxed()
+    }
+
     fn backup(&self) -> BoxStream<'static, Result<Bytes, Failure>> {
         stream::iter([Ok(Bytes::from_static(b"a backup"))]).boxed()
     }

@@ -25,6 +25,7 @@ pub mod handover;
 mod pins;
 mod shared;
 mod streams;
+mod tables;
 
 pub use shared::V1;
 
@@ -55,6 +56,7 @@ impl Api for V1 {
             .route("/pins/add", post(pins::add))
             .route("/pins/status", post(pins::status))
             .route("/cluster/backup", get(streams::backup))
+            .route("/tables/{table}", get(tables::table))
             .route("/dag/export/{cid}", get(dag::export))
             .route("/dag/import", put(dag::import))
             .route("/dag/value", get(dag::value))

@@ -106,7 +106,7 @@ fn options(args: &AddArgs, default_name: String) -> Result<AddOptions, CliError>
         replicas_min: args.replicas.map(|replicas| replicas.min),
         replicas_max: args.replicas.map(|replicas| replicas.max),
         expires_in_ms: args.expire.map(super::millis),
-        metadata: metadata_of_upload(args.metadata.clone())?,
+        metadata: metadata_of_upload(args.metadata.pairs())?,
         constraint: args.place.clone().into(),
         ack: args.ack.into(),
     })

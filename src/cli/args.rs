@@ -8,6 +8,7 @@ mod configuration;
 mod dag;
 mod files;
 mod globals;
+mod index;
 mod local;
 mod nodes;
 mod pins;
@@ -17,7 +18,7 @@ mod roles;
 mod tasks;
 mod values;
 
-pub use api::{ApiCommand, ApiTokenCommand, CallArgs, IndexCommand};
+pub use api::{ApiCommand, ApiTokenCommand, CallArgs};
 pub use cluster::{ClusterCommand, LimitsCommand, MemberCommand, TokenCommand};
 pub use configuration::ClusterConfigCommand;
 pub use dag::{
@@ -25,6 +26,7 @@ pub use dag::{
 };
 pub use files::{AckArg, AddArgs, CatArgs, GetArgs, LsArgs};
 pub use globals::Globals;
+pub use index::{IndexCommand, IndexExportArgs, QueryArgs};
 pub use local::{ConfigCommand, HelpArgs};
 pub use nodes::{DemoArgs, InitArgs, UpArgs};
 pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, WaitArgs, WaitFor};
@@ -109,7 +111,7 @@ pub enum ClientCommand {
     /// Manage access to the node's API
     #[command(subcommand)]
     Api(ApiCommand),
-    /// Search the index of added files
+    /// Search what is pinned, and export the cluster's tables
     #[command(subcommand)]
     Index(IndexCommand),
     /// Show the node's supervision tree

@@ -100,7 +100,7 @@ async fn import<W: Write>(session: &mut Session<W>, args: DagImportArgs) -> Verb
         replicas_min: args.replicas.map(|replicas| replicas.min),
         replicas_max: args.replicas.map(|replicas| replicas.max),
         expires_in_ms: args.expire.map(super::millis),
-        metadata: metadata_of_upload(args.metadata)?,
+        metadata: metadata_of_upload(args.metadata.pairs())?,
         constraint: args.place.into(),
         ack: args.ack.into(),
     };

@@ -193,7 +193,7 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
         replicas_min: args.replicas.map(|replicas| replicas.min),
         replicas_max: args.replicas.map(|replicas| replicas.max),
         expires_in_ms: args.expire.map(super::millis),
-        metadata: metadata(args.metadata)?,
+        metadata: metadata(args.metadata.pairs())?,
         constraint: args.place.into(),
         ..PinAddRequest::of(args.cid)
     };

@@ -1,21 +1,17 @@
-//! `status`, `actors`, `index find`: looking at a node.
+//! `status` and `actors`: looking at a node.
 
 use std::io::Write;
 
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{Actors, IndexFind, IndexFindRequest, Nothing, Status};
+use ipfs_kit_core::ops::{Actors, Nothing, Status};
 use ipfs_kit_supervision::Snapshot;
 use serde_json::Value;
 
-use super::args::IndexCommand;
 use super::error::{CliError, Done, VerbResult};
 use super::hint::with_commands;
 use super::output::{Column, Format, Show, identifier, text};
-use super::session::{Session, to_value};
+use super::session::Session;
 use crate::config::quantity::display_size;
-
-/// Entries asked for at once while listing.
-const PAGE_ENTRIES: usize = 500;
 
 static STATUS: &[Column] = &[
     Column::text("NAME", "/name"),
@@ -33,14 +29,6 @@ static STATUS: &[Column] = &[
     Column::shown("NEWS", "/view", Show::Custom(news)),
     Column::shown("WARNINGS", "/warnings", Show::Custom(warnings)),
     Column::text("NOTES", "/notes"),
-];
-
-static INDEX: &[Column] = &[
-    Column::text("NAME", "/name"),
-    Column::text("TYPE", "/kind"),
-    Column::shown("SIZE", "/size_bytes", Show::Size),
-    Column::shown("ADDED", "/created_ms", Show::Time),
-    Column::text("CID", "/cid"),
 ];
 
 fn stored(row: &Value) -> String {
@@ -113,23 +101,5 @@ pub async fn actors<W: Write>(session: &mut Session<W>) -> VerbResult {
     } else {
         session.out.record(&tree, &[])?;
     }
-    Ok(Done::Fully)
-}
-
-/// Runs `index …`.
-pub async fn index<W: Write>(session: &mut Session<W>, command: IndexCommand) -> VerbResult {
-    let IndexCommand::Find { name } = command;
-    let mut request = IndexFindRequest { name, after: None, limit: Some(PAGE_ENTRIES) };
-    let mut page = session.client.run::<IndexFind>(&request).await?;
-    let mut rows = session.out.rows(INDEX);
-    loop {
-        for entry in &page.items {
-            rows.push(&to_value(entry)?)?;
-        }
-        let Some(next) = page.next else { break };
-        request.after = Some(next);
-        page = session.client.run::<IndexFind>(&request).await?;
-    }
-    rows.finish()?;
     Ok(Done::Fully)
 }

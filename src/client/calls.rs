@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use data_encoding::BASE64;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{AddOptions, CarOptions, PutOptions};
+use ipfs_kit_core::ops::{AddOptions, CarOptions, PutOptions, Table, TableFormat, TableQuery};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -187,9 +187,26 @@ pub struct BackupCall {
     pub to: PathBuf,
 }
 
-/// A backup that was written.
+/// `index.export`: a table as a file.
 #[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
-pub struct BackedUp {
+#[serde(deny_unknown_fields)]
+pub struct TableCall {
+    /// Which table.
+    #[serde(default)]
+    pub table: Table,
+    /// What of it.
+    #[serde(default)]
+    pub query: TableQuery,
+    /// How it is written.
+    #[serde(default)]
+    pub format: TableFormat,
+    /// The file that it becomes. Nothing may be there yet.
+    pub to: PathBuf,
+}
+
+/// A file that was written.
+#[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
+pub struct Written {
     /// The file.
     pub to: PathBuf,
     /// Its bytes.

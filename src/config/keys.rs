@@ -253,6 +253,18 @@ pub static KEYS: &[Key] = &[
         "Number of threads that hash added files; auto means one per CPU.",
     ),
     key(
+        "index.flush",
+        Form::Duration(0, 30 * DAY_MS),
+        "1m",
+        "How soon new content is described and written to the index, while this node leads; 0s means on request.",
+    ),
+    key(
+        "index.memory",
+        Form::Size(0, TIB),
+        "512MiB",
+        "Memory for the columns of the index that queries on this master have read.",
+    ),
+    key(
         "log.level",
         Form::LogFilter,
         "info",

@@ -82,7 +82,8 @@ fn sample(path: &str, variant: usize) -> &'static str {
         | "tasks.disk"
         | "transfer.max"
         | "transfer.repair_max" => ["2GiB", "3MiB", "4000000B"][variant],
-        "storage.scrub" => ["0s", "7d", "1h"][variant],
+        "index.memory" => ["0B", "1GiB", "64MiB"][variant],
+        "storage.scrub" | "index.flush" => ["0s", "7d", "1h"][variant],
         "gateways" => ["https://a", "http://b:1/c,https://d", "https://e"][variant],
         "labels" => ["gpu", "arm64,gpu", "ssd"][variant],
         "api.body_idle" => ["1s", "10m", "1h"][variant],

@@ -38,6 +38,8 @@ pub enum Owner {
     Cluster,
     /// The users of one leecher.
     Node(NodeId),
+    /// The metadata index, for its own files.
+    Index,
 }
 
 impl fmt::Display for Owner {
@@ -45,6 +47,7 @@ impl fmt::Display for Owner {
         match self {
             Self::Cluster => f.write_str("the cluster"),
             Self::Node(node) => node.fmt(f),
+            Self::Index => f.write_str("the index"),
         }
     }
 }

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::claim::{Owner, Which};
 use crate::constraint::Constraint;
 use crate::id::{Cid, ClusterId, Incarnation, NodeId, TokenId};
+use crate::index::{Head, ShardId};
 use crate::member::{Cordon, Liveness, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport};
 use crate::role::decision::Decision;
@@ -212,6 +213,8 @@ pub enum Op {
     },
     /// Changes tasks.
     Task(TaskOp),
+    /// Gives a shard of the index new segments.
+    Swap(Box<Swap>),
 }
 
 /// A pin and the holders that the leader chose for it.
@@ -230,6 +233,21 @@ pub struct PlacedClaim {
     pub placed: Placed,
     /// Where they have to be.
     pub constraint: Constraint,
+}
+
+/// Replaces a shard's head, and moves the index's claim to the new manifest. Refused unless the head is still `from`.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Swap {
+    /// Which shard.
+    pub shard: ShardId,
+    /// What the new segments were made from.
+    pub from: Head,
+    /// The new manifest, with its holders.
+    pub manifest: Option<PlacedClaim>,
+    /// See [`Head::version`].
+    pub version: u64,
+    /// See [`Head::pending`].
+    pub pending: u64,
 }
 
 /// What a command led to; kept for deduplication, so small.
@@ -421,4 +439,7 @@ pub enum Refusal {
         /// The member.
         node: NodeId,
     },
+    /// Somebody else has given the shard new segments; flush again.
+    #[error("the shard of the index changed meanwhile")]
+    StaleShard,
 }

@@ -1,89 +1,86 @@
-//! What was added, found by a part of its name, in pages, in bounded time. No index is kept beside the pins, which a node has in
-//! memory anyway.
+//! What the masters agree on about the metadata index. Its records and files are in the package `ipfs-kit-index`.
+//!
+//! The index is derived from claims and content, so the state only says where each shard's segments are and how far
+//! they reach. Roots that have changed since are the shard's tail.
 
-use std::ops::Bound;
+use std::collections::BTreeMap;
 
-use crate::id::{Cid, ParseError};
-use crate::limits;
-use crate::ops::{IndexEntry, IndexFindRequest, IndexPage};
-use crate::pin::{Pin, SharedPin};
-use crate::state::ClusterState;
-use crate::table::Rows;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
-/// Pins looked at for one page; a page may therefore be short, or empty, and still have a next one.
-pub const SCAN_MAX: usize = 20_000;
-/// Entries in a page when the caller does not say.
-const PAGE_DEFAULT: usize = 100;
+use crate::id::Cid;
 
-/// A page of the claims on a state's pins whose names contain the text, upper and lower case of ASCII letters being the
-/// same, in the order of their roots; with one root's more than asked for if there are. Fails only on a page mark that no
-/// page gave.
-pub fn find_among(
-    state: &ClusterState,
-    request: &IndexFindRequest,
-) -> Result<IndexPage, ParseError> {
-    let after = read_mark(request)?;
-    Ok(find(request, state.pins_after(after.as_ref()), |pin, items| {
-        for claim in state.claims_called(pin, |name| contains(name, &request.name)) {
-            items.push(entry(pin, &claim.name, claim.created_ms));
-        }
-    }))
-}
-
-/// As [`find_among`], among the pins of a view, each of which has one name there.
-pub fn find_held(
-    pins: &Rows<SharedPin>,
-    request: &IndexFindRequest,
-) -> Result<IndexPage, ParseError> {
-    let from = read_mark(request)?.map_or(Bound::Unbounded, Bound::Excluded);
-    let pins = pins.range((from, Bound::Unbounded)).map(|(_, pin)| pin);
-    Ok(find(request, pins, |pin, items| {
-        if contains(&pin.spec.name, &request.name) {
-            items.push(entry(pin, &pin.spec.name, pin.created_ms));
-        }
-    }))
-}
-
-fn find<'a>(
-    request: &IndexFindRequest,
-    pins: impl Iterator<Item = &'a SharedPin>,
-    add_entries: impl Fn(&Pin, &mut Vec<IndexEntry>),
-) -> IndexPage {
-    let limit = request.limit.unwrap_or(PAGE_DEFAULT).clamp(1, limits::PAGE_MAX);
-    let mut items = Vec::new();
-    let mut last: Option<Cid> = None;
-    for (scanned, pin) in pins.enumerate() {
-        if items.len() >= limit || scanned == SCAN_MAX {
-            return IndexPage { items, next: last.map(|cid| cid.to_string()) };
-        }
-        let pin = pin.read();
-        add_entries(&pin, &mut items);
-        last = Some(pin.spec.cid);
-    }
-    IndexPage { items, next: None }
-}
-
-fn entry(pin: &Pin, name: &str, created_ms: u64) -> IndexEntry {
-    IndexEntry {
-        name: name.to_owned(),
-        kind: pin.spec.kind,
-        size_bytes: pin.spec.size_bytes,
-        cid: pin.spec.cid.clone(),
-        created_ms,
-    }
-}
-
-fn contains(name: &str, part: &str) -> bool {
-    let (name, part) = (name.as_bytes(), part.as_bytes());
-    part.is_empty() || name.windows(part.len()).any(|window| window.eq_ignore_ascii_case(part))
-}
-
-/// Where the page before ended. An older member has put a name behind the root.
-fn read_mark(request: &IndexFindRequest) -> Result<Option<Cid>, ParseError> {
-    let Some(text) = &request.after else { return Ok(None) };
-    let fail = |_| ParseError::new("page mark", text, "the `next` of the page before");
-    text.split(' ').next().unwrap_or_default().parse().map(Some).map_err(fail)
-}
-
+pub mod facts;
+pub mod schedule;
 #[cfg(test)]
 mod tests;
+
+/// How many shards there are. Part of the format.
+pub const SHARDS: usize = 8;
+/// The key of a claim's metadata under which its tags stand, separated by commas.
+pub const TAGS_KEY: &str = "tags";
+/// The key of a claim's metadata that says how many levels of a folder get records: a number, [`ALL_LEVELS`] or
+/// [`UNLISTED`].
+pub const DEPTH_KEY: &str = "ipfs-kit.index";
+/// Every level of a folder.
+pub const ALL_LEVELS: &str = "all";
+/// Not even the root gets a record.
+pub const UNLISTED: &str = "none";
+
+/// One of the [`SHARDS`].
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug, JsonSchema,
+)]
+#[serde(try_from = "u8")]
+pub struct ShardId(u8);
+
+impl ShardId {
+    /// All of them, in order.
+    pub fn all() -> impl Iterator<Item = Self> {
+        (0..SHARDS as u8).map(Self)
+    }
+
+    /// The one that has a root's records, by the end of its digest.
+    pub fn of(root: &Cid) -> Self {
+        Self(root.as_bytes().last().map_or(0, |byte| byte % SHARDS as u8))
+    }
+
+    /// Its number, from 0.
+    pub fn number(self) -> usize {
+        self.0.into()
+    }
+}
+
+impl TryFrom<u8> for ShardId {
+    type Error = String;
+
+    fn try_from(number: u8) -> Result<Self, String> {
+        let shard = Self::all().nth(number.into());
+        shard.ok_or_else(|| format!("shards have the numbers 0 to {}", SHARDS - 1))
+    }
+}
+
+/// What is stored of a shard.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
+pub struct Head {
+    /// The folder with its manifest and segments; `None` while it has no records.
+    pub manifest: Option<Cid>,
+    /// The segments have every change up to this log index.
+    pub version: u64,
+    /// Roots in them that have a copy and are still to be described.
+    pub pending: u64,
+}
+
+/// How many levels below its root a claim with this metadata wants records for; `None` if it wants none at all.
+pub fn depth(metadata: &BTreeMap<String, String>) -> Option<u8> {
+    match metadata.get(DEPTH_KEY).map(String::as_str) {
+        Some(UNLISTED) => None,
+        Some(ALL_LEVELS) => Some(u8::MAX),
+        levels => Some(levels.and_then(|levels| levels.parse().ok()).unwrap_or(0)),
+    }
+}
+
+/// The metadata of a claim that the index leaves out.
+pub fn unlisted() -> BTreeMap<String, String> {
+    [(DEPTH_KEY.to_owned(), UNLISTED.to_owned())].into()
+}

@@ -53,13 +53,15 @@ pub enum Feature {
     StayingOrigins,
     /// A change of Raft's members has no effect if its learner is no master by then.
     JudgedLearners,
+    /// Roots have versions, and the index has segments.
+    Index,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(5);
+    pub const KNOWN: Self = Self(6);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -73,6 +75,7 @@ impl Level {
             | Feature::Referrals
             | Feature::ViewParts => 4,
             Feature::Tasks | Feature::StayingOrigins | Feature::JudgedLearners => 5,
+            Feature::Index => 6,
         };
         self.0 >= since
     }

@@ -147,6 +147,25 @@ pub const LEASE_REPORTS_MAX: usize = 2 * LEASES_MAX;
 /// Most programs that a worker's operator may allow.
 pub const TASK_PROGRAMS_MAX: usize = 64;
 
+/// Ended roots that the state remembers for one shard of the index. After more the shard is written anew.
+pub const INDEX_ENDED_MAX: usize = 32_768;
+/// Most entries below one root that get records.
+pub const INDEX_ENTRIES_MAX: usize = 50_000;
+/// Longest path of such an entry.
+pub const INDEX_PATH_LEN_BYTES_MAX: usize = 4 * KIB;
+/// The paths of one root's entries together.
+pub const INDEX_PATHS_BYTES_MAX: usize = 4 * MIB;
+/// Most roots that a holder is asked to describe at once.
+pub const INDEX_QUESTIONS_MAX: usize = 2048;
+/// What the records of one shard's entries may take when they are decoded, as all are when their roots change.
+pub const INDEX_ENTRIES_BYTES_MAX: usize = 128 * MIB;
+/// Most rows of a table that go from one member to another at once.
+pub const TABLE_PAGE_ROWS_MAX: usize = 8192;
+/// Their bytes.
+pub const TABLE_PAGE_BYTES_MAX: usize = RESPONSE_BYTES_MAX / 2;
+/// The texts of one query together.
+pub const QUERY_BYTES_MAX: usize = 64 * KIB;
+
 const _: () = {
     assert!(ENTRY_BYTES_MAX < REQUEST_BYTES_MAX);
     assert!(FEED_BYTES_MAX + ENTRY_BYTES_MAX < RESPONSE_BYTES_MAX);

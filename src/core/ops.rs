@@ -17,6 +17,7 @@ mod content;
 mod dag;
 pub mod declare;
 mod desk;
+mod index;
 mod later;
 mod many;
 mod members;
@@ -45,15 +46,18 @@ pub use declare::{
     Declared, Handles, Opens, Operation, Packing, Visitor, pack, pack_request, unpack,
 };
 pub use desk::{Desk, not_admitted, odd};
+pub use index::{
+    DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
+    ShardInfo, ShardRequest, ShardWork, ShardsRequest, Table, TableFormat, TablePage,
+    TablePageRequest, TableQuery,
+};
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{
     Joined, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, TokenCreateRequest, TokenCreated,
     TokenInfo, TokenList, TokenRequest,
 };
 pub use moves::{Masters, Moving, RoleForecast, RoleStep, StuckPin};
-pub use paths::{
-    ContentInfo, IndexEntry, IndexFindRequest, IndexPage, LsPage, LsRequest, PathRequest,
-};
+pub use paths::{ContentInfo, LsPage, LsRequest, PathRequest};
 pub use pin_add::PinAddRequest;
 pub use pin_check::{CopyChecked, PinCheckRequest};
 pub use pin_wait::PinWaitRequest;

@@ -161,6 +161,7 @@ pub fn pin_page(state: &ClusterState, away: &BTreeSet<NodeId>, request: &PinLsRe
         let pin = pin.read();
         let is_called = || !state.claims_called(&pin, |name| name.contains(part)).is_empty();
         let is_asked_for = (part.is_empty() || is_called())
+            && !state.is_index_only(&pin.spec.cid)
             && request.status.is_none_or(|status| pin_status(state, away, &pin).0 == status);
         if is_asked_for {
             items.push(pin_info(state, away, &pin));

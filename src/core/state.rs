@@ -32,6 +32,7 @@ mod settings;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod versions;
 mod window;
 
 pub use apply::Standing;
@@ -41,6 +42,7 @@ pub use history::{FormerMember, LeftBehind};
 pub use judge::{check_constraint, check_pin, check_spec, check_texts};
 pub use persist::{LoadError, Loader};
 pub use pins::{Pins, Slot};
+pub use versions::{Listed, Stamp, Tail};
 
 /// A join token as the masters know it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -92,6 +94,7 @@ pub struct ClusterState {
     pub(crate) claims: Claims,
     pub(crate) settings: Rows<Setting>,
     pub(crate) tasks: Tasks,
+    pub(crate) versions: versions::Versions,
     pub(crate) windows: BTreeMap<NodeId, Window>,
     pub(crate) hash: SetHash,
     /// Derived: what each member is asked to hold.

@@ -64,6 +64,8 @@ pub(super) fn node_settings(
         storage_bytes_max: settings.storage.max_bytes,
         storage_reserve_bytes: settings.storage.reserve_bytes,
         scrub_ms: ms(settings.storage.scrub),
+        index_flush_ms: ms(settings.index.flush),
+        index_bytes_max: settings.index.memory_bytes,
         transfer_bytes_s: settings.transfer.max_bytes_s,
         repair_bytes_s: settings.transfer.repair_max_bytes_s,
         labels: settings.labels.clone(),

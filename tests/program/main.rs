@@ -33,6 +33,7 @@ mod harness;
 #[cfg(test)]
 mod hostile;
 #[cfg(test)]
+mod index;
 mod joining;
 #[cfg(test)]
 mod leadership;

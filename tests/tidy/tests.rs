@@ -43,6 +43,10 @@ const BANNED: &[(&str, &[&str])] = &[
     ("src/content/Cargo.toml", &["tokio", "actix", "libp2p", "raft", "getrandom", "ipfs-kit-"]),
     ("src/store/Cargo.toml", &["tokio", "actix", "libp2p", "raft", "getrandom", "ipfs-kit-"]),
     (
+        "src/index/Cargo.toml",
+        &["tokio", "actix", "libp2p", "getrandom", "ipfs-kit-store", "ipfs-kit-actors"],
+    ),
+    (
         "src/executor/Cargo.toml",
         &["tokio", "actix", "libp2p", "wasmtime", "ipfs-kit-store", "ipfs-kit-actors"],
     ),

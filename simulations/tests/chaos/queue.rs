@@ -16,7 +16,7 @@ use ipfs_kit_actors::content::cache::{CacheActor, CacheGet};
 use ipfs_kit_actors::content::ipfs::{IpfsActor, ServeHave};
 use ipfs_kit_actors::content::store::{Collect, StoreActor};
 use ipfs_kit_actors::events::ViewMoved;
-use ipfs_kit_actors::index::{Find, IndexActor};
+use ipfs_kit_actors::index::{Describe, IndexActor};
 use ipfs_kit_actors::pins::cluster_ctl::ClusterCtlActor;
 use ipfs_kit_actors::pins::follow::FollowActor;
 use ipfs_kit_actors::tasks::messages::NoticeCame;
@@ -24,7 +24,6 @@ use ipfs_kit_actors::tasks::runner::RunnerActor;
 use ipfs_kit_actors::tasks::scheduler::{SchedulerActor, TasksChanged};
 use ipfs_kit_core::follow::Scope;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::ops::IndexFindRequest;
 use ipfs_kit_simulations::cluster::Cluster;
 use ipfs_kit_simulations::stage::{Broken, Stage};
 use ipfs_kit_simulations::world::HostId;
@@ -137,7 +136,7 @@ fn question(tree: &Tree, path: &ActorPath) -> Option<Answer> {
         "follow" => ask!(FollowActor, nothing_moved()),
         "scheduler" => ask!(SchedulerActor, TasksChanged),
         "runner" => ask!(RunnerActor, NoticeCame(Default::default())),
-        "index" => ask!(IndexActor, Find(IndexFindRequest::default())),
+        "index" => ask!(IndexActor, Describe(Vec::new())),
         "cache" => ask!(CacheActor, CacheGet { cids: Vec::new() }),
         _ => None,
     }

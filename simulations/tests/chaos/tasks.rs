@@ -16,7 +16,7 @@ use ipfs_kit_supervision::{SeenTask, TaskInjection, Tree};
 
 use super::*;
 use crate::injection::failed;
-use crate::{injection, jobs, seldom, works};
+use crate::{index, injection, jobs, seldom, works};
 
 /// How long a task may take to run again, in virtual milliseconds: the longest pause of those that run by themselves.
 const AGAIN_MS: u64 = 45_000;
@@ -49,9 +49,17 @@ fn every_task_in_the_sources_is_tried() {
             }
         }
     }
-    let tried =
-        [LEADERS, FOLLOWERS, WORKERS, LEECHERS, seldom::TRIED, jobs::SCHEDULERS, jobs::RUNNERS]
-            .concat();
+    let tried = [
+        LEADERS,
+        FOLLOWERS,
+        WORKERS,
+        LEECHERS,
+        seldom::TRIED,
+        jobs::SCHEDULERS,
+        jobs::RUNNERS,
+        index::TRIED,
+    ]
+    .concat();
     assert_eq!(named, tried.into_iter().map(str::to_owned).collect());
 }
 

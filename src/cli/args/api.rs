@@ -1,4 +1,4 @@
-//! `api …`, `index …` and `call`: the node's own API, and operations by name.
+//! `api …` and `call`: the node's own API, and operations by name.
 
 use clap::{Args, Subcommand};
 
@@ -18,17 +18,6 @@ pub enum ApiTokenCommand {
         /// Replace the token for /metrics instead
         #[arg(long)]
         metrics: bool,
-    },
-}
-
-/// `index …`
-#[derive(Debug, Subcommand)]
-pub enum IndexCommand {
-    /// Find added files by name
-    Find {
-        /// Part of the name; leave it out to list everything
-        #[arg(default_value = "")]
-        name: String,
     },
 }
 

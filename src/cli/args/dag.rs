@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use ipfs_kit_core::id::Cid;
 
 use super::files::AckArg;
-use super::values::{PlaceArgs, Replicas, duration, key_value};
+use super::values::{MetadataArgs, PlaceArgs, Replicas, duration};
 
 /// `dag …`
 #[derive(Debug, Subcommand)]
@@ -147,7 +147,7 @@ pub struct DagImportArgs {
     /// Remove the pins after this time, such as 30d
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub expire: Option<Duration>,
-    /// Metadata to store with the pins; can be repeated
-    #[arg(long = "meta", value_name = "KEY=VALUE", value_parser = key_value)]
-    pub metadata: Vec<(String, String)>,
+    /// What to store with the pin
+    #[command(flatten)]
+    pub metadata: MetadataArgs,
 }

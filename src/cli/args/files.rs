@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use ipfs_kit_core::ops::Ack;
 
-use super::values::{PlaceArgs, Replicas, chunker, duration, key_value, profile, size};
+use super::values::{MetadataArgs, PlaceArgs, Replicas, chunker, duration, profile, size};
 use crate::config::ImportProfile;
 
 /// Arguments of `add`.
@@ -40,7 +40,7 @@ pub struct AddArgs {
     #[arg(long)]
     pub preserve_mtime: bool,
     /// Print the CID without storing or pinning anything
-    #[arg(short = 'n', long, conflicts_with_all = ["name", "replicas", "zones", "nodes", "ack", "expire", "metadata"])]
+    #[arg(short = 'n', long, conflicts_with_all = ["name", "replicas", "zones", "nodes", "ack", "expire", "MetadataArgs"])]
     pub only_hash: bool,
     /// When to return: once the minimum number of copies exists, or once this node has the data
     #[arg(long, value_enum, default_value_t)]
@@ -57,9 +57,9 @@ pub struct AddArgs {
     /// Remove the pin after this time, such as 30d
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub expire: Option<Duration>,
-    /// Metadata to store with the pin; can be repeated
-    #[arg(long = "meta", value_name = "KEY=VALUE", value_parser = key_value)]
-    pub metadata: Vec<(String, String)>,
+    /// What to store with the pin
+    #[command(flatten)]
+    pub metadata: MetadataArgs,
 }
 
 /// When `add` returns.

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::PinStatusKind;
 
-use super::values::{PlaceArgs, Replicas, duration, key_value};
+use super::values::{MetadataArgs, PlaceArgs, Replicas, duration};
 
 /// `pin …`
 #[derive(Debug, Subcommand)]
@@ -43,9 +43,9 @@ pub struct PinAddArgs {
     /// Remove the pin after this time, such as 30d
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub expire: Option<Duration>,
-    /// Metadata to store with the pin; can be repeated
-    #[arg(long = "meta", value_name = "KEY=VALUE", value_parser = key_value)]
-    pub metadata: Vec<(String, String)>,
+    /// What to store with the pin
+    #[command(flatten)]
+    pub metadata: MetadataArgs,
     /// Return when it has its copies
     #[command(flatten)]
     pub wait: WaitArgs,

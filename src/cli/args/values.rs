@@ -6,6 +6,7 @@ use clap::Args;
 use ipfs_kit_content::profile::Chunker;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::index::{ALL_LEVELS, DEPTH_KEY, TAGS_KEY, UNLISTED};
 
 use crate::config::ImportProfile;
 use crate::config::quantity::{parse_duration, parse_size};
@@ -87,4 +88,32 @@ pub fn key_value(text: &str) -> Result<(String, String), String> {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         _ => Err("expected KEY=VALUE".to_owned()),
     }
+}
+
+/// What a claim says about its content.
+#[derive(Clone, Debug, Args)]
+pub struct MetadataArgs {
+    /// Metadata to store with the pin, such as title=Holidays; can be repeated
+    #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
+    meta: Vec<(String, String)>,
+    /// Tag to find it by; can be repeated
+    #[arg(long, value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    tag: Vec<String>,
+    /// Levels of a folder whose entries the index lists: a number, or all; none leaves the pin out too [default: 0]
+    #[arg(long, value_name = "DEPTH", value_parser = depth)]
+    index: Option<String>,
+}
+
+impl MetadataArgs {
+    /// All of it as metadata.
+    pub fn pairs(&self) -> Vec<(String, String)> {
+        let tags = (!self.tag.is_empty()).then(|| (TAGS_KEY.into(), self.tag.join(",")));
+        let depth = self.index.clone().map(|depth| (DEPTH_KEY.into(), depth));
+        self.meta.iter().cloned().chain(tags).chain(depth).collect()
+    }
+}
+
+fn depth(text: &str) -> Result<String, String> {
+    let is_known = [ALL_LEVELS, UNLISTED].contains(&text) || text.parse::<u8>().is_ok();
+    is_known.then(|| text.to_owned()).ok_or_else(|| "expected 0 to 255, all or none".to_owned())
 }

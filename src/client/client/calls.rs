@@ -16,8 +16,8 @@ use serde_json::Value;
 
 use super::{Client, Download};
 use crate::calls::{
-    AddCall, BackedUp, BackupCall, BlockPutCall, CALL_BYTES_MAX, CatCall, Content, DagPutCall,
-    ExportCall, Exported, GetCall, Got, ImportCall, Verified,
+    AddCall, BackupCall, BlockPutCall, CALL_BYTES_MAX, CatCall, Content, DagPutCall, ExportCall,
+    Exported, GetCall, Got, ImportCall, TableCall, Verified, Written,
 };
 use crate::error::{Error, Unsent};
 use crate::pipe::BlockingWriter;
@@ -75,12 +75,13 @@ own_routes! {
     "block.get": CidRequest => Content = block;
     "block.put": BlockPutCall => Put = put_block;
     "cat": CatCall => Content = cat;
-    "cluster.backup": BackupCall => BackedUp = back_up;
+    "cluster.backup": BackupCall => Written = back_up;
     "dag.export": ExportCall => Exported = export;
     "dag.get": PathRequest => Value = value;
     "dag.import": ImportCall => CarImported = import;
     "dag.put": DagPutCall => Put = put_value;
     "get": GetCall => Got = get;
+    "index.export": TableCall => Written = export_table;
     "store.verify": Nothing => Verified = verify;
 }
 
@@ -197,11 +198,17 @@ async fn export(mut call: Call, request: ExportCall) -> Result<Exported, Error> 
     Ok(Exported { cid, to, bytes })
 }
 
-async fn back_up(mut call: Call, request: BackupCall) -> Result<BackedUp, Error> {
+async fn back_up(mut call: Call, request: BackupCall) -> Result<Written, Error> {
     let to = request.to;
     let backup = call.client.backup().await?;
     let bytes = call.keep(backup, &to).await?;
-    Ok(BackedUp { to, bytes })
+    Ok(Written { to, bytes })
+}
+
+async fn export_table(mut call: Call, request: TableCall) -> Result<Written, Error> {
+    let TableCall { table, query, format, to } = request;
+    let rows = call.client.table(table, &query, format).await?;
+    Ok(Written { bytes: call.keep(rows, &to).await?, to })
 }
 
 async fn import(mut call: Call, request: ImportCall) -> Result<CarImported, Error> {

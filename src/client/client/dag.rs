@@ -3,7 +3,9 @@
 use futures_util::{Stream, StreamExt};
 use hyper::Method;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{AddEvent, CarImported, CarOptions, Put, PutOptions, VerifyLine};
+use ipfs_kit_core::ops::{
+    AddEvent, CarImported, CarOptions, Put, PutOptions, Table, TableFormat, TableQuery, VerifyLine,
+};
 
 use super::{Client, Download, content};
 use crate::error::{Error, Unsent};
@@ -19,6 +21,17 @@ impl Client {
     /// A backup of the cluster's state.
     pub async fn backup(&self) -> Result<Download, Error> {
         self.answered(Asking::new(Method::GET, "/cluster/backup")).await
+    }
+
+    /// The rows of a table that a query asks for.
+    pub async fn table(
+        &self,
+        table: Table,
+        query: &TableQuery,
+        format: TableFormat,
+    ) -> Result<Download, Error> {
+        let path = format!("/tables/{table:?}.{format:?}").to_lowercase();
+        self.answered(Asking::new(Method::GET, &path).query(query)?).await
     }
 
     /// A block's bytes.

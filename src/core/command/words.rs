@@ -48,6 +48,9 @@ impl Op {
                 format!("{owner} releases {cid}{all}")
             }
             Self::Adopt { node } => format!("the cluster takes over claims of {node}"),
+            Self::Swap(swap) => {
+                format!("flush shard {} of the index up to {}", swap.shard.number(), swap.version)
+            }
             Self::Task(op) => op.in_words(),
             // What needs no more than its name and its values.
             other => format!("{other:?}").to_lowercase(),

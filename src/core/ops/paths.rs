@@ -1,49 +1,10 @@
-//! What is found by path or by name.
+//! What is found by path.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::id::Cid;
 use crate::pin::ContentKind;
-
-/// A search of the index.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct IndexFindRequest {
-    /// Part of a name; empty finds everything.
-    #[serde(default)]
-    pub name: String,
-    /// Only entries after this one, as given by the page before.
-    #[serde(default)]
-    pub after: Option<String>,
-    /// At most this many, at most 1000.
-    #[serde(default)]
-    pub limit: Option<usize>,
-}
-
-/// A page of the index.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
-pub struct IndexPage {
-    /// By name.
-    pub items: Vec<IndexEntry>,
-    /// Where the next page begins; `None` at the end.
-    pub next: Option<String>,
-}
-
-/// Something that was added.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
-pub struct IndexEntry {
-    /// Its name.
-    pub name: String,
-    /// What it is.
-    pub kind: ContentKind,
-    /// Its bytes, where known.
-    pub size_bytes: Option<u64>,
-    /// Its root.
-    pub cid: Cid,
-    /// Committed time at which it was added, in milliseconds.
-    pub created_ms: u64,
-}
 
 /// A path: a CID, optionally with names below it, optionally after `/ipfs/`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]

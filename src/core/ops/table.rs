@@ -2,19 +2,23 @@
 
 use serde_json::Value;
 
+use super::index::{
+    DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
+    ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
+};
 use super::{
     Assignment, BlockInfo, BlockRemoved, CidRequest, ClockAnswer, CollectReport, ConfigHistory,
     ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo, CopyChecked, DagFigures,
-    Explanation, IndexFindRequest, IndexPage, ItemPage, Joined, KindList, LeaderInfo,
-    LeaderTransferRequest, LogPart, LsPage, LsRequest, Moving, NodeInfo, NodeJoinRequest, NodeList,
-    NodeRemoved, NodeRequest, NodeRoleRequest, NodeSketch, NodeStatus, Nothing, PathRequest,
-    PinAddRequest, PinCheckRequest, PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved,
-    PinRmRequest, PinWaitRequest, PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo,
-    PinsStatusRequest, ProbeAnswer, ProbeRequest, ProgramList, RaftLogPage, RaftLogRequest,
-    RaftPeers, RaftSnapshot, ReachList, RoleAdvice, RoleForecast, RoleHistory, RoleList, RolePlan,
-    RoleShowRequest, StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest,
-    TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest,
-    TasksSubmitRequest, TokenCreateRequest, TokenCreated, TokenInfo, TokenList, TokenRequest,
+    Explanation, ItemPage, Joined, KindList, LeaderInfo, LeaderTransferRequest, LogPart, LsPage,
+    LsRequest, Moving, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, NodeRequest,
+    NodeRoleRequest, NodeSketch, NodeStatus, Nothing, PathRequest, PinAddRequest, PinCheckRequest,
+    PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved, PinRmRequest, PinWaitRequest,
+    PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo, PinsStatusRequest, ProbeAnswer, ProbeRequest,
+    ProgramList, RaftLogPage, RaftLogRequest, RaftPeers, RaftSnapshot, ReachList, RoleAdvice,
+    RoleForecast, RoleHistory, RoleList, RolePlan, RoleShowRequest, StoreFigures, TaskEvents,
+    TaskEventsRequest, TaskInfo, TaskItemsRequest, TaskLogsRequest, TaskLsRequest, TaskPage,
+    TaskRequest, TaskSubmitted, TaskWaitRequest, TasksSubmitRequest, TokenCreateRequest,
+    TokenCreated, TokenInfo, TokenList, TokenRequest,
 };
 use crate::health::NodeHealth;
 use crate::metrics::NodeMetrics;
@@ -93,9 +97,36 @@ crate::operations! {
         /// whether this node is live and ready
         Health = "health" [Everyone, Node, Local]:
             Nothing => NodeHealth, "{}";
-        /// what was added, by name
-        IndexFind = "index.find" [Members, Index, Local]:
-            IndexFindRequest => IndexPage, r#"{"name":"report"}"#;
+        /// what a holder finds in the content below some roots
+        IndexDescribe = "index.describe" [Members, Index, Any]:
+            DescribeRequest => Descriptions, r#"{"questions":[]}"#;
+        /// records of the index by words and filters, a page at a time
+        IndexFind = "index.find" [Everyone, Ipfs, Local]:
+            TableQuery => IndexPage, r#"{"words":"report","where":"size_bytes > 1MiB"}"#;
+        /// describe new content and write it into segments now
+        IndexFlush = "index.flush" [Members, Cluster, Local]:
+            FlushRequest => IndexStats, "{}";
+        /// a page of any table, in Arrow
+        IndexPageOf = "index.page" [Everyone, Cluster, Master]:
+            TablePageRequest => TablePage, r#"{"table":"nodes"}"#;
+        /// pin the index as it is now, as Parquet files that any tool reads
+        IndexPublish = "index.publish" [Members, Cluster, Local]:
+            PublishRequest => Published, "{}";
+        /// write the index anew from claims and content
+        IndexRebuild = "index.rebuild" [Members, Cluster, Local]:
+            ShardsRequest => IndexStats, "{}";
+        /// one step of flushing, rebuilding or verifying a shard
+        IndexShard = "index.shard" [Members, Cluster, Leader]:
+            ShardRequest => ShardInfo, r#"{"shard":0,"work":"flush"}"#;
+        /// the records of a CID, as a root and in folders
+        IndexShow = "index.show" [Everyone, Ipfs, Local]:
+            CidRequest => IndexPage, CID;
+        /// the shards of the index in figures
+        IndexStatsShow = "index.stats" [Everyone, Cluster, Leader]:
+            Nothing => IndexStats, "{}";
+        /// read every segment and compare it with the claims
+        IndexVerify = "index.verify" [Members, Cluster, Local]:
+            ShardsRequest => IndexStats, "{}";
         /// a directory's entries
         ContentLs = "ls" [Everyone, Ipfs, Local]:
             LsRequest => LsPage, PATH;
@@ -274,6 +305,8 @@ crate::operations! {
         DagPut = "dag.put" [Everyone, Ipfs]: r#"{"value":{"a":1}}"#;
         /// a file or directory
         Get = "get" [Everyone, Ipfs]: GET;
+        /// the index or another table as Arrow, Parquet, CSV or JSON lines
+        IndexExport = "index.export" [Everyone, Ipfs]: r#"{"format":"parquet","to":"content.parquet"}"#;
         /// read and check every block
         StoreVerify = "store.verify" [Everyone, Ipfs]: "{}";
     }

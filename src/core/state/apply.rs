@@ -122,6 +122,7 @@ impl ClusterState {
             }),
             Op::Claim { owner, claims } => self.claim_many(*owner, claims, out),
             Op::Task(op) => Ok(self.execute_task(op, out)),
+            Op::Swap(swap) => self.swap(swap, out),
             Op::Release { cid, owner, which } => self.release(cid, *owner, which, out),
         }
     }
@@ -296,8 +297,10 @@ impl ClusterState {
         if old == form {
             return;
         }
-        if let Some(old) = &old {
-            self.unindex(slot, &old.read(), new.as_ref());
+        let before = old.as_ref().map(SharedPin::read);
+        self.touch(slot, cid, before.as_ref(), new.as_ref());
+        if let Some(before) = &before {
+            self.unindex(slot, before, new.as_ref());
         }
         if let Some(new) = &new {
             self.index_pin(slot, new);

@@ -252,7 +252,7 @@ impl ClusterState {
         let created_ms = self.clock_ms;
         let id = match owner {
             Owner::Cluster => ClaimId::FIRST,
-            Owner::Node(_) => self.claims.next_id(),
+            Owner::Node(_) | Owner::Index => self.claims.next_id(),
         };
         let replicas = self.joined(Replicas::default(), holders, limits::ALLOCATIONS_MAX);
         let pin = Pin { spec: spec.clone(), created_ms, revision: self.index, replicas };
@@ -324,6 +324,8 @@ impl ClusterState {
         self.claims.put(slot, claims);
         let replicas = self.joined(before.replicas.clone(), holders, limits::ALLOCATIONS_MAX);
         let mut pin = Pin { spec, created_ms, revision: before.revision, replicas };
+        // The index has records of the claims, not only of their union.
+        self.touch(slot, cid, Some(&before), Some(&pin));
         // Whoever places copies hears of a change by the pin's revision.
         if pin != before || is_moved {
             pin.revision = self.index;

@@ -100,6 +100,7 @@ impl ClusterState {
                 Err(out_of_bounds("a setting with a history", "it changes by its own command"))
             }
             Op::Set { .. } => Ok(()),
+            Op::Swap(swap) => self.judge_swap(swap),
             Op::Task(op) => Ok(self.judge_task(op)?),
             Op::Report { .. } | Op::Expire => Ok(()),
             op => self.judge_pins(op),

@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::versions::{Shard, Stamp};
 use super::{Claimed, ClusterState, Shared, Slot, TokenRecord, Window};
 use crate::claim::ClaimId;
 use crate::codec::{self, Kind};
 use crate::delta::SetHash;
 use crate::id::{Cid, ClusterId, NodeId, PeerKey, TokenId};
+use crate::index::ShardId;
+use crate::level::Feature;
 use crate::member::Member;
 use crate::pin::SharedPin;
 use crate::setting::Setting;
@@ -57,6 +60,13 @@ enum Piece {
         last: TaskId,
         rows: Vec<(TaskId, Task)>,
     },
+    /// The stamps of the pins, in their order.
+    Stamps {
+        /// How many came before.
+        first: u32,
+        stamps: Vec<Stamp>,
+    },
+    Shard(ShardId, Shard),
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -120,6 +130,7 @@ impl ClusterState {
             &mut put,
         )?;
         self.save_tasks(&mut put)?;
+        self.save_versions(&mut put)?;
         let end = Piece::End { digest: *hasher.finalize().as_bytes() };
         write_piece(&codec::seal(Kind::State, &end), &mut sink)
     }
@@ -156,6 +167,19 @@ impl ClusterState {
             }
         }
         if last == TaskId::default() { Ok(()) } else { put(&Piece::Tasks { last, rows }) }
+    }
+
+    fn save_versions<E>(&self, put: &mut impl FnMut(&Piece) -> Result<(), E>) -> Result<(), E> {
+        if !self.level().has(Feature::Index) {
+            return Ok(());
+        }
+        let firsts = (0..).step_by(PIECE_ITEMS_MAX);
+        for (slots, first) in self.pins.slots().chunks(PIECE_ITEMS_MAX).zip(firsts) {
+            let stamps = slots.iter().map(|slot| self.versions.stamp(*slot)).collect();
+            put(&Piece::Stamps { first, stamps })?;
+        }
+        let mut shards = ShardId::all().zip(&self.versions.shards);
+        shards.try_for_each(|(id, shard)| put(&Piece::Shard(id, shard.clone())))
     }
 
     /// The same without join tokens, and without the memory of requests.
@@ -272,6 +296,7 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
             state.index = index;
             state.clock_ms = clock_ms;
             state.next_node = next_node;
+            state.versions.reset(index);
             *claimed = hash;
         }
         Piece::Members(items) => state.members.extend(items.into_iter().map(|m| (m.id, m))),
@@ -288,6 +313,7 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
                 // Two pins of one root have two hashes, and one of them is missing in the sum.
                 state.hash = state.hash.replace(SetHash::of(twice.as_ref()), hash);
                 state.index_pin(slot, &read);
+                state.touch(slot, &read.spec.cid, Some(&read), Some(&read));
             }
         }
         Piece::Settings(items) => state.settings.extend(items.into_iter().map(|s| (s.key(), s))),
@@ -296,6 +322,7 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
             for (cid, claimed) in roots {
                 if let Some((slot, pin)) = state.pin_at(&cid) {
                     state.claims.restore(slot, claimed, pin.spec.size_bytes);
+                    state.touch(slot, &cid, Some(&pin), Some(&pin));
                 }
             }
         }
@@ -304,6 +331,13 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
             state.tasks.last = last;
             rows.into_iter().for_each(|(id, task)| state.tasks.insert(id, task));
         }
+        Piece::Stamps { first, stamps } => {
+            // Pins that are loaded get their numbers in the order in which they were saved.
+            for (slot, stamp) in (first..state.pins.len() as u32).zip(stamps) {
+                *state.versions.stamp_mut(Slot(slot)) = stamp;
+            }
+        }
+        Piece::Shard(id, shard) => state.versions.restore(id, shard),
         Piece::End { .. } => {}
     }
 }

@@ -98,6 +98,16 @@ impl Pins {
         })
     }
 
+    /// The numbers of all pins, in the order of their roots.
+    pub(super) fn slots(&self) -> Vec<Slot> {
+        let mut slots: Vec<Slot> =
+            self.starts.values().chain(self.twins.values()).copied().collect();
+        if !self.twins.is_empty() {
+            slots.sort_by_key(|slot| self.at(*slot).map(SharedPin::root));
+        }
+        slots
+    }
+
     /// The number of a root's pin.
     pub(super) fn slot(&self, cid: &Cid) -> Option<Slot> {
         let slot = self.starts.get(&Start::of(cid.as_bytes())).copied();

@@ -14,9 +14,13 @@ use crate::table;
 
 impl ClusterState {
     pub(super) fn set(&mut self, setting: Setting, out: &mut Vec<Change>) -> Executed {
+        let had_index = self.level().has(Feature::Index);
         let (rows, hash) = (&mut self.settings, &mut self.hash);
         let edit = table::Edit::make(rows, hash, setting.key(), Some(setting));
         out.extend(edit.map(Change::Setting));
+        if !had_index && self.level().has(Feature::Index) {
+            self.versions.reset(self.index);
+        }
         self.done()
     }
 

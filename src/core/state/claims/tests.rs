@@ -7,10 +7,10 @@ use crate::command::{Op, Refusal};
 use crate::fixture::{World, cid, pin_spec};
 use crate::level::Level;
 use crate::member::Liveness;
-use crate::ops::{IndexFindRequest, PinLsRequest};
+use crate::ops::PinLsRequest;
 use crate::pin::{ReplicaState, SharedPin};
 use crate::setting::{LeecherLimits, Setting};
-use crate::{index, invariant, query};
+use crate::{invariant, query};
 
 const LEECHER: Owner = Owner::Node(NodeId(9));
 
@@ -145,13 +145,6 @@ fn a_root_is_found_by_the_name_of_each_claim() {
     let mut world = World::with_workers(1);
     claim(&mut world, Owner::Cluster, named("backup", 1, None));
     claim(&mut world, LEECHER, named("summer", 1, None));
-    let found = |name: &str| {
-        let request = IndexFindRequest { name: name.into(), after: None, limit: None };
-        let page = index::find_among(&world.state, &request).unwrap();
-        page.items.into_iter().map(|item| item.name).collect::<Vec<_>>()
-    };
-    assert_eq!(found("SUM"), ["summer"]);
-    assert_eq!(found(""), ["backup", "summer"]);
     let request = PinLsRequest { name: Some("summer".into()), ..PinLsRequest::default() };
     let page = query::pin_page(&world.state, &BTreeSet::new(), &request);
     assert_eq!(page.items.len(), 1);

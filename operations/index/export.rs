@@ -1,0 +1,59 @@
+//! A whole table as one stream. The next page is asked for when the reader wants it.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::stream::{self, BoxStream, StreamExt};
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::ops::{self, Opens, TableFormat, TablePage, TablePageRequest};
+use ipfs_kit_index::Error;
+use ipfs_kit_index::formats::{self, Writer};
+
+use crate::Operations;
+
+/// What is left of an export.
+pub struct Export {
+    request: TablePageRequest,
+    format: TableFormat,
+    /// From the first page on, which has the schema.
+    writer: Option<Writer>,
+}
+
+impl Opens<ops::IndexExport> for Operations {
+    type Given = (TablePageRequest, TableFormat);
+    type Stream = Export;
+
+    async fn open(&self, (request, format): Self::Given) -> Result<Export, Failure> {
+        Ok(Export { request, format, writer: None })
+    }
+}
+
+impl Export {
+    pub(crate) fn bytes(
+        self,
+        operations: Arc<Operations>,
+    ) -> BoxStream<'static, Result<Bytes, Failure>> {
+        let next = move |export: Option<Self>| {
+            let operations = Arc::clone(&operations);
+            async move {
+                let Some(export) = export else { return Ok(None) };
+                let page = operations.table_page(export.request.clone()).await?;
+                operations.index_work(move || export.write(page)).await.map(Some)
+            }
+        };
+        stream::try_unfold(Some(self), next).boxed()
+    }
+
+    fn write(mut self, page: TablePage) -> Result<(Bytes, Option<Self>), Error> {
+        let (batch, query) = (formats::unpack(&page.arrow)?, &mut self.request.query);
+        query.limit = query.limit.map(|limit| limit.saturating_sub(batch.num_rows()));
+        query.after = page.next;
+        let is_last = query.after.is_none() || query.limit == Some(0);
+        let writer = self
+            .writer
+            .take()
+            .map_or_else(|| Writer::new(self.format, batch.schema_ref(), page.undescribed), Ok)?;
+        let bytes = self.writer.insert(writer).write(&batch, is_last)?;
+        Ok((bytes, (!is_last).then_some(self)))
+    }
+}

@@ -1,0 +1,156 @@
+//! Shards come into a master's memory: segments from their holders, tails from the state.
+
+use std::time::Duration;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::index::shards::Loaded;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::index::{Head, ShardId};
+use ipfs_kit_core::limits;
+use ipfs_kit_core::ops::{self, PinInfo, PinLsRequest};
+use ipfs_kit_core::pin::{Pin, PinSpec, Replica, Replicas, SharedPin};
+use ipfs_kit_core::state::{Listed, Tail};
+use ipfs_kit_index::{Error, File, Manifest, Segment, Shard};
+use tokio::time::Instant;
+
+use crate::refusals::stopping;
+use crate::{Operations, failure, no_cluster};
+
+/// How long a query waits for segments.
+const READ_WITHIN: Duration = Duration::from_secs(10);
+/// How long further queries then fail at once.
+const READ_AGAIN: Duration = Duration::from_secs(1);
+pub(super) const REBUILD: &str = "no pin is affected; `index.rebuild` writes the index anew";
+
+pub(super) fn index_failure(error: Error) -> Failure {
+    match error {
+        Error::Query { reason } => failure(Code::Usage, reason)
+            .hint("a filter looks like: size_bytes > 1MiB and (tags contains raw or name ends-with '.csv')"),
+        other => failure(Code::Corrupt, with_causes(&other)).hint(REBUILD),
+    }
+}
+
+impl Operations {
+    pub(super) async fn index_work<T: Send + 'static>(
+        &self,
+        job: impl FnOnce() -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Failure> {
+        self.parts.shards.work(job).await.map_err(|_| stopping())?.map_err(index_failure)
+    }
+
+    /// A shard with all that is applied here, unless it says that its segments are unreadable.
+    pub(super) async fn current(&self, shard: ShardId) -> Result<Loaded, Failure> {
+        let state = &self.parts.consensus().ok_or_else(no_cluster)?.state;
+        let mut place = self.parts.shards.lock(shard).await;
+        loop {
+            let head = state.read(|state| state.shard_head(shard).clone());
+            let loaded = self.load(&mut place, head).await;
+            let tail = state.read(|state| {
+                let is_same = *state.shard_head(shard) == loaded.head;
+                is_same.then(|| state.tail(shard, loaded.current.version))
+            });
+            let Some(tail) = tail else { continue };
+            if !tail.is_empty() && loaded.unreadable.is_none() {
+                let Loaded { current, stored, .. } = loaded.clone();
+                loaded.current = self.index_work(move || current.follow(&tail, &stored)).await?;
+            }
+            return Ok(loaded.clone());
+        }
+    }
+
+    /// Reads the segments of a head into a shard's place, unless they are there.
+    pub(super) async fn load<'a>(
+        &self,
+        place: &'a mut Option<Loaded>,
+        head: Head,
+    ) -> &'a mut Loaded {
+        let is_good = |loaded: &mut Loaded| {
+            loaded.head == head
+                && loaded.unreadable.as_ref().is_none_or(|(at, _)| at.elapsed() < READ_AGAIN)
+        };
+        if let Some(loaded) = place.take_if(is_good) {
+            return place.insert(Loaded { used: Instant::now(), ..loaded });
+        }
+        let known = place.as_ref().map(|loaded| loaded.stored.clone()).unwrap_or_default();
+        let read = tokio::time::timeout(READ_WITHIN, self.read_shard(&head, &known)).await;
+        let late =
+            |_| Err(failure(Code::Timeout, "the index's segments did not come in time".into()));
+        place.insert(Loaded::new(head, read.unwrap_or_else(late)))
+    }
+
+    /// The segments of a head. Those that an earlier one had are taken from `known`.
+    pub(super) async fn read_shard(&self, head: &Head, known: &Shard) -> Result<Shard, Failure> {
+        let (mut segments, version) = (Vec::new(), head.version);
+        if let Some(folder) = &head.manifest {
+            let path = format!("{folder}/{}", Manifest::NAME);
+            let (_, manifest) = self.read_small(&path, Manifest::BYTES_MAX).await?;
+            for File { name, size_bytes, .. } in
+                Manifest::parse(&manifest).map_err(index_failure)?.files
+            {
+                if let Some(same) = known.segments().find(|it| it.name == name) {
+                    segments.push(same.clone());
+                    continue;
+                }
+                let (_, bytes) = self.read_small(&format!("{folder}/{name}"), size_bytes).await?;
+                let resident = self.parts.shards.resident.clone();
+                segments
+                    .push(self.index_work(move || Segment::open(name, bytes, &resident)).await?);
+            }
+        }
+        self.index_work(move || Shard::open(segments, version)).await
+    }
+
+    /// Records of the pins that this node is to hold, each under the one name that it knows.
+    pub(super) async fn own_part(&self) -> Result<Shard, Failure> {
+        let mut pins: Vec<SharedPin> = Vec::new();
+        if let Some(view) = self.parts.view() {
+            view.read(|view| pins.extend(view.pins().values().cloned()));
+        } else {
+            let mut request = PinLsRequest { limit: Some(limits::PAGE_MAX), ..Default::default() };
+            loop {
+                let page = self.ask::<ops::PinLs>(request.clone()).await?;
+                pins.extend(page.items.into_iter().map(own_pin));
+                let Some(next) = page.next else { break };
+                request.after = Some(next);
+            }
+        }
+        self.index_work(move || {
+            let tail =
+                Tail { roots: pins.into_iter().map(Listed::of).collect(), ..Tail::default() };
+            Shard::default().follow(&tail, &Shard::default())
+        })
+        .await
+    }
+}
+
+/// A pin of a node without a cluster, as a cluster would have it.
+fn own_pin(info: PinInfo) -> SharedPin {
+    let PinInfo {
+        cid,
+        name,
+        metadata,
+        replicas_min,
+        replicas_max,
+        expires_ms,
+        size_bytes,
+        kind,
+        ..
+    } = info;
+    let spec = PinSpec {
+        cid,
+        name,
+        metadata,
+        replicas_min,
+        replicas_max,
+        expires_ms,
+        size_bytes,
+        kind,
+        origin: None,
+    };
+    let mut replicas = Replicas::default();
+    for copy in info.replicas {
+        replicas.insert(copy.node, Replica { granted: info.revision, state: copy.state });
+    }
+    SharedPin::from(&Pin { spec, created_ms: info.created_ms, revision: info.revision, replicas })
+}

@@ -1,0 +1,101 @@
+//! Flushing, rebuilding, verifying and publishing: the user's node has the leader take one short step after the other.
+
+use ipfs_kit_actors::api::{AddOptions, Failure};
+use ipfs_kit_core::index::{self, ShardId};
+use ipfs_kit_core::ops::{
+    self, FlushRequest, Handles, IndexStats, PublishRequest, Published, ShardInfo, ShardRequest,
+    ShardWork, ShardsRequest,
+};
+use ipfs_kit_index::{Manifest, Shard};
+
+use crate::small_files::Folder;
+use crate::{Asker, NOT_LEADER, Operations};
+
+/// Takes steps for as long as they leave fewer roots to describe.
+async fn finish<F: Future<Output = Result<ShardInfo, Failure>>>(
+    first: ShardWork,
+    step: impl Fn(ShardWork) -> F,
+) -> Result<ShardInfo, Failure> {
+    let (mut info, mut before) = (step(first).await?, u64::MAX);
+    let further = match first {
+        ShardWork::Verify => return Ok(info),
+        ShardWork::Rebuild | ShardWork::Flush => ShardWork::Flush,
+        ShardWork::Compact => ShardWork::Compact,
+    };
+    while (1..before).contains(&info.head.pending) {
+        before = info.head.pending;
+        info = step(further).await?;
+    }
+    Ok(info)
+}
+
+impl Operations {
+    /// For the schedule.
+    pub(crate) async fn flush_as_leader(&self, shard: ShardId) -> Result<(), Failure> {
+        match finish(ShardWork::Flush, |work| self.shard_step(shard, work)).await {
+            // The next leader finds the same tail.
+            Err(failure) if failure.code == NOT_LEADER => Ok(()),
+            done => done.map(drop),
+        }
+    }
+
+    async fn one_shard(&self, shard: ShardId, work: ShardWork) -> Result<ShardInfo, Failure> {
+        finish(work, |work| self.ask::<ops::IndexShard>(ShardRequest { shard, work })).await
+    }
+
+    async fn each_shard(
+        &self,
+        only: Option<ShardId>,
+        work: ShardWork,
+    ) -> Result<IndexStats, Failure> {
+        let mut items = Vec::new();
+        for shard in only.map_or_else(|| ShardId::all().collect(), |only| vec![only]) {
+            items.push(self.one_shard(shard, work).await?);
+        }
+        Ok(IndexStats { items })
+    }
+}
+
+impl Handles<ops::IndexFlush, Asker> for Operations {
+    async fn handle(&self, request: FlushRequest, _: Asker) -> Result<IndexStats, Failure> {
+        let work = if request.compact { ShardWork::Compact } else { ShardWork::Flush };
+        self.each_shard(request.shard, work).await
+    }
+}
+
+impl Handles<ops::IndexRebuild, Asker> for Operations {
+    async fn handle(&self, request: ShardsRequest, _: Asker) -> Result<IndexStats, Failure> {
+        self.each_shard(request.shard, ShardWork::Rebuild).await
+    }
+}
+
+impl Handles<ops::IndexVerify, Asker> for Operations {
+    async fn handle(&self, request: ShardsRequest, _: Asker) -> Result<IndexStats, Failure> {
+        self.each_shard(request.shard, ShardWork::Verify).await
+    }
+}
+
+impl Handles<ops::IndexPublish, Asker> for Operations {
+    async fn handle(&self, request: PublishRequest, _: Asker) -> Result<Published, Failure> {
+        let (mut shards, mut records, mut undescribed) = (Vec::new(), 0, 0);
+        for shard in ShardId::all() {
+            let info = self.one_shard(shard, ShardWork::Compact).await?;
+            shards.push(self.read_shard(&info.head, &Shard::default()).await?);
+            records += info.records;
+            undescribed += info.undescribed;
+        }
+        let files = self.index_work(move || Manifest::catalogue(&shards)).await?;
+        let options = AddOptions {
+            name: request.name.unwrap_or_else(|| "catalogue".into()),
+            expires_in_ms: request.expires_in_ms,
+            // Otherwise publishing would outdate what it publishes.
+            metadata: index::unlisted(),
+            ..AddOptions::default()
+        };
+        Ok(Published {
+            cid: self.store(Box::new(Folder(files)), options).await?,
+            records,
+            undescribed,
+        })
+    }
+}

@@ -1,0 +1,50 @@
+//! The cluster's tables over HTTP.
+
+use axum::body::Body;
+use axum::extract::{Path, State};
+use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use axum::http::{HeaderMap, Uri};
+use axum::response::IntoResponse;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::ops::{TableFormat, TablePageRequest};
+use serde::de::DeserializeOwned;
+
+use super::shared::V1;
+use crate::api::common::answers::{Answer, begun};
+use crate::api::common::asked::{self, usage};
+
+const FORMAT: &str = "format=";
+
+/// `GET /tables/NAME?where=…&columns=…`. The format is said by `?format=`, as in `NAME.parquet`, or by `Accept`.
+pub async fn table(
+    State(api): State<V1>,
+    Path(name): Path<String>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Answer {
+    let pairs = uri.query().unwrap_or_default().split('&');
+    let format = pairs.clone().find_map(|pair| pair.strip_prefix(FORMAT));
+    let others: Vec<&str> = pairs.filter(|pair| !pair.starts_with(FORMAT)).collect();
+    let others = format!("/?{}", others.join("&")).parse().expect("it is a part of a valid one");
+    let query = asked::query(&others, "the query is")?;
+    let (name, extension) = name.split_once('.').map_or((&*name, None), |(a, b)| (a, Some(b)));
+    let format = match format.or(extension) {
+        Some(format) => read("format", format)?,
+        None => accepted(&headers).unwrap_or_default(),
+    };
+    let request = TablePageRequest { table: read("table", name)?, query };
+    let bytes = begun(api.node.table(request, format)).await?;
+    let media = TableFormat::MEDIA_TYPES.into_iter().find(|(of, _)| *of == format);
+    let media = media.map(|(_, media)| [(CONTENT_TYPE, media)]);
+    Ok((media, Body::from_stream(api.remembering(headers, bytes))).into_response())
+}
+
+fn accepted(headers: &HeaderMap) -> Option<TableFormat> {
+    let accept = headers.get(ACCEPT)?.to_str().ok()?;
+    Some(TableFormat::MEDIA_TYPES.into_iter().find(|(_, media)| accept.contains(media))?.0)
+}
+
+fn read<T: DeserializeOwned>(what: &str, word: &str) -> Result<T, Failure> {
+    serde_json::from_value(word.into())
+        .map_err(|error| usage(format!("the {what} is not valid: {error}")))
+}

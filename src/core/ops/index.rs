@@ -1,0 +1,218 @@
+//! What users ask of the index and of the other tables.
+
+use bytes::Bytes;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::id::Cid;
+use crate::index::facts::{Description, Question};
+use crate::index::{Head, ShardId};
+
+/// A table of the cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Table {
+    /// The index: a record for each claim, and for each listed entry of a folder.
+    #[default]
+    Content,
+    /// A row for each claim, with its pin.
+    Pins,
+    /// A row for each copy.
+    Placements,
+    /// A row for each member.
+    Nodes,
+    /// A row for each task that is remembered.
+    Tasks,
+    /// What the state remembers to have happened.
+    Events,
+}
+
+/// How a table is written.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum TableFormat {
+    /// An Arrow IPC stream.
+    #[default]
+    Arrow,
+    /// A Parquet file.
+    Parquet,
+    /// CSV with a header; lists and maps are JSON.
+    Csv,
+    /// A JSON object on each line.
+    Jsonl,
+}
+
+impl TableFormat {
+    /// All of them, with their media types.
+    pub const MEDIA_TYPES: [(Self, &str); 4] = [
+        (Self::Arrow, "application/vnd.apache.arrow.stream"),
+        (Self::Parquet, "application/vnd.apache.parquet"),
+        (Self::Csv, "text/csv"),
+        (Self::Jsonl, "application/x-ndjson"),
+    ];
+}
+
+/// Which rows and columns of a table. The same in JSON and behind the `?` of a URL.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct TableQuery {
+    /// Words, each of which must be part of the name, path, title, description or a tag, in either case.
+    #[serde(alias = "name")]
+    pub words: String,
+    /// A filter, such as `size_bytes > 1MiB and tags contains raw`.
+    #[serde(rename = "where")]
+    pub filter: String,
+    /// Columns, separated by commas; all without it.
+    pub columns: String,
+    /// Columns to sort by, separated by commas; a `-` in front of one sorts downwards.
+    pub sort: String,
+    /// At most this many rows.
+    pub limit: Option<usize>,
+    /// Only rows after this cursor, as given by the page before.
+    pub after: Option<String>,
+    /// Only what this node holds, without asking a master.
+    pub local: bool,
+}
+
+/// A page of the index.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct IndexPage {
+    /// The records. Times are milliseconds since 1970.
+    pub items: Vec<Value>,
+    /// The cursor of the next page; `None` at the end.
+    pub next: Option<String>,
+    /// Records of the whole index whose content has not been described yet. They lack derived columns and entries.
+    pub undescribed: u64,
+}
+
+/// Asks a master for a page of a table.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct TablePageRequest {
+    /// Which table.
+    pub table: Table,
+    /// What of it.
+    pub query: TableQuery,
+}
+
+/// A page of a table. It may be short, or empty, and still have a next one.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct TablePage {
+    /// The rows, as an Arrow IPC stream.
+    #[schemars(with = "Vec<u8>")]
+    pub arrow: Bytes,
+    /// The cursor of the next page; `None` at the end.
+    pub next: Option<String>,
+    /// See [`IndexPage::undescribed`].
+    pub undescribed: u64,
+}
+
+/// What to flush.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct FlushRequest {
+    /// Only this shard.
+    pub shard: Option<ShardId>,
+    /// Merge each shard's segments into one.
+    pub compact: bool,
+}
+
+/// All shards, or one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ShardsRequest {
+    /// Only this one.
+    pub shard: Option<ShardId>,
+}
+
+/// One step of the compactor.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ShardRequest {
+    /// The shard.
+    pub shard: ShardId,
+    /// What to do with it.
+    pub work: ShardWork,
+}
+
+/// What the leader does with a shard.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum ShardWork {
+    /// Write its tail into a segment.
+    #[default]
+    Flush,
+    /// The same, and merge all segments.
+    Compact,
+    /// Write it anew from claims and content.
+    Rebuild,
+    /// Read its segments and compare them with the claims.
+    Verify,
+}
+
+/// The index in figures.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct IndexStats {
+    /// Its shards.
+    pub items: Vec<ShardInfo>,
+}
+
+/// One shard in figures.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ShardInfo {
+    /// Its number.
+    pub shard: ShardId,
+    /// What is stored of it.
+    pub head: Head,
+    /// Records that queries see.
+    pub records: u64,
+    /// Those of them whose content has not been described.
+    pub undescribed: u64,
+    /// Rows that are in no segment yet, tombstones included.
+    pub tail: u64,
+    /// Parquet files.
+    pub segments: u64,
+    /// Their bytes.
+    pub stored_bytes: u64,
+    /// What it takes in the memory of the master that answers, in bytes.
+    pub memory_bytes: u64,
+    /// Why its segments can't be read, or its last flush failed.
+    pub problem: Option<String>,
+}
+
+/// How to pin the catalogue.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct PublishRequest {
+    /// The pin's name; "catalogue" without it.
+    pub name: Option<String>,
+    /// Milliseconds until the pin ends by itself.
+    pub expires_in_ms: Option<u64>,
+}
+
+/// A catalogue that is pinned.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Published {
+    /// A folder with a manifest and a Parquet file for each shard.
+    pub cid: Cid,
+    /// Records in it.
+    pub records: u64,
+    /// Those of them whose content has not been described.
+    pub undescribed: u64,
+}
+
+/// Roots that a holder is to describe.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DescribeRequest {
+    /// What is asked of each.
+    pub questions: Vec<Question>,
+}
+
+/// Answers to the first of the questions, as many as one call has time and room for.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Descriptions {
+    /// `None` where blocks are missing there.
+    pub items: Vec<Option<Description>>,
+}

@@ -1,0 +1,91 @@
+//! Manifests: which segments make up a shard, or a published catalogue. Either is a folder of plain files.
+
+use bytes::Bytes;
+use ipfs_kit_core::index::ShardId;
+use ipfs_kit_core::limits;
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Error, damaged};
+use crate::record::FORMAT;
+use crate::resident::Resident;
+use crate::segment::Segment;
+use crate::shard::Shard;
+
+/// What a folder of segments holds.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Manifest {
+    format: u32,
+    /// The segments have every change up to this log index.
+    version: u64,
+    /// The oldest first.
+    pub files: Vec<File>,
+}
+
+/// A segment in a manifest.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct File {
+    /// Its name in the folder.
+    pub name: String,
+    /// Its rows.
+    pub rows: usize,
+    /// Its length.
+    pub size_bytes: usize,
+}
+
+impl Manifest {
+    /// Its name in the folder.
+    pub const NAME: &str = "manifest.json";
+    /// Its length at most. Each segment has more than twice the rows of the next, so they are few.
+    pub const BYTES_MAX: usize = 16 << 10;
+
+    /// Reads one.
+    ///
+    /// # Errors
+    /// It is none, or names more bytes than a shard can have.
+    pub fn parse(bytes: &[u8]) -> Result<Self, Error> {
+        let manifest: Self = serde_json::from_slice(bytes).map_err(damaged)?;
+        let sizes = manifest.files.iter().map(|file| file.size_bytes);
+        if manifest.format != FORMAT
+            || sizes.fold(0, usize::saturating_add) > limits::STATE_BYTES_MAX
+        {
+            return Err(damaged("the manifest is of another format, or too large"));
+        }
+        Ok(manifest)
+    }
+
+    /// The files of a shard's folder, by name.
+    pub fn folder(shard: &Shard) -> Vec<(String, Bytes)> {
+        Self::beside(shard.segments().cloned().collect(), shard.version)
+    }
+
+    /// The files of a catalogue, from all shards just after their compaction: a file for each, even an empty one, and
+    /// neither tombstones nor hidden records in any.
+    ///
+    /// # Errors
+    /// A shard has several segments.
+    pub fn catalogue(shards: &[Shard]) -> Result<Vec<(String, Bytes)>, Error> {
+        let file = |(id, shard): (ShardId, &Shard)| {
+            let name = format!("content-{}.parquet", id.number());
+            match shard.segments().collect::<Vec<_>>()[..] {
+                [] => Segment::write(name, [], &Resident::new(0)),
+                [only] => Ok(Segment { name, ..only.clone() }),
+                _ => Err(damaged("a compacted shard has several segments")),
+            }
+        };
+        let segments = ShardId::all().zip(shards).map(file).collect::<Result<_, _>>()?;
+        let filled = shards.iter().filter(|shard| shard.segments().next().is_some());
+        Ok(Self::beside(segments, filled.map(|shard| shard.version).min().unwrap_or(0)))
+    }
+
+    fn beside(segments: Vec<Segment>, version: u64) -> Vec<(String, Bytes)> {
+        let file = |it: &Segment| File {
+            name: it.name.clone(),
+            rows: it.rows(),
+            size_bytes: it.bytes.len(),
+        };
+        let manifest = Self { format: FORMAT, version, files: segments.iter().map(file).collect() };
+        let json = serde_json::to_vec_pretty(&manifest).expect("it is texts and numbers");
+        let segments = segments.into_iter().map(|segment| (segment.name, segment.bytes));
+        segments.chain([(Self::NAME.into(), json.into())]).collect()
+    }
+}

@@ -1,0 +1,6 @@
+//! The index over a real state, without a network.
+
+mod content;
+mod queries;
+mod workloads;
+mod world;
