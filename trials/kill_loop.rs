@@ -14,6 +14,7 @@ use ipfs_kit::cli::output::Format;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::index;
 use crate::kill::Kill;
 use crate::ledger::{Known, Ledger};
 use crate::rest::{LOOK, rest};
@@ -50,6 +51,8 @@ pub struct Plan {
     pub without_syncs_of: Option<String>,
     /// Whether to end without waiting for what lost requests left behind.
     pub brief: bool,
+    /// Whether the index is written meanwhile.
+    pub index: bool,
 }
 
 /// A cluster under trial.
@@ -96,6 +99,8 @@ impl Trial {
         if let Some(folder) = &plan.without_syncs_of {
             cluster.set_variable(FORGETS, folder);
         }
+        // Without its blocks those of the stores are counted exactly.
+        cluster.set("index.flush", if plan.index { "1s" } else { "0s" });
         println!("seed {}, folders in {}", plan.seed, cluster.path().display());
         let mut say = |line: String| println!("{line}");
         let started = cluster.start(&SHAPE, Timing::Brisk, &mut say).await;
@@ -121,6 +126,10 @@ impl Trial {
         let begun = Instant::now();
         self.world.over.store(false, Ordering::Relaxed);
         let at_work: Vec<_> = self.users.drain(..).map(|user| tokio::spawn(user.live())).collect();
+        let (master, rng) =
+            (self.cluster.any_master().map_err(plain)?, Rng::new(self.plan.seed + round, "index"));
+        let librarian =
+            self.plan.index.then(|| tokio::spawn(index::churn(self.world.clone(), master, rng)));
         let mut killed = Vec::new();
         for _ in 0..self.rng.within(KILLS) {
             // Users wait for nodes to come back, and would wait for ever for one that can't start.
@@ -130,6 +139,10 @@ impl Trial {
         self.world.over.store(true, Ordering::Relaxed);
         for user in at_work {
             self.users.push(user.await.context("a user stopped")??);
+        }
+        if let Some(librarian) = librarian {
+            let (done, broken) = librarian.await?;
+            killed.push(format!("index written {done} times, {broken} broken off"));
         }
         let resting = Instant::now();
         let pins = match rest(&self.cluster, REST_WITHIN).await {
@@ -146,6 +159,9 @@ impl Trial {
         let seen =
             verify(&self.cluster, &self.world.ledger, &pins, usize::MAX, &mut self.rng).await;
         let seen = seen.map_err(plain)?;
+        if self.plan.index {
+            index::verify(&self.cluster.any_master().map_err(plain)?).await?;
+        }
         self.bytes += seen.bytes;
         println!(
             "round {round:>3}: {}; {} pins; rest {:.1} s; {}; {:.1} s",

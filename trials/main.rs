@@ -11,6 +11,7 @@ use anyhow::Result;
 use clap::{Parser, Subcommand};
 
 mod content;
+mod index;
 mod kill;
 mod kill_loop;
 mod ledger;
@@ -60,6 +61,9 @@ enum Trial {
         /// Ends without the last rest, in which what lost requests left behind has to go (two minutes)
         #[arg(long)]
         brief: bool,
+        /// Has the index flushed, compacted and rebuilt all the time, and compares it with the pins too
+        #[arg(long)]
+        index: bool,
         /// Tries this binary instead of building one
         #[arg(long, value_name = "FILE")]
         binary: Option<PathBuf>,
@@ -142,7 +146,16 @@ fn run(args: Args) -> Result<bool> {
     // Nodes end with the thread that started them, so the trial itself stays on this one.
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     match args.trial {
-        Trial::KillLoop { rounds, seed, users, power_loss, without_syncs_of, brief, binary } => {
+        Trial::KillLoop {
+            rounds,
+            seed,
+            users,
+            power_loss,
+            without_syncs_of,
+            brief,
+            index,
+            binary,
+        } => {
             let build = if power_loss { Build::PowerLoss } else { Build::Plain };
             let program = program::find(build, binary)?;
             println!("{}, {rounds} rounds of {}", program.display(), build.describe());
@@ -153,6 +166,7 @@ fn run(args: Args) -> Result<bool> {
                 users,
                 without_syncs_of,
                 brief,
+                index,
             }))
         }
         Trial::Soak { minutes, pins, seed, users, binary } => {

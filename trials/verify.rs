@@ -13,6 +13,7 @@ use ipfs_kit_core::ops::{Nothing, PinInfo, StoreFigures, StoreGc, StoreStat, Ver
 use tokio::time::Instant;
 
 use crate::content::Content;
+use crate::index;
 use crate::ledger::Ledger;
 use crate::read::read_file;
 use crate::rest::LOOK;
@@ -109,6 +110,10 @@ async fn check_store(
     loop {
         let wrong = match look_at_store(cluster, at).await {
             Ok((figures, incomplete)) => {
+                let most = match figures.blocks > most && figures.leases == 0 {
+                    true => most + index::blocks_max(&cluster.client(at)?).await?,
+                    false => most,
+                };
                 let Some(wrong) = judge(&figures, &incomplete, held, most) else {
                     seen.blocks += figures.blocks;
                     seen.leases += figures.leases;
