@@ -42,6 +42,6 @@ rm -rf "$wheels" "$env"
 "$env/bin/python" -m pip install --quiet "$wheels"/*.whl -r tests/requirements.txt
 [ -z "$program" ] || export IPFS_KIT_PROGRAM="$program"
 # Away from the sources, so that what is imported is what was installed.
-cp -r tests pyproject.toml README.md "$env/"
+cp -r tests pyproject.toml README.md ../docs/catalogue.md "$env/"
 cd "$env"
 exec bin/python -m pytest -q tests

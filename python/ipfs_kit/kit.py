@@ -14,6 +14,7 @@ from typing import Any
 from . import _native, daemon, names, settings
 from .components import COMPONENTS, Component
 from .errors import IPFSError, Result, of_native
+from .tables import Table, Tables
 
 #: Seconds between two looks for a cluster that is not there yet.
 JOIN_LOOK = 2.0
@@ -116,6 +117,19 @@ class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
             yield iter(download.read, b"")
         except _native.NodeError as error:
             raise of_native(error) from None
+
+    @property
+    def tables(self) -> Tables:
+        """The cluster's tables by name, each a ``pyarrow.Table``."""
+        return Tables(self._table)
+
+    @property
+    def index(self) -> Table:
+        """The metadata index; see :meth:`Table.query`."""
+        return Table(self._table, "content")
+
+    def _table(self, request: str) -> bytes:
+        return self._with_node(lambda node: node.table(request))
 
     def _with_node(self, work: Callable[[_native.Node], Any]) -> Any:
         if self._is_closed:

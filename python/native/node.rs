@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::{Client, Error, Target};
-use ipfs_kit_core::ops::{AddOptions, ByteRange};
+use ipfs_kit_core::ops::{AddOptions, ByteRange, TableFormat, TablePageRequest};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
@@ -112,6 +112,16 @@ impl Node {
         let client = self.client()?;
         let range = ByteRange { offset, length };
         wait(py, async { client.cat(path, range).await }).map(Download::new)
+    }
+
+    /// A table as an Arrow IPC stream.
+    fn table<'py>(&self, py: Python<'py>, request: &str) -> PyResult<Bound<'py, PyBytes>> {
+        let TablePageRequest { table, query } =
+            serde_json::from_str(request).map_err(|error| no_request(&error))?;
+        let client = self.client()?;
+        let read =
+            async { collect(client.table(table, &query, TableFormat::Arrow).await?, None).await };
+        Ok(PyBytes::new(py, &wait(py, read)?))
     }
 
     /// Keeps a node running that ends when nobody uses it.
