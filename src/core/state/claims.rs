@@ -46,8 +46,8 @@ pub(crate) struct Claims {
     /// The highest number that was given out.
     pub(super) last: ClaimId,
     pub(super) roots: BTreeMap<Slot, Claimed>,
-    /// Derived: when claims of roots with several end.
-    pub(super) ends: BTreeSet<(u64, Slot, ClaimId)>,
+    /// Derived: when claims of roots with several end. Not by the pins' numbers, which differ from master to master.
+    pub(super) ends: BTreeSet<(u64, Cid, ClaimId)>,
     /// Derived: bytes of the texts of roots with several.
     pub(super) text_bytes: usize,
     /// Derived: what the users of leechers claim.
@@ -86,13 +86,14 @@ impl Claims {
         }
     }
 
-    /// Notes what was saved of a root, and how many bytes that has.
-    pub(super) fn restore(&mut self, slot: Slot, claimed: Claimed, size_bytes: Option<u64>) {
+    /// Notes what was saved of a root.
+    pub(super) fn restore(&mut self, slot: Slot, claimed: Claimed, spec: &PinSpec) {
+        let size_bytes = spec.size_bytes;
         match &claimed {
             Claimed::Once { owner, .. } => self.count(*owner, size_bytes),
             Claimed::Often(claims) => {
                 for claim in claims {
-                    self.index(slot, claim);
+                    self.index(&spec.cid, claim);
                     self.count(claim.owner, size_bytes);
                 }
             }
@@ -101,16 +102,16 @@ impl Claims {
     }
 
     /// A claim of a root with several came.
-    fn index(&mut self, slot: Slot, claim: &Claim) {
+    fn index(&mut self, root: &Cid, claim: &Claim) {
         self.text_bytes += claim.text_len();
-        self.ends.extend(claim.expires_ms.map(|at_ms| (at_ms, slot, claim.id)));
+        self.ends.extend(claim.expires_ms.map(|at_ms| (at_ms, root.clone(), claim.id)));
     }
 
     /// It went.
-    fn unindex(&mut self, slot: Slot, claim: &Claim) {
+    fn unindex(&mut self, root: &Cid, claim: &Claim) {
         self.text_bytes -= claim.text_len();
         if let Some(at_ms) = claim.expires_ms {
-            self.ends.remove(&(at_ms, slot, claim.id));
+            self.ends.remove(&(at_ms, root.clone(), claim.id));
         }
     }
 
@@ -212,8 +213,8 @@ impl ClusterState {
             let old = &claims[place];
             let new = Claim::of(spec, &wanted.constraint, owner, old.id, old.created_ms);
             if !was_one {
-                self.claims.unindex(root.slot, old);
-                self.claims.index(root.slot, &new);
+                self.claims.unindex(&root.pin.spec.cid, old);
+                self.claims.index(&root.pin.spec.cid, &new);
             }
             claims[place] = new;
         } else {
@@ -227,7 +228,7 @@ impl ClusterState {
             self.claims.count(owner, root.pin.spec.size_bytes);
             let news = if was_one { &claims[..] } else { &claims[claims.len() - 1..] };
             for claim in news {
-                self.claims.index(root.slot, claim);
+                self.claims.index(&root.pin.spec.cid, claim);
             }
         }
         let mut known = root.pin.spec.clone();
@@ -293,7 +294,7 @@ impl ClusterState {
             // What the pin of a root with one claim tells of is noted there.
             let gone = if left.len() == 1 { &left[..] } else { &[] };
             for claim in ended.iter().chain(gone) {
-                self.claims.unindex(root.slot, claim);
+                self.claims.unindex(&root.pin.spec.cid, claim);
             }
         }
         for claim in &ended {
@@ -384,7 +385,7 @@ impl ClusterState {
         let owner = Owner::Node(node);
         let Some((root, before)) = self.open(cid) else { return };
         if before.len() > 1 {
-            before.iter().for_each(|claim| self.claims.unindex(root.slot, claim));
+            before.iter().for_each(|claim| self.claims.unindex(&root.pin.spec.cid, claim));
         }
         let (adopted, mut claims): (Vec<_>, Vec<_>) =
             before.into_iter().partition(|claim| claim.owner == owner);
@@ -412,7 +413,7 @@ impl ClusterState {
         }
         claims.sort_by_key(|claim| claim.id);
         if claims.len() > 1 {
-            claims.iter().for_each(|claim| self.claims.index(root.slot, claim));
+            claims.iter().for_each(|claim| self.claims.index(&root.pin.spec.cid, claim));
         }
         let known = root.pin.spec.clone();
         self.settle(root, claims, &known, &[], out);
@@ -464,7 +465,7 @@ impl ClusterState {
                     ));
                 }
             }
-            noted.restore(*slot, claimed.clone(), pin.spec.size_bytes);
+            noted.restore(*slot, claimed.clone(), &pin.spec);
         }
         let derived =
             |claims: &Claims| (claims.ends.clone(), claims.text_bytes, claims.usage.clone());
@@ -485,7 +486,7 @@ impl ClusterState {
     pub(super) fn first_ended(&self) -> Option<Cid> {
         let due = |at_ms: u64| at_ms <= self.clock_ms;
         let claim = self.claims.ends.first().filter(|(at_ms, ..)| due(*at_ms));
-        let claimed = claim.and_then(|(_, slot, _)| self.pins.at(*slot)).map(SharedPin::cid);
+        let claimed = claim.map(|(_, cid, _)| cid.clone());
         let pin = || self.expiries.first().filter(|(at_ms, _)| due(*at_ms));
         claimed.or_else(|| pin().map(|(_, cid)| cid.clone()))
     }

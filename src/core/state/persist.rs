@@ -321,7 +321,7 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
             state.claims.last = last;
             for (cid, claimed) in roots {
                 if let Some((slot, pin)) = state.pin_at(&cid) {
-                    state.claims.restore(slot, claimed, pin.spec.size_bytes);
+                    state.claims.restore(slot, claimed, &pin.spec);
                     state.touch(slot, &cid, Some(&pin), Some(&pin));
                 }
             }

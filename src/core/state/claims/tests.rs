@@ -399,3 +399,17 @@ fn a_member_that_leaves_becomes_the_only_source_of_nothing() {
         assert_eq!(refused, [false, true, true]);
     }
 }
+
+#[test]
+fn a_restarted_master_ends_the_same_claims_when_more_are_due_than_one_command_takes() {
+    let mut world = World::with_workers(1);
+    for n in 0..limits::PAGE_MAX as u64 + 50 {
+        claim(&mut world, Owner::Cluster, pin_spec(n, 1, 1));
+        claim(&mut world, LEECHER, PinSpec { expires_ms: Some(5), ..pin_spec(n, 2, 2) });
+    }
+    let mut restarted = world.clone();
+    restarted.state = ClusterState::from_bytes(&world.state.to_bytes()).unwrap();
+    world.run_at(5, Op::Expire);
+    restarted.run_at(5, Op::Expire);
+    assert_eq!(restarted.state.hash(), world.state.hash());
+}
