@@ -158,6 +158,7 @@ impl Operations {
             let changed = tokio::select! {
                 biased;
                 index = news.change() => self.pin_here(&request.cid, index),
+                applied = self.more_copies_here(&pin) => Some(applied),
                 () = tokio::time::sleep_until(look) => None,
                 () = hurry => None,
             };
@@ -179,6 +180,17 @@ impl Operations {
         consensus
             .state
             .read(|state| (state.index() >= index).then(|| pin_of(state, &away, cid)).flatten())
+    }
+
+    /// Ends when this master's state has a copy more. During a bulk its view, and so the news, lags far behind that.
+    async fn more_copies_here(&self, known: &PinInfo) -> PinInfo {
+        let Some(consensus) = self.parts.consensus() else { return std::future::pending().await };
+        // A state from before a copy failed has one more, too.
+        let has_failed =
+            known.replicas.iter().any(|it| matches!(it.state, ReplicaState::Failed { .. }));
+        let has_more = |pin: &PinInfo| !has_failed && pin.durable_copies() > known.durable_copies();
+        tokio::time::sleep(HURRY_AFTER).await;
+        consensus.until(|| self.pin_here(&known.cid, known.revision).filter(has_more)).await
     }
 
     /// Tells holders that have no copy yet that a user of this node waits for it, each of them once.

@@ -93,6 +93,8 @@ struct Entry {
     due_ms: Option<u64>,
     /// Whether it is to be looked at now.
     is_dirty: bool,
+    /// Somebody has waited for it: it is looked at before all others.
+    is_awaited: bool,
 }
 
 impl Entry {
@@ -107,12 +109,16 @@ impl Entry {
             report_ms: 0,
             due_ms: None,
             is_dirty: false,
+            is_awaited: false,
         }
     }
 
     /// Has it looked at soon.
     fn touch(&mut self, cid: &Cid, dirty: &mut VecDeque<Cid>) {
-        if !std::mem::replace(&mut self.is_dirty, true) {
+        let was_dirty = std::mem::replace(&mut self.is_dirty, true);
+        if !was_dirty && self.is_awaited {
+            dirty.push_front(cid.clone());
+        } else if !was_dirty {
             dirty.push_back(cid.clone());
         }
     }

@@ -8,6 +8,7 @@ use rand_chacha::rand_core::RngCore;
 
 use super::{Came, Config, Desire, Entry, FailureClass, Held, Input, Local, PinTracker, Want};
 use crate::id::{Cid, NodeId};
+use crate::pin::ReplicaState;
 
 impl PinTracker {
     pub(super) fn take(&mut self, now_ms: u64, input: Input) {
@@ -99,14 +100,9 @@ impl PinTracker {
         entry.touch(&cid, &mut self.dirty);
     }
 
-    /// Whether a root waits for its first try, so that it matters whether somebody waits for it.
+    /// Whether a root is at its first try, so that it matters whether somebody waits for it.
     pub fn may_hurry(&self, cid: &Cid) -> bool {
-        let waits = |local: &Local| match local {
-            Local::Queued(place) => place.may_hurry(),
-            Local::Together { .. } => true,
-            _ => false,
-        };
-        self.entries.get(cid).is_some_and(|entry| entry.failures == 0 && waits(&entry.local))
+        self.entries.get(cid).is_some_and(|entry| entry.failures == 0)
     }
 
     /// Whether a root is asked for or held here: whatever happens to another is none of its business.
@@ -126,7 +122,16 @@ impl PinTracker {
         let Some(entry) = self.entries.get_mut(cid).filter(|entry| entry.failures == 0) else {
             return;
         };
+        if !std::mem::replace(&mut entry.is_awaited, true) && entry.is_dirty {
+            self.dirty.push_front(cid.clone());
+        }
+        let is_due =
+            matches!(&entry.want, Want::Held(desire) if desire.committed == ReplicaState::Assigned);
         match &mut entry.local {
+            // It has come with a bulk, and was not looked at yet.
+            Local::Absent | Local::Undone if is_due && self.restored => {
+                entry.local = Local::Queued(self.queues.enqueue_awaited(cid, by));
+            }
             Local::Queued(place) => self.queues.prefer(cid, place, by),
             // Some of those that it is fetched with may take long.
             Local::Together { .. } => {

@@ -441,3 +441,16 @@ fn a_few_that_come_behind_very_many_do_not_wait_for_all_of_them() {
     assert!(few.iter().all(|n| order.contains(&cid(*n))), "{order:?}");
     assert!((0..3).all(|n| order.contains(&cid(n))), "and the first ones go on: {order:?}");
 }
+
+#[test]
+fn what_somebody_waits_for_passes_a_bulk_that_was_not_even_looked_at() {
+    let mut node = Node::new(Config::default());
+    let desires = (0..5_000).map(|n| desire(n, 10)).collect();
+    node.tracker.step(0, [Input::View { index: 10, desires }], &mut Vec::new());
+    let (cid, by) = (cid(4_999), NodeId(7));
+    let effects = node.step(Input::Awaited { cid: cid.clone(), by });
+    assert_eq!(started(&effects), std::slice::from_ref(&cid));
+    let effects =
+        node.step(Input::FetchDone { cid: cid.clone(), attempt: Node::attempt(&effects) });
+    assert!(effects.contains(&Effect::Record(Held { cid, granted: 10 })));
+}
