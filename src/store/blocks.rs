@@ -242,6 +242,14 @@ pub struct Stat {
     pub damaged: usize,
 }
 
+/// Has files on the store's file system that are worth less than blocks, as a cache does.
+pub trait GivesWay: Send + Sync + std::fmt::Debug {
+    /// What it could give back.
+    fn held_bytes(&self) -> u64;
+    /// Deletes files until [`BlockStore::headroom_bytes`] are free, or it has none. It must not call the store.
+    fn give_way(&self);
+}
+
 /// The store; clones are handles to the same one, all methods may be called from many threads.
 #[derive(Debug, Clone)]
 pub struct BlockStore {
@@ -271,6 +279,7 @@ struct Inner {
     /// Why blocks wait in memory for the disk.
     trouble: Mutex<Option<String>>,
     leases: Mutex<Leases>,
+    neighbour: OnceLock<Arc<dyn GivesWay>>,
 }
 
 impl BlockStore {
@@ -289,6 +298,17 @@ impl BlockStore {
             inner.behind.get_or_init(|| behind);
         }
         Ok((Self { inner }, report))
+    }
+
+    /// Has `neighbour` give way whenever the store is about to take room on the disk. Only the first call counts.
+    pub fn go_before(&self, neighbour: Arc<dyn GivesWay>) {
+        self.inner.neighbour.get_or_init(|| neighbour);
+    }
+
+    /// What others have to leave free on the file system: the reserve, the next segment, and as much again for logs.
+    #[must_use]
+    pub fn headroom_bytes(&self) -> u64 {
+        self.inner.options.reserve_bytes.saturating_add(2 * self.inner.options.segment_bytes)
     }
 
     /// Verifies and puts blocks; those that are there already are skipped. Readable on return,
@@ -433,7 +453,9 @@ impl BlockStore {
     /// The disk's, when its room can't be measured.
     pub fn stat(&self) -> Result<Stat, DiskError> {
         let disk_free_bytes = self.inner.disk.space()?.free_bytes;
-        let unreserved = disk_free_bytes.saturating_sub(self.inner.options.reserve_bytes);
+        let lent = self.inner.neighbour.get().map_or(0, |neighbour| neighbour.held_bytes());
+        let unreserved =
+            disk_free_bytes.saturating_add(lent).saturating_sub(self.inner.options.reserve_bytes);
         let catalog = read(&self.inner.catalog);
         let max_bytes = self.inner.options.max_bytes;
         let bound_free = max_bytes.map_or(u64::MAX, |max| max.saturating_sub(catalog.used_bytes));

@@ -4,6 +4,7 @@
 //! files, so the same store runs over real files and over a simulated disk that tears its writes.
 
 pub mod blocks;
+pub mod cached;
 pub mod checkpoint;
 pub mod disk;
 pub mod files;

@@ -94,6 +94,7 @@ impl Inner {
             poisoned: OnceLock::new(),
             trouble: Mutex::new(None),
             leases: Mutex::new(leases),
+            neighbour: OnceLock::new(),
         };
         let (inner, report) = inner.load()?;
         Ok((inner, OpenReport { leases_cut, ..report }))

@@ -166,13 +166,21 @@ impl Inner {
         if reserve == 0 || (segment == frame.segment && end <= allocated) {
             return Ok(());
         }
-        let free = self.disk.space()?.free_bytes;
+        let free = self.claim_room()?;
         // Two frames may wait in memory for their write.
         let wanted = more.saturating_add(2 * self.options.frame_bytes as u64);
         match free < reserve.saturating_add(wanted) {
             true => Err(PutError::Reserved { free, reserve, wanted }),
             false => Ok(()),
         }
+    }
+
+    /// What is free on the file system once the neighbour has given way.
+    fn claim_room(&self) -> Result<u64, DiskError> {
+        if let Some(neighbour) = self.neighbour.get() {
+            neighbour.give_way();
+        }
+        Ok(self.disk.space()?.free_bytes)
     }
 
     /// Whether `more` bytes, framed, keep within the bound.
@@ -282,7 +290,7 @@ impl Inner {
     fn create_segment(&self, frame: &Frame) -> Result<OpenSegment, DiskError> {
         let path = self.segment_path(frame.segment);
         let used = read(&self.catalog).used_bytes;
-        let spare = self.disk.space()?.free_bytes.saturating_sub(self.options.reserve_bytes);
+        let spare = self.claim_room()?.saturating_sub(self.options.reserve_bytes);
         let room = self.max_bytes().saturating_sub(used).min(self.options.segment_bytes).min(spare);
         let capacity = room.max(frame.buffer.len() as u64).next_multiple_of(ALIGN_BYTES as u64);
         let file = self.disk.open(&path, Open::Create, Io::Direct)?;
