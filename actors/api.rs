@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 pub use ipfs_kit_content::unixfs::{Attributes, Mtime};
+use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 pub use ipfs_kit_core::ops::{
@@ -16,6 +17,8 @@ pub use ipfs_kit_core::ops::{
 use ipfs_kit_core::ops::{ContentInfo, Operation, TableFormat, TablePageRequest};
 pub use ipfs_kit_core::proto::OperationFailure as Failure;
 use tokio::sync::mpsc;
+
+use crate::shared::Shared;
 
 mod dag;
 
@@ -87,6 +90,8 @@ pub struct OpenFile {
     pub size_bytes: u64,
     /// The bytes of the range, verified.
     pub bytes: BoxStream<'static, Result<Bytes, Failure>>,
+    /// The blocks that it has touched so far.
+    pub figures: Shared<ReadFigures>,
 }
 
 /// What a walk comes to.

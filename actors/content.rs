@@ -1,5 +1,6 @@
 //! Blocks: [`store`] keeps them in order, [`ipfs`] imports, finds and serves them, [`transfer`] brings whole DAGs from
-//! members, [`gateways`] from elsewhere, [`cache`] keeps what was fetched. Whoever lacks blocks asks [`members`] for them.
+//! members, [`gateways`] from elsewhere, [`tiers`] keep what was fetched, tended by [`cache`].
+//! Whoever lacks blocks asks [`members`] for them.
 
 pub mod cache;
 pub mod fetched;
@@ -11,4 +12,5 @@ pub mod leases;
 pub mod members;
 pub mod pace;
 pub mod store;
+pub mod tiers;
 pub mod transfer;

@@ -8,8 +8,9 @@ use ipfs_kit_content::hash::KNOWN;
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::name;
 use ipfs_kit_content::read::{ReadError, Resolved, Resolver};
+use ipfs_kit_core::cache::guess::{Folder, Part, Read};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::id::{Cid, NodeId, ParsedCid};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
     self, CidRequest, ContentInfo, Handles, LsPage, LsRequest, PathRequest, PinInfo,
@@ -20,8 +21,11 @@ use tokio::time::Instant;
 use super::{Asker, Operations, failure};
 use ipfs_kit_actors::api::{ByteRange, Failure, OpenFile, Walked};
 use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::cache::Opened;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, Error, FileReader};
+use ipfs_kit_actors::content::tiers::Purpose;
+use ipfs_kit_actors::shared::Shared;
 
 mod listing;
 mod size;
@@ -68,7 +72,14 @@ impl Operations {
 
     /// Opens a file for reading.
     pub async fn open_file(&self, path: &str, range: ByteRange) -> Result<OpenFile, Failure> {
-        let (blocks, resolved) = self.resolve(path).await?;
+        let (root, rest) = split_path(path)?;
+        let (begun, figures) = (Instant::now(), Shared::default());
+        let purpose = Purpose::Read(figures.clone());
+        let blocks = Blocks { purpose, ..self.blocks_of(root.clone()).await };
+        let mut last = None;
+        let resolved =
+            follow(&blocks, &root, rest, |cid, block| last = Some((cid, block.clone()))).await?;
+        blocks.tiers.stalled(begun.elapsed(), &blocks.purpose);
         if resolved.kind != EntryKind::File {
             let kind = kind_name(resolved.kind);
             return Err(failure(Code::NotAFile, format!("{path} is a {kind}, not a file"))
@@ -77,7 +88,20 @@ impl Operations {
         let size_bytes = resolved.size_bytes;
         let start = range.offset.min(size_bytes);
         let end = range.length.map_or(size_bytes, |length| start.saturating_add(length));
-        let reader = FileReader::new(resolved.cid, start..end.min(size_bytes), blocks);
+        let range = start..end.min(size_bytes);
+        if !self.parts.blocks.has(resolved.cid) {
+            let part = Part { file: resolved.cid.into(), range: range.clone() };
+            let read = Read { part, size_bytes, folder: folder_of(root, rest) };
+            if let Err(reason) =
+                self.parts.cache.tell(Opened { read, sources: blocks.sources.clone() })
+            {
+                tracing::debug!(%reason, "nothing is prefetched after this read");
+            }
+        }
+        let mut reader = FileReader::new(resolved.cid, range, blocks);
+        if let Some((cid, block)) = last {
+            reader.offer_root(cid, block).map_err(|error| read_failure(&error))?;
+        }
         let bytes = stream::unfold(Some(reader), |reader| async move {
             let mut reader = reader?;
             match reader.next().await {
@@ -86,7 +110,7 @@ impl Operations {
                 Err(error) => Some((Err(read_failure(&error)), None)),
             }
         });
-        Ok(OpenFile { cid: Cid::from(&resolved.cid), size_bytes, bytes: bytes.boxed() })
+        Ok(OpenFile { cid: Cid::from(&resolved.cid), size_bytes, bytes: bytes.boxed(), figures })
     }
 
     /// Every entry at and below a path, depth first.
@@ -101,21 +125,17 @@ impl Operations {
 
     async fn resolve(&self, path: &str) -> Result<(Blocks, Resolved), Failure> {
         let (root, rest) = split_path(path)?;
-        let cid = root.to_cid();
-        let blocks = self.blocks_of(root).await;
-        let mut resolver =
-            Resolver::new(cid, rest).map_err(|error| read_failure(&Error::Content(error)))?;
-        let resolved = blocks.next(&mut resolver).await.map_err(|error| read_failure(&error))?;
-        resolved
-            .map(|resolved| (blocks, resolved))
-            .ok_or_else(|| failure(Code::NotFound, format!("{path} leads nowhere")))
+        let blocks = self.blocks_of(root.clone()).await;
+        let resolved = follow(&blocks, &root, rest, |_, _| {}).await?;
+        Ok((blocks, resolved))
     }
 
     /// Where the blocks below a root come from.
     pub(super) async fn blocks_of(&self, root: Cid) -> Blocks {
         let here = self.parts.blocks.has(root.to_cid());
         let sources = if here { Vec::new() } else { self.sources(root).await };
-        Blocks { ipfs: self.parts.ipfs.clone(), sources }
+        let (ipfs, tiers) = (self.parts.ipfs.clone(), self.parts.tiers.clone());
+        Blocks { ipfs, sources, tiers, purpose: Purpose::Read(Shared::default()) }
     }
 
     /// Whom to ask for what is below a root. What was just read from is asked again: the files of a
@@ -183,6 +203,27 @@ pub(super) fn split_path(path: &str) -> Result<(Cid, &str), Failure> {
         failure(Code::Usage, error.to_string()).hint("a path is CID or CID/name/…")
     })?;
     Ok((root, rest))
+}
+
+/// What the names below a root lead to, with a look at every block on the way.
+async fn follow(
+    blocks: &Blocks,
+    root: &Cid,
+    names: &str,
+    see: impl FnMut(ParsedCid, &Bytes),
+) -> Result<Resolved, Failure> {
+    let mut resolver =
+        Resolver::new(root.to_cid(), names).map_err(|error| read_failure(&error.into()))?;
+    let resolved = blocks.next_seeing(&mut resolver, see).await;
+    let resolved = resolved.map_err(|error| read_failure(&error))?;
+    resolved.ok_or_else(|| failure(Code::NotFound, format!("{root}/{names} leads nowhere")))
+}
+
+/// The folder in which the names below a root end, if there are any.
+fn folder_of(root: Cid, names: &str) -> Option<Folder> {
+    let names = names.trim_matches('/');
+    let path = names.rsplit_once('/').map_or("", |(above, _)| above);
+    (!names.is_empty()).then(|| Folder { root, path: path.to_owned() })
 }
 
 fn holders_of(pin: &PinInfo) -> Vec<NodeId> {

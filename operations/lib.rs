@@ -27,6 +27,7 @@ mod askers;
 mod backup;
 mod blocks;
 mod bringing;
+mod cache;
 mod cars;
 mod committed;
 mod content;

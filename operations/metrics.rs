@@ -79,6 +79,7 @@ impl Handles<ops::Metrics, Asker> for Operations {
                 scrub_percent: scrub.map(|scrub| scrub.percent),
                 scrub_finished_ms: scrub.and_then(|scrub| scrub.finished_ms),
             },
+            cache: parts.tiers.figures(),
             cluster,
             parts: parts_of(&tree),
             dead_letters: tree.dead_letters,

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use ipfs_kit_actors::cluster::monitoring::Expelled;
 use ipfs_kit_actors::content::gateways::Gateways;
+use ipfs_kit_actors::content::tiers::Bounds;
 use ipfs_kit_actors::node as actors_node;
 use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::node::membership;
@@ -346,7 +347,7 @@ impl Cluster {
             replication: self.profile.replication,
             replicas_min: 1,
             replicas_max: 2,
-            cache_bytes_max: 1 << 20,
+            cache: Bounds { memory_bytes: 1 << 20, disk_bytes: 2 << 20, prefetch_bytes: 4 << 20 },
             storage_bytes_max: 1 << 30,
             storage_reserve_bytes: 0,
             scrub_ms: 60_000,

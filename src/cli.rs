@@ -28,6 +28,7 @@ mod add;
 mod api;
 pub mod args;
 mod block;
+mod cache;
 mod call;
 pub mod client;
 mod cluster;
@@ -175,6 +176,7 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Dag(command) => dag::run(session, command).await,
         ClientCommand::Block(command) => block::run(session, command).await,
         ClientCommand::Store(command) => block::store(session, command).await,
+        ClientCommand::Cache(command) => cache::run(session, command).await,
         ClientCommand::Pin(command) => pin::run(session, command).await,
         ClientCommand::Node(command) => cluster::members(session, command).await,
         ClientCommand::Cluster(command) => cluster::run(session, command).await,

@@ -78,7 +78,7 @@ pub struct Settings {
     pub gateways: Vec<GatewayUrl>,
     /// What tasks may use here.
     pub tasks: TaskSettings,
-    /// Memory cache of blocks.
+    /// The cache of blocks.
     pub cache: CacheSettings,
     /// How files become blocks.
     pub import: ImportSettings,
@@ -212,13 +212,19 @@ pub struct PinSettings {
     pub masters_hold: HoldChoice,
 }
 
-/// The memory cache of blocks.
+/// The cache of blocks.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CacheSettings {
-    /// Most bytes; 0 switches it off.
+    /// Most bytes in memory; 0 switches that tier off.
     #[serde(rename = "max", with = "quantity::size")]
     pub max_bytes: u64,
+    /// Most bytes on disk; 0 switches that tier off.
+    #[serde(rename = "disk_max", with = "quantity::size")]
+    pub disk_max_bytes: u64,
+    /// Most bytes that are prefetched and not read yet; 0 switches prefetching off.
+    #[serde(rename = "prefetch", with = "quantity::size")]
+    pub prefetch_bytes: u64,
 }
 
 /// How files become blocks.

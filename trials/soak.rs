@@ -77,7 +77,9 @@ pub async fn run(plan: Plan) -> Result<bool> {
 
 async fn soak(plan: &Plan, cluster: &mut LocalCluster) -> Result<bool> {
     // A cache that is still filling would be taken for a leak.
-    cluster.set("cache.max", CACHE);
+    for key in ["cache.max", "cache.disk_max", "cache.prefetch"] {
+        cluster.set(key, CACHE);
+    }
     cluster.start(&SHAPE, Timing::Relaxed, &mut |line| println!("{line}")).await.map_err(plain)?;
     let ledger = Arc::new(Ledger::default());
     fill(plan, cluster, &ledger).await?;

@@ -1,6 +1,7 @@
 //! IpfsActor: the embedded IPFS node. It imports, gives blocks to members and to readers, and finds
 //! blocks that are not here.
 
+use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{Actor, Handler, Message};
@@ -8,11 +9,10 @@ use ipfs_kit_store::blocks::BlockStore;
 use tokio::sync::mpsc;
 
 use crate::api::{AddEvent, ImportError, ImportSource};
-use crate::content::cache::CacheActor;
-use crate::content::gateways::Gateways;
-use crate::content::members::Members;
+use crate::content::tiers::Tiers;
+use crate::content::tiers::sources::Source;
 use crate::ports::{Executor, WorkLane, work};
-use crate::supervision::{ActorRef, Answer, Ctx, supervised};
+use crate::supervision::{Answer, Ctx, supervised};
 
 mod find;
 mod import;
@@ -30,12 +30,10 @@ pub struct Deps {
     pub blocks: BlockStore,
     /// Runs the blocking parts.
     pub executor: Arc<dyn Executor>,
-    /// The memory cache of blocks that are not stored here.
-    pub cache: ActorRef<CacheActor>,
-    /// Other members; `None` without a cluster.
-    pub members: Option<Members>,
-    /// Who is asked for what no member has.
-    pub gateways: Gateways,
+    /// The cache of blocks that are not stored here.
+    pub tiers: Arc<Tiers>,
+    /// Where such blocks are looked for, nearest first.
+    pub sources: Rc<[Box<dyn Source>]>,
 }
 
 /// See the module.

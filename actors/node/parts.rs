@@ -24,12 +24,14 @@ use crate::cluster::outlook::Session;
 use crate::cluster::request_ids::RequestIds;
 use crate::cluster::rpc::Rpc;
 use crate::consensus::ConsensusHandle;
+use crate::content::cache::CacheActor;
 use crate::content::gateways::Gateways;
 use crate::content::guard::Guards;
 use crate::content::holdings::Holdings;
 use crate::content::ipfs::IpfsActor;
 use crate::content::leases::Flights;
 use crate::content::store::StoreActor;
+use crate::content::tiers::Tiers;
 use crate::index::IndexActor;
 use crate::index::shards::Shards;
 use crate::pins::auditor::Auditor;
@@ -61,6 +63,10 @@ pub struct Parts {
     pub guards: Guards,
     /// The embedded IPFS node.
     pub ipfs: ActorRef<IpfsActor>,
+    /// The cache of blocks that are not stored here.
+    pub tiers: Arc<Tiers>,
+    /// Prefetches into it.
+    pub cache: ActorRef<CacheActor>,
     /// Who is asked for what no member has.
     pub gateways: Gateways,
     /// How the node joins a cluster while it runs, if it is alone.

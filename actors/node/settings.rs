@@ -6,6 +6,8 @@ use ipfs_kit_core::member::{Member, MemberSpec, Role};
 use ipfs_kit_core::setting::config::{self, Key};
 use serde::{Deserialize, Serialize};
 
+use crate::content::tiers::Bounds;
+
 /// Everything a node is told.
 #[derive(Clone, Debug)]
 pub struct NodeSettings {
@@ -27,8 +29,8 @@ pub struct NodeSettings {
     pub replicas_min: u16,
     /// Copies aimed at by a pin that does not say.
     pub replicas_max: u16,
-    /// Bytes of the memory cache of blocks.
-    pub cache_bytes_max: u64,
+    /// What the cache may take.
+    pub cache: Bounds,
     /// Bytes of the block store.
     pub storage_bytes_max: u64,
     /// Bytes of the file system that new blocks leave free.

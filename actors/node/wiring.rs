@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_core::cache::Stats;
 use tokio::time::Instant;
 
 use crate::content::cache;
@@ -11,6 +10,7 @@ use crate::content::ipfs::{self, IpfsActor};
 use crate::content::leases::Flights;
 use crate::content::leases::LeaseJudge;
 use crate::content::store::{self, StoreActor};
+use crate::content::tiers::{Tiers, sources};
 use crate::index::shards::Shards;
 use crate::node::ended::{End, Ended};
 use crate::node::farewell::Farewell;
@@ -57,8 +57,8 @@ pub(super) fn wire(
     };
     let flights = Flights::default();
     let guards = stores.guards.clone();
-    let cache_deps =
-        cache::Deps { max_bytes: settings.cache_bytes_max, stats: Shared::new(Stats::default()) };
+    let cache_deps = open_cache(settings, &world, &stores, &refs);
+    let tiers = Arc::clone(&cache_deps.tiers);
     let role = Shared::new(first_role(settings, &stores));
     let view = stores.view.clone().map(Shared::new);
     let mut part = match (&settings.membership, &view, &world.network) {
@@ -85,6 +85,8 @@ pub(super) fn wire(
         flights: flights.clone(),
         guards: guards.clone(),
         ipfs: refs.ipfs.clone(),
+        tiers: Arc::clone(&tiers),
+        cache: refs.cache.clone(),
         gateways: world.gateways.clone(),
         entrance: world.entrance.clone(),
         jobs: Arc::clone(&world.jobs),
@@ -127,12 +129,14 @@ pub(super) fn wire(
         disk_failed: Arc::new(move |cause| end(Ended::DiskFailed { cause })),
         damaged: on_damaged(&refs),
     };
+    let members = part.as_ref().map(|part| part.members.clone());
+    let sources =
+        sources::all(&tiers, Arc::clone(&world.executor), members, world.gateways.clone());
     let ipfs_deps = ipfs::Deps {
         blocks: stores.blocks,
         executor: Arc::clone(&world.executor),
-        cache: refs.cache.clone(),
-        members: part.as_ref().map(|part| part.members.clone()),
-        gateways: world.gateways.clone(),
+        sources: sources.into(),
+        tiers,
     };
     let control = SupervisorRef::vacant();
     let mut root = SupervisorSpec::new("node", Strategy::RestForOne)
@@ -171,4 +175,20 @@ pub(super) fn wire(
         leaving: part.monitoring.leaving,
     });
     Ok(Wired { spec: root, service, judge_lease, farewell })
+}
+
+fn open_cache(settings: &NodeSettings, world: &World, stores: &Stores, refs: &Refs) -> cache::Deps {
+    let actor = refs.cache.clone();
+    let wake = Box::new(move || {
+        if let Err(reason) = actor.tell(cache::WriteCache) {
+            tracing::debug!(%reason, "blocks wait for the cache's next look at its disk");
+        }
+    });
+    let (blocks, wall_ms) = (stores.blocks.clone(), world.clock.wall_ms());
+    cache::Deps {
+        tiers: Arc::new(Tiers::open(&stores.disk, blocks, settings.cache, wall_ms, wake)),
+        ipfs: refs.ipfs.clone(),
+        executor: Arc::clone(&world.executor),
+        prefetch_bytes: settings.cache.prefetch_bytes,
+    }
 }

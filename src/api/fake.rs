@@ -232,7 +232,12 @@ impl Node for Shared {
                 chunks.push(Err(failure(Code::NotFound)));
             }
             let size_bytes = bytes.len() as u64;
-            Ok(OpenFile { cid: cid(&path), size_bytes, bytes: stream::iter(chunks).boxed() })
+            Ok(OpenFile {
+                cid: cid(&path),
+                size_bytes,
+                bytes: stream::iter(chunks).boxed(),
+                figures: Default::default(),
+            })
         }
         .boxed()
     }

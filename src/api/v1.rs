@@ -43,6 +43,7 @@ impl Api for V1 {
             .route("/operations", get(operations))
             .route("/call/{operation}", post(call))
             .route("/failures/{request}", get(failure_of))
+            .route("/reads/{request}", get(figures_of))
             .route("/handover", post(handover))
             .route("/hold", get(hold))
             .route("/tokens/{purpose}", post(rotate))
@@ -146,6 +147,15 @@ async fn failure_of(State(api): State<V1>, Path(request): Path<String>) -> Answe
         Failure::new(Code::NotFound, "no failure of such a request is remembered")
     })?;
     Ok(json_response(StatusCode::OK, &failure))
+}
+
+/// The blocks that a `cat` has touched, for the client that asked for them to be counted.
+async fn figures_of(State(api): State<V1>, Path(request): Path<String>) -> Answer {
+    let figures = api
+        .reads
+        .find(&request)
+        .ok_or_else(|| Failure::new(Code::NotFound, "no figures of such a read are remembered"))?;
+    Ok(json_response(StatusCode::OK, &figures.read(|figures| *figures)))
 }
 
 async fn nothing_there(request: Request) -> Refused {

@@ -3,6 +3,7 @@
 use clap::{Arg, CommandFactory, Parser, Subcommand};
 
 mod api;
+mod cache;
 mod cluster;
 mod configuration;
 mod dag;
@@ -19,6 +20,7 @@ mod tasks;
 mod values;
 
 pub use api::{ApiCommand, ApiTokenCommand, CallArgs};
+pub use cache::{CacheCommand, TierArg};
 pub use cluster::{ClusterCommand, LimitsCommand, MemberCommand, TokenCommand};
 pub use configuration::ClusterConfigCommand;
 pub use dag::{
@@ -93,6 +95,9 @@ pub enum ClientCommand {
     /// Inspect, verify and clean up the node's block store
     #[command(subcommand)]
     Store(StoreCommand),
+    /// Inspect, fill and empty the node's cache
+    #[command(subcommand)]
+    Cache(CacheCommand),
     /// Manage pins
     #[command(subcommand)]
     Pin(PinCommand),

@@ -11,12 +11,13 @@ use ipfs_kit_client::unpack::Unpacked;
 use ipfs_kit_content::name;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::ByteRange;
+use ipfs_kit_core::quantity::display_size;
 use serde_json::json;
 
 use super::args::{CatArgs, GetArgs, LsArgs};
 use super::download::{self, refuse_terminal, say_left_out};
 use super::error::{CliError, Done, VerbResult};
-use super::output::{Column, Show, text};
+use super::output::{Column, Output, Show, text};
 use super::session::{Session, to_value};
 
 static LS: &[Column] = &[
@@ -40,6 +41,28 @@ static UNPACKED: &[Column] = &[
 static ARCHIVED: &[Column] =
     &[Column::text("PATH", "/path"), Column::shown("SIZE", "/bytes", Show::Size)];
 
+static TOUCHED: &[Column] = &[
+    Column::shown("STORE", "/store", Show::Custom(|row| amount(&row["store"]))),
+    Column::shown("MEMORY", "/memory", Show::Custom(|row| amount(&row["memory"]))),
+    Column::shown("DISK", "/disk", Show::Custom(|row| amount(&row["disk"]))),
+    Column::shown("MEMBERS", "/members", Show::Custom(|row| amount(&row["members"]))),
+    Column::shown("REMOTE", "/remote", Show::Custom(|row| amount(&row["remote"]))),
+    Column::shown("WAITED", "/stall_us", Show::Custom(waited)),
+];
+
+fn amount(amount: &serde_json::Value) -> String {
+    let size = display_size(amount["bytes"].as_u64().unwrap_or_default());
+    match amount["blocks"].as_u64().unwrap_or_default() {
+        0 => "-".to_owned(),
+        1 => format!("1 block, {size}"),
+        blocks => format!("{blocks} blocks, {size}"),
+    }
+}
+
+fn waited(row: &serde_json::Value) -> String {
+    format!("{:.1}ms", row["stall_us"].as_f64().unwrap_or_default() / 1000.0)
+}
+
 fn name_and_target(row: &serde_json::Value) -> String {
     let name = text(&row["name"]);
     match (row.get("target"), row.get("problem")) {
@@ -52,6 +75,9 @@ fn name_and_target(row: &serde_json::Value) -> String {
 /// Runs `cat`.
 pub async fn cat<W: Write>(session: &mut Session<W>, args: CatArgs) -> VerbResult {
     let range = ByteRange { offset: args.offset, length: args.length };
+    if args.stats {
+        return cat_with_stats(session, &args.path, range).await;
+    }
     let bytes = match session.out.file()? {
         Some(output) => session.client.cat_into(&args.path, range, output).await?,
         None => Some(session.client.cat(&args.path, range).await?),
@@ -60,6 +86,21 @@ pub async fn cat<W: Write>(session: &mut Session<W>, args: CatArgs) -> VerbResul
         Some(bytes) => download::print(session, bytes).await,
         None => Ok(Done::Fully),
     }
+}
+
+async fn cat_with_stats<W: Write>(
+    session: &mut Session<W>,
+    path: &str,
+    range: ByteRange,
+) -> VerbResult {
+    let mut download = session.client.cat_counted(path, range).await?;
+    while let Some(chunk) = download.next().await? {
+        session.out.bytes(&chunk)?;
+    }
+    session.out.flush()?;
+    let figures = to_value(&download.figures().await?)?;
+    Output::new(std::io::stderr(), session.out.format()).record(&figures, TOUCHED)?;
+    Ok(Done::Fully)
 }
 
 /// Runs `ls`.

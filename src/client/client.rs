@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use hyper::Method;
+use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{ByteRange, ContentInfo, Operation};
 use ipfs_kit_core::proto::OperationFailure as Failure;
@@ -138,6 +139,11 @@ impl Client {
         self.answered(catting(path, range)?).await
     }
 
+    /// The same, with [`Download::figures`] afterwards.
+    pub async fn cat_counted(&self, path: &str, range: ByteRange) -> Result<Download, Error> {
+        self.answered(catting(path, range)?.header(wire::STATS_HEADER, "1")).await
+    }
+
     /// Everything at and below a path, as TAR, below the name `root` or, without one, below `.`.
     pub async fn get(&self, path: &str, root: Option<&str>) -> Result<Download, Error> {
         let query: Vec<_> = root.map(|root| ("root", root)).into_iter().collect();
@@ -243,6 +249,12 @@ impl Download {
     /// How many bytes come, if the node has said so.
     pub fn len_bytes(&self) -> Option<u64> {
         self.answer.len_bytes()
+    }
+
+    /// The blocks that a read by [`Client::cat_counted`] has touched.
+    pub async fn figures(&self) -> Result<ReadFigures, Error> {
+        let route = format!("/reads/{}", self.request_id);
+        self.client.send(Asking::new(Method::GET, &route)).await?.json().await
     }
 
     /// What the node has left out of an archive that has ended.

@@ -12,6 +12,8 @@ pub const REQUEST_ID_HEADER: &str = "x-request-id";
 pub const TICKET_HEADER: &str = "x-ipfs-kit-ticket";
 /// Says how many bytes went to an output that was handed over; the answer has none then.
 pub const WRITTEN_HEADER: &str = "x-ipfs-kit-written";
+/// Asks that the figures of a `cat` are kept for a while, at `/reads/` and the name of its request.
+pub const STATS_HEADER: &str = "x-ipfs-kit-stats";
 /// The CID of what is sent.
 pub const CID_HEADER: &str = "x-ipfs-kit-cid";
 /// Media type of a stream of JSON lines.

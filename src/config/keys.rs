@@ -238,7 +238,19 @@ pub static KEYS: &[Key] = &[
         "cache.max",
         Form::Size(0, TIB),
         "256MiB",
-        "Memory for recently read blocks; 0B disables the cache.",
+        "Memory for blocks that were read and are not stored here; 0B disables this tier.",
+    ),
+    key(
+        "cache.disk_max",
+        Form::Size(0, TIB),
+        "1GiB",
+        "Disk space for such blocks, beside storage.max, given back when the disk runs short; 0B disables this tier.",
+    ),
+    key(
+        "cache.prefetch",
+        Form::Size(0, TIB),
+        "32MiB",
+        "Memory for blocks that are fetched before they are read; 0B disables prefetching.",
     ),
     key(
         "import.profile",

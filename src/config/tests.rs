@@ -78,6 +78,8 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "storage.max"
         | "storage.reserve"
         | "cache.max"
+        | "cache.disk_max"
+        | "cache.prefetch"
         | "tasks.memory"
         | "tasks.disk"
         | "transfer.max"

@@ -16,7 +16,7 @@
 //! [`replication`] what has to be repaired, [`drain`] what a member can't get rid of, [`failure`] who is there, [`connections`] who stays connected, [`quorum`] whether anything can be decided,
 //! [`history`] who goes over to a cluster that was recovered, [`backup`] what outlives all masters,
 //! [`pin_tracker`] what a holder does, [`role`] what a node runs, [`restart`] what a
-//! supervisor does, [`cache`] what stays in memory, [`scrub`] when what is stored is read again. [`index`] and [`query`] answer questions, [`health`]
+//! supervisor does, [`cache`] what is cached, [`scrub`] when what is stored is read again. [`index`] and [`query`] answer questions, [`health`]
 //! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens.
 
 mod address;

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::cache::figures::CacheFigures;
 use crate::member::{Liveness, Member, Role};
 use crate::ops::PinStatusKind;
 use crate::pin::ReplicaState;
@@ -28,6 +29,9 @@ pub struct NodeMetrics {
     pub ready: bool,
     /// Its block store.
     pub store: StoreMetrics,
+    /// Its cache.
+    #[serde(default)]
+    pub cache: CacheFigures,
     /// Its place in a cluster; `None` without one.
     pub cluster: Option<ClusterMetrics>,
     /// Its supervision tree, each part before those below it.

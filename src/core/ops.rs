@@ -12,6 +12,7 @@ use crate::id::Cid;
 use crate::member::Role;
 
 mod as_text;
+mod cache;
 mod cars;
 mod content;
 mod dag;
@@ -39,6 +40,7 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 
+pub use cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, CachedBlock};
 pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};
 pub use content::{Ack, AddEvent, AddOptions, Added, ByteRange};
 pub use dag::{BlockInfo, BlockRemoved, CollectReport, DagFigures, ScrubFigures, StoreFigures};

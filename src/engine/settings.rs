@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ipfs_kit_actors::content::tiers::Bounds;
 use ipfs_kit_actors::node::settings::{Membership, NodeSettings, RaftSettings, Timing};
 use ipfs_kit_core::id::{Incarnation, PeerKey};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
@@ -60,7 +61,11 @@ pub(super) fn node_settings(
         },
         replicas_min: settings.pins.replicas_min,
         replicas_max: settings.pins.replicas_max,
-        cache_bytes_max: settings.cache.max_bytes,
+        cache: Bounds {
+            memory_bytes: settings.cache.max_bytes,
+            disk_bytes: settings.cache.disk_max_bytes,
+            prefetch_bytes: settings.cache.prefetch_bytes,
+        },
         storage_bytes_max: settings.storage.max_bytes,
         storage_reserve_bytes: settings.storage.reserve_bytes,
         scrub_ms: ms(settings.storage.scrub),

@@ -13,6 +13,7 @@ use ipfs_kit_content::car::CarReader;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
 
+use super::cache::touched;
 use super::harness::{Node, Place, free_address};
 
 /// How a gateway treats those who ask.
@@ -145,6 +146,20 @@ async fn get_reads_through_a_gateway_and_pin_add_takes_a_whole_car() {
     let kept = place.path("kept");
     keeper.says(&["get", &root, "-o", text(&kept)]).await;
     same(&folder, &kept);
+}
+
+#[tokio::test]
+async fn a_node_alone_reads_what_it_has_cached_without_its_gateway() {
+    let place = Place::new();
+    let (folder, root, car) = tree(&place).await;
+    let gateway = Gateway::of(&car, Manner::Honest).await;
+    let reader = node(&place, "reader", &[&gateway]).await;
+    assert_eq!(touched(&reader, &[&format!("{root}/inner/0")], "\0\0\0\0").await, [0, 0, 0, 0, 3]);
+    reader.says(&["cache", "warm", &root]).await;
+    let reader = Node::up(&reader.folder_after_kill().await, &[]).await;
+    let back = place.path("back");
+    reader.says(&["get", &root, "-o", text(&back)]).await;
+    same(&folder, &back);
 }
 
 #[tokio::test]

@@ -15,6 +15,8 @@ mod bad_files;
 #[cfg(test)]
 mod bad_folders;
 #[cfg(test)]
+mod cache;
+#[cfg(test)]
 mod claims;
 #[cfg(test)]
 mod dag;
@@ -34,6 +36,7 @@ mod harness;
 mod hostile;
 #[cfg(test)]
 mod index;
+#[cfg(test)]
 mod joining;
 #[cfg(test)]
 mod leadership;

@@ -1,18 +1,19 @@
-//! Finding blocks for readers: here, in memory, among the members, and outside.
+//! Finding blocks for readers: in the store, then in one tier after the other.
+
+use std::collections::BTreeSet;
 
 use actix::{Handler, Message};
 use bytes::Bytes;
-use futures_util::stream::{FuturesUnordered, StreamExt};
 use ipfs_kit_content::cid::{Cid, VerifyError, verifiable};
-use ipfs_kit_core::fetch::{Asked, Config, Facts, Fetch, Next, Question};
+use ipfs_kit_core::cache::figures::Tier;
+use ipfs_kit_core::fetch::{Asked, Config};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_store::blocks::{BlockStore, GetError};
 
 use super::{Deps, IpfsActor};
 use crate::causes::with_causes;
-use crate::cluster::rpc::RpcError;
-use crate::content::cache::{CacheGet, CachePut};
-use crate::content::members::{Reply, check};
+use crate::content::tiers::Purpose;
+use crate::content::tiers::sources::{Found, Wanted};
 use crate::ports::{WorkLane, work};
 use crate::supervision::{Answer, Ctx};
 
@@ -24,6 +25,8 @@ pub struct FindBlocks {
     pub cids: Vec<Cid>,
     /// Members that probably have them, best first.
     pub sources: Vec<NodeId>,
+    /// For whom.
+    pub purpose: Purpose,
 }
 
 /// A reader could use blocks and can do without them: those that can be had are the answer.
@@ -147,93 +150,50 @@ impl Deps {
 
     /// Looks here, and then elsewhere until the first block is there.
     async fn search(&self, find: FindBlocks, config: Config) -> Result<Search, FindError> {
-        let needed = find.cids.first().copied();
-        let cids = find.cids.into_iter().filter(|cid| verifiable(cid).is_ok()).collect();
-        let (mut found, mut missing) = self.stored(cids).await?;
-        if !missing.is_empty() {
-            let (cached, still_missing) = self.cached(missing).await;
-            found.extend(cached);
-            missing = still_missing;
+        let FindBlocks { cids, sources: holders, purpose } = &find;
+        let needed = cids.first().copied();
+        let cids = cids.iter().copied().filter(|cid| verifiable(cid).is_ok()).collect();
+        let (found, mut missing) = self.stored(cids).await?;
+        if let Purpose::Read(figures) = purpose {
+            let sizes = found.iter().map(|(_, bytes)| bytes.len() as u64);
+            figures.write(|figures| sizes.for_each(|size| figures.store.add(size)));
         }
         let (members, gateways) = (Asked::default(), Asked::default());
         let mut search = Search { needed, found, members, gateways };
-        if !search.is_over() && !missing.is_empty() {
-            let mut fetch = match &self.members {
-                Some(members) => {
-                    members.known().await;
-                    members.fetch(config, &find.sources)
-                }
-                None => Fetch::new(config, None, &[]),
-            };
-            fetch.want(missing);
-            self.ask_others(fetch, &mut search).await;
+        if missing.is_empty() {
+            return Ok(search);
+        }
+        let is_prefetch = matches!(purpose, Purpose::Prefetch(_));
+        let names = missing.iter().map(Into::into).collect();
+        let _searching = self.tiers.under_way.begin(names, is_prefetch).await;
+        for source in &*self.sources {
+            let tier = source.tier();
+            // What is needed only soon is taken along if it is near, and is not worth a wait for others.
+            if missing.is_empty() || (search.is_over() && tier > Tier::Disk) {
+                break;
+            }
+            let finding = source.find(Wanted { cids: &missing, holders, config, purpose });
+            let Found { blocks, asked } = finding.await.map_err(|_| FindError::Stopping)?;
+            match tier {
+                Tier::Members => search.members = asked,
+                Tier::Remote => search.gateways = asked,
+                Tier::Memory | Tier::Disk => {}
+            }
+            self.tiers.came(tier, &blocks, purpose);
+            let came: BTreeSet<&Cid> = blocks.iter().map(|(cid, _)| cid).collect();
+            missing.retain(|cid| !came.contains(cid));
+            search.found.extend(blocks);
+        }
+        if !search.is_over() {
+            self.tiers.nowhere(purpose);
         }
         Ok(search)
     }
 
-    /// Does what the fetch wants, until the needed block is there or nobody is left.
-    async fn ask_others(&self, mut fetch: Fetch, search: &mut Search) {
-        let has_gateways = !self.gateways.is_empty();
-        let mut under_way = FuturesUnordered::new();
-        while !search.is_over() {
-            let next = match &self.members {
-                Some(members) => members.next(&mut fetch, has_gateways),
-                None => fetch.next(&Facts::alone(has_gateways)),
-            };
-            match next {
-                Next::Ask(questions) => {
-                    let Some(members) = &self.members else { return };
-                    under_way.extend(questions.into_iter().map(|question| members.ask(question)));
-                }
-                Next::Wait => {
-                    let Some((question, answer)) = under_way.next().await else { return };
-                    self.take(question, answer, &mut fetch, search);
-                }
-                Next::Outside(cids) => {
-                    let (came, asked) = self.gateways.blocks(&cids).await;
-                    self.keep_in_cache(&came);
-                    search.found.extend(came);
-                    search.gateways = asked;
-                    fetch.asked_outside(search.is_over());
-                }
-                Next::Nobody { members, .. } => {
-                    search.members = members;
-                    return;
-                }
-            }
-        }
-    }
-
-    fn take(
-        &self,
-        question: Question,
-        answer: Result<Reply, RpcError>,
-        fetch: &mut Fetch,
-        search: &mut Search,
-    ) {
-        match answer {
-            Ok(Reply::Has(has)) => fetch.said(&question, &has),
-            Ok(Reply::Blocks(blocks)) => {
-                let (came, given) = check(question.node, question.blocks, blocks);
-                fetch.gave(question.node, given);
-                self.keep_in_cache(&came);
-                search.found.extend(came);
-            }
-            Err(reason) => {
-                tracing::debug!(source = %question.node, %reason, "no answer from there");
-                fetch.unanswered(question);
-            }
-        }
-    }
-
-    /// For the next reader. The cache may be restarting; its content is a convenience.
-    fn keep_in_cache(&self, came: &[(Cid, Bytes)]) {
-        if let Err(reason) = self.cache.tell(CachePut { blocks: came.to_vec() }) {
-            tracing::debug!(%reason, "blocks not cached");
-        }
-    }
-
     async fn stored(&self, cids: Vec<Cid>) -> Result<(Vec<(Cid, Bytes)>, Vec<Cid>), FindError> {
+        if !cids.iter().any(|cid| self.blocks.has(cid)) {
+            return Ok((Vec::new(), cids));
+        }
         let blocks = self.blocks.clone();
         let job = move || {
             let (mut found, mut missing) = (Vec::new(), Vec::new());
@@ -246,19 +206,5 @@ impl Deps {
             Ok((found, missing))
         };
         work(&*self.executor, WorkLane::Bulk, job).await.unwrap_or(Err(FindError::Stopping))
-    }
-
-    async fn cached(&self, cids: Vec<Cid>) -> (Vec<(Cid, Bytes)>, Vec<Cid>) {
-        let hits = match self.cache.ask(CacheGet { cids: cids.clone() }).await {
-            Ok(hits) => hits,
-            // The cache is restarting; its content is a convenience.
-            Err(reason) => {
-                tracing::debug!(%reason, "no answer from the cache");
-                Vec::new()
-            }
-        };
-        let missing =
-            cids.into_iter().filter(|cid| !hits.iter().any(|(hit, _)| hit == cid)).collect();
-        (hits, missing)
     }
 }

@@ -1,6 +1,7 @@
 //! Reading: cursors over blocks from wherever they are.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,8 +11,10 @@ use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::read::{Cursor, FileCursor, ReadError, Step};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::limits;
+use tokio::time::Instant;
 
 use super::{FindBlocks, FindError, FindSome, IpfsActor};
+use crate::content::tiers::{Purpose, Tiers};
 use crate::supervision::{ActorRef, AskError};
 
 pub mod here;
@@ -49,14 +52,26 @@ pub struct Blocks {
     pub ipfs: ActorRef<IpfsActor>,
     /// Members that probably have them, best first.
     pub sources: Vec<NodeId>,
+    /// Has some of them at hand.
+    pub tiers: Arc<Tiers>,
+    /// For whom they are.
+    pub purpose: Purpose,
 }
 
 impl Blocks {
     /// The blocks that can be had; the first one is among them.
     pub async fn find(&self, cids: Vec<Cid>) -> Result<Vec<(Cid, Bytes)>, Error> {
+        // A reader that finds everything in memory never waits, and has to let others have its thread all the same.
+        tokio::task::consume_budget().await;
+        if let Some(found) = self.tiers.all_in_memory(&cids, &self.purpose) {
+            return Ok(found);
+        }
         let deadline = Duration::from_secs(60);
-        let find = FindBlocks { cids, sources: self.sources.clone() };
-        Ok(self.ipfs.ask_within(find, deadline).await??)
+        Ok(self.ipfs.ask_within(self.question(cids), deadline).await??)
+    }
+
+    fn question(&self, cids: Vec<Cid>) -> FindBlocks {
+        FindBlocks { cids, sources: self.sources.clone(), purpose: self.purpose.clone() }
     }
 
     /// Those of these blocks that can be had within a time. Others may be had later.
@@ -65,18 +80,28 @@ impl Blocks {
         cids: Vec<Cid>,
         within: Duration,
     ) -> Result<Vec<(Cid, Bytes)>, Error> {
-        let find = FindSome(FindBlocks { cids, sources: self.sources.clone() });
+        let find = FindSome(self.question(cids));
         Ok(self.ipfs.ask_within(find, within).await??)
     }
 
     /// The next item of a cursor, or `None` at its end.
     pub async fn next<C: Cursor>(&self, cursor: &mut C) -> Result<Option<C::Item>, Error> {
+        self.next_seeing(cursor, |_, _| {}).await
+    }
+
+    /// The same, with a look at every block on the way.
+    pub async fn next_seeing<C: Cursor>(
+        &self,
+        cursor: &mut C,
+        mut see: impl FnMut(Cid, &Bytes),
+    ) -> Result<Option<C::Item>, Error> {
         loop {
             match cursor.step()? {
                 Step::Data(item) => return Ok(Some(item)),
                 Step::Done => return Ok(None),
                 Step::Need(cids) => {
                     for (cid, bytes) in self.find(cids).await? {
+                        see(cid, &bytes);
                         cursor.provide(cid, bytes)?;
                     }
                 }
@@ -105,6 +130,14 @@ impl FileReader {
         Self { cursor, blocks, asked, in_vain, under_way: FuturesUnordered::new() }
     }
 
+    /// Takes a block that is at hand before the first piece, if it is the root: it would be read a second time.
+    pub fn offer_root(&mut self, cid: Cid, block: Bytes) -> Result<(), Error> {
+        if self.cursor.look_ahead() == [cid] {
+            self.cursor.provide(cid, block)?;
+        }
+        Ok(())
+    }
+
     /// The next piece, or `None` at the end. After an error there is nothing more.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         loop {
@@ -122,7 +155,9 @@ impl FileReader {
                 Step::Need(cids) => {
                     let needed = cids.first().copied();
                     self.ask(&cids, needed);
+                    let begun = Instant::now();
                     if let Some(found) = self.under_way.next().await {
+                        self.blocks.tiers.stalled(begun.elapsed(), &self.blocks.purpose);
                         self.take(found, needed)?;
                     }
                 }

@@ -5,6 +5,7 @@
 //! queue, one that was killed does not; the tree shows all of it; and a child that never stops failing
 //! ends its node. What is broken is read from the live tree, so that a new child is covered at once.
 
+mod cache;
 mod index;
 mod injection;
 mod jobs;

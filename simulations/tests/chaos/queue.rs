@@ -12,7 +12,7 @@ use ipfs_kit_actors::cluster::coordination::{Coordination, ReadBarrier};
 use ipfs_kit_actors::cluster::dynamic_role::DynamicRole;
 use ipfs_kit_actors::cluster::monitoring::Monitoring;
 use ipfs_kit_actors::cluster::state_sync::{ServeFeed, StateSync};
-use ipfs_kit_actors::content::cache::{CacheActor, CacheGet};
+use ipfs_kit_actors::content::cache::{CacheActor, WriteCache};
 use ipfs_kit_actors::content::ipfs::{IpfsActor, ServeHave};
 use ipfs_kit_actors::content::store::{Collect, StoreActor};
 use ipfs_kit_actors::events::ViewMoved;
@@ -137,7 +137,7 @@ fn question(tree: &Tree, path: &ActorPath) -> Option<Answer> {
         "scheduler" => ask!(SchedulerActor, TasksChanged),
         "runner" => ask!(RunnerActor, NoticeCame(Default::default())),
         "index" => ask!(IndexActor, Describe(Vec::new())),
-        "cache" => ask!(CacheActor, CacheGet { cids: Vec::new() }),
+        "cache" => ask!(CacheActor, WriteCache),
         _ => None,
     }
 }

@@ -16,7 +16,7 @@ use ipfs_kit_supervision::{SeenTask, TaskInjection, Tree};
 
 use super::*;
 use crate::injection::failed;
-use crate::{index, injection, jobs, seldom, works};
+use crate::{cache, index, injection, jobs, seldom, works};
 
 /// How long a task may take to run again, in virtual milliseconds: the longest pause of those that run by themselves.
 const AGAIN_MS: u64 = 45_000;
@@ -58,6 +58,7 @@ fn every_task_in_the_sources_is_tried() {
         jobs::SCHEDULERS,
         jobs::RUNNERS,
         index::TRIED,
+        cache::TRIED,
     ]
     .concat();
     assert_eq!(named, tried.into_iter().map(str::to_owned).collect());
@@ -115,6 +116,8 @@ async fn fail_every_task(
     let is_daily = |task: &SeenTask| weeks[0].contains(task) && !tasks.contains(task);
     let daily: Vec<SeenTask> = weeks[1].iter().filter(|task| is_daily(task)).cloned().collect();
     tasks.extend(daily);
+    // It ends once the node has come to hold the files that it reads, so it has a story of its own.
+    tasks.retain(|task| task.name != "prefetch");
     for wanted in at_least {
         assert!(tasks.iter().any(|task| task.name == *wanted), "{wanted} is missing: {tasks:?}");
     }

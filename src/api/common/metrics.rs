@@ -8,6 +8,7 @@ use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use ipfs_kit_actors::api;
+use ipfs_kit_core::cache::figures::{CacheFigures, Held, PrefetchFigures, TierFigures};
 use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::metrics::{
     ClusterMetrics, MailboxMetrics, NodeMetrics, PartMetrics, RaftMetrics, StoreMetrics,
@@ -113,6 +114,7 @@ impl Collector for Node {
         page.gauge("live", "Whether /healthz says yes", u64::from(node.live))?;
         page.gauge("ready", "Whether /readyz says yes", u64::from(node.ready))?;
         store(&mut page, &node.store)?;
+        cache(&mut page, &node.cache)?;
         if let Some(cluster) = &node.cluster {
             member(&mut page, cluster)?;
         }
@@ -154,6 +156,33 @@ fn store(page: &mut Page<'_>, store: &StoreMetrics) -> fmt::Result {
         "Bytes free on the node's file system, the reserve included",
         store.disk_free_bytes,
     )
+}
+
+fn cache(page: &mut Page<'_>, cache: &CacheFigures) -> fmt::Result {
+    let label = |tier: &TierFigures| [("tier", tier.tier.name().to_owned())];
+    let all = |of: fn(&TierFigures) -> u64| cache.tiers.iter().map(move |t| (label(t), of(t)));
+    page.counters("cache_hits", "Blocks that readers got from a tier", all(|tier| tier.hits))?;
+    page.counters("cache_hit_bytes", "Bytes of those blocks", all(|tier| tier.hit_bytes))?;
+    page.counters("cache_misses", "Blocks that a tier did not have", all(|tier| tier.misses))?;
+    let held = |of: fn(Held) -> u64| {
+        cache.tiers.iter().filter_map(move |tier| Some((label(tier), of(tier.held?))))
+    };
+    page.gauges("cache_blocks", "Blocks in a tier", held(|held| held.blocks))?;
+    page.gauges("cache_used_bytes", "Bytes that a tier takes", held(|held| held.used_bytes))?;
+    page.gauges("cache_max_bytes", "Bytes that a tier may take", held(|held| held.max_bytes))?;
+    page.gauges("cache_age_seconds", "Mean age of its blocks", held(|held| held.age_ms / 1000))?;
+    page.counters("cache_evictions", "Blocks that had to make room", held(|held| held.evictions))?;
+    page.gauge("cache_unwritten_blocks", "Blocks waiting for the disk", cache.unwritten_blocks)?;
+    page.counter("cache_skipped_blocks", "Blocks not written to the disk", cache.skipped_blocks)?;
+    let stall_seconds = cache.stall_us as f64 / 1e6;
+    page.counter("read_stall_seconds", "Time that readers waited for blocks", stall_seconds)?;
+    let ahead = |of: fn(&PrefetchFigures) -> u64| {
+        cache.prefetch.iter().map(move |row| ([("pattern", row.pattern.name().into())], of(row)))
+    };
+    page.counters("prefetch_bytes", "Bytes prefetched", ahead(|row| row.prefetched_bytes))?;
+    page.counters("prefetch_used_bytes", "Prefetched and read", ahead(|row| row.used_bytes))?;
+    page.counters("prefetch_wasted_bytes", "Prefetched in vain", ahead(|row| row.wasted_bytes))?;
+    page.gauges("prefetch_stopped", "Whether a pattern is off", ahead(|row| row.stopped.into()))
 }
 
 fn member(page: &mut Page<'_>, cluster: &ClusterMetrics) -> fmt::Result {

@@ -9,13 +9,15 @@ use axum::body::Bytes;
 use axum::http::HeaderMap;
 use futures_util::{Stream, StreamExt};
 use ipfs_kit_actors::api::{Failure, Node};
+use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_client::wire;
+use ipfs_kit_core::cache::figures::ReadFigures;
 
 use super::handover::Handovers;
 use crate::api::common::{Context, Tokens};
 
-/// Failures of broken-off streams that are kept for whoever asks.
-const FAILURES_MAX: usize = 64;
+/// Failures of broken-off streams, and figures of reads, that are kept for whoever asks.
+const REMEMBERED_MAX: usize = 64;
 
 /// The node's own API; clones share it.
 #[derive(Clone)]
@@ -24,22 +26,20 @@ pub struct V1 {
     pub tokens: Arc<Tokens>,
     pub body_idle: Duration,
     pub handovers: Arc<Handovers>,
-    pub failures: Arc<Failures>,
+    pub failures: Arc<Remembered<Failure>>,
+    pub reads: Arc<Remembered<Shared<ReadFigures>>>,
 }
 
 impl V1 {
     /// Large files of clients on this machine are taken through `handovers`.
     pub fn new(context: Context, handovers: Arc<Handovers>) -> Self {
         let Context { node, tokens, body_idle } = context;
-        Self { node, tokens, body_idle, handovers, failures: Arc::default() }
+        Self { node, tokens, body_idle, handovers, failures: Arc::default(), reads: Arc::default() }
     }
 
     /// Remembers why the stream of a request breaks off, if the request has a name.
     pub fn remember(&self, headers: &HeaderMap, failure: &Failure) {
-        let id = headers.get(wire::REQUEST_ID_HEADER).and_then(|value| value.to_str().ok());
-        if let Some(id) = id.filter(|id| id.len() <= wire::REQUEST_ID_LEN_BYTES_MAX) {
-            self.failures.push(id, failure);
-        }
+        self.failures.push(headers, failure);
     }
 
     /// Passes bytes on; a failure is remembered for the client and then breaks the stream off.
@@ -57,19 +57,28 @@ impl V1 {
     }
 }
 
-/// The last failures of streams, by request.
-#[derive(Default)]
-pub struct Failures(Mutex<VecDeque<(String, Failure)>>);
+/// Something of each of the last requests, by their names.
+pub struct Remembered<T>(Mutex<VecDeque<(String, T)>>);
 
-impl Failures {
-    fn push(&self, id: &str, failure: &Failure) {
-        let mut failures = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        failures.truncate(FAILURES_MAX - 1);
-        failures.push_front((id.to_owned(), failure.clone()));
+impl<T> Default for Remembered<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<T: Clone> Remembered<T> {
+    /// Remembers a value, if the request has a name.
+    pub fn push(&self, request: &HeaderMap, value: &T) {
+        let id = request.get(wire::REQUEST_ID_HEADER).and_then(|id| id.to_str().ok());
+        if let Some(id) = id.filter(|id| id.len() <= wire::REQUEST_ID_LEN_BYTES_MAX) {
+            let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            all.truncate(REMEMBERED_MAX - 1);
+            all.push_front((id.to_owned(), value.clone()));
+        }
     }
 
-    pub fn find(&self, id: &str) -> Option<Failure> {
-        let failures = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        failures.iter().find(|(of, _)| of == id).map(|(_, failure)| failure.clone())
+    pub fn find(&self, id: &str) -> Option<T> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter().find(|(of, _)| of == id).map(|(_, value)| value.clone())
     }
 }

@@ -95,14 +95,17 @@ pub async fn cat(
 ) -> Answer {
     let output = handed(&api, &headers);
     let (file, range, partial) = open_range(&api, path, &uri, &headers).await?;
-    let OpenFile { cid, size_bytes, bytes } = file;
+    let OpenFile { cid, size_bytes, bytes, figures } = file;
+    if headers.contains_key(wire::STATS_HEADER) {
+        api.reads.push(&headers, &figures);
+    }
     if let Some(output) = output {
         let written = output.fill(bytes).await?;
         let headers =
             [(wire::CID_HEADER, cid.to_string()), (wire::WRITTEN_HEADER, written.to_string())];
         return Ok(headers.into_response());
     }
-    let file = OpenFile { cid, size_bytes, bytes: begun(bytes).await? };
+    let file = OpenFile { cid, size_bytes, bytes: begun(bytes).await?, figures };
     Ok(file_response(api, headers, file, range, partial))
 }
 
@@ -147,7 +150,7 @@ fn file_response(
     range: ByteRange,
     partial: Partial,
 ) -> Response {
-    let OpenFile { cid, size_bytes, bytes } = file;
+    let OpenFile { cid, size_bytes, bytes, .. } = file;
     let len_bytes = range::covered_bytes(range, size_bytes);
     let mut headers = HeaderMap::new();
     let cid = cid.to_string();

@@ -107,6 +107,9 @@ pub struct CatArgs {
     /// Maximum number of bytes to write
     #[arg(long, value_name = "BYTES", value_parser = size)]
     pub length: Option<u64>,
+    /// Report on standard error how many blocks were read, and from where
+    #[arg(long)]
+    pub stats: bool,
 }
 
 /// Arguments of `ls`.

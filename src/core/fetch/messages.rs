@@ -67,6 +67,7 @@ pub struct Facts<'a> {
 
 impl Facts<'_> {
     /// What a node without a cluster knows.
+    #[cfg(test)]
     #[must_use]
     pub fn alone(has_gateways: bool) -> Self {
         static NOBODY: BTreeMap<NodeId, Member> = BTreeMap::new();

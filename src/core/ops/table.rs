@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
 use super::index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
@@ -20,6 +21,7 @@ use super::{
     TaskRequest, TaskSubmitted, TaskWaitRequest, TasksSubmitRequest, TokenCreateRequest,
     TokenCreated, TokenInfo, TokenList, TokenRequest,
 };
+use crate::cache::figures::{Amount, CacheFigures};
 use crate::health::NodeHealth;
 use crate::metrics::NodeMetrics;
 use crate::setting::LeecherLimits;
@@ -46,6 +48,21 @@ crate::operations! {
         /// a block's size
         BlockStat = "block.stat" [Everyone, Ipfs, Local]:
             CidRequest => BlockInfo, CID;
+        /// drop a DAG, or everything, from this node's cache
+        CacheEvict = "cache.evict" [Everyone, Ipfs, Local]:
+            CacheEvictRequest => Amount, CID;
+        /// the hottest blocks in this node's cache
+        CacheLs = "cache.ls" [Everyone, Ipfs, Local]:
+            CacheLsRequest => CacheList, r#"{"tier":"disk","limit":100}"#;
+        /// move what is cached of a DAG between memory and disk
+        CacheMove = "cache.move" [Everyone, Ipfs, Local]:
+            CachePlaceRequest => Amount, CID;
+        /// this node's cache in figures
+        CacheStats = "cache.stats" [Everyone, Ipfs, Local]:
+            Nothing => CacheFigures, "{}";
+        /// fetch a DAG into this node's cache
+        CacheWarm = "cache.warm" [Everyone, Ipfs, Local]:
+            CachePlaceRequest => Amount, CID;
         /// what holds for the whole cluster
         ClusterConfig = "cluster.config" [Everyone, Cluster, Master]:
             Nothing => ConfigInfo, "{}";

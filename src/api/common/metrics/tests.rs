@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ipfs_kit_core::cache::figures::{Pattern, Tier};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::metrics::{
     CopyTally, MakingMetrics, MemberCount, PinTally, RepairMetrics, RepairedByRepetition,
@@ -17,6 +18,7 @@ pub(crate) fn a_master() -> NodeMetrics {
         uptime_ms: 61_500,
         live: true,
         ready: false,
+        cache: a_cache(),
         store: StoreMetrics {
             blocks: 101,
             block_bytes: 102,
@@ -94,6 +96,29 @@ fn parts() -> Vec<PartMetrics> {
     ]
 }
 
+fn a_cache() -> CacheFigures {
+    let held = Some(Held {
+        blocks: 601,
+        used_bytes: 602,
+        max_bytes: 603,
+        evictions: 604,
+        age_ms: 605_000,
+    });
+    CacheFigures {
+        tiers: vec![TierFigures { tier: Tier::Disk, hits: 606, hit_bytes: 607, misses: 608, held }],
+        prefetch: vec![PrefetchFigures {
+            pattern: Pattern::File,
+            prefetched_bytes: 609,
+            used_bytes: 610,
+            wasted_bytes: 611,
+            stopped: true,
+        }],
+        unwritten_blocks: 612,
+        skipped_blocks: 613,
+        stall_us: 2_500_000,
+    }
+}
+
 fn text_of(figures: NodeMetrics) -> String {
     let process = ProcessFigures {
         resident_bytes: Some(501),
@@ -118,6 +143,8 @@ fn every_figure_has_its_line() {
         "ipfs_kit_session_age_seconds 0.25",
         "ipfs_kit_members{role=\"worker\",liveness=\"lost\"} 202",
         "ipfs_kit_raft_leader 1",
+        "ipfs_kit_cache_hits_total{tier=\"disk\"} 606",
+        "ipfs_kit_read_stall_seconds_total 2.5",
         "ipfs_kit_pins{status=\"failed\"} 211",
         "ipfs_kit_copies{state=\"assigned\"} 212",
         "ipfs_kit_copies_to_make{state=\"untried\"} 226",
@@ -137,7 +164,9 @@ fn every_figure_has_its_line() {
     }
     // Every number that was put in comes out: no figure is left behind.
     let values: BTreeSet<&str> = text.lines().filter_map(|line| line.rsplit(' ').next()).collect();
-    for number in (101..=108).chain(201..=227).chain(301..=313).chain([401, 501, 502]) {
+    for number in
+        (101..=108).chain(201..=227).chain(301..=313).chain([401, 501, 502]).chain(601..=613)
+    {
         assert!(values.contains(number.to_string().as_str()), "{number} is not in\n{text}");
     }
     assert!(!text.contains("process_max_fds"), "what is not known is left out");

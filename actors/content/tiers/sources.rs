@@ -1,0 +1,164 @@
+//! The four tiers as a search asks them, one after the other, behind one trait.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::{FutureExt, LocalBoxFuture, try_join_all};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_core::cache::figures::Tier;
+use ipfs_kit_core::fetch::{Asked, Config, Next};
+use ipfs_kit_core::id::NodeId;
+
+use super::{Purpose, Tiers};
+use crate::content::gateways::Gateways;
+use crate::content::members::{Members, Reply, check};
+use crate::ports::{Executor, WorkDropped, WorkLane, work};
+
+/// Files that one job reads, one after the other; a disk is faster with several jobs side by side.
+const READ_AT_ONCE: usize = 32;
+
+/// What a tier is asked for.
+#[derive(Clone, Copy)]
+pub struct Wanted<'a> {
+    /// The first one is needed, the others soon.
+    pub cids: &'a [Cid],
+    /// Members that probably have them, best first.
+    pub holders: &'a [NodeId],
+    /// How much effort they are worth.
+    pub config: Config,
+    /// For whom.
+    pub purpose: &'a Purpose,
+}
+
+/// What it has of that.
+#[derive(Default)]
+pub struct Found {
+    /// Each checked against its CID.
+    pub blocks: Vec<(Cid, Bytes)>,
+    /// Who was asked in vain for the first one.
+    pub asked: Asked,
+}
+
+/// The answer of a tier. One that is out of order has nothing; an error means that the node is stopping.
+pub type Finding<'a> = LocalBoxFuture<'a, Result<Found, WorkDropped>>;
+
+/// Somewhere that blocks can be had from.
+pub trait Source {
+    /// The tier that it belongs to.
+    fn tier(&self) -> Tier;
+    /// Looks for blocks, and may stop once it has the first.
+    fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a>;
+}
+
+/// A node's sources, nearest first.
+pub fn all(
+    tiers: &Arc<Tiers>,
+    executor: Arc<dyn Executor>,
+    members: Option<Members>,
+    gateways: Gateways,
+) -> Vec<Box<dyn Source>> {
+    let disk = OnDisk { tiers: Arc::clone(tiers), executor };
+    let mut all: Vec<Box<dyn Source>> = vec![Box::new(InMemory(Arc::clone(tiers))), Box::new(disk)];
+    if let Some(members) = members {
+        all.push(Box::new(members));
+    }
+    if !gateways.is_empty() {
+        all.push(Box::new(gateways));
+    }
+    all
+}
+
+struct InMemory(Arc<Tiers>);
+
+impl Source for InMemory {
+    fn tier(&self) -> Tier {
+        Tier::Memory
+    }
+
+    fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
+        let get = |cid: &Cid| Some((*cid, self.0.in_memory(&cid.into(), wanted.purpose)?));
+        let blocks = wanted.cids.iter().filter_map(get).collect();
+        std::future::ready(Ok(Found { blocks, ..Found::default() })).boxed_local()
+    }
+}
+
+struct OnDisk {
+    tiers: Arc<Tiers>,
+    executor: Arc<dyn Executor>,
+}
+
+impl Source for OnDisk {
+    fn tier(&self) -> Tier {
+        Tier::Disk
+    }
+
+    fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
+        Box::pin(async move {
+            let disk = &self.tiers.disk;
+            let is_there = |cid: &Cid| disk.entry(&cid.into()).is_some();
+            let there: Vec<Cid> = wanted.cids.iter().copied().filter(is_there).collect();
+            let read = |cids: &[Cid]| {
+                let (disk, cids) = (Arc::clone(disk), cids.to_vec());
+                let get = move |cid: Cid| Some((cid, disk.get(&cid.into())?));
+                let job = move || cids.into_iter().filter_map(get).collect::<Vec<_>>();
+                work(&*self.executor, WorkLane::Bulk, job)
+            };
+            let blocks = try_join_all(there.chunks(READ_AT_ONCE).map(read)).await?.concat();
+            Ok(Found { blocks, ..Found::default() })
+        })
+    }
+}
+
+impl Source for Members {
+    fn tier(&self) -> Tier {
+        Tier::Members
+    }
+
+    fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
+        ask_members(self, wanted).map(Ok).boxed_local()
+    }
+}
+
+/// Does what the fetch wants, until the needed block is there or nobody is left.
+async fn ask_members(members: &Members, wanted: Wanted<'_>) -> Found {
+    members.known().await;
+    let mut fetch = members.fetch(wanted.config, wanted.holders);
+    fetch.want(wanted.cids.to_vec());
+    let (mut found, mut under_way) = (Found::default(), FuturesUnordered::new());
+    while !found.blocks.iter().any(|(cid, _)| Some(cid) == wanted.cids.first()) {
+        match members.next(&mut fetch, false) {
+            Next::Ask(questions) => {
+                under_way.extend(questions.into_iter().map(|question| members.ask(question)));
+            }
+            Next::Wait => match under_way.next().await {
+                Some((question, Ok(Reply::Has(has)))) => fetch.said(&question, &has),
+                Some((question, Ok(Reply::Blocks(blocks)))) => {
+                    let (came, given) = check(question.node, question.blocks, blocks);
+                    fetch.gave(question.node, given);
+                    found.blocks.extend(came);
+                }
+                Some((question, Err(reason))) => {
+                    tracing::debug!(source = %question.node, %reason, "no answer from there");
+                    fetch.unanswered(question);
+                }
+                None => break,
+            },
+            Next::Nobody { members: asked, .. } => return Found { asked, ..found },
+            // That is the next tier.
+            Next::Outside(_) => break,
+        }
+    }
+    found
+}
+
+impl Source for Gateways {
+    fn tier(&self) -> Tier {
+        Tier::Remote
+    }
+
+    fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
+        let cids = &wanted.cids[..wanted.cids.len().min(wanted.config.outside_max)];
+        self.blocks(cids).map(|(blocks, asked)| Ok(Found { blocks, asked })).boxed_local()
+    }
+}
