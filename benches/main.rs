@@ -14,6 +14,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use clap::Parser;
 
+mod cache;
 mod commit;
 mod content;
 mod crowd;
@@ -25,6 +26,7 @@ mod index;
 mod limits;
 mod load;
 mod memory;
+mod prefetch;
 mod program;
 mod sample;
 mod scheduling;
@@ -121,6 +123,16 @@ const BENCHES: &[Bench] = &[
         name: "dag_transfer",
         what: "1 GiB and 50,000 blocks from one node to another, verified and durable",
         run: transfer::dag_transfer,
+    },
+    Bench {
+        name: "cache",
+        what: "puts and gets of 4 KiB in the memory tier, and its hit ratios on five traces beside moka's",
+        run: cache::cache,
+    },
+    Bench {
+        name: "prefetch",
+        what: "256 MiB and a folder from another node, in order and at random, beside the same with memory as the only cache",
+        run: prefetch::prefetch,
     },
     Bench {
         name: "failover",
