@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
+mod cache;
 mod content;
 mod index;
 mod kill;
@@ -86,6 +87,8 @@ enum Trial {
         #[arg(long, value_name = "FILE")]
         binary: Option<PathBuf>,
     },
+    /// Reads through a disk tier at its bound, with pins and kills: it never takes more, and no pinned block goes
+    Cache(cache::Plan),
     /// What members cost while nothing happens, in clusters of more and more of them (ten minutes)
     Members {
         /// How many members each cluster has
@@ -175,6 +178,7 @@ fn run(args: Args) -> Result<bool> {
             let length = Duration::from_secs(minutes * 60);
             runtime.block_on(soak::run(soak::Plan { program, length, pins, seed, users }))
         }
+        Trial::Cache(plan) => runtime.block_on(cache::run(plan)),
         Trial::Members { sizes, binary } => {
             let program = program::find(Build::Plain, binary)?;
             runtime.block_on(members::run(members::Plan { program, sizes }))
