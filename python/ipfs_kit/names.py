@@ -104,6 +104,33 @@ def get(kit: ipfs_kit, cid: Any, path: Any = None, on_bytes: Callable[[int], obj
     return {**answer, "path": answer["to"]}
 
 
+@named("get_cache_stats")
+def cache_figures(kit: ipfs_kit) -> dict[str, Any]:
+    """The cache in figures, with the part of its reads that memory and disk served."""
+    stats = kit.ask("cache.stats")
+    memory, disk = stats["tiers"][:2]
+    reads = memory["hits"] + memory["misses"]
+    return {**stats, "hit_rate": (memory["hits"] + disk["hits"]) / reads if reads else 0.0}
+
+
+@named("prefetch")
+def prefetch(kit: ipfs_kit, key: Any) -> dict[str, Any]:
+    """Fetches content into memory."""
+    return dict(kit.ask("cache.warm", {"cid": text(key, "key"), "to": "memory"}))
+
+
+@named("move_to_tier")
+def move_to_tier(kit: ipfs_kit, key: Any, target_tier: str) -> dict[str, Any]:
+    """Moves cached content to ``memory`` or ``disk``."""
+    return dict(kit.ask("cache.move", {"cid": text(key, "key"), "to": target_tier}))
+
+
+@named("clear_cache")
+def clear_cache(kit: ipfs_kit, tier: str | None = None) -> dict[str, Any]:
+    """Empties ``memory``, ``disk``, or both."""
+    return dict(kit.ask("cache.evict", {"all": True, "tier": tier}))
+
+
 @named("ipfs_ls", "ipfs_ls_path")
 def ls(kit: ipfs_kit, path: Any) -> dict[str, Any]:
     """A folder's entries."""

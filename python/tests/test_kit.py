@@ -31,6 +31,16 @@ def test_there_are_three_refusals(kit: ipfs_kit) -> None:
         kit("node.ls")
 
 
+def test_the_cache_has_its_names(kit: ipfs_kit) -> None:
+    cid = kit("ipfs_add_bytes", data=b"stored here")["cid"]
+    assert kit("prefetch", key=cid)["blocks"] == 0
+    assert kit("move_to_tier", key=cid, target_tier="disk")["code"] == "E_NOT_FOUND"
+    assert kit("move_to_tier", key=cid, target_tier="filecoin")["code"] == "E_USAGE"
+    assert kit("clear_cache")["blocks"] == 0
+    assert kit("get_cache_stats")["hit_rate"] == 0
+    assert len(kit.cache_stats()["tiers"]) == 4
+
+
 def test_a_failure_never_looks_like_a_success(kit: ipfs_kit) -> None:
     result = kit("ipfs_cat", cid=f"{ABSENT}/nothing", correlation_id="mine")
     assert (result["success"], result["correlation_id"]) == (False, "mine")
