@@ -7,9 +7,12 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use ipfs_kit::cli::error::CliError;
 use ipfs_kit::cli::local_cluster::LocalCluster;
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{Nothing, PinInfo, StoreFigures, StoreGc, StoreStat, VerifyLine};
+use ipfs_kit_core::ops::{
+    CacheEvict, CacheEvictRequest, Nothing, PinInfo, StoreFigures, StoreGc, StoreStat, VerifyLine,
+};
 use tokio::time::Instant;
 
 use crate::content::Content;
@@ -70,6 +73,13 @@ async fn read_all(
 ) -> Result<(), CliError> {
     let mut clients = Vec::new();
     for at in cluster.running() {
+        // A cache would hide losses. The program before an upgrade may have none to empty.
+        let all = CacheEvictRequest { all: true, ..CacheEvictRequest::default() };
+        if let Err(error) = cluster.client(at)?.run::<CacheEvict>(&all).await
+            && error.code() != Code::UnknownOperation
+        {
+            return Err(error.into());
+        }
         clients.push((cluster.nodes()[at].name.clone(), cluster.client(at)?));
     }
     for (path, expected) in contents.iter().flat_map(|content| content.files()) {
