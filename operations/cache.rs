@@ -89,19 +89,22 @@ impl Handles<ops::CacheWarm, Asker> for Operations {
             };
             placing = self.on_tiers(put).await?;
         }
-        self.on_tiers(move |tiers| Ok(placing.arrived(tiers))).await
+        self.on_tiers(move |tiers| placing.arrived(tiers)).await
     }
 }
 
 impl Handles<ops::CacheMove, Asker> for Operations {
     async fn handle(&self, request: CachePlaceRequest, _: Asker) -> Result<Amount, Failure> {
         let root = request.cid.clone();
-        let cached = Vec::from_iter(self.on_tiers(move |tiers| tiers.below(&root)).await?);
+        let mut cached = Vec::from_iter(self.on_tiers(move |tiers| tiers.below(&root)).await?);
         if cached.is_empty() {
             return Err(failure(Code::NotFound, format!("{} is not in the cache", request.cid))
                 .hint(format!("fetch it: `cache.warm {}`", request.cid)));
         }
-        let mut placing = Placing::new(request.to.unwrap_or(LocalTier::Disk));
+        let to = request.to.unwrap_or(LocalTier::Disk);
+        // Those that are there already come first, so that the others don't displace them.
+        cached.sort_by_cached_key(|cid| !self.parts.tiers.has(to, cid));
+        let mut placing = Placing::new(to);
         for step in cached.chunks(STEP_BLOCKS) {
             let step = step.to_vec();
             let copy = move |tiers: &Tiers| {
@@ -119,6 +122,8 @@ fn place_failure(error: &PlaceError) -> Failure {
     match error {
         PlaceError::TooLarge { tier, .. } => failure(Code::Full, message)
             .hint(format!("raise {}, or take a part of it", tier.setting())),
+        PlaceError::Displaced(_) => failure(Code::Full, message)
+            .hint("`cache.stats` shows how much fits; make room, or try again when less is read"),
         PlaceError::NoRoom => {
             failure(Code::Full, message).hint("free space on the disk, or lower storage.reserve")
         }

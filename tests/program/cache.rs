@@ -63,6 +63,7 @@ async fn content_is_warmed_moved_and_evicted() {
     let (place, content) = (Place::new(), text(3));
     let (master, leecher, cid) = pair(&place, &content).await;
     let leecher = Node::up(&leecher.stopped().await, &[("IPFS_KIT_CACHE_MAX", "4MiB")]).await;
+    leecher.until(&["cache", "warm", &cid], |_| true).await;
     for (args, blocks, after) in [
         (&["warm", &cid][..], 4, [0, 4]),
         (&["move", &cid, "--to", "memory"], 4, [4, 0]),
@@ -72,7 +73,7 @@ async fn content_is_warmed_moved_and_evicted() {
         (&["evict", &cid], 4, [0, 0]),
         (&["evict", &cid], 0, [0, 0]),
     ] {
-        leecher.until(&[&["cache"], args].concat(), |done| done["blocks"] == blocks).await;
+        assert_eq!(leecher.json(&[&["cache"], args].concat()).await["blocks"], blocks, "{args:?}");
         assert_eq!(held(&leecher).await, after, "{args:?}");
     }
     let large = add(&master, &place.file("large", text(5))).await;

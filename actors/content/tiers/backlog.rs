@@ -39,6 +39,13 @@ impl Backlog {
         self.waiting.front().cloned()
     }
 
+    pub fn get(&self, cid: &Cid) -> Option<Bytes> {
+        self.waiting
+            .iter()
+            .filter(|(waiting, _)| waiting == cid)
+            .find_map(|(_, bytes)| bytes.clone())
+    }
+
     pub fn done(&mut self, is_written: bool) {
         self.skipped += u64::from(!is_written);
         if let Some((_, Some(bytes))) = self.waiting.pop_front() {

@@ -68,7 +68,9 @@ impl DiskTier {
                 self.files.remove(&name)?;
             }
         }
-        self.trim()
+        // Files that can't be deleted stay in the ledger, so that evicting them fails too.
+        self.give_way();
+        Ok(())
     }
 
     pub fn entry(&self, cid: &Cid) -> Option<Entry> {
@@ -125,17 +127,16 @@ impl DiskTier {
 
     /// Drops the blocks that `goes` names, also those that are not written yet.
     pub fn remove(&self, goes: impl Fn(&Cid) -> bool) -> Result<Amount, DiskError> {
-        self.writer.write(|_| {
-            self.backlog.write(|backlog| backlog.remove(&goes));
-            let going: Vec<_> =
-                self.ledger.read(|ledger| ledger.iter().filter(|(cid, _)| goes(cid)).collect());
-            let mut gone = Amount::default();
-            for (cid, entry) in going {
-                self.delete(&cid, entry)?;
-                gone.add(entry.len_bytes.into());
-            }
-            Ok(gone)
-        })
+        self.writer.write(|_| self.backlog.write(|backlog| backlog.remove(&goes)));
+        let going: Vec<_> =
+            self.ledger.read(|ledger| ledger.iter().filter(|(cid, _)| goes(cid)).collect());
+        let mut gone = Amount::default();
+        for (cid, entry) in going {
+            // File by file: the block store may be waiting for room.
+            self.writer.write(|_| self.entry(&cid).map_or(Ok(()), |now| self.delete(&cid, now)))?;
+            gone.add(entry.len_bytes.into());
+        }
+        Ok(gone)
     }
 
     pub fn hottest(&self, now_ms: u64, limit: usize) -> Vec<CachedBlock> {
@@ -216,7 +217,7 @@ impl GivesWay for DiskTier {
 
     fn give_way(&self) {
         if let Err(error) = self.trim() {
-            tracing::warn!(%error, "the cache can't make room for the block store");
+            tracing::warn!(%error, "the cache can't make room");
         }
     }
 }

@@ -31,6 +31,9 @@ pub enum PlaceError {
     /// The file system has no room to spare.
     #[error("what is free on the disk is kept for pinned content")]
     NoRoom,
+    /// Blocks were evicted or found damaged before the last one had come.
+    #[error("{0} did not stay in the cache until all of it was there")]
+    Displaced(Cid),
     /// The target did not give back what it was given.
     #[error("{0} could not be read back from where it was put")]
     Unverified(Cid),
@@ -87,20 +90,29 @@ impl Placing {
         Ok(())
     }
 
-    /// The same for a block of the other tier, if that has it.
+    /// The same for a block that is cached. One that is in the target already must stay there like the others.
     pub fn copy(&mut self, tiers: &Tiers, cid: Cid) -> Result<(), PlaceError> {
-        tiers.verified(self.to.other(), &cid).map_or(Ok(()), |bytes| self.put(tiers, cid, bytes))
+        let cached =
+            [self.to.other(), self.to].into_iter().find_map(|tier| tiers.verified(tier, &cid));
+        match cached.or_else(|| tiers.in_passing(&cid)) {
+            Some(bytes) => self.put(tiers, cid, bytes),
+            None => Err(PlaceError::Displaced(cid)),
+        }
     }
 
-    /// What is there in the end: readers may have displaced some of it meanwhile.
-    pub fn arrived(&mut self, tiers: &Tiers) -> Amount {
-        self.placed.retain(|cid, _| tiers.has(self.to, cid));
-        Amount { blocks: self.placed.len() as u64, bytes: self.placed.values().sum() }
+    /// What is there in the end, unless later blocks or readers have displaced some of it.
+    pub fn arrived(&self, tiers: &Tiers) -> Result<Amount, PlaceError> {
+        match self.placed.keys().find(|cid| !tiers.has(self.to, cid)) {
+            Some(cid) => Err(PlaceError::Displaced(cid.clone())),
+            None => {
+                Ok(Amount { blocks: self.placed.len() as u64, bytes: self.placed.values().sum() })
+            }
+        }
     }
 
     /// Ends a move: what has arrived leaves the other tier.
-    pub fn drop_sources(mut self, tiers: &Tiers) -> Result<Amount, PlaceError> {
-        let arrived = self.arrived(tiers);
+    pub fn drop_sources(self, tiers: &Tiers) -> Result<Amount, PlaceError> {
+        let arrived = self.arrived(tiers)?;
         tiers.remove(self.to.other(), |cid| self.placed.contains_key(cid))?;
         Ok(arrived)
     }
@@ -135,7 +147,7 @@ impl Tiers {
                 Some(block) => walk.visited(&link, Some(&block))?,
                 None => walk.skip(&link)?,
             }
-            if self.peek(&cid).is_some() || self.has(LocalTier::Disk, &cid) {
+            if self.in_passing(&cid).is_some() || self.has(LocalTier::Disk, &cid) {
                 cached.insert(cid);
             }
         }
@@ -161,14 +173,20 @@ impl Tiers {
     fn anywhere(&self, cid: &Cid) -> Result<Option<Bytes>, DiskError> {
         match self.store.get(cid.to_cid()) {
             Ok(None) | Err(GetError::Corrupt { .. }) => {
-                Ok(self.peek(cid).or_else(|| self.disk.get(cid)))
+                Ok(self.in_passing(cid).or_else(|| self.disk.get(cid)))
             }
             Ok(stored) => Ok(stored),
             Err(GetError::Disk(error)) => Err(error),
         }
     }
 
-    fn has(&self, tier: LocalTier, cid: &Cid) -> bool {
+    /// A block that is anywhere in memory, if only on its way to the disk.
+    fn in_passing(&self, cid: &Cid) -> Option<Bytes> {
+        self.peek(cid).or_else(|| self.disk.backlog.read(|backlog| backlog.get(cid)))
+    }
+
+    /// Whether a tier has a block.
+    pub fn has(&self, tier: LocalTier, cid: &Cid) -> bool {
         match tier {
             LocalTier::Memory => self.memory.has(cid),
             LocalTier::Disk => self.disk.entry(cid).is_some(),

@@ -108,7 +108,7 @@ async fn invariants_hold_under_a_million_random_operations() {
             1..5 => drop(tiers.evict(Some(cid), Some(tier)).unwrap()),
             5..10 => assert!(matches!(
                 move_to(&tiers, cid, tier),
-                Ok(_) | Err(PlaceError::TooLarge { .. })
+                Ok(_) | Err(PlaceError::TooLarge { .. } | PlaceError::Displaced(_))
             )),
             10..20 => tokio::time::advance(Duration::from_secs(below(20))).await,
             20..60 => {
@@ -196,7 +196,7 @@ fn a_move_that_fails_or_is_given_up_leaves_its_source() {
     let mut displaced = Placing::new(LocalTier::Disk);
     displaced.copy(&tiers, cid.clone()).unwrap();
     tiers.evict(None, Some(LocalTier::Disk)).unwrap();
-    assert_eq!(displaced.drop_sources(&tiers).unwrap().blocks, 0);
+    assert!(matches!(displaced.drop_sources(&tiers), Err(PlaceError::Displaced(_))));
     assert_eq!(move_to(&tiers, &cid, LocalTier::Disk).unwrap(), 1);
     assert_eq!(read(&tiers, &block(1)), Tier::Disk);
 }

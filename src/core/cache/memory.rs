@@ -87,7 +87,8 @@ impl<T: Resident> Queues<T> {
         // Readers go on counting meanwhile, and must not be able to keep this from ending.
         let mut chances = self.main.len() * (ROUNDS_MAX as usize + 1);
         while self.used_bytes() > self.max_bytes - cost_bytes {
-            let is_over = self.small_bytes + new_small_bytes > self.share_bytes;
+            let is_over = matches!(reason, Reason::Wanted)
+                || self.small_bytes + new_small_bytes > self.share_bytes;
             if self.main.is_empty() || (is_over && !self.small.is_empty()) {
                 evicted.extend(self.leave_small());
             } else if chances > 0 && self.spare_oldest() {
