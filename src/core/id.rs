@@ -4,7 +4,9 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::str::FromStr;
+use std::sync::LazyLock;
 
+use data_encoding::{Encoding, Specification};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -181,6 +183,10 @@ pub type ParsedCid = cid::CidGeneric<CID_DIGEST_LEN_BYTES_MAX>;
 impl Cid {
     /// Checks and takes a binary CID.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, ParseError> {
+        // Nearly all are of version 1, with codes of one byte each; every pin that is read has one.
+        if matches!(bytes, [1, 0..0x80, 0..0x80, 32, digest @ ..] if digest.len() == 32) {
+            return Ok(Self::of(bytes));
+        }
         if bytes.len() > CID_LEN_BYTES_MAX {
             return Err(ParseError::new("CID", "(binary)", "at most 168 bytes"));
         }
@@ -293,7 +299,17 @@ impl From<ParsedCid> for Cid {
 
 impl fmt::Display for Cid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.to_cid(), f)
+        static BASE32: LazyLock<Encoding> = LazyLock::new(|| {
+            let mut lower = Specification::new();
+            lower.symbols.push_str("abcdefghijklmnopqrstuvwxyz234567");
+            lower.encoding().expect("those are 32 different symbols")
+        });
+        // Version 1 is its binary form in base32, and is written by the million.
+        let bytes @ [1, ..] = self.as_bytes() else { return fmt::Display::fmt(&self.to_cid(), f) };
+        let mut text = [b'b'; 2 * CID_LEN_BYTES_MAX];
+        let text = &mut text[..=BASE32.encode_len(bytes.len())];
+        BASE32.encode_mut(bytes, &mut text[1..]);
+        f.write_str(str::from_utf8(text).map_err(|_| fmt::Error)?)
     }
 }
 

@@ -36,3 +36,17 @@ proptest! {
         prop_assert_eq!(order, one.cmp(&other));
     }
 }
+
+#[test]
+fn the_short_ways_read_and_write_cids_as_the_library_does() {
+    for (codec, hash) in (0..=u8::MAX).flat_map(|code| [(code, 0x12), (0x55, code)]) {
+        for (said, len) in [(0, 0), (32, 31), (32, 32), (127, 127)] {
+            let bytes = [vec![1, codec, hash, said], vec![0xa7; len]].concat();
+            let parsed = ParsedCid::try_from(&bytes[..]).ok().filter(|it| it.to_bytes() == bytes);
+            assert_eq!(
+                Cid::from_bytes(&bytes).ok().map(|it| it.to_string()),
+                parsed.map(|it| it.to_string())
+            );
+        }
+    }
+}
