@@ -80,7 +80,7 @@ impl<'a, T> Rows<'a, T> {
         of: impl Fn(&'a T) -> I,
         column: impl FnOnce(Rows<'_, I::Item>) -> ArrayRef,
     ) -> ArrayRef {
-        let mut items = Vec::new();
+        let mut items = Vec::with_capacity(self.0.len());
         let offsets = OffsetBuffer::from_lengths(self.0.iter().map(|row| {
             let before = items.len();
             items.extend(of(row));
@@ -91,8 +91,8 @@ impl<'a, T> Rows<'a, T> {
         Arc::new(ListArray::new(field.into(), offsets, items, None))
     }
 
-    pub fn texts<I: IntoIterator<Item: Display>>(&self, of: impl Fn(&'a T) -> I) -> ArrayRef {
-        self.list(of, |items| items.shown(Some))
+    pub fn texts<I: IntoIterator<Item: AsRef<str>>>(&self, of: impl Fn(&'a T) -> I) -> ArrayRef {
+        self.list(of, |items| items.text(Some))
     }
 
     pub fn map(&self, of: impl Fn(&'a T) -> Option<&'a BTreeMap<String, String>>) -> ArrayRef {

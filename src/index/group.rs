@@ -1,10 +1,10 @@
 //! Row groups: the unit in which rows are pruned, decoded and scanned.
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use arrow_array::cast::AsArray;
-use arrow_array::{Array, ArrayRef, RecordBatch};
+use arrow_array::{Array, ArrayRef, RecordBatch, new_null_array};
 use bytes::Bytes;
 use parquet::arrow::ProjectionMask;
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ParquetRecordBatchReaderBuilder};
@@ -14,11 +14,16 @@ use serde_json::Value;
 
 use crate::cell::Cell;
 use crate::error::{Error, damaged};
-use crate::record::{CID, ROOT};
+use crate::record::{CID, ROOT, SCHEMA};
 use crate::resident::{Resident, Slot};
 
 /// Rows of a group. Tests have tiny ones, so that a few records cross their borders.
 pub const GROUP_ROWS: usize = if cfg!(test) { 3 } else { 8192 };
+
+/// Many columns have no value in most groups, which share these.
+static NULLS: LazyLock<Vec<ArrayRef>> = LazyLock::new(|| {
+    SCHEMA.fields().iter().map(|field| new_null_array(field.data_type(), GROUP_ROWS)).collect()
+});
 
 /// What is known of a column without reading it.
 #[derive(Debug)]
@@ -71,8 +76,10 @@ pub struct Stored {
     number: usize,
     rows: usize,
     bounds: Vec<Option<Bounds>>,
+    /// Columns that are those of [`NULLS`].
+    is_null: Vec<bool>,
     cids: Option<Sbbf>,
-    slots: Vec<Arc<Slot>>,
+    slots: Arc<[Slot]>,
     resident: Resident,
 }
 
@@ -97,8 +104,10 @@ impl Stored {
             return Err(damaged("a row group has no statistics"));
         }
         let cids = Sbbf::read_from_column_chunk(group.column(CID), &file)?;
-        let slots = bounds.iter().map(|_| Arc::default()).collect();
-        Ok(Self { file, footer, number, rows, bounds, cids, slots, resident })
+        let slots = bounds.iter().map(|_| Slot::default()).collect();
+        let has_no_values = |it: &Option<Bounds>| it.as_ref().is_some_and(|it| it.range.is_none());
+        let is_null = bounds.iter().map(|it| rows == GROUP_ROWS && has_no_values(it)).collect();
+        Ok(Self { file, footer, number, rows, bounds, is_null, cids, slots, resident })
     }
 
     fn decode(&self, column: usize) -> Result<ArrayRef, Error> {
@@ -112,7 +121,7 @@ impl Stored {
         let mut decoded = batch.ok_or_else(|| damaged("a column lacks rows"))?.remove_column(0);
         drop(reader);
         decoded.shrink_to_fit();
-        self.resident.keep(&self.slots[column], &decoded);
+        self.resident.keep(&self.slots, column, &decoded);
         Ok(decoded)
     }
 }
@@ -136,6 +145,7 @@ impl Group {
     fn with(&self, column: usize, take: impl Fn(&ArrayRef) -> ArrayRef) -> Result<ArrayRef, Error> {
         match self {
             Self::Batch(batch) => Ok(take(batch.column(column))),
+            Self::Stored(stored) if stored.is_null[column] => Ok(take(&NULLS[column])),
             Self::Stored(stored) => stored.slots[column]
                 .with(&take)
                 .map_or_else(|| Ok(take(&stored.decode(column)?)), Ok),

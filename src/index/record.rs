@@ -1,6 +1,7 @@
 //! Records: what claims say and what content shows, in one schema.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::{Arc, LazyLock};
 
 use arrow_array::types::{Int8Type, Int16Type, Int32Type};
@@ -132,7 +133,8 @@ impl<'a> Record<'a> {
     }
 
     fn said(&self, key: &str) -> Option<&'a str> {
-        self.claim?.metadata.get(key).map(String::as_str)
+        // Among so few keys, lengths tell most apart.
+        self.claim?.metadata.iter().find(|(known, _)| *known == key).map(|(_, value)| &**value)
     }
 
     fn copies(&self) -> Option<u64> {
@@ -155,29 +157,46 @@ pub fn batch(records: &[Record<'_>]) -> RecordBatch {
     joined([identity(&rows), content(&rows), claimed(&rows), kept(&rows)].concat()).into()
 }
 
+/// What a CID says before its digest; nearly always the same as the one before it.
+struct Form<'a> {
+    prefix: &'a [u8],
+    version: u64,
+    hash: String,
+}
+
+impl<'a> Form<'a> {
+    fn of(cid: &'a Cid) -> Self {
+        let (bytes, parsed) = (cid.as_bytes(), cid.to_cid());
+        let hash = match parsed.hash().code() {
+            0 => "identity".into(),
+            code => Hash::from_code(code).map_or_else(|| format!("{code:#x}"), Hash::name),
+        };
+        let prefix = &bytes[..bytes.len() - parsed.hash().digest().len()];
+        Self { prefix, version: parsed.version().into(), hash }
+    }
+}
+
 fn identity(rows: &Rows<'_, Record<'_>>) -> Named {
     let roots = rows.text(|r| Some(r.key));
     let cids = match rows.0.iter().all(|r| r.entry.is_none()) {
         true => Arc::clone(&roots),
         false => rows.text(|r| Some(r.entry.map_or_else(|| r.key.into(), |it| it.cid.to_string()))),
     };
-    let form = |cid: &Cid| {
-        let cid = cid.to_cid();
-        (u64::from(cid.version()), cid.hash().code())
-    };
-    let forms: Vec<_> = rows.0.iter().map(|r| r.cid().map(form)).collect();
-    let hash_name = |code| match Hash::from_code(code) {
-        Some(hash) => hash.name(),
-        None if code == 0 => "identity".into(),
-        None => format!("{code:#x}"),
-    };
+    let mut forms: Vec<Option<Rc<Form<'_>>>> = Vec::with_capacity(rows.0.len());
+    for cid in rows.0.iter().map(Record::cid) {
+        let last = forms.last().cloned().flatten();
+        forms.push(cid.map(|cid| {
+            last.filter(|last| cid.as_bytes().starts_with(last.prefix))
+                .unwrap_or_else(|| Form::of(cid).into())
+        }));
+    }
     vec![
         ("root", roots),
         ("path", rows.text(|r| Some(r.entry.map_or("", |entry| &entry.path)))),
         ("claim", rows.count(|r| Some(r.claim?.id.0))),
         ("cid", cids),
-        ("cid_version", Rows(&forms).number::<Int8Type>(|form| Some((*form)?.0))),
-        ("multihash_type", Rows(&forms).text(|form| Some(hash_name((*form)?.1)))),
+        ("cid_version", Rows(&forms).number::<Int8Type>(|form| Some(form.as_ref()?.version))),
+        ("multihash_type", Rows(&forms).text(|form| Some(&form.as_ref()?.hash))),
         ("name", rows.text(|r| r.claim.map(|claim| &*claim.name).or(r.filename))),
         ("filename", rows.text(|r| r.filename)),
         ("extension", rows.text(|r| r.extension.map(str::to_lowercase))),
@@ -239,9 +258,15 @@ fn kept<'a>(rows: &Rows<'a, Record<'a>>) -> Named {
             pin.pinned_on().map(|node| (node, stamp.verified_ms(pin, node)))
         })
     };
+    let mut names: BTreeMap<NodeId, Rc<str>> = BTreeMap::new();
     let locations = rows.list(copies, |copies| {
         Arc::new(joined(vec![
-            ("node", copies.shown(|(node, _)| Some(node))),
+            (
+                "node",
+                copies.text(|(node, _)| {
+                    Some(Rc::clone(names.entry(*node).or_insert_with(|| node.to_string().into())))
+                }),
+            ),
             ("tier", copies.text(|_| Some(TIER))),
             ("verified_at", copies.time(|(_, at_ms)| *at_ms)),
         ]))

@@ -31,7 +31,8 @@ pub struct Resident {
 
 #[derive(Default, Debug)]
 struct Clock {
-    slots: VecDeque<(Weak<Slot>, usize)>,
+    /// The slots of a row group, which of them, and its bytes.
+    slots: VecDeque<(Weak<[Slot]>, usize, usize)>,
     bytes: usize,
 }
 
@@ -41,26 +42,26 @@ impl Resident {
         Self { max_bytes, clock: Arc::default() }
     }
 
-    pub(crate) fn keep(&self, slot: &Arc<Slot>, column: &ArrayRef) {
+    pub(crate) fn keep(&self, group: &Arc<[Slot]>, at: usize, column: &ArrayRef) {
         let Clock { slots, bytes } = &mut *lock(&self.clock);
-        if lock(&slot.0).replace((Arc::clone(column), false)).is_some() {
+        if lock(&group[at].0).replace((Arc::clone(column), false)).is_some() {
             return;
         }
         let len_bytes = column.get_array_memory_size();
         if slots.len() == slots.capacity() || *bytes + len_bytes > self.max_bytes {
             // Columns of segments that are gone have been freed already.
-            slots.retain(|(slot, _)| slot.strong_count() > 0);
-            *bytes = slots.iter().map(|(_, len_bytes)| len_bytes).sum();
+            slots.retain(|(group, ..)| group.strong_count() > 0);
+            *bytes = slots.iter().map(|(.., len_bytes)| len_bytes).sum();
         }
-        slots.push_back((Arc::downgrade(slot), len_bytes));
+        slots.push_back((Arc::downgrade(group), at, len_bytes));
         *bytes += len_bytes;
         while *bytes > self.max_bytes
-            && let Some((oldest, len_bytes)) = slots.pop_front()
+            && let Some((oldest, at, len_bytes)) = slots.pop_front()
         {
-            let stays = oldest.upgrade().is_some_and(|slot| {
-                lock(&slot.0).take_if(|(_, is_used)| !std::mem::take(is_used)).is_none()
+            let stays = oldest.upgrade().is_some_and(|group| {
+                lock(&group[at].0).take_if(|(_, is_used)| !std::mem::take(is_used)).is_none()
             });
-            if stays { slots.push_back((oldest, len_bytes)) } else { *bytes -= len_bytes }
+            if stays { slots.push_back((oldest, at, len_bytes)) } else { *bytes -= len_bytes }
         }
     }
 }

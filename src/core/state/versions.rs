@@ -1,6 +1,7 @@
 //! When each root last changed, and the heads of the index's shards: what a master needs to find a shard's tail.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 
 use roaring::RoaringBitmap;
 use serde::{Deserialize, Serialize};
@@ -95,7 +96,7 @@ impl Versions {
     /// Takes what was saved of a shard, whose pins have been loaded.
     pub(super) fn restore(&mut self, id: ShardId, saved: Shard) {
         let shard = &mut self.shards[id.number()];
-        *shard = Shard { listed: std::mem::take(&mut shard.listed), ..saved };
+        *shard = Shard { listed: take(&mut shard.listed), ..saved };
     }
 }
 
@@ -115,13 +116,17 @@ impl Listed {
         Self { stamp: Stamp::at(pin.read().revision), pin, claimed: None }
     }
 
-    /// The pin, and those of its claims that get records, the oldest first.
+    /// The pin without its name and metadata, and those of its claims that get records, the oldest first.
     pub fn read(&self) -> (Pin, Vec<Claim>) {
-        let pin = self.pin.read();
+        let mut pin = self.pin.read();
+        let (name, metadata) = (take(&mut pin.spec.name), take(&mut pin.spec.metadata));
+        let only = |owner, id, place| {
+            vec![Claim { name, metadata, ..Claim::only(&pin, owner, id, place) }]
+        };
         let mut claims = match self.claimed.as_deref() {
-            None => vec![Claim::only(&pin, Owner::Cluster, ClaimId::FIRST, None)],
+            None => only(Owner::Cluster, ClaimId::FIRST, None),
             Some(Claimed::Once { id, owner, constraint }) => {
-                vec![Claim::only(&pin, *owner, *id, constraint.as_deref())]
+                only(*owner, *id, constraint.as_deref())
             }
             Some(Claimed::Often(claims)) => claims.clone(),
         };

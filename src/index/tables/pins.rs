@@ -39,7 +39,12 @@ pub(super) fn claims(&Source { state, away, .. }: &Source<'_>, after: Option<&Po
                 ("replicas_min", rows.count(|(_, claim, _)| Some(claim.replicas_min.into()))),
                 ("replicas_max", rows.count(|(_, claim, _)| Some(claim.replicas_max.into()))),
                 ("zones", rows.texts(|(_, claim, _)| &claim.constraint.zones)),
-                ("nodes", rows.texts(|(_, claim, _)| &claim.constraint.nodes)),
+                (
+                    "nodes",
+                    rows.texts(|(_, claim, _)| {
+                        claim.constraint.nodes.iter().map(ToString::to_string)
+                    }),
+                ),
                 ("created_at", rows.time(|(_, claim, _)| Some(claim.created_ms))),
                 ("expires_at", rows.time(|(_, claim, _)| claim.expires_ms)),
                 ("status", rows.word(|(.., (status, _))| status)),
