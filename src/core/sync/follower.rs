@@ -266,6 +266,15 @@ impl Follower {
             Response::Snapshot(new) | Response::View(new) if self.is_past(view, &new) => {
                 Note::Unfit { master, what: "a view of the past" }
             }
+            // As from a master that waits outside of Raft for its leave, and would say the same for ever.
+            Response::Snapshot(new) | Response::View(new)
+                if self.lags_since_ms.is_some()
+                    && (new.epoch(), new.index(), new.hash())
+                        == (view.epoch(), view.index(), view.hash()) =>
+            {
+                self.pause(now_ms);
+                return out.push(Effect::Note(Note::Unfit { master, what: "the view that lags" }));
+            }
             Response::Snapshot(new) | Response::View(new) => {
                 self.replace(view, *new, out);
                 self.advance_early(now_ms, view, out);

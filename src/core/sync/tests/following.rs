@@ -275,3 +275,19 @@ fn a_master_that_is_taken_out_of_raft_follows_at_once() {
         assert_eq!(node.view.index() == next.to, is_out);
     }
 }
+
+#[test]
+fn a_master_whose_whole_view_brings_nothing_is_not_asked_for_ever() {
+    let mut world = World::with_workers(1);
+    let mut node = Node::master(WORKER, &world);
+    let answer = Response::View(Box::new(node.view.clone()));
+    pins(&mut world, 1);
+    node.at(0, Input::Beacon(beacon(&world)));
+    assert!(node.asks_at(LEFT_BEHIND_MS).is_some());
+    node.at(LEFT_BEHIND_MS, Input::Answered { master: MASTER, answer });
+    let effects = node.at(LEFT_BEHIND_MS + RETRY_MS, Input::Woken);
+    assert!(
+        effects.iter().any(|effect| matches!(effect, Effect::Ask { tries: 1, .. })),
+        "{effects:?}"
+    );
+}
