@@ -67,6 +67,9 @@ pub struct Fetch {
     haves_pending: usize,
     /// Gateways were asked for the first block, and did not have it.
     is_nowhere: bool,
+    /// How many of the first blocks had no source a moment ago. Whoever goes without hundreds of blocks, one after the
+    /// other, would otherwise look at all of them again for each.
+    sourceless: usize,
 }
 
 impl Fetch {
@@ -82,6 +85,7 @@ impl Fetch {
             blocks_pending: 0,
             haves_pending: 0,
             is_nowhere: false,
+            sourceless: 0,
         };
         for node in holders.iter().filter(|node| Some(**node) != me) {
             fetch.source(*node).holds = true;
@@ -114,11 +118,12 @@ impl Fetch {
 
     /// What to do next; to be called again until it says to wait.
     pub fn next(&mut self, facts: &Facts<'_>) -> Next {
+        let sourceless = std::mem::take(&mut self.sourceless);
         let Some(first) = self.wanted.front().copied() else { return Next::Wait };
         if self.blocks_pending >= self.config.questions_max {
             return Next::Wait;
         }
-        let mut next = self.wanted.iter().take(self.config.haves_max);
+        let mut next = self.wanted.iter().take(self.config.haves_max).skip(sourceless);
         if let Some(node) = next.find_map(|block| self.source_of(block, facts)) {
             return Next::Ask(vec![self.ask_for_blocks(node, facts)]);
         }
@@ -171,8 +176,9 @@ impl Fetch {
         self.absent.extend(lacking.map(|(block, _)| (*block, question.node)));
     }
 
-    /// The first block is not wanted any more, since nobody has it.
+    /// The first block is not wanted any more, since nobody has it: the answer to [`Next::Nobody`].
     pub fn go_without(&mut self) {
+        self.sourceless = self.wanted.len().min(self.config.haves_max).saturating_sub(1);
         self.wanted.pop_front();
         self.is_nowhere = false;
     }
