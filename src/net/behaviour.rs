@@ -15,8 +15,9 @@ use crate::config::{GossipMode, NetConfig};
 use crate::error::StartError;
 use crate::gate::Gated;
 use crate::gossip::{self, GossipBehaviour, GossipCounters};
+use crate::links::Links;
 use crate::registry::Membership;
-use crate::streams::{ProtoNames, Streams};
+use crate::streams::{InUse, ProtoNames, Streams};
 
 /// Lookups ask this many members at once (the DHT specification's alpha).
 const KAD_PARALLELISM: NonZeroUsize = NonZeroUsize::new(10).unwrap();
@@ -39,6 +40,7 @@ pub(crate) struct ClusterBehaviour {
 pub(crate) fn build(
     config: &NetConfig,
     membership: &Membership,
+    links: Links,
     counters: Arc<GossipCounters>,
 ) -> Result<ClusterBehaviour, StartError> {
     let keypair = config.keypair.to_libp2p();
@@ -54,10 +56,11 @@ pub(crate) fn build(
         .with_push_listen_addr_updates(true);
     let ping_interval = Duration::from_millis(config.timing.ping_ms);
     let ping = ping::Config::new().with_interval(ping_interval).with_timeout(ping_interval);
+    let is_in_use: InUse = Arc::new(move |peer| links.is_in_use(peer));
     Ok(ClusterBehaviour {
         admission: Admission::new(membership.clone(), &config.limits),
         limits: connection_limits::Behaviour::new(connection_limits(config)),
-        streams: Streams::new(ProtoNames::new(config.cluster_id), membership.clone()),
+        streams: Streams::new(ProtoNames::new(config.cluster_id), membership.clone(), is_in_use),
         ping: Gated::new(ping::Behaviour::new(ping), membership.clone()),
         identify: Gated::new(identify::Behaviour::new(identify), membership.clone()),
         kad: Gated::new(kad(config, keypair.public().to_peer_id()), membership.clone()),

@@ -46,13 +46,20 @@ pub(crate) struct ClassGates {
     control: Arc<Semaphore>,
     pulse: Arc<Semaphore>,
     bulk: Arc<Semaphore>,
+    /// Of all classes together.
+    places: usize,
 }
 
 impl ClassGates {
     pub(crate) fn new(limits: &NetLimits) -> Self {
-        let gate = |class| Arc::new(Semaphore::new(limits.calls(class).concurrent_per_peer.max(1)));
-        let [control, pulse, bulk] = CallClass::ALL.map(gate);
-        Self { control, pulse, bulk }
+        let places = CallClass::ALL.map(|class| limits.calls(class).concurrent_per_peer.max(1));
+        let [control, pulse, bulk] = places.map(|places| Arc::new(Semaphore::new(places)));
+        Self { control, pulse, bulk, places: places.iter().sum() }
+    }
+
+    pub(crate) fn is_in_use(&self) -> bool {
+        let free = CallClass::ALL.map(|class| self.of(class).available_permits());
+        free.iter().sum::<usize>() < self.places
     }
 
     pub(crate) fn of(&self, class: CallClass) -> Arc<Semaphore> {

@@ -193,12 +193,19 @@ impl NetHandle {
             let gate = link.calls.of(request.class);
             let _place = gate.acquire().await.map_err(|_| CallError::NotConnected)?;
             let stall = self.shared.timing.stall();
+            let remaining = || request.deadline.saturating_sub(started.elapsed());
             if request.class == CallClass::Bulk
                 && let Some(mut stream) = link.tls.connection().await
             {
-                let remaining = request.deadline.saturating_sub(started.elapsed());
-                let answer = calls::exchange(&mut stream, request, remaining, stall).await?;
+                let answer = calls::exchange(&mut stream, request, remaining(), stall).await?;
                 link.tls.give_back(stream);
+                return Ok(answer);
+            }
+            if request.class == CallClass::Pulse
+                && let Some(mut line) = link.line.take()
+            {
+                let answer = calls::exchange(&mut line.stream, request, remaining(), stall).await?;
+                line.give_back();
                 return Ok(answer);
             }
             let stream = link
@@ -206,8 +213,7 @@ impl NetHandle {
                 .open(Proto::Call)
                 .await
                 .map_err(|error| CallError::Lost { detail: error.to_string() })?;
-            let remaining = request.deadline.saturating_sub(started.elapsed());
-            calls::exchange(stream, request, remaining, stall).await
+            calls::exchange(stream, request, remaining(), stall).await
         };
         tokio::select! {
             biased;

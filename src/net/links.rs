@@ -11,6 +11,7 @@ use crate::addr::NetAddr;
 use crate::calls::ClassGates;
 use crate::identity::PeerKey;
 use crate::streams::Opener;
+use crate::tls::line::Line;
 use crate::tls::pool::TlsPool;
 
 /// A connected member.
@@ -34,6 +35,7 @@ pub(crate) struct PeerLink {
     /// Bounds on calls from it.
     pub(crate) served: ClassGates,
     pub(crate) tls: TlsPool,
+    pub(crate) line: Line,
     pub(crate) frames: FrameSender,
     /// Who reads its frames.
     pub(crate) frame_reader: FrameReader,
@@ -84,6 +86,11 @@ impl Links {
     pub(crate) fn all(&self) -> Vec<ConnectedPeer> {
         let peers = self.peers.read().unwrap_or_else(PoisonError::into_inner);
         peers.values().map(|link| link.about.clone()).collect()
+    }
+
+    /// Whether a call to a member or from it is under way, over whichever connection.
+    pub(crate) fn is_in_use(&self, peer: &PeerKey) -> bool {
+        self.get(peer).is_some_and(|link| link.calls.is_in_use() || link.served.is_in_use())
     }
 
     /// Whether a member is connected from this address.

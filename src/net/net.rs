@@ -62,10 +62,10 @@ impl Net {
         let tasks = Tasks::new(stop.clone());
         let membership = Membership::default();
         let counters = Arc::new(GossipCounters::default());
-        let behaviour = behaviour::build(&config, &membership, counters.clone())?;
+        let links = Links::default();
+        let behaviour = behaviour::build(&config, &membership, links.clone(), counters.clone())?;
         let local = config.keypair.to_libp2p().public().to_peer_id();
         let (inlets, events) = inlets(&config, frames);
-        let links = Links::default();
         let identity = Arc::new(tls::Identity::new(&config.keypair)?);
         let calls = inlets.calls.clone();
         let frames = FrameServer {

@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use libp2p::core::transport::PortUse;
@@ -23,6 +24,9 @@ use crate::identity::PeerKey;
 use crate::registry::{Link, Membership};
 
 mod handler;
+
+/// Says whether a call to a member or from it is under way, over whichever connection.
+pub(crate) type InUse = Arc<dyn Fn(&PeerKey) -> bool + Send + Sync>;
 
 use handler::{Handler, Lifetime};
 
@@ -118,13 +122,14 @@ pub(crate) struct Inbound {
 pub(crate) struct Streams {
     names: ProtoNames,
     membership: Membership,
+    is_in_use: InUse,
     wishes: VecDeque<ToSwarm<Inbound, handler::Open>>,
     waker: Option<Waker>,
 }
 
 impl Streams {
-    pub(crate) fn new(names: ProtoNames, membership: Membership) -> Self {
-        Self { names, membership, wishes: VecDeque::new(), waker: None }
+    pub(crate) fn new(names: ProtoNames, membership: Membership, is_in_use: InUse) -> Self {
+        Self { names, membership, is_in_use, wishes: VecDeque::new(), waker: None }
     }
 
     /// Opens a stream on this very connection. If the connection is gone the reply is dropped.
@@ -167,8 +172,10 @@ impl Streams {
             None => Proto::FOR_STRANGERS.as_slice(),
         };
         // Only the end that dialled on demand may judge a connection idle; the other can't know.
-        let lifetime = match (link, direction) {
-            (Some(Link::OnDemand), Endpoint::Dialer) => Lifetime::WhileUsed,
+        let lifetime = match (link, direction, PeerKey::from_peer_id(peer)) {
+            (Some(Link::OnDemand), Endpoint::Dialer, Ok(peer)) => {
+                Lifetime::WhileUsed(Arc::clone(&self.is_in_use), peer)
+            }
             _ => Lifetime::UntilClosed,
         };
         let offered = offered.iter().map(|proto| (*proto, self.names.name(*proto))).collect();

@@ -3,7 +3,8 @@
 //! A multiplexer's small frames cost more than the cipher, so that one plain TLS connection carries about
 //! three times what a stream of the swarm does, and what is large does not stand in the way of what is
 //! urgent. They come in on the swarm's own ports: a TLS hello and the swarm's first message differ in their
-//! first byte. [`pool`] makes them and [`accept`] takes them in; here is who is at the other end.
+//! first byte. [`pool`] makes them, [`mod@line`] keeps one for pulses and [`accept`] takes them in; here is who is at the
+//! other end.
 //!
 //! Each end's certificate is its node's own key. Raw public keys (RFC 7250): what a peer presents is the Ed25519 key that names it everywhere else, and
 //! the handshake's signature proves it. There is no certificate to parse, no clock to compare, no authority.
@@ -35,6 +36,7 @@ use crate::error::StartError;
 use crate::identity::{Keypair, PeerKey};
 
 pub(crate) mod accept;
+pub(crate) mod line;
 pub(crate) mod pool;
 
 /// How long setting one up may take; a firewall that swallows everything must not cost more.

@@ -23,6 +23,7 @@ use crate::links::{ConnectedPeer, FrameReader, PeerLink};
 use crate::redial::Retry;
 use crate::registry::{Link, MAX_ADDRS_PER_PEER, Registry, Rights};
 use crate::streams::{Inbound, Opener};
+use crate::tls::line::Line;
 use crate::tls::pool::TlsPool;
 
 /// Streams that may come before the hello's end is known here.
@@ -185,9 +186,14 @@ impl Driver {
         let served = ClassGates::new(&self.limits);
         let tls = TlsPool::new(&self.identity, peer, self.listens_at(&about, direction));
         let (gates, frame_reader) = (served.clone(), FrameReader::default());
-        let ended = closed.clone();
-        let link = PeerLink { about, opener, closed, calls, served, tls, frames, frame_reader };
-        let wire = PeerWire { link: self.links.insert(link), losses: self.losses.0.clone() };
+        let (ended, line) = (closed.clone(), Line::default());
+        let link =
+            PeerLink { about, opener, closed, calls, served, tls, line, frames, frame_reader };
+        let link = self.links.insert(link);
+        let wire = PeerWire { link: link.clone(), losses: self.losses.0.clone() };
+        self.tasks.spawn(async move {
+            link.closed.run_until_cancelled(link.line.keep(&link.tls)).await;
+        });
         let stall = self.timing.stall();
         self.tasks.spawn(async move {
             write_frames(queue, wire, ended.cancelled(), stall).await;

@@ -18,6 +18,7 @@ mod gossip;
 mod handshake;
 mod join;
 mod lifecycle;
+mod line;
 mod rogue;
 mod tls;
 

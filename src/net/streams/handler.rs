@@ -16,7 +16,8 @@ use libp2p::swarm::{
     SubstreamProtocol,
 };
 
-use super::{OpenError, OpenReply, Proto};
+use super::{InUse, OpenError, OpenReply, Proto};
+use crate::identity::PeerKey;
 
 /// The wish for an outbound stream.
 #[derive(Debug)]
@@ -26,10 +27,10 @@ pub(crate) struct Open {
 }
 
 /// Whether an unused connection may close.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lifetime {
-    /// When nothing has used it for the idle time.
-    WhileUsed,
+    /// When nothing has used it for the idle time. The swarm does not see calls over TLS connections, which would end
+    /// with it.
+    WhileUsed(InUse, PeerKey),
     /// Only when the driver or the other end closes it.
     UntilClosed,
 }
@@ -68,7 +69,10 @@ impl ConnectionHandler for Handler {
     }
 
     fn connection_keep_alive(&self) -> bool {
-        self.lifetime == Lifetime::UntilClosed
+        match &self.lifetime {
+            Lifetime::WhileUsed(is_in_use, peer) => is_in_use(peer),
+            Lifetime::UntilClosed => true,
+        }
     }
 
     fn poll(

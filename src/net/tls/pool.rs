@@ -22,12 +22,12 @@ const INBOUND_PER_PEER_MAX: usize = 16;
 /// Connections to one peer that wait for their next call.
 const IDLE_MAX: usize = 8;
 /// How long a connection is used again; less than the other end keeps it.
-const REUSE_WITHIN: Duration = Duration::from_secs(20);
+pub(super) const REUSE_WITHIN: Duration = Duration::from_secs(20);
 /// After a failure streams of the swarm are used for so long, doubled with each further failure.
-const RETRY_FIRST: Duration = Duration::from_millis(500);
-const RETRY_MAX: Duration = Duration::from_secs(60);
+pub(super) const RETRY_FIRST: Duration = Duration::from_millis(500);
+pub(super) const RETRY_MAX: Duration = Duration::from_secs(60);
 
-type Outbound = client::TlsStream<TcpStream>;
+pub(super) type Outbound = client::TlsStream<TcpStream>;
 
 /// The TLS connections to one connected member.
 pub(crate) struct TlsPool {
@@ -81,6 +81,11 @@ impl TlsPool {
         self.connect(&self.frames_connector).await
     }
 
+    /// A connection for a [`super::line::Line`]; `None` where none can be made just now.
+    pub(super) async fn for_pulses(&self) -> Option<Outbound> {
+        self.connect(&self.connector).await
+    }
+
     async fn connect(&self, connector: &TlsConnector) -> Option<Outbound> {
         for addr in &self.addrs {
             let connected = timeout(CONNECT_WITHIN, dial(connector, addr)).await;
@@ -97,6 +102,11 @@ impl TlsPool {
     #[cfg(test)]
     pub(crate) fn idle_count(&self) -> usize {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner).len()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn refuse_all(&self) {
+        self.inbound.close();
     }
 
     /// Keeps a connection whose call was answered for the next one.

@@ -44,7 +44,8 @@ impl Rogue {
         let tasks = Tasks::new(stop.clone());
         let membership = Membership::default();
         membership.replace(&registry_of(&[target.entry(Link::Keep)]));
-        let behaviour = behaviour::build(&config, &membership, Arc::default()).unwrap();
+        let behaviour =
+            behaviour::build(&config, &membership, Default::default(), Arc::default()).unwrap();
         let local = config.keypair.peer_key().to_peer_id();
         let settings = net::swarm_config(&config, &tasks);
         let mut swarm =

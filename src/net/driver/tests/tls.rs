@@ -199,3 +199,35 @@ async fn strangers_that_begin_and_say_no_more_keep_no_member_out() {
     assert_eq!(idle(&first, &second), 1, "it had a connection of its own");
     drop(silent);
 }
+
+#[tokio::test]
+async fn a_call_beside_the_swarm_keeps_an_on_demand_link() {
+    let mut impatient = config(1);
+    impatient.timing.idle_ms = 2_000;
+    // Among so few, every link would be kept for the mesh.
+    impatient.gossip = GossipMode::Disabled;
+    let mut first = start(impatient).await;
+    let (mut used, unused) = (start(config(2)).await, start(config(3)).await);
+    register(&first, &[used.entry(Link::OnDemand), unused.entry(Link::OnDemand)]).await;
+    for other in [&used, &unused] {
+        register(other, &[first.entry(Link::OnDemand)]).await;
+    }
+    // On a busy machine the link may be idle for long enough before the call has begun.
+    let (called, call) = loop {
+        first.net.connect(used.key).await.unwrap();
+        used.until_up(first.key).await;
+        let mut called = bulk_call(&first, &used, "long");
+        tokio::select! {
+            biased;
+            call = used.until_call() => break (called, call),
+            _ = &mut called => {}
+        }
+    };
+    // Twice, so that the link in use is well past the same time.
+    for _ in 0..2 {
+        first.net.connect(unused.key).await.unwrap();
+        first.until_down(unused.key).await;
+    }
+    call.reply.send("done".into()).unwrap();
+    assert_eq!(called.await.unwrap().unwrap(), "done");
+}
