@@ -148,7 +148,10 @@ impl Syncer {
             }
         }
         self.save_masters(view, before, out);
-        self.plan_wake(out);
+        if let Some(at_ms) = self.plan_wake() {
+            // First, since other effects lead to further steps, whose wishes are newer than this one.
+            out.insert(before, Effect::WakeAt(at_ms));
+        }
     }
 
     fn start(&mut self, now_ms: u64, view: &View, out: &mut Vec<Effect>) {
@@ -185,13 +188,12 @@ impl Syncer {
         self.feed.answer_held(now_ms, &self.place(view), out);
     }
 
-    fn plan_wake(&mut self, out: &mut Vec<Effect>) {
+    /// When to be woken, if that is sooner than asked for so far.
+    fn plan_wake(&mut self) -> Option<u64> {
         let due = [self.take_ms, self.follower.due_ms(), self.feed.due_ms()];
-        let Some(next_ms) = due.into_iter().flatten().min() else { return };
-        if self.wake_ms.is_none_or(|wake_ms| next_ms < wake_ms) {
-            self.wake_ms = Some(next_ms);
-            out.push(Effect::WakeAt(next_ms));
-        }
+        let next_ms = due.into_iter().flatten().min()?;
+        let is_sooner = self.wake_ms.is_none_or(|wake_ms| next_ms < wake_ms);
+        is_sooner.then(|| *self.wake_ms.insert(next_ms))
     }
 
     fn follow(&mut self, now_ms: u64, view: &View, out: &mut Vec<Effect>) {

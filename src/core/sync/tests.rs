@@ -310,3 +310,25 @@ fn a_master_that_lags_does_not_take_back_what_led_to_another_scope() {
     node.at(30, whole(now.clone()));
     assert_eq!(node.view, now);
 }
+
+#[test]
+fn a_step_that_an_effect_leads_to_has_the_last_word_on_when_to_wake() {
+    let world = World::with_workers(1);
+    let mut node = Node::master(MASTER, &world);
+    let (from, epoch, scope) = (world.state.index(), world.state.epoch(), Scope::Holder(WORKER));
+    let question = Question { member: WORKER, from, epoch, scope, wait_ms: 2_000 };
+    node.at(0, Input::Asked { ticket: 1, question });
+    node.at(0, Input::MoreWaits);
+
+    // As the shell does it: each effect is carried out to its end before the next one.
+    let mut effects = Vec::new();
+    node.machine.step(MORE_AFTER_MS, &mut node.view, Input::Woken, &mut effects);
+    for effect in effects {
+        match effect {
+            Effect::WakeAt(at_ms) => node.wake_ms = Some(at_ms),
+            Effect::TakeApplied => drop(node.at(MORE_AFTER_MS, Input::MoreWaits)),
+            other => panic!("{other:?}"),
+        }
+    }
+    assert_eq!(node.wake_ms, Some(2 * MORE_AFTER_MS), "the rest waits for the held question");
+}
