@@ -21,6 +21,7 @@ use crate::cluster::request_ids::RequestIds;
 use crate::cluster::rpc::Rpc;
 use crate::events::LeadershipChanged;
 use crate::node::settings::RaftSettings;
+use crate::pins::right_of_way::RightOfWay;
 use crate::ports::{Clock, Executor, SendError, WorkDropped, WorkLane, work};
 use crate::shared::SharedView;
 use crate::supervision::TaskCtx;
@@ -85,6 +86,8 @@ pub struct Deps {
     pub executor: Arc<dyn Executor>,
     /// Request ids of this run.
     pub requests: RequestIds,
+    /// Whether somebody's command would be delayed by a long log.
+    pub right_of_way: RightOfWay,
     /// Hears what was applied.
     pub on_applied: Arc<dyn Fn(Applied) + Send + Sync>,
     /// Hears who leads; false if not everybody has, so that it is said again.

@@ -6,3 +6,4 @@ pub mod cluster_ctl;
 pub mod follow;
 pub mod outcomes;
 pub mod pin_news;
+pub mod right_of_way;

@@ -37,6 +37,8 @@ use ipfs_kit_actors::pins::pin_news::Waiting;
 
 /// How long a pin that is waited for is not looked at if no news of it comes.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The same at first. During a bulk the news lags behind, and only a master has another way to hear.
+const LOOK_FIRST: Duration = Duration::from_millis(125);
 /// When holders are told that somebody waits: most are done by then.
 const HURRY_AFTER: Duration = Duration::from_millis(25);
 
@@ -146,10 +148,11 @@ impl Operations {
         mut pin: PinInfo,
     ) -> Result<PinInfo, Failure> {
         let until = begun + request.within();
-        let mut told = BTreeSet::new();
+        let (mut told, mut pause) = (BTreeSet::new(), LOOK_FIRST);
         while request.knows(&pin) && Instant::now() < until {
             // A member that goes changes the copies of a pin, and not the pin.
-            let look = until.min(Instant::now() + LOOK_EVERY);
+            let look = until.min(Instant::now() + pause);
+            pause = LOOK_EVERY.min(pause * 2);
             let hurry = async {
                 tokio::time::sleep(HURRY_AFTER).await;
                 self.hurry(&pin, &mut told).await;
@@ -222,6 +225,7 @@ impl Operations {
     }
 
     async fn hurry_here(&self, cluster: &Cluster, cid: &Cid, by: NodeId) -> Result<(), Failure> {
+        cluster.right_of_way.note_waiter();
         let busy = |reason: &dyn Display| failure(Code::Busy, reason.to_string());
         if !cluster.view.read(|view| view.pins().contains_key(cid)) {
             // The change that asks for the copy may stand behind very many others on its way here.
@@ -247,6 +251,7 @@ impl Handles<ops::PinAssigned, Asker> for Operations {
     /// What is applied here: a member that asks too early is told by the change itself.
     async fn handle(&self, request: CidRequest, asker: Asker) -> Result<Assignment, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
+        cluster.right_of_way.note_waiter();
         let member = asker.member.unwrap_or(cluster.node);
         let desire = cluster.consensus.state.read(|state| {
             state.pins().get(&request.cid).and_then(|pin| Desire::of(&pin.read(), member))
@@ -332,6 +337,12 @@ impl Handles<ops::PinAdd, Asker> for Operations {
         let Some(consensus) = self.parts.consensus() else {
             return self.own_pin_add(request).await;
         };
+        if let Some(cluster) = &self.parts.cluster
+            && request.origin.is_some()
+        {
+            // It is an add, whose user waits.
+            cluster.right_of_way.note_waiter();
+        }
         let cid = request.cid.clone();
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
         let claim = consensus.state.read(|state| {

@@ -9,7 +9,7 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::proto::{Gossip, Request, Response, Topic};
 
-use crate::ports::{CallError, Peers, PublishError};
+use crate::ports::{CallError, Executor, Peers, PublishError, WorkLane, work};
 use crate::shared::Shared;
 
 /// How long an answer is waited for before a sign of life is asked for, and between two of them.
@@ -18,6 +18,8 @@ const PULSE: Duration = Duration::from_millis(250);
 const PULSE_WITHIN: Duration = Duration::from_millis(750);
 /// As many times it doubles.
 const PULSE_DOUBLINGS_MAX: u32 = 3;
+/// From this size on an answer with pins is decoded beside the actors' thread, which it would hold up for milliseconds.
+const DECODED_APART_BYTES: usize = 64 * 1024;
 
 /// Takes what this node publishes itself.
 pub type OwnWord = Arc<dyn Fn(&Gossip) + Send + Sync>;
@@ -26,6 +28,7 @@ pub type OwnWord = Arc<dyn Fn(&Gossip) + Send + Sync>;
 #[derive(Clone)]
 pub struct Rpc {
     peers: Arc<dyn Peers>,
+    executor: Arc<dyn Executor>,
     own_word: Shared<Option<OwnWord>>,
 }
 
@@ -77,8 +80,8 @@ pub enum RpcError {
 
 impl Rpc {
     /// Wraps the port.
-    pub fn new(peers: Arc<dyn Peers>) -> Self {
-        Self { peers, own_word: Shared::new(None) }
+    pub fn new(peers: Arc<dyn Peers>, executor: Arc<dyn Executor>) -> Self {
+        Self { peers, executor, own_word: Shared::new(None) }
     }
 
     /// Gossip brings nobody his own word: what this node publishes goes here too.
@@ -104,7 +107,15 @@ impl Rpc {
             request if request.is_pulse() => self.peers.call_pulse(to, bytes, deadline).await?,
             _ => self.peers.call(to, bytes, deadline).await?,
         };
-        let response = codec::open(Kind::Response, &answer, limits::RESPONSE_BYTES_MAX)
+        let has_many_pins = matches!(request, Request::Feed { .. } | Request::ViewPart { .. })
+            && answer.len() >= DECODED_APART_BYTES;
+        let decode = move || codec::open(Kind::Response, &answer, limits::RESPONSE_BYTES_MAX);
+        let decoded = match has_many_pins {
+            true => work(&*self.executor, WorkLane::Bulk, decode).await,
+            false => Ok(decode()),
+        };
+        let response = decoded
+            .map_err(|error| RpcError::Unavailable { node: to, reason: error.to_string() })?
             .map_err(|error| RpcError::Unexpected { node: to, reason: error.to_string() })?;
         match response {
             Response::NotLeader { leader } => Err(RpcError::NotLeader { node: to, leader }),

@@ -21,6 +21,7 @@ use crate::deadlines;
 use crate::events::{BeaconHeard, LeadershipChanged, ViewMoved};
 use crate::node::journal::Journal;
 use crate::node::settings::Membership;
+use crate::pins::right_of_way::RightOfWay;
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{Answer, Ctx, supervised};
 
@@ -30,6 +31,8 @@ pub use inbox::{Inbox, Piece};
 
 /// How long one part of a large view may take.
 const PART_WITHIN: Duration = Duration::from_secs(20);
+/// Between two deltas of one answer.
+const BETWEEN_DELTAS: Duration = Duration::from_millis(1);
 
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
@@ -56,6 +59,8 @@ pub struct Deps {
     pub guide: Guide,
     /// What consensus has applied here.
     pub inbox: Inbox,
+    /// When a long answer of the feed has to wait.
+    pub right_of_way: RightOfWay,
 }
 
 /// Who hears that the view moved, in order. Filled when the tree is built.
@@ -246,6 +251,23 @@ impl StateSync {
         });
     }
 
+    /// Takes an answer of the feed one delta at a time, so that the other actors have the thread in between.
+    fn take_feed(&mut self, ctx: &mut Ctx<Self>, master: NodeId, mut answer: Response) {
+        let Response::Feed { deltas, .. } = &mut answer else {
+            return self.drive(ctx, Input::Answered { master, answer });
+        };
+        let wait = self.deps.right_of_way.wait(deltas.iter().map(|it| it.changes.len()).sum());
+        if wait.is_zero() && deltas.len() <= 1 {
+            return self.drive(ctx, Input::Answered { master, answer });
+        }
+        if wait.is_zero() {
+            self.drive(ctx, Input::Fed(deltas.remove(0)));
+        }
+        ctx.run_later(wait.max(BETWEEN_DELTAS), move |actor, ctx| {
+            actor.take_feed(ctx, master, answer);
+        });
+    }
+
     fn answer(&mut self, ticket: u64, answer: Response) {
         // Whoever asked may have stopped waiting.
         let _ = self.askers.remove(&ticket).map(|asker| asker.send(answer));
@@ -368,15 +390,14 @@ impl Handler<FeedCame> for StateSync {
     type Result = ();
 
     fn handle(&mut self, FeedCame { master, answer }: FeedCame, ctx: &mut Ctx<Self>) {
-        let input = match answer {
-            Ok(Response::ViewBegun(view)) => return self.ask_on(ctx, master, view),
-            Ok(answer) => Input::Answered { master, answer },
+        match answer {
+            Ok(Response::ViewBegun(view)) => self.ask_on(ctx, master, view),
+            Ok(answer) => self.take_feed(ctx, master, answer),
             Err(reason) => {
                 tracing::debug!(%reason, "feed request failed");
-                Input::Unanswered
+                self.drive(ctx, Input::Unanswered);
             }
-        };
-        self.drive(ctx, input);
+        }
     }
 }
 

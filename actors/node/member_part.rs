@@ -35,6 +35,7 @@ use crate::pins::cluster_ctl;
 use crate::pins::follow;
 use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
+use crate::pins::right_of_way::RightOfWay;
 use crate::ports::{Network, Peers};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::Signal;
@@ -77,7 +78,7 @@ impl ClusterPart {
         end: End,
     ) -> Self {
         let node = membership.node;
-        let rpc = Rpc::new(Arc::clone(&peers));
+        let rpc = Rpc::new(Arc::clone(&peers), Arc::clone(&world.executor));
         let handle = ConsensusHandle::new(no_state());
         let guide = Guide::new(node, rpc.clone(), view.clone(), handle.clone());
         let requests = RequestIds::new(node, settings.incarnation);
@@ -119,7 +120,7 @@ impl ClusterPart {
             requests: requests.clone(),
         };
         let inbox = Inbox::default();
-        let pin_news = PinNews::default();
+        let (pin_news, right_of_way) = (PinNews::default(), RightOfWay::default());
         let told = Signal::default();
         let state_sync = state_sync::Deps {
             node,
@@ -141,6 +142,7 @@ impl ClusterPart {
             arrivals: arrivals.clone(),
             guide: guide.clone(),
             inbox: inbox.clone(),
+            right_of_way: right_of_way.clone(),
         };
         let rates = Shared::new(Samples::default());
         let probing = Probing {
@@ -200,6 +202,7 @@ impl ClusterPart {
             clock: Arc::clone(&world.clock),
             executor: Arc::clone(&world.executor),
             requests: requests.clone(),
+            right_of_way: right_of_way.clone(),
             on_applied: on_applied(refs, inbox),
             on_leadership: on_leadership(refs),
         };
@@ -233,6 +236,7 @@ impl ClusterPart {
             rpc: rpc.clone(),
             monitoring: refs.monitoring.clone(),
             status: making.clone(),
+            right_of_way: right_of_way.clone(),
         };
         let cluster = Cluster {
             id: membership.cluster,
@@ -247,6 +251,7 @@ impl ClusterPart {
             auditor,
             arrivals,
             pin_news,
+            right_of_way,
             follow: refs.follow.clone(),
             scheduler: refs.scheduler.clone(),
             runner: refs.runner.clone(),

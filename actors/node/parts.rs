@@ -38,6 +38,7 @@ use crate::pins::auditor::Auditor;
 use crate::pins::follow::FollowActor;
 use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
+use crate::pins::right_of_way::RightOfWay;
 use crate::ports::jobs::Jobs;
 use crate::ports::{Clock, Entrance, Entropy, Executor};
 use crate::shared::{Shared, SharedView};
@@ -126,6 +127,8 @@ pub struct Cluster {
     pub arrivals: Shared<Arrivals>,
     /// Who waits for a pin.
     pub pin_news: PinNews,
+    /// When bulks make way for them.
+    pub right_of_way: RightOfWay,
     /// Makes what this node holds match what it is asked to hold; it runs on masters and workers.
     pub follow: ActorRef<FollowActor>,
     /// Hands out tasks while this node leads.

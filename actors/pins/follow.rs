@@ -29,6 +29,7 @@ use crate::content::pace::Purpose;
 use crate::content::transfer::{Came, Transfer};
 use crate::deadlines;
 use crate::events::ViewMoved;
+use crate::pins::right_of_way::RightOfWay;
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{ActorRef, Ctx, TaskHandle, supervised};
 
@@ -64,6 +65,8 @@ pub struct Deps {
     pub monitoring: ActorRef<Monitoring>,
     /// What the tracker is at; shown to users.
     pub status: Shared<Status>,
+    /// When a bulk of single blocks has to wait.
+    pub right_of_way: RightOfWay,
 }
 
 /// The actor that fetches, records and releases what this node is asked to hold.
@@ -216,14 +219,17 @@ impl FollowActor {
         sources: Vec<NodeId>,
         purpose: Purpose,
     ) {
-        let transfer = self.deps.transfer.clone();
+        let (transfer, right_of_way) = (self.deps.transfer.clone(), self.deps.right_of_way.clone());
         let first = sources.first().copied();
         let sources: Vec<NodeId> =
             self.givers.get(&first).copied().into_iter().chain(sources).collect();
         let roots: Vec<_> = blocks.iter().map(Cid::to_cid).collect();
         // As long as blocks come.
         ctx.task("fetch-blocks", None, async move {
+            right_of_way.turn(roots.len()).await;
             let came = transfer.fetch_blocks(&roots, &sources, purpose).await;
+            // To record and report them is as much work again.
+            right_of_way.turn(roots.len()).await;
             FetchedBlocks { attempt, first, came }
         });
     }

@@ -9,7 +9,10 @@ use ipfs_kit_actors::api;
 use ipfs_kit_content::cid::cid_v1_raw;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{PinAdd, PinAddRequest, PinRm, PinRmRequest};
+use ipfs_kit_core::ops::{
+    Line, PinAdd, PinAddRequest, PinRm, PinRmRequest, PinsAdd, PinsAddRequest,
+};
+use tokio::task::spawn_local;
 
 use super::{client, convergence, story};
 use crate::checkers::at_rest;
@@ -28,6 +31,8 @@ const FIRST_TREE: u64 = 50;
 const PINS_MAX: u64 = 400;
 /// Requests that one of them has under way.
 const AT_ONCE: usize = 32;
+/// Pins in a batch, of one who sends all batches at once.
+const BATCH: usize = 100;
 /// Adds by others meanwhile.
 const ADDS: u64 = 5;
 /// How long such an add may take, in milliseconds: its holders hear after 25 that somebody waits for it, and of the places
@@ -67,7 +72,10 @@ pub async fn play(stage: &mut Stage, rng: &mut Rng) -> Result<(), Broken> {
     stage.tell("a crowd comes");
     let asking: Vec<_> = bulks
         .iter()
-        .map(|(at, pins)| tokio::task::spawn_local(pin(stage.cluster.clone(), *at, pins.clone())))
+        .map(|(at, pins)| match rng.chance(500) {
+            true => spawn_local(pin(stage.cluster.clone(), *at, pins.clone())),
+            false => spawn_local(pin_in_batches(stage.cluster.clone(), *at, pins.clone())),
+        })
         .collect();
     for number in 0..ADDS {
         let (at, begun_ms) = (any(stage, rng), stage.now_ms());
@@ -123,19 +131,44 @@ fn nowhere(rng: &mut Rng, count: u64) -> Vec<Cid> {
     (0..count).map(block).collect()
 }
 
+fn request(root: &Cid) -> PinAddRequest {
+    PinAddRequest {
+        replicas_min: Some(1),
+        replicas_max: Some(2),
+        ..PinAddRequest::of(root.clone())
+    }
+}
+
 async fn pin(cluster: Rc<RefCell<Cluster>>, at: HostId, roots: Vec<Cid>) -> Result<(), String> {
     for some in roots.chunks(AT_ONCE) {
         let pins = some.iter().map(|cid| {
-            let request = PinAddRequest {
-                replicas_min: Some(1),
-                replicas_max: Some(2),
-                ..PinAddRequest::of(cid.clone())
-            };
+            let request = request(cid);
             client::ask(&cluster, at, "pin", |node| async move {
                 api::run::<PinAdd>(&*node, request).await
             })
         });
         join_all(pins).await.into_iter().try_for_each(|pinned| pinned.map(drop))?;
+    }
+    Ok(())
+}
+
+async fn pin_in_batches(
+    cluster: Rc<RefCell<Cluster>>,
+    at: HostId,
+    roots: Vec<Cid>,
+) -> Result<(), String> {
+    let batches = roots.chunks(BATCH).map(|some| {
+        let batch = PinsAddRequest { pins: some.iter().map(request).collect() };
+        client::ask(&cluster, at, "pin many", |node| async move {
+            api::run::<PinsAdd>(&*node, batch).await
+        })
+    });
+    for answer in join_all(batches).await {
+        for line in answer?.items {
+            if let Line::Failed { error } = line {
+                return Err(error.message);
+            }
+        }
     }
     Ok(())
 }

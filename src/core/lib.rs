@@ -58,6 +58,7 @@ pub mod query;
 pub mod quorum;
 pub mod replication;
 pub mod restart;
+pub mod right_of_way;
 pub mod rights;
 pub mod role;
 pub mod scrub;

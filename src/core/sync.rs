@@ -44,6 +44,9 @@ const MORE_AFTER_MS: u64 = 1;
 const TOLD_LATE_MAX: u64 = 4096;
 /// How often a view that has moved is saved.
 const SAVE_VIEW_MS: u64 = 5_000;
+/// Added to that for each of its pins, so that saving takes the same small share of the time however large it is: the actors
+/// wait while it is copied, and records of copies while it is written.
+const SAVE_PIN_MS: u64 = 1;
 
 /// What a node keeps of the pins: holders keep their own.
 #[must_use]
@@ -137,6 +140,7 @@ impl Syncer {
                     out.push(Effect::Moved { index: view.index(), changes: None });
                 }
             }
+            Input::Fed(delta) => _ = self.follower.take_delta(now_ms, view, delta, out),
             Input::Answered { master, answer } => {
                 self.follower.take_answer(now_ms, view, master, answer, out);
                 self.follow(now_ms, view, out);
@@ -165,7 +169,7 @@ impl Syncer {
 
     fn tick(&mut self, now_ms: u64, view: &View, out: &mut Vec<Effect>) {
         self.follow(now_ms, view, out);
-        if now_ms < self.saved.view_ms + SAVE_VIEW_MS {
+        if now_ms < self.saved.view_ms + SAVE_VIEW_MS + SAVE_PIN_MS * view.pins().len() as u64 {
             return;
         }
         self.saved.view_ms = now_ms;

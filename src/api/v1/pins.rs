@@ -102,11 +102,9 @@ async fn serve<Q: DeserializeOwned, R: Future<Output = io::Result<Bytes>>>(
     let mut lines = Lines::default();
     let mut under_way = FuturesOrdered::new();
     loop {
-        while under_way.len() < BATCHES_MAX
-            && let Some(batch) = lines.next_batch()
-        {
-            under_way.push_back(run(batch));
-        }
+        let batch = (under_way.len() < BATCHES_MAX).then(|| lines.next_batch()).flatten();
+        let has_begun = batch.is_some();
+        under_way.extend(batch.map(&run));
         if lines.is_over() && under_way.is_empty() {
             break;
         }
@@ -119,7 +117,9 @@ async fn serve<Q: DeserializeOwned, R: Future<Output = io::Result<Bytes>>>(
                     return;
                 }
             }
-            piece = pieces.next(), if !lines.is_over() && under_way.len() < BATCHES_MAX => {
+            // One batch at a time: the network and all other requests run on the same threads.
+            () = tokio::task::yield_now(), if has_begun => {}
+            piece = pieces.next(), if !has_begun && !lines.is_over() && under_way.len() < BATCHES_MAX => {
                 lines.take(piece);
                 // What is here already runs together.
                 while lines.wants_more()

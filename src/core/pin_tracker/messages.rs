@@ -44,7 +44,7 @@ impl Default for Config {
         Self {
             awaited: 4,
             fast: 8,
-            together: 4,
+            together: 2,
             slow: 2,
             slow_bytes: 256 * 1024 * 1024,
             fast_turn_ms: 30_000,

@@ -10,7 +10,7 @@ const CHANGES_MAX: usize = 65_536;
 /// Entries likewise.
 const ENTRIES_MAX: usize = 8_192;
 /// Changes after which a piece ends, so that whoever takes them in serves others between two pieces.
-const CHANGES_TAKEN: usize = 1_024;
+const CHANGES_TAKEN: usize = 512;
 
 /// What waits; bounded.
 #[derive(Default)]

@@ -294,20 +294,29 @@ impl Follower {
         deltas: Vec<Delta>,
         out: &mut Vec<Effect>,
     ) -> bool {
-        // The master that this node caught up with may have lagged: what comes right after that may have been
-        // gossiped before this node listened.
-        let is_seam = !self.has_followed;
         let mut moved = false;
         for delta in deltas {
-            if self.advance(now_ms, view, delta, out) == Step::Moved {
-                if !is_seam {
-                    self.count(Way::Feed, out);
-                }
-                moved = true;
-            }
+            moved |= self.take_delta(now_ms, view, delta, out);
         }
         self.has_followed |= moved && self.has_caught_up;
         self.advance_early(now_ms, view, out);
+        moved
+    }
+
+    /// Takes one delta of an answer; whether it moved the view.
+    pub fn take_delta(
+        &mut self,
+        now_ms: u64,
+        view: &mut View,
+        delta: Delta,
+        out: &mut Vec<Effect>,
+    ) -> bool {
+        let moved = self.advance(now_ms, view, delta, out) == Step::Moved;
+        // The master that this node caught up with may have lagged: what comes right after that may have been
+        // gossiped before this node listened.
+        if moved && self.has_followed {
+            self.count(Way::Feed, out);
+        }
         moved
     }
 

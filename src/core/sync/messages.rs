@@ -109,6 +109,8 @@ pub enum Input {
         /// What it asks.
         question: Question,
     },
+    /// One of the first deltas of a long answer, ahead of [`Input::Answered`] with the rest.
+    Fed(Delta),
     /// What became of [`Effect::Ask`]: a master answered.
     Answered {
         /// Which.

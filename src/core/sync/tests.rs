@@ -269,8 +269,8 @@ fn a_followers_view_is_saved_now_and_then_if_it_has_moved() {
     assert!(saves(&mut node, SAVE_VIEW_MS));
     assert!(!saves(&mut node, 2 * SAVE_VIEW_MS), "it has not moved");
     node.at(2 * SAVE_VIEW_MS, gossip(&pins(&mut world, 1)[0]));
-    assert!(!saves(&mut node, 3 * SAVE_VIEW_MS - 1));
-    assert!(saves(&mut node, 3 * SAVE_VIEW_MS));
+    assert!(!saves(&mut node, 3 * SAVE_VIEW_MS), "a view with pins takes longer to save");
+    assert!(saves(&mut node, 3 * SAVE_VIEW_MS + SAVE_PIN_MS));
     let mut master = Node::master(MASTER, &world);
     assert!(!saves(&mut master, SAVE_VIEW_MS), "a master has its state");
 }
@@ -331,4 +331,18 @@ fn a_step_that_an_effect_leads_to_has_the_last_word_on_when_to_wake() {
         }
     }
     assert_eq!(node.wake_ms, Some(2 * MORE_AFTER_MS), "the rest waits for the held question");
+}
+
+#[test]
+fn a_long_answer_is_taken_in_pieces_and_nothing_is_asked_in_between() {
+    let mut world = World::with_workers(1);
+    let mut node = Node::follower(&world);
+    let deltas = pins(&mut world, 2);
+    node.at(0, Input::Beacon(beacon(&world)));
+    assert!(node.asks_at(GAP_PATIENCE_MS).is_some());
+    node.at(GAP_PATIENCE_MS, Input::Fed(deltas[0].clone()));
+    assert_eq!(node.view.index(), deltas[0].to);
+    assert_eq!(node.asks_at(2 * GAP_PATIENCE_MS), None);
+    node.at(2 * GAP_PATIENCE_MS, feed([&deltas[1]], beacon(&world)));
+    assert_eq!(node.view.hash(), world.state.hash());
 }
