@@ -1,0 +1,20 @@
+//! Whole clusters in virtual time, each led through a situation that drawn seeds meet too seldom.
+//!
+//! They are one program because each program compiles and links a whole node.
+
+mod clocks;
+mod copies;
+mod crowd;
+mod flood;
+mod full_disk;
+mod healthy;
+mod liar;
+mod members;
+mod newcomer;
+mod present;
+mod probes;
+mod promoted;
+mod raft;
+mod removed;
+mod rights;
+mod silent;
