@@ -5,6 +5,7 @@
 //! rest; [`mod@last`] is the final scan, block by block.
 
 pub mod last;
+mod raft;
 pub mod rest;
 mod roles;
 mod tasks;
@@ -20,7 +21,7 @@ use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::pin::SharedPin;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_store::blocks::{BlockStore, Key};
-use ipfs_kit_supervision::{ActorPath, Exit, NodeView};
+use ipfs_kit_supervision::{Exit, NodeView};
 
 pub use self::last::last;
 pub use self::rest::at_rest;
@@ -40,8 +41,8 @@ pub struct Checkers {
     hashes: BTreeMap<u64, (SetHash, String)>,
     /// RAFT-1: who led each term, and who said so first.
     leaders: BTreeMap<u64, (NodeId, String)>,
-    /// RAFT-2: the last glance of each run, and how often its consensus task was started.
-    rafts: BTreeMap<HostId, RaftSeen>,
+    /// RAFT-2: how far each machine's Raft has come.
+    rafts: BTreeMap<HostId, raft::Progress>,
     /// LOG-2 along the newest state that anybody shows.
     history: History,
     newest: u64,
@@ -67,21 +68,6 @@ const INJECTED: &str = "injected panic";
 /// How a child fails whose task was not done in time.
 const OVERRUN: &str = "overrun";
 
-/// A master's Raft as it was seen last.
-#[derive(Debug, Default)]
-struct RaftSeen {
-    run: u64,
-    incarnation: u64,
-    /// Term, commit, applied.
-    last: (u64, u64, u64),
-}
-
-/// How often a node's consensus task was started; 0 where there is none.
-fn consensus_incarnation(handle: &Handle) -> u64 {
-    let path = ActorPath::parse("/node/consensus/raft");
-    path.ok().and_then(|path| handle.tree().view(&path)).map_or(0, |view| view.incarnation)
-}
-
 fn violation(id: &'static str, detail: String) -> Violation {
     Violation { id, detail }
 }
@@ -96,10 +82,9 @@ impl Checkers {
             let name = cluster.world.host(machine.host).name.as_str();
             if let Some(raft) = handle.raft() {
                 self.observe_leader(name, &raft, &trace, &mut found);
-                self.observe_raft(machine.host, machine.runs(), name, &handle, raft, &mut found);
-            } else if let Some(seen) = self.rafts.get_mut(&machine.host) {
-                // It is no master now. When it is one again its disk tells it the term.
-                seen.last = (seen.last.0, 0, 0);
+                let progress = self.rafts.entry(machine.host).or_default();
+                let start = || raft::Start::of(&handle);
+                found.extend(progress.observe(name, machine.runs(), &raft, start));
             }
             let newest = self.newest;
             self.observe_state(machine.host, name, &handle, ledger, &trace, &mut found);
@@ -179,40 +164,6 @@ impl Checkers {
             let term = raft.term;
             let detail = format!("term {term} is led by {first} ({who}) and {leader} ({name})");
             found.push(violation("RAFT-1", detail));
-        }
-    }
-
-    fn observe_raft(
-        &mut self,
-        host: HostId,
-        run: u64,
-        name: &str,
-        handle: &Handle,
-        raft: RaftStatus,
-        found: &mut Vec<Violation>,
-    ) {
-        let now = (raft.term, raft.commit, raft.applied);
-        let seen = self.rafts.entry(host).or_default();
-        let was = seen.last;
-        seen.last = now;
-        if std::mem::replace(&mut seen.run, run) != run {
-            seen.incarnation = consensus_incarnation(handle);
-            return;
-        }
-        let goes_back = now.0 < was.0 || now.1 < was.1 || now.2 < was.2;
-        if goes_back {
-            // A task that was started again knows what its disk knows, and the term is always there.
-            let incarnation = consensus_incarnation(handle);
-            let is_new = std::mem::replace(&mut seen.incarnation, incarnation) < incarnation;
-            if !is_new || now.0 < was.0 {
-                let detail = format!("{name}: term, commit, applied went from {was:?} to {now:?}");
-                found.push(violation("RAFT-2", detail));
-            }
-        }
-        if raft.applied > raft.commit {
-            let (applied, commit) = (raft.applied, raft.commit);
-            let detail = format!("{name} has applied {applied}, and {commit} is committed");
-            found.push(violation("RAFT-3", detail));
         }
     }
 
