@@ -22,10 +22,6 @@ use crate::ports::{WorkLane, work};
 
 /// Ticks between two looks at who should vote and how long the log is.
 const LOOK_TICKS: u64 = 4;
-/// Bytes that wait for their commit before more are proposed: so long is the way of a command behind others.
-const UNCOMMITTED_BYTES: usize = 512 * 1024;
-/// The same while bulks go in single file.
-const UNCOMMITTED_IN_FILE_BYTES: usize = 32 * 1024;
 /// Election timeouts without a word of a leader after which a node trusts its log again although its end was
 /// cut: with an honest disk only what was never acknowledged can be cut, and a cluster all of whose
 /// masters lost power at once must come back.
@@ -66,10 +62,7 @@ impl Task {
     /// could not judge it.
     pub(super) fn room_bytes(&self) -> usize {
         let is_ready = self.core.is_leader() && self.applied_own_term == self.core.term();
-        let most_bytes = match self.deps.right_of_way.is_single_file() {
-            true => UNCOMMITTED_IN_FILE_BYTES,
-            false => UNCOMMITTED_BYTES,
-        };
+        let most_bytes = self.deps.right_of_way.uncommitted_bytes_max();
         if is_ready { most_bytes.saturating_sub(self.core.uncommitted_bytes()) } else { 0 }
     }
 

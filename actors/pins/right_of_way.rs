@@ -14,8 +14,7 @@ use crate::shared::Shared;
 #[cfg(test)]
 mod tests;
 
-/// How long a batch waits for those in front of it. Then it goes beside them, well before its caller gives up.
-const QUEUED_MAX: Duration = Duration::from_secs(2);
+const QUEUED_MAX: Duration = Duration::from_millis(right_of_way::QUEUED_MS_MAX);
 
 /// See the module; clones are handles to the same one.
 #[derive(Clone)]
@@ -44,9 +43,9 @@ impl RightOfWay {
         self.machine.write(|machine| machine.note_waiter(self.now_ms()));
     }
 
-    /// Whether little is to be under way at a time.
-    pub fn is_single_file(&self) -> bool {
-        self.machine.read(|machine| machine.is_single_file(self.now_ms()))
+    /// Bytes that a leader may have proposed and not committed.
+    pub fn uncommitted_bytes_max(&self) -> usize {
+        self.machine.read(|machine| machine.uncommitted_bytes_max(self.now_ms()))
     }
 
     /// How long work on so many pins has to wait, unless more waiters come.
@@ -63,7 +62,8 @@ impl RightOfWay {
         }
     }
 
-    /// Ends when a member's batch of so many pins may be proposed. Its batches keep their order.
+    /// Ends when a member's batch of so many pins may be proposed. Its batches keep their order, except that one
+    /// which has waited [`right_of_way::QUEUED_MS_MAX`] may overtake those in front of it.
     pub async fn queue(&self, member: NodeId, pins: usize) -> Place {
         let queue = self.queues.write(|queues| {
             queues.retain(|node, queue| *node == member || Arc::strong_count(queue) > 1);

@@ -18,6 +18,12 @@ pub const PAUSE_MS: u64 = 120;
 const PAUSED_MS_A_SECOND: u64 = 600;
 /// How long they go in single file after it, in milliseconds.
 pub const SINGLE_FILE_MS: u64 = 2_000;
+/// How long a batch waits for those in front of it, in milliseconds. Then it goes beside them, well before its caller gives up.
+pub const QUEUED_MS_MAX: u64 = 2_000;
+/// Bytes that wait for their commit before more are proposed: so long is the way of a command behind others.
+const UNCOMMITTED_BYTES: usize = 512 * 1024;
+/// The same while bulks go in single file.
+const UNCOMMITTED_IN_FILE_BYTES: usize = 32 * 1024;
 /// Work on more pins than these at once is part of a bulk. Fewer may be the waiters' own.
 pub const FEW: usize = 64;
 
@@ -57,6 +63,12 @@ impl RightOfWay {
     #[must_use]
     pub fn is_single_file(&self, now_ms: u64) -> bool {
         now_ms < self.single_file_until_ms
+    }
+
+    /// Bytes that a leader may have proposed and not committed.
+    #[must_use]
+    pub fn uncommitted_bytes_max(&self, now_ms: u64) -> usize {
+        if self.is_single_file(now_ms) { UNCOMMITTED_IN_FILE_BYTES } else { UNCOMMITTED_BYTES }
     }
 
     /// Whether a batch of so many pins keeps its member's next one waiting until it is committed.
