@@ -75,7 +75,9 @@ const STDOUT_LEN_BYTES: usize = 64 * 1024;
 const API_VARIABLE: &str = "IPFS_KIT_API";
 
 /// Runs what was typed. `run_node` does what makes or runs nodes, which is the composition root's.
-pub fn main(run_node: impl FnOnce(&Globals, NodeCommand) -> VerbResult) -> ExitCode {
+///
+/// It is not generic, or every program that calls it would compile the whole command line again.
+pub fn main(run_node: fn(&Globals, NodeCommand) -> VerbResult) -> ExitCode {
     let typed: Vec<OsString> = std::env::args_os().collect();
     if matches!(&typed[..], [_, verb] if verb == CHILD_VERB) {
         return ipfs_kit_executor::serve();

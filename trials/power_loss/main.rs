@@ -5,7 +5,6 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use ipfs_kit::cli::{self, nodes};
-use ipfs_kit::engine::DiskMaker;
 use ipfs_kit_store::disk::{Disk, DiskError, RealDisk};
 
 mod disk;
@@ -19,8 +18,7 @@ const WARNING: &str = "TEST BUILD: what is written stays in memory until it is s
 
 fn main() -> ExitCode {
     eprintln!("{WARNING}");
-    let disk: DiskMaker = make_disk;
-    cli::main(|globals, command| nodes::run(globals, command, disk))
+    cli::main(|globals, command| nodes::run(globals, command, make_disk))
 }
 
 fn make_disk(folder: &Path) -> Result<Arc<dyn Disk>, DiskError> {
