@@ -6,10 +6,10 @@ use std::time::Instant;
 use anyhow::Result;
 use bytes::Bytes;
 use ipfs_kit_actors::content::tiers::memory::{MemoryTier, OVERHEAD_BYTES};
+use ipfs_kit_content::hash::sha2_256;
 use ipfs_kit_core::cache::heat::Heat;
 use ipfs_kit_core::cache::memory::Reason;
 use ipfs_kit_core::id::Cid;
-use sha2::{Digest, Sha256};
 
 use crate::Scale;
 use crate::figure::{Figure, Goal};
@@ -43,7 +43,7 @@ pub fn cache(_: &Program, scale: &Scale) -> Result<Vec<Figure>> {
 
 fn cid(n: u64) -> Result<Cid> {
     const RAW_SHA2_256: [u8; 4] = [1, 0x55, 0x12, 32];
-    Ok(Cid::from_bytes(&[&RAW_SHA2_256[..], &Sha256::digest(n.to_le_bytes())].concat())?)
+    Ok(Cid::from_bytes(&[&RAW_SHA2_256[..], &sha2_256(&n.to_le_bytes())].concat())?)
 }
 
 fn rates(scale: &Scale) -> Result<Vec<Figure>> {

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use anyhow::{Result, ensure};
 use arrow_array::Int64Array;
+use ipfs_kit_content::hash::sha2_256;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::index::{SHARDS, ShardId};
 use ipfs_kit_core::ops::TableQuery;
@@ -13,7 +14,6 @@ use ipfs_kit_core::state::{Listed, Tail};
 use ipfs_kit_index::{Flush, Query, Resident, SCHEMA, Shard, formats, writer_properties};
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_reader::ParquetRecordBatchReader;
-use sha2::{Digest, Sha256};
 
 use crate::Scale;
 use crate::figure::{Figure, Goal, nearest_rank};
@@ -52,9 +52,7 @@ fn median_s(mut work: impl FnMut(u64) -> Result<()>) -> Result<f64> {
 }
 
 fn cid(number: u64) -> Result<Cid> {
-    Ok(Cid::from_bytes(
-        &[&[1, 0x55, 0x12, 0x20], &Sha256::digest(number.to_le_bytes())[..]].concat(),
-    )?)
+    Ok(Cid::from_bytes(&[&[1, 0x55, 0x12, 0x20], &sha2_256(&number.to_le_bytes())[..]].concat())?)
 }
 
 /// A file with a name, two tags and two copies. Its size is its number.

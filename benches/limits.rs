@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use ipfs_kit_content::hash::sha2_256;
 use rustix::fs::{FallocateFlags, Mode, OFlags};
-use sha2::{Digest, Sha256};
 
 pub mod replicated;
 pub mod tls;
@@ -69,7 +69,7 @@ fn over_pieces(
 /// Reads and hashes a file on all cores.
 pub fn hash(source: &Path) -> Result<Duration> {
     over_pieces(&File::open(source)?.into(), |_, piece| {
-        std::hint::black_box(Sha256::digest(piece));
+        std::hint::black_box(sha2_256(piece));
         Ok(())
     })
 }
@@ -87,7 +87,7 @@ pub fn hash_from_disk(folder: &Path) -> Result<f64> {
             .context("this file system gives no direct reads")?;
         bytes += rustix::fs::fstat(&file)?.st_size;
         took += over_pieces(&file, |_, piece| {
-            std::hint::black_box(Sha256::digest(piece));
+            std::hint::black_box(sha2_256(piece));
             Ok(())
         })?;
     }
@@ -141,7 +141,7 @@ pub fn hash_and_write(source: &Path, folder: &Path) -> Result<Duration> {
     let begun = Instant::now();
     let target = direct_target(&path, len)?;
     over_pieces(&File::open(source)?.into(), |offset, piece| {
-        std::hint::black_box(Sha256::digest(&*piece));
+        std::hint::black_box(sha2_256(piece));
         // The last piece may be no multiple of a page; its tail does not change the figure.
         let aligned = piece.len() - piece.len() % ALIGN_BYTES;
         let mut written = 0;
@@ -176,7 +176,7 @@ pub fn walk_and_hash(root: &Path) -> Result<Duration> {
     std::thread::scope(|scope| {
         let work = |files: &[PathBuf]| -> Result<()> {
             for file in files {
-                std::hint::black_box(Sha256::digest(std::fs::read(file)?));
+                std::hint::black_box(sha2_256(&std::fs::read(file)?));
             }
             Ok(())
         };

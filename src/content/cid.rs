@@ -1,7 +1,6 @@
 //! Content identifiers: the codecs and hashes this node speaks, and the check of a block's bytes.
 
 use bytes::Bytes;
-use sha2::{Digest, Sha256};
 
 pub use ::cid::Version;
 
@@ -179,7 +178,7 @@ pub fn cid_v1_raw(data: &[u8]) -> Cid {
 ///
 /// Version 0 exists for dag-pb only; any other codec gets version 1, as all writers do.
 pub fn sha2_256_cid(version: Version, codec: Codec, data: &[u8]) -> Cid {
-    cid_of_digest(version, codec, &Sha256::digest(data).into())
+    cid_of_digest(version, codec, &crate::hash::sha2_256(data))
 }
 
 /// The CID of the block with this SHA2-256 digest.

@@ -6,7 +6,7 @@
 
 use blake2::digest::{Update, VariableOutput};
 use sha1::Sha1;
-use sha2::{Digest, Sha256, Sha512};
+use sha2::{Digest, Sha512};
 use sha3::{Keccak224, Keccak256, Keccak384, Keccak512, Sha3_224, Sha3_256, Sha3_384, Sha3_512};
 
 use crate::limits::{MAX_DIGEST_LEN_BYTES, MIN_DIGEST_LEN_BYTES};
@@ -182,9 +182,9 @@ impl Hash {
         let out = &mut out[..len_bytes];
         let first = |out: &mut [u8], digest: &[u8]| out.copy_from_slice(&digest[..len_bytes]);
         match self {
-            Self::Sha2_256 => first(out, &Sha256::digest(data)),
+            Self::Sha2_256 => first(out, &sha2_256(data)),
             Self::Sha2_512 => first(out, &Sha512::digest(data)),
-            Self::DoubleSha2_256 => first(out, &Sha256::digest(Sha256::digest(data))),
+            Self::DoubleSha2_256 => first(out, &sha2_256(&sha2_256(data))),
             Self::Sha1 => first(out, &Sha1::digest(data)),
             Self::Sha3_224 => first(out, &Sha3_224::digest(data)),
             Self::Sha3_256 => first(out, &Sha3_256::digest(data)),
@@ -200,6 +200,15 @@ impl Hash {
         }
         Multihash::wrap(self.code(), out).expect("a digest is as long as multihashes may be")
     }
+}
+
+/// The SHA2-256 digest of `data`.
+///
+/// Every block that is added or read goes through here. On processors without the SHA extensions, ring's vector code is
+/// about twice as fast as the portable code of the `sha2` crate.
+pub fn sha2_256(data: &[u8]) -> [u8; 32] {
+    let digest = ring::digest::digest(&ring::digest::SHA256, data);
+    digest.as_ref().try_into().expect("a SHA2-256 digest has 32 bytes")
 }
 
 /// The length is a parameter of these functions: a shorter digest is another one, not the first bytes.
