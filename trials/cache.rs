@@ -21,6 +21,7 @@ use ipfs_kit_core::ops::{
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use crate::ending::end;
 use crate::kill_loop::plain;
 use crate::program::{self, Build};
 use crate::read::read_file;
@@ -59,10 +60,7 @@ pub async fn run(plan: Plan) -> Result<bool> {
     let program = program::find(Build::Plain, plan.binary.clone())?;
     let mut cluster = LocalCluster::of(program, Addresses::Fixed).map_err(plain)?;
     let outcome = rounds(&plan, &mut cluster).await;
-    match outcome {
-        Ok(()) => cluster.discard().await,
-        Err(_) => println!("the folders are kept in {}", cluster.keep().display()),
-    }
+    end(&mut cluster, outcome.is_ok()).await;
     outcome.map(|()| true)
 }
 

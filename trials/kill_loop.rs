@@ -14,6 +14,7 @@ use ipfs_kit::cli::output::Format;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::ending::end;
 use crate::index;
 use crate::kill::Kill;
 use crate::ledger::{Known, Ledger};
@@ -230,12 +231,9 @@ impl Trial {
     }
 
     async fn finish(mut self, rounds: u64, took: Duration) -> Result<bool> {
-        if self.report(rounds, took) == 0 {
-            self.cluster.discard().await;
-            return Ok(true);
-        }
-        println!("the folders are kept in {}", self.cluster.keep().display());
-        Ok(false)
+        let held = self.report(rounds, took) == 0;
+        end(&mut self.cluster, held).await;
+        Ok(held)
     }
 
     /// Prints what happened in all; returns how much was lost.

@@ -12,6 +12,7 @@ use clap::{Parser, Subcommand};
 
 mod cache;
 mod content;
+mod ending;
 mod index;
 mod kill;
 mod kill_loop;

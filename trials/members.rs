@@ -13,6 +13,7 @@ use ipfs_kit_core::ops::{Ack, AddOptions};
 use tokio::time::Instant;
 
 use crate::content::write_small;
+use crate::ending::end;
 use crate::kill_loop::plain;
 use crate::read::read_file;
 
@@ -48,17 +49,22 @@ pub async fn run(plan: Plan) -> Result<bool> {
         "each cluster grows out of the one before: name smaller ones first"
     );
     let mut cluster = LocalCluster::of(plan.program, Addresses::Fixed).map_err(plain)?;
+    let rows = table(&mut cluster, plan.sizes).await;
+    end(&mut cluster, rows.is_ok()).await;
+    Ok(judge(&rows?))
+}
+
+async fn table(cluster: &mut LocalCluster, sizes: Vec<usize>) -> Result<Vec<[f64; 6]>> {
     println!("{:>8}{}", "members", COLUMNS.map(|column| format!("{column:>13}")).concat());
     let mut rows: Vec<[f64; 6]> = Vec::new();
-    for size in plan.sizes {
-        grow(&mut cluster, size).await?;
+    for size in sizes {
+        grow(cluster, size).await?;
         tokio::time::sleep(SETTLE).await;
-        let row = measure(&cluster).await?;
+        let row = measure(cluster).await?;
         println!("{size:>8}{}", row.map(|value| format!("{value:>13.1}")).concat());
         rows.push(row);
     }
-    cluster.discard().await;
-    Ok(judge(&rows))
+    Ok(rows)
 }
 
 fn judge(rows: &[[f64; 6]]) -> bool {

@@ -16,6 +16,7 @@ use serde_json::Value;
 use tokio::process::Command;
 use tokio::time::Instant;
 
+use crate::ending::end;
 use crate::kill_loop::plain;
 use crate::ledger::Ledger;
 use crate::rest::{LOOK, rest};
@@ -76,11 +77,7 @@ pub async fn run(plan: Plan) -> Result<bool> {
         println!("LOST: {loss}");
     }
     println!("{answered} requests answered, {unanswered} not, {} losses", losses.len());
-    if losses.is_empty() {
-        cluster.discard().await;
-    } else {
-        println!("the folders are kept in {}", cluster.keep().display());
-    }
+    end(&mut cluster, losses.is_empty()).await;
     Ok(losses.is_empty())
 }
 
@@ -208,16 +205,21 @@ async fn restore(plan: &Plan, cluster: &LocalCluster) -> Result<()> {
     say(cluster, &["cluster", "backup", path]).await?;
     let pins = ask(cluster, &["pin", "ls"]).await?.as_array().map_or(0, Vec::len);
     let mut fresh = LocalCluster::of(plan.program.clone(), Addresses::Any).map_err(plain)?;
+    let outcome = begin_from_backup(&mut fresh, path, pins).await;
+    end(&mut fresh, outcome.is_ok()).await;
+    outcome
+}
+
+async fn begin_from_backup(fresh: &mut LocalCluster, path: &str, pins: usize) -> Result<()> {
     fresh.add("master-1", Role::Master).map_err(plain)?;
-    command(&fresh, 0, &["--yes", "cluster", "restore", path]).await?;
+    command(fresh, 0, &["--yes", "cluster", "restore", path]).await?;
     fresh.spawn(0).map_err(plain)?;
     fresh.wait_ready(0).await.map_err(plain)?;
     let others = [("master-2", Role::Master), ("master-3", Role::Master)];
     fresh.start(&others, Timing::Brisk, &mut |_| {}).await.map_err(plain)?;
-    let restored = run_json(&fresh, 2, &["pin", "ls"]).await?.as_array().map_or(0, Vec::len);
+    let restored = run_json(fresh, 2, &["pin", "ls"]).await?.as_array().map_or(0, Vec::len);
     ensure!(restored == pins, "{restored} of {pins} pins were restored");
     println!("a backup brought {restored} pins into three fresh masters");
-    fresh.discard().await;
     Ok(())
 }
 

@@ -15,6 +15,7 @@ use ipfs_kit_core::ops::{Ack, AddOptions, PinAdd, PinAddRequest, PinRm, PinRmReq
 use tokio::time::Instant;
 
 use crate::content::{Content, write_small};
+use crate::ending::end;
 use crate::kill_loop::plain;
 use crate::ledger::{Ending, Known, Ledger};
 use crate::rest::rest;
@@ -67,11 +68,7 @@ pub async fn run(plan: Plan) -> Result<bool> {
             false
         }
     };
-    if held {
-        cluster.discard().await;
-    } else {
-        println!("the folders are kept in {}", cluster.keep().display());
-    }
+    end(&mut cluster, held).await;
     Ok(held)
 }
 

@@ -15,6 +15,7 @@ use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{ClusterPrograms, Nothing, ProgramList};
 use tokio::time::Instant;
 
+use crate::ending::end;
 use crate::kill_loop::plain;
 use crate::ledger::Ledger;
 use crate::rest::{LOOK, rest};
@@ -70,11 +71,7 @@ pub async fn run(plan: Plan) -> Result<bool> {
         println!("LOST: {loss}");
     }
     println!("{answered} requests answered, {unanswered} not, {} losses", losses.len());
-    if losses.is_empty() {
-        cluster.discard().await;
-    } else {
-        println!("the folders are kept in {}", cluster.keep().display());
-    }
+    end(&mut cluster, losses.is_empty()).await;
     Ok(losses.is_empty())
 }
 

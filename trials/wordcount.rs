@@ -15,6 +15,7 @@ use ipfs_kit_core::task::spec::{Kind, Step, TaskSpec};
 use serde_json::json;
 use tokio::time::Instant;
 
+use crate::ending::end;
 use crate::kill::Kill;
 use crate::kill_loop::plain;
 use crate::rng::Rng;
@@ -43,10 +44,7 @@ pub struct Plan {
 pub async fn run(plan: Plan) -> Result<bool> {
     let mut cluster = LocalCluster::of(plan.binary.clone(), Addresses::Fixed).map_err(plain)?;
     let outcome = both(&plan, &mut cluster).await;
-    match outcome {
-        Ok(()) => cluster.discard().await,
-        Err(_) => println!("the folders are kept in {}", cluster.keep().display()),
-    }
+    end(&mut cluster, outcome.is_ok()).await;
     outcome.map(|()| true)
 }
 
