@@ -351,6 +351,27 @@ fn blocks_that_may_be_anywhere_are_asked_after_together_and_those_that_are_nowhe
 }
 
 #[test]
+fn going_without_a_block_hides_no_source_of_those_behind_it() {
+    let mut scene = Scene::new(Config::BLOCKS, &[3], &[]);
+    scene.members.retain(|node, _| *node == NodeId(3));
+    scene.fetch.want(blocks(0..3));
+    let Question { node, blocks: lacking, .. } = scene.question();
+    scene.fetch.gave(node, Given { lacking, ..Given::default() });
+    assert!(matches!(scene.next(), Next::Nobody { .. }));
+    scene.fetch.go_without();
+
+    scene.fetch.want(blocks(3..4));
+    let question = scene.question();
+    assert_eq!((question.kind, &question.blocks), (Kind::Blocks, &blocks(3..4)));
+    scene.give(question);
+    for _ in 1..3 {
+        assert!(matches!(scene.next(), Next::Nobody { .. }));
+        scene.fetch.go_without();
+    }
+    assert!(scene.fetch.is_idle());
+}
+
+#[test]
 fn questions_that_fail_together_count_once() {
     let mut scene = Scene::new(Config::COPY, &[3], &[]);
     scene.members.retain(|node, _| *node == NodeId(3));
