@@ -37,6 +37,19 @@ pub struct Node<'a> {
     child: Child,
 }
 
+/// Cargo as a shell would start it. `cargo run` leaves variables about this package behind; ring's build script watches them,
+/// and everything that depends on ring would be built again.
+fn cargo() -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            cargo.env_remove(&name);
+        }
+    }
+    cargo
+}
+
 impl Program {
     /// The given binary, or the one that packages carry, built first if need be.
     pub fn new(binary: Option<PathBuf>) -> Result<Self> {
@@ -44,8 +57,7 @@ impl Program {
             ensure!(binary.is_file(), "{} is no file", binary.display());
             return Ok(Self { binary, settings: Vec::new() });
         }
-        let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-        let built = Command::new(cargo)
+        let built = cargo()
             .args(["build", "--profile", PACKAGED, "--quiet", "--package", "ipfs-kit"])
             .status()
             .context("cargo can't be run; --binary names a binary")?;

@@ -21,6 +21,8 @@ for name in python3 python3.14 python3.13 python3.12 python3.11 python3.10; do
 done
 [ -n "$python" ] || { echo "SKIPPED: there is no Python of 3.10 or newer with venv here"; exit 77; }
 
+# What `cargo test` leaves behind: ring's build script watches these, and all that depends on ring would be built again.
+unset "${!CARGO_PKG_@}" "${!CARGO_MANIFEST_@}"
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$PWD/../target}"
 work="$CARGO_TARGET_DIR/python"
 tools="$work/tools" wheels="$work/wheels" env="$work/env"

@@ -40,7 +40,7 @@ pub fn find(build: Build, given: Option<PathBuf>) -> Result<PathBuf> {
         Build::Plain => "ipfs-kit",
         Build::PowerLoss => env!("CARGO_PKG_NAME"),
     };
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let mut command = cargo();
     command.args(["build", "--quiet", "--package", package, "--bin", name]);
     if is_release {
         command.arg("--release");
@@ -50,4 +50,17 @@ pub fn find(build: Build, given: Option<PathBuf>) -> Result<PathBuf> {
     let binary = here.with_file_name(name);
     ensure!(binary.is_file(), "{} is not there; --binary names one", binary.display());
     Ok(binary)
+}
+
+/// Cargo as a shell would start it. `cargo run` leaves variables about this package behind; ring's build script watches them,
+/// and everything that depends on ring would be built again.
+fn cargo() -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            cargo.env_remove(&name);
+        }
+    }
+    cargo
 }
