@@ -1,7 +1,7 @@
 //! Whether this node is worth sending work to: the facts; core judges them.
 
 use ipfs_kit_core::health::{ClusterFacts, Facts, NodeHealth, RaftFacts, judge};
-use ipfs_kit_core::member::Role;
+use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
 use ipfs_kit_core::ops::{self, Handles, Nothing};
 use ipfs_kit_core::restart::Importance;
 
@@ -26,10 +26,16 @@ impl Operations {
         let index = cluster.view.read(|view| view.index());
         let is_master = self.role.read(|role| *role) == Role::Master;
         let raft = is_master.then(|| {
+            // A leaving master is removed from Raft first; from then on its session shows whether a leader exists.
+            let is_dropped = cluster.view.read(|view| {
+                view.members().get(&cluster.node).is_some_and(|own| {
+                    own.liveness == Liveness::Draining && own.raft == RaftStanding::None
+                })
+            });
             let writing = cluster.consensus.writing.read(|writing| *writing);
             cluster.consensus.status.read(|status| RaftFacts {
                 running: status.running,
-                has_leader: status.leader.is_some(),
+                has_leader: status.leader.is_some() || is_dropped,
                 commit: status.commit,
                 applied: status.applied,
                 writing_ms: writing.map_or(0, |now| now.since.elapsed().as_millis() as u64),

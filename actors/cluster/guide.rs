@@ -44,7 +44,11 @@ impl Guide {
 
     /// Word of an election.
     pub fn elected(&self, term: u64, leader: Option<NodeId>) {
-        self.learn(|whom| whom.elected(term, leader));
+        // Raft may have dropped a master without a vote, so its silence says nothing about who leads.
+        let is_voter = || self.consensus.status.read(|now| now.voters.contains(&self.node));
+        if leader.is_some() || is_voter() {
+            self.learn(|whom| whom.elected(term, leader));
+        }
     }
 
     /// A member does not lead.

@@ -389,6 +389,7 @@ impl<L: LogView> RaftCore<L> {
         self.deferred.tick = false;
         self.now_tick += 1;
         self.forget_lost_leader();
+        self.forget_silent_leader();
         match (self.leading, self.tail) {
             (Some(_), _) => {
                 self.node.tick();

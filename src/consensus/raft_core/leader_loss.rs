@@ -74,6 +74,15 @@ impl<L: LogView> RaftCore<L> {
         raft.election_elapsed = raft.election_elapsed.max(soon);
     }
 
+    /// A voter forgets a silent leader by campaigning. A learner or a removed member never campaigns, so it would go on
+    /// naming a leader that sends it nothing, and its stale state would pass for current.
+    pub(super) fn forget_silent_leader(&mut self) {
+        let raft = &mut self.node.raft;
+        if raft.state == StateRole::Follower && !raft.promotable() && raft.pass_election_timeout() {
+            raft.leader_id = raft::INVALID_ID;
+        }
+    }
+
     /// How many voters stand before this member, the lost one left out.
     fn rank_without(&self, lost: RaftId) -> usize {
         let before = |id: &RaftId| *id < self.config.id && *id != lost;

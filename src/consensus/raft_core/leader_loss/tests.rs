@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::RaftId;
-use crate::testnet::Net;
+use crate::testnet::solo::{Solo, append, config};
+use crate::testnet::{Net, id};
 
 /// Less than the shortest election timeout.
 const SOON_TICKS: u64 = 9;
@@ -89,5 +90,24 @@ fn one_member_that_loses_the_leader_deposes_nobody() {
             core.status().leader == Some(leader)
         });
         assert_eq!(net.leader(), Some(leader));
+    }
+}
+
+#[test]
+fn a_member_without_a_vote_forgets_a_silent_leader_until_it_is_heard_again() {
+    for (what, learners) in [("a learner", &[1][..]), ("a removed member", &[])] {
+        let mut solo = Solo::new(&[2, 3], learners);
+        for _ in 0..2 {
+            solo.receive(2, append(2, 1, 1, 1, &[])).unwrap();
+            solo.rest();
+            let mut ticks = 0;
+            while solo.core.status().leader == Some(id(2)) {
+                ticks += 1;
+                assert!(ticks <= 2 * config().election_ticks + 1, "{what} keeps its leader");
+                solo.core.tick().unwrap();
+                assert_eq!(solo.rest().len(), 0, "{what} does not campaign");
+            }
+            assert!(ticks > config().election_ticks, "{what} forgets after {ticks} ticks");
+        }
     }
 }
