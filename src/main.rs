@@ -2,13 +2,12 @@
 
 use std::process::ExitCode;
 
-use ipfs_kit::cli::{self, nodes};
-use ipfs_kit::engine::real_disk;
+use ipfs_kit_engine::real_disk;
 use mimalloc::MiMalloc;
 
 #[global_allocator]
 static MEMORY: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
-    cli::main(|globals, command| nodes::run(globals, command, real_disk))
+    ipfs_kit_cli::main(real_disk)
 }

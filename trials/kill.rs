@@ -1,6 +1,6 @@
 //! Which nodes are killed.
 
-use ipfs_kit::cli::local_cluster::LocalCluster;
+use ipfs_kit_cli::local_cluster::LocalCluster;
 use ipfs_kit_core::ops::{NodeLs, Nothing};
 
 use crate::rng::Rng;

@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
-use ipfs_kit::cli::error::CliError;
-use ipfs_kit::cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
-use ipfs_kit::cli::output::Format;
+use ipfs_kit_cli::error::CliError;
+use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
+use ipfs_kit_cli::output::Format;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use ipfs_kit::cli::local_cluster::{Addresses, LocalCluster, Timing};
+use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, Timing};
 use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::{Error, Unsent};
 use ipfs_kit_core::member::Role;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ipfs_kit::cli::error::CliError;
-use ipfs_kit::cli::local_cluster::LocalCluster;
+use ipfs_kit_cli::error::CliError;
+use ipfs_kit_cli::local_cluster::LocalCluster;
 use ipfs_kit_client::{Client, Error};
 use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
 use ipfs_kit_core::ops::{NodeLs, Nothing, PinInfo, PinLs, PinLsRequest, PinStatusKind};

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use ipfs_kit::cli::local_cluster::{Addresses, LocalCluster, Timing};
+use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, Timing};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
 use ipfs_kit_core::ops::{NodeInfo, NodeList};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ipfs_kit::cli::local_cluster::LocalCluster;
+use ipfs_kit_cli::local_cluster::LocalCluster;
 use ipfs_kit_core::ops::{Actors, Nothing};
 use ipfs_kit_supervision::Snapshot;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use ipfs_kit::cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
+use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
 use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::{Error, Unsent};
 use ipfs_kit_core::id::Cid;

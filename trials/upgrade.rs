@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use ipfs_kit::cli::local_cluster::{Addresses, LocalCluster, Timing};
+use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, Timing};
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{ClusterPrograms, Nothing, ProgramList};

@@ -5,8 +5,8 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use ipfs_kit::cli::error::CliError;
-use ipfs_kit::cli::local_cluster::LocalCluster;
+use ipfs_kit_cli::error::CliError;
+use ipfs_kit_cli::local_cluster::LocalCluster;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::member::Role;

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use ipfs_kit::cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
-use ipfs_kit::cli::task::watch::{failure, patiently};
+use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
+use ipfs_kit_cli::task::watch::{failure, patiently};
 use ipfs_kit_client::Client;
 use ipfs_kit_core::ops::{ByteRange, TaskInfo, TaskRun, TaskWait, TaskWaitRequest};
 use ipfs_kit_core::task::TaskId;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use ipfs_kit::config::{ApiAddress, HostPort, Sources, load, quantity};
+use ipfs_kit_config::{ApiAddress, HostPort, Sources, load, quantity};
 use ipfs_kit_client::tarball::{self, EntryKind, TarError};
 use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
 use ipfs_kit_core::id::{Incarnation, NodeId};
@@ -156,7 +156,7 @@ pub fn texts_seeds() -> Vec<Vec<u8>> {
 
 /// Whatever is read is refused or stands in the table, and is the same after a restart.
 pub fn task_spec(bytes: &[u8]) {
-    let Ok(spec) = ipfs_kit::cli::task::spec::parse(&String::from_utf8_lossy(bytes)) else {
+    let Ok(spec) = ipfs_kit_cli::task::spec::parse(&String::from_utf8_lossy(bytes)) else {
         return;
     };
     let request = RequestId { node: NodeId(1), incarnation: Incarnation(1), seq: 1 };

@@ -16,9 +16,9 @@ use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
 use reqwest::header::ACCEPT;
 use reqwest::{Client, Response, StatusCode, redirect};
+use ipfs_kit_config::GatewayUrl;
 
 use super::http_client;
-use crate::config::GatewayUrl;
 
 /// How long a connection may take.
 const CONNECT_MAX: Duration = Duration::from_secs(5);

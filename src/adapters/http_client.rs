@@ -1,14 +1,8 @@
-//! HTTP clients: of an API on this machine or next to it, and of servers on the internet.
+//! The HTTP client for servers on the internet.
 
 use std::sync::Once;
 
 use reqwest::{Client, ClientBuilder};
-
-/// For an API: its address is known and says how to reach it, and nothing is encrypted.
-pub fn of_api() -> ClientBuilder {
-    // Reading the machine's certificates would cost more than the call.
-    builder().no_proxy().tls_certs_only([])
-}
 
 /// For servers on the internet. Those with `https` are checked against the machine's certificates, and a
 /// machine without any can't have such a client.

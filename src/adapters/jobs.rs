@@ -14,8 +14,7 @@ use ipfs_kit_core::task::job::CHILD_VERB;
 use ipfs_kit_core::task::messages::{Capacity, Resources, WASM_LABEL};
 use ipfs_kit_core::task::spec::is_name;
 use ipfs_kit_executor::{Pool, lease_clock_ms};
-
-use crate::config::Settings;
+use ipfs_kit_config::Settings;
 
 mod folder;
 mod output;

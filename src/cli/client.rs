@@ -3,10 +3,10 @@
 use ipfs_kit_client::address::AddressError;
 use ipfs_kit_client::{Client, Target};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_config::Loaded;
 
 use super::args::Globals;
 use super::error::CliError;
-use crate::config::Loaded;
 
 /// Finds it. Nothing is sent yet.
 pub fn find(globals: &Globals, loaded: &Loaded) -> Result<Client, CliError> {

@@ -10,6 +10,7 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::setting::LeecherLimits;
 use serde_json::Value;
+use ipfs_kit_config::quantity::display_size;
 
 use super::args::{ClusterCommand, LimitsCommand, MemberCommand, TokenCommand};
 use super::error::{Done, VerbResult, ended};
@@ -19,7 +20,6 @@ use super::output::{Column, Format, Show, identifier, text};
 use super::progress::Verbosity;
 use super::session::Session;
 use super::{raft, recovery};
-use crate::config::quantity::display_size;
 
 static PROGRAMS: &[Column] = &[
     Column::shown("NODE", "/node", Show::Custom(node_id)),

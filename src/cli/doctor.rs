@@ -12,15 +12,15 @@ use std::time::{Duration, Instant};
 use ipfs_kit_client::Client;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{self, Nothing};
+use ipfs_kit_http::process;
+use ipfs_kit_config::{self as config, ApiAddress, Loaded};
+use ipfs_kit_engine::secrets;
 
 use super::args::Globals;
 use super::client;
 use super::error::{CliError, Done, Halt};
 use super::output::{Column, Output};
 use super::session::to_value;
-use crate::adapters::process;
-use crate::config::{self, ApiAddress, Loaded};
-use crate::engine::secrets;
 use judge::{Finding, Node};
 
 mod judge;

@@ -14,12 +14,12 @@ use ipfs_kit_store::files::FileError;
 use ipfs_kit_store::folder::FolderError;
 use ipfs_kit_store::raft_log::RaftLogError;
 use ipfs_kit_store::wal::WalError;
+use ipfs_kit_http::BindError;
+use ipfs_kit_engine::EngineError;
+use ipfs_kit_engine::history::RecoverError;
+use ipfs_kit_engine::secrets::Exposure;
 
 use super::error::CliError;
-use crate::api::BindError;
-use crate::engine::EngineError;
-use crate::engine::history::RecoverError;
-use crate::engine::secrets::Exposure;
 
 /// What to do about two nodes with one identity.
 pub const COPIED: &str = "let one of the two run; a copied folder is no new node: \

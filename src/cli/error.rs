@@ -7,14 +7,14 @@ use std::io;
 use ipfs_kit_client::staging::DestinationError;
 use ipfs_kit_client::walk::WalkError;
 use serde_json::json;
+use ipfs_kit_config::ConfigError;
+use ipfs_kit_core::error_code::{AnyCode, Class, Code};
+use ipfs_kit_core::proto::OperationFailure;
 
 use super::hint;
 use super::output::Format;
 use super::plain::{printable, printable_json};
 use super::signals::StopSignal;
-use crate::config::ConfigError;
-use ipfs_kit_core::error_code::{AnyCode, Class, Code};
-use ipfs_kit_core::proto::OperationFailure;
 
 /// Longest cause chain that is printed; a longer one is a circle.
 const CAUSES_MAX: usize = 16;

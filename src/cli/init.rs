@@ -9,6 +9,9 @@ use ipfs_kit_core::member::Role;
 use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_store::folder::FolderError;
 use serde_json::json;
+use ipfs_kit_config::{self as config, Entry, Loaded, Origin, Settings};
+use ipfs_kit_engine::init::{self, Place};
+use ipfs_kit_engine::{self as engine, EngineError};
 
 use super::args::{Globals, InitArgs};
 use super::dag::Source;
@@ -16,9 +19,6 @@ use super::engine_error::engine_error;
 use super::error::{CliError, Done, Halt};
 use super::output::{Format, Output};
 use super::plain::say;
-use crate::config::{self, Entry, Loaded, Origin, Settings};
-use crate::engine::init::{self, Place};
-use crate::engine::{self, EngineError};
 
 /// Most bytes that are read of a line with a token; no token is as long.
 const TOKEN_LINE_BYTES_MAX: u64 = 64 * 1024;

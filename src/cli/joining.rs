@@ -6,6 +6,7 @@ use std::time::Duration;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{NodeInfo, NodeJoin, NodeJoinRequest, NodeRequest, NodeShow};
+use ipfs_kit_config::{self as config, Loaded};
 
 use super::args::Globals;
 use super::client;
@@ -14,7 +15,6 @@ use super::init;
 use super::members::MEMBER;
 use super::output::Output;
 use super::session::Session;
-use crate::config::{self, Loaded};
 
 /// Between two looks at a node that starts anew.
 const LOOK_EVERY: Duration = Duration::from_millis(100);

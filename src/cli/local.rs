@@ -6,12 +6,12 @@ use std::io::Write;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops;
 use serde_json::{Value, json};
+use ipfs_kit_config as config;
 
 use super::args::{self, ConfigCommand, Globals, HelpArgs};
 use super::error::{CliError, Done, VerbResult, errors_text, exit_codes_text};
 use super::output::{Column, Format, Output, Show, text};
 use super::session::{to_value, warn};
-use crate::config;
 
 static SETTINGS: &[Column] = &[Column::text("KEY", "/key"), Column::text("VALUE", "/value")];
 

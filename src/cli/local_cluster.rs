@@ -12,11 +12,11 @@ use ipfs_kit_core::ops::{
 };
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
+use ipfs_kit_config::{self as config, Flag, Sources};
 
 use super::error::CliError;
 use super::init;
 use super::plain::say;
-use crate::config::{self, Flag, Sources};
 
 /// How long a node may take to answer after its start, on a machine that has much else to do.
 const START_WITHIN: Duration = Duration::from_secs(90);

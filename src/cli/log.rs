@@ -6,9 +6,9 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, Registry, fmt};
+use ipfs_kit_config::{LogFilter, LogFormat, LogLevel, LogSettings};
 
 use super::plain::{LogLines, say};
-use crate::config::{LogFilter, LogFormat, LogLevel, LogSettings};
 
 /// libp2p is chatty; what an operator needs of it is told by the network's own events.
 const QUIET: [(&str, LogLevel); 3] =

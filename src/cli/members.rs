@@ -7,10 +7,10 @@ use ipfs_kit_core::member::Cordon;
 use ipfs_kit_core::ops::{NodeInfo, NodeRequest, NodeShow};
 use serde::Deserialize;
 use serde_json::Value;
+use ipfs_kit_config::quantity::display_size;
 
 use super::output::{Column, Show, text};
 use super::session::Session;
-use crate::config::quantity::display_size;
 
 /// Columns of a list.
 pub static MEMBERS: &[Column] = &[

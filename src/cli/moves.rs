@@ -10,13 +10,13 @@ use ipfs_kit_core::ops::{
     Masters, Moving, NodeDrain, NodeForecast, NodeInfo, NodeMoving, NodeRequest, NodeRole,
     NodeRoleRequest, NodeShow, RoleForecast, RoleStep,
 };
+use ipfs_kit_config::quantity::display_size;
 
 use super::error::{CliError, Done, VerbResult};
 use super::members::{MEMBER, find, whom};
 use super::plain::say;
 use super::progress::Verbosity;
 use super::session::Session;
-use crate::config::quantity::display_size;
 
 /// Between two looks at what is under way.
 const LOOK_EVERY: Duration = Duration::from_millis(200);

@@ -1,12 +1,12 @@
 //! Verbs that make or run nodes.
 
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_engine::DiskMaker;
 
 use super::args::{Globals, NodeCommand};
 use super::error::{CliError, VerbResult};
 use super::output::Output;
 use super::{demo, init, up};
-use crate::engine::DiskMaker;
 
 /// Runs a verb that makes or runs nodes. Actors live on this thread; the network, the API and blocking
 /// work on the runtime's.

@@ -9,9 +9,9 @@ use std::io::{self, Write};
 
 use serde_json::Value;
 use unicode_width::UnicodeWidthStr;
+use ipfs_kit_config::quantity::display_size;
 
 use super::plain::{printable, printable_json, printable_lines};
-use crate::config::quantity::display_size;
 
 /// Rows of a table that are laid out together.
 const PAGE_ROWS: usize = 256;

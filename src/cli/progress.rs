@@ -4,9 +4,9 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use ipfs_kit_config::quantity::display_size;
 
 use super::plain::{printable, say};
-use crate::config::quantity::display_size;
 
 /// How much a command says on standard error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -8,6 +8,8 @@ use ipfs_kit_core::backup::{self, BACKUP_BYTES_MAX};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::state::{ClusterState, FormerMember, LeftBehind};
 use serde_json::{Value, json};
+use ipfs_kit_config::{self as config, Settings};
+use ipfs_kit_engine::history::{self, Remains};
 
 use super::args::{BackupArgs, ClusterCommand, Globals, RestoreArgs};
 use super::dag::Source;
@@ -19,8 +21,6 @@ use super::output::{Column, Format, Output, Show, display_time, text};
 use super::plain::say;
 use super::progress::Verbosity;
 use super::session::{Session, confirm, to_value, warn};
-use crate::config::{self, Settings};
-use crate::engine::history::{self, Remains};
 
 static BACKUP: &[Column] = &[
     Column::text("FILE", "/file"),

@@ -7,6 +7,7 @@ use ipfs_kit_core::error_code::Code;
 use serde::Serialize;
 use serde_json::Value;
 use tokio::sync::oneshot;
+use ipfs_kit_config::{self as config, Loaded};
 
 use super::args::Globals;
 use super::client;
@@ -14,7 +15,6 @@ use super::error::{CliError, Halt};
 use super::output::{Column, Format, Output};
 use super::plain::{printable, say};
 use super::progress::{Progress, Verbosity};
-use crate::config::{self, Loaded};
 
 /// One command being run.
 pub struct Session<W: Write> {

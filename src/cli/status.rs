@@ -6,12 +6,12 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{Actors, Nothing, Status};
 use ipfs_kit_supervision::Snapshot;
 use serde_json::Value;
+use ipfs_kit_config::quantity::display_size;
 
 use super::error::{CliError, Done, VerbResult};
 use super::hint::with_commands;
 use super::output::{Column, Format, Show, identifier, text};
 use super::session::Session;
-use crate::config::quantity::display_size;
 
 static STATUS: &[Column] = &[
     Column::text("NAME", "/name"),

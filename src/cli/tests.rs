@@ -3,9 +3,9 @@
 use clap::Parser;
 use ipfs_kit_core::error_code::Code;
 use serde_json::{Value, json};
+use ipfs_kit_api_testkit::{self as fake, Item, Served, cid, failure};
 
 use super::*;
-use crate::api::fake::{self, Item, Served, cid, failure};
 
 const CID: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
 

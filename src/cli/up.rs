@@ -6,6 +6,9 @@ use std::time::Duration;
 use ipfs_kit_actors::cluster::monitoring::Expelled;
 use ipfs_kit_actors::node::Ended;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_adapters::service_manager::ServiceManager;
+use ipfs_kit_config as config;
+use ipfs_kit_engine::{self as engine, DiskMaker, Running};
 
 use super::args::{Globals, UpArgs};
 use super::engine_error::{COPIED, engine_error};
@@ -15,9 +18,6 @@ use super::log;
 use super::output::Output;
 use super::plain::say;
 use super::signals::StopSignals;
-use crate::adapters::service_manager::ServiceManager;
-use crate::config;
-use crate::engine::{self, DiskMaker, Running};
 
 /// Runs the command; must run within a `LocalSet`.
 pub async fn run(

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 pub use ipfs_kit_client::address::{AddressError, ApiAddress, Host, HostPort};
-use reqwest::Url;
+use url::Url;
 use serde::{Deserialize, Serialize};
 
 /// Longest URL of a gateway.

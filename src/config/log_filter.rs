@@ -9,20 +9,17 @@ use serde::{Deserialize, Serialize};
 const MODULES_MAX: usize = 32;
 /// Longest name of a module.
 const MODULE_LEN_BYTES_MAX: usize = 64;
-/// Our packages, which users call by their room: `net` is `ipfs_kit_net`.
-const ROOMS: [&str; 9] = [
-    "core",
-    "consensus",
-    "content",
-    "store",
-    "frames",
-    "net",
-    "supervision",
-    "actors",
-    "operations",
+/// Crates that users name without their prefix: `net` is `ipfs_kit_net`.
+const CRATES: [&str; 15] = [
+    "actors", "adapters", "api", "cli", "config", "consensus", "content", "core", "engine", "frames", "http", "net", "operations", "store", "supervision",
 ];
-/// Modules of the program itself: `http` is `ipfs_kit::http`.
-const PROGRAM: [&str; 5] = ["adapters", "cli", "config", "engine", "http"];
+/// Module paths that earlier releases logged under, with the targets that replace them; the longest comes first.
+const FORMER: [(&str, &[&str]); 4] = [
+    ("ipfs_kit::api::common", &["ipfs_kit_http"]),
+    ("ipfs_kit::api::v1", &["ipfs_kit_api_v1"]),
+    ("ipfs_kit::api", &["ipfs_kit_http", "ipfs_kit_api"]),
+    ("ipfs_kit::", &["ipfs_kit_"]),
+];
 
 /// Severity, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -160,20 +157,19 @@ impl From<LogFilter> for String {
 impl LogFilter {
     /// The modules with the names that the compiler gives them.
     pub fn targets(&self) -> impl Iterator<Item = (String, LogLevel)> {
-        self.modules.iter().map(|(module, level)| (target(module), *level))
+        self.modules.iter().flat_map(|(module, level)| targets(module).into_iter().map(|target| (target, *level)))
     }
 }
 
-/// The compiler's name of a module; what is none of ours stays as it is.
-fn target(module: &str) -> String {
-    let first = module.split("::").next().unwrap_or_default();
-    if ROOMS.contains(&first) {
-        format!("ipfs_kit_{module}")
-    } else if PROGRAM.contains(&first) {
-        format!("ipfs_kit::{module}")
-    } else {
-        module.to_owned()
+/// The compiler's names of a module; what is none of ours stays as it is.
+fn targets(module: &str) -> Vec<String> {
+    for (former, current) in FORMER {
+        if let Some(rest) = module.strip_prefix(former) {
+            return current.iter().map(|target| format!("{target}{rest}")).collect();
+        }
     }
+    let first = module.split("::").next().unwrap_or_default();
+    vec![if CRATES.contains(&first) { format!("ipfs_kit_{module}") } else { module.to_owned() }]
 }
 
 #[cfg(test)]

@@ -4,9 +4,9 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 
 use ipfs_kit_core::id::{ClusterId, Incarnation};
 use ipfs_kit_net as net;
+use ipfs_kit_config::{HostPort, Settings};
 
 use super::error::EngineError;
-use crate::config::{HostPort, Settings};
 
 /// What was set, or what is listened on; a wildcard stands for the address that leads out of this
 /// machine. A port that the kernel chooses is not known yet.

@@ -13,14 +13,14 @@ use ipfs_kit_core::member::Role;
 use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_store::disk::Disk;
 use tokio::sync::{mpsc, oneshot};
+use ipfs_kit_adapters::executor::Threads;
+use ipfs_kit_adapters::network::Libp2pNetwork;
+use ipfs_kit_config::Settings;
 
 use super::addresses::{check_listen, net_config};
 use super::error::EngineError;
 use super::settings::spec_of;
 use super::{files, joining};
-use crate::adapters::executor::Threads;
-use crate::adapters::network::Libp2pNetwork;
-use crate::config::Settings;
 
 /// A user's wish.
 struct Asked {

@@ -14,10 +14,10 @@ use ipfs_kit_core::member::Role;
 use ipfs_kit_net as net;
 use ipfs_kit_store::files::FileError;
 use ipfs_kit_store::folder::FolderError;
+use ipfs_kit_http::BindError;
 
 use super::exposure::Exposure;
 use super::history::RecoverError;
-use crate::api::BindError;
 
 /// Why a node could not be made or started. What is stored is intact.
 #[derive(Debug, thiserror::Error)]

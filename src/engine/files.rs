@@ -12,9 +12,9 @@ use ipfs_kit_net as net;
 use ipfs_kit_store::disk::{Disk, DiskError, RealDisk};
 use ipfs_kit_store::files::{read_bounded, write_atomic};
 use ipfs_kit_store::folder::FolderError;
+use ipfs_kit_adapters::clock::SystemClock;
 
 use super::error::{EngineError, file_error};
-use crate::adapters::clock::SystemClock;
 
 /// The node's secret key: 64 hexadecimal digits, readable by its owner only.
 pub const KEY_FILE: &str = "identity.key";

@@ -12,11 +12,11 @@ use std::time::Duration;
 use ipfs_kit_client::folder as api_folder;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use ipfs_kit_adapters::groups;
+use ipfs_kit_http::{self as http, BindError, Door, Exposure, Listener, Tokens, give_to};
+use ipfs_kit_config::{self as config, ApiAddress, Settings};
 
 use super::error::{EngineError, file_error};
-use crate::adapters::groups;
-use crate::api::{self, BindError, Door, Exposure, Listener, Tokens, give_to};
-use crate::config::{self, ApiAddress, Settings};
 
 /// How long answers that are under way at the very end may take; those that matter are over by then.
 const LEAVE_WITHIN: Duration = Duration::from_secs(1);
@@ -114,7 +114,7 @@ impl Place {
             None => api_folder::remove_address(&self.folder)?,
         }
         let (stop, ended) = (CancellationToken::new(), CancellationToken::new());
-        let serving = api::serve(listener, door.router(), stop.clone().cancelled_owned());
+        let serving = http::serve(listener, door.router(), stop.clone().cancelled_owned());
         let guard = ended.clone().drop_guard();
         let task = tokio::spawn(async move {
             let _guard = guard;

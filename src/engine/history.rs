@@ -14,13 +14,13 @@ use ipfs_kit_core::member::{Member, RaftStanding, Role};
 use ipfs_kit_core::state::{ClusterState, LeftBehind};
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::folder::Folder;
+use ipfs_kit_adapters::clock::SystemClock;
+use ipfs_kit_config::Settings;
 
 use super::error::{EngineError, folder_error};
 use super::files::{KEY_FILE, open_disk, read_key, real_disk, remove_join_token};
 use super::settings::spec_of;
 use super::{Running, secrets};
-use crate::adapters::clock::SystemClock;
-use crate::config::Settings;
 
 /// Raft's term in which a cluster from a backup begins.
 const FIRST_TERM: u64 = 1;

@@ -18,6 +18,9 @@ use ipfs_kit_net as net;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::files::{read_bounded, write_atomic};
 use ipfs_kit_store::folder::{Folder, NewFolder, UNFINISHED_FILE};
+use ipfs_kit_adapters::clock::SystemClock;
+use ipfs_kit_adapters::entropy::SystemEntropy;
+use ipfs_kit_config::{FILE_NAME as CONFIG_FILE, Settings};
 
 use super::error::{EngineError, file_error, folder_error};
 use super::files::{
@@ -25,9 +28,6 @@ use super::files::{
 };
 use super::secrets;
 use super::settings::spec_of;
-use crate::adapters::clock::SystemClock;
-use crate::adapters::entropy::SystemEntropy;
-use crate::config::{FILE_NAME as CONFIG_FILE, Settings};
 
 #[cfg(test)]
 mod tests;

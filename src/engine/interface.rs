@@ -6,14 +6,24 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Node;
 use ipfs_kit_actors::node::Interface;
+use ipfs_kit_api_v1::V1;
+use ipfs_kit_api_v1::handover::Handovers;
 use ipfs_kit_supervision::{ChildSpec, Fault};
+use ipfs_kit_http::{Api, Apis, Context, MetricsAccess, Tokens};
+use ipfs_kit_config::Settings;
 
 use super::front::Front;
-use crate::api::{self, Apis, Context, Handovers, MetricsAccess, Tokens};
-use crate::config::Settings;
 
 /// How long requests in flight may take when the node stops.
 const API_DRAIN: Duration = Duration::from_secs(5);
+
+/// Every HTTP API. The first one that owns a request's path answers it.
+fn all_apis(context: &Context, handovers: Arc<Handovers>) -> Vec<Arc<dyn Api>> {
+    vec![
+        // Last, because it also answers the paths that no API owns.
+        Arc::new(V1::new(context.clone(), handovers)),
+    ]
+}
 
 /// Its door has been there before and stays when it goes.
 pub(super) fn api_interface(
@@ -31,7 +41,7 @@ pub(super) fn api_interface(
         let apis = move |node: &Arc<dyn Node>, handovers| {
             let (node, tokens) = (Arc::clone(node), Arc::clone(&tokens));
             let context = Context { node, tokens, body_idle };
-            Apis::new(&context, access, api::table(&context, handovers))
+            Apis::new(&context, access, all_apis(&context, handovers))
         };
         // While the tree starts it can say how far it is.
         front.door.show(Arc::clone(&handle), apis(&handle, Handovers::none()));

@@ -13,13 +13,13 @@ use ipfs_kit_core::id::PeerKey;
 use ipfs_kit_core::member::MemberSpec;
 use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_store::disk::Disk;
+use ipfs_kit_adapters::executor::Threads;
+use ipfs_kit_adapters::network::Libp2pNetwork;
+use ipfs_kit_adapters::rival;
+use ipfs_kit_config::Settings;
 
 use super::addresses::advertised;
 use super::error::EngineError;
-use crate::adapters::executor::Threads;
-use crate::adapters::network::Libp2pNetwork;
-use crate::adapters::rival;
-use crate::config::Settings;
 
 /// How long the first `up` of a joining node asks the masters.
 const JOIN_WITHIN: Duration = Duration::from_secs(30);

@@ -7,9 +7,9 @@ use ipfs_kit_actors::node::settings::{Membership, NodeSettings, RaftSettings, Ti
 use ipfs_kit_core::id::{Incarnation, PeerKey};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
 use ipfs_kit_core::replication;
+use ipfs_kit_config::Settings;
 
 use super::addresses::advertised;
-use crate::config::Settings;
 
 /// The role of a member, or the one that it is to have.
 pub(super) fn role_of(settings: &Settings, membership: Option<&Membership>) -> Role {

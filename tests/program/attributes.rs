@@ -131,7 +131,7 @@ async fn an_archive_of_another_program_is_taken_by_its_word() {
     assert!(archive.status.success(), "{archive:?}");
     let read = |name: &str| fs::read_to_string(node.folder.join(name)).unwrap();
     let url = format!("http://{}/api/v1/add", read("api.addr").trim());
-    let client = ipfs_kit::adapters::http_client::of_api().build().unwrap();
+    let client = ipfs_kit_api_testkit::http_client().build().unwrap();
     let request = client
         .put(format!("{url}?preserve_mode=true&preserve_mtime=true"))
         .header("content-type", "application/x-tar")

@@ -124,7 +124,7 @@ pub async fn kit(folder: &Path, args: &[&str], more: &[&str]) -> Ended {
 /// What any HTTP client gets from a node's API: status and text.
 pub async fn http_get(node: &Node, path: &str, token: Option<&str>) -> (u16, String) {
     let address = std::fs::read_to_string(node.folder.join("api.addr")).unwrap();
-    let client = ipfs_kit::adapters::http_client::of_api().build().unwrap();
+    let client = ipfs_kit_api_testkit::http_client().build().unwrap();
     let mut request = client.get(format!("http://{}{path}", address.trim()));
     if let Some(token) = token {
         request = request.bearer_auth(token);
@@ -136,7 +136,7 @@ pub async fn http_get(node: &Node, path: &str, token: Option<&str>) -> (u16, Str
 /// What a node's API answers to a body from whoever has the token.
 pub async fn http_post(node: &Node, path: &str, body: &str) -> String {
     let read = |name| std::fs::read_to_string(node.folder.join(name)).unwrap().trim().to_owned();
-    let client = ipfs_kit::adapters::http_client::of_api().build().unwrap();
+    let client = ipfs_kit_api_testkit::http_client().build().unwrap();
     let request = client.post(format!("http://{}{path}", read("api.addr")));
     let response = request.bearer_auth(read("api.token")).body(body.to_owned()).send().await;
     response.unwrap().text().await.unwrap()

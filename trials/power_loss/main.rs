@@ -4,7 +4,6 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use ipfs_kit::cli::{self, nodes};
 use ipfs_kit_store::disk::{Disk, DiskError, RealDisk};
 
 mod disk;
@@ -18,7 +17,7 @@ const WARNING: &str = "TEST BUILD: what is written stays in memory until it is s
 
 fn main() -> ExitCode {
     eprintln!("{WARNING}");
-    cli::main(|globals, command| nodes::run(globals, command, make_disk))
+    ipfs_kit_cli::main(make_disk)
 }
 
 fn make_disk(folder: &Path) -> Result<Arc<dyn Disk>, DiskError> {

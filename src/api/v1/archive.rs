@@ -11,11 +11,11 @@ use ipfs_kit_client::pipe::pipe;
 use ipfs_kit_client::wire;
 use ipfs_kit_content::name;
 use serde::Deserialize;
+use ipfs_kit_http::answers::Answer;
+use ipfs_kit_http::asked::{self, usage};
+use ipfs_kit_http::tar_writer;
 
 use super::shared::V1;
-use crate::api::common::answers::Answer;
-use crate::api::common::asked::{self, usage};
-use crate::api::common::tar_writer;
 
 /// How an archive is to be.
 #[derive(Debug, Default, Deserialize)]

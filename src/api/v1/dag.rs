@@ -12,13 +12,13 @@ use ipfs_kit_core::id::{Cid, ParseError};
 use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
 use serde::Deserialize;
 use tokio::sync::mpsc;
+use ipfs_kit_http::answers::{Answer, begun, json_response};
+use ipfs_kit_http::asked::{self, usage};
+use ipfs_kit_http::body::{self, Unread};
+use ipfs_kit_http::ndjson::{self, LINES_MAX, line};
+use ipfs_kit_http::upload;
 
 use super::shared::V1;
-use crate::api::common::answers::{Answer, begun, json_response};
-use crate::api::common::asked::{self, usage};
-use crate::api::common::body::{self, Unread};
-use crate::api::common::ndjson::{self, LINES_MAX, line};
-use crate::api::common::upload;
 
 /// `GET /dag/export/CID`: a DAG as CARv1.
 pub async fn export(State(api): State<V1>, Path(cid): Path<String>, headers: HeaderMap) -> Answer {

@@ -16,8 +16,7 @@ use rustix::net::SendFlags;
 use tokio::io::{AsyncReadExt, Interest};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::task::JoinSet;
-
-use crate::api::common::{ACCEPT_PAUSE, CONNECTIONS_MAX};
+use ipfs_kit_http::{ACCEPT_PAUSE, CONNECTIONS_MAX};
 
 mod files;
 mod output;

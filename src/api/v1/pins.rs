@@ -21,12 +21,12 @@ use ipfs_kit_core::ops::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;
+use ipfs_kit_http::answers::Answer;
+use ipfs_kit_http::body;
+use ipfs_kit_http::leaving::Leaving;
+use ipfs_kit_http::ndjson::{self, LINES_MAX};
 
 use super::shared::V1;
-use crate::api::common::answers::Answer;
-use crate::api::common::body;
-use crate::api::common::leaving::Leaving;
-use crate::api::common::ndjson::{self, LINES_MAX};
 
 mod lines;
 

@@ -12,9 +12,9 @@ use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_client::wire;
 use ipfs_kit_core::cache::figures::ReadFigures;
+use ipfs_kit_http::{Context, Tokens};
 
 use super::handover::Handovers;
-use crate::api::common::{Context, Tokens};
 
 /// Failures of broken-off streams, and figures of reads, that are kept for whoever asks.
 const REMEMBERED_MAX: usize = 64;

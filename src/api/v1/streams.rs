@@ -16,15 +16,15 @@ use ipfs_kit_client::wire::{self, LsLine};
 use ipfs_kit_core::ops::{ContentStat, PathRequest};
 use serde::Deserialize;
 use tokio::sync::mpsc;
+use ipfs_kit_http::answers::{Answer, begun};
+use ipfs_kit_http::asked::{self, usage};
+use ipfs_kit_http::ndjson;
+use ipfs_kit_http::range::{self, Range};
+use ipfs_kit_http::tar_source::TarSource;
+use ipfs_kit_http::upload;
 
 use super::handover::HandedFiles;
 use super::shared::V1;
-use crate::api::common::answers::{Answer, begun};
-use crate::api::common::asked::{self, usage};
-use crate::api::common::ndjson;
-use crate::api::common::range::{self, Range};
-use crate::api::common::tar_source::TarSource;
-use crate::api::common::upload;
 
 /// Entries of a listing that are sent together.
 const BATCH: usize = 256;

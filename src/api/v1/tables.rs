@@ -8,10 +8,10 @@ use axum::response::IntoResponse;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::ops::{TableFormat, TablePageRequest};
 use serde::de::DeserializeOwned;
+use ipfs_kit_http::answers::{Answer, begun};
+use ipfs_kit_http::asked::{self, usage};
 
 use super::shared::V1;
-use crate::api::common::answers::{Answer, begun};
-use crate::api::common::asked::{self, usage};
 
 const FORMAT: &str = "format=";
 

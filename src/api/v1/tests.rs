@@ -11,12 +11,9 @@ use ipfs_kit_client::wire::{HandoverOffer, TICKET_HEADER};
 use ipfs_kit_core::error_code::Code;
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
-
-use crate::api::MetricsAccess;
-use crate::api::common::answers::failure_response;
-use crate::api::fake::{self, Item, cid, failure};
-use crate::cli::error::CliError;
-use crate::cli::output::Format;
+use ipfs_kit_http::MetricsAccess;
+use ipfs_kit_http::answers::failure_response;
+use ipfs_kit_api_testkit::{self as fake, Item, cid, failure};
 
 async fn code(response: reqwest::Response) -> (StatusCode, String) {
     let status = response.status();
@@ -37,25 +34,6 @@ async fn nothing_is_answered_without_the_token() {
         }
     }
     assert!(served.node.calls.lock().unwrap().is_empty());
-}
-
-/// Whoever hears of a failure is told the same, by whichever way it comes.
-#[tokio::test]
-async fn every_code_says_the_same_in_an_answer_to_a_client_and_to_a_command() {
-    for code in Code::ALL {
-        let response = failure_response(&Failure::new(*code, "m"));
-        assert_eq!(response.status().as_u16(), code.http_status(), "{code}");
-        let body = axum::body::to_bytes(response.into_body(), 1024).await.unwrap();
-        let answer: Value = serde_json::from_slice(&body).unwrap();
-        assert_eq!(answer["code"], code.name());
-        assert_eq!(answer["retryable"], code.is_retryable(), "{code}");
-        let heard = ipfs_kit_client::Error::from(serde_json::from_slice::<Failure>(&body).unwrap());
-        assert_eq!((heard.code(), heard.is_retryable()), ((*code).into(), code.is_retryable()));
-        let shown = CliError::from(heard);
-        assert_eq!(shown.exit_code(), code.class().exit_code(), "{code}");
-        let shown: Value = serde_json::from_str(&shown.render(Format::Json)).unwrap();
-        assert_eq!(shown["error"]["retryable"], answer["retryable"], "{code}");
-    }
 }
 
 #[tokio::test]

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use ipfs_kit_core::ops::Ack;
+use ipfs_kit_config::ImportProfile;
 
 use super::values::{MetadataArgs, PlaceArgs, Replicas, chunker, duration, profile, size};
-use crate::config::ImportProfile;
 
 /// Arguments of `add`.
 #[derive(Clone, Debug, Args)]

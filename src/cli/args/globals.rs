@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use ipfs_kit_config::{Flag, Sources};
 
 use super::values::duration;
-use crate::cli::output::Format;
-use crate::cli::progress::Verbosity;
-use crate::config::{Flag, Sources};
+use crate::output::Format;
+use crate::progress::Verbosity;
 
 /// Flags that every command understands.
 #[derive(Clone, Debug, Default, Args)]

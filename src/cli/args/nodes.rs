@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use ipfs_kit_core::member::Role;
+use ipfs_kit_config::Flag;
 
 use super::values::{Replicas, duration};
-use crate::config::Flag;
 
 /// Arguments of `init`.
 #[derive(Clone, Debug, Default, Args)]

@@ -11,10 +11,10 @@ use ipfs_kit_client::{Error, Unsent};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{AddEvent, AddOptions, ByteRange, CarOptions, ContentInfo};
 use serde_json::json;
+use ipfs_kit_api_testkit::{self as fake, Item, Served, failure};
+use ipfs_kit_config as config;
 
 use super::*;
-use crate::api::fake::{self, Item, Served, failure};
-use crate::config;
 
 mod handing;
 

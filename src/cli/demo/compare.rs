@@ -11,7 +11,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 
 use super::blocking;
-use crate::cli::error::CliError;
+use crate::error::CliError;
 
 /// Bytes compared at once.
 const CHUNK_LEN_BYTES: usize = 256 * 1024;

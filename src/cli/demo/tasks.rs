@@ -20,10 +20,10 @@ use ipfs_kit_core::task::job::JobLimits;
 use ipfs_kit_core::task::spec::{Input, Kind, Step, TaskSpec};
 use ipfs_kit_executor::{INPUTS, Job, OUTPUT, Pool, Program};
 use tokio::time::Instant;
+use ipfs_kit_adapters::jobs;
 
 use super::{CliError, LocalCluster, Report, STEP_WITHIN, Story, blocking, leader_of, round};
-use crate::adapters::jobs;
-use crate::cli::task::watch::{failure, patiently};
+use crate::task::watch::{failure, patiently};
 
 /// Files of the short form, and the largest of them.
 const SOME_FILES: usize = 100;

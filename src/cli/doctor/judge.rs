@@ -8,13 +8,13 @@ use ipfs_kit_client::Client;
 use ipfs_kit_core::health::NodeHealth;
 use ipfs_kit_core::ops::{Dial, Reach, ReachList};
 use serde::Serialize;
+use ipfs_kit_config::Loaded;
+use ipfs_kit_config::quantity::display_size;
+use ipfs_kit_engine::EngineError;
+use ipfs_kit_engine::secrets::Exposure;
 
-use crate::cli::error::CliError;
-use crate::cli::hint::with_commands;
-use crate::config::Loaded;
-use crate::config::quantity::display_size;
-use crate::engine::EngineError;
-use crate::engine::secrets::Exposure;
+use crate::error::CliError;
+use crate::hint::with_commands;
 
 /// Fewer open files than this are too few for a busy node.
 const FILES_WANTED: u64 = 4096;

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::*;
-use crate::cli::output::Format;
+use crate::output::Format;
 
 fn finding(status: judge::Status) -> Finding {
     Finding { status, check: "c".into(), finding: "f".into(), hint: "h".into() }

@@ -75,3 +75,26 @@ fn what_help_says_of_a_retry_is_what_the_table_says() {
         assert!(line.contains(&exit), "{line}");
     }
 }
+
+/// Whoever hears of a failure is told the same, by whichever way it comes.
+#[tokio::test]
+async fn every_code_says_the_same_in_an_answer_to_a_client_and_to_a_command() {
+    use ipfs_kit_core::proto::OperationFailure as Failure;
+    use ipfs_kit_http::answers::failure_response;
+    use serde_json::Value;
+
+    for code in Code::ALL {
+        let response = failure_response(&Failure::new(*code, "m"));
+        assert_eq!(response.status().as_u16(), code.http_status(), "{code}");
+        let body = axum::body::to_bytes(response.into_body(), 1024).await.unwrap();
+        let answer: Value = serde_json::from_slice(&body).unwrap();
+        assert_eq!(answer["code"], code.name());
+        assert_eq!(answer["retryable"], code.is_retryable(), "{code}");
+        let heard = ipfs_kit_client::Error::from(serde_json::from_slice::<Failure>(&body).unwrap());
+        assert_eq!((heard.code(), heard.is_retryable()), ((*code).into(), code.is_retryable()));
+        let shown = CliError::from(heard);
+        assert_eq!(shown.exit_code(), code.class().exit_code(), "{code}");
+        let shown: Value = serde_json::from_str(&shown.render(Format::Json)).unwrap();
+        assert_eq!(shown["error"]["retryable"], answer["retryable"], "{code}");
+    }
+}

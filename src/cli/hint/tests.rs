@@ -6,7 +6,7 @@ use clap::CommandFactory;
 use ipfs_kit_core::ops;
 
 use super::*;
-use crate::cli::args::Cli;
+use crate::args::Cli;
 
 #[test]
 fn operations_and_steps_become_commands() {
@@ -54,7 +54,7 @@ fn look_into(folder: &Path, found: &mut Vec<(PathBuf, String)>) {
 
 #[test]
 fn every_operation_that_a_text_names_is_in_the_registry_and_has_a_command() {
-    let root = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap());
+    let root = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("../..");
     let mut found = Vec::new();
     for folder in ["src/core", "actors", "operations"] {
         look_into(&root.join(folder), &mut found);

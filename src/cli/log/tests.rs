@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex};
 use serde_json::Value;
 use tracing::Level;
 use tracing_subscriber::layer::SubscriberExt;
+use ipfs_kit_config::LogFormat;
 
 use super::{lines, targets};
-use crate::config::LogFormat;
 
 #[derive(Clone, Default)]
 struct Kept(Arc<Mutex<Vec<u8>>>);

@@ -8,8 +8,8 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::task::spec::{Kind, Step, TaskSpec};
 
-use crate::cli::args::TaskRunArgs;
-use crate::cli::error::CliError;
+use crate::args::TaskRunArgs;
+use crate::error::CliError;
 
 /// Deepest nesting of a file; a task needs three levels.
 const DEPTH_MAX: usize = 8;
@@ -67,7 +67,7 @@ pub(super) fn of(args: TaskRunArgs) -> Result<TaskSpec, CliError> {
         })?;
         spec.reduce = Some(step(kind, words));
     }
-    let ms = |time: Option<_>| time.map(crate::cli::millis);
+    let ms = |time: Option<_>| time.map(crate::millis);
     spec.inputs.extend(args.input);
     spec.each.extend(args.each);
     spec.schedule.labels.extend(args.label);

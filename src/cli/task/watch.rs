@@ -10,9 +10,9 @@ use ipfs_kit_core::task::TaskId;
 use ipfs_kit_core::task::row::TaskState;
 use tokio::time::Instant;
 
-use crate::cli::error::CliError;
-use crate::cli::progress::Progress;
-use crate::cli::session::Session;
+use crate::error::CliError;
+use crate::progress::Progress;
+use crate::session::Session;
 
 /// Between two looks at the progress, and after a request that may be repeated. The end is heard of at once.
 const LOOK: Duration = Duration::from_millis(500);

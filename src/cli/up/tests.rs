@@ -1,7 +1,7 @@
 //! How a node that gave up explains itself.
 
 use super::*;
-use crate::cli::output::Format;
+use crate::output::Format;
 
 #[test]
 fn a_failed_disk_is_named_with_what_to_do() {

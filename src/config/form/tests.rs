@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::config::keys::find;
+use crate::keys::find;
 
 #[test]
 fn wrong_values_say_what_was_wanted() {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::config::tests::{bare, with_file};
+use crate::tests::{bare, with_file};
 
 use super::*;
 

@@ -37,8 +37,16 @@ fn rooms_have_short_names() {
     let expected = [
         ("ipfs_kit_net", LogLevel::Debug),
         ("ipfs_kit_actors::content::transfer", LogLevel::Trace),
-        ("ipfs_kit::http", LogLevel::Warn),
+        ("ipfs_kit_http", LogLevel::Warn),
         ("raft", LogLevel::Error),
     ];
     assert_eq!(targets, expected.map(|(name, level)| (name.to_owned(), level)));
+}
+
+#[test]
+fn module_paths_of_earlier_releases_select_the_same_code() {
+    assert_eq!(targets("ipfs_kit::engine::front"), ["ipfs_kit_engine::front"]);
+    assert_eq!(targets("ipfs_kit::api::common::door"), ["ipfs_kit_http::door"]);
+    assert_eq!(targets("ipfs_kit::api::v1"), ["ipfs_kit_api_v1"]);
+    assert_eq!(targets("ipfs_kit::api"), ["ipfs_kit_http", "ipfs_kit_api"]);
 }

@@ -1,7 +1,7 @@
 //! Close words are found, far ones are not offered.
 
 use super::*;
-use crate::config::keys::KEYS;
+use crate::keys::KEYS;
 
 fn near(word: &str) -> Option<&'static str> {
     nearest(word, KEYS.iter().map(|key| key.path))

@@ -1,7 +1,7 @@
 //! What `init` writes is read back as the same settings.
 
-use crate::config::tests::bare;
-use crate::config::{Flag, Sources, load};
+use crate::tests::bare;
+use crate::{Flag, Sources, load};
 
 use super::*;
 

@@ -1,7 +1,8 @@
 //! Whoever is refused has no folder afterwards.
 
+use ipfs_kit_config::{self as config, Flag, Sources};
+
 use super::*;
-use crate::config::{self, Flag, Sources};
 
 #[test]
 fn who_can_not_found_a_cluster_leaves_no_folder() {

@@ -14,8 +14,7 @@ use ipfs_kit_client::handover::Outcome;
 use ipfs_kit_client::pipe::{BlockingReader, BlockingWriter, pipe};
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use tokio::runtime::Handle;
-
-use crate::api::common::tar_source::Beside;
+use ipfs_kit_http::tar_source::Beside;
 
 /// How long the importer waits for a file whose entry has come.
 const PATIENCE: Duration = Duration::from_secs(60);

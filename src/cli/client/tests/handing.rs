@@ -17,12 +17,12 @@ use ipfs_kit_client::{folder, wire};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixListener;
+use ipfs_kit_api_testkit::{self as fake, Item};
 
 use super::*;
-use crate::api::fake::{self, Item};
-use crate::cli::args::{Cli, Command};
-use crate::cli::error::Halt;
-use crate::cli::{Output, run_client};
+use crate::args::{Cli, Command};
+use crate::error::Halt;
+use crate::{Output, run_client};
 
 /// How long anything may take on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);

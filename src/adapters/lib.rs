@@ -1,0 +1,17 @@
+//! Adapters: the ports over the real world.
+
+// Output goes through the log or the CLI, which escape control characters.
+#![warn(clippy::print_stderr, clippy::print_stdout)]
+
+pub mod clock;
+pub mod entropy;
+pub mod executor;
+pub mod gateway;
+pub mod groups;
+pub mod http_client;
+pub mod jobs;
+pub mod machine;
+pub mod network;
+pub mod process;
+pub mod rival;
+pub mod service_manager;

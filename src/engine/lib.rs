@@ -1,0 +1,178 @@
+//! The composition root: it alone knows the ports and the adapters.
+
+// Output goes through the log or the CLI, which escape control characters.
+#![warn(clippy::print_stderr, clippy::print_stdout)]
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ipfs_kit_actors::content::gateways::Gateways;
+use ipfs_kit_actors::node::journal;
+use ipfs_kit_actors::node::membership::Admission;
+use ipfs_kit_actors::node::settings::Membership;
+use ipfs_kit_actors::node::{self, RunningNode, World};
+use ipfs_kit_actors::ports::{Network, Peers};
+use ipfs_kit_core::id::{ClusterId, PeerKey};
+use ipfs_kit_core::member::Role;
+use ipfs_kit_core::token::JoinToken;
+use ipfs_kit_store::disk::Disk;
+use ipfs_kit_store::folder::Folder;
+use ipfs_kit_adapters::clock::SystemClock;
+use ipfs_kit_adapters::entropy::SystemEntropy;
+use ipfs_kit_adapters::executor::Threads;
+use ipfs_kit_adapters::gateway::gateways;
+use ipfs_kit_adapters::jobs::ChildJobs;
+use ipfs_kit_adapters::machine::{Syncs, SystemMachine, TimedDisk};
+use ipfs_kit_adapters::network::Libp2pNetwork;
+use ipfs_kit_http::Tokens;
+use ipfs_kit_config::{ApiAddress, Settings};
+
+mod addresses;
+mod entering;
+mod error;
+mod exposure;
+mod files;
+mod front;
+pub mod history;
+pub mod init;
+mod interface;
+mod joining;
+pub mod secrets;
+mod settings;
+
+pub use addresses::advertised;
+pub use entering::Entering;
+pub use error::EngineError;
+pub use files::{DiskMaker, real_disk};
+
+use addresses::{check_listen, net_config};
+use error::folder_error;
+use front::Front;
+use settings::{node_settings, role_of, spec_of};
+
+/// A node that is being run; holds the folder's lock.
+pub struct Running {
+    /// The node.
+    pub node: RunningNode,
+    /// Where members reach it.
+    pub addrs: Vec<String>,
+    /// Whether it was admitted just now, and where it can't be reached.
+    pub admission: Option<Admission>,
+    /// How it becomes a member while it runs, if it is alone.
+    pub entering: Option<Entering>,
+    front: Rc<Front>,
+    lock: Folder,
+}
+
+impl Running {
+    /// Where its API listens.
+    pub fn api(&self) -> Vec<ApiAddress> {
+        self.front.addresses()
+    }
+
+    /// Ends when nobody has used the API of a leecher for that long. Others are there for the cluster too.
+    pub fn unused_for(&self, time: Duration) -> impl Future<Output = ()> + use<> {
+        let (door, spec) = (self.front.door.clone(), self.node.parts().spec.clone());
+        async move {
+            loop {
+                door.unused_for(time).await;
+                if spec.read(|spec| spec.role == Role::Leecher) {
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Stops in order and lets the folder go.
+    pub async fn stop(mut self) {
+        let exit = self.node.stop().await;
+        tracing::info!(?exit, "stopped");
+        self.front.leave().await;
+    }
+}
+
+/// Starts the node of a folder; must run within a `LocalSet`, on a runtime with worker threads.
+pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, EngineError> {
+    let folder = &settings.folder;
+    // Before anything is written there.
+    secrets::refuse_exposed_place(folder)?;
+    let syncs = Arc::new(Syncs::default());
+    let disk: Arc<dyn Disk> =
+        Arc::new(TimedDisk::new(files::open_disk(folder, disk)?, Arc::clone(&syncs)));
+    let lock = Folder::open(Arc::clone(&disk)).map_err(|source| folder_error(folder, source))?;
+    secrets::refuse_exposed(folder)?;
+    let keypair = files::read_key(&folder.join(files::KEY_FILE))?;
+    let key = PeerKey(keypair.peer_key().into());
+    let incarnation = files::next_incarnation(folder, &*disk)?;
+    let tokens = Tokens::open(folder)?;
+    let runtime = tokio::runtime::Handle::current();
+    let executor = Arc::new(Threads::start(runtime.clone()).map_err(EngineError::Threads)?);
+    let front = Rc::new(Front::listen(settings, Arc::clone(&tokens)).await?);
+
+    let mut membership = journal::load_membership(&*disk)?;
+    let joining = files::read_join_token(folder)?;
+    let cluster =
+        cluster_of(settings, membership.as_ref(), joining.as_ref().map(|(token, _)| token))?;
+    let mut network = None;
+    if let Some(cluster) = cluster {
+        check_listen(&settings.listen).await?;
+        joining::refuse_rival(settings, &disk, &executor, membership.as_ref(), key).await?;
+        let config = net_config(settings, keypair, incarnation, cluster);
+        network =
+            Some(Arc::new(Libp2pNetwork::new(config, runtime.clone(), executor.apart_runtime())));
+    }
+    let mut admission = None;
+    if let (None, Some((token, role)), Some(network)) = (&membership, &joining, &network) {
+        let spec = spec_of(settings, key, role.unwrap_or(settings.role));
+        let admitted = joining::join(spec, token, network).await?;
+        journal::save_membership(&*disk, &admitted.membership)?;
+        membership = Some(admitted.membership.clone());
+        admission = Some(admitted);
+    }
+    if membership.is_some() {
+        files::remove_join_token(folder)?;
+    }
+
+    let is_alone = membership.is_none();
+    let (entrance, entering) =
+        is_alone.then(|| Entering::new(settings, incarnation, &disk, &executor, &runtime)).unzip();
+    let role = role_of(settings, membership.as_ref());
+    let told = node_settings(settings, key, role, membership, incarnation);
+    let machine = Arc::new(SystemMachine::new(Arc::clone(&disk), syncs));
+    let world = World {
+        network: network.map(|n| (Arc::clone(&n) as Arc<dyn Network>, n as Arc<dyn Peers>)),
+        clock: Arc::new(SystemClock),
+        jobs: Arc::new(ChildJobs::new(settings, &machine.size(), executor.clone())),
+        executor,
+        machine,
+        disk,
+        entropy: Arc::new(SystemEntropy),
+        gateways: Gateways::new(gateways(&settings.gateways)?),
+        entrance,
+        service: ipfs_kit_operations::over,
+        interfaces: vec![interface::api_interface(settings, Rc::clone(&front), tokens)],
+    };
+    let node = node::start(told, world).await?;
+    let addrs = node.parts().spec.read(|spec| spec.addrs.clone());
+    Ok(Running { node, front, addrs, admission, entering, lock })
+}
+
+/// The cluster that the node belongs to or joins now, with its epoch; none for a node alone.
+fn cluster_of(
+    settings: &Settings,
+    membership: Option<&Membership>,
+    token: Option<&JoinToken>,
+) -> Result<Option<(ClusterId, u64)>, EngineError> {
+    match (membership, token) {
+        (Some(Membership { cluster, .. }), Some(token)) if *cluster != token.cluster => {
+            Err(EngineError::OtherCluster { folder: *cluster, token: token.cluster })
+        }
+        (Some(Membership { cluster, epoch, .. }), _) => Ok(Some((*cluster, *epoch))),
+        (None, Some(token)) => Ok(Some((token.cluster, token.epoch))),
+        (None, None) if settings.role != Role::Leecher => {
+            Err(EngineError::NoCluster { role: settings.role })
+        }
+        (None, None) => Ok(None),
+    }
+}
