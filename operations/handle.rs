@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, ContentInfo, Desk, TableFormat, TablePageRequest};
+use ipfs_kit_core::ops::{self, ContentInfo, Dispatcher, TableFormat, TablePageRequest};
 use tokio::sync::mpsc;
 
 use crate::Operations;

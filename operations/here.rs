@@ -1,18 +1,17 @@
 //! Pins of what is here. A pin is acknowledged when it is committed, which is before its holders have their
 //! copies; until they do, what this node has of it may be all that there is.
 
-use std::any::Any;
 use std::time::Duration;
 
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{Handles, Operation, PinAddRequest, PinsAddRequest};
+use ipfs_kit_core::ops::{Erased, PinAddRequest, PinsAddRequest};
 use ipfs_kit_store::blocks::LeaseError;
 use tokio::time::Instant;
 
 use super::refusals::{DISK_FAILED, stopping, walk_failure};
-use super::{Asker, Operations, WITHIN, failure};
+use super::{Operations, WITHIN, failure};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::LookError;
 use ipfs_kit_actors::content::leases::lease_present;
@@ -22,23 +21,21 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 const ROOM_PAUSE: Duration = Duration::from_millis(500);
 
 impl Operations {
-    /// [`Operations::ask`] for a user: what its pins ask for and is here stays until they have their copies.
-    pub async fn ask_for_user<O: Operation>(
-        &self,
-        request: O::Request,
-    ) -> Result<O::Response, Failure>
-    where
-        Self: Handles<O, Asker>,
-    {
-        let asked: &(dyn Any + Send + Sync) = &request;
-        if let Some(pin) = asked.downcast_ref::<PinAddRequest>() {
-            let root = pin.cid.to_cid();
-            self.check_links(root).await?;
-            self.keep_present(vec![root]).await?;
-        } else if let Some(PinsAddRequest { pins }) = asked.downcast_ref() {
-            self.keep_present(pins.iter().map(|pin| pin.cid.to_cid()).collect()).await?;
+    /// Leases the local content that a user's request pins until the pins have their replicas; returns the request.
+    pub(super) async fn protect_local_content(&self, request: Erased) -> Result<Erased, Failure> {
+        if let Some(root) = request.downcast_ref::<PinAddRequest>().map(|pin| pin.cid.to_cid()) {
+            self.protect_root(root).await?;
+        } else if let Some(PinsAddRequest { pins }) = request.downcast_ref() {
+            let roots = pins.iter().map(|pin| pin.cid.to_cid()).collect();
+            self.keep_present(roots).await?;
         }
-        self.ask::<O>(request).await
+        Ok(request)
+    }
+
+    /// The same for the root of one pin.
+    pub(super) async fn protect_root(&self, root: Cid) -> Result<(), Failure> {
+        self.check_links(root).await?;
+        self.keep_present(vec![root]).await
     }
 
     /// Refuses a root whose block is here and links to what could never be kept. What lies deeper its holders

@@ -13,7 +13,7 @@ use ipfs_kit_actors::tasks::runner::Job;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{self, Component, Desk, Handles, OpInfo, Operation, Visitor};
+use ipfs_kit_core::ops::{self, Component, Dispatcher, Erased, OpInfo, Route, ToRoute};
 use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_supervision::ChildSpec;
@@ -25,15 +25,15 @@ pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
     Arc::new(Operations::new(parts, role))
 }
 
-impl Desk for Operations {
+impl Dispatcher for Operations {
     type By = Asker;
 
     fn find(name: &str) -> Option<&'static OpInfo> {
         ops::find(name)
     }
 
-    fn visit<V: Visitor<Self, Asker>>(name: &str, visitor: V) -> Option<V::Output> {
-        ops::visit(name, visitor)
+    fn route(name: &str) -> Option<Route<Self, Asker>> {
+        ops::visit(name, ToRoute)
     }
 
     fn role(&self) -> Role {
@@ -48,11 +48,9 @@ impl Desk for Operations {
         }
     }
 
-    async fn run<O: Operation>(&self, request: O::Request) -> Result<O::Response, Failure>
-    where
-        Self: Handles<O, Asker>,
-    {
-        self.ask_for_user::<O>(request).await
+    async fn run(&self, route: &Route<Self, Asker>, request: Erased) -> Result<Erased, Failure> {
+        let request = self.protect_local_content(request).await?;
+        self.route_request(route, request).await
     }
 }
 

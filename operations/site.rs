@@ -1,6 +1,5 @@
 //! Where an operation runs, and how it gets there.
 
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,7 +11,7 @@ use ipfs_kit_core::follow::View;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::limits;
-use ipfs_kit_core::ops::{self, Desk, Handles, OpInfo, Operation, Packing, Site};
+use ipfs_kit_core::ops::{self, Dispatcher, Erased, Handles, OpInfo, Operation, Packing, Route, Site};
 use ipfs_kit_core::proto::{Forwarded, Request, Response};
 use ipfs_kit_supervision::ActorRef;
 use tokio::time::Instant;
@@ -22,9 +21,9 @@ use super::{
 };
 
 /// What became of an operation that belongs elsewhere.
-enum Passed<T> {
+enum Passed {
     /// Another member's answer.
-    Answer(Result<T, Failure>),
+    Answer(Result<Bytes, Failure>),
     /// Nobody could be asked just now.
     Nowhere(Failure),
 }
@@ -35,40 +34,26 @@ impl Operations {
     where
         Self: Handles<O, Asker>,
     {
-        let info = self.admit(O::NAME)?;
-        let asker = self.own_user();
-        let run = || Handles::<O, Asker>::handle(self, request.clone(), asker);
-        let asked = OnceLock::new();
-        let pass_on = async |attempt, within| {
-            // Packed once, however often it is passed on.
-            let pack = || ops::pack_request(self.packing(), &request);
-            let asked: Bytes = asked.get_or_init(pack).clone()?;
-            Ok(match self.pass_on(info, asked, asker, attempt, within).await? {
-                Passed::Answer(Ok(answer)) => Passed::Answer(
-                    ops::unpack(&answer).map_err(|error| ops::odd("answer", O::NAME, &error)),
-                ),
-                Passed::Answer(Err(failure)) => Passed::Answer(Err(failure)),
-                Passed::Nowhere(failure) => Passed::Nowhere(failure),
-            })
-        };
-        self.where_it_belongs(info, run, pass_on).await
+        let response = self.route_request(&Route::of::<O>(), Box::new(request)).await?;
+        response.downcast().map(|response| *response).map_err(|_| ops::undeclared(O::NAME))
     }
 
-    async fn where_it_belongs<T, R, P>(
+    /// Runs a request here or forwards it, and retries while the leadership moves.
+    pub(super) async fn route_request(
         &self,
-        info: &OpInfo,
-        run: impl Fn() -> R,
-        pass_on: impl Fn(u32, Duration) -> P,
-    ) -> Result<T, Failure>
-    where
-        R: Future<Output = Result<T, Failure>>,
-        P: Future<Output = Result<Passed<T>, Failure>>,
-    {
+        route: &Route<Self, Asker>,
+        request: Erased,
+    ) -> Result<Erased, Failure> {
+        let info = self.admit(route.name)?;
+        let asker = self.own_user();
+        // Packed once, however often it is forwarded.
+        let mut packed: Option<Bytes> = None;
         let until = Instant::now() + WITHIN;
         let mut attempt = 0;
         loop {
             if self.runs_here(info) {
-                match run().await {
+                let request = route.clone_request(&*request)?;
+                match route.handle(self, request, asker).await {
                     Err(failure) if failure.code == NOT_LEADER => {
                         if Instant::now() >= until {
                             return Err(nobody_leads(failure.message));
@@ -77,8 +62,12 @@ impl Operations {
                     result => return result,
                 }
             } else {
-                match pass_on(attempt, until - Instant::now()).await? {
-                    Passed::Answer(result) => return result,
+                let asked = match &packed {
+                    Some(asked) => asked.clone(),
+                    None => packed.insert(route.pack_request(self.packing(), &*request)?).clone(),
+                };
+                match self.pass_on(info, asked, asker, attempt, until - Instant::now()).await? {
+                    Passed::Answer(result) => return route.unpack_response(&result?),
                     Passed::Nowhere(failure) if Instant::now() >= until => return Err(failure),
                     Passed::Nowhere(_) => {}
                 }
@@ -187,7 +176,7 @@ impl Operations {
         asker: Asker,
         attempt: u32,
         within: Duration,
-    ) -> Result<Passed<Bytes>, Failure> {
+    ) -> Result<Passed, Failure> {
         let forward = Forward {
             request: asker.request.ok_or_else(no_cluster)?,
             site: info.site,

@@ -58,7 +58,8 @@ impl Operations {
             replicas_max: copies,
             ..PinAddRequest::of(cid)
         };
-        let mut pin = self.ask_for_user::<ops::PinAdd>(request).await?;
+        self.protect_root(request.cid.to_cid()).await?;
+        let mut pin = self.ask::<ops::PinAdd>(request).await?;
         loop {
             let (copies, needed) = match pin.claim(Owner::Cluster, &spec.name) {
                 Some(claim) => (claim.copies, claim.replicas_min),

@@ -4,6 +4,7 @@
 //! version in front; each kind has a version of its own. bincode is finished and unmaintained, so no other module may
 //! name it: replacing it is an edit here plus a new version.
 
+use std::fmt::Display;
 use std::ops::RangeInclusive;
 
 use serde::Serialize;
@@ -133,20 +134,22 @@ pub(crate) fn seal_as<T: Serialize>(kind: Kind, version: u8, value: &T) -> Vec<u
 }
 
 fn seal_into<T: Serialize>(mut out: Vec<u8>, kind: Kind, version: u8, value: &T) -> Vec<u8> {
+    debug_assert!(kind != Kind::Operation || version <= POSITIONAL, "use seal_named");
     out.extend_from_slice(&[kind as u8, version]);
-    if names_fields(kind, version) {
-        serde_ipld_dagcbor::to_writer(&mut out, value)
-            .expect("requests and answers are maps of text, whole numbers and bytes");
-    } else {
-        bincode::serde::encode_into_std_write(value, &mut out, config())
-            .expect("our types serialise without failing and a Vec takes every write");
-    }
+    bincode::serde::encode_into_std_write(value, &mut out, config())
+        .expect("our types serialise without failing and a Vec takes every write");
     out
 }
 
-/// Whether fields stand there by name, as DAG-CBOR.
-fn names_fields(kind: Kind, version: u8) -> bool {
-    kind == Kind::Operation && version > POSITIONAL
+/// Encodes a request or a response with its fields by name, as DAG-CBOR.
+///
+/// It is separate from [`seal`] so that only the types of operations are compiled with a second encoding.
+pub(crate) fn seal_named<T: Serialize>(value: &T) -> Vec<u8> {
+    let mut out = Vec::with_capacity(SEALED_BYTES);
+    out.extend_from_slice(&[Kind::Operation as u8, *Kind::Operation.versions().end()]);
+    serde_ipld_dagcbor::to_writer(&mut out, value)
+        .expect("requests and answers are maps of text, whole numbers and bytes");
+    out
 }
 
 /// The version in which a value was sealed, if it has an envelope.
@@ -169,12 +172,33 @@ pub(crate) fn encoded_len<T: Serialize>(value: &T) -> usize {
 
 /// Decodes a value of the stated kind from at most `limit_bytes` bytes, all of which must be used.
 pub fn open<T: DeserializeOwned>(kind: Kind, bytes: &[u8], limit_bytes: usize) -> Result<T, Error> {
+    let body = body(kind, bytes, limit_bytes)?;
+    let (value, used) =
+        bincode::serde::decode_from_slice(body, config().with_limit::<MEMORY_MAX>())
+            .map_err(|error| malformed(kind, &error))?;
+    if used != body.len() {
+        return Err(malformed(kind, &format_args!("{} bytes after the value", body.len() - used)));
+    }
+    Ok(value)
+}
+
+/// Decodes what [`seal_named`] wrote.
+pub(crate) fn open_named<T: DeserializeOwned>(bytes: &[u8], limit_bytes: usize) -> Result<T, Error> {
+    let kind = Kind::Operation;
+    serde_ipld_dagcbor::from_slice(body(kind, bytes, limit_bytes)?).map_err(|error| malformed(kind, &error))
+}
+
+fn malformed(kind: Kind, reason: &dyn Display) -> Error {
+    Error::Malformed { kind, reason: reason.to_string() }
+}
+
+/// Checks the size and the envelope, and returns what follows the envelope.
+fn body(kind: Kind, bytes: &[u8], limit_bytes: usize) -> Result<&[u8], Error> {
     if bytes.len() > limit_bytes {
         return Err(Error::TooLarge { kind, len_bytes: bytes.len(), limit_bytes });
     }
-    let malformed = |reason: String| Error::Malformed { kind, reason };
     let [found, version, body @ ..] = bytes else {
-        return Err(malformed("no envelope".into()));
+        return Err(malformed(kind, &"no envelope"));
     };
     if *found != kind as u8 {
         return Err(Error::WrongKind { kind, found: *found });
@@ -183,21 +207,12 @@ pub fn open<T: DeserializeOwned>(kind: Kind, bytes: &[u8], limit_bytes: usize) -
         return Err(Error::NewerVersion { kind, found: *version });
     }
     if *version == 0 {
-        return Err(malformed("version 0 was never written".into()));
+        return Err(malformed(kind, &"version 0 was never written"));
     }
     if version < kind.versions().start() {
         return Err(Error::OlderVersion { kind, found: *version });
     }
-    if names_fields(kind, *version) {
-        return serde_ipld_dagcbor::from_slice(body).map_err(|error| malformed(error.to_string()));
-    }
-    let (value, used) =
-        bincode::serde::decode_from_slice(body, config().with_limit::<MEMORY_MAX>())
-            .map_err(|error| malformed(error.to_string()))?;
-    if used != body.len() {
-        return Err(malformed(format!("{} bytes after the value", body.len() - used)));
-    }
-    Ok(value)
+    Ok(body)
 }
 
 /// Decodes the last part of a value that was sealed here, from where it begins.

@@ -17,7 +17,7 @@ mod cars;
 mod content;
 mod dag;
 pub mod declare;
-mod desk;
+mod dispatch;
 mod index;
 mod later;
 mod many;
@@ -32,6 +32,7 @@ mod programs;
 mod raft;
 mod reach;
 mod roles;
+mod route;
 mod schema;
 mod settings;
 mod status;
@@ -47,7 +48,7 @@ pub use dag::{BlockInfo, BlockRemoved, CollectReport, DagFigures, ScrubFigures, 
 pub use declare::{
     Declared, Handles, Opens, Operation, Packing, Visitor, pack, pack_request, unpack,
 };
-pub use desk::{Desk, not_admitted, odd};
+pub use dispatch::{Dispatcher, not_admitted};
 pub use index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardWork, ShardsRequest, Table, TableFormat, TablePage,
@@ -74,6 +75,7 @@ pub use raft::{
 };
 pub use reach::{ClockAnswer, Dial, ProbeAnswer, ProbeRequest, Reach, ReachList};
 pub use roles::{NodeSketch, RoleAdvice, RoleFit, RoleInfo, RoleList, RoleShowRequest};
+pub use route::{Erased, Route, ToRoute, undeclared};
 pub use schema::Schemas;
 pub use settings::{
     ConfigHistory, ConfigInfo, ConfigRevision, ConfigRollbackRequest, ConfigSetRequest,

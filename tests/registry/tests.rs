@@ -3,7 +3,7 @@
 use futures_util::{FutureExt, StreamExt};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{Component, Desk, Handles, OpInfo, Opens, Operation, Shape, Visitor};
+use ipfs_kit_core::ops::{Component, Dispatcher, Erased, OpInfo, Opens, Route, Shape, ToRoute};
 use ipfs_kit_core::proto::OperationFailure;
 
 use super::{ALL, Node, Word, WordSpell};
@@ -21,15 +21,15 @@ mod foreign {
 
 const WORKER: Node = Node { role: Role::Worker, has_index: true };
 
-impl Desk for Node {
+impl Dispatcher for Node {
     type By = ();
 
     fn find(name: &str) -> Option<&'static OpInfo> {
         super::find(name)
     }
 
-    fn visit<V: Visitor<Self, ()>>(name: &str, visitor: V) -> Option<V::Output> {
-        super::visit(name, visitor)
+    fn route(name: &str) -> Option<Route<Self, ()>> {
+        super::visit(name, ToRoute)
     }
 
     fn role(&self) -> Role {
@@ -40,11 +40,8 @@ impl Desk for Node {
         component != Component::Index || self.has_index
     }
 
-    async fn run<O: Operation>(&self, request: O::Request) -> Result<O::Response, OperationFailure>
-    where
-        Self: Handles<O, ()>,
-    {
-        Handles::<O, ()>::handle(self, request, ()).await
+    async fn run(&self, route: &Route<Self, ()>, request: Erased) -> Result<Erased, OperationFailure> {
+        route.handle(self, request, ()).await
     }
 }
 
@@ -85,18 +82,18 @@ fn a_declaration_gives_the_row_the_schema_and_the_dispatch() {
 
 #[test]
 fn a_stream_gives_what_its_handler_gives() {
-    let opened = Desk::open::<WordSpell>(&WORKER, word()).now_or_never();
+    let opened = Dispatcher::open::<WordSpell>(&WORKER, word()).now_or_never();
     let letters: String = opened.unwrap().unwrap().collect().now_or_never().unwrap();
     assert_eq!(letters, "merkle");
 }
 
 #[test]
 fn a_stream_passes_the_three_refusals() {
-    assert_eq!(refused(Desk::open::<foreign::Sing>(&WORKER, ())), Code::UnknownOperation);
+    assert_eq!(refused(Dispatcher::open::<foreign::Sing>(&WORKER, ())), Code::UnknownOperation);
     let leecher = Node { role: Role::Leecher, ..WORKER };
-    assert_eq!(refused(Desk::open::<WordSpell>(&leecher, word())), Code::NotPermitted);
+    assert_eq!(refused(Dispatcher::open::<WordSpell>(&leecher, word())), Code::NotPermitted);
     let without_index = Node { has_index: false, ..WORKER };
-    assert_eq!(refused(Desk::open::<WordSpell>(&without_index, word())), Code::NotRunning);
+    assert_eq!(refused(Dispatcher::open::<WordSpell>(&without_index, word())), Code::NotRunning);
 }
 
 #[test]

@@ -50,5 +50,5 @@ fn the_length_is_known_without_encoding() {
 fn what_is_nested_without_end_is_an_error() {
     let mut bytes = vec![Kind::Operation as u8, *Kind::Operation.versions().end()];
     bytes.resize(1 << 20, 0x81);
-    assert!(open::<serde::de::IgnoredAny>(Kind::Operation, &bytes, bytes.len()).is_err());
+    assert!(open_named::<serde::de::IgnoredAny>(&bytes, bytes.len()).is_err());
 }

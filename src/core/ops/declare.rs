@@ -93,7 +93,7 @@ pub fn pack<T: Serialize>(packing: Packing, value: &T) -> Bytes {
         Packing::Positions => {
             later::by_position(|| codec::seal_as(Kind::Operation, codec::POSITIONAL, value))
         }
-        Packing::Names => codec::seal(Kind::Operation, value),
+        Packing::Names => codec::seal_named(value),
     };
     packed.into()
 }
@@ -118,10 +118,10 @@ pub fn pack_request<T: Serialize>(
 
 /// What [`pack`] made.
 pub fn unpack<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, codec::Error> {
-    let open = || codec::open(Kind::Operation, bytes, limits::RESPONSE_BYTES_MAX);
+    let limit_bytes = limits::RESPONSE_BYTES_MAX;
     match Packing::of(bytes) {
-        Packing::Positions => later::by_position(open),
-        Packing::Names => open(),
+        Packing::Positions => later::by_position(|| codec::open(Kind::Operation, bytes, limit_bytes)),
+        Packing::Names => codec::open_named(bytes, limit_bytes),
     }
 }
 
