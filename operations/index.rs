@@ -42,11 +42,18 @@ impl Operations {
 
     async fn find_records(&self, query: TableQuery) -> Result<IndexPage, Failure> {
         let limit = Some(query.limit.unwrap_or(PAGE_DEFAULT).min(limits::PAGE_MAX));
+        let has_default_columns = query.columns.is_empty();
         let request =
             TablePageRequest { table: Table::Content, query: TableQuery { limit, ..query } };
         let TablePage { arrow, next, undescribed } = self.table_page(request).await?;
-        let items =
-            self.index_work(move || Ok(formats::objects(&formats::unpack(&arrow)?).collect()));
+        let items = self.index_work(move || {
+            let mut items: Vec<_> = formats::objects(&formats::unpack(&arrow)?).collect();
+            if has_default_columns {
+                // The first release's name for the field, which programs still read.
+                items.iter_mut().for_each(|item| item["created_ms"] = item["created_at"].clone());
+            }
+            Ok(items)
+        });
         Ok(IndexPage { items: items.await?, next, undescribed })
     }
 }

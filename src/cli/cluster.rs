@@ -126,7 +126,7 @@ pub async fn members<W: Write>(session: &mut Session<W>, command: MemberCommand)
             if found.role == Role::Master && role != Role::Master {
                 let what =
                     format!("the cluster has one master fewer: {} becomes a {role}.", whom(&found));
-                session.confirm(&what, &found.name).await?;
+                session.confirm_on_terminal(&what, &found.name).await?;
             }
             let request = NodeRoleRequest { node: found.peer, role };
             let info = session.client.run::<NodeRole>(&request).await?;

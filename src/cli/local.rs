@@ -82,15 +82,17 @@ pub fn version<W: Write>(out: &mut Output<W>) -> VerbResult {
     let versions = json!({
         "version": env!("CARGO_PKG_VERSION"),
         "wire": ipfs_kit_net::WIRE_VERSION,
+        "messages": ipfs_kit_core::codec::Kind::Request.versions().end(),
         "level": ipfs_kit_core::level::Level::KNOWN,
         "folder": ipfs_kit_store::folder::FOLDER_VERSION,
         "platform": format!("{}-{}", std::env::consts::OS, std::env::consts::ARCH),
     });
     match out.format() {
         Format::Table => out.prose(&format!(
-            "ipfs-kit {}\nwire {}, level {}, folder {}, {}\n",
+            "ipfs-kit {}\nwire {}, messages {}, level {}, folder {}, {}\n",
             text(&versions["version"]),
             versions["wire"],
+            versions["messages"],
             versions["level"],
             versions["folder"],
             text(&versions["platform"]),

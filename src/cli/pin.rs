@@ -216,7 +216,7 @@ async fn rm<W: Write>(session: &mut Session<W>, args: PinRmArgs) -> VerbResult {
     }
     let count = cids.len();
     let what = format!("{count} pins end, and what nothing else keeps is deleted.");
-    session.confirm(&what, &count.to_string()).await?;
+    session.confirm_on_terminal(&what, &count.to_string()).await?;
     let mut failed = None;
     let mut rows = session.out.rows(REMOVED);
     for cid in cids {

@@ -110,6 +110,15 @@ impl<W: Write> Session<W> {
         refuse_unasked(&self.globals, what_happens)
     }
 
+    /// Like [`Session::confirm`], but without a terminal it goes ahead: for commands that scripts have always run
+    /// without `--yes`.
+    pub async fn confirm_on_terminal(&self, what_happens: &str, name: &str) -> Result<(), CliError> {
+        if !std::io::stdin().is_terminal() {
+            return Ok(());
+        }
+        self.confirm(what_happens, name).await
+    }
+
     /// See [`confirm`].
     pub async fn confirm(&self, what_happens: &str, name: &str) -> Result<(), CliError> {
         confirm(&self.globals, what_happens, name).await

@@ -309,7 +309,7 @@ fn some_verbs_need_no_node() {
     assert!(!run("config show").contains("ORIGIN"));
     assert_eq!(run("config path"), format!("{path}/config.yaml\n"));
     assert!(run("version").starts_with("ipfs-kit "));
-    for word in ["wire", "level", "folder"] {
+    for word in ["wire", "messages", "level", "folder"] {
         assert!(run("version").contains(&format!("{word} ")), "{word}");
         let as_json: Value = serde_json::from_str(&run("--output json version")).unwrap();
         assert!(as_json[word].as_u64().is_some_and(|number| number > 0), "{as_json}");

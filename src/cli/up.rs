@@ -41,7 +41,7 @@ pub async fn run(
         flags.push(config::Flag { path: "role", name: "--role", value: role.to_string() });
     }
     flags.extend(globals.api_flag());
-    let loaded = config::load(&globals.sources(flags)).map_err(CliError::from)?;
+    let mut loaded = config::load(&globals.sources(flags)).map_err(CliError::from)?;
     log::init(&loaded.settings.log);
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");
@@ -49,6 +49,7 @@ pub async fn run(
     if let Some(role) = args.role {
         engine::init::refuse_role(&loaded.settings.folder, role).map_err(|e| engine_error(&e))?;
     }
+    engine::former_listener::keep(&mut loaded, disk).map_err(|error| engine_error(&error))?;
     let mut stop = StopSignals::new()?;
     let manager = ServiceManager::of_process();
     loop {

@@ -17,6 +17,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 pub use address::{ApiAddress, GatewayUrl, HostPort};
+pub use edit::with_setting;
 pub use error::{ConfigError, Problem};
 pub use ipfs_kit_core::member::{HoldChoice, Role};
 pub use load::{Entry, Flag, JOIN_VARIABLE, Loaded, Sources, load};
@@ -25,6 +26,7 @@ pub use origin::Origin;
 pub use write::{file_without, help_text, initial_file};
 
 pub mod address;
+mod edit;
 mod error;
 mod file;
 mod form;

@@ -163,10 +163,17 @@ impl LogFilter {
 
 /// The compiler's names of a module; what is none of ours stays as it is.
 fn targets(module: &str) -> Vec<String> {
+    let prefixed = |names: &[&str]| names.iter().map(|name| format!("ipfs_kit_{name}")).collect();
     for (former, current) in FORMER {
         if let Some(rest) = module.strip_prefix(former) {
             return current.iter().map(|target| format!("{target}{rest}")).collect();
         }
+    }
+    // What these names selected before their code was spread over several crates.
+    match module {
+        "actors" => return prefixed(&["actors", "operations", "supervision"]),
+        "http" => return prefixed(&["http", "api"]),
+        _ => {}
     }
     let first = module.split("::").next().unwrap_or_default();
     vec![if CRATES.contains(&first) { format!("ipfs_kit_{module}") } else { module.to_owned() }]

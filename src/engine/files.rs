@@ -22,6 +22,7 @@ pub const KEY_FILE: &str = "identity.key";
 pub const JOIN_TOKEN_FILE: &str = "join.token";
 const INCARNATION_FILE: &str = "incarnation";
 const INCARNATION_BYTES_MAX: u64 = 64;
+pub(super) const CONFIG_BYTES_MAX: u64 = 1 << 20;
 const SMALL_FILE_BYTES_MAX: u64 = 16 * 1024;
 
 /// Makes the disk of a node's folder.

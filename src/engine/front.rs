@@ -17,6 +17,7 @@ use ipfs_kit_http::{self as http, BindError, Door, Exposure, Listener, Tokens, g
 use ipfs_kit_config::{self as config, ApiAddress, Settings};
 
 use super::error::{EngineError, file_error};
+use super::former_listener;
 
 /// How long answers that are under way at the very end may take; those that matter are over by then.
 const LEAVE_WITHIN: Duration = Duration::from_secs(1);
@@ -33,6 +34,8 @@ struct Place {
     folder: PathBuf,
     /// Besides the socket in the folder.
     further: Option<ApiAddress>,
+    /// Whether the node starts without `further` if that port is busy.
+    is_optional: bool,
     exposure: Exposure,
     group: Option<u32>,
 }
@@ -59,7 +62,11 @@ impl Front {
             false => Exposure::Local,
         };
         let further = settings.api.listen.clone();
-        let place = Place { folder, further, exposure, group };
+        let is_optional = match &further {
+            Some(address) => former_listener::is_kept(&folder, address)?,
+            None => false,
+        };
+        let place = Place { folder, further, is_optional, exposure, group };
         let serving = RefCell::new(place.serve(&door).await?);
         Ok(Self { door, place, serving })
     }
@@ -127,7 +134,13 @@ impl Place {
         let own = ApiAddress::Unix(self.folder.join(api_folder::SOCKET_FILE));
         let own = Listener::bind(&own, self.exposure, self.group).await?;
         let Some(further) = &self.further else { return Ok(own) };
-        Ok(own.and(Listener::bind(further, self.exposure, self.group).await?))
+        match Listener::bind(further, self.exposure, self.group).await {
+            Err(error @ BindError::InUse { .. }) if self.is_optional => {
+                tracing::warn!("{error}; the API is served on its socket only");
+                Ok(own)
+            }
+            further => Ok(own.and(further?)),
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use ipfs_kit_actors::node::journal::{self, MEMBERSHIP_FILE};
 use ipfs_kit_actors::node::membership;
 use ipfs_kit_actors::node::settings::Membership;
 use ipfs_kit_actors::ports::{Clock, Entropy};
-use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
+use ipfs_kit_client::folder::{ApiToken, METRICS_TOKEN_FILE, TOKEN_FILE};
 use ipfs_kit_core::id::{ClusterId, Incarnation, PeerKey};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::token::JoinToken;
@@ -24,7 +24,7 @@ use ipfs_kit_config::{FILE_NAME as CONFIG_FILE, Settings};
 
 use super::error::{EngineError, file_error, folder_error};
 use super::files::{
-    JOIN_TOKEN_FILE, KEY_FILE, open_disk, read_join_token, read_key, real_disk, remove_join_token,
+    CONFIG_BYTES_MAX, JOIN_TOKEN_FILE, KEY_FILE, open_disk, read_join_token, read_key, real_disk, remove_join_token,
 };
 use super::secrets;
 use super::settings::spec_of;
@@ -33,11 +33,10 @@ use super::settings::spec_of;
 mod tests;
 
 /// Everything that `init` writes beside what makes the folder a node's.
-const FILES: [&str; 5] = [KEY_FILE, TOKEN_FILE, CONFIG_FILE, JOIN_TOKEN_FILE, MEMBERSHIP_FILE];
+const FILES: [&str; 6] = [KEY_FILE, TOKEN_FILE, METRICS_TOKEN_FILE, CONFIG_FILE, JOIN_TOKEN_FILE, MEMBERSHIP_FILE];
 
 /// What the configuration was before a node got new settings with its place in a cluster.
 const OLD_CONFIG_FILE: &str = "config.yaml.old";
-const CONFIG_BYTES_MAX: u64 = 1 << 20;
 
 /// How a node gets its place.
 #[derive(Clone, Debug)]
@@ -67,6 +66,8 @@ pub fn init(settings: &Settings, place: &Place, config: &str) -> Result<PeerKey,
     let folder = begin(path, &disk)?;
     write_secret(&path.join(KEY_FILE), &hex::encode(keypair.to_seed()))?;
     ApiToken::create(&path.join(TOKEN_FILE))?;
+    // Without it the directory would be taken for one of the first release; see `former_listener`.
+    ApiToken::create(&path.join(METRICS_TOKEN_FILE))?;
     if let Place::Join(token) = place {
         write_secret(&path.join(JOIN_TOKEN_FILE), &token.to_text())?;
     }

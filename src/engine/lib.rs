@@ -33,6 +33,7 @@ mod entering;
 mod error;
 mod exposure;
 mod files;
+pub mod former_listener;
 mod front;
 pub mod history;
 pub mod init;

@@ -20,7 +20,6 @@ pub enum MemberCommand {
     /// Show a member [default: this node]
     Show {
         /// Number (n3), peer ID or name of the member; for one named n3, write name:n3
-        #[arg(value_parser = NonEmptyStringValueParser::new())]
         node: Option<String>,
     },
     /// Make a member a master

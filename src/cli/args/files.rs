@@ -40,7 +40,7 @@ pub struct AddArgs {
     #[arg(long)]
     pub preserve_mtime: bool,
     /// Print the CID without storing or pinning anything
-    #[arg(short = 'n', long, conflicts_with_all = ["name", "replicas", "zones", "nodes", "ack", "expire", "MetadataArgs"])]
+    #[arg(short = 'n', long, conflicts_with_all = ["replicas", "zones", "nodes", "ack", "expire", "MetadataArgs"])]
     pub only_hash: bool,
     /// When to return: once the minimum number of copies exists, or once this node has the data
     #[arg(long, value_enum, default_value_t)]

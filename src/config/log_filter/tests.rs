@@ -38,6 +38,7 @@ fn rooms_have_short_names() {
         ("ipfs_kit_net", LogLevel::Debug),
         ("ipfs_kit_actors::content::transfer", LogLevel::Trace),
         ("ipfs_kit_http", LogLevel::Warn),
+        ("ipfs_kit_api", LogLevel::Warn),
         ("raft", LogLevel::Error),
     ];
     assert_eq!(targets, expected.map(|(name, level)| (name.to_owned(), level)));
@@ -48,5 +49,6 @@ fn module_paths_of_earlier_releases_select_the_same_code() {
     assert_eq!(targets("ipfs_kit::engine::front"), ["ipfs_kit_engine::front"]);
     assert_eq!(targets("ipfs_kit::api::common::door"), ["ipfs_kit_http::door"]);
     assert_eq!(targets("ipfs_kit::api::v1"), ["ipfs_kit_api_v1"]);
+    assert_eq!(targets("actors"), ["ipfs_kit_actors", "ipfs_kit_operations", "ipfs_kit_supervision"]);
     assert_eq!(targets("ipfs_kit::api"), ["ipfs_kit_http", "ipfs_kit_api"]);
 }
