@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Follows docs/operate.md on clean Debian systems: every machine of the page is a Debian root of its own
-# with systemd as its first process and an address of its own, on a switch inside this machine. Every block of
-# the page that names a machine is run on it, as it stands.
+# Runs docs/install.md, docs/machines.md and docs/monitoring.md on clean Debian systems. Each machine in those pages
+# is a container with systemd as PID 1 and its own address on a local bridge. Every code block whose fence names a
+# machine is run on that machine, unchanged.
 #
 # Usage: tests/operate.sh [PACKAGE.tar.gz]        without one, packaging/build-release.sh makes it
 #
@@ -121,13 +121,14 @@ boot() {
   until_true 60 is_up "$machine" || fail "$machine does not boot: $(tail -n 5 "$work/$machine/console")"
 }
 
-# The page's blocks as files: NUMBER.MACHINE in order; `every` ones apart.
+# Extracts the blocks into files named NUMBER.MACHINE. Blocks for `every` machine run when it boots, the others in
+# order. install.md comes last because its only machine-specific blocks uninstall the package.
 mkdir "$work/blocks"
 awk -v folder="$work/blocks" '
   /^```sh [a-z0-9]+$/ { file = sprintf("%s/%03d.%s", folder, ++count, $2); next }
   /^```$/ { file = "" }
   file { print > file }
-' docs/operate.md
+' docs/machines.md docs/monitoring.md docs/install.md
 
 token=
 run_block() {
@@ -147,7 +148,7 @@ run_block() {
   sed -e 's/ipfskit1[a-z2-7]*/ipfskit1…/' -e 's/^/    /' "$out" | tail -n 25
 }
 
-# Every machine knows every name of the page before the first of them asks for it.
+# Every machine knows every name in the pages before the first of them asks for it.
 echo 127.0.0.1 localhost >"$work/hosts"
 host=10
 for block in "$work"/blocks/*; do
