@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# Makes dist/ipfs-kit-VERSION-linux-ARCH.tar.gz and its checksum from this checkout. Needs the Rust
-# toolchain; what it makes installs without. Two runs over one commit make the same archive, as long as
-# toolchain and system are the same.
+# Builds dist/ipfs-kit-VERSION-linux-ARCH.tar.gz and its checksum from this checkout. Building needs the Rust
+# toolchain; installing the package does not. The archive is reproducible for a given commit, toolchain and system.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -21,9 +20,11 @@ mkdir "$root/completions"
 "$root/bin/ipfs-kit" completions bash > "$root/completions/ipfs-kit.bash"
 "$root/bin/ipfs-kit" completions zsh > "$root/completions/_ipfs-kit"
 "$root/bin/ipfs-kit" completions fish > "$root/completions/ipfs-kit.fish"
-install -m 0644 packaging/ipfs-kit.service README.md LICENSE-MIT LICENSE-APACHE "$root"
+install -m 0644 packaging/ipfs-kit.service README.md CONTRIBUTING.md LICENSE-MIT LICENSE-APACHE "$root"
 install -m 0755 packaging/install.sh packaging/uninstall.sh "$root"
-install -D -m 0644 -t "$root/docs" docs/*.md
+# The whole manual, so that the links between its pages work.
+find docs python/README.md -type f \( -name '*.md' -o -name '*.json' \) -print0 \
+  | xargs -0 -I '{}' install -D -m 0644 '{}' "$root/{}"
 glibc=$(objdump -T "$root/bin/ipfs-kit" | grep -o 'GLIBC_2\.[0-9]*' | sort -uV | tail -n 1)
 echo "Linux on $(uname -m) with glibc ${glibc#GLIBC_} or newer" > "$root/PLATFORM"
 (cd "$root" && find . -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum) > "$stage/SHA256SUMS"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Takes away what install.sh installed. A node's folder stays, with its keys and blocks; --purge removes
-# that too, and the user ipfs-kit.
+# Removes what install.sh installed. The data directory, with its keys and blocks, is kept; --purge also
+# removes it and the user ipfs-kit.
 #
 # Usage: uninstall.sh [--prefix DIR] [--purge]
 set -eu
@@ -9,10 +9,10 @@ prefix=/usr/local
 purge=no
 while [ $# -gt 0 ]; do
   case $1 in
-    --prefix) prefix=${2:?"--prefix needs a folder"}; shift 2 ;;
+    --prefix) prefix=${2:?"--prefix needs a directory"}; shift 2 ;;
     --purge) purge=yes; shift ;;
     -h|--help) sed -n '2,5s/^# \{0,1\}//p' "$0"; exit 0 ;;
-    *) echo "uninstall.sh: $1 is not understood; see --help" >&2; exit 2 ;;
+    *) echo "uninstall.sh: unknown argument $1; see --help" >&2; exit 2 ;;
   esac
 done
 
@@ -38,5 +38,5 @@ if [ "$purge" = yes ]; then
   fi
   echo "removed /var/lib/ipfs-kit and the user ipfs-kit"
 elif [ -d /var/lib/ipfs-kit ]; then
-  echo "the node's folder /var/lib/ipfs-kit stays; --purge removes it"
+  echo "kept the data directory /var/lib/ipfs-kit; --purge removes it"
 fi
