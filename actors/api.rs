@@ -77,7 +77,7 @@ pub async fn run<O: Operation>(
 ) -> Result<O::Response, Failure> {
     let answer = node.ask(O::NAME, Box::new(request)).await?;
     let answer = answer.downcast::<O::Response>().map_err(|_| {
-        Failure::new(Code::Internal, format!("the answer of {} has another type", O::NAME))
+        Failure::new(Code::Internal, format!("the response of {} has an unexpected type", O::NAME))
     })?;
     Ok(*answer)
 }

@@ -128,7 +128,7 @@ pub enum ConsensusError {
         reason: String,
     },
     /// A later run has begun.
-    #[error("a later run of consensus has begun")]
+    #[error("a newer instance of consensus has started")]
     Superseded,
     /// The node is stopping.
     #[error(transparent)]

@@ -114,7 +114,7 @@ pub fn act<T>(fence: &Fence, act: impl FnOnce() -> T) -> Result<T, WorkDropped> 
 
 /// The job was dropped before it ran: whoever wanted it is over, or the node is stopping.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the work was dropped, whoever wanted it is over")]
+#[error("the work was dropped because its caller has stopped")]
 pub struct WorkDropped;
 
 /// Runs a job and waits for its result. It belongs to the actor that calls: one that is over begins no job any more,

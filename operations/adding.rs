@@ -253,7 +253,7 @@ impl Operations {
                 biased;
                 changed = self.pin_change(&known, Instant::now(), &claim.news, pin.clone()) => changed,
                 () = events.closed() => {
-                    let message = "nobody waits for the copies any more";
+                    let message = "the caller stopped waiting for the replicas";
                     return Err(failure(Code::Cancelled, message.into()));
                 }
             };
@@ -374,13 +374,14 @@ fn replication_failure(pin: &PinInfo) -> Failure {
         })
         .collect();
     let message = format!(
-        "the pin is committed, but every holder gave up, {} of {} copies exist ({})",
+        "the pin is committed, but replication failed on every holder; {} of {} \
+         replicas exist ({})",
         pin.durable_copies(),
         pin.replicas_min,
         reasons.join("; ")
     );
     failure(Code::Replication, message)
-        .hint("the cluster tries again slowly; `pin.status` shows how it goes")
+        .hint("the cluster keeps retrying at a low rate; `pin.status` shows the progress")
 }
 
 fn import_failure(error: &ImportError) -> Failure {
@@ -391,7 +392,8 @@ fn import_failure(error: &ImportError) -> Failure {
         ImportError::Invalid { .. } => failure(Code::InvalidTree, message)
             .hint(format!("nothing was added; rename it, or {}", Step::LeaveOut)),
         ImportError::Store { code: Code::Full, .. } => failure(Code::Full, message)
-            .hint("unpin something, free the disk, or change storage.max or storage.reserve; nothing was pinned"),
+            .hint("unpin something, free disk space, or change storage.max or \
+                 storage.reserve; nothing was pinned"),
         ImportError::Store { code, .. } => failure(*code, message)
             .hint(DISK_FAILED),
         ImportError::Cancelled => failure(Code::Cancelled, message),

@@ -38,7 +38,7 @@ impl Operations {
         let role = cluster
             .view
             .read(role_of)
-            .ok_or_else(|| failure(Code::NotPermitted, format!("{node} is no member")))?;
+            .ok_or_else(|| failure(Code::NotPermitted, format!("{node} is not a member")))?;
         Ok((node, role))
     }
 

@@ -80,7 +80,7 @@ impl Handles<ops::StoreStat, Asker> for Operations {
         let looked = work(&*self.parts.executor, WorkLane::Bulk, look).await;
         let (stat, roots, leases) =
             looked.map_err(|_| stopping())?.map_err(|error: ipfs_kit_store::disk::DiskError| {
-                failure(Code::Store, format!("the store can't be measured: {error}"))
+                failure(Code::Store, format!("can't measure the block store: {error}"))
             })?;
         Ok(StoreFigures {
             blocks: stat.blocks,
@@ -120,14 +120,14 @@ fn collect_failure(error: &CollectError) -> Failure {
     let message = error.to_string();
     match error {
         CollectError::Busy => failure(Code::Busy, message)
-            .hint("try again when the imports that are under way are done"),
+            .hint("try again when the running imports have finished"),
         CollectError::NotHere(_) => failure(Code::NotFound, message)
-            .hint("only the node that is asked deletes its copy; others keep theirs"),
+            .hint("the block is deleted on this node only; other nodes keep their replicas"),
         CollectError::Kept { root, .. } => {
-            failure(Code::Conflict, message).hint(format!("end the pin: `pin.rm {root}`"))
+            failure(Code::Conflict, message).hint(format!("remove the pin: `pin.rm {root}`"))
         }
         CollectError::Failed(_) => failure(Code::Store, message)
-            .hint("look after the disk: `status` and the node's log say more"),
+            .hint("check the disk; see `status` and the node's log for details"),
     }
 }
 

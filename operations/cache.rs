@@ -53,7 +53,7 @@ impl Handles<ops::CacheLs, Asker> for Operations {
 impl Handles<ops::CacheEvict, Asker> for Operations {
     async fn handle(&self, request: CacheEvictRequest, _: Asker) -> Result<Amount, Failure> {
         if request.all == request.cid.is_some() {
-            return Err(failure(Code::Usage, "it is not clear what to evict".into())
+            return Err(failure(Code::Usage, "nothing to evict was specified, or both cid and all were".into())
                 .hint("give either cid or all"));
         }
         self.on_tiers(move |tiers| tiers.evict(request.cid.as_ref(), request.tier)).await
@@ -121,9 +121,10 @@ fn place_failure(error: &PlaceError) -> Failure {
     let message = error.to_string();
     match error {
         PlaceError::TooLarge { tier, .. } => failure(Code::Full, message)
-            .hint(format!("raise {}, or take a part of it", tier.setting())),
+            .hint(format!("raise {}, or cache only part of the DAG", tier.setting())),
         PlaceError::Displaced(_) => failure(Code::Full, message)
-            .hint("`cache.stats` shows how much fits; make room, or try again when less is read"),
+            .hint("`cache.stats` shows the capacity; evict something, or try again under \
+                 less read load"),
         PlaceError::NoRoom => {
             failure(Code::Full, message).hint("free space on the disk, or lower storage.reserve")
         }

@@ -98,7 +98,7 @@ impl Operations {
             if let Look::Absent(absent) = self.look(&cid).await? {
                 let message = format!("{absent}, a block below the root {cid}, is missing");
                 return Err(failure(Code::Incomplete, message).hint(format!(
-                    "nothing was pinned; take in a CAR that is whole, or {}",
+                    "nothing was pinned; import a complete CAR, or {}",
                     Step::PinNoRoots
                 )));
             }
@@ -170,7 +170,7 @@ fn take_in(
             if events.is_closed() {
                 return Err(failure(
                     Code::Cancelled,
-                    "nobody waits for the import any more".into(),
+                    "the caller stopped waiting for the import".into(),
                 ));
             }
             taken.stored += put(blocks, &batch)?;
@@ -193,19 +193,20 @@ pub(super) fn put_failure(error: &PutError) -> Failure {
     let message = format!("can't store blocks: {error}");
     if is_full(error) {
         return failure(Code::Full, message).hint(
-            "unpin something, free the disk, or change storage.max or storage.reserve; nothing was pinned",
+            "unpin something, free disk space, or change storage.max or \
+             storage.reserve; nothing was pinned",
         );
     }
     failure(Code::Store, message).hint(DISK_FAILED)
 }
 
 fn car_failure(error: &CarError) -> Failure {
-    let message = format!("the CAR can't be taken in: {}", with_causes(error));
+    let message = format!("can't import the CAR: {}", with_causes(error));
     match error {
         CarError::Read { .. } => failure(Code::Read, message)
-            .hint("nothing was pinned; send it again, blocks that are here are not written again"),
+            .hint("nothing was pinned; send it again, blocks already stored are not rewritten"),
         CarError::NotACar { .. } | CarError::Version { .. } => {
-            failure(Code::Car, message).hint("nothing was pinned; `dag.export` and Kubo make CARs")
+            failure(Code::Car, message).hint("nothing was pinned; create a CAR with `dag.export` or Kubo")
         }
         CarError::Block { source: VerifyError::Unverifiable { .. }, .. } => {
             failure(Code::Hash, message).hint(format!("nothing was pinned; {KNOWN}"))

@@ -39,7 +39,7 @@ impl Operations {
                 Ok(Err(error @ ProposeError::Overloaded)) => {
                     if begun.elapsed() >= DIRECT_WITHIN {
                         return Err(failure(Code::Busy, error.to_string())
-                            .hint("try again in a moment, with fewer requests at once"));
+                            .hint("try again in a moment, with fewer concurrent requests"));
                     }
                     tokio::time::sleep(LEADER_PAUSE).await;
                 }

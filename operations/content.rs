@@ -216,7 +216,7 @@ async fn follow(
         Resolver::new(root.to_cid(), names).map_err(|error| read_failure(&error.into()))?;
     let resolved = blocks.next_seeing(&mut resolver, see).await;
     let resolved = resolved.map_err(|error| read_failure(&error))?;
-    resolved.ok_or_else(|| failure(Code::NotFound, format!("{root}/{names} leads nowhere")))
+    resolved.ok_or_else(|| failure(Code::NotFound, format!("{root}/{names} does not exist")))
 }
 
 /// The folder in which the names below a root end, if there are any.
@@ -258,19 +258,19 @@ pub(super) fn read_failure(error: &Error) -> Failure {
             if members.silent + gateways.silent > 0 =>
         {
             failure(Code::Unavailable, text)
-                .hint("try again: somebody who may have it could not be asked")
+                .hint("try again: a node that may have it could not be reached")
         }
         Error::Find(FindError::NotFound { .. }) => failure(Code::NotFound, text)
-            .hint("the members that hold it may be away: `node.ls`; or nobody has it"),
+            .hint("the members that hold it may be down (see `node.ls`), or no member has it"),
         Error::Find(FindError::Unverifiable(_)) => failure(Code::Hash, text).hint(KNOWN),
         Error::Find(FindError::Store { .. }) => failure(Code::Store, text),
         Error::Find(FindError::Stopping) | Error::Busy(_) => failure(Code::Busy, text),
         Error::Content(ReadError::NotFound { .. } | ReadError::NotADirectory { .. }) => {
-            failure(Code::NotFound, text).hint("`ls` shows what is there")
+            failure(Code::NotFound, text).hint("`ls` lists the entries")
         }
         Error::Content(ReadError::Codec { .. }) => failure(Code::NotUnixfs, text),
         Error::Content(_) => failure(Code::Content, text),
         Error::TooDeep { .. } => failure(Code::TooLarge, text)
-            .hint("take the inner folders on their own: `get CID/PATH`"),
+            .hint("fetch the subdirectories separately: `get CID/PATH`"),
     }
 }

@@ -52,7 +52,7 @@ impl Operations {
     pub async fn put(&self, data: Bytes, options: PutOptions) -> Result<Put, Failure> {
         let codec = codec_by_name(&options.codec)?;
         let hash = Hash::from_name(&options.hash).ok_or_else(|| {
-            failure(Code::Hash, format!("no block can be verified with {:?}", options.hash))
+            failure(Code::Hash, format!("unsupported hash function {:?}", options.hash))
                 .hint(KNOWN)
         })?;
         if data.len() > MAX_BLOCK_LEN_BYTES {
@@ -86,7 +86,7 @@ impl Operations {
             if let Look::Absent(absent) = look {
                 let message = format!("{absent}, a block below {cid}, is missing");
                 return Err(failure(Code::Incomplete, message)
-                    .hint("it is stored, but not pinned; put what it links to first"));
+                    .hint("the block is stored but not pinned; put the blocks it links to first"));
             }
             let wish = Wish {
                 cid: cid.into(),
@@ -175,7 +175,7 @@ async fn find_value(blocks: &Blocks, root: cid::Cid, names: &[String]) -> Result
 
 async fn decode(blocks: &Blocks, cid: cid::Cid) -> Result<Ipld, Failure> {
     let Some(codec) = Codec::of(&cid) else {
-        let message = format!("codec 0x{:x} of {cid} is not known", cid.codec());
+        let message = format!("unknown codec 0x{:x} in {cid}", cid.codec());
         return Err(failure(Code::Codec, message).hint(KNOWN_CODECS));
     };
     let found = blocks.find(vec![cid]).await.map_err(|error| read_failure(&error))?;
@@ -187,19 +187,19 @@ async fn decode(blocks: &Blocks, cid: cid::Cid) -> Result<Ipld, Failure> {
 
 fn wrong_codec(message: &str) -> Failure {
     failure(Code::Codec, message.into())
-        .hint("name the codec that the data really has; raw takes everything")
+        .hint("specify the data's actual codec; raw accepts any data")
 }
 
-const KNOWN_CODECS: &str = "raw, dag-pb, dag-cbor and dag-json are known";
+const KNOWN_CODECS: &str = "supported codecs are raw, dag-pb, dag-cbor and dag-json";
 
 fn nothing(cid: cid::Cid, path: &str) -> Failure {
     failure(Code::NotFound, format!("there is no {path} in {cid}"))
-        .hint(format!("`dag.get {cid}` shows what is there"))
+        .hint(format!("`dag.get {cid}` shows the whole value"))
 }
 
 fn codec_by_name(name: &str) -> Result<Codec, Failure> {
     Codec::from_name(name).ok_or_else(|| {
-        failure(Code::Codec, format!("there is no codec {name:?}")).hint(KNOWN_CODECS)
+        failure(Code::Codec, format!("unknown codec {name:?}")).hint(KNOWN_CODECS)
     })
 }
 
@@ -207,11 +207,11 @@ fn ipld_failure(error: &IpldError) -> Failure {
     let message = with_causes(error);
     match error {
         IpldError::TooLarge { .. } | IpldError::TooManyValues { .. } => {
-            failure(Code::TooLarge, message).hint("larger data is split: `add`")
+            failure(Code::TooLarge, message).hint("use `add`, which splits larger data into blocks")
         }
         IpldError::Encode { .. } => failure(Code::Codec, message)
-            .hint("dag-cbor and dag-json have a form for every value, dag-pb and raw do not"),
+            .hint("dag-cbor and dag-json can encode any value; dag-pb and raw can't"),
         IpldError::Decode { .. } | IpldError::DagPb { .. } => failure(Code::Codec, message)
-            .hint("name the codec that the data really has, or mend the data"),
+            .hint("specify the data's actual codec, or fix the data"),
     }
 }

@@ -77,12 +77,12 @@ impl Operations {
                     tokio::time::sleep(ROOM_PAUSE).await;
                 }
                 Err(error @ LeaseError::TooMany { .. }) => {
-                    let message = format!("too many pins wait for their first copies: {error}");
+                    let message = format!("too many pins are waiting for their first replicas: {error}");
                     return Err(failure(Code::Busy, message)
-                        .hint("nothing was pinned; try again when more of them are pinned"));
+                        .hint("nothing was pinned; try again when more of them have completed"));
                 }
                 Err(error) => {
-                    let message = format!("what is here can't be leased: {error}");
+                    let message = format!("can't lease the local content: {error}");
                     return Err(failure(Code::Store, message).hint(DISK_FAILED));
                 }
             }

@@ -51,7 +51,7 @@ async fn stage<T>(
 }
 
 fn stopped() -> JobFailure {
-    JobFailure::new(FailureClass::NodeLost, "it was stopped: cancelled, or its lease ran out")
+    JobFailure::new(FailureClass::NodeLost, "the job was stopped: it was cancelled or its lease expired")
 }
 
 /// How what a job has made is claimed, under a name that tasks share: any number of them may print the same.
@@ -99,7 +99,7 @@ impl Operations {
             ending.confinement = Some(ran.confinement);
             ran.output
         } else {
-            stage(job, ("the work", spec.limits.wall_ms), self.run_in_node(job, step.kind)).await?
+            stage(job, ("running the job", spec.limits.wall_ms), self.run_in_node(job, step.kind)).await?
         };
         let Some(output) = output else { return Ok(()) };
         (job.publishing)();
@@ -169,7 +169,7 @@ impl Operations {
         let stored = tokio::select! {
             biased;
             stored = store => stored.map_err(|failure| failure.message),
-            () = given_up => Err("it took too long".to_owned()),
+            () = given_up => Err("timed out".to_owned()),
         };
         match stored {
             Ok(log) => ending.log = Some(log),

@@ -11,24 +11,24 @@ impl Handles<ops::NodeJoin, Asker> for Operations {
     async fn handle(&self, request: NodeJoinRequest, _: Asker) -> Result<Joined, Failure> {
         if let Some(cluster) = &self.parts.cluster {
             let message =
-                format!("this node is {} of cluster {} already", cluster.node, cluster.id);
+                format!("this node is already {} of cluster {}", cluster.node, cluster.id);
             return Err(failure(Code::Conflict, message)
-                .hint("a node stays in its cluster; make another one to join a second cluster"));
+                .hint("a node can't change clusters; create another node to join a second cluster"));
         }
         let token = JoinToken::from_text(&request.token).map_err(|error| {
-            failure(Code::Token, format!("the join token can't be read: {error}"))
+            failure(Code::Token, format!("invalid join token: {error}"))
                 .hint("copy the whole line that `cluster.token.create` printed on a master")
         })?;
         let role = request.role.unwrap_or(token.role_cap);
         if role > token.role_cap {
             let cap = token.role_cap;
-            let message = format!("the token admits no {role}; its highest role is {cap}");
+            let message = format!("the token does not allow the role {role}; its highest role is {cap}");
             return Err(failure(Code::Token, message).hint(format!(
-                "on a master, `cluster.token.create role={role}` makes one that does"
+                "create one that does with `cluster.token.create role={role}` on a master"
             )));
         }
         let entrance = self.parts.entrance.as_ref().ok_or_else(|| {
-            failure(Code::NotRunning, "this node can't join a cluster while it runs".into())
+            failure(Code::NotRunning, "this node can't join a cluster while it is running".into())
         })?;
         let cluster = token.cluster;
         let node = entrance.join(token, role).await?;

@@ -114,7 +114,7 @@ fn nobody_leads(last: String) -> Failure {
 }
 
 fn not_leader() -> Failure {
-    failure(NOT_LEADER, "this node does not lead any more".into())
+    failure(NOT_LEADER, "this node is no longer the leader".into())
 }
 
 /// A failure without a hint.
@@ -123,7 +123,7 @@ fn failure(code: Code, message: String) -> Failure {
 }
 
 fn no_cluster() -> Failure {
-    failure(Code::NotRunning, "this node belongs to no cluster".into()).hint(Step::Join.words())
+    failure(Code::NotRunning, "this node is not in a cluster".into()).hint(Step::Join.words())
 }
 
 fn busy(error: &AskError) -> Failure {

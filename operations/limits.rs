@@ -19,9 +19,9 @@ impl Operations {
         if consensus.state.read(ClusterState::level).has(Feature::Claims) {
             return Ok(());
         }
-        let message = "not every member knows claims of its users yet".to_owned();
+        let message = "not all members support per-user claims yet".to_owned();
         Err(failure(Code::Conflict, message)
-            .hint("upgrade the other members first; `cluster.programs` shows what they run"))
+            .hint("upgrade the other members first; `cluster.programs` shows their versions"))
     }
 }
 

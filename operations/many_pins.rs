@@ -92,7 +92,7 @@ impl Operations {
         let cids: Vec<_> = claims.iter().map(|claim| claim.placed.spec.cid.clone()).collect();
         let committed = match self.submit_claims(claims, asker).await {
             Ok(Outcome::Each { index, refused }) => Ok((index, refused)),
-            Ok(other) => Err(failure(Code::Protocol, format!("pinning led to {other:?}"))),
+            Ok(other) => Err(failure(Code::Protocol, format!("unexpected outcome of pinning: {other:?}"))),
             Err(error) => Err(error),
         };
         let (index, refused) = match committed {
@@ -182,8 +182,8 @@ fn details(
     let replicas = pin.replicas.len() * DETAILS_BYTES / 4;
     let size_bytes = DETAILS_BYTES + replicas + pin.spec.name.len() + metadata.sum::<usize>();
     *left_bytes = left_bytes.checked_sub(size_bytes).ok_or_else(|| {
-        failure(Code::TooLarge, "the answer to all is too large".into())
-            .hint("ask for fewer pins at once")
+        failure(Code::TooLarge, "the combined response is too large".into())
+            .hint("request fewer pins at once")
     })?;
     Ok(query::pin_info(state, away, &pin))
 }
@@ -221,7 +221,7 @@ fn check_count(name: &str, count: usize) -> Result<(), Failure> {
 }
 
 fn unanswered() -> Failure {
-    failure(Code::Protocol, "the cluster did not say what became of it".into())
+    failure(Code::Protocol, "the cluster reported no outcome for this pin".into())
 }
 
 /// A claim with its holders, which count from now on.

@@ -46,8 +46,8 @@ impl Operations {
     /// A member that must be named: what is done to it is for good, and a variable that is not set names nobody.
     pub(super) fn find_named(&self, text: &str) -> Result<NodeId, Failure> {
         if text.is_empty() {
-            return Err(failure(Code::Usage, "no member is named".into())
-                .hint("say which, by number, name or peer id; `node.ls` shows them"));
+            return Err(failure(Code::Usage, "no member was specified".into())
+                .hint("specify a number, name or peer id; `node.ls` lists the members"));
         }
         self.find_member(text)
     }
@@ -112,7 +112,7 @@ impl Operations {
         if others == 0 {
             return Err(failure(
                 Code::Conflict,
-                format!("{node} is the last master that is there"),
+                format!("{node} is the last live master"),
             )
             .hint("add another master first: `cluster.token.create role=master`"));
         }
@@ -130,9 +130,9 @@ impl Operations {
         };
         let out = tokio::time::timeout(LEAVE_RAFT_WITHIN, consensus.until(is_out)).await;
         out.unwrap_or_else(|_| {
-            let message = format!("{node} could not leave raft: no safe change was possible");
+            let message = format!("{node} could not leave raft: no safe membership change was possible");
             Err(failure(Code::Timeout, message)
-                .hint("a majority of the other masters must be there; `node.ls` shows them"))
+                .hint("a majority of the other masters must be up; `node.ls` shows them"))
         })
     }
 }
@@ -159,7 +159,7 @@ impl Handles<ops::NodeRm, Asker> for Operations {
         }
         match self.submit(Op::Remove { node }, asker).await {
             Ok(Outcome::Done { index }) => Ok(NodeRemoved { node, index }),
-            Ok(other) => Err(failure(Code::Protocol, format!("removing led to {other:?}"))),
+            Ok(other) => Err(failure(Code::Protocol, format!("unexpected outcome of the removal: {other:?}"))),
             // The planner removes a leaving member too, once nothing is asked of it, and may be first.
             Err(failure) => self.removed(node).ok_or(failure),
         }
@@ -218,5 +218,5 @@ impl Handles<ops::NodeKnown, Asker> for Operations {
 }
 
 pub(super) fn gone(node: NodeId) -> Failure {
-    failure(Code::NotFound, format!("{node} is no member any more"))
+    failure(Code::NotFound, format!("{node} is no longer a member"))
 }

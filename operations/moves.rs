@@ -48,9 +48,9 @@ impl Operations {
         let node = self.find_to_cordon(&request.node, asker)?;
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         if !consensus.state.read(ClusterState::level).has(Feature::Cordons) {
-            let message = "not every member knows of cordoned members yet".to_owned();
+            let message = "not all members support cordoning yet".to_owned();
             return Err(failure(Code::Conflict, message)
-                .hint("upgrade the other members first; `cluster.programs` shows what they run"));
+                .hint("upgrade the other members first; `cluster.programs` shows their versions"));
         }
         self.submit_to_see(Op::Cordon { node, cordon }, asker).await?;
         self.node_info(node).ok_or_else(|| gone(node))
@@ -61,10 +61,10 @@ fn refused(why: &Unsafe) -> Failure {
     failure(Code::Conflict, why.to_string()).hint(match why {
         Unsafe::LastMaster { .. } => "add another master first: `cluster.token.create role=master`",
         Unsafe::NoQuorum { .. } => {
-            "bring back the masters that are away, or take out those that are gone for good: `node.rm`"
+            "restart the masters that are down, or remove those that are permanently lost: `node.rm`"
         }
-        Unsafe::NotThere { .. } => "`node.ls` shows who is there",
-        Unsafe::TooMany => "one of them has to become a worker first; `node.ls` shows them",
+        Unsafe::NotThere { .. } => "`node.ls` shows which members are up",
+        Unsafe::TooMany => "demote one of them to worker first; `node.ls` shows them",
     })
 }
 

@@ -82,7 +82,7 @@ impl Operations {
             before.map_or_else(|| self.parts.clock.wall_ms(), |label| label.created_ms);
         let label = Label { name, metadata, created_ms };
         holdings.hold_own(label, whole).await.map_err(|reason| {
-            failure(Code::Store, format!("the root can't be written down: {reason}"))
+            failure(Code::Store, format!("can't persist the pin: {reason}"))
                 .hint(DISK_FAILED)
         })
     }
@@ -100,7 +100,7 @@ impl Operations {
     /// Writes down that a root is not kept for this node's own user any more.
     pub(super) async fn disown(&self, cid: &Cid) -> Result<(), Failure> {
         self.parts.holdings.disown(cid).await.map_err(|reason| {
-            failure(Code::Store, format!("the end of the pin can't be written down: {reason}"))
+            failure(Code::Store, format!("can't persist the removal of the pin: {reason}"))
         })
     }
 
@@ -121,10 +121,10 @@ impl Operations {
             Look::Whole(whole) => return Ok(whole),
             Look::Absent(absent) => absent,
         };
-        let message = format!("{absent}, a block of {root}, is not here");
+        let message = format!("{absent}, a block of {root}, is not stored locally");
         Err(failure(Code::NotFound, message).hint(
-            "a node without a cluster keeps what it has: add the files here, set gateways that have \
-             them, or join a cluster",
+            "a standalone node can pin only content it can get: add the files here, \
+             configure gateways that have them, or join a cluster",
         ))
     }
 

@@ -80,9 +80,9 @@ impl Operations {
             origin: request.origin,
         };
         if request.expires_ms.is_some_and(|end_ms| end_ms <= now_ms) {
-            let message = format!("the end that is asked for {} has passed", spec.cid);
+            let message = format!("the requested expiry of {} is in the past", spec.cid);
             return Err(failure(Code::Usage, message)
-                .hint("leave expires_ms out, or say with expires_in_ms how long it is to live"));
+                .hint("omit expires_ms, or set a TTL with expires_in_ms"));
         }
         check_pin(&spec, &[])
             .and_then(|()| check_constraint(&constraint))
@@ -327,7 +327,7 @@ impl Handles<ops::PinRm, Asker> for Operations {
                 let claims_left = consensus.state.read(left);
                 Ok(PinRemoved { cid, index, claims_left })
             }
-            other => Err(failure(Code::Protocol, format!("unpinning led to {other:?}"))),
+            other => Err(failure(Code::Protocol, format!("unexpected outcome of unpinning: {other:?}"))),
         }
     }
 }
@@ -373,9 +373,9 @@ pub(super) fn place(
     PassedOver { distrusted, away }: &PassedOver,
 ) -> Result<PlacedClaim, Failure> {
     if !constraint.is_anywhere() && !state.level().has(Feature::Claims) {
-        let message = "not every member can keep copies in particular places yet".to_owned();
+        let message = "not all members support placement constraints yet".to_owned();
         return Err(failure(Code::Conflict, message)
-            .hint("upgrade the other members first; `cluster.programs` shows what they run"));
+            .hint("upgrade the other members first; `cluster.programs` shows their versions"));
     }
     let counts =
         |node: &NodeId| state.members().get(node).is_none_or(|member| constraint.admits(member));
@@ -405,12 +405,14 @@ pub(super) fn place(
     if reached < usize::from(spec.replicas_min) {
         let why = choice.shortfall.map(|why| format!(": {why}")).unwrap_or_default();
         let message = format!(
-            "{} copies are the minimum, and only {reached} members hold one or can{why}",
+            "at least {} replicas are required, but only {reached} members hold or \
+             can hold one{why}",
             spec.replicas_min
         );
         let hint = match constraint.is_anywhere() {
-            true => "ask for fewer replicas, or add workers: `cluster.token.create`",
-            false => "ask for fewer replicas, or for other places; `node.ls` shows the zones",
+            true => "request fewer replicas, or add workers: `cluster.token.create`",
+            false => "request fewer replicas, or change the placement constraints; `node.ls` \
+                 shows the zones",
         };
         return Err(failure(Code::TooFewHolders, message).hint(hint));
     }

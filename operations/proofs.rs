@@ -121,12 +121,12 @@ impl Handles<ops::PinCheck, Asker> for Operations {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let PinCheckRequest { cid, node, path } = request;
         if path.len() > PATH_MAX {
-            return Err(failure(Code::Usage, format!("a way has at most {PATH_MAX} blocks")));
+            return Err(failure(Code::Usage, format!("a path has at most {PATH_MAX} blocks")));
         }
         let unknown = CopyChecked { cid: cid.clone(), node, whole: None, lacks: None };
         let Some(granted) = cluster.auditor.reported(node, &cid) else { return Ok(unknown) };
         let Some(_place) = cluster.auditor.place_for(asker.member) else {
-            return Err(failure(Code::Busy, "other copies are being looked at".into())
+            return Err(failure(Code::Busy, "other replicas are being audited".into())
                 .hint("try again in a moment"));
         };
         let finding = cluster.auditor.check(node, &cid, granted, &path).await;

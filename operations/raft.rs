@@ -61,9 +61,9 @@ impl Operations {
         let voters = status.conf.voters.iter().filter(|id| **id != status.id && heard.contains(id));
         let best = voters.max_by_key(|id| (status.matched(**id), std::cmp::Reverse(id.get())));
         best.map(|id| NodeId(id.get())).ok_or_else(|| {
-            let message = "there is no other master that could lead".to_owned();
+            let message = "there is no other master that could become leader".to_owned();
             failure(Code::Conflict, message)
-                .hint("add one: `cluster.token.create role=master`; `cluster.raft.peers` shows who is there")
+                .hint("add one: `cluster.token.create role=master`; `cluster.raft.peers` shows which are up")
         })
     }
 }
@@ -96,8 +96,8 @@ impl Handles<ops::LeaderTransfer, Asker> for Operations {
             return self.leader_info();
         }
         if !voters.contains(&to) {
-            return Err(failure(Code::Conflict, format!("{to} does not vote, so it can't lead"))
-                .hint("`cluster.raft.peers` shows the masters that do"));
+            return Err(failure(Code::Conflict, format!("{to} is not a voter, so it can't become leader"))
+                .hint("`cluster.raft.peers` shows the voters"));
         }
         let has_moved = || consensus.leader().filter(|leader| *leader != own);
         let moved = async {
@@ -110,13 +110,13 @@ impl Handles<ops::LeaderTransfer, Asker> for Operations {
             }
         };
         let leader = tokio::time::timeout(TRANSFER_WITHIN, moved).await.unwrap_or_else(|_| {
-            let message = format!("{to} did not take the leadership over; {own} goes on leading");
+            let message = format!("{to} did not take over leadership; {own} remains the leader");
             Err(failure(Code::Timeout, message)
-                .hint("`cluster.raft.peers` shows whether it is there and has the whole log"))
+                .hint("`cluster.raft.peers` shows whether it is up and has the whole log"))
         })?;
         if leader != to {
             return Err(failure(Code::Conflict, format!("{leader} was elected instead of {to}"))
-                .hint("`cluster.leader.transfer` can be asked again"));
+                .hint("run `cluster.leader.transfer` again"));
         }
         self.leader_info()
     }

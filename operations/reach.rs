@@ -35,7 +35,7 @@ impl Operations {
     /// Whether a node may be dialled for another member: that one itself, and now and then.
     pub(super) fn may_have_dialled(&self, from: NodeId, node: NodeId) -> Result<(), Failure> {
         if from != node {
-            let message = format!("{from} asks to dial {node}; a member may have itself dialled");
+            let message = format!("{from} asked to dial {node}; a member may only request a dial to itself");
             return Err(failure(Code::NotPermitted, message));
         }
         self.dialled.write(|dialled| {
@@ -106,7 +106,7 @@ impl Handles<ops::NodeProbe, Asker> for Operations {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let member = cluster.view.read(|view| view.members().get(&request.node).cloned());
         let Some(member) = member else {
-            let message = format!("node {} is no member, as far as is known here", request.node);
+            let message = format!("node {} is not a member, according to this node", request.node);
             return Err(failure(Code::NotFound, message));
         };
         let peers = cluster.rpc.peers();

@@ -25,15 +25,15 @@ pub(super) fn check_own(
     constraint: &Constraint,
 ) -> Result<(), Failure> {
     if let Some(copies) = copies.filter(|copies| *copies > 1) {
-        let message = format!("{copies} copies need a cluster; this node can hold one");
+        let message = format!("{copies} replicas need a cluster; this node can hold one");
         return Err(failure(Code::TooFewHolders, message)
-            .hint(format!("ask for one replica, or {}", Step::Join)));
+            .hint(format!("request one replica, or {}", Step::Join)));
     }
     if !constraint.is_anywhere() {
-        return Err(needs_cluster("a node without a cluster has no other places for copies"));
+        return Err(needs_cluster("a standalone node does not support placement constraints"));
     }
     if ends {
-        return Err(needs_cluster("a node without a cluster ends no pin by itself"));
+        return Err(needs_cluster("a standalone node does not support pin expiry"));
     }
     check_texts(name, metadata).map_err(|refusal| refusal_failure(&refusal))
 }
@@ -61,17 +61,17 @@ fn links_failure(error: &LinksError, message: String) -> Failure {
     }
 }
 
-const FOLLOWED_CODECS: &str = "what is below the block could not be kept; links are followed in dag-pb, \
-                               dag-cbor and dag-json, and raw, cbor and json have none";
+const FOLLOWED_CODECS: &str = "the blocks it links to could not be pinned; links are followed in dag-pb, dag-cbor \
+     and dag-json, and raw, cbor and json have none";
 
 pub(super) fn needs_cluster(message: &str) -> Failure {
     failure(Code::NotRunning, message.into())
-        .hint(format!("ask for a pin without that, or {}", Step::Join))
+        .hint(format!("pin without that option, or {}", Step::Join))
 }
 
 /// What to do when the disk takes nothing.
 pub(super) const DISK_FAILED: &str =
-    "nothing was pinned; look after the disk: `status` and the node's log say more";
+    "nothing was pinned; check the disk, and see `status` and the node's log for details";
 
 pub(super) fn stopping() -> Failure {
     failure(Code::Busy, "the node is stopping".into())

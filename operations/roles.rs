@@ -40,7 +40,7 @@ impl Operations {
         });
         let note = |(node, role): (NodeId, _)| {
             let concern = floors.concern(&self.probe_of(node)?, role)?;
-            Some(format!("{node} is a weak {role}: {concern}"))
+            Some(format!("{node} is below the requirements for a {role}: {concern}"))
         };
         members.into_iter().filter_map(note).collect()
     }

@@ -57,7 +57,8 @@ impl Operations {
         if !consensus.state.read(|state| state.config().is_some()) {
             let message = "the cluster has no configuration yet".to_owned();
             return Err(failure(Code::Conflict, message).hint(
-                "it gets one when every member knows it; `cluster.programs` shows what they run",
+                "it is created once all members support it; `cluster.programs` shows \
+                 their versions",
             ));
         }
         let op = Op::Configure { by: self.by(asker)?, edit };
@@ -65,7 +66,8 @@ impl Operations {
         self.submit_to_see(op, asker).await.map_err(|failure| {
             match is_its_own(failure.code.clone()) {
                 true => failure
-                    .hint("`cluster.config` shows what holds, `cluster.config.history` what held"),
+                    .hint("`cluster.config` shows the current configuration, \
+                         `cluster.config.history` earlier ones"),
                 false => failure,
             }
         })?;

@@ -111,6 +111,6 @@ impl Operations {
         let parsed =
             work(&*self.parts.executor, WorkLane::Bulk, parse).await.map_err(|_| stopping())?;
         parsed
-            .map_err(|reason| failure(Code::Usage, format!("{cid} is no list of texts: {reason}")))
+            .map_err(|reason| failure(Code::Usage, format!("{cid} is not a list of strings: {reason}")))
     }
 }

@@ -47,7 +47,8 @@ impl Operations {
         let mut warnings = Vec::new();
         if let Some(cause) = self.parts.blocks.trouble() {
             warnings.push(format!(
-                "the disk takes no blocks, those that were put wait in memory: {cause}"
+                "block writes to the disk are failing; pending blocks are held in \
+                 memory: {cause}"
             ));
         }
         let Some(cluster) = self.parts.cluster.as_ref() else {
@@ -55,18 +56,18 @@ impl Operations {
             let damaged = self.parts.blocks.damaged().len();
             if damaged > 0 {
                 warnings.push(format!(
-                    "damaged blocks: {damaged}; `store.gc` names the pins that are not whole, and adding \
-                     their files again mends them"
+                    "corrupt blocks: {damaged}; `store.gc` lists the incomplete \
+                     pins, and adding their files again repairs them"
                 ));
             }
             return warnings;
         };
         if let Err(why) = cluster.outlook.check_quorum() {
-            warnings.push(format!("nothing can be changed now: {why}"));
+            warnings.push(format!("the cluster can't accept changes: {why}"));
         }
         if self.parts.holdings.has_own() {
-            let warning = "what was pinned here before this node joined is not all the cluster's yet; it is \
-                           kept here, and the log says why";
+            let warning = "some pins made before this node joined are not yet cluster pins; they \
+                 are kept locally, see the log for the reason";
             warnings.push(warning.into());
         }
         warnings.extend(cluster.view.read(|view| cordoned(view.members().values())));
@@ -79,16 +80,16 @@ impl Operations {
         });
         for (addr, reason) in cluster.rpc.peers().unheard() {
             warnings.push(format!(
-                "nobody is heard at {addr}, where this node should listen: {reason}"
+                "nothing responds at {addr}, where this node should be listening: {reason}"
             ));
         }
         if let Some(unreachable) = cluster.unreachable.read(Clone::clone) {
             let (addr, reason) = unreachable;
-            warnings.push(format!("others can't reach this node at {addr}: {reason}"));
+            warnings.push(format!("other members can't reach this node at {addr}: {reason}"));
         }
         if let Some(reason) = cluster.refused.read(Clone::clone) {
             warnings
-                .push(format!("the cluster does not take what this node says of itself: {reason}"));
+                .push(format!("the cluster rejected this node's registration: {reason}"));
         }
         let planner = cluster.planner.read(|status| *status);
         if cluster.consensus.leading() {
@@ -96,8 +97,9 @@ impl Operations {
             cluster.auditor.audits.read(|audits| {
                 for Distrusted { node, lacking, last } in audits.distrusted(now_ms) {
                     warnings.push(format!(
-                        "{node} does not have what it said to hold, {lacking} times so far, {} the last time; \
-                         every copy that it reports is looked at now",
+                        "{node} is missing content it reported holding ({lacking} \
+                         times so far, most recently {}); every replica it reports \
+                         is now audited",
                         last.cid
                     ));
                 }
@@ -105,7 +107,7 @@ impl Operations {
         }
         if let Some(loss) = planner.and_then(|status| status.paused) {
             warnings.push(format!(
-                "repair stands still: {} of {} holders vanished at once",
+                "repair is paused: {} of {} holders disappeared at once",
                 loss.lost, loss.holders
             ));
         }
@@ -123,7 +125,8 @@ fn cordoned<'a>(members: impl Iterator<Item = &'a Member>) -> Option<String> {
     };
     let shown = all[..all.len().min(CORDONED_NAMED_MAX)].join(", ");
     (!all.is_empty()).then(|| {
-        format!("nothing new is placed on {shown}{more}; `node.uncordon` takes back whom it names")
+        format!("no new replicas are placed on {shown}{more}; `node.uncordon` makes a member \
+             eligible again")
     })
 }
 

@@ -73,8 +73,8 @@ impl Operations {
         if self.parts.consensus().is_some_and(|consensus| consensus.state.read(has_it)) {
             return Ok(());
         }
-        Err(failure(Code::Conflict, format!("not every member knows {what} yet"))
-            .hint("upgrade the other members first; `cluster.programs` shows what they run"))
+        Err(failure(Code::Conflict, format!("not all members support {what} yet"))
+            .hint("upgrade the other members first; `cluster.programs` shows their versions"))
     }
 
     /// The command that submits these for the asker.
@@ -124,7 +124,7 @@ impl Handles<ops::TasksSubmit, Asker> for Operations {
         let op = self.submission(request.tasks, asker).await?;
         match self.change_tasks(op, asker).await? {
             Outcome::Submitted { first, index } => Ok(TaskSubmitted { id: first, index }),
-            other => Err(failure(Code::Protocol, format!("submitting led to {other:?}"))),
+            other => Err(failure(Code::Protocol, format!("unexpected outcome of the submission: {other:?}"))),
         }
     }
 }

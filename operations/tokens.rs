@@ -97,9 +97,9 @@ fn create(made: &JoinToken, uses: u32) -> Result<Op, Failure> {
         return Ok(Op::CreateToken { token, secret_hash, role_cap, expires_ms });
     }
     if !made.level.has(Feature::SharedTokens) {
-        let message = "not every member knows tokens for several nodes yet".to_owned();
+        let message = "not all members support multi-use tokens yet".to_owned();
         return Err(failure(Code::Conflict, message)
-            .hint("upgrade the other members first; `cluster.programs` shows what they run"));
+            .hint("upgrade the other members first; `cluster.programs` shows their versions"));
     }
     Ok(Op::CreateSharedToken { token, secret_hash, role_cap, expires_ms, uses })
 }

@@ -25,7 +25,7 @@ const ASK_DEADLINE: Duration = Duration::from_secs(5);
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum AskError {
     /// The mailbox is full. The message was dropped unseen; retrying later helps.
-    #[error("{to} is overloaded: {capacity} messages wait")]
+    #[error("{to} is overloaded: {capacity} messages are queued")]
     Overloaded {
         /// Whom it was for.
         to: String,
@@ -50,7 +50,7 @@ pub enum AskError {
     },
     /// The message was accepted, then the actor crashed, stopped, or dropped the answer. It may have
     /// taken effect; retrying is safe only for what may happen twice.
-    #[error("{to} ended before it answered")]
+    #[error("{to} stopped before it answered")]
     Interrupted {
         /// Whom it was for.
         to: String,
@@ -68,7 +68,7 @@ impl AskError {
 #[derive(thiserror::Error)]
 pub enum TellError<M> {
     /// The mailbox is full; retrying later helps.
-    #[error("{to} is overloaded: {capacity} messages wait")]
+    #[error("{to} is overloaded: {capacity} messages are queued")]
     Overloaded {
         /// Whom it was for.
         to: String,

@@ -51,7 +51,7 @@ impl Admissions {
         }
         let cluster = self.consensus.state.read(|state| state.cluster());
         let Some(cluster) = cluster else {
-            return refused(Code::NotReady, "this node is no master yet".into());
+            return refused(Code::NotReady, "this node is not a master yet".into());
         };
         if request.token.cluster != cluster {
             let reason =
@@ -66,7 +66,7 @@ impl Admissions {
         let node = match self.coordination.ask_within(Submit::new(op, WITHIN), WITHIN * 2).await {
             Ok(Ok(Outcome::Admitted { node, .. })) => node,
             Ok(Ok(other)) => {
-                return refused(Code::Protocol, format!("joining led to {other:?}"));
+                return refused(Code::Protocol, format!("unexpected outcome of joining: {other:?}"));
             }
             Ok(Err(SubmitError::Refused(refusal))) => {
                 let failure = refusal_failure(&self.explain(refusal, &request));

@@ -132,7 +132,7 @@ pub enum SubmitError {
         last: String,
     },
     /// It never fits into an entry.
-    #[error("{len_bytes} bytes of commands are more than an entry may hold")]
+    #[error("{len_bytes} bytes of commands exceed the size limit of a log entry")]
     TooLarge {
         /// Its size.
         len_bytes: usize,
@@ -231,7 +231,7 @@ impl Deps {
             self.outlook.check_quorum()?;
             // Only the leader that feeds this master is of use: what another one knows does not get here.
             let Some(leader) = self.consensus.leader().filter(|_| self.guide.follows()) else {
-                return Err(tries.give_up("this master hears no leader".into()));
+                return Err(tries.give_up("this master has no contact with a leader".into()));
             };
             let index = if leader == self.node {
                 match tokio::time::timeout(TRY_MAX, self.consensus.read_index()).await {
@@ -338,9 +338,9 @@ pub fn no_quorum(error: &SubmitError) -> OperationFailure {
         SubmitError::Refused(refusal) => refusal_failure(refusal),
         SubmitError::NoQuorum(why) => no_quorum_now(why),
         SubmitError::NoLeader { .. } => OperationFailure::new(Code::NoQuorum, error.to_string())
-            .hint("try again; `status` shows who leads and who is there"),
+            .hint("try again; `status` shows the leader and which members are up"),
         SubmitError::TooLarge { .. } => {
-            OperationFailure::new(Code::TooLarge, error.to_string()).hint("ask for less at once")
+            OperationFailure::new(Code::TooLarge, error.to_string()).hint("split it into smaller requests")
         }
     }
 }
@@ -351,7 +351,7 @@ pub fn no_quorum_now(why: &NoQuorum) -> OperationFailure {
     let hint = match missing.is_empty() {
         true => Step::CheckWays.to_string(),
         false => format!(
-            "start {} again, or {}; what is stored can still be read",
+            "restart {}, or {}; stored content can still be read",
             missing.join(", "),
             Step::CheckWays
         ),
@@ -364,27 +364,27 @@ pub fn refusal_failure(refusal: &Refusal) -> OperationFailure {
     let (code, hint) = match refusal {
         Refusal::NotPinned { .. } => (Code::NotFound, Some("`pin.ls` shows what is pinned")),
         Refusal::NotClaimed { .. } => {
-            (Code::NotPermitted, Some("each ends its own claims, and users of masters all of them"))
+            (Code::NotPermitted, Some("owners can remove their own claims; users of masters can remove any"))
         }
         Refusal::OverLimit { .. } => {
-            (Code::NotPermitted, Some("`cluster.limits` shows them, and users of masters set them"))
+            (Code::NotPermitted, Some("`cluster.limits` shows the limits; users of masters can change them"))
         }
         Refusal::NothingClaimed { .. } => {
-            (Code::NotFound, Some("`pin.status` shows whose claims there are on a root"))
+            (Code::NotFound, Some("`pin.status` lists the claims on a root and their owners"))
         }
-        Refusal::SeveralClaims { .. } => (Code::Usage, Some("name the claim that is to end")),
+        Refusal::SeveralClaims { .. } => (Code::Usage, Some("specify the name of the claim to remove")),
         Refusal::UnknownNode { .. } => (Code::NotFound, Some("`node.ls` shows the members")),
         Refusal::UnknownToken
         | Refusal::WrongSecret
         | Refusal::TokenExpired
         | Refusal::TokenUsed
         | Refusal::RoleAboveCap { .. } => {
-            (Code::Token, Some("`cluster.token.create` makes a new one"))
+            (Code::Token, Some("`cluster.token.create` creates a new one"))
         }
         Refusal::Task(TaskRefusal::Unknown { .. }) => {
-            (Code::NotFound, Some("`task.ls` shows the tasks that are remembered"))
+            (Code::NotFound, Some("`task.ls` lists the retained tasks"))
         }
-        Refusal::Task(TaskRefusal::Full) => (Code::Busy, Some("try again when some have ended")),
+        Refusal::Task(TaskRefusal::Full) => (Code::Busy, Some("try again when some have finished")),
         Refusal::Task(TaskRefusal::NotForLeechers { .. }) => {
             (Code::NotPermitted, Some("`cluster.config` shows what leechers may do"))
         }
@@ -392,11 +392,11 @@ pub fn refusal_failure(refusal: &Refusal) -> OperationFailure {
             (Code::Usage, Some("nothing was submitted; `task.kinds` shows what can be run"))
         }
         Refusal::Task(TaskRefusal::Untimely { .. }) => {
-            (Code::Conflict, Some("`task.show` says where it stands"))
+            (Code::Conflict, Some("`task.show` shows its state"))
         }
         Refusal::OutOfBounds { .. } => (Code::Usage, None),
         Refusal::NameTaken { .. } => {
-            (Code::Conflict, Some("say another name, or take the other member out first"))
+            (Code::Conflict, Some("choose another name, or remove the other member first"))
         }
         _ => (Code::Conflict, None),
     };

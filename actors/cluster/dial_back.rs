@@ -13,7 +13,7 @@ use crate::ports::Peers;
 /// How long one dial may take.
 pub const DIAL_WITHIN: Duration = Duration::from_secs(5);
 /// All that is said of a dial that did not reach the member.
-const NOT_REACHED: &str = "it did not answer there";
+const NOT_REACHED: &str = "it did not respond at that address";
 
 /// Whether a member answers at an address. Why it does not is in this node's log and goes nowhere else: a member that lies
 /// about its address would learn what there is in this node's network.

@@ -51,7 +51,7 @@ const REPORTS_WAITING_MAX: usize = 16 * limits::REPORTS_MAX;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Expelled {
     /// Another live run has this node's identity.
-    #[error("another running node has this node's identity; it is reached at {}", addrs.join(", "))]
+    #[error("another running node has this node's identity; its address is {}", addrs.join(", "))]
     IdentityInUse {
         /// Where the other one is.
         addrs: Vec<String>,
@@ -61,13 +61,13 @@ pub enum Expelled {
     NotAMember,
     /// One of the masters was told to go on without the others, this node among them, and this node may not decide by
     /// itself to give up what it has.
-    #[error("{} has begun a newer history of the cluster, in which this master is none", .0.by)]
+    #[error("{} has started a newer epoch of the cluster, in which this node is not a master", .0.by)]
     LeftBehind(Newer),
     /// The masters that this node followed are gone, and one goes on without them: the next run follows it.
-    #[error("{} has begun a newer history of the cluster, and this node goes over to it", .0.by)]
+    #[error("{} has started a newer epoch of the cluster, and this node is rejoining it", .0.by)]
     Follows(Newer),
     /// The cluster uses what this program does not know.
-    #[error("the cluster is at level {level}, this program knows up to {}", Level::KNOWN)]
+    #[error("the cluster version is {level}, but this binary supports only up to {}", Level::KNOWN)]
     Outdated {
         /// The cluster's.
         level: Level,

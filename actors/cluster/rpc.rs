@@ -39,7 +39,7 @@ pub enum RpcError {
     #[error(transparent)]
     Call(#[from] CallError),
     /// It was reached before, and does not even say that it is there: frozen, or cut off.
-    #[error("node {node} gives no sign of life")]
+    #[error("node {node} is not responding")]
     Silent {
         /// Whom.
         node: NodeId,
@@ -53,7 +53,7 @@ pub enum RpcError {
         reason: String,
     },
     /// It can't be done there now; a retry after a moment may help.
-    #[error("node {node} can't do it now: {reason}")]
+    #[error("node {node} is temporarily unavailable: {reason}")]
     Unavailable {
         /// Whom.
         node: NodeId,
@@ -69,7 +69,7 @@ pub enum RpcError {
         reason: String,
     },
     /// Another member leads.
-    #[error("node {node} does not lead")]
+    #[error("node {node} is not the leader")]
     NotLeader {
         /// Whom.
         node: NodeId,

@@ -363,7 +363,7 @@ impl Handler<ServeFeed> for StateSync {
         match answered.try_recv() {
             Ok(answer) => Answer::now(answer),
             Err(_) => Answer::later("hold-feed", async move {
-                let reason = || "state-sync has ended".to_owned();
+                let reason = || "state-sync has stopped".to_owned();
                 answered.await.unwrap_or_else(|_| Response::Unavailable { reason: reason() })
             }),
         }

@@ -99,7 +99,7 @@ pub enum StatePart {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// This node does not lead; nothing was proposed.
-    #[error("this node does not lead")]
+    #[error("this node is not the leader")]
     NotLeader {
         /// Who does, as far as is known.
         leader: Option<NodeId>,
@@ -112,13 +112,13 @@ pub enum ProposeError {
         leader: Option<NodeId>,
     },
     /// Too much of this member is waiting already; nothing was proposed. Ask again after a moment.
-    #[error("too many proposals of this member are waiting")]
+    #[error("too many proposals from this member are pending")]
     Overloaded,
     /// No consensus task runs on this node now; nothing was proposed.
     #[error("consensus is not running on this node")]
     NotRunning,
     /// The commands are too large for one entry; they never fit.
-    #[error("{len_bytes} bytes of commands are more than an entry may hold")]
+    #[error("{len_bytes} bytes of commands exceed the size limit of a log entry")]
     TooLarge {
         /// Their size.
         len_bytes: usize,
@@ -132,7 +132,7 @@ pub enum Unfed {
     #[error("this master can't write its log")]
     StandsStill,
     /// Nobody leads, as far as it knows.
-    #[error("this master hears no leader")]
+    #[error("this master has no contact with a leader")]
     NoLeader,
 }
 

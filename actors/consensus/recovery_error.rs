@@ -16,10 +16,10 @@ pub enum RecoveryError {
     #[error("a checkpoint can't be read")]
     Read(#[source] std::io::Error),
     /// A checkpoint's state can't be understood.
-    #[error("a checkpoint's state can't be understood")]
+    #[error("a checkpoint's state can't be decoded")]
     State(#[from] LoadError),
     /// A checkpoint's members can't be understood.
-    #[error("a checkpoint's raft members can't be understood")]
+    #[error("a checkpoint's raft membership can't be decoded")]
     Conf(#[from] raft::DecodeError),
     /// The snapshot that was just received is gone.
     #[error("the checkpoint of entry {index} is missing")]
@@ -28,7 +28,7 @@ pub enum RecoveryError {
         index: u64,
     },
     /// An entry of the log can't be understood.
-    #[error("entry {index} can't be understood")]
+    #[error("entry {index} can't be decoded")]
     Entry {
         /// The entry.
         index: u64,
@@ -40,6 +40,6 @@ pub enum RecoveryError {
     #[error("the raft log can't be prepared")]
     Log(#[from] RaftLogError),
     /// Checkpoint and log contradict each other.
-    #[error("raft can't start from what is stored")]
+    #[error("raft can't start from the stored state")]
     Raft(#[from] raft::RecoverError),
 }

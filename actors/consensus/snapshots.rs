@@ -70,7 +70,7 @@ impl Task {
         part: StatePart,
     ) -> Result<Response, ConsensusError> {
         let Some(checkpoint) = self.deps.checkpoints.get(root)? else {
-            return Ok(Response::Unavailable { reason: "that checkpoint is gone".into() });
+            return Ok(Response::Unavailable { reason: "that checkpoint no longer exists".into() });
         };
         self.core.report_snapshot(raft_id(from), raft::SnapshotReport::Progress)?;
         Ok(match part {
@@ -143,7 +143,7 @@ enum ReceiveError {
     Rpc(#[from] RpcError),
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
-    #[error("the hashes of the chunks are cut off")]
+    #[error("the chunk hashes are truncated")]
     Hashes,
     #[error(transparent)]
     Stopping(#[from] WorkDropped),

@@ -127,7 +127,7 @@ fn read(question: &Question, answer: Response) -> Result<Reply, RpcError> {
             Ok(Reply::Blocks(came))
         }
         (Kind::Blocks, Response::Blocks(came)) => {
-            let reason = format!("{} blocks for {asked} that were asked for", came.len());
+            let reason = format!("received {} blocks, but requested {asked}", came.len());
             Err(RpcError::Unexpected { node: question.node, reason })
         }
         (Kind::Have, Response::Have(has)) if has.len() == asked => Ok(Reply::Has(has)),

@@ -42,7 +42,7 @@ pub enum JournalError {
     #[error(transparent)]
     Disk(#[from] DiskError),
     /// The file holds something else than expected.
-    #[error("{path} can't be understood")]
+    #[error("{path} can't be decoded")]
     Decode {
         /// Which file.
         path: &'static str,

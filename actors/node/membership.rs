@@ -51,7 +51,7 @@ pub enum JoinFailure {
         tried: Vec<String>,
     },
     /// The token names no master.
-    #[error("the token names no master")]
+    #[error("the token lists no master")]
     EmptyToken,
 }
 

@@ -61,7 +61,7 @@ impl ClusterPart {
                     biased;
                     () = ctx.stopped() => Ok(()),
                     ended = run.driver => match ended {
-                        Ok(()) => Err(Fault::new("network", "the network ended by itself")),
+                        Ok(()) => Err(Fault::new("network", "the network stopped unexpectedly")),
                         Err(error) => Err(error.into()),
                     },
                 }

@@ -55,7 +55,7 @@ pub enum StartError {
     #[error("the block store can't be opened")]
     Blocks(#[from] OpenError),
     /// The records of what is held can't be opened.
-    #[error("the records of what is held can't be opened")]
+    #[error("the records of held replicas can't be opened")]
     Holdings(#[from] WalError),
     /// The Raft log can't be opened.
     #[error("the raft log can't be opened")]
@@ -66,20 +66,21 @@ pub enum StartError {
     /// Raft had something here, and nothing is left of it: this node may have acknowledged what nobody else
     /// has, and has forgotten whom it voted for. Final; nothing was changed.
     #[error(
-        "the folder raft is empty, although this member has used it: what it had acknowledged is not here"
+        "the raft directory is empty, although this member has used it: entries it \
+         acknowledged are missing"
     )]
     RaftLost,
     /// What is remembered of that can't be read or written.
-    #[error("the small files of the folder can't be used")]
+    #[error("the metadata files in the data directory can't be used")]
     SmallFile(#[from] FileError),
     /// What is remembered of its role can't be read.
-    #[error("the role that this node had can't be read")]
+    #[error("this node's previous role can't be read")]
     Role(#[from] JournalError),
     /// The first state can't be written.
-    #[error("the cluster's first state can't be written")]
+    #[error("the cluster's initial state can't be written")]
     Found(#[from] RecoveryError),
     /// What the node says of itself is not acceptable.
-    #[error("this node can't found a cluster: {0}")]
+    #[error("this node can't initialise a cluster: {0}")]
     Spec(Refusal),
     /// The tree's specs contradict each other.
     #[error("the supervision tree can't be built")]

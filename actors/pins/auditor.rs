@@ -219,8 +219,8 @@ impl Auditor {
     /// Commits that there is no copy, so that another holder is found.
     async fn strike_out(&self, node: NodeId, cid: &Cid, granted: u64, finding: &Finding) {
         let reason = match finding {
-            Finding::Lacks(block) => format!("it said to have it, and has no {block}"),
-            Finding::Whole | Finding::Silent => "it said to have it, and shows nothing".to_owned(),
+            Finding::Lacks(block) => format!("it reported a replica, but lacks {block}"),
+            Finding::Whole | Finding::Silent => "it reported a replica, but gave no proof".to_owned(),
         };
         let state = ReplicaState::failed(&reason);
         let items = vec![ReplicaReport { cid: cid.clone(), granted, state }];

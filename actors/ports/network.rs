@@ -247,7 +247,7 @@ pub enum CallError {
         node: NodeId,
     },
     /// The connection broke while waiting, or the answer broke the rules.
-    #[error("the call to node {node} broke: {reason}")]
+    #[error("the call to node {node} failed: {reason}")]
     Broken {
         /// Whom.
         node: NodeId,
@@ -282,7 +282,7 @@ pub enum JoinError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SendError {
     /// Too much waits to be sent to the member, or the frame is too large.
-    #[error("too much waits to be sent")]
+    #[error("the send queue is full")]
     Full,
     /// There is no connection.
     #[error("not connected")]
@@ -294,7 +294,7 @@ pub enum SendError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PublishError {
     /// Gossip is switched off.
-    #[error("gossip is switched off")]
+    #[error("gossip is disabled")]
     Off,
     /// Nobody to publish to.
     #[error("no peers on the topic")]

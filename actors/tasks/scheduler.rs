@@ -304,7 +304,7 @@ impl Handler<CheckInCame> for SchedulerActor {
     fn handle(&mut self, CheckInCame(check_in): CheckInCame, ctx: &mut Ctx<Self>) -> Self::Result {
         if !check_in.is_bounded() {
             return Answer::now(Response::Refused {
-                reason: "the check-in is out of bounds".into(),
+                reason: "the check-in exceeds the limits".into(),
             });
         }
         self.endings
@@ -314,7 +314,7 @@ impl Handler<CheckInCame> for SchedulerActor {
         self.waiting.retain(|(earlier, _)| earlier.reports.runner.node != node);
         self.waiting.push_back((check_in, reply));
         self.drive(ctx);
-        let replaced = |_| Response::Unavailable { reason: "a later check-in has come".into() };
+        let replaced = |_| Response::Unavailable { reason: "superseded by a later check-in".into() };
         Answer::later("check-in", async move { answer.await.unwrap_or_else(replaced) })
     }
 }

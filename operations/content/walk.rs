@@ -324,7 +324,7 @@ fn look_at(cid: Cid, block: &Bytes) -> Result<Resolved, String> {
     let resolved = Resolved::of_block(cid, block).map_err(|error| with_causes(&error))?;
     match &resolved.symlink_target {
         Some(target) if target.contains(&0) => {
-            Err("it points to a name with a zero byte".to_owned())
+            Err("its target contains a NUL byte".to_owned())
         }
         _ => Ok(resolved),
     }

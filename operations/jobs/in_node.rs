@@ -47,7 +47,7 @@ impl Operations {
             return Ok(root);
         }
         let found = self.content_stat(PathRequest { path: path.clone() }).await?.cid;
-        found.ok_or_else(|| failure(Code::Content, format!("{path} has no CID that can be read")))
+        found.ok_or_else(|| failure(Code::Content, format!("{path} has no valid CID")))
     }
 
     async fn pin_input(&self, cid: Cid, spec: &TaskSpec) -> Result<(), Failure> {
@@ -69,7 +69,7 @@ impl Operations {
                 return Ok(());
             }
             if pin.status == PinStatusKind::Failed {
-                let message = format!("{} is pinned, but has {copies} of {needed} copies", pin.cid);
+                let message = format!("{} is pinned, but has {copies} of {needed} replicas", pin.cid);
                 return Err(failure(Code::Replication, message));
             }
             pin = self.pin_wait(PinWaitRequest::after(&pin)).await?;

@@ -72,7 +72,7 @@ impl Operations {
                 Source::Task(task) => {
                     let found = work.results.iter().find(|(of, _)| *of == task);
                     let (_, result) =
-                        found.ok_or_else(|| users(format!("task {task} is no input")))?;
+                        found.ok_or_else(|| users(format!("task {task} is not an input")))?;
                     named.extend(named_results(&name, result));
                 }
             }
@@ -98,10 +98,10 @@ impl Operations {
         let done = work(&*self.parts.executor, WorkLane::Bulk, job).await.map_err(|_| stopped())?;
         done.map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => {
-                users("two inputs have the same name; give one another with NAME=".to_owned())
+                users("two inputs have the same name; rename one with NAME=".to_owned())
             }
             io::ErrorKind::InvalidFilename | io::ErrorKind::InvalidInput => {
-                users(format!("an input can't be a file: {error}"))
+                users(format!("can't write an input as a file: {error}"))
             }
             _ => JobFailure::new(
                 FailureClass::Transient,

@@ -99,7 +99,7 @@ impl Operations {
         };
         match answer {
             Response::JobLog(part) => Ok(part),
-            _ => Err(failure(Code::Protocol, format!("{node} answered with no log"))),
+            _ => Err(failure(Code::Protocol, format!("{node} returned no log"))),
         }
     }
 }

@@ -121,8 +121,8 @@ impl Operations {
             }
         }
         if paths.len() == before {
-            return Err(failure(Code::NotFound, format!("no file is at or below {pattern}"))
-                .hint("`ls` shows what is there; **/ stands for any folders"));
+            return Err(failure(Code::NotFound, format!("no file matches or is below {pattern}"))
+                .hint("`ls` lists the entries; **/ matches any number of directories"));
         }
         paths[before..].sort_unstable_by(|one, next| one.split('/').cmp(next.split('/')));
         Ok(split_path(base)?.0)
@@ -140,5 +140,5 @@ fn split_pattern(pattern: &str) -> Result<(&str, Option<GlobMatcher>), Failure> 
 }
 
 fn too_many(bound: &str) -> Failure {
-    failure(Code::TooLarge, format!("a task has at most {bound}")).hint("make several tasks of it")
+    failure(Code::TooLarge, format!("a task has at most {bound}")).hint("split it into several tasks")
 }

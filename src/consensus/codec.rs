@@ -18,7 +18,7 @@ pub const INDEX_MAX: u64 = 1 << 62;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum DecodeError {
     /// The bytes end inside a field.
-    #[error("{field} is cut short")]
+    #[error("{field} is truncated")]
     Truncated {
         /// The field that was being read.
         field: &'static str,
@@ -145,7 +145,7 @@ impl Reader {
 
     pub fn id(&mut self, field: &'static str) -> Result<RaftId, DecodeError> {
         let value = self.varint(field, u64::MAX)?;
-        RaftId::new(value).ok_or(DecodeError::Invalid { field, reason: "zero is no node" })
+        RaftId::new(value).ok_or(DecodeError::Invalid { field, reason: "zero is not a node id" })
     }
 
     pub fn fixed(&mut self, field: &'static str, len: usize) -> Result<Bytes, DecodeError> {

@@ -108,7 +108,7 @@ impl ConfState {
             return invalid("a learner is also a voter");
         }
         if !self.learners_next.is_subset(&self.voters_outgoing) {
-            return invalid("a next learner is no outgoing voter");
+            return invalid("a next learner is not an outgoing voter");
         }
         if !self.learners_next.is_disjoint(&self.voters) {
             return invalid("a next learner stays a voter");

@@ -20,7 +20,7 @@ pub enum CoreFailure {
         source: LogError,
     },
     /// An entry or message of raft could not be converted; this is the first report of it.
-    #[error("consensus stopped: raft made something unknown")]
+    #[error("consensus stopped: unexpected output from raft")]
     Encoding {
         /// What is wrong with it.
         #[from]
@@ -41,7 +41,7 @@ pub enum ProposeError {
         leader: Option<RaftId>,
     },
     /// Too much waits for its commit. Retry later, with a delay.
-    #[error("{waiting_bytes} bytes in {waiting_entries} entries wait for their commit")]
+    #[error("{waiting_bytes} bytes in {waiting_entries} entries are waiting to be committed")]
     Overloaded {
         /// Bytes that wait.
         waiting_bytes: u64,
@@ -49,7 +49,7 @@ pub enum ProposeError {
         waiting_entries: u64,
     },
     /// The leadership is being handed over. Retry within an election timeout.
-    #[error("the leadership is being handed to {to}")]
+    #[error("leadership is being transferred to {to}")]
     Transferring {
         /// To whom.
         to: RaftId,
@@ -73,7 +73,7 @@ pub enum ProposeError {
         max_bytes: u64,
     },
     /// Another membership change is under way. Retry when it has been applied.
-    #[error("another membership change is under way")]
+    #[error("another membership change is in progress")]
     MembershipPending,
     /// The membership change is not safe now.
     #[error("unsafe membership change")]
@@ -104,7 +104,7 @@ pub enum TransferError {
         leader: Option<RaftId>,
     },
     /// The member is no voter. Promote it first.
-    #[error("{to} is no voter")]
+    #[error("{to} is not a voter")]
     NotVoter {
         /// The member.
         to: RaftId,
@@ -134,7 +134,7 @@ pub enum MessageError {
         source: WireError,
     },
     /// Too much waits while a batch is being persisted.
-    #[error("{messages} messages with {len_bytes} bytes wait already")]
+    #[error("{messages} messages with {len_bytes} bytes are already queued")]
     Overloaded {
         /// Messages that wait.
         messages: usize,
@@ -142,7 +142,7 @@ pub enum MessageError {
         len_bytes: usize,
     },
     /// A response came from someone who is not (or no longer) a member.
-    #[error("{from} is no member")]
+    #[error("{from} is not a member")]
     NotMember {
         /// The sender.
         from: RaftId,
@@ -266,7 +266,7 @@ pub enum CycleError {
 
 /// There are too many reads. State is intact; retry later, with a delay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("{waiting} reads wait already")]
+#[error("{waiting} reads are already pending")]
 pub struct TooManyReads {
     /// Reads that wait.
     pub waiting: usize,

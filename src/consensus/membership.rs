@@ -113,7 +113,7 @@ pub enum ChangeRefusal {
         member: RaftId,
     },
     /// The members that answer are no majority of the present or of the new voters.
-    #[error("only {heard} of {voters} voters would answer, which is no majority")]
+    #[error("only {heard} of {voters} voters would respond, which is not a majority")]
     SilentQuorum {
         /// Voters that answer.
         heard: usize,

@@ -42,7 +42,7 @@ pub enum WireError {
         max_bytes: usize,
     },
     /// A later version of this program wrote the message.
-    #[error("message of format version {version}, this node knows {VERSION}")]
+    #[error("message of format version {version}, this node supports {VERSION}")]
     Version {
         /// The version found.
         version: u8,

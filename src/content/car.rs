@@ -42,7 +42,7 @@ pub enum CarError {
         source: io::Error,
     },
     /// The stream ends inside something.
-    #[error("it is cut off at byte {offset}, in {inside}")]
+    #[error("it is truncated at byte {offset}, in {inside}")]
     Truncated {
         /// Where it ends.
         offset: u64,
@@ -68,25 +68,25 @@ pub enum CarError {
         max: u64,
     },
     /// It does not begin as a CAR does.
-    #[error("it does not begin with the header of a CAR: {reason}")]
+    #[error("it does not begin with a CAR header: {reason}")]
     NotACar {
         /// How it differs.
         reason: String,
     },
     /// It is a CAR of a version that this program does not know.
-    #[error("it is a CAR of version {version}, and only 1 and 2 are known")]
+    #[error("it is a CAR of version {version}, and only 1 and 2 are supported")]
     Version {
         /// Its version.
         version: i128,
     },
     /// The header of a CARv2 contradicts itself: its writer has not finished it, or it is damaged.
-    #[error("its CARv2 header is unfinished or damaged: {reason}")]
+    #[error("its CARv2 header is incomplete or corrupt: {reason}")]
     V2Header {
         /// How.
         reason: &'static str,
     },
     /// A section does not begin with a CID.
-    #[error("it has a block without a cid that is known, at byte {offset}")]
+    #[error("it has a block with an invalid or unsupported CID at byte {offset}")]
     Cid {
         /// Where the section stands.
         offset: u64,
@@ -95,7 +95,7 @@ pub enum CarError {
         source: UnreadableCid,
     },
     /// A block's bytes are not what its CID names, or can't be checked.
-    #[error("it has a wrong block at byte {offset}")]
+    #[error("it has an invalid block at byte {offset}")]
     Block {
         /// Where the section stands.
         offset: u64,
@@ -113,7 +113,7 @@ fn not_a_car(reason: impl Into<String>) -> CarError {
 fn parse_header(bytes: &[u8]) -> Result<(i128, Vec<Cid>), CarError> {
     let value = crate::ipld::decode(crate::cid::Codec::DagCbor, bytes)
         .map_err(|error: IpldError| not_a_car(error.to_string()))?;
-    let Ipld::Map(map) = value else { return Err(not_a_car("its header is no map")) };
+    let Ipld::Map(map) = value else { return Err(not_a_car("its header is not a map")) };
     let Some(Ipld::Integer(version)) = map.get("version") else {
         return Err(not_a_car("its header has no version"));
     };
@@ -125,11 +125,11 @@ fn roots_of(map: &BTreeMap<String, Ipld>) -> Result<Vec<Cid>, CarError> {
         return Err(not_a_car("its header has no roots"));
     };
     if map.len() > 2 {
-        return Err(not_a_car("its header has more than version and roots"));
+        return Err(not_a_car("its header has fields other than version and roots"));
     }
     let root = |value: &Ipld| match value {
         Ipld::Link(cid) => Ok(*cid),
-        _ => Err(not_a_car("one of its roots is no link")),
+        _ => Err(not_a_car("one of its roots is not a link")),
     };
     list.iter().map(root).collect()
 }

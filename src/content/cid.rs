@@ -117,7 +117,7 @@ pub enum VerifyError {
         len_bytes: usize,
     },
     /// No bytes can be checked against this CID. Retrying does not help.
-    #[error("no block can be verified as {cid}")]
+    #[error("{cid} can't be verified")]
     Unverifiable {
         /// The refused identifier.
         cid: Box<Cid>,
@@ -200,7 +200,7 @@ pub fn identity_data(cid: &Cid) -> Option<Bytes> {
 /// Bytes that should be a CID and are none that this node knows. They never become one; whatever stands
 /// beside them may be fine.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{shown} is no cid that is known here: {fault}")]
+#[error("{shown} is not a valid or supported CID: {fault}")]
 pub struct UnreadableCid {
     /// The bytes as the text that a CID of them would have, cut to a readable length.
     pub shown: String,

@@ -55,7 +55,7 @@ pub enum DagPbError {
     #[error("node has more than {MAX_LINKS_PER_NODE} links")]
     TooManyLinks,
     /// The bytes are no protobuf message.
-    #[error("node is no protobuf message")]
+    #[error("node is not a protobuf message")]
     Wire {
         /// What is wrong with them.
         #[from]

@@ -30,8 +30,8 @@ const BLAKE2B_LEN_BYTES_MAX: u64 = 64;
 const BLAKE2S_LEN_BYTES_MAX: u64 = 32;
 
 /// What users can name where a hash function is asked for.
-pub const KNOWN: &str = "sha2-256, sha2-512, dbl-sha2-256, sha1, sha3-224 to -512, keccak-224 to -512, blake3, \
-                         blake2b-160 to -512 and blake2s-160 to -256 are known";
+pub const KNOWN: &str = "supported are sha2-256, sha2-512, dbl-sha2-256, sha1, sha3-224 to -512, keccak-224 \
+     to -512, blake3, blake2b-160 to -512 and blake2s-160 to -256";
 
 /// A hash function that blocks can be checked with, and made with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,19 +89,19 @@ const FIXED: [(Hash, u64, &str, usize); 13] = [
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Unverifiable {
     /// The function is not known, or not safe.
-    #[error("hash function 0x{code:x} can't be verified here")]
+    #[error("hash function 0x{code:x} is not supported")]
     Function {
         /// Its multihash code.
         code: u64,
     },
     /// The digest is so short that other bytes with the same one can be found.
-    #[error("a digest of {len_bytes} bytes can be forged; {MIN_DIGEST_LEN_BYTES} are the least")]
+    #[error("a digest of {len_bytes} bytes can be forged; the minimum is {MIN_DIGEST_LEN_BYTES}")]
     Short {
         /// Its length.
         len_bytes: usize,
     },
     /// The function gives fewer bytes than the digest has.
-    #[error("a digest of {len_bytes} bytes is longer than hash function 0x{code:x} makes")]
+    #[error("a digest of {len_bytes} bytes is longer than the output of hash function 0x{code:x}")]
     Long {
         /// Its multihash code.
         code: u64,

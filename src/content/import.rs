@@ -91,7 +91,7 @@ pub enum EntryKind {
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     /// A parameter is out of its range. Other parameters help.
-    #[error("import parameters are unusable")]
+    #[error("import parameters are invalid")]
     Params {
         /// Which one.
         #[from]
@@ -139,19 +139,19 @@ pub enum ImportError {
     },
     /// Two entries of a directory have the same name. Entries of one directory must also follow each
     /// other: one that comes after its directory was left looks like a second directory.
-    #[error("{path:?} occurs twice, or its directory's entries do not follow each other")]
+    #[error("{path:?} occurs twice, or its directory's entries are not contiguous")]
     Duplicate {
         /// The repeated path.
         path: String,
     },
     /// Something was put below a path that is no directory.
-    #[error("{path:?} is no directory, but has entries below it")]
+    #[error("{path:?} is not a directory, but has entries below it")]
     NotADirectory {
         /// The path of the file or symlink.
         path: String,
     },
     /// Names of one directory collide in all bits of the HAMT's hash. Renaming one helps.
-    #[error("directory {path:?} has names that hash alike, {name:?} among them")]
+    #[error("directory {path:?} has names with colliding hashes, including {name:?}")]
     HashCollision {
         /// The directory.
         path: String,
@@ -159,7 +159,7 @@ pub enum ImportError {
         name: String,
     },
     /// A node grew beyond the largest block. Smaller parameters help.
-    #[error("a node would have {len_bytes} bytes, more than a block may have")]
+    #[error("a node would have {len_bytes} bytes, more than the block size limit")]
     NodeTooLarge {
         /// Its length.
         len_bytes: usize,

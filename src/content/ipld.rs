@@ -44,7 +44,7 @@ pub enum IpldError {
         values: usize,
     },
     /// The bytes are not of the codec.
-    #[error("block is no {}: {reason}", codec.name())]
+    #[error("block is not valid {}: {reason}", codec.name())]
     Decode {
         /// The codec.
         codec: Codec,
@@ -52,7 +52,7 @@ pub enum IpldError {
         reason: String,
     },
     /// The bytes are no dag-pb node.
-    #[error("block is no dag-pb node")]
+    #[error("block is not a dag-pb node")]
     DagPb {
         /// What is wrong with them.
         #[from]
@@ -111,7 +111,7 @@ pub fn encode(codec: Codec, value: &Ipld) -> Result<Vec<u8>, IpldError> {
     let failed = |reason: String| IpldError::Encode { codec, reason };
     let block = match (codec, value) {
         (Codec::Raw, Ipld::Bytes(bytes)) => bytes.clone(),
-        (Codec::Raw, _) => return Err(failed("only bytes can".into())),
+        (Codec::Raw, _) => return Err(failed("only bytes can be encoded".into())),
         (Codec::DagPb, _) => dag_pb_from_value(value)?,
         (Codec::DagCbor, _) => {
             serde_ipld_dagcbor::to_vec(value).map_err(|error| failed(error.to_string()))?
@@ -225,19 +225,19 @@ fn pb_link(value: &Ipld) -> Result<PbLink<'_>, &'static str> {
         return Err("a link has Hash, Name and Tsize and nothing else");
     }
     let Some(Ipld::Link(cid)) = map.get("Hash") else {
-        return Err("the Hash of a link is no link");
+        return Err("the Hash of a link is not a link");
     };
     let name = match map.get("Name") {
         None => None,
         Some(Ipld::String(name)) => Some(name.as_bytes()),
-        Some(_) => return Err("the Name of a link is no string"),
+        Some(_) => return Err("the Name of a link is not a string"),
     };
     let tsize = match map.get("Tsize") {
         None => None,
         Some(Ipld::Integer(tsize)) => {
             Some(u64::try_from(*tsize).map_err(|_| "the Tsize of a link is out of range")?)
         }
-        Some(_) => return Err("the Tsize of a link is no number"),
+        Some(_) => return Err("the Tsize of a link is not a number"),
     };
     Ok(PbLink { cid: *cid, name, tsize })
 }

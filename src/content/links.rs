@@ -25,7 +25,7 @@ pub enum LinksError {
     #[error(transparent)]
     Unverifiable(VerifyError),
     /// The bytes are no dag-pb node.
-    #[error("block {cid} is no dag-pb node")]
+    #[error("block {cid} is not a dag-pb node")]
     DagPb {
         /// The block.
         cid: Box<Cid>,
@@ -34,7 +34,7 @@ pub enum LinksError {
         source: DagPbError,
     },
     /// The bytes are not of the CID's codec.
-    #[error("block {cid} is not what its codec says")]
+    #[error("block {cid} is not valid for its codec")]
     Ipld {
         /// The block.
         cid: Box<Cid>,

@@ -104,9 +104,9 @@ impl Writer {
 pub fn impossible(name: &[u8]) -> Option<&'static str> {
     match name {
         b"" => Some("a file needs a name"),
-        b"." | b".." => Some("the name means another folder"),
+        b"." | b".." => Some("the name refers to another directory"),
         _ if name.contains(&b'/') => Some("the name has a slash"),
-        _ if name.contains(&0) => Some("the name has a zero byte"),
+        _ if name.contains(&0) => Some("the name has a NUL byte"),
         _ => None,
     }
 }

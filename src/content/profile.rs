@@ -75,7 +75,7 @@ impl fmt::Display for Profile {
 
 /// A profile name that does not exist.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown import profile {name:?}; known are unixfs-v1-2025 and unixfs-v0-2015")]
+#[error("unknown import profile {name:?}; use unixfs-v1-2025 or unixfs-v0-2015")]
 pub struct UnknownProfile {
     /// The name given.
     pub name: String,
@@ -99,7 +99,7 @@ pub struct Chunker {
 
 /// A way of cutting files that does not exist, or a size that no block may have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown chunker {text:?}; it is size-BYTES, with 1 to {CHUNK_LEN_BYTES_MAX} bytes")]
+#[error("unknown chunker {text:?}; use size-BYTES, with 1 to {CHUNK_LEN_BYTES_MAX} bytes")]
 pub struct UnknownChunker {
     /// The text given.
     pub text: String,

@@ -6,7 +6,7 @@ use unsigned_varint::{decode, encode};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// A field claims more bytes than there are.
-    #[error("field {field} is cut off: {claimed} bytes claimed, {available} available")]
+    #[error("field {field} is truncated: {claimed} bytes claimed, {available} available")]
     Truncated {
         /// The field number.
         field: u64,

@@ -103,7 +103,7 @@ pub enum ReadError {
         source: SourceError,
     },
     /// A block was given that nobody asked for. It was ignored.
-    #[error("block {cid} was not asked for")]
+    #[error("block {cid} was not requested")]
     NotRequested {
         /// The block.
         cid: Cid,
@@ -117,7 +117,7 @@ pub enum ReadError {
         codec: u64,
     },
     /// The block is no dag-pb node. Retrying does not help.
-    #[error("block {cid} is no dag-pb node")]
+    #[error("block {cid} is not a dag-pb node")]
     DagPb {
         /// The block.
         cid: Cid,
@@ -126,7 +126,7 @@ pub enum ReadError {
         source: Box<DagPbError>,
     },
     /// The node holds no UnixFS message. Retrying does not help.
-    #[error("block {cid} is no unixfs node")]
+    #[error("block {cid} is not a unixfs node")]
     Unixfs {
         /// The block.
         cid: Cid,
@@ -208,13 +208,13 @@ pub enum Flaw {
     #[error("it has no unixfs data")]
     NoData,
     /// The node is of a type that has no use here.
-    #[error("its type has no place here")]
+    #[error("its type is not allowed here")]
     WrongType,
     /// Links and block sizes of a file differ in number.
-    #[error("it has not as many block sizes as links")]
+    #[error("its numbers of block sizes and links differ")]
     BlockSizes,
     /// A part of a file has a name.
-    #[error("a part of a file has a name")]
+    #[error("a link to a file chunk has a name")]
     NamedPart,
     /// The sizes do not fit in 64 bits.
     #[error("its sizes overflow")]
@@ -238,7 +238,7 @@ pub enum Flaw {
     #[error("it is an empty shard")]
     ShardEmpty,
     /// A name stands in a shard to which its hash does not lead.
-    #[error("an entry stands in the wrong shard")]
+    #[error("an entry is in the wrong shard")]
     ShardPlace,
     /// The HAMT goes on after the hash is used up.
     #[error("the directory is too deep")]

@@ -110,7 +110,7 @@ pub struct Data<'a> {
 #[derive(Debug, thiserror::Error)]
 pub enum UnixfsError {
     /// The bytes are no protobuf message.
-    #[error("unixfs data is no protobuf message")]
+    #[error("unixfs data is not a protobuf message")]
     Wire {
         /// What is wrong with them.
         #[from]

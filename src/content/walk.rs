@@ -41,7 +41,7 @@ pub struct WalkTotals {
 #[derive(Debug, thiserror::Error)]
 pub enum WalkError {
     /// The block was not asked for, or was answered before. The walk is unharmed.
-    #[error("block {cid} was not asked for")]
+    #[error("block {cid} was not requested")]
     NotRequested {
         /// The block.
         cid: Cid,

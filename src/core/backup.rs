@@ -24,19 +24,19 @@ const DIGEST_BYTES: usize = 32;
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// It is something else.
-    #[error("this is no backup of a cluster")]
+    #[error("this is not a cluster backup")]
     Foreign,
     /// A newer program wrote it.
-    #[error("a newer version of this program wrote the backup")]
+    #[error("the backup was written by a newer version of ipfs-kit")]
     Newer,
     /// Bytes are missing or changed.
-    #[error("the backup is damaged: its checksum differs")]
+    #[error("the backup is corrupt: checksum mismatch")]
     Damaged,
     /// The state in it can't be understood.
     #[error("the state in the backup can't be read")]
     State(#[from] LoadError),
     /// Nobody had founded the cluster yet.
-    #[error("the backup is of no cluster")]
+    #[error("the backup contains no cluster")]
     Empty,
 }
 

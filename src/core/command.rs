@@ -309,7 +309,7 @@ impl Outcome {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, thiserror::Error)]
 pub enum Refusal {
     /// The cluster exists already.
-    #[error("the cluster is founded already")]
+    #[error("the cluster is already initialised")]
     AlreadyFounded,
     /// No such token; mistyped, used up, revoked or expired and forgotten.
     #[error("the join token is not known")]
@@ -324,7 +324,7 @@ pub enum Refusal {
     #[error("the join token was used up by other nodes")]
     TokenUsed,
     /// The token admits lower roles only.
-    #[error("the join token admits no {asked}; its highest role is {cap}")]
+    #[error("the join token does not allow the role {asked}; its highest role is {cap}")]
     RoleAboveCap {
         /// What was asked.
         asked: Role,
@@ -332,7 +332,7 @@ pub enum Refusal {
         cap: Role,
     },
     /// The key is a member already, admitted by another token.
-    #[error("this identity is member {node} already")]
+    #[error("this identity is already member {node}")]
     AlreadyMember {
         /// Its number.
         node: NodeId,
@@ -347,19 +347,19 @@ pub enum Refusal {
         node: NodeId,
     },
     /// The key of a registration is not the member's.
-    #[error("the identity is not that of member {node}")]
+    #[error("the identity does not match member {node}")]
     WrongIdentity {
         /// The member.
         node: NodeId,
     },
     /// The member still votes.
-    #[error("member {node} still has a place in raft")]
+    #[error("member {node} is still in the raft configuration")]
     StillInRaft {
         /// The member.
         node: NodeId,
     },
     /// The change is allowed in the context of a Raft change only.
-    #[error("a place in raft changes only with raft's own membership change")]
+    #[error("raft membership can only be changed by a raft configuration change")]
     OutsideMembershipChange,
     /// No such pin.
     #[error("{cid} is not pinned")]
@@ -368,10 +368,10 @@ pub enum Refusal {
         cid: Cid,
     },
     /// The pin changed since the plan was made; plan again.
-    #[error("the pin changed meanwhile")]
+    #[error("the pin was changed concurrently")]
     StaleRevision,
     /// A bound of [`crate::limits`] or a rule of the request itself.
-    #[error("{what} is outside its bounds: {rule}")]
+    #[error("{what} is out of range: {rule}")]
     OutOfBounds {
         /// Which value.
         what: String,
@@ -379,10 +379,10 @@ pub enum Refusal {
         rule: String,
     },
     /// The request is older than the window that is remembered, or of an older run.
-    #[error("the request is too old to be told from a repetition")]
+    #[error("the request is too old to be deduplicated")]
     TooOld,
     /// Another member is called that, or known by it.
-    #[error("the name {name} is that of member {node}; choose another one")]
+    #[error("the name {name} is taken by member {node}; choose another one")]
     NameTaken {
         /// The name.
         name: String,
@@ -390,7 +390,7 @@ pub enum Refusal {
         node: NodeId,
     },
     /// Nobody of this owner claims the root, or not like that.
-    #[error("{owner} has no such claim on {cid}, which {} keeps", owners.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))]
+    #[error("{owner} has no such claim on {cid}, which is claimed by {}", owners.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))]
     NotClaimed {
         /// The root.
         cid: Cid,
@@ -400,7 +400,7 @@ pub enum Refusal {
         owners: Vec<Owner>,
     },
     /// An owner has several claims on the root, and did not say which one it means.
-    #[error("{cid} is kept by several claims: {}", names.iter().map(|name| format!("{name:?}")).collect::<Vec<_>>().join(", "))]
+    #[error("{cid} has several claims: {}", names.iter().map(|name| format!("{name:?}")).collect::<Vec<_>>().join(", "))]
     SeveralClaims {
         /// The root.
         cid: Cid,
@@ -416,7 +416,7 @@ pub enum Refusal {
         max: String,
     },
     /// The users of this member claim nothing by themselves.
-    #[error("users of {node} have no claims of their own")]
+    #[error("users of {node} can't own claims")]
     NothingClaimed {
         /// The member.
         node: NodeId,
@@ -428,18 +428,18 @@ pub enum Refusal {
         reason: String,
     },
     /// The members are not as they were when it was decided; decide again.
-    #[error("the members changed since that was decided")]
+    #[error("the membership changed after that decision was made")]
     StaleDecision,
     /// It is about tasks.
     #[error(transparent)]
     Task(#[from] TaskRefusal),
     /// Only a member that is on its way out has the content.
-    #[error("{node} is leaving the cluster or is no member; add it through another one")]
+    #[error("{node} is leaving the cluster or is not a member; add the content through another node")]
     OriginLeaves {
         /// The member.
         node: NodeId,
     },
     /// Somebody else has given the shard new segments; flush again.
-    #[error("the shard of the index changed meanwhile")]
+    #[error("the index shard was changed concurrently")]
     StaleShard,
 }

@@ -80,7 +80,7 @@ fn obstacle_in(
             // On its way.
             ReplicaState::Assigned => return None,
             ReplicaState::Pinned => pinned += 1,
-            ReplicaState::Failed { reason } => failed = Some(format!("{holder} gave up: {reason}")),
+            ReplicaState::Failed { reason } => failed = Some(format!("{holder} failed: {reason}")),
         }
         beside.insert(*holder);
     }
@@ -102,7 +102,7 @@ fn obstacle_in(
     let why: Vec<String> = why.take(MEMBERS_NAMED_MAX).collect();
     let what = match constraint.is_anywhere() {
         true => "no other member can hold it".to_owned(),
-        false => format!("it has to be in {constraint}, and nobody else there can hold it"),
+        false => format!("it must be in {constraint}, and no other member there can hold it"),
     };
     Some(if why.is_empty() { what } else { format!("{what} ({})", why.join(", ")) })
 }

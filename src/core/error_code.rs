@@ -83,14 +83,14 @@ impl Class {
     pub fn meaning(self) -> &'static str {
         match self {
             Self::Failure => "failure",
-            Self::Usage => "wrong usage: flag, argument, configuration or request",
+            Self::Usage => "usage error: invalid flag, argument, configuration or request",
             Self::NotFound => "not found",
-            Self::Degraded => "degraded: the command is done, the target state is not reached",
-            Self::Unauthorised => "unauthorised: no token, or a wrong one",
+            Self::Degraded => "degraded: the command completed, but the target state was not reached",
+            Self::Unauthorised => "unauthorised: missing or invalid token",
             Self::Role => "the node's role does not support this",
             Self::NoQuorum => "no quorum or no leader",
-            Self::Conflict => "conflict with what is there",
-            Self::Storage => "the node's storage is damaged or fails; look after it first",
+            Self::Conflict => "conflict with the current state",
+            Self::Storage => "the node's storage is corrupt or failing; repair it first",
             Self::Timeout => "timeout",
             Self::Interrupted => "interrupted",
         }
@@ -149,60 +149,60 @@ macro_rules! codes {
 
 // Sorted by name. Codes are never renamed or reused.
 codes! {
-    Busy: "E_BUSY", Failure, later, "too much is going on; the request was not begun";
-    Cancelled: "E_CANCELLED", Interrupted, "the request was cancelled before it was done";
-    Car: "E_CAR", Usage, "the file or stream is no CAR, is cut off, or has a wrong block";
-    Codec: "E_CODEC", Usage, "a codec that is not known, or a block that is not of its codec";
-    Config: "E_CONFIG", Usage, "the configuration can't be used";
-    Conflict: "E_CONFLICT", Conflict, "the request contradicts what is there";
-    Content: "E_CONTENT", Failure, "the content is not what its kind requires";
-    Corrupt: "E_CORRUPT", Storage, "stored data is damaged";
-    Destination: "E_DESTINATION", Conflict, "the destination exists already, or can't be written";
-    Exposed: "E_EXPOSED", Unauthorised, "a file that holds a secret, or the folder that it is in, is open to others";
+    Busy: "E_BUSY", Failure, later, "the node is overloaded; the request was not started";
+    Cancelled: "E_CANCELLED", Interrupted, "the request was cancelled before it completed";
+    Car: "E_CAR", Usage, "the file or stream is not a CAR, is truncated, or contains an invalid block";
+    Codec: "E_CODEC", Usage, "unknown codec, or a block that is not valid for its codec";
+    Config: "E_CONFIG", Usage, "the configuration is invalid";
+    Conflict: "E_CONFLICT", Conflict, "the request conflicts with the current state";
+    Content: "E_CONTENT", Failure, "the content is malformed for its type";
+    Corrupt: "E_CORRUPT", Storage, "stored data is corrupt";
+    Destination: "E_DESTINATION", Conflict, "the destination already exists or is not writable";
+    Exposed: "E_EXPOSED", Unauthorised, "a secret file, or its directory, is accessible to other users";
     Full: "E_FULL", Failure, status 507, "the node's storage is full";
-    Hash: "E_HASH", Usage, "a hash function or digest length that can't be verified";
-    Identity: "E_IDENTITY", Conflict, "another node has this identity, it was removed, or it is not proven";
-    Incomplete: "E_INCOMPLETE", Failure, "blocks below a root are missing";
-    Internal: "E_INTERNAL", Failure, "a defect of this program";
-    Interrupted: "E_INTERRUPTED", Interrupted, "ended by the user";
-    InvalidTree: "E_INVALID_TREE", Usage, "the files can't be imported as they are named or ordered";
+    Hash: "E_HASH", Usage, "unsupported hash function or digest length";
+    Identity: "E_IDENTITY", Conflict, "the node's identity is in use by another node, was removed, or is unverified";
+    Incomplete: "E_INCOMPLETE", Failure, "the DAG is missing blocks";
+    Internal: "E_INTERNAL", Failure, "internal error (a bug in ipfs-kit)";
+    Interrupted: "E_INTERRUPTED", Interrupted, "interrupted by the user";
+    InvalidTree: "E_INVALID_TREE", Usage, "the files can't be imported because of their names or order";
     Io: "E_IO", Failure, "a file or connection could not be read or written";
-    LeftOut: "E_LEFT_OUT", Degraded, "entries of a folder can't be there or can't be read; the rest is there";
-    Mismatch: "E_MISMATCH", Conflict, "another cluster, another version, or not this program";
+    LeftOut: "E_LEFT_OUT", Degraded, "some directory entries could not be created or read and were skipped";
+    Mismatch: "E_MISMATCH", Conflict, "the peer is in another cluster, runs another version, or is not ipfs-kit";
     Network: "E_NETWORK", Failure, "the network could not be started or went down";
-    NotAFile: "E_NOT_A_FILE", Usage, "a file is needed, and this is none";
-    NotFound: "E_NOT_FOUND", NotFound, "no such thing, here or on any reachable member";
-    NotLeader: "E_NOT_LEADER", NoQuorum, later, "the node does not lead any more";
-    NotPermitted: "E_NOT_PERMITTED", Role, "the node's role may not run the operation";
+    NotAFile: "E_NOT_A_FILE", Usage, "the path is not a file";
+    NotFound: "E_NOT_FOUND", NotFound, "not found on this node or any reachable member";
+    NotLeader: "E_NOT_LEADER", NoQuorum, later, "the node is no longer the leader";
+    NotPermitted: "E_NOT_PERMITTED", Role, "the node's role does not permit the operation";
     NotReady: "E_NOT_READY", NoQuorum, later, "the node is still starting or joining";
-    NotRunning: "E_NOT_RUNNING", Role, "the part of the node that it needs is not running";
-    NotUnixfs: "E_NOT_UNIXFS", Failure, "the block is no file or folder";
-    NoNode: "E_NO_NODE", Failure, later, "no node is running in the folder";
-    NoQuorum: "E_NO_QUORUM", NoQuorum, later, "too few masters are reachable to decide anything";
-    Path: "E_PATH", NotFound, "no such local file or folder";
-    PortInUse: "E_PORT_IN_USE", Conflict, "another program listens on the address";
-    Protocol: "E_PROTOCOL", Failure, "the node's answer was not understood; versions may differ";
-    Read: "E_READ", Failure, "the upload ended before it was whole";
-    Replication: "E_REPLICATION", Degraded, later, "committed, but too few copies could be made";
-    Source: "E_SOURCE", Failure, "a local file could not be read as it was when it was found";
-    Start: "E_START", Failure, "the node could not be started, or gave up";
+    NotRunning: "E_NOT_RUNNING", Role, "a required component of the node is not running";
+    NotUnixfs: "E_NOT_UNIXFS", Failure, "the block is not a UnixFS file or directory";
+    NoNode: "E_NO_NODE", Failure, later, "no node is running in the data directory";
+    NoQuorum: "E_NO_QUORUM", NoQuorum, later, "no quorum: too few masters are reachable";
+    Path: "E_PATH", NotFound, "no such local file or directory";
+    PortInUse: "E_PORT_IN_USE", Conflict, "the address is in use by another process";
+    Protocol: "E_PROTOCOL", Failure, "the node's response could not be parsed; versions may differ";
+    Read: "E_READ", Failure, "the upload ended prematurely";
+    Replication: "E_REPLICATION", Degraded, later, "committed, but too few replicas could be created";
+    Source: "E_SOURCE", Failure, "a local file changed or became unreadable after it was listed";
+    Start: "E_START", Failure, "the node failed to start, or stopped after a fatal error";
     Store: "E_STORE", Storage, "the node's storage failed";
-    Stream: "E_STREAM", Usage, "the operation is a stream, which a call can't carry";
+    Stream: "E_STREAM", Usage, "the operation is streamed and can't be run as a unary call";
     Task: "E_TASK", Failure, "the task failed, expired or was cancelled";
-    Timeout: "E_TIMEOUT", Timeout, later, "not finished in time; it may still happen";
-    Token: "E_TOKEN", Unauthorised, "the join token is wrong, used, expired or too weak";
-    TooFewHolders: "E_TOO_FEW_HOLDERS", Failure, later, "fewer members can hold it than copies are needed";
-    TooLarge: "E_TOO_LARGE", Usage, "more than the bound for such a thing";
-    Unauthorised: "E_UNAUTHORISED", Unauthorised, "no token, or a wrong one";
-    Unavailable: "E_UNAVAILABLE", Failure, later, "nobody who could answer is reachable now";
-    Unhealthy: "E_UNHEALTHY", Failure, "doctor found something that does not work";
-    UnknownOperation: "E_UNKNOWN_OPERATION", Usage, status 404, "there is no such operation";
+    Timeout: "E_TIMEOUT", Timeout, later, "timed out; the operation may still complete";
+    Token: "E_TOKEN", Unauthorised, "the join token is invalid, used up, expired or does not allow the role";
+    TooFewHolders: "E_TOO_FEW_HOLDERS", Failure, later, "fewer eligible members than required replicas";
+    TooLarge: "E_TOO_LARGE", Usage, "a size or count limit was exceeded";
+    Unauthorised: "E_UNAUTHORISED", Unauthorised, "missing or invalid token";
+    Unavailable: "E_UNAVAILABLE", Failure, later, "no node that could serve the request is reachable";
+    Unhealthy: "E_UNHEALTHY", Failure, "a doctor check failed";
+    UnknownOperation: "E_UNKNOWN_OPERATION", Usage, status 404, "unknown operation";
     Unreachable: "E_UNREACHABLE", NoQuorum, later, "no master could be reached";
-    Upload: "E_UPLOAD", Failure, later, "the node stopped taking an upload";
+    Upload: "E_UPLOAD", Failure, later, "the node stopped accepting an upload";
     Usage: "E_USAGE", Usage, "the request is not valid";
-    Verify: "E_VERIFY", Failure, "what came back differs from what was added";
-    Version: "E_VERSION", Conflict, "written by another version of this program";
-    WrongMethod: "E_WRONG_METHOD", Usage, status 405, "the path takes another HTTP method";
+    Verify: "E_VERIFY", Failure, "the content read back differs from what was added";
+    Version: "E_VERSION", Conflict, "written by another version of ipfs-kit";
+    WrongMethod: "E_WRONG_METHOD", Usage, status 405, "the HTTP method is not allowed for this path";
 }
 
 impl Code {

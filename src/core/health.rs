@@ -122,21 +122,21 @@ pub fn judge(facts: &Facts) -> NodeHealth {
         reasons.push(Reason { code, message, hint: hint.to_owned() });
     };
     if !facts.live {
-        let message = "the node is stopping, or has given up".to_owned();
-        because(ReasonCode::Stopping, message, "its log says why");
+        let message = "the node is stopping, or has failed".to_owned();
+        because(ReasonCode::Stopping, message, "see its log for the reason");
     }
     let stalled = facts.busy.as_ref().filter(|(_, held_ms)| *held_ms > STALL_MS_MAX);
     if let Some((part, held_ms)) = stalled {
-        let message = format!("{part} has held up every actor for {} s", held_ms / 1000);
-        because(ReasonCode::Stalled, message, "restart the node and report what its log says");
+        let message = format!("{part} has blocked all actors for {} s", held_ms / 1000);
+        because(ReasonCode::Stalled, message, "restart the node, and report the problem with its log");
     }
     for (part, state) in &facts.down {
         let message = format!("{part} is not running: {state}");
         because(ReasonCode::PartDown, message, "`actors` shows its last error");
     }
     if facts.disk_trouble {
-        let message = "the disk takes no blocks".to_owned();
-        because(ReasonCode::DiskTrouble, message, "`status` says why");
+        let message = "block writes to the disk are failing".to_owned();
+        because(ReasonCode::DiskTrouble, message, "`status` shows the reason");
     }
     if let Some(cluster) = &facts.cluster {
         judge_member(cluster, &mut because);
@@ -152,15 +152,15 @@ fn judge_member(cluster: &ClusterFacts, because: &mut impl FnMut(ReasonCode, Str
     let mut behind = cluster.behind;
     if let Some(raft) = &cluster.raft {
         if !raft.running {
-            let message = "this master's raft does not run".to_owned();
+            let message = "raft is not running on this master".to_owned();
             because(ReasonCode::RaftDown, message, "`actors` shows its last error");
         } else if raft.disk_full {
             let message = "this master's raft log can't be written: its disk is full".to_owned();
-            because(ReasonCode::RaftStalled, message, "free space on it; raft goes on by itself");
+            because(ReasonCode::RaftStalled, message, "free disk space; raft resumes automatically");
         } else if raft.hangs() {
             let seconds = raft.writing_ms / 1000;
-            let message = format!("a write of this master's raft log has taken {seconds} s");
-            because(ReasonCode::RaftStalled, message, "look at the disk of the node's folder");
+            let message = format!("a write to this master's raft log has taken {seconds} s");
+            because(ReasonCode::RaftStalled, message, "check the disk that holds the data directory");
         } else if !raft.has_leader {
             let message = "no leader is known".to_owned();
             because(ReasonCode::NoLeader, message, "more than half of the masters must be up");
@@ -170,13 +170,13 @@ fn judge_member(cluster: &ClusterFacts, because: &mut impl FnMut(ReasonCode, Str
     let in_session = cluster.session_ms_ago.is_some_and(|ms| ms <= cluster.lease_ms);
     if !in_session {
         let message = match cluster.session_ms_ago {
-            Some(ms) => format!("no leader has answered for {} s", ms / 1000),
-            None => "no leader has answered since the start".to_owned(),
+            Some(ms) => format!("no leader has responded for {} s", ms / 1000),
+            None => "no leader has responded since startup".to_owned(),
         };
         because(ReasonCode::NoSession, message, Step::CheckWays.words());
     }
     if behind > READY_LAG_MAX {
         let message = format!("{behind} committed entries have not arrived yet");
-        because(ReasonCode::CatchingUp, message, "it catches up by itself");
+        because(ReasonCode::CatchingUp, message, "the node catches up automatically");
     }
 }

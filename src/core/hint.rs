@@ -32,10 +32,10 @@ impl Step {
     pub const fn words(self) -> &'static str {
         match self {
             Self::Join => "join a cluster",
-            Self::CheckWays => "check the way between the members",
-            Self::ListOperations => "look at the list of operations with their examples",
-            Self::LeaveOut => "leave it out",
-            Self::PinNoRoots => "take it in without pinning its roots",
+            Self::CheckWays => "check connectivity between the members",
+            Self::ListOperations => "see the list of operations and their examples",
+            Self::LeaveOut => "exclude it",
+            Self::PinNoRoots => "import it without pinning its roots",
         }
     }
 }

@@ -185,7 +185,7 @@ pub enum Shape {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Refusal {
     /// No such operation.
-    #[error("there is no operation {name:?}")]
+    #[error("unknown operation {name:?}")]
     Unknown {
         /// What was asked.
         name: String,

@@ -87,12 +87,12 @@ impl fmt::Display for Rejection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Leecher => "is a leecher",
-            Self::HoldsNothing => "holds nothing by its own policy",
+            Self::HoldsNothing => "is configured to hold no replicas",
             Self::Lost => "is lost",
             Self::Draining => "is leaving",
             Self::Cordoned => "is cordoned",
-            Self::GaveUp => "gave up on it",
-            Self::Elsewhere => "is not where it is wanted",
+            Self::GaveUp => "failed to replicate it",
+            Self::Elsewhere => "does not match the placement constraint",
         })
     }
 }

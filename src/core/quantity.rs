@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// A quantity that is not one. Nothing was changed; the same text fails again.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is no {what}: {reason}")]
+#[error("{text:?} is not a valid {what}: {reason}")]
 pub struct QuantityError {
     /// What was given.
     pub text: String,

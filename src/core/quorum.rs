@@ -37,11 +37,11 @@ pub struct NoQuorum {
 impl NoQuorum {
     fn explain(&self) -> String {
         let (there, needed) = (self.voters - self.missing.len(), majority(self.voters));
-        let silence = format!("no leader has been heard for {} s", self.unled_ms / 1000);
+        let silence = format!("no contact with a leader for {} s", self.unled_ms / 1000);
         if there >= needed {
-            return format!("{silence}, although {there} of {} masters are reached", self.voters);
+            return format!("{silence}, although {there} of {} masters are reachable", self.voters);
         }
-        format!("{there} of {} masters reached, {needed} are needed; {silence}", self.voters)
+        format!("{there} of {} masters reachable, {needed} are needed; {silence}", self.voters)
     }
 }
 

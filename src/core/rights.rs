@@ -21,13 +21,13 @@ pub use users::{Missing, Right, owner};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Who asks, or for whom it asks, is not in the registry.
-    #[error("node {node} is no member")]
+    #[error("node {node} is not a member")]
     NoMember {
         /// The member.
         node: NodeId,
     },
     /// A command carries the request id of another member.
-    #[error("not your request ids: {from} used one of {owner}")]
+    #[error("foreign request id: {from} used one that belongs to {owner}")]
     ForeignRequestId {
         /// Who asks.
         from: NodeId,
@@ -44,7 +44,7 @@ pub enum Refusal {
         role: Role,
     },
     /// A heartbeat or goodbye of another member.
-    #[error("{from} speaks for {node}")]
+    #[error("{from} tried to act on behalf of {node}")]
     ForeignName {
         /// Who asks.
         from: NodeId,
@@ -52,7 +52,7 @@ pub enum Refusal {
         node: NodeId,
     },
     /// The feed of what another member holds.
-    #[error("not your pins: {from} asks for those of {holder}")]
+    #[error("foreign pins: {from} requested those of {holder}")]
     ForeignPins {
         /// Who asks.
         from: NodeId,
@@ -68,7 +68,7 @@ pub enum Refusal {
         role: Role,
     },
     /// An order to a runner.
-    #[error("runners answer to masters only, {from} is a {role}")]
+    #[error("task runners accept requests from masters only, {from} is a {role}")]
     RunnersForMasters {
         /// Who asks.
         from: NodeId,
@@ -79,7 +79,7 @@ pub enum Refusal {
     #[error(transparent)]
     Operation(#[from] ops::Refusal),
     /// An operation that every node runs for its own users only.
-    #[error("{name} is not run for others")]
+    #[error("{name} can't be run on behalf of another node")]
     OwnUsersOnly {
         /// The operation.
         name: &'static str,

@@ -60,7 +60,7 @@ impl JoinToken {
     pub fn from_text(text: &str) -> Result<Self, ParseError> {
         let text = text.trim();
         let fail = |expected| ParseError::new("join token", &redact(text), expected);
-        let body = text.strip_prefix(PREFIX).ok_or_else(|| fail("a line that starts ipfskit1"))?;
+        let body = text.strip_prefix(PREFIX).ok_or_else(|| fail("a line that starts with ipfskit1"))?;
         if body.len() > 2 * limits::TOKEN_BYTES_MAX {
             return Err(fail("a line of at most 8192 characters"));
         }
@@ -69,12 +69,12 @@ impl JoinToken {
             .map_err(|_| fail("letters a-z and digits 2-7 only; was the whole line copied?"))?;
         let (bytes, check) = bytes
             .split_last_chunk::<CHECK_LEN_BYTES>()
-            .ok_or_else(|| fail("the whole line; it is cut short"))?;
+            .ok_or_else(|| fail("the whole line; it is truncated"))?;
         if blake3::hash(bytes).as_bytes()[..CHECK_LEN_BYTES] != *check {
-            return Err(fail("the whole line unchanged; its check digits do not match"));
+            return Err(fail("the whole line unchanged; its checksum does not match"));
         }
         Self::from_bytes(bytes)
-            .map_err(|_| fail("a token of a cluster whose level this program knows; upgrade it"))
+            .map_err(|_| fail("a token for a cluster version that this binary supports; upgrade ipfs-kit"))
     }
 
     /// Reads what the line of text carries.
@@ -90,7 +90,7 @@ impl JoinToken {
         if token.level.has(Feature::LevelInTokens) && token.level <= Level::KNOWN {
             return Ok(token);
         }
-        let reason = format!("level {} is not one of this version", token.level);
+        let reason = format!("cluster version {} is not supported by this binary", token.level);
         Err(codec::Error::Malformed { kind: Kind::Token, reason })
     }
 }

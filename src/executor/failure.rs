@@ -37,13 +37,13 @@ impl Limit {
         let (amount, unit, name) = match self {
             Self::Memory => (limits.memory_bytes, "bytes of memory", "memory_bytes"),
             Self::Wall => (limits.wall_ms, "ms", "wall_ms"),
-            Self::Cpu => (limits.cpu_ms.unwrap_or_default(), "ms of processor time", "cpu_ms"),
+            Self::Cpu => (limits.cpu_ms.unwrap_or_default(), "ms of CPU time", "cpu_ms"),
             Self::Disk => (limits.disk_bytes, "bytes of disk", "disk_bytes"),
             Self::Log => (limits.log_bytes, "bytes of log", "log_bytes"),
             Self::Processes => (limits.processes.into(), "processes", "processes"),
             Self::Fuel => (limits.fuel.unwrap_or_default(), "units of fuel", "fuel"),
         };
-        resource(format!("the job took more than {amount} {unit}; raise the limit {name}"))
+        resource(format!("the job used more than {amount} {unit}; raise the limit {name}"))
     }
 }
 
@@ -51,7 +51,7 @@ impl Limit {
 pub fn check_exit_code(code: i32) -> Result<(), JobFailure> {
     match code {
         0 => Ok(()),
-        TRY_AGAIN => Err(transient("the program asked to be tried again (code 75); see its log")),
+        TRY_AGAIN => Err(transient("the program requested a retry (code 75); see its log")),
         _ => Err(user(format!("the program exited with code {code}; see its log"))),
     }
 }
@@ -68,7 +68,7 @@ pub(crate) fn of_signal(signal: i32, limits: &JobLimits) -> JobFailure {
         libc::SIGXCPU => Limit::Cpu.exceeded(limits),
         libc::SIGXFSZ => Limit::Disk.exceeded(limits),
         libc::SIGKILL | libc::SIGTERM => transient(format!(
-            "the job was ended by signal {signal}; the worker may be stopping or short of memory"
+            "the job was killed by signal {signal}; the worker may be stopping or low on memory"
         )),
         _ => user(format!("the program crashed with signal {signal}; see its log")),
     }

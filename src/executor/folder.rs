@@ -17,7 +17,7 @@ const ENTRIES_MAX: usize = 100_000;
 pub(crate) fn prepare(job: &Job) -> Result<(), JobFailure> {
     job.folder.join(INPUTS).metadata().or_worker("find the job's inputs")?;
     for name in [OUTPUT, SCRATCH] {
-        fs::create_dir(job.folder.join(name)).or_worker(format_args!("make {name}/"))?;
+        fs::create_dir(job.folder.join(name)).or_worker(format_args!("create {name}/"))?;
     }
     Ok(())
 }
@@ -31,7 +31,7 @@ pub(crate) fn check_size(job: &Job, deleted_bytes: u64) -> Result<(), JobFailure
     let mut bytes = deleted_bytes;
     for (count, entry) in written(job).enumerate() {
         if entry.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied) {
-            return Err(user("the job made a folder that can't be measured; keep them readable"));
+            return Err(user("the job created a directory that can't be measured; keep directories readable"));
         }
         let (_, metadata) = entry.or_task("measure the job's files")?;
         if !metadata.is_dir() {
@@ -42,7 +42,8 @@ pub(crate) fn check_size(job: &Job, deleted_bytes: u64) -> Result<(), JobFailure
         }
         if count >= ENTRIES_MAX {
             return Err(resource(format!(
-                "the job made more than {ENTRIES_MAX} files and folders; split it, or write an archive"
+                "the job created more than {ENTRIES_MAX} files and directories; \
+                 split it, or write an archive"
             )));
         }
     }
@@ -72,7 +73,7 @@ pub(crate) fn check_output(job: &Job) -> Result<(), JobFailure> {
         let (path, metadata) = entry.or_task("read the job's output")?;
         if !(metadata.is_file() || metadata.is_dir() || metadata.is_symlink()) {
             let path = path.strip_prefix(&job.folder).unwrap_or(&path).display();
-            return Err(user(format!("{path} is not a file, folder or link; keep it in scratch/")));
+            return Err(user(format!("{path} is not a file, directory or link; keep it in scratch/")));
         }
     }
     Ok(())

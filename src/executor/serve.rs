@@ -50,7 +50,7 @@ pub fn serve_engine<T>(
 
 fn exit_code(result: io::Result<()>) -> ExitCode {
     let Err(error) = result else { return ExitCode::SUCCESS };
-    eprintln!("can't serve a job: {error}; only a node starts this program");
+    eprintln!("can't serve a job: {error}; this binary is only meant to be started by a node");
     ExitCode::FAILURE
 }
 
@@ -83,7 +83,7 @@ fn answer<T>(
 
 /// Says whether Landlock applies.
 fn enter(job: &Job) -> Result<bool, JobFailure> {
-    std::env::set_current_dir(&job.folder).or_worker("enter the job's folder")?;
+    std::env::set_current_dir(&job.folder).or_worker("enter the job's directory")?;
     resources::limit_forks(&job.limits).or_worker("limit the job's processes")?;
     let landlock = files::restrict(job)?;
     thread::Builder::new().spawn(die_with_lease).or_worker("start a thread")?;

@@ -51,7 +51,7 @@ impl<'a> Watch<'a> {
 
     pub(crate) fn finish(mut self, until_ms: &dyn Fn() -> u64) -> Outcome {
         let followed = self.follow(until_ms);
-        let status = self.child.end().or_worker("end the job's processes")?;
+        let status = self.child.end().or_worker("kill the job's processes")?;
         let drained = self.drain_log();
         let reclaimed = folder::reclaim(self.job).or_task("read the job's files");
         if self.cancelled_at.is_some() {

@@ -10,7 +10,7 @@ pub enum Error {
         reason: String,
     },
     /// What is stored is not what it should be; rebuilding repairs that.
-    #[error("the index is damaged: {reason}")]
+    #[error("the index is corrupt: {reason}")]
     Damaged {
         /// How.
         reason: String,

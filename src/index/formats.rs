@@ -36,7 +36,7 @@ pub(crate) fn pack(batch: &RecordBatch) -> Result<(Bytes, usize), Error> {
 /// It is no Arrow stream.
 pub fn unpack(page: &[u8]) -> Result<RecordBatch, Error> {
     let batch = StreamReader::try_new(page, None)?.next();
-    Ok(batch.unwrap_or_else(|| Err(ArrowError::IpcError("the page is cut off".into())))?)
+    Ok(batch.unwrap_or_else(|| Err(ArrowError::IpcError("the page is truncated".into())))?)
 }
 
 /// Rows as JSON objects. Times are milliseconds since 1970.

@@ -48,7 +48,7 @@ impl Manifest {
         if manifest.format != FORMAT
             || sizes.fold(0, usize::saturating_add) > limits::STATE_BYTES_MAX
         {
-            return Err(damaged("the manifest is of another format, or too large"));
+            return Err(damaged("the manifest has an unsupported format, or is too large"));
         }
         Ok(manifest)
     }

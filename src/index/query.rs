@@ -50,7 +50,7 @@ impl Query {
         let by = |name: &str| {
             let column = column_place(name.trim_start_matches('-'), fields)?;
             match fields[column].data_type().is_nested() {
-                true => Err(wrong(format!("{name} has several values, and can't be sorted by"))),
+                true => Err(wrong(format!("can't sort by {name}, which has multiple values"))),
                 false => Ok(By { column, is_descending: name.starts_with('-') }),
             }
         };
@@ -126,7 +126,7 @@ impl Query {
 }
 
 fn no_cursor() -> Error {
-    wrong("the cursor is not from a page of this table in this order")
+    wrong("the cursor does not belong to this table and sort order")
 }
 
 fn each_once<T: PartialEq>(

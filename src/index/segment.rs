@@ -51,7 +51,7 @@ impl Segment {
     pub fn open(name: String, bytes: Bytes, resident: &Resident) -> Result<Self, Error> {
         let footer = ArrowReaderMetadata::load(&bytes, Default::default())?;
         if footer.schema().fields() != SCHEMA.fields() {
-            return Err(damaged(format!("{name} has other columns")));
+            return Err(damaged(format!("{name} has unexpected columns")));
         }
         let open = |number| {
             let stored = Stored::open(bytes.clone(), footer.clone(), number, resident.clone())?;

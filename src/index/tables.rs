@@ -97,7 +97,7 @@ impl StateQuery {
             Source { state: &ClusterState::default(), away: &BTreeSet::new(), specs_of: None };
         let query = Query::of(asked, slicer(&nothing, None).batch.schema_ref().fields())?;
         if asked.local || !query.order.is_empty() {
-            return Err(wrong("only the table content can be sorted, or asked for its local part"));
+            return Err(wrong("only the content table supports sorting and local queries"));
         }
         Ok(Some(Self { slicer, after: query.position()?, query }))
     }

@@ -43,13 +43,13 @@ pub(crate) enum Refused {
     NotOurDial,
     #[error("the peer is not in the registry")]
     NotRegistered,
-    #[error("too many strangers are connected")]
+    #[error("too many unauthenticated peers are connected")]
     TooManyGuests,
-    #[error("too many strangers are connected from this address")]
+    #[error("too many unauthenticated peers are connected from this address")]
     TooManyGuestsOfAddress,
     #[error("too many connections from this address are being set up")]
     TooManyPendingOfAddress,
-    #[error("too many connections from where no member is known to be are being set up")]
+    #[error("too many connections from non-member addresses are being set up")]
     TooManyPending,
 }
 

@@ -93,7 +93,7 @@ pub struct Reply {
 
 /// The asking node is gone or its deadline has passed; the answer went nowhere.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("nobody waits for the answer any more")]
+#[error("the caller stopped waiting for the response")]
 pub struct NobodyWaits;
 
 impl Reply {

@@ -108,7 +108,7 @@ pub enum HelloError {
     },
     /// The ends have different histories of one cluster; a retry helps once the older one
     /// has taken up the newer.
-    #[error("the cluster's history epoch is {ours} here and {theirs} at the peer")]
+    #[error("the cluster epoch is {ours} here and {theirs} at the peer")]
     WrongEpoch {
         /// This node's epoch.
         ours: u64,
@@ -124,21 +124,21 @@ pub enum HelloError {
         theirs: u16,
     },
     /// The refused end is not in the other's registry; a retry helps once it is.
-    #[error("the dialling node is not in the registry of the other")]
+    #[error("the dialling node is not in the peer's registry")]
     NotRegistered,
     /// The refused end was removed from the cluster for good; a retry can't help.
     #[error("the dialling node was removed from the cluster")]
     Removed,
     /// A newer start of the same identity is connected: it took over while this one did not
     /// answer; a retry helps when the other has gone.
-    #[error("a newer start of the same identity is connected (incarnation {newest})")]
+    #[error("a newer instance of the same identity is connected (incarnation {newest})")]
     StaleIncarnation {
         /// The greatest incarnation that is connected, where it is known.
         newest: u64,
     },
     /// An older start of the same identity is connected and still answers: two nodes run with one
     /// key; a retry helps when the other has gone.
-    #[error("another node with this identity is connected and answers (incarnation {other})")]
+    #[error("another node with this identity is connected and responding (incarnation {other})")]
     IdentityInUse {
         /// The incarnation that was there first.
         other: u64,
@@ -195,7 +195,7 @@ pub enum DialError {
         detail: String,
     },
     /// It took too long; a retry may help.
-    #[error("no connection in time")]
+    #[error("the connection attempt timed out")]
     TimedOut,
     /// The network is stopped; a retry can't help.
     #[error(transparent)]
@@ -222,10 +222,10 @@ pub enum ConnectError {
         source: HelloError,
     },
     /// The connection came up and was lost before it was usable; a retry may help.
-    #[error("the connection was lost at once")]
+    #[error("the connection was lost immediately")]
     Lost,
     /// It took too long; a retry may help.
-    #[error("no connection in time")]
+    #[error("the connection attempt timed out")]
     TimedOut,
     /// The network is stopped; a retry can't help.
     #[error(transparent)]
@@ -313,7 +313,7 @@ pub enum JoinError {
         retry_after_ms: u64,
     },
     /// The master has no place for it, or takes none; not handled, a retry helps later.
-    #[error("the node at {addr} takes no join requests now")]
+    #[error("the node at {addr} is not accepting join requests now")]
     Busy {
         /// The dialled address.
         addr: NetAddr,
@@ -325,7 +325,7 @@ pub enum JoinError {
         addr: NetAddr,
     },
     /// No answer in time; it may have been executed, a retry may help.
-    #[error("no answer to the join request in time")]
+    #[error("the join request timed out")]
     TimedOut,
     /// The connection broke; it may have been executed, a retry may help.
     #[error("the connection broke during the join: {detail}")]
@@ -342,7 +342,7 @@ pub enum JoinError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PublishError {
     /// Gossip is switched off; a retry can't help.
-    #[error("gossip is switched off")]
+    #[error("gossip is disabled")]
     Disabled,
     /// The message is over the limit; a retry can't help.
     #[error("a gossip message of {len_bytes} bytes is over the limit of {limit_bytes}")]
@@ -353,7 +353,7 @@ pub enum PublishError {
         limit_bytes: usize,
     },
     /// Nobody listens to the topic yet; a retry helps once a peer is connected.
-    #[error("no connected peer listens to the topic")]
+    #[error("no connected peer subscribes to the topic")]
     NoPeers,
     /// The same message was published a short while ago; it is on its way already.
     #[error("the same message was published a short while ago")]

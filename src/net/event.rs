@@ -43,7 +43,7 @@ pub enum DownReason {
     #[error("idle")]
     Idle,
     /// A newer start of the same member took its place.
-    #[error("replaced by a newer start")]
+    #[error("replaced by a newer instance")]
     Superseded,
     /// The member sent what no correct member sends.
     #[error("protocol violation: {detail}")]

@@ -129,10 +129,10 @@ impl Identity {
 pub(crate) fn peer_of(connection: &CommonState) -> io::Result<PeerKey> {
     // A client that names no protocol would pass the handshake.
     if connection.alpn_protocol().is_none() {
-        return Err(io::Error::other("no protocol was agreed on"));
+        return Err(io::Error::other("no protocol was negotiated"));
     }
     let shown = connection.peer_certificates().and_then(|shown| shown.first());
-    shown.and_then(key_in).ok_or_else(|| io::Error::other("the peer showed no key"))
+    shown.and_then(key_in).ok_or_else(|| io::Error::other("the peer presented no key"))
 }
 
 fn key_in(shown: &CertificateDer<'_>) -> Option<PeerKey> {
@@ -170,7 +170,7 @@ impl Verifier {
 }
 
 fn only_tls13() -> Result<HandshakeSignatureValid, Error> {
-    Err(Error::General("only TLS 1.3 is spoken here".to_owned()))
+    Err(Error::General("only TLS 1.3 is supported".to_owned()))
 }
 
 impl ServerCertVerifier for Verifier {

@@ -129,7 +129,7 @@ pub enum PutError {
     /// The file system has little more left than `storage.reserve`. The block was not written; free
     /// space there, or lower the reserve.
     #[error(
-        "the disk has {free} bytes left: storage.reserve has {reserve} of them kept free, and {wanted} are needed"
+        "the disk has {free} bytes left: storage.reserve keeps {reserve} of them free, and {wanted} are needed"
     )]
     Reserved {
         /// Bytes that are free.
@@ -172,7 +172,7 @@ pub enum PutError {
 #[derive(Debug, thiserror::Error)]
 pub enum GetError {
     /// The block's record has decayed. It counts as absent from now on; fetch and put it again.
-    #[error("block {key} is damaged in segment {} at offset {}", place.segment, place.offset)]
+    #[error("block {key} is corrupt in segment {} at offset {}", place.segment, place.offset)]
     Corrupt {
         /// The block.
         key: Key,

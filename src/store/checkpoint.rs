@@ -33,7 +33,7 @@ const KEPT: usize = 2;
 pub enum CheckpointError {
     /// A chunk's bytes differ from its hash. On receiving: nothing was kept, ask another peer. On
     /// reading: the file has decayed; use an older checkpoint or a peer's.
-    #[error("chunk {chunk} of the checkpoint at entry {applied_index} differs from its hash")]
+    #[error("chunk {chunk} of the checkpoint at entry {applied_index} does not match its hash")]
     BadChunk {
         /// The state's applied index.
         applied_index: u64,

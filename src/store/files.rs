@@ -27,7 +27,7 @@ pub enum FileError {
         max_bytes: u64,
     },
     /// The file's frame or checksum is wrong. Nothing was changed; retrying does not help.
-    #[error("{path} is damaged: {what}")]
+    #[error("{path} is corrupt: {what}")]
     Corrupt {
         /// The file.
         path: String,
@@ -134,7 +134,7 @@ pub fn read_record(
     }
     let header = &bytes[..RECORD_HEADER_BYTES - 4];
     if crc32c::crc32c_append(crc32c::crc32c(header), payload) != crc {
-        return Err(corrupt("its checksum differs"));
+        return Err(corrupt("checksum mismatch"));
     }
     Ok(Some(RecordFile { version, payload: payload.to_vec() }))
 }

@@ -25,7 +25,8 @@ const MAX_VERSION_BYTES: u64 = 64;
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
     /// A newer program wrote it. It was not touched; use that program.
-    #[error("the folder has format version {found}, newer than {supported}; it was left untouched")]
+    #[error("the data directory has format version {found}, newer than {supported}; it was \
+         left untouched")]
     Newer {
         /// The folder's format.
         found: u32,
@@ -33,7 +34,8 @@ pub enum FolderError {
         supported: u32,
     },
     /// A program of before the first release wrote it. It was not touched; use that program.
-    #[error("the folder has format version {found}, older than {oldest}; it was left untouched")]
+    #[error("the data directory has format version {found}, older than {oldest}; it was left \
+         untouched")]
     Older {
         /// The folder's format.
         found: u32,
@@ -41,22 +43,22 @@ pub enum FolderError {
         oldest: u32,
     },
     /// It holds other files and no version. It was not touched; choose another folder.
-    #[error("the folder is not empty and not a node's folder (it holds {found})")]
+    #[error("the directory is not empty and not a node's data directory (it contains {found})")]
     Foreign {
         /// One of the names in it.
         found: String,
     },
     /// The version file is unreadable. It was not touched; restore the file.
-    #[error("the folder's version file is damaged")]
+    #[error("the data directory's version file is corrupt")]
     BadVersion,
     /// There is no node in this folder. It was not touched; initialise it first.
-    #[error("the folder holds no node")]
+    #[error("the data directory is not initialised")]
     Missing,
     /// There is a node in this folder already. It was not touched.
-    #[error("the folder holds a node already")]
+    #[error("the data directory is already initialised")]
     Exists,
     /// Another process uses it. It was not touched; retry when that process has ended.
-    #[error("the folder is in use: {holder}")]
+    #[error("the data directory is in use: {holder}")]
     Locked {
         /// Who holds the lock, with the process id where it is known.
         holder: String,

@@ -223,7 +223,7 @@ impl Wal {
         }
         let (record, _) = frame::parse_record(&bytes)
             .filter(|(record, _)| record.len() == at.len_bytes as usize)
-            .ok_or_else(|| corrupt("a record's checksum differs"))?;
+            .ok_or_else(|| corrupt("record checksum mismatch"))?;
         let payload_at = bytes.len() - record.len();
         Ok(bytes.split_off(payload_at))
     }

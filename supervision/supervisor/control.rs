@@ -19,7 +19,7 @@ pub enum DynamicError {
         name: String,
     },
     /// It has a child of that name that isn't stopped. Nothing has happened; retrying can't help.
-    #[error("a child named `{name}` is there already")]
+    #[error("a child named `{name}` already exists")]
     Duplicate {
         /// The name.
         name: String,
@@ -35,7 +35,7 @@ pub enum DynamicError {
         source: SpecError,
     },
     /// A later command for the same child took over. What the child does is what that one says.
-    #[error("a later command took over")]
+    #[error("superseded by a later command")]
     Superseded,
     /// The supervisor stopped before the command was carried out.
     #[error("the supervisor stopped first")]

@@ -31,9 +31,9 @@ const READ_AHEAD_BYTES: usize = 64 * 1024;
 /// Why a CAR was left before the DAG was whole.
 #[derive(Debug, thiserror::Error)]
 enum CarFault {
-    #[error("its CAR can't be used")]
+    #[error("its CAR is invalid")]
     Car(#[from] CarError),
-    #[error("its CAR is full of blocks that nobody asked for")]
+    #[error("its CAR contains too many unrequested blocks")]
     Useless,
     #[error(transparent)]
     Here(#[from] TransferError),

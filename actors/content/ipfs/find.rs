@@ -38,7 +38,7 @@ pub struct FindSome(pub FindBlocks);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FindError {
     /// Neither this node nor any member that could be asked has it.
-    #[error("{cid} is not here, and {}", nobody_of(*.members, *.gateways))]
+    #[error("{cid} is not stored locally, and {}", nobody_of(*.members, *.gateways))]
     NotFound {
         /// The block.
         cid: Cid,
@@ -71,7 +71,7 @@ impl FindError {
 fn nobody_of(members: Asked, gateways: Asked) -> String {
     let mut text = match members {
         Asked { without: 0, silent: 0 } => "there is no other member to ask".to_owned(),
-        Asked { without: 0, .. } => "nobody could be asked".to_owned(),
+        Asked { without: 0, .. } => "no member could be reached".to_owned(),
         Asked { without: 1, .. } => {
             "the one other member that was asked does not have it".to_owned()
         }
@@ -82,7 +82,7 @@ fn nobody_of(members: Asked, gateways: Asked) -> String {
     }
     if gateways.total() > 0 {
         let Asked { without, silent } = gateways;
-        text += &format!("; gateways: {without} without it, {silent} without a good answer");
+        text += &format!("; gateways: {without} without it, {silent} without a valid response");
     }
     text
 }

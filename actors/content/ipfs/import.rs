@@ -189,7 +189,7 @@ impl<'a> Intake<'a, '_> {
         if self.single.is_some() {
             return Err(ImportError::Invalid {
                 path: String::new(),
-                reason: "something follows a single file".into(),
+                reason: "unexpected entry after a single file".into(),
             });
         }
         if self.tree.is_none() {
@@ -206,7 +206,7 @@ impl<'a> Intake<'a, '_> {
         let Some(tree) = self.tree else {
             return Err(ImportError::Invalid {
                 path: String::new(),
-                reason: "nothing came".into(),
+                reason: "the upload is empty".into(),
             });
         };
         let tree = tree.finish().map_err(import_error)?;

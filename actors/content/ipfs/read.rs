@@ -32,7 +32,7 @@ pub enum Error {
     #[error(transparent)]
     Content(#[from] ReadError),
     /// Folders are nested deeper than any tree that can be added.
-    #[error("{path} lies deeper than {} folders", limits::TREE_DEPTH_MAX)]
+    #[error("{path} is nested deeper than {} directories", limits::TREE_DEPTH_MAX)]
     TooDeep {
         /// Where the bound was met, shortened.
         path: String,

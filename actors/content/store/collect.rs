@@ -25,13 +25,13 @@ const PAGE_KEYS: usize = 4_096;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CollectError {
     /// An import or another collection is under way, or somebody is about to hold the block. Retry later.
-    #[error("an import, a pin or a collection is under way")]
+    #[error("an import, a pin or garbage collection is in progress")]
     Busy,
     /// The block is not here.
-    #[error("{0} is not here")]
+    #[error("{0} is not stored locally")]
     NotHere(ipfs_kit_core::id::Cid),
     /// Something keeps the block.
-    #[error("{cid} is kept by {root}, which is pinned or held here")]
+    #[error("{cid} is referenced by {root}, which is pinned or held on this node")]
     Kept {
         /// The block.
         cid: ipfs_kit_core::id::Cid,
@@ -39,7 +39,7 @@ pub enum CollectError {
         root: ipfs_kit_core::id::Cid,
     },
     /// The store failed.
-    #[error("the collection was given up: {0}")]
+    #[error("garbage collection was aborted: {0}")]
     Failed(String),
 }
 

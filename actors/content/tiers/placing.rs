@@ -21,7 +21,7 @@ use crate::content::fetched::LEAVES;
 #[derive(Debug, thiserror::Error)]
 pub enum PlaceError {
     /// The blocks are more than the tier holds.
-    #[error("it takes more than the {max_bytes} bytes of {}", .tier.setting())]
+    #[error("it exceeds the {max_bytes} bytes of {}", .tier.setting())]
     TooLarge {
         /// The tier.
         tier: LocalTier,
@@ -29,13 +29,13 @@ pub enum PlaceError {
         max_bytes: u64,
     },
     /// The file system has no room to spare.
-    #[error("what is free on the disk is kept for pinned content")]
+    #[error("the remaining disk space is reserved for pinned content")]
     NoRoom,
     /// Blocks were evicted or found damaged before the last one had come.
-    #[error("{0} did not stay in the cache until all of it was there")]
+    #[error("{0} was evicted before all of it was cached")]
     Displaced(Cid),
     /// The target did not give back what it was given.
-    #[error("{0} could not be read back from where it was put")]
+    #[error("{0} could not be read back from the cache")]
     Unverified(Cid),
     /// The disk failed.
     #[error(transparent)]

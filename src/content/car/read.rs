@@ -51,7 +51,7 @@ impl<R: Read> CarReader<R> {
                 match car.header(car.end)? {
                     (1, roots) => roots,
                     (version, _) => {
-                        return Err(not_a_car(format!("a version {version} is in a CARv2")));
+                        return Err(not_a_car(format!("a CARv2 wraps a CAR of version {version}")));
                     }
                 }
             }
@@ -143,13 +143,13 @@ impl<R: Read> CarReader<R> {
         let (data_offset, data_size) = (number(16), number(24));
         let damaged = |reason| CarError::V2Header { reason };
         if data_size == 0 {
-            return Err(damaged("it says that no blocks follow"));
+            return Err(damaged("it declares an empty data section"));
         }
         let gap = data_offset
             .checked_sub(self.offset)
-            .ok_or(damaged("its blocks would begin before it ends"))?;
+            .ok_or(damaged("its data offset is inside the header"))?;
         let end = data_offset.checked_add(data_size);
-        self.end = Some(end.ok_or(damaged("its blocks would end beyond all bounds"))?);
+        self.end = Some(end.ok_or(damaged("its data offset and size overflow"))?);
         self.skip(gap)
     }
 

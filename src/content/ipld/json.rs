@@ -97,7 +97,7 @@ impl<'de> Visitor<'de> for ReservedVisitor {
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Reserved, E> {
         let cid =
-            text.parse().map_err(|error| E::custom(format!("{text:?} is no cid: {error}")))?;
+            text.parse().map_err(|error| E::custom(format!("{text:?} is not a CID: {error}")))?;
         Ok(Reserved::Link(Box::new(cid)))
     }
 

@@ -173,7 +173,7 @@ impl<'de> Visitor<'de> for Value<'_> {
             }
             map.next_value_seed(Value { scan, form })?;
             if keys.contains(&key) {
-                return Err(de::Error::custom(format!("key {key:?} stands twice")));
+                return Err(de::Error::custom(format!("duplicate key {key:?}")));
             }
             keys.insert(key);
         }

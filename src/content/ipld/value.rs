@@ -138,7 +138,7 @@ impl<'de> Visitor<'de> for Build {
             }
             let value = map.next_value_seed(self)?;
             if values.contains_key(&key) {
-                return Err(de::Error::custom(format!("key {key:?} stands twice")));
+                return Err(de::Error::custom(format!("duplicate key {key:?}")));
             }
             values.insert(key, value);
         }

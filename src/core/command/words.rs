@@ -11,7 +11,7 @@ impl Op {
     /// What it does, in a few words. Secrets are in none of them.
     pub fn in_words(&self) -> String {
         match self {
-            Self::Found { cluster, first } => format!("found cluster {cluster} on {}", first.name),
+            Self::Found { cluster, first } => format!("initialise cluster {cluster} on {}", first.name),
             Self::CreateToken { token, role_cap, .. } => {
                 format!("create join token {token} for a {role_cap}")
             }
@@ -36,7 +36,7 @@ impl Op {
                 let released = if remove.is_empty() { "" } else { ", released" };
                 format!("move {cid}{}{released}{}", on(add), on(remove))
             }
-            Self::Report { node, items } => format!("{node} reports on {} copies", items.len()),
+            Self::Report { node, items } => format!("{node} reports on {} replicas", items.len()),
             Self::Claim { owner, claims } => match &claims[..] {
                 [PlacedClaim { placed, .. }] => {
                     format!("{owner} claims {}{}", placed.spec.cid, on(&placed.holders))
@@ -44,12 +44,12 @@ impl Op {
                 many => format!("{owner} claims {} roots", many.len()),
             },
             Self::Release { cid, owner, which } => {
-                let all = if *which == Which::All { ", everybody's claims" } else { "" };
+                let all = if *which == Which::All { ", all owners' claims" } else { "" };
                 format!("{owner} releases {cid}{all}")
             }
             Self::Adopt { node } => format!("the cluster takes over claims of {node}"),
             Self::Swap(swap) => {
-                format!("flush shard {} of the index up to {}", swap.shard.number(), swap.version)
+                format!("flush index shard {} up to {}", swap.shard.number(), swap.version)
             }
             Self::Task(op) => op.in_words(),
             // What needs no more than its name and its values.

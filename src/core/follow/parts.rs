@@ -55,7 +55,7 @@ impl Outgoing {
     /// The answer to [`Request::ViewPart`]. If the view is not kept any more, the follower has to begin again.
     pub fn part(&mut self, now_ms: u64, member: NodeId, index: u64, after: &Cid) -> Response {
         let Some(rest) = self.rests.get_mut(&member).filter(|rest| rest.index == index) else {
-            return Response::Unavailable { reason: "that view is not kept any more".to_owned() };
+            return Response::Unavailable { reason: "that view is no longer available".to_owned() };
         };
         rest.until_ms = now_ms + KEPT_MS;
         let mut left =

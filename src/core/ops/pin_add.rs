@@ -140,7 +140,8 @@ fn listed<'de, D: Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
     let copies = Vec::<IgnoredAny>::deserialize(deserializer);
     copies.map(drop).map_err(|_| {
         de::Error::custom(
-            "replicas lists the copies there are; ask with replicas_min, replicas_max",
+            "replicas lists existing replicas and is read-only; set replicas_min and \
+             replicas_max",
         )
     })
 }
@@ -150,7 +151,7 @@ impl TryFrom<Line> for PinAddRequest {
 
     fn try_from(line: Line) -> Result<Self, Self::Error> {
         if line.expires_in_ms.is_some() && line.expires_ms.is_some() {
-            return Err("expires_in_ms and expires_ms are two ends; give one of them");
+            return Err("expires_in_ms and expires_ms are mutually exclusive; give one of them");
         }
         Ok(Self {
             cid: line.cid,

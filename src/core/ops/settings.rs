@@ -99,7 +99,7 @@ impl ConfigSetRequest {
     pub fn edit(&self) -> Result<Edit, String> {
         let mut values = BTreeMap::new();
         for (name, text) in &self.values {
-            let info = config::find(name).ok_or_else(|| format!("there is no setting {name:?}"))?;
+            let info = config::find(name).ok_or_else(|| format!("unknown setting {name:?}"))?;
             let value = match text.as_str() {
                 DEFAULT => None,
                 text => Some(info.parse(text).map_err(|rule| format!("{name}: {rule}"))?),
@@ -200,7 +200,7 @@ impl RolePlan {
             Plan::Stuck { lost, obstacle } => {
                 let missing = match lost {
                     Some(lost) => format!("master {lost} is lost"),
-                    None => "there are fewer masters than wanted".to_owned(),
+                    None => "there are fewer masters than configured".to_owned(),
                 };
                 shown.advice.push(format!("{missing}: {}", words(*obstacle)));
             }
@@ -211,10 +211,10 @@ impl RolePlan {
 
 fn words(obstacle: Obstacle) -> String {
     match obstacle {
-        Obstacle::Moving(node) => format!("{node} becomes a master or stops being one first"),
+        Obstacle::Moving(node) => format!("waiting for the promotion or demotion of {node} to finish"),
         Obstacle::NoCandidate => {
-            "no worker can take the place; add one, or take the lost master out".to_owned()
+            "no worker is eligible for promotion; add one, or remove the lost master".to_owned()
         }
-        Obstacle::Off => "masters.replace_after is none, so people decide".to_owned(),
+        Obstacle::Off => "masters.replace_after is none, so masters are replaced manually".to_owned(),
     }
 }

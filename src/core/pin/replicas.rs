@@ -114,7 +114,7 @@ impl<'de> Deserialize<'de> for Replicas {
             type Value = Replicas;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("copies by holder")
+                f.write_str("replicas by holder")
             }
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Replicas, A::Error> {

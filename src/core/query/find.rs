@@ -25,7 +25,7 @@ pub enum FindError {
         similar: Vec<String>,
     },
     /// It may mean several members.
-    #[error("{word:?} may mean {}; say which by number or peer id, or by name with name:NAME", .members.join(", or "))]
+    #[error("{word:?} is ambiguous: {}; specify a number or peer id, or a name as name:NAME", .members.join(", or "))]
     Ambiguous {
         /// What was asked.
         word: String,
@@ -34,7 +34,7 @@ pub enum FindError {
     },
     /// It has the form of a number or peer id that nobody has, and is somebody's name.
     #[error(
-        "no member has the {form} {word:?}, but {member} is called that; if you mean it, say name:{word}"
+        "no member has the {form} {word:?}, but {member} has that name; to select it, use name:{word}"
     )]
     OnlyNamed {
         /// What was asked.
@@ -47,7 +47,7 @@ pub enum FindError {
 }
 
 fn alike(similar: &[String]) -> String {
-    if similar.is_empty() { String::new() } else { format!("; there is {}", similar.join(", ")) }
+    if similar.is_empty() { String::new() } else { format!("; similar: {}", similar.join(", ")) }
 }
 
 /// The member that a user means: by number (`n3`), by peer id, or by name. `name:n3` is whoever is called `n3`.

@@ -12,16 +12,16 @@ pub const CONCERNS_MAX: usize = 4096;
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Concern {
     /// No member that is there has a durable copy. It heals when a holder returns.
-    #[error("no live copy is left")]
+    #[error("no live replica is left")]
     NoLiveCopy,
     /// Too few members can hold it.
     #[error("too few members can hold it: {0}")]
     TooFewHolders(Explanation),
     /// Every member that was asked gave up; it is tried again, more and more slowly.
-    #[error("it failed on every member that was asked")]
+    #[error("replication failed on every member that was tried")]
     FailsEverywhere,
     /// A member can't leave, because nobody else can take this pin below its minimum.
-    #[error("a leaving member holds a copy that nobody else can take")]
+    #[error("a leaving member holds a replica that no other member can take")]
     DrainBlocked,
 }
 

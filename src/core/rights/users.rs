@@ -56,13 +56,13 @@ impl Right {
 
     fn words(self) -> &'static str {
         match self {
-            Self::EndAllClaims => "end the claims of others",
-            Self::LetOthersLeave => "let another member leave",
+            Self::EndAllClaims => "remove the claims of others",
+            Self::LetOthersLeave => "make another member leave",
             Self::CordonOthers => "cordon or drain another member",
             Self::ManageAllTasks => "manage the tasks of other members' users",
-            Self::Admit(Role::Leecher) => "make join tokens",
-            Self::Admit(Role::Worker) => "make join tokens for workers",
-            Self::Admit(Role::Master) => "make join tokens for masters",
+            Self::Admit(Role::Leecher) => "create join tokens",
+            Self::Admit(Role::Worker) => "create join tokens for workers",
+            Self::Admit(Role::Master) => "create join tokens for masters",
         }
     }
 }

@@ -56,13 +56,13 @@ pub enum Why {
 impl fmt::Display for Why {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Asked { by } => write!(f, "a user of {by} asked for it"),
+            Self::Asked { by } => write!(f, "requested by a user of {by}"),
             Self::Replaces { lost, lost_ms } => {
                 let lost_for = format_duration(Duration::from_secs(lost_ms / 1_000));
                 write!(f, "master {lost} had been lost for {lost_for}")
             }
             Self::Fills { masters, wanted } => {
-                write!(f, "{masters} of {wanted} masters were there")
+                write!(f, "{masters} of {wanted} masters were up")
             }
         }
     }

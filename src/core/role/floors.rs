@@ -93,22 +93,23 @@ impl fmt::Display for Shortfall {
         let gib = |bytes: u64| bytes as f64 / GIB as f64;
         match factor {
             Factor::DiskSync => {
-                write!(f, "slow disk: {:.1} ms a sync, at most {} ms", ms(measured), ms(floor))
+                write!(f, "slow disk: {:.1} ms per sync, maximum {} ms", ms(measured), ms(floor))
             }
             Factor::RoundTrip => {
                 let (measured, floor) = (ms(measured), ms(floor));
                 write!(
                     f,
-                    "far from the masters: {measured:.1} ms there and back, at most {floor} ms"
+                    "high latency to the masters: {measured:.1} ms round trip, \
+                     maximum {floor} ms"
                 )
             }
             Factor::Memory => {
-                write!(f, "little memory: {:.1} GiB, at least {} GiB", gib(measured), gib(floor))
+                write!(f, "low memory: {:.1} GiB, minimum {} GiB", gib(measured), gib(floor))
             }
             Factor::DiskSpace => {
                 write!(
                     f,
-                    "little disk space: {:.1} GiB free, at least {} GiB",
+                    "low disk space: {:.1} GiB free, minimum {} GiB",
                     gib(measured),
                     gib(floor)
                 )
@@ -116,11 +117,11 @@ impl fmt::Display for Shortfall {
             Factor::Restarts => {
                 write!(
                     f,
-                    "unsteady: {measured} restarts after a crash within a day, at most {floor}"
+                    "unstable: {measured} restarts after a crash within a day, maximum {floor}"
                 )
             }
             Factor::Uptime => {
-                write!(f, "just started: {} s ago, at least {} s", measured / 1_000, floor / 1_000)
+                write!(f, "just started: up for {} s, minimum {} s", measured / 1_000, floor / 1_000)
             }
         }
     }

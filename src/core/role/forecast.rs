@@ -15,14 +15,14 @@ mod tests;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Unsafe {
     /// No master would be left.
-    #[error("{node} is the last master that is there, and without one nothing can be decided")]
+    #[error("{node} is the last live master, and the cluster can't commit changes without one")]
     LastMaster {
         /// The member.
         node: NodeId,
     },
     /// Those that would be left are no majority.
     #[error(
-        "of the {masters} masters that would be left only {present} are there, which is no majority"
+        "only {present} of the {masters} remaining masters are up, which is not a majority"
     )]
     NoQuorum {
         /// Masters that would be left.
@@ -31,7 +31,7 @@ pub enum Unsafe {
         present: usize,
     },
     /// It can't take over the state.
-    #[error("{node} is {how}, and a master has to be there to take over the cluster's state")]
+    #[error("{node} is {how}, and a new master must be up to receive the cluster state")]
     NotThere {
         /// The member.
         node: NodeId,
@@ -40,7 +40,7 @@ pub enum Unsafe {
     },
     /// There are as many as there may be.
     #[error(
-        "there are {} masters already, and more would make every decision slower",
+        "there are already {} masters, and more would slow down every commit",
         limits::MASTERS_MAX
     )]
     TooMany,
@@ -130,13 +130,13 @@ impl RoleStep {
     /// What the member does then.
     pub fn words(self, to: Role) -> String {
         match self {
-            Self::HandOver => "hands the leadership over".into(),
+            Self::HandOver => "transfers leadership".into(),
             Self::GiveUpVote => "gives up its vote".into(),
-            Self::LeaveRaft => "leaves Raft and serves no more decisions".into(),
+            Self::LeaveRaft => "leaves Raft and stops serving as a master".into(),
             Self::Role => format!("is committed as a {to}"),
-            Self::Swap => format!("runs the parts of a {to}; what it holds stays readable"),
-            Self::Learner => "receives the cluster's state, without a vote".into(),
-            Self::Vote => "has caught up and votes".into(),
+            Self::Swap => format!("runs the components of a {to}; its content stays readable"),
+            Self::Learner => "receives the cluster state as a non-voter".into(),
+            Self::Vote => "catches up and becomes a voter".into(),
         }
     }
 }

@@ -89,14 +89,14 @@ pub fn advise(
     let present = members.values().filter(is_present).count();
     let wanted = wanted.map_or(MASTERS_ADVISED, |wanted| wanted as usize);
     let missing = match present < wanted {
-        true => format!("{present} of {wanted} masters are there"),
+        true => format!("{present} of {wanted} masters are up"),
         false => format!("{present} masters are enough"),
     };
     let limit = |role| floors.limit(newcomer, role);
     match (present < wanted, limit(Role::Master), limit(Role::Worker)) {
         (true, None, _) => (Role::Master, missing),
-        (true, Some(limit), None) => (Role::Worker, format!("{missing}, but no master ({limit})")),
-        (false, _, None) => (Role::Worker, format!("{missing}, and workers hold what is pinned")),
+        (true, Some(limit), None) => (Role::Worker, format!("{missing}, but it is not eligible as a master ({limit})")),
+        (false, _, None) => (Role::Worker, format!("{missing}, and workers store the pinned content")),
         (_, _, Some(limit)) => (Role::Leecher, limit.to_string()),
     }
 }

@@ -81,7 +81,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Count { min: 1, max: REPLICAS_MAX as u64 },
         may_be_none: false,
         default: Some(2),
-        help: "Default minimum number of copies of a pin; add waits for this many.",
+        help: "Default minimum number of replicas of a pin; add waits for this many.",
     },
     KeyInfo {
         key: Key::ReplicasMax,
@@ -89,7 +89,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Count { min: 1, max: REPLICAS_MAX as u64 },
         may_be_none: false,
         default: Some(3),
-        help: "Default target number of copies of a pin; extra copies are removed.",
+        help: "Default target number of replicas of a pin; extra replicas are removed.",
     },
     KeyInfo {
         key: Key::RepairGrace,
@@ -97,7 +97,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Duration { min_ms: 0, max_ms: 30 * DAY_MS },
         may_be_none: false,
         default: Some(60 * SECOND_MS),
-        help: "How long a member may be away before its copies are replaced on other members.",
+        help: "How long a member may be down before its replicas are recreated on other members.",
     },
     KeyInfo {
         key: Key::MastersWanted,
@@ -105,7 +105,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Odd { max: MASTERS_MAX as u64 },
         may_be_none: true,
         default: None,
-        help: "Number of masters to keep; workers fill free places. none: as many as people make.",
+        help: "Number of masters to maintain by promoting workers. none: managed manually.",
     },
     KeyInfo {
         key: Key::ReplaceAfter,
@@ -113,7 +113,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Duration { min_ms: SECOND_MS, max_ms: 30 * DAY_MS },
         may_be_none: true,
         default: Some(10 * 60 * SECOND_MS),
-        help: "How long a master may be lost before a worker takes its place. none: people decide.",
+        help: "How long a master may be lost before a worker replaces it. none: replace manually.",
     },
     KeyInfo {
         key: Key::Cooldown,
@@ -121,7 +121,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Duration { min_ms: 0, max_ms: DAY_MS },
         may_be_none: false,
         default: Some(60 * SECOND_MS),
-        help: "Shortest time between two changes of role that the cluster makes by itself.",
+        help: "Minimum interval between automatic role changes.",
     },
     KeyInfo {
         key: Key::LeecherReplicas,
@@ -129,7 +129,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Count { min: 0, max: REPLICAS_MAX as u64 },
         may_be_none: true,
         default: None,
-        help: "Most copies of what the users of a leecher pin.",
+        help: "Maximum number of replicas of a pin made through a leecher.",
     },
     KeyInfo {
         key: Key::LeecherBytes,
@@ -137,7 +137,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Size,
         may_be_none: true,
         default: None,
-        help: "Most bytes that the users of one leecher have pinned.",
+        help: "Maximum total bytes pinned by the users of one leecher.",
     },
     KeyInfo {
         key: Key::LeecherLife,
@@ -145,7 +145,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Duration { min_ms: 0, max_ms: 3_650 * DAY_MS },
         may_be_none: true,
         default: None,
-        help: "Longest time for which the users of a leecher pin something.",
+        help: "Maximum TTL of a pin made through a leecher.",
     },
     KeyInfo {
         key: Key::LeecherTasks,
@@ -153,7 +153,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Count { min: 0, max: TASK_ITEMS_MAX as u64 },
         may_be_none: false,
         default: Some(0),
-        help: "Most unfinished tasks of the users of one leecher; each item of a fan-out counts.",
+        help: "Maximum unfinished tasks for the users of one leecher; each fan-out item counts.",
     },
     KeyInfo {
         key: Key::MasterMemory,
@@ -161,7 +161,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Size,
         may_be_none: true,
         default: Some(512 * MIB),
-        help: "Memory that a master needs; it has the whole replicated state there.",
+        help: "Minimum memory of a master, which keeps the whole replicated state in memory.",
     },
     KeyInfo {
         key: Key::MasterDisk,
@@ -169,7 +169,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Size,
         may_be_none: true,
         default: Some(1024 * MIB),
-        help: "Free disk space that a master needs: its log and two checkpoints of the state.",
+        help: "Minimum free disk space of a master, for its log and two state checkpoints.",
     },
     KeyInfo {
         key: Key::MasterSync,
@@ -177,7 +177,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Duration { min_ms: 1, max_ms: HOUR_MS },
         may_be_none: true,
         default: Some(50),
-        help: "Longest time that a master's disk may take for a small durable write.",
+        help: "Maximum latency of a small durable write on a master's disk.",
     },
     KeyInfo {
         key: Key::MasterRoundTrip,
@@ -185,7 +185,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Duration { min_ms: 1, max_ms: HOUR_MS },
         may_be_none: true,
         default: Some(100),
-        help: "Longest time that the way from one master to another and back may take.",
+        help: "Maximum round-trip time between masters.",
     },
     KeyInfo {
         key: Key::MasterUptime,
@@ -193,7 +193,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Duration { min_ms: 0, max_ms: 30 * DAY_MS },
         may_be_none: true,
         default: Some(10 * SECOND_MS),
-        help: "How long a node has to be up before it can become a master.",
+        help: "Minimum uptime before a node can become a master.",
     },
     KeyInfo {
         key: Key::MasterRestarts,
@@ -201,7 +201,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Count { min: 0, max: 1_000 },
         may_be_none: true,
         default: Some(5),
-        help: "Disorderly starts within a day with which a node can still become a master.",
+        help: "Maximum unclean restarts within a day for a node to be eligible as a master.",
     },
     KeyInfo {
         key: Key::WorkerDisk,
@@ -209,7 +209,7 @@ pub static KEYS: &[KeyInfo] = &[
         form: Form::Size,
         may_be_none: true,
         default: Some(1024 * MIB),
-        help: "Free disk space that a worker needs.",
+        help: "Minimum free disk space of a worker.",
     },
 ];
 

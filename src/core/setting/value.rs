@@ -39,7 +39,7 @@ impl Form {
     pub(super) fn parse(self, text: &str) -> Result<u64, String> {
         match self {
             Self::Count { .. } | Self::Odd { .. } => {
-                text.parse().map_err(|_| format!("{text:?} is no whole number"))
+                text.parse().map_err(|_| format!("{text:?} is not a whole number"))
             }
             Self::Duration { .. } => {
                 let duration = parse_duration(text).map_err(|error| error.to_string())?;

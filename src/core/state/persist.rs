@@ -73,10 +73,10 @@ enum Piece {
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
     /// A piece could not be decoded.
-    #[error("a piece of the saved state can't be read")]
+    #[error("part of the saved state can't be read")]
     Piece(#[from] codec::Error),
     /// The bytes end before the last piece.
-    #[error("the saved state is cut off")]
+    #[error("the saved state is truncated")]
     CutOff,
     /// The bytes or the items do not add up to what was recorded.
     #[error("the saved state does not match its hash")]

@@ -62,7 +62,8 @@ pub(crate) fn restrict(job: &Job) -> Result<bool, JobFailure> {
         |path: &Path| path.canonicalize().is_ok_and(|path| job.folder.starts_with(path));
     if let Some(path) = shared.iter().find(|path| holds_job(path)) {
         return Err(transient(format!(
-            "programs may read {}, which holds the node's files; allow less, or move the node",
+            "programs may read {}, which contains the node's files; restrict the \
+             readable paths, or move the data directory",
             path.display()
         )));
     }

@@ -139,12 +139,12 @@ fn save(mut content: impl Read, name: &Path) -> io::Result<()> {
 }
 
 fn output_name(words: &[String]) -> Result<Option<&str>, JobFailure> {
-    Arguments::parse(words, &["name"])?.value("name", "a file name without a folder", |name| {
+    Arguments::parse(words, &["name"])?.value("name", "a file name without a directory", |name| {
         Path::new(name).file_name().is_some_and(|last| last == name).then_some(name)
     })
 }
 
 fn format_of(input: &Input, given: Option<Format>) -> io::Result<Format> {
     let format = given.or_else(|| Format::of(&input.name));
-    format.ok_or_else(|| invalid("its name tells no format, so it needs from=csv or from=jsonl"))
+    format.ok_or_else(|| invalid("its format can't be inferred from its name; give from=csv or from=jsonl"))
 }

@@ -229,7 +229,7 @@ fn dial_errors(
             None => refused(format!("{obtained} answered")),
         },
         SwarmDialError::Denied { cause } => refused(root_cause(cause)),
-        SwarmDialError::DialPeerConditionFalse(_) => refused("a dial is under way".to_owned()),
+        SwarmDialError::DialPeerConditionFalse(_) => refused("a dial is in progress".to_owned()),
         SwarmDialError::Aborted => refused("the dial was aborted".to_owned()),
     }
 }
@@ -241,7 +241,7 @@ fn unknown_addr() -> NetAddr {
 
 fn transport_detail(error: &TransportError<std::io::Error>) -> String {
     match error {
-        TransportError::MultiaddrNotSupported(_) => "not an address to dial".to_owned(),
+        TransportError::MultiaddrNotSupported(_) => "not a dialable address".to_owned(),
         TransportError::Other(error) => root_cause(error),
     }
 }

@@ -114,7 +114,7 @@ impl Listening {
             .iter_mut()
             .find(|place| matches!(place.state, State::Taken { listener, .. } if listener == id));
         let Some(place) = place else { return };
-        let source = reason.err().unwrap_or_else(|| io::Error::other("it closed by itself"));
+        let source = reason.err().unwrap_or_else(|| io::Error::other("it closed unexpectedly"));
         place.state = State::Refused(StartError::Listen { addr: place.addr.clone(), source });
     }
 

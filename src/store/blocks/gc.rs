@@ -22,7 +22,7 @@ use crate::disk::{DiskError, Io, Open};
 #[derive(Debug, thiserror::Error)]
 pub enum GcError {
     /// Only one runs at a time.
-    #[error("a collection is running already")]
+    #[error("garbage collection is already running")]
     Running,
     /// Roots were leased since the marker last asked. Nothing was deleted; walk
     /// [`GcSession::new_roots`] and sweep again.

@@ -89,7 +89,7 @@ impl Manifest {
             return bad("the number of chunk hashes does not fit its length");
         }
         if self.compute_root(hashes) != self.root {
-            return bad("its root differs from what it describes");
+            return bad("its root hash does not match its contents");
         }
         Ok(())
     }

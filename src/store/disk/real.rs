@@ -126,19 +126,19 @@ impl Disk for RealDisk {
     }
 
     fn create_dir(&self, dir: &str) -> Result<(), DiskError> {
-        let full = self.full("create folder", dir)?;
+        let full = self.full("create directory", dir)?;
         match DirBuilder::new().mode(DIR_MODE).create(&full) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists && full.is_dir() => Ok(()),
-            other => other.map_err(|source| DiskError::new("create folder", dir, source)),
+            other => other.map_err(|source| DiskError::new("create directory", dir, source)),
         }
     }
 
     fn sync_dir(&self, dir: &str) -> Result<(), DiskError> {
-        let full = self.full("sync folder", dir)?;
+        let full = self.full("sync directory", dir)?;
         let handle =
-            File::open(full).map_err(|source| DiskError::new("sync folder", dir, source))?;
+            File::open(full).map_err(|source| DiskError::new("sync directory", dir, source))?;
         handle.sync_all().map_err(|source| {
-            DiskError::new("sync folder", dir, source).with_kind(DiskErrorKind::Sync)
+            DiskError::new("sync directory", dir, source).with_kind(DiskErrorKind::Sync)
         })
     }
 

@@ -131,39 +131,39 @@ impl Disk for SimDisk {
     }
 
     fn create_dir(&self, dir: &str) -> Result<(), DiskError> {
-        check_path("create folder", dir)?;
+        check_path("create directory", dir)?;
         {
             let state = self.state();
-            state.check_up("create folder", dir)?;
+            state.check_up("create directory", dir)?;
             match state.lookup(dir) {
                 Some(Node::Dir) => return Ok(()),
                 Some(Node::File(_)) => {
                     let cause = io::Error::new(io::ErrorKind::AlreadyExists, "is a file");
-                    return Err(DiskError::new("create folder", dir, cause));
+                    return Err(DiskError::new("create directory", dir, cause));
                 }
-                None => state.require_dir("create folder", parent_of(dir))?,
+                None => state.require_dir("create directory", parent_of(dir))?,
             }
-            state.check_room_for_name("create folder", dir)?;
+            state.check_room_for_name("create directory", dir)?;
         }
         let change = Change::Link { path: dir.to_owned(), node: Node::Dir };
-        self.change_name("create folder", dir, change)
+        self.change_name("create directory", dir, change)
     }
 
     fn sync_dir(&self, dir: &str) -> Result<(), DiskError> {
-        check_path("sync folder", dir)?;
+        check_path("sync directory", dir)?;
         let mut state = self.state();
-        state.require_dir("sync folder", dir)?;
-        let step = state.step("sync folder", dir)?;
+        state.require_dir("sync directory", dir)?;
+        let step = state.step("sync directory", dir)?;
         if let Some(aftermath) = state.name_sync_fails() {
             if aftermath == Aftermath::Written {
                 state.sync_names(dir);
             }
-            return Err(faults::sync_failed("sync folder", dir));
+            return Err(faults::sync_failed("sync directory", dir));
         }
         if step == Step::Done || state.coin() {
             state.sync_names(dir);
         }
-        state.finish(step, "sync folder", dir)
+        state.finish(step, "sync directory", dir)
     }
 
     fn space(&self) -> Result<Space, DiskError> {

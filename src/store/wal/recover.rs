@@ -8,7 +8,7 @@ use std::sync::Arc;
 /// How much is read at once while looking for batches behind damage.
 const SEARCH_CHUNK_BYTES: u64 = 1 << 20;
 
-const FOLLOWED: &str = "a batch that others follow is damaged";
+const FOLLOWED: &str = "a batch before the end of the log is corrupt";
 
 /// What opening a log found.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -148,7 +148,7 @@ impl Wal {
         while done < body.len() {
             let offset = body_at + done as u64;
             let (payload, kind) = frame::parse_record(&body[done..])
-                .ok_or_else(|| self.corrupt(segment, offset, "a record's checksum differs"))?;
+                .ok_or_else(|| self.corrupt(segment, offset, "record checksum mismatch"))?;
             let at = Location { segment, offset, len_bytes: payload.len() as u32 };
             visit(Replayed { kind, payload, at })?;
             done += RECORD_HEADER_BYTES + payload.len();
@@ -212,7 +212,7 @@ impl Wal {
         let len_bytes = (self.tail.end - self.last_start) as usize;
         let mut frame = vec![0; len_bytes];
         if file.read_at(self.last_start, &mut frame)? != len_bytes {
-            return Err(self.corrupt(self.tail.segment, self.last_start, "the last batch is cut"));
+            return Err(self.corrupt(self.tail.segment, self.last_start, "the last batch is truncated"));
         }
         self.buffer = AlignedBuf::with_capacity(len_bytes.max(ALIGN_BYTES));
         self.buffer.extend(&frame);

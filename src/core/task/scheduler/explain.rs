@@ -28,7 +28,7 @@ impl Scheduler {
             let queue = tasks.queues().get(&entry.needs);
             let ahead = queue.map_or(0, |queue| queue.range(..(entry.rank(), task)).count());
             let namespace = &entry.needs.namespace;
-            reasons.push(format!("it waits behind {ahead} tasks like it in namespace {namespace}"));
+            reasons.push(format!("it is queued behind {ahead} similar tasks in namespace {namespace}"));
             reasons.append(&mut explanation.reasons);
         }
         Ok(Explanation { reasons, ..explanation })
@@ -57,7 +57,7 @@ impl Scheduler {
         let workers: Vec<WorkerFit> = runners(sight.state).map(fit).collect();
         let mut misfits = fleet.rooms.values().map(|room| room.misfit(needs));
         let reason = if workers.iter().any(|worker| worker.obstacle.is_none()) {
-            "a worker has room for it"
+            "a worker has capacity for it"
         } else if misfits
             .any(|misfit| matches!(misfit, None | Some(Misfit::Busy(_) | Misfit::Full)))
         {
@@ -91,14 +91,14 @@ impl Scheduler {
 fn history(tasks: &Tasks, entry: &Entry) -> Vec<String> {
     let task = &entry.task;
     if let Some(equal) = task.reused {
-        return vec![format!("it took the result of task {equal}, which is equal to it")];
+        return vec![format!("it reused the result of the identical task {equal}")];
     }
     let mut went = BTreeMap::<(NodeId, &str), u32>::new();
     for lease in task.items.iter().filter_map(Item::last_lease) {
         let why = match lease.choice {
             Choice::HoldsInputs => "holds the inputs",
-            Choice::HoldersBusy => "had least to do while no holder of the inputs could take more",
-            Choice::LeastLoaded => "had least to do",
+            Choice::HoldersBusy => "was least loaded while all holders of the inputs were at capacity",
+            Choice::LeastLoaded => "was least loaded",
         };
         *went.entry((lease.node, why)).or_default() += 1;
     }
@@ -108,20 +108,20 @@ fn history(tasks: &Tasks, entry: &Entry) -> Vec<String> {
     };
     let went = went.into_iter();
     let mut lines: Vec<String> = went
-        .map(|((node, why), count)| format!("{} went to {node}, which {why}", part(count)))
+        .map(|((node, why), count)| format!("{} was assigned to {node}, which {why}", part(count)))
         .collect();
     if let Some(end) = &task.end {
         let why = end.failure.as_ref().map(|why| format!(", {why}")).unwrap_or_default();
-        lines.push(format!("it has ended: {}{why}", end.state));
+        lines.push(format!("it has finished: {}{why}", end.state));
         return lines;
     }
     let is_open = |task: &&TaskId| tasks.get(**task).is_ok_and(|entry| entry.task.end.is_none());
     lines.extend(
-        entry.references.iter().filter(is_open).map(|id| format!("it waits for task {id}")),
+        entry.references.iter().filter(is_open).map(|id| format!("it is waiting for task {id}")),
     );
     let failed = task.items.iter().filter(|item| matches!(item.stage, Stage::BackingOff { .. }));
     if let Some(why) = failed.clone().find_map(Item::failure) {
-        lines.push(format!("{} will be tried again: {why}", part(failed.count() as u32)));
+        lines.push(format!("{} will be retried: {why}", part(failed.count() as u32)));
     }
     lines
 }

@@ -23,7 +23,7 @@ pub(super) enum Misfit<'a> {
     TooSmall(&'static str),
     #[error("has too little {0} free now")]
     Busy(&'static str),
-    #[error("has as many jobs as it may")]
+    #[error("is at its job limit")]
     Full,
 }
 

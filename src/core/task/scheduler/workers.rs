@@ -29,7 +29,7 @@ pub(super) fn excuse(member: &Member, away: &BTreeSet<NodeId>) -> Option<&'stati
         Liveness::Lost => Some("is lost"),
         Liveness::Draining => Some("is leaving"),
         Liveness::Alive if member.cordon().is_some() => Some("is cordoned"),
-        Liveness::Alive => away.contains(&member.id).then_some("is away"),
+        Liveness::Alive => away.contains(&member.id).then_some("is down"),
     }
 }
 

@@ -33,9 +33,9 @@ pub enum Kind {
 impl Kind {
     /// Every kind, with its name and what it does.
     pub const ALL: [(Self, &str, &str); 8] = [
-        (Self::Noop, "noop", "do nothing; ends when the tasks that it refers to have"),
-        (Self::Pin, "pin", "pin the inputs under the task's name, and wait for their copies"),
-        (Self::Unpin, "unpin", "end the claims on the inputs that have the task's name"),
+        (Self::Noop, "noop", "do nothing; finishes when the tasks it depends on have finished"),
+        (Self::Pin, "pin", "pin the inputs under the task's name, and wait for their replicas"),
+        (Self::Unpin, "unpin", "remove the claims on the inputs that have the task's name"),
         (Self::Retrieve, "retrieve", "fetch and verify every block of the inputs"),
         (Self::Analyze, "analyze", "size, type, digest, rows and words of files; shape of DAGs"),
         (Self::Transform, "transform", "copy, concatenate, filter, convert, archive, compress"),
