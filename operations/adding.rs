@@ -391,11 +391,11 @@ fn import_failure(error: &ImportError) -> Failure {
             .hint("nothing was pinned; add again once the file can be read"),
         ImportError::Invalid { .. } => failure(Code::InvalidTree, message)
             .hint(format!("nothing was added; rename it, or {}", Step::LeaveOut)),
-        ImportError::Store { code: Code::Full, .. } => failure(Code::Full, message)
-            .hint("unpin something, free disk space, or change storage.max or \
-                 storage.reserve; nothing was pinned"),
-        ImportError::Store { code, .. } => failure(*code, message)
-            .hint(DISK_FAILED),
+        ImportError::Store { code: Code::Full, .. } => failure(Code::Full, message).hint(
+            "unpin something, free disk space, or change storage.max or \
+                 storage.reserve; nothing was pinned",
+        ),
+        ImportError::Store { code, .. } => failure(*code, message).hint(DISK_FAILED),
         ImportError::Cancelled => failure(Code::Cancelled, message),
     }
 }

@@ -119,8 +119,9 @@ impl Handles<ops::BlockStat, Asker> for Operations {
 fn collect_failure(error: &CollectError) -> Failure {
     let message = error.to_string();
     match error {
-        CollectError::Busy => failure(Code::Busy, message)
-            .hint("try again when the running imports have finished"),
+        CollectError::Busy => {
+            failure(Code::Busy, message).hint("try again when the running imports have finished")
+        }
         CollectError::NotHere(_) => failure(Code::NotFound, message)
             .hint("the block is deleted on this node only; other nodes keep their replicas"),
         CollectError::Kept { root, .. } => {

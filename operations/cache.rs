@@ -53,8 +53,11 @@ impl Handles<ops::CacheLs, Asker> for Operations {
 impl Handles<ops::CacheEvict, Asker> for Operations {
     async fn handle(&self, request: CacheEvictRequest, _: Asker) -> Result<Amount, Failure> {
         if request.all == request.cid.is_some() {
-            return Err(failure(Code::Usage, "nothing to evict was specified, or both cid and all were".into())
-                .hint("give either cid or all"));
+            return Err(failure(
+                Code::Usage,
+                "nothing to evict was specified, or both cid and all were".into(),
+            )
+            .hint("give either cid or all"));
         }
         self.on_tiers(move |tiers| tiers.evict(request.cid.as_ref(), request.tier)).await
     }
@@ -122,9 +125,10 @@ fn place_failure(error: &PlaceError) -> Failure {
     match error {
         PlaceError::TooLarge { tier, .. } => failure(Code::Full, message)
             .hint(format!("raise {}, or cache only part of the DAG", tier.setting())),
-        PlaceError::Displaced(_) => failure(Code::Full, message)
-            .hint("`cache.stats` shows the capacity; evict something, or try again under \
-                 less read load"),
+        PlaceError::Displaced(_) => failure(Code::Full, message).hint(
+            "`cache.stats` shows the capacity; evict something, or try again under \
+                 less read load",
+        ),
         PlaceError::NoRoom => {
             failure(Code::Full, message).hint("free space on the disk, or lower storage.reserve")
         }

@@ -205,9 +205,8 @@ fn car_failure(error: &CarError) -> Failure {
     match error {
         CarError::Read { .. } => failure(Code::Read, message)
             .hint("nothing was pinned; send it again, blocks already stored are not rewritten"),
-        CarError::NotACar { .. } | CarError::Version { .. } => {
-            failure(Code::Car, message).hint("nothing was pinned; create a CAR with `dag.export` or Kubo")
-        }
+        CarError::NotACar { .. } | CarError::Version { .. } => failure(Code::Car, message)
+            .hint("nothing was pinned; create a CAR with `dag.export` or Kubo"),
         CarError::Block { source: VerifyError::Unverifiable { .. }, .. } => {
             failure(Code::Hash, message).hint(format!("nothing was pinned; {KNOWN}"))
         }

@@ -52,8 +52,7 @@ impl Operations {
     pub async fn put(&self, data: Bytes, options: PutOptions) -> Result<Put, Failure> {
         let codec = codec_by_name(&options.codec)?;
         let hash = Hash::from_name(&options.hash).ok_or_else(|| {
-            failure(Code::Hash, format!("unsupported hash function {:?}", options.hash))
-                .hint(KNOWN)
+            failure(Code::Hash, format!("unsupported hash function {:?}", options.hash)).hint(KNOWN)
         })?;
         if data.len() > MAX_BLOCK_LEN_BYTES {
             let error = IpldError::TooLarge { len_bytes: data.len() };
@@ -198,9 +197,8 @@ fn nothing(cid: cid::Cid, path: &str) -> Failure {
 }
 
 fn codec_by_name(name: &str) -> Result<Codec, Failure> {
-    Codec::from_name(name).ok_or_else(|| {
-        failure(Code::Codec, format!("unknown codec {name:?}")).hint(KNOWN_CODECS)
-    })
+    Codec::from_name(name)
+        .ok_or_else(|| failure(Code::Codec, format!("unknown codec {name:?}")).hint(KNOWN_CODECS))
 }
 
 fn ipld_failure(error: &IpldError) -> Failure {
@@ -211,7 +209,8 @@ fn ipld_failure(error: &IpldError) -> Failure {
         }
         IpldError::Encode { .. } => failure(Code::Codec, message)
             .hint("dag-cbor and dag-json can encode any value; dag-pb and raw can't"),
-        IpldError::Decode { .. } | IpldError::DagPb { .. } => failure(Code::Codec, message)
-            .hint("specify the data's actual codec, or fix the data"),
+        IpldError::Decode { .. } | IpldError::DagPb { .. } => {
+            failure(Code::Codec, message).hint("specify the data's actual codec, or fix the data")
+        }
     }
 }

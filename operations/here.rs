@@ -77,7 +77,8 @@ impl Operations {
                     tokio::time::sleep(ROOM_PAUSE).await;
                 }
                 Err(error @ LeaseError::TooMany { .. }) => {
-                    let message = format!("too many pins are waiting for their first replicas: {error}");
+                    let message =
+                        format!("too many pins are waiting for their first replicas: {error}");
                     return Err(failure(Code::Busy, message)
                         .hint("nothing was pinned; try again when more of them have completed"));
                 }

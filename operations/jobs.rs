@@ -51,7 +51,10 @@ async fn stage<T>(
 }
 
 fn stopped() -> JobFailure {
-    JobFailure::new(FailureClass::NodeLost, "the job was stopped: it was cancelled or its lease expired")
+    JobFailure::new(
+        FailureClass::NodeLost,
+        "the job was stopped: it was cancelled or its lease expired",
+    )
 }
 
 /// How what a job has made is claimed, under a name that tasks share: any number of them may print the same.
@@ -99,7 +102,8 @@ impl Operations {
             ending.confinement = Some(ran.confinement);
             ran.output
         } else {
-            stage(job, ("running the job", spec.limits.wall_ms), self.run_in_node(job, step.kind)).await?
+            stage(job, ("running the job", spec.limits.wall_ms), self.run_in_node(job, step.kind))
+                .await?
         };
         let Some(output) = output else { return Ok(()) };
         (job.publishing)();

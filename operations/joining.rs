@@ -11,18 +11,20 @@ impl Handles<ops::NodeJoin, Asker> for Operations {
     async fn handle(&self, request: NodeJoinRequest, _: Asker) -> Result<Joined, Failure> {
         if let Some(cluster) = &self.parts.cluster {
             let message =
-                format!("this node is already {} of cluster {}", cluster.node, cluster.id);
-            return Err(failure(Code::Conflict, message)
-                .hint("a node can't change clusters; create another node to join a second cluster"));
+                format!("this node is {} of cluster {} already", cluster.node, cluster.id);
+            return Err(failure(Code::Conflict, message).hint(
+                "a node can't change clusters; create another node to join a second cluster",
+            ));
         }
         let token = JoinToken::from_text(&request.token).map_err(|error| {
-            failure(Code::Token, format!("invalid join token: {error}"))
+            failure(Code::Token, format!("the join token can't be read: {error}"))
                 .hint("copy the whole line that `cluster.token.create` printed on a master")
         })?;
         let role = request.role.unwrap_or(token.role_cap);
         if role > token.role_cap {
             let cap = token.role_cap;
-            let message = format!("the token does not allow the role {role}; its highest role is {cap}");
+            let message =
+                format!("the token does not allow the role {role}; its highest role is {cap}");
             return Err(failure(Code::Token, message).hint(format!(
                 "create one that does with `cluster.token.create role={role}` on a master"
             )));

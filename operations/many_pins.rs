@@ -92,7 +92,9 @@ impl Operations {
         let cids: Vec<_> = claims.iter().map(|claim| claim.placed.spec.cid.clone()).collect();
         let committed = match self.submit_claims(claims, asker).await {
             Ok(Outcome::Each { index, refused }) => Ok((index, refused)),
-            Ok(other) => Err(failure(Code::Protocol, format!("unexpected outcome of pinning: {other:?}"))),
+            Ok(other) => {
+                Err(failure(Code::Protocol, format!("unexpected outcome of pinning: {other:?}")))
+            }
             Err(error) => Err(error),
         };
         let (index, refused) = match committed {

@@ -110,11 +110,8 @@ impl Operations {
             state.members().values().filter(stays).count()
         });
         if others == 0 {
-            return Err(failure(
-                Code::Conflict,
-                format!("{node} is the last live master"),
-            )
-            .hint("add another master first: `cluster.token.create role=master`"));
+            return Err(failure(Code::Conflict, format!("{node} is the last live master"))
+                .hint("add another master first: `cluster.token.create role=master`"));
         }
         Ok(())
     }
@@ -130,7 +127,8 @@ impl Operations {
         };
         let out = tokio::time::timeout(LEAVE_RAFT_WITHIN, consensus.until(is_out)).await;
         out.unwrap_or_else(|_| {
-            let message = format!("{node} could not leave raft: no safe membership change was possible");
+            let message =
+                format!("{node} could not leave raft: no safe membership change was possible");
             Err(failure(Code::Timeout, message)
                 .hint("a majority of the other masters must be up; `node.ls` shows them"))
         })
@@ -159,7 +157,10 @@ impl Handles<ops::NodeRm, Asker> for Operations {
         }
         match self.submit(Op::Remove { node }, asker).await {
             Ok(Outcome::Done { index }) => Ok(NodeRemoved { node, index }),
-            Ok(other) => Err(failure(Code::Protocol, format!("unexpected outcome of the removal: {other:?}"))),
+            Ok(other) => Err(failure(
+                Code::Protocol,
+                format!("unexpected outcome of the removal: {other:?}"),
+            )),
             // The planner removes a leaving member too, once nothing is asked of it, and may be first.
             Err(failure) => self.removed(node).ok_or(failure),
         }

@@ -61,7 +61,7 @@ fn refused(why: &Unsafe) -> Failure {
     failure(Code::Conflict, why.to_string()).hint(match why {
         Unsafe::LastMaster { .. } => "add another master first: `cluster.token.create role=master`",
         Unsafe::NoQuorum { .. } => {
-            "restart the masters that are down, or remove those that are permanently lost: `node.rm`"
+            "restart the masters that are down, or remove permanently lost ones: `node.rm`"
         }
         Unsafe::NotThere { .. } => "`node.ls` shows which members are up",
         Unsafe::TooMany => "demote one of them to worker first; `node.ls` shows them",

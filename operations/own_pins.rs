@@ -82,8 +82,7 @@ impl Operations {
             before.map_or_else(|| self.parts.clock.wall_ms(), |label| label.created_ms);
         let label = Label { name, metadata, created_ms };
         holdings.hold_own(label, whole).await.map_err(|reason| {
-            failure(Code::Store, format!("can't persist the pin: {reason}"))
-                .hint(DISK_FAILED)
+            failure(Code::Store, format!("can't persist the pin: {reason}")).hint(DISK_FAILED)
         })
     }
 

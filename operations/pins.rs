@@ -327,7 +327,9 @@ impl Handles<ops::PinRm, Asker> for Operations {
                 let claims_left = consensus.state.read(left);
                 Ok(PinRemoved { cid, index, claims_left })
             }
-            other => Err(failure(Code::Protocol, format!("unexpected outcome of unpinning: {other:?}"))),
+            other => {
+                Err(failure(Code::Protocol, format!("unexpected outcome of unpinning: {other:?}")))
+            }
         }
     }
 }
@@ -411,8 +413,10 @@ pub(super) fn place(
         );
         let hint = match constraint.is_anywhere() {
             true => "request fewer replicas, or add workers: `cluster.token.create`",
-            false => "request fewer replicas, or change the placement constraints; `node.ls` \
-                 shows the zones",
+            false => {
+                "request fewer replicas, or change the placement constraints; `node.ls` \
+                 shows the zones"
+            }
         };
         return Err(failure(Code::TooFewHolders, message).hint(hint));
     }

@@ -62,8 +62,9 @@ impl Operations {
         let best = voters.max_by_key(|id| (status.matched(**id), std::cmp::Reverse(id.get())));
         best.map(|id| NodeId(id.get())).ok_or_else(|| {
             let message = "there is no other master that could become leader".to_owned();
-            failure(Code::Conflict, message)
-                .hint("add one: `cluster.token.create role=master`; `cluster.raft.peers` shows which are up")
+            failure(Code::Conflict, message).hint(
+                "add one: `cluster.token.create role=master`; `cluster.raft.peers` lists them",
+            )
         })
     }
 }
@@ -96,8 +97,11 @@ impl Handles<ops::LeaderTransfer, Asker> for Operations {
             return self.leader_info();
         }
         if !voters.contains(&to) {
-            return Err(failure(Code::Conflict, format!("{to} is not a voter, so it can't become leader"))
-                .hint("`cluster.raft.peers` shows the voters"));
+            return Err(failure(
+                Code::Conflict,
+                format!("{to} is not a voter, so it can't become leader"),
+            )
+            .hint("`cluster.raft.peers` shows the voters"));
         }
         let has_moved = || consensus.leader().filter(|leader| *leader != own);
         let moved = async {

@@ -35,7 +35,8 @@ impl Operations {
     /// Whether a node may be dialled for another member: that one itself, and now and then.
     pub(super) fn may_have_dialled(&self, from: NodeId, node: NodeId) -> Result<(), Failure> {
         if from != node {
-            let message = format!("{from} asked to dial {node}; a member may only request a dial to itself");
+            let message =
+                format!("{from} asked to dial {node}; a member may only request a dial to itself");
             return Err(failure(Code::NotPermitted, message));
         }
         self.dialled.write(|dialled| {

@@ -65,9 +65,10 @@ impl Operations {
         let is_its_own = |code| code == Code::Usage || code == Code::Conflict;
         self.submit_to_see(op, asker).await.map_err(|failure| {
             match is_its_own(failure.code.clone()) {
-                true => failure
-                    .hint("`cluster.config` shows the current configuration, \
-                         `cluster.config.history` earlier ones"),
+                true => failure.hint(
+                    "`cluster.config` shows the current configuration, \
+                         `cluster.config.history` earlier ones",
+                ),
                 false => failure,
             }
         })?;

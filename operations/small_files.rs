@@ -110,7 +110,8 @@ impl Operations {
         };
         let parsed =
             work(&*self.parts.executor, WorkLane::Bulk, parse).await.map_err(|_| stopping())?;
-        parsed
-            .map_err(|reason| failure(Code::Usage, format!("{cid} is not a list of strings: {reason}")))
+        parsed.map_err(|reason| {
+            failure(Code::Usage, format!("{cid} is not a list of strings: {reason}"))
+        })
     }
 }

@@ -88,8 +88,7 @@ impl Operations {
             warnings.push(format!("other members can't reach this node at {addr}: {reason}"));
         }
         if let Some(reason) = cluster.refused.read(Clone::clone) {
-            warnings
-                .push(format!("the cluster rejected this node's registration: {reason}"));
+            warnings.push(format!("the cluster rejected this node's registration: {reason}"));
         }
         let planner = cluster.planner.read(|status| *status);
         if cluster.consensus.leading() {
@@ -125,8 +124,10 @@ fn cordoned<'a>(members: impl Iterator<Item = &'a Member>) -> Option<String> {
     };
     let shown = all[..all.len().min(CORDONED_NAMED_MAX)].join(", ");
     (!all.is_empty()).then(|| {
-        format!("no new replicas are placed on {shown}{more}; `node.uncordon` makes a member \
-             eligible again")
+        format!(
+            "no new replicas are placed on {shown}{more}; `node.uncordon` makes a member \
+             eligible again"
+        )
     })
 }
 

@@ -124,7 +124,10 @@ impl Handles<ops::TasksSubmit, Asker> for Operations {
         let op = self.submission(request.tasks, asker).await?;
         match self.change_tasks(op, asker).await? {
             Outcome::Submitted { first, index } => Ok(TaskSubmitted { id: first, index }),
-            other => Err(failure(Code::Protocol, format!("unexpected outcome of the submission: {other:?}"))),
+            other => Err(failure(
+                Code::Protocol,
+                format!("unexpected outcome of the submission: {other:?}"),
+            )),
         }
     }
 }

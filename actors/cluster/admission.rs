@@ -66,7 +66,10 @@ impl Admissions {
         let node = match self.coordination.ask_within(Submit::new(op, WITHIN), WITHIN * 2).await {
             Ok(Ok(Outcome::Admitted { node, .. })) => node,
             Ok(Ok(other)) => {
-                return refused(Code::Protocol, format!("unexpected outcome of joining: {other:?}"));
+                return refused(
+                    Code::Protocol,
+                    format!("unexpected outcome of joining: {other:?}"),
+                );
             }
             Ok(Err(SubmitError::Refused(refusal))) => {
                 let failure = refusal_failure(&self.explain(refusal, &request));

@@ -339,9 +339,8 @@ pub fn no_quorum(error: &SubmitError) -> OperationFailure {
         SubmitError::NoQuorum(why) => no_quorum_now(why),
         SubmitError::NoLeader { .. } => OperationFailure::new(Code::NoQuorum, error.to_string())
             .hint("try again; `status` shows the leader and which members are up"),
-        SubmitError::TooLarge { .. } => {
-            OperationFailure::new(Code::TooLarge, error.to_string()).hint("split it into smaller requests")
-        }
+        SubmitError::TooLarge { .. } => OperationFailure::new(Code::TooLarge, error.to_string())
+            .hint("split it into smaller requests"),
     }
 }
 
@@ -363,16 +362,20 @@ pub fn no_quorum_now(why: &NoQuorum) -> OperationFailure {
 pub fn refusal_failure(refusal: &Refusal) -> OperationFailure {
     let (code, hint) = match refusal {
         Refusal::NotPinned { .. } => (Code::NotFound, Some("`pin.ls` shows what is pinned")),
-        Refusal::NotClaimed { .. } => {
-            (Code::NotPermitted, Some("owners can remove their own claims; users of masters can remove any"))
-        }
-        Refusal::OverLimit { .. } => {
-            (Code::NotPermitted, Some("`cluster.limits` shows the limits; users of masters can change them"))
-        }
+        Refusal::NotClaimed { .. } => (
+            Code::NotPermitted,
+            Some("owners can remove their own claims; users of masters can remove any"),
+        ),
+        Refusal::OverLimit { .. } => (
+            Code::NotPermitted,
+            Some("`cluster.limits` shows the limits; users of masters can change them"),
+        ),
         Refusal::NothingClaimed { .. } => {
             (Code::NotFound, Some("`pin.status` lists the claims on a root and their owners"))
         }
-        Refusal::SeveralClaims { .. } => (Code::Usage, Some("specify the name of the claim to remove")),
+        Refusal::SeveralClaims { .. } => {
+            (Code::Usage, Some("specify the name of the claim to remove"))
+        }
         Refusal::UnknownNode { .. } => (Code::NotFound, Some("`node.ls` shows the members")),
         Refusal::UnknownToken
         | Refusal::WrongSecret

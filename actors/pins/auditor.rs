@@ -220,7 +220,9 @@ impl Auditor {
     async fn strike_out(&self, node: NodeId, cid: &Cid, granted: u64, finding: &Finding) {
         let reason = match finding {
             Finding::Lacks(block) => format!("it reported a replica, but lacks {block}"),
-            Finding::Whole | Finding::Silent => "it reported a replica, but gave no proof".to_owned(),
+            Finding::Whole | Finding::Silent => {
+                "it reported a replica, but gave no proof".to_owned()
+            }
         };
         let state = ReplicaState::failed(&reason);
         let items = vec![ReplicaReport { cid: cid.clone(), granted, state }];

@@ -314,7 +314,8 @@ impl Handler<CheckInCame> for SchedulerActor {
         self.waiting.retain(|(earlier, _)| earlier.reports.runner.node != node);
         self.waiting.push_back((check_in, reply));
         self.drive(ctx);
-        let replaced = |_| Response::Unavailable { reason: "superseded by a later check-in".into() };
+        let replaced =
+            |_| Response::Unavailable { reason: "superseded by a later check-in".into() };
         Answer::later("check-in", async move { answer.await.unwrap_or_else(replaced) })
     }
 }

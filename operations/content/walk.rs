@@ -323,9 +323,7 @@ impl Walk {
 fn look_at(cid: Cid, block: &Bytes) -> Result<Resolved, String> {
     let resolved = Resolved::of_block(cid, block).map_err(|error| with_causes(&error))?;
     match &resolved.symlink_target {
-        Some(target) if target.contains(&0) => {
-            Err("its target contains a NUL byte".to_owned())
-        }
+        Some(target) if target.contains(&0) => Err("its target contains a NUL byte".to_owned()),
         _ => Ok(resolved),
     }
 }

@@ -69,7 +69,8 @@ impl Operations {
                 return Ok(());
             }
             if pin.status == PinStatusKind::Failed {
-                let message = format!("{} is pinned, but has {copies} of {needed} replicas", pin.cid);
+                let message =
+                    format!("{} is pinned, but has {copies} of {needed} replicas", pin.cid);
                 return Err(failure(Code::Replication, message));
             }
             pin = self.pin_wait(PinWaitRequest::after(&pin)).await?;

@@ -140,5 +140,6 @@ fn split_pattern(pattern: &str) -> Result<(&str, Option<GlobMatcher>), Failure> 
 }
 
 fn too_many(bound: &str) -> Failure {
-    failure(Code::TooLarge, format!("a task has at most {bound}")).hint("split it into several tasks")
+    failure(Code::TooLarge, format!("a task has at most {bound}"))
+        .hint("split it into several tasks")
 }

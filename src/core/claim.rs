@@ -16,7 +16,7 @@ use crate::pin::{Pin, PinSpec};
 #[cfg(test)]
 mod tests;
 
-/// A claim's number. A root's first claim may have the number 0, all others have one that nobody gets again.
+/// A claim's id. A root's first claim may have id 0; all other ids are never reused.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug, Default, JsonSchema,
 )]
@@ -28,7 +28,7 @@ impl ClaimId {
     pub const FIRST: Self = Self(0);
 }
 
-/// Whose a claim is. Further kinds are added at the end.
+/// A claim's owner. New kinds are added at the end.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug, JsonSchema,
 )]

@@ -434,7 +434,9 @@ pub enum Refusal {
     #[error(transparent)]
     Task(#[from] TaskRefusal),
     /// Only a member that is on its way out has the content.
-    #[error("{node} is leaving the cluster or is not a member; add the content through another node")]
+    #[error(
+        "{node} is leaving the cluster or is not a member; add the content through another node"
+    )]
     OriginLeaves {
         /// The member.
         node: NodeId,

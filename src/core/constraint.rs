@@ -12,7 +12,8 @@ use crate::member::Member;
 #[cfg(test)]
 mod tests;
 
-/// Members on which copies count: those in one of the zones, and those named. All of them if it says nothing.
+/// A placement constraint: replicas count on members in one of the zones and on the named members. Empty means any
+/// member.
 #[derive(
     Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug, Default, JsonSchema,
 )]

@@ -85,7 +85,9 @@ impl Class {
             Self::Failure => "failure",
             Self::Usage => "usage error: invalid flag, argument, configuration or request",
             Self::NotFound => "not found",
-            Self::Degraded => "degraded: the command completed, but the target state was not reached",
+            Self::Degraded => {
+                "degraded: the command completed, but the target state was not reached"
+            }
             Self::Unauthorised => "unauthorised: missing or invalid token",
             Self::Role => "the node's role does not support this",
             Self::NoQuorum => "no quorum or no leader",

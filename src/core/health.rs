@@ -65,23 +65,23 @@ impl RaftFacts {
     }
 }
 
-/// The verdict.
+/// A node's liveness and readiness.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NodeHealth {
-    /// The process does its work or is about to; otherwise it should be restarted.
+    /// Whether the process is working or starting; if not, it should be restarted.
     pub live: bool,
-    /// Work may be sent here.
+    /// Whether the node can accept requests.
     pub ready: bool,
-    /// Why not; empty when ready.
+    /// Why it is not ready; empty when ready.
     pub reasons: Vec<Reason>,
 }
 
 /// One thing that keeps a node from being ready.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Reason {
-    /// A stable word.
+    /// A stable, machine-readable code.
     pub code: ReasonCode,
-    /// What it is, for people.
+    /// A human-readable description.
     pub message: String,
     /// What to do about it.
     pub hint: String,
@@ -93,23 +93,23 @@ pub struct Reason {
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum ReasonCode {
-    /// The node opens its folder and looks for its cluster; it has no tree yet.
+    /// The node is opening its data directory and contacting its cluster; the supervision tree is not up yet.
     Starting,
-    /// The tree has given up or is stopping.
+    /// The supervision tree has failed or is stopping.
     Stopping,
     /// One actor has kept all others waiting for too long.
     Stalled,
-    /// An essential part is down.
+    /// An essential component is down.
     PartDown,
-    /// The disk takes no blocks.
+    /// Block writes to the disk are failing.
     DiskTrouble,
-    /// A master's Raft does not run.
+    /// Raft is not running on this master.
     RaftDown,
     /// A master's Raft waits for its log to be written.
     RaftStalled,
     /// Raft knows no leader.
     NoLeader,
-    /// No leader has answered for longer than a session lives.
+    /// No leader has responded for longer than the session TTL.
     NoSession,
     /// What was committed lately has not arrived yet.
     CatchingUp,
@@ -128,7 +128,11 @@ pub fn judge(facts: &Facts) -> NodeHealth {
     let stalled = facts.busy.as_ref().filter(|(_, held_ms)| *held_ms > STALL_MS_MAX);
     if let Some((part, held_ms)) = stalled {
         let message = format!("{part} has blocked all actors for {} s", held_ms / 1000);
-        because(ReasonCode::Stalled, message, "restart the node, and report the problem with its log");
+        because(
+            ReasonCode::Stalled,
+            message,
+            "restart the node, and report the problem with its log",
+        );
     }
     for (part, state) in &facts.down {
         let message = format!("{part} is not running: {state}");
@@ -156,11 +160,19 @@ fn judge_member(cluster: &ClusterFacts, because: &mut impl FnMut(ReasonCode, Str
             because(ReasonCode::RaftDown, message, "`actors` shows its last error");
         } else if raft.disk_full {
             let message = "this master's raft log can't be written: its disk is full".to_owned();
-            because(ReasonCode::RaftStalled, message, "free disk space; raft resumes automatically");
+            because(
+                ReasonCode::RaftStalled,
+                message,
+                "free disk space; raft resumes automatically",
+            );
         } else if raft.hangs() {
             let seconds = raft.writing_ms / 1000;
             let message = format!("a write to this master's raft log has taken {seconds} s");
-            because(ReasonCode::RaftStalled, message, "check the disk that holds the data directory");
+            because(
+                ReasonCode::RaftStalled,
+                message,
+                "check the disk that holds the data directory",
+            );
         } else if !raft.has_leader {
             let message = "no leader is known".to_owned();
             because(ReasonCode::NoLeader, message, "more than half of the masters must be up");

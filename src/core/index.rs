@@ -60,14 +60,14 @@ impl TryFrom<u8> for ShardId {
     }
 }
 
-/// What is stored of a shard.
+/// The persisted state of a shard.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
 pub struct Head {
-    /// The folder with its manifest and segments; `None` while it has no records.
+    /// The directory with its manifest and segments; `None` while it has no records.
     pub manifest: Option<Cid>,
     /// The segments have every change up to this log index.
     pub version: u64,
-    /// Roots in them that have a copy and are still to be described.
+    /// Number of roots in them that have a replica and are not indexed yet.
     pub pending: u64,
 }
 

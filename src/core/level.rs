@@ -16,7 +16,7 @@ use crate::member::{Liveness, Member, Role};
 #[cfg(test)]
 mod tests;
 
-/// A level of a cluster, or the highest one that a program knows.
+/// A cluster version, or the highest one that a binary supports.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug, JsonSchema,
 )]
@@ -87,12 +87,12 @@ impl fmt::Display for Level {
     }
 }
 
-/// What a member runs.
+/// A member's software version.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct Program {
-    /// Its version.
+    /// The version of the binary.
     pub version: String,
-    /// The highest level that it knows.
+    /// The highest cluster version that its binary supports.
     pub level: Level,
 }
 

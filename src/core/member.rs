@@ -9,7 +9,7 @@ use crate::codec::{self, Kind};
 use crate::id::{NodeId, ParseError, PeerKey};
 use crate::table::{Row, Scope};
 
-/// What a node is in the cluster. It changes at run time, but only by a committed command.
+/// A node's role in the cluster. It can change at run time, but only by a committed command.
 #[derive(
     Clone,
     Copy,
@@ -26,7 +26,7 @@ use crate::table::{Row, Scope};
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Consumes; holds nothing for others. Also what a node without a cluster is.
+    /// Reads content and holds no replicas for others. A standalone node also has this role.
     #[default]
     Leecher,
     /// Stores pins and runs tasks.
@@ -65,12 +65,12 @@ impl std::str::FromStr for Role {
     }
 }
 
-/// Where a master stands in Raft. Changed only in the context of a Raft membership change, so that the
-/// registry and the voters can't diverge.
+/// A master's Raft membership status. It changes only with a Raft membership change, so the registry and the voters
+/// can't diverge.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum RaftStanding {
-    /// Takes no part.
+    /// Not a Raft member.
     #[default]
     None,
     /// Receives the log and does not vote yet.
@@ -79,16 +79,16 @@ pub enum RaftStanding {
     Voter,
 }
 
-/// Whether a member is there, as the leader has committed it.
+/// A member's liveness, as committed by the leader.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Liveness {
     /// Its session is alive.
     #[default]
     Alive,
-    /// Its session ended and the grace has passed; its copies count as gone until it returns.
+    /// Its session and the grace period have expired; its replicas count as lost until it returns.
     Lost,
-    /// It is leaving: it still serves, gets nothing new, and its copies are being moved.
+    /// It is leaving: it still serves content, gets no new replicas, and its replicas are being moved.
     Draining,
 }
 
@@ -134,13 +134,13 @@ pub enum HoldPolicy {
     },
 }
 
-/// How a member is cordoned: nothing new is placed on it, and no policy promotes it.
+/// How a member is cordoned: no new replicas are placed on it, and it is not promoted automatically.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Cordon {
-    /// What it holds stays.
+    /// Its replicas stay.
     Closed,
-    /// What it holds moves to others.
+    /// Its replicas move to other members.
     Drained,
 }
 

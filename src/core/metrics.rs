@@ -14,12 +14,12 @@ use crate::pin::ReplicaState;
 #[cfg(test)]
 mod tests;
 
-/// One node in figures.
+/// A node's metrics.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NodeMetrics {
-    /// The program's version.
+    /// The version of the binary.
     pub version: String,
-    /// Its role.
+    /// The node's current role.
     pub role: Role,
     /// Milliseconds since it started.
     pub uptime_ms: u64,
@@ -27,49 +27,49 @@ pub struct NodeMetrics {
     pub live: bool,
     /// Whether it is ready, as `health` says.
     pub ready: bool,
-    /// Its block store.
+    /// Block store metrics.
     pub store: StoreMetrics,
-    /// Its cache.
+    /// Cache metrics.
     #[serde(default)]
     pub cache: CacheFigures,
-    /// Its place in a cluster; `None` without one.
+    /// Cluster metrics; `None` on a standalone node.
     pub cluster: Option<ClusterMetrics>,
-    /// Its supervision tree, each part before those below it.
+    /// The components of its supervision tree, parents before children.
     pub parts: Vec<PartMetrics>,
-    /// Messages that were accepted and never handled, over all parts that ever were.
+    /// Messages accepted but never handled, over all past and present components.
     pub dead_letters: u64,
 }
 
-/// A block store in figures.
+/// Block store metrics.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct StoreMetrics {
-    /// Blocks held.
+    /// Number of stored blocks.
     pub blocks: u64,
     /// Bytes of the blocks.
     pub block_bytes: u64,
     /// Bytes used on disk.
     pub used_bytes: u64,
-    /// Bytes it may use; `None`: as many as there are.
+    /// The storage limit in bytes; `None` if unlimited.
     pub max_bytes: Option<u64>,
-    /// Bytes that it may still take, after its bound and the reserve.
+    /// Remaining capacity in bytes, after the storage limit and the reserve.
     pub free_bytes: u64,
     /// Bytes that are free on the file system, the reserve included.
     pub disk_free_bytes: u64,
     /// Segment files.
     pub segments: u64,
-    /// Blocks known to be damaged.
+    /// Blocks known to be corrupt.
     pub damaged: u64,
-    /// Whether the disk takes no blocks now.
+    /// Whether block writes to the disk are failing.
     pub in_trouble: bool,
-    /// How much of everything stored this round of checks has read, in percent; `None` before the first one.
+    /// Progress of the current scrub round, in percent; `None` before the first round.
     #[serde(default)]
     pub scrub_percent: Option<u8>,
-    /// When everything had last been read, in milliseconds since 1970.
+    /// When the last complete scrub finished, as Unix time in milliseconds.
     #[serde(default)]
     pub scrub_finished_ms: Option<u64>,
 }
 
-/// A member in figures.
+/// A member's cluster metrics.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterMetrics {
     /// The last log index that this node has.
@@ -82,14 +82,14 @@ pub struct ClusterMetrics {
     pub raft: Option<RaftMetrics>,
     /// All pins by status, on a node that runs Raft.
     pub pins: Option<PinTally>,
-    /// This node's own copies by how far they are.
+    /// This node's replicas by state.
     pub copies: CopyTally,
-    /// Copies that this node is asked for and has still to make.
+    /// Replicas assigned to this node that it has yet to create.
     #[serde(default)]
     pub making: MakingMetrics,
     /// The repair planner, where this node leads.
     pub repair: Option<RepairMetrics>,
-    /// What only a repetition repaired.
+    /// Lost updates that were recovered by a periodic retry.
     #[serde(default)]
     pub repaired: RepairedByRepetition,
     /// Deltas that gossip brought first.
@@ -102,41 +102,41 @@ pub struct ClusterMetrics {
     pub outcomes_by_heartbeat: u64,
 }
 
-/// Copies that a node has still to make.
+/// Replicas assigned to this node that it has yet to create.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct MakingMetrics {
     /// Being fetched.
     pub fetching: u64,
-    /// Waiting for their first try; big ones are not counted.
+    /// Waiting for their first attempt, excluding large ones.
     pub untried: u64,
-    /// Big ones that wait, and those that wait for another try.
+    /// Large ones that are waiting, and those waiting for a retry.
     pub slow: u64,
 }
 
-/// What got lost on its first way, and was repaired by something that is repeated for that reason. In a healthy
-/// cluster whose gossip is enabled nothing is.
+/// Updates that were lost on their primary path and recovered by a periodic retry. All zero in a healthy cluster with
+/// gossip enabled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct RepairedByRepetition {
     /// Changes of the state that this node had to ask for.
     pub deltas: u64,
     /// Outcomes of holders that came with a heartbeat while this node led.
     pub outcomes: u64,
-    /// Plans for pins that had to be made anew, or were found by the regular scan alone, while this node led.
+    /// Pin plans that had to be redone, or were found only by the periodic scan, while this node was leader.
     pub plans: u64,
 }
 
 /// How many members there are of one kind.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MemberCount {
-    /// Their role.
+    /// The role of these members.
     pub role: Role,
-    /// Whether they are there.
+    /// The liveness of these members.
     pub liveness: Liveness,
-    /// How many.
+    /// Number of members with this role and liveness.
     pub count: u64,
 }
 
-/// Raft in figures.
+/// Raft metrics.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RaftMetrics {
     /// The current term.
@@ -145,7 +145,7 @@ pub struct RaftMetrics {
     pub commit: u64,
     /// Applied index.
     pub applied: u64,
-    /// Whether this node leads.
+    /// Whether it is the Raft leader.
     pub leading: bool,
     /// Whether a leader is known.
     pub has_leader: bool,
@@ -153,32 +153,32 @@ pub struct RaftMetrics {
     pub voters: u64,
     /// Members that only receive the log.
     pub learners: u64,
-    /// Times a majority confirmed that this node leads, so that reads show nothing old; many reads share one.
+    /// Quorum rounds that confirmed this node's leadership for linearizable reads; many reads share one round.
     #[serde(default)]
     pub read_rounds: u64,
 }
 
-/// The repair planner in figures.
+/// Repair planner metrics.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RepairMetrics {
     /// Pins that wait for a repair to begin.
     pub queued: u64,
     /// Pins that are being copied.
     pub under_way: u64,
-    /// Whether repair stands still because many holders vanished at once.
+    /// Whether repair is paused because many holders disappeared at once.
     pub paused: bool,
 }
 
-/// A part of the supervision tree in figures.
+/// Metrics of a component of the supervision tree.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PartMetrics {
-    /// Its path.
+    /// Its path in the supervision tree.
     pub path: String,
     /// Whether it is running.
     pub running: bool,
-    /// Times it was started again because it, or what it depends on, had ended.
+    /// Number of restarts after it, or a dependency, stopped.
     pub restarts: u64,
-    /// Times it was started again as planned, as for another role.
+    /// Number of planned restarts, such as for a role change.
     #[serde(default)]
     pub swaps: u64,
     /// Times it held the thread longer than its budget.
@@ -187,37 +187,37 @@ pub struct PartMetrics {
     pub mailbox: Option<MailboxMetrics>,
 }
 
-/// A mailbox in figures.
+/// Mailbox metrics.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct MailboxMetrics {
-    /// Messages that wait.
+    /// Number of queued messages.
     pub depth: u64,
-    /// Most that may wait.
+    /// Maximum number of queued messages.
     pub capacity: u64,
-    /// Most that ever waited at once.
+    /// The highest depth reached.
     pub high_water: u64,
     /// Messages handled.
     pub handled: u64,
     /// Messages refused because it was full.
     pub rejected: u64,
-    /// Questions skipped because nobody waited for the answer any more.
+    /// Requests skipped because the caller had stopped waiting.
     pub expired: u64,
-    /// Messages accepted and never handled to their end.
+    /// Messages accepted but never fully handled.
     pub dead: u64,
 }
 
 /// Pins by status.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct PinTally {
-    /// As many copies as aimed at.
+    /// At the target number of replicas.
     pub pinned: u64,
-    /// At least the minimum.
+    /// At or above the minimum, below the target.
     pub partial: u64,
-    /// Fewer than the minimum, being copied.
+    /// Below the minimum; being replicated or repaired.
     pub pinning: u64,
-    /// More than aimed at.
+    /// Above the target; being trimmed.
     pub surplus: u64,
-    /// Fewer than the minimum, and every holder has given up.
+    /// Below the minimum, and every assigned holder has failed.
     pub failed: u64,
 }
 
@@ -235,14 +235,14 @@ impl PinTally {
     }
 }
 
-/// A holder's copies by how far they are.
+/// A holder's replicas by state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct CopyTally {
-    /// Asked for, not whole yet.
+    /// Assigned, not complete yet.
     pub assigned: u64,
-    /// Whole and durable.
+    /// Complete and durable.
     pub pinned: u64,
-    /// Given up.
+    /// Replication failed.
     pub failed: u64,
 }
 

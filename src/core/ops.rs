@@ -256,19 +256,19 @@ pub fn admit(
 #[serde(deny_unknown_fields)]
 pub struct Nothing {}
 
-/// A pin's root.
+/// A request that names one CID.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CidRequest {
-    /// The root.
+    /// The root CID of the DAG.
     pub cid: Cid,
 }
 
-/// A member by number (`n3`), name or peer id; `name:n3` is whoever is called `n3`.
+/// A member by number (`n3`), name or peer id; `name:n3` selects the member named `n3`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NodeRequest {
-    /// The member; empty means the asked node itself, unless the member is taken out.
+    /// The member; empty means the node that receives the request, except when removing a member.
     #[serde(default)]
     pub node: String,
 }
@@ -277,8 +277,8 @@ pub struct NodeRequest {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NodeRoleRequest {
-    /// The member.
+    /// The member, by number, name or peer id.
     pub node: String,
-    /// Its new role.
+    /// The role to give the member.
     pub role: Role,
 }

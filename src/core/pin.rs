@@ -14,11 +14,11 @@ mod shared;
 pub use replicas::Replicas;
 pub use shared::SharedPin;
 
-/// What a root is, as far as the adder knew.
+/// The type of a root, as known when it was added.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ContentKind {
-    /// Pinned by CID without having been looked at.
+    /// Pinned by CID without being inspected.
     #[default]
     Unknown,
     /// A file.
@@ -72,17 +72,17 @@ pub struct Replica {
     pub state: ReplicaState,
 }
 
-/// How far a holder is.
+/// The state of a replica on its holder.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ReplicaState {
-    /// Asked to hold it, no word yet.
+    /// Assigned to the holder, which has not reported yet.
     Assigned,
     /// Every block is durable there.
     Pinned,
-    /// It could not, and will not without a new assignment.
+    /// Replication failed and is not retried without a new assignment.
     Failed {
-        /// Why, in a few words.
+        /// A short description of the failure.
         reason: String,
     },
 }

@@ -151,10 +151,10 @@ pub struct Heartbeat {
     pub reports: Vec<ReplicaReport>,
 }
 
-/// What a member stores and may store.
+/// A member's storage usage and limit.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
 pub struct Usage {
-    /// Blocks held.
+    /// Number of stored blocks.
     pub blocks: u64,
     /// Bytes used.
     pub used_bytes: u64,

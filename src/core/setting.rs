@@ -29,17 +29,17 @@ pub enum Setting {
     Decisions(Decisions),
 }
 
-/// What the users of one leecher may have kept. Without a number there is no such limit.
+/// Pin limits for the users of one leecher. An omitted value means no limit.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LeecherLimits {
-    /// Most copies of a root.
+    /// Maximum number of replicas of a root.
     #[serde(default)]
     pub replicas_max: Option<u16>,
-    /// Bytes of all that they claim, each claim once, however many copies there are.
+    /// Maximum total bytes claimed; each claim counts once, regardless of its replicas.
     #[serde(default)]
     pub bytes_max: Option<u64>,
-    /// Longest life of a claim, in milliseconds.
+    /// Maximum TTL of a claim, in milliseconds.
     #[serde(default)]
     pub life_ms_max: Option<u64>,
 }

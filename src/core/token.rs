@@ -60,7 +60,8 @@ impl JoinToken {
     pub fn from_text(text: &str) -> Result<Self, ParseError> {
         let text = text.trim();
         let fail = |expected| ParseError::new("join token", &redact(text), expected);
-        let body = text.strip_prefix(PREFIX).ok_or_else(|| fail("a line that starts with ipfskit1"))?;
+        let body =
+            text.strip_prefix(PREFIX).ok_or_else(|| fail("a line that starts with ipfskit1"))?;
         if body.len() > 2 * limits::TOKEN_BYTES_MAX {
             return Err(fail("a line of at most 8192 characters"));
         }
@@ -73,8 +74,9 @@ impl JoinToken {
         if blake3::hash(bytes).as_bytes()[..CHECK_LEN_BYTES] != *check {
             return Err(fail("the whole line unchanged; its checksum does not match"));
         }
-        Self::from_bytes(bytes)
-            .map_err(|_| fail("a token for a cluster version that this binary supports; upgrade ipfs-kit"))
+        Self::from_bytes(bytes).map_err(|_| {
+            fail("a token for a cluster version that this binary supports; upgrade ipfs-kit")
+        })
     }
 
     /// Reads what the line of text carries.

@@ -31,7 +31,9 @@ pub(crate) fn check_size(job: &Job, deleted_bytes: u64) -> Result<(), JobFailure
     let mut bytes = deleted_bytes;
     for (count, entry) in written(job).enumerate() {
         if entry.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied) {
-            return Err(user("the job created a directory that can't be measured; keep directories readable"));
+            return Err(user(
+                "the job created a directory that can't be measured; keep directories readable",
+            ));
         }
         let (_, metadata) = entry.or_task("measure the job's files")?;
         if !metadata.is_dir() {
@@ -73,7 +75,9 @@ pub(crate) fn check_output(job: &Job) -> Result<(), JobFailure> {
         let (path, metadata) = entry.or_task("read the job's output")?;
         if !(metadata.is_file() || metadata.is_dir() || metadata.is_symlink()) {
             let path = path.strip_prefix(&job.folder).unwrap_or(&path).display();
-            return Err(user(format!("{path} is not a file, directory or link; keep it in scratch/")));
+            return Err(user(format!(
+                "{path} is not a file, directory or link; keep it in scratch/"
+            )));
         }
     }
     Ok(())

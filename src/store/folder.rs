@@ -25,8 +25,10 @@ const MAX_VERSION_BYTES: u64 = 64;
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
     /// A newer program wrote it. It was not touched; use that program.
-    #[error("the data directory has format version {found}, newer than {supported}; it was \
-         left untouched")]
+    #[error(
+        "the data directory has format version {found}, newer than {supported}; it was \
+         left untouched"
+    )]
     Newer {
         /// The folder's format.
         found: u32,
@@ -34,8 +36,10 @@ pub enum FolderError {
         supported: u32,
     },
     /// A program of before the first release wrote it. It was not touched; use that program.
-    #[error("the data directory has format version {found}, older than {oldest}; it was left \
-         untouched")]
+    #[error(
+        "the data directory has format version {found}, older than {oldest}; it was left \
+         untouched"
+    )]
     Older {
         /// The folder's format.
         found: u32,
@@ -58,7 +62,7 @@ pub enum FolderError {
     #[error("the data directory is already initialised")]
     Exists,
     /// Another process uses it. It was not touched; retry when that process has ended.
-    #[error("the data directory is in use: {holder}")]
+    #[error("the folder is in use: {holder}")]
     Locked {
         /// Who holds the lock, with the process id where it is known.
         holder: String,

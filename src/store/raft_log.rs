@@ -503,7 +503,10 @@ impl State {
         let payload = Bytes::from(self.wal.read(stored.at)?);
         let entry = records::parse_entry(&payload)
             .filter(|entry| (entry.index, entry.term) == (index, stored.term));
-        entry.ok_or(RaftLogError::Inconsistent { index, what: "a different entry is stored at its position" })
+        entry.ok_or(RaftLogError::Inconsistent {
+            index,
+            what: "a different entry is stored at its position",
+        })
     }
 
     fn push_cache(&mut self, entry: Entry, max_bytes: u64) {

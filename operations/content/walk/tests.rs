@@ -31,7 +31,7 @@ fn what_lies_too_deep_is_an_error_and_never_left_out() {
     let error = check_depth(&directories(max + 1, 1)).unwrap_err();
     let failure = read_failure(&error);
     assert_eq!(failure.code, "E_TOO_LARGE");
-    assert_eq!(failure.message, "d1/d2/d3/d4/d5/d6/d7/… lies deeper than 256 folders");
+    assert_eq!(failure.message, "d1/d2/d3/d4/d5/d6/d7/… is nested deeper than 256 directories");
     assert!(failure.hint.unwrap().contains("`get CID/PATH`"));
 }
 

@@ -185,7 +185,7 @@ fn what_a_lying_worker_says_to_hold_is_not_lost() {
             assert!(holders.iter().any(|node| !liars.contains(node)), "{cid}: {holders:?}");
         }
         let status = stage.during(handle.operate::<Status>(Nothing {})).await?.unwrap();
-        let warned = status.warnings.iter().any(|warning| warning.contains("does not have"));
+        let warned = status.warnings.iter().any(|warning| warning.contains("is missing content"));
         assert!(warned, "{:?}", status.warnings);
         stage.pass(LATER_MS).await?;
         for cid in &trees {

@@ -88,7 +88,10 @@ fn a_master_below_its_floor_is_a_note_in_its_own_status_and_in_the_leaders() {
         let weak = (0..3).map(HostId).find(|host| *host != at).expect("there are three");
         slow_down(stage, weak);
         stage.pass(SEEN_MS).await?;
-        let said = format!("{} is a weak master: slow disk: 180.0 ms a sync", node(stage, weak));
+        let said = format!(
+            "{} is below the requirements for a master: slow disk: 180.0 ms per sync",
+            node(stage, weak)
+        );
         for asked in [at, weak] {
             let handle = stage.cluster.borrow().machine(asked).handle().expect("it runs");
             let status =

@@ -183,10 +183,10 @@ fn a_leechers_users_change_and_end_nothing_but_their_own_claims() {
         assert_eq!((info.claim_count, info.expires_ms), (2, None));
         stage.pass(A_WHILE_MS).await?;
         let end = PinRmRequest::of(cid.clone());
-        refused::<PinRm>(stage, LEECHER, end.clone(), "the cluster keeps").await?;
+        refused::<PinRm>(stage, LEECHER, end.clone(), "claimed by the cluster").await?;
         for from in [LEECHER, WORKER] {
             let all = PinRmRequest { all: true, ..end.clone() };
-            refused::<PinRm>(stage, from, all, "may not end the claims of others").await?;
+            refused::<PinRm>(stage, from, all, "may not remove the claims of others").await?;
         }
         assert_eq!(kept(&handle), promised);
         let limits = LeecherLimits { replicas_max: Some(1), ..LeecherLimits::default() };

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Where a block that is not stored here comes from, nearest first.
+/// The source of a block that is not in the block store, nearest first.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, JsonSchema,
 )]
@@ -34,7 +34,7 @@ impl Tier {
     }
 }
 
-/// A tier whose content this node decides.
+/// A cache tier on this node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LocalTier {
@@ -66,15 +66,15 @@ impl LocalTier {
     }
 }
 
-/// Why something is expected to be read.
+/// The access pattern that triggers prefetching.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Pattern {
     /// A file is read range after range.
     File,
-    /// A folder's files are read in listing order.
+    /// A directory's files are read in listing order.
     Folder,
-    /// It has followed the file that is being read before.
+    /// The file has previously been read after the current one.
     Successor,
 }
 
@@ -92,7 +92,7 @@ impl Pattern {
     }
 }
 
-/// The whole cache.
+/// Cache statistics.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct CacheFigures {
     /// Every tier, nearest first.
@@ -107,33 +107,33 @@ pub struct CacheFigures {
     pub stall_us: u64,
 }
 
-/// One tier.
+/// Statistics of one cache tier.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TierFigures {
-    /// Which.
+    /// The tier that these statistics describe.
     pub tier: Tier,
     /// Blocks that readers got from it.
     pub hits: u64,
-    /// Their bytes.
+    /// Total size of those blocks, in bytes.
     pub hit_bytes: u64,
     /// Blocks that readers got from a later tier, or not at all.
     pub misses: u64,
-    /// What is in it; known of memory and disk.
+    /// Its occupancy; only for memory and disk.
     pub held: Option<Held>,
 }
 
-/// What is in a local tier.
+/// The occupancy of a local tier.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Held {
-    /// Blocks.
+    /// Number of cached blocks.
     pub blocks: u64,
-    /// What they take, with overhead.
+    /// Bytes used, including overhead.
     pub used_bytes: u64,
-    /// What they may take.
+    /// Capacity in bytes.
     pub max_bytes: u64,
-    /// Blocks that had to make room.
+    /// Number of blocks evicted to free space.
     pub evictions: u64,
-    /// How long its blocks have been there on average, in milliseconds.
+    /// Average age of its blocks, in milliseconds.
     pub age_ms: u64,
 }
 
@@ -170,24 +170,24 @@ impl Census {
 /// Prefetching by one pattern. What is neither used nor wasted still waits for its reader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PrefetchFigures {
-    /// Which.
+    /// The access pattern that these statistics describe.
     pub pattern: Pattern,
-    /// Bytes that were fetched before anybody asked.
+    /// Bytes fetched before they were requested.
     pub prefetched_bytes: u64,
     /// Those of them that were read.
     pub used_bytes: u64,
     /// Those of them that were dropped unread.
     pub wasted_bytes: u64,
-    /// Whether it is off, or has stopped because it did not pay.
+    /// Whether it is disabled, or was stopped for being ineffective.
     pub stopped: bool,
 }
 
-/// Some blocks.
+/// A block count and size.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Amount {
-    /// How many.
+    /// Number of blocks.
     pub blocks: u64,
-    /// Their bytes.
+    /// Total size of those blocks, in bytes.
     pub bytes: u64,
 }
 

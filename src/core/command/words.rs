@@ -11,7 +11,9 @@ impl Op {
     /// What it does, in a few words. Secrets are in none of them.
     pub fn in_words(&self) -> String {
         match self {
-            Self::Found { cluster, first } => format!("initialise cluster {cluster} on {}", first.name),
+            Self::Found { cluster, first } => {
+                format!("initialise cluster {cluster} on {}", first.name)
+            }
             Self::CreateToken { token, role_cap, .. } => {
                 format!("create join token {token} for a {role_cap}")
             }

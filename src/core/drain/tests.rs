@@ -55,7 +55,7 @@ fn a_claim_that_names_the_member_keeps_its_pin_there() {
     let moving = drained(&world, 2);
     assert_eq!((moving.pins, moving.stuck_count), (6, 1));
     assert_eq!((&moving.stuck[0].cid, &*moving.stuck[0].name), (&cid(9), "pin-9"));
-    let reason = "it has to be in n2, and nobody else there can hold it";
+    let reason = "it must be in n2, and no other member there can hold it";
     assert_eq!(moving.stuck[0].reason, reason);
 }
 
@@ -69,5 +69,5 @@ fn a_copy_on_its_way_is_waited_for_and_one_that_was_given_up_is_the_reason() {
     assert_eq!(drained(&world, 2).stuck_count, 0);
     world.report(1, 3, ReplicaState::Failed { reason: "its disk is full".into() });
     let moving = drained(&world, 2);
-    assert!(moving.stuck[0].reason.contains("(n3 gave up: its disk is full, n1 is"), "{moving:?}");
+    assert!(moving.stuck[0].reason.contains("(n3 failed: its disk is full, n1 is"), "{moving:?}");
 }

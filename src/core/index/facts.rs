@@ -13,15 +13,15 @@ const MIME_LEN_BYTES_MAX: usize = 255;
 /// A root to describe.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct Question {
-    /// The root.
+    /// The root CID of the DAG.
     pub root: Cid,
-    /// How many levels of a folder to list.
+    /// How many directory levels to list.
     pub depth: u8,
     /// How to count a file's rows.
     pub table: Option<TextTable>,
 }
 
-/// Tables that are text, and so are told by their names only.
+/// Text table formats, which are recognised by file name only.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum TextTable {
@@ -47,10 +47,10 @@ impl TextTable {
     }
 }
 
-/// Facts about one file, folder or other DAG. What would take too long to find out is `None`.
+/// Metadata of one file, directory or other DAG. Values that are too expensive to compute are `None`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
 pub struct Facts {
-    /// What it is.
+    /// The content type.
     pub kind: ContentKind,
     /// A file's bytes; of anything else, those of its blocks.
     pub size_bytes: Option<u64>,
@@ -64,14 +64,14 @@ pub struct Facts {
     pub rows: Option<u64>,
 }
 
-/// Something in a folder.
+/// A directory entry.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct Entry {
     /// Names from the root down, separated by `/`.
     pub path: String,
-    /// Its own root.
+    /// The entry's root CID.
     pub cid: Cid,
-    /// What it is.
+    /// The entry's metadata.
     pub facts: Facts,
 }
 

@@ -10,60 +10,60 @@ use crate::id::Cid;
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CacheLsRequest {
-    /// Those of this tier; of both without it.
+    /// List only this tier. Default: both.
     #[serde(default)]
     pub tier: Option<LocalTier>,
-    /// At most so many, and no more than a page.
+    /// Maximum number of blocks, capped at one page.
     #[serde(default)]
     pub limit: Option<usize>,
 }
 
-/// The hottest blocks, hottest first. A block that is in both tiers is there twice.
+/// The hottest blocks, hottest first. A block that is in both tiers is listed twice.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CacheList {
     /// The blocks.
     pub items: Vec<CachedBlock>,
-    /// How many there are, with those that are not listed.
+    /// Total number of blocks, including those not listed.
     pub total: u64,
 }
 
 /// A block in a tier.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CachedBlock {
-    /// Which.
+    /// The block's CID.
     pub cid: Cid,
-    /// Where.
+    /// The tier that holds the block.
     pub tier: LocalTier,
-    /// Its length.
+    /// Block size in bytes.
     pub size_bytes: u64,
-    /// Its reads, each halved for every ten minutes since.
+    /// Read count, decayed with a half-life of ten minutes.
     pub heat: f64,
-    /// How long it has been there, in milliseconds.
+    /// Time since the block entered the tier, in milliseconds.
     pub age_ms: u64,
 }
 
-/// A DAG, and the tier that it is to be in.
+/// A DAG and its target cache tier.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CachePlaceRequest {
-    /// Its root.
+    /// The root CID of the DAG.
     pub cid: Cid,
-    /// The tier; the disk without it.
+    /// The target tier. Default: disk.
     #[serde(default)]
     pub to: Option<LocalTier>,
 }
 
-/// What to drop from the cache: either `cid` or `all`.
+/// What to evict from the cache: either `cid` or `all`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CacheEvictRequest {
     /// The root of a DAG.
     #[serde(default)]
     pub cid: Option<Cid>,
-    /// Everything.
+    /// Evict all cached blocks.
     #[serde(default)]
     pub all: bool,
-    /// From this tier; from both without it.
+    /// Evict only from this tier. Default: both.
     #[serde(default)]
     pub tier: Option<LocalTier>,
 }

@@ -14,7 +14,7 @@ use crate::proto::OperationFailure as Failure;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PutOptions {
-    /// The codec that the data comes in, by name, if it is to be written in another one.
+    /// The codec of the input data, by name, if it must be converted to `codec`.
     #[serde(default)]
     pub input_codec: Option<String>,
     /// The block's codec by name.
@@ -23,7 +23,7 @@ pub struct PutOptions {
     /// The hash function by name.
     #[serde(default = "sha2_256")]
     pub hash: String,
-    /// Whether it is pinned; otherwise the next collection takes it, unless something else keeps it.
+    /// Whether to pin the block; otherwise the next garbage collection removes it, unless it is referenced.
     #[serde(default)]
     pub pin: bool,
 }
@@ -45,78 +45,78 @@ fn sha2_256() -> String {
 /// A block that was stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Put {
-    /// The block.
+    /// The block's CID.
     pub cid: Cid,
-    /// Its bytes.
+    /// Block size in bytes.
     pub size_bytes: u64,
     /// Whether it is pinned now.
     pub pinned: bool,
 }
 
-/// What a check of all blocks finds. The last line is `Done`, or `Failed` on its way to users.
+/// One line of a store verification. The last line is `Done` or `Failed`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "lowercase")]
 pub enum VerifyLine {
-    /// So much is checked.
+    /// Progress so far.
     Progress {
         /// Blocks so far.
         blocks: u64,
-        /// Their bytes.
+        /// Total size of those blocks, in bytes.
         bytes: u64,
     },
-    /// A block that has decayed, or whose bytes somebody has changed.
+    /// A block that is corrupt or has been modified on disk.
     Damaged {
-        /// The block as raw CIDv1: the store knows blocks by their hashes alone.
+        /// The block as a raw CIDv1; the store indexes blocks by hash only.
         cid: Cid,
         /// The segment file's number.
         segment: u32,
-        /// Where its record begins in it.
+        /// Byte offset of the block's record in the segment file.
         offset: u64,
     },
-    /// All is checked.
+    /// Verification has finished.
     Done {
-        /// Blocks that are fine.
+        /// Number of intact blocks.
         blocks: u64,
-        /// Their bytes.
+        /// Total size of those blocks, in bytes.
         bytes: u64,
-        /// Blocks that are not.
+        /// Number of corrupt blocks.
         bad: u64,
     },
-    /// It was given up.
+    /// Verification was aborted.
     Failed {
         /// The failure.
         error: Failure,
     },
 }
 
-/// How to take in a CAR.
+/// Options for importing a CAR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CarOptions {
-    /// Whether its roots are pinned; otherwise the next collection takes what nothing else keeps.
+    /// Whether to pin the roots; otherwise the next garbage collection removes the unreferenced blocks.
     #[serde(default = "yes")]
     pub pin_roots: bool,
     /// The pins' name.
     #[serde(default)]
     pub name: String,
-    /// Fewest copies; the cluster's default without it.
+    /// Minimum number of replicas. Default: the cluster setting.
     #[serde(default)]
     pub replicas_min: Option<u16>,
-    /// Copies aimed at; the cluster's default without it.
+    /// Target number of replicas. Default: the cluster setting.
     #[serde(default)]
     pub replicas_max: Option<u16>,
-    /// Milliseconds until the pins end by themselves.
+    /// TTL in milliseconds. Default: no expiry.
     #[serde(default)]
     pub expires_in_ms: Option<u64>,
-    /// Free key-value pairs kept with the pins, as text of a JSON object: a query has no place for more than texts.
+    /// Key-value pin metadata, as a JSON object encoded in a string, because query parameters are strings.
     #[serde(default, with = "as_text", skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, String>")]
     pub metadata: BTreeMap<String, String>,
-    /// Where the copies have to be, as text of a JSON object; anywhere without it.
+    /// Placement constraint, as a JSON object encoded in a string. Default: any member.
     #[serde(default, with = "as_text", skip_serializing_if = "later::is_default")]
     #[schemars(with = "Constraint")]
     pub constraint: Constraint,
-    /// When to answer.
+    /// When the request is acknowledged.
     #[serde(default)]
     pub ack: Ack,
 }
@@ -125,28 +125,28 @@ const fn yes() -> bool {
     true
 }
 
-/// What came in with a CAR.
+/// The result of a CAR import.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CarImported {
-    /// Its roots, in its order.
+    /// The roots, in the order of the CAR header.
     pub roots: Vec<CarRoot>,
-    /// Blocks in it, repetitions included.
+    /// Number of blocks in the CAR, including duplicates.
     pub blocks: u64,
-    /// Their bytes.
+    /// Total size of those blocks, in bytes.
     pub bytes: u64,
-    /// Blocks that were not here before.
+    /// Number of blocks that were not already stored on this node.
     pub stored_blocks: u64,
 }
 
 /// A root of a CAR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CarRoot {
-    /// The root.
+    /// The root CID of the imported DAG.
     pub cid: Cid,
     /// Whether it is pinned now.
     pub pinned: bool,
-    /// Copies that are durable now; 0 where it is not pinned.
+    /// Number of durable replicas; 0 if the root is not pinned.
     pub copies: u16,
-    /// The log index of the pin; `None` without a cluster.
+    /// The log index of the pin; `None` on a standalone node.
     pub index: Option<u64>,
 }

@@ -18,67 +18,66 @@ pub struct ByteRange {
     pub length: Option<u64>,
 }
 
-/// How to add.
+/// Options for adding files.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddOptions {
     /// The pin's name.
     #[serde(default)]
     pub name: String,
-    /// The import profile by name; the node's default without it.
+    /// The import profile, by name. Default: the node's setting.
     #[serde(default)]
     pub profile: Option<String>,
-    /// How files are cut, as `size-BYTES`; as the profile says without it.
+    /// The chunker, as `size-BYTES`. Default: the profile's.
     #[serde(default)]
     pub chunker: Option<String>,
-    /// Keep the modes of files and folders.
+    /// Preserve the modes of files and directories.
     #[serde(default)]
     pub preserve_mode: bool,
-    /// Keep the modification times of files, folders and links.
+    /// Preserve the modification times of files, directories and symbolic links.
     #[serde(default)]
     pub preserve_mtime: bool,
-    /// Only say which root it would have: nothing is stored and nothing pinned.
+    /// Only compute the root CID; nothing is stored or pinned.
     #[serde(default)]
     pub only_hash: bool,
-    /// Fewest copies; the cluster's default without it.
+    /// Minimum number of replicas. Default: the cluster setting.
     #[serde(default)]
     pub replicas_min: Option<u16>,
-    /// Copies aimed at; the cluster's default without it.
+    /// Target number of replicas. Default: the cluster setting.
     #[serde(default)]
     pub replicas_max: Option<u16>,
-    /// Milliseconds until the pin ends by itself.
+    /// TTL in milliseconds. Default: no expiry.
     #[serde(default)]
     pub expires_in_ms: Option<u64>,
-    /// Free key-value pairs kept with the pin, as text of a JSON object: a query has no place for more than texts.
+    /// Key-value pin metadata, as a JSON object encoded in a string, because query parameters are strings.
     #[serde(default, with = "as_text", skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, String>")]
     pub metadata: BTreeMap<String, String>,
-    /// Where the copies have to be, as text of a JSON object; anywhere without it.
+    /// Placement constraint, as a JSON object encoded in a string. Default: any member.
     #[serde(default, with = "as_text", skip_serializing_if = "later::is_default")]
     #[schemars(with = "Constraint")]
     pub constraint: Constraint,
-    /// When to answer.
+    /// When the request is acknowledged.
     #[serde(default)]
     pub ack: Ack,
 }
 
-/// When an add answers.
+/// When an add is acknowledged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Ack {
-    /// When the minimum of copies is durable on their holders and the pin is committed.
+    /// Once the pin is committed and the minimum number of replicas is durable.
     #[default]
     Replicated,
-    /// When the blocks are durable on this node and the pin is committed; the answer says how many
-    /// copies exist.
+    /// Once the pin is committed and the blocks are durable on this node; the response gives the replica count.
     Local,
 }
 
-/// What happens while adding.
+/// A progress event of an add.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "lowercase")]
 pub enum AddEvent {
-    /// Imported so far.
+    /// Progress so far.
     Progress {
         /// Files so far.
         files: u64,
@@ -89,52 +88,52 @@ pub enum AddEvent {
     Blocks {
         /// Blocks so far.
         blocks: u64,
-        /// Their bytes.
+        /// Total size of those blocks, in bytes.
         bytes: u64,
     },
     /// All blocks are durable on this node.
     Imported {
-        /// The root.
+        /// The root CID of the imported DAG.
         root: Cid,
-        /// Files.
+        /// Number of files imported.
         files: u64,
-        /// Bytes.
+        /// Total size of the files, in bytes.
         bytes: u64,
     },
     /// The pin is committed.
     Committed {
-        /// At this log index.
+        /// The Raft log index of the commit.
         index: u64,
     },
-    /// Copies that are durable so far.
+    /// Replication progress.
     Replicated {
-        /// Copies.
+        /// Number of durable replicas so far.
         copies: u16,
-        /// Copies needed.
+        /// Number of replicas required.
         needed: u16,
     },
 }
 
-/// What was added.
+/// The result of an add.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Added {
-    /// The root.
+    /// The root CID of the imported DAG.
     pub root: Cid,
-    /// Files.
+    /// Number of files imported.
     pub files: u64,
-    /// Directories.
+    /// Number of directories imported.
     pub directories: u64,
-    /// Symbolic links.
+    /// Number of symbolic links imported.
     pub symlinks: u64,
-    /// Bytes of the files.
+    /// Total size of the files, in bytes.
     pub bytes: u64,
-    /// Blocks of the whole tree.
+    /// Number of blocks in the whole tree.
     pub blocks: u64,
-    /// Copies that are durable now; 0 if nothing was to be stored.
+    /// Number of durable replicas; 0 with `only_hash`.
     pub copies: u16,
-    /// The log index of the pin; `None` without a cluster, or if nothing was to be stored.
+    /// The log index of the pin; `None` on a standalone node, or with `only_hash`.
     pub index: Option<u64>,
-    /// Other claims on the same root: it was kept already, or somebody else began to.
+    /// Number of other claims on the same root, made earlier or concurrently.
     #[serde(default)]
     pub claims_beside: u64,
 }

@@ -8,91 +8,91 @@ use crate::id::Cid;
 /// One block.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BlockInfo {
-    /// The block.
+    /// The block's CID.
     pub cid: Cid,
-    /// Its bytes.
+    /// Block size in bytes.
     pub size_bytes: u64,
 }
 
-/// A block that was deleted here.
+/// A block that was deleted from this node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BlockRemoved {
-    /// The block.
+    /// The block's CID.
     pub cid: Cid,
 }
 
-/// A whole DAG in figures.
+/// Statistics of a whole DAG.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DagFigures {
-    /// Its root.
+    /// The root CID of the DAG.
     pub cid: Cid,
-    /// Distinct blocks, those inside their own CIDs left out.
+    /// Number of distinct blocks, excluding those inlined in their CIDs.
     pub blocks: u64,
-    /// Their bytes.
+    /// Total size of those blocks, in bytes.
     pub size_bytes: u64,
 }
 
-/// The block store in figures.
+/// Block store statistics.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct StoreFigures {
-    /// Blocks.
+    /// Number of stored blocks.
     pub blocks: u64,
-    /// Their bytes.
+    /// Total size of those blocks, in bytes.
     pub block_bytes: u64,
-    /// What they take on disk, with framing and garbage.
+    /// Disk usage in bytes, including framing and garbage.
     pub used_bytes: u64,
-    /// What can still be put.
+    /// Remaining capacity in bytes.
     pub free_bytes: u64,
-    /// The bound, where there is one.
+    /// The storage limit in bytes; `None` if unlimited.
     pub max_bytes: Option<u64>,
     /// Segment files.
     pub segments: u64,
-    /// Blocks that are known to be damaged and count as absent.
+    /// Number of blocks known to be corrupt; they are treated as missing.
     pub damaged: u64,
-    /// Roots that are held here.
+    /// Number of roots that this node holds.
     pub roots: u64,
-    /// Leases of imports whose pins have no copy yet.
+    /// Number of leases for imports whose pins have no replica yet.
     pub leases: u64,
-    /// How far the checks of everything stored are; `None` before the first one.
+    /// Progress of the background scrub; `None` before the first round.
     #[serde(default)]
     pub scrub: Option<ScrubFigures>,
 }
 
-/// Checks of everything that is stored, in rounds.
+/// Progress of the background scrub, which verifies all stored blocks in rounds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ScrubFigures {
-    /// How much of the latest round is done, in percent. At 100 the next one waits for its time.
+    /// Progress of the latest round, in percent. At 100, the next round is waiting for its scheduled time.
     pub percent: u8,
-    /// Blocks that it found to be what they should be.
+    /// Number of blocks found intact.
     pub blocks: u64,
-    /// Their bytes.
+    /// Total size of those blocks, in bytes.
     pub bytes: u64,
-    /// Blocks that it found to be damaged.
+    /// Number of blocks found corrupt.
     pub damaged: u64,
-    /// When a round last came to its end, in milliseconds since 1970.
+    /// When the last complete scrub finished, as Unix time in milliseconds.
     pub finished_ms: Option<u64>,
 }
 
-/// What a collection did.
+/// The result of a garbage collection.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct CollectReport {
     /// Blocks that were deleted.
     pub removed_blocks: u64,
-    /// Their bytes.
+    /// Total size of those blocks, in bytes.
     pub removed_bytes: u64,
-    /// Room that came back on disk, with framing.
+    /// Disk space reclaimed, in bytes, including framing.
     pub freed_bytes: u64,
     /// Segment files that were deleted.
     pub removed_segments: u64,
-    /// Living blocks that were copied for it.
+    /// Number of live blocks copied out of those segments.
     pub moved_blocks: u64,
-    /// Living blocks that turned out to be damaged.
+    /// Number of live blocks found corrupt.
     pub damaged_blocks: u64,
-    /// Segments that should have been rewritten, but the disk has no room for the copies.
+    /// Number of segments not compacted for lack of free disk space.
     pub postponed_segments: u64,
-    /// Held roots below which something is missing.
+    /// Held roots whose DAGs are missing blocks.
     pub incomplete_roots: Vec<Cid>,
-    /// Nothing was deleted: below one of them a damaged block hides what it links to.
+    /// Whether nothing was deleted because a corrupt block in one of those DAGs hides its links.
     #[serde(default)]
     pub held_up: bool,
 }

@@ -13,22 +13,22 @@ use crate::index::{Head, ShardId};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Table {
-    /// The index: a record for each claim, and for each listed entry of a folder.
+    /// The index: a record for each claim, and for each listed directory entry.
     #[default]
     Content,
     /// A row for each claim, with its pin.
     Pins,
-    /// A row for each copy.
+    /// A row for each replica.
     Placements,
     /// A row for each member.
     Nodes,
-    /// A row for each task that is remembered.
+    /// A row for each retained task.
     Tasks,
-    /// What the state remembers to have happened.
+    /// Events recorded in the cluster state.
     Events,
 }
 
-/// How a table is written.
+/// The output format of a table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum TableFormat {
@@ -53,23 +53,23 @@ impl TableFormat {
     ];
 }
 
-/// Which rows and columns of a table. The same in JSON and behind the `?` of a URL.
+/// Selects rows and columns of a table. The fields are the same in JSON and in a URL query string.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TableQuery {
-    /// Words, each of which must be part of the name, path, title, description or a tag, in either case.
+    /// Search words; each must occur in the name, path, title, description or a tag (case-insensitive).
     #[serde(alias = "name")]
     pub words: String,
     /// A filter, such as `size_bytes > 1MiB and tags contains raw`.
     #[serde(rename = "where")]
     pub filter: String,
-    /// Columns, separated by commas; all without it.
+    /// Comma-separated columns. Default: all.
     pub columns: String,
-    /// Columns to sort by, separated by commas; a `-` in front of one sorts downwards.
+    /// Comma-separated sort columns; prefix one with `-` for descending order.
     pub sort: String,
     /// At most this many rows.
     pub limit: Option<usize>,
-    /// Only rows after this cursor, as given by the page before.
+    /// Return only rows after this cursor, taken from the previous page.
     pub after: Option<String>,
     /// Only what this node holds, without asking a master.
     pub local: bool,
@@ -78,11 +78,11 @@ pub struct TableQuery {
 /// A page of the index.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct IndexPage {
-    /// The records. Times are milliseconds since 1970.
+    /// The records. Times are Unix time in milliseconds.
     pub items: Vec<Value>,
     /// The cursor of the next page; `None` at the end.
     pub next: Option<String>,
-    /// Records of the whole index whose content has not been described yet. They lack derived columns and entries.
+    /// Number of records in the whole index whose content is not indexed yet. They lack derived columns and entries.
     pub undescribed: u64,
 }
 
@@ -90,9 +90,9 @@ pub struct IndexPage {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TablePageRequest {
-    /// Which table.
+    /// The table to read.
     pub table: Table,
-    /// What of it.
+    /// The rows and columns to return.
     pub query: TableQuery,
 }
 
@@ -104,7 +104,7 @@ pub struct TablePage {
     pub arrow: Bytes,
     /// The cursor of the next page; `None` at the end.
     pub next: Option<String>,
-    /// See [`IndexPage::undescribed`].
+    /// Number of records in the whole index whose content is not indexed yet. They lack derived columns and entries.
     pub undescribed: u64,
 }
 
@@ -112,7 +112,7 @@ pub struct TablePage {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct FlushRequest {
-    /// Only this shard.
+    /// Only this shard. Default: all.
     pub shard: Option<ShardId>,
     /// Merge each shard's segments into one.
     pub compact: bool,
@@ -122,7 +122,7 @@ pub struct FlushRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ShardsRequest {
-    /// Only this one.
+    /// Only this shard. Default: all.
     pub shard: Option<ShardId>,
 }
 
@@ -145,37 +145,37 @@ pub enum ShardWork {
     Flush,
     /// The same, and merge all segments.
     Compact,
-    /// Write it anew from claims and content.
+    /// Rebuild it from claims and content.
     Rebuild,
     /// Read its segments and compare them with the claims.
     Verify,
 }
 
-/// The index in figures.
+/// Index statistics.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct IndexStats {
     /// Its shards.
     pub items: Vec<ShardInfo>,
 }
 
-/// One shard in figures.
+/// Statistics of one shard.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ShardInfo {
-    /// Its number.
+    /// The shard number.
     pub shard: ShardId,
-    /// What is stored of it.
+    /// The shard's persisted state.
     pub head: Head,
     /// Records that queries see.
     pub records: u64,
-    /// Those of them whose content has not been described.
+    /// Number of those records whose content is not indexed yet.
     pub undescribed: u64,
     /// Rows that are in no segment yet, tombstones included.
     pub tail: u64,
     /// Parquet files.
     pub segments: u64,
-    /// Their bytes.
+    /// Total size of the Parquet files, in bytes.
     pub stored_bytes: u64,
-    /// What it takes in the memory of the master that answers, in bytes.
+    /// Memory used on the responding master, in bytes.
     pub memory_bytes: u64,
     /// Why its segments can't be read, or its last flush failed.
     pub problem: Option<String>,
@@ -185,20 +185,20 @@ pub struct ShardInfo {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct PublishRequest {
-    /// The pin's name; "catalogue" without it.
+    /// The pin's name. Default: "catalogue".
     pub name: Option<String>,
-    /// Milliseconds until the pin ends by itself.
+    /// TTL in milliseconds. Default: no expiry.
     pub expires_in_ms: Option<u64>,
 }
 
 /// A catalogue that is pinned.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Published {
-    /// A folder with a manifest and a Parquet file for each shard.
+    /// A directory with a manifest and a Parquet file for each shard.
     pub cid: Cid,
     /// Records in it.
     pub records: u64,
-    /// Those of them whose content has not been described.
+    /// Number of those records whose content is not indexed yet.
     pub undescribed: u64,
 }
 
@@ -210,7 +210,7 @@ pub struct DescribeRequest {
     pub questions: Vec<Question>,
 }
 
-/// Answers to the first of the questions, as many as one call has time and room for.
+/// Answers to the leading questions, as many as fit in the time and size limits of one call.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Descriptions {
     /// `None` where blocks are missing there.

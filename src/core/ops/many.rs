@@ -21,13 +21,13 @@ pub type PinsAdded = Each<PinCommitted>;
 /// A pin that is committed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PinCommitted {
-    /// The root.
+    /// The root CID of the DAG.
     pub cid: Cid,
-    /// The log index.
+    /// The Raft log index of the commit.
     pub index: u64,
 }
 
-/// Pins to look at.
+/// Pins to look up.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PinsStatusRequest {
@@ -38,23 +38,23 @@ pub struct PinsStatusRequest {
 /// What is known of each pin.
 pub type PinsInfo = Each<PinInfo>;
 
-/// One answer for each item of a request, in the request's order.
+/// One result for each item of a request, in request order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Each<T> {
-    /// The answers.
+    /// The results, in request order.
     pub items: Vec<Line<T>>,
 }
 
-/// One item's answer; also a line of a stream of them, where the field `error` tells a failure.
+/// One item's result. In a stream it is one line, and the field `error` marks a failure.
 #[derive(Clone, PartialEq, Eq, Debug, JsonSchema)]
 #[serde(untagged)]
 pub enum Line<T> {
-    /// It failed and changed nothing, or what became of it is not known; the code tells which.
+    /// The item failed and changed nothing, or its outcome is unknown; the code tells which.
     Failed {
         /// The failure.
         error: OperationFailure,
     },
-    /// Its answer.
+    /// The item succeeded with this result.
     Done(T),
 }
 

@@ -11,58 +11,58 @@ use crate::proto::Usage;
 /// All members.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NodeList {
-    /// By number.
+    /// The members, sorted by number.
     pub items: Vec<NodeInfo>,
 }
 
-/// One member as users see it.
+/// A cluster member.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NodeInfo {
-    /// Its number.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
-    /// Its name.
+    /// The member's node name.
     pub name: String,
-    /// Its peer id.
+    /// The node's libp2p peer id.
     pub peer: String,
-    /// Its role.
+    /// The member's committed role.
     pub role: Role,
-    /// The role whose parts it runs, as the leader last heard; it follows the role.
+    /// The role whose components it is running, as last reported to the leader; it converges to `role`.
     #[serde(default, with = "later")]
     #[schemars(with = "Option<Role>")]
     pub runs: Option<Role>,
-    /// Its place in Raft.
+    /// Its Raft membership status.
     pub raft: RaftStanding,
-    /// Whether it leads.
+    /// Whether it is the Raft leader.
     pub leader: bool,
-    /// Whether it is there, as committed.
+    /// Its committed liveness state.
     pub liveness: Liveness,
-    /// How it is cordoned, if it is: nothing new is placed on it.
+    /// Its cordon state, if cordoned: no new replicas are placed on it.
     #[serde(default, with = "later")]
     #[schemars(with = "Option<Cordon>")]
     pub cordon: Option<Cordon>,
-    /// It is not heard of now, and does not count as lost yet.
+    /// Whether it is currently unresponsive but not yet considered lost.
     #[serde(default)]
     pub away: bool,
     /// Its failure domain.
     pub zone: String,
-    /// Where it is reached.
+    /// The addresses it advertises to other members.
     pub addrs: Vec<String>,
     /// Pins assigned to it; only masters know.
     pub pins: Option<u64>,
-    /// Milliseconds since the leader last heard of it; only the leader knows.
+    /// Milliseconds since the leader last saw it; only the leader knows.
     pub heard_ms_ago: Option<u64>,
-    /// What it stores; only the leader knows.
+    /// Its storage usage; only the leader knows.
     pub usage: Option<Usage>,
     /// An advertised address at which it can't be reached, with the reason.
     pub unreachable: Option<String>,
 }
 
-/// A member that is gone for good.
+/// A member that was permanently removed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NodeRemoved {
-    /// Its number, which nobody gets again.
+    /// Its number, which is never reused.
     pub node: NodeId,
-    /// The log index at which it went.
+    /// The log index of the removal.
     pub index: u64,
 }
 
@@ -70,9 +70,9 @@ pub struct NodeRemoved {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NodeJoinRequest {
-    /// The line of text that a master gave.
+    /// The join token created on a master.
     pub token: String,
-    /// The role to ask for; without it the highest that the token admits.
+    /// The role to request. Default: the highest that the token allows.
     #[serde(default)]
     pub role: Option<Role>,
 }
@@ -84,27 +84,27 @@ impl std::fmt::Debug for NodeJoinRequest {
     }
 }
 
-/// A node that is a member now.
+/// A node that has joined a cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Joined {
-    /// Its number.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
-    /// Its cluster.
+    /// The id of the cluster it joined.
     pub cluster: ClusterId,
-    /// Its role.
+    /// The member's committed role.
     pub role: Role,
 }
 
-/// A join token to make.
+/// A join token to create.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TokenCreateRequest {
-    /// The highest role it admits.
+    /// The highest role that the token allows.
     pub role: Role,
-    /// Milliseconds it lives; an hour without it.
+    /// TTL in milliseconds. Default: one hour.
     #[serde(default)]
     pub expires_in_ms: Option<u64>,
-    /// How many nodes it admits; one without it.
+    /// How many nodes may join with it. Default: 1.
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "Option<u32>")]
     pub uses: Option<u32>,
@@ -117,50 +117,50 @@ impl TokenCreateRequest {
     }
 }
 
-/// A join token, shown this once.
+/// A new join token. Its secret is shown only once.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TokenCreated {
-    /// The line of text for `init --join`.
+    /// The token to pass to `init --join`.
     pub token: String,
-    /// Its public half, for `revoke`.
+    /// The token's public id, used to revoke it.
     pub id: TokenId,
-    /// The highest role it admits.
+    /// The highest role that the token allows.
     pub role: Role,
-    /// Committed time at which it ends, in milliseconds.
+    /// Expiry, in milliseconds of committed cluster time.
     pub expires_ms: u64,
 }
 
-/// A token's public half.
+/// A join token, by its public id.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TokenRequest {
-    /// The public half.
+    /// The token's public id, used to revoke it.
     pub id: TokenId,
 }
 
-/// Tokens that exist.
+/// All join tokens.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TokenList {
-    /// By id.
+    /// The tokens, sorted by id.
     pub items: Vec<TokenInfo>,
 }
 
 /// A token without its secret.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TokenInfo {
-    /// Its public half.
+    /// The token's public id, used to revoke it.
     pub id: TokenId,
-    /// The highest role it admits.
+    /// The highest role that the token allows.
     pub role: Role,
-    /// Committed time at which it ends, in milliseconds.
+    /// Expiry, in milliseconds of committed cluster time.
     pub expires_ms: u64,
-    /// Whom it admitted, if it is for one node.
+    /// The node that joined with it, for a single-use token.
     pub used_by: Option<NodeId>,
-    /// How many nodes it admits, if they may be several.
+    /// How many nodes may join with it, for a multi-use token.
     #[serde(default, with = "later")]
     #[schemars(with = "Option<u32>")]
     pub uses: Option<u32>,
-    /// How many it has admitted.
+    /// How many nodes have joined with it.
     #[serde(default, with = "later")]
     #[schemars(with = "u32")]
     pub used: u32,

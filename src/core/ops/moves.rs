@@ -6,18 +6,18 @@ use serde::{Deserialize, Serialize};
 use crate::id::{Cid, NodeId};
 use crate::member::Role;
 
-/// What a change of role leads to.
+/// The predicted effects of a role change.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RoleForecast {
-    /// The member.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
-    /// Its name.
+    /// The member's node name.
     pub name: String,
     /// Its role now.
     pub from: Role,
     /// The role that it would have.
     pub to: Role,
-    /// What happens, in this order; nothing if it has the role already.
+    /// The steps, in order; empty if the member already has the role.
     pub steps: Vec<RoleStep>,
     /// The masters now.
     pub before: Masters,
@@ -25,49 +25,49 @@ pub struct RoleForecast {
     pub after: Masters,
 }
 
-/// A step on the way to another role.
+/// One step of a role change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum RoleStep {
-    /// The leader hands over to another master.
+    /// The leader transfers leadership to another master.
     HandOver,
-    /// It votes no more.
+    /// It stops being a voter.
     GiveUpVote,
-    /// It has no place in Raft any more.
+    /// It leaves the Raft configuration.
     LeaveRaft,
     /// Its role is committed.
     Role,
-    /// It runs the parts of its new role.
+    /// It runs the components of its new role.
     Swap,
     /// It receives the log and does not vote yet.
     Learner,
-    /// It votes.
+    /// It becomes a voter.
     Vote,
 }
 
-/// Masters that vote, and what the cluster can lose of them.
+/// The voting masters and their fault tolerance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Masters {
-    /// How many there are.
+    /// Number of voting masters.
     pub masters: u16,
-    /// How many of them are there.
+    /// How many of them are up.
     pub present: u16,
-    /// How many more may fail while the others still decide.
+    /// How many more can fail without losing quorum.
     pub may_fail: u16,
 }
 
 /// What is still to be moved off a member.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Moving {
-    /// The member.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
-    /// Pins that it is asked to hold.
+    /// Number of pins assigned to it.
     pub pins: u64,
-    /// Their bytes, where that is known.
+    /// Total size of those pins in bytes, where known.
     pub bytes: u64,
-    /// Those that can't be moved as things stand; some of them, if they are many.
+    /// Pins that currently can't be moved; truncated if there are many.
     pub stuck: Vec<StuckPin>,
-    /// How many can't.
+    /// Total number of pins that can't be moved.
     pub stuck_count: u64,
 }
 
@@ -78,13 +78,13 @@ impl Moving {
     }
 }
 
-/// A pin that stays where it should go.
+/// A pin that can't be moved off a member.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct StuckPin {
-    /// The root.
+    /// The root CID of the DAG.
     pub cid: Cid,
-    /// Its name.
+    /// The pin's name; may be empty.
     pub name: String,
-    /// Why.
+    /// Why it can't be moved.
     pub reason: String,
 }

@@ -10,7 +10,7 @@ use crate::pin::ContentKind;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PathRequest {
-    /// The path.
+    /// `CID`, `CID/name/…` or `/ipfs/CID/name/…`.
     pub path: String,
 }
 
@@ -18,15 +18,15 @@ pub struct PathRequest {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LsRequest {
-    /// The path.
+    /// `CID`, `CID/name/…` or `/ipfs/CID/name/…`.
     pub path: String,
-    /// How many entries to pass over.
+    /// Number of entries to skip.
     #[serde(default)]
     pub skip: Option<usize>,
-    /// At most this many, at most 1000.
+    /// Page size; at most 1000.
     #[serde(default)]
     pub limit: Option<usize>,
-    /// Only what the directory itself says of its entries: none of them is looked at.
+    /// Return only what the directory itself records, without reading the entries' blocks.
     #[serde(default)]
     pub names_only: bool,
 }
@@ -36,35 +36,35 @@ pub struct LsRequest {
 pub struct LsPage {
     /// The entries.
     pub items: Vec<ContentInfo>,
-    /// How many entries to pass over for the next page; `None` at the end.
+    /// The `skip` value for the next page; `None` at the end.
     pub next: Option<usize>,
 }
 
 /// One file, directory or link.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ContentInfo {
-    /// Its name in its directory; empty for a root. A name that is no plain text, or that a path could not
-    /// hold, is written with escapes, as in paths.
+    /// Its name in its directory; empty for a root. A name that is not plain text, or is not valid in a path, is
+    /// escaped as in paths.
     pub name: String,
     /// The bytes of the name in hexadecimal digits, where `name` has escapes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name_hex: Option<String>,
-    /// Its CID, unless that can't be read.
+    /// The entry's CID; `None` if it can't be parsed.
     pub cid: Option<Cid>,
     /// Why it can't be read, as far as its CID tells.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
-    /// What it is; `unknown` where only its own block would tell and could not be had soon.
+    /// The entry's type; `unknown` if that needs its block and the block could not be fetched in time.
     pub kind: ContentKind,
-    /// A file's bytes, or those of where a link points; `None` for a directory and where it is not known.
+    /// Size in bytes of a file, or of a link's target path; `None` for a directory or if unknown.
     pub size_bytes: Option<u64>,
-    /// Bytes of all blocks from its root down, repetitions included, as their writer says.
+    /// Cumulative size of the DAG in bytes, including duplicate blocks, as recorded by its writer.
     #[serde(default)]
     pub dag_size_bytes: Option<u64>,
-    /// Its permissions in octal digits, such as `0644`, if its writer kept them.
+    /// Permissions in octal, such as `0644`, if they were preserved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<String>,
-    /// When it was modified, in seconds since 1970, if its writer kept it.
+    /// Modification time as Unix time in seconds, if it was preserved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mtime_s: Option<i64>,
     /// Nanoseconds after that second, if there are any.

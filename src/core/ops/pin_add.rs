@@ -111,7 +111,7 @@ struct Line {
     origin: Option<NodeId>,
     #[serde(default)]
     constraint: Constraint,
-    /// What a listing says of the copies and of the past. It asks for nothing.
+    /// Read-only fields of a pin listing; accepted and ignored.
     #[serde(default, rename = "status")]
     #[schemars(with = "serde_json::Value")]
     _status: IgnoredAny,

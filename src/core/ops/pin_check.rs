@@ -5,29 +5,29 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::{Cid, NodeId};
 
-/// Which copy.
+/// A replica to audit.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PinCheckRequest {
-    /// The pin.
+    /// The pin's root CID.
     pub cid: Cid,
-    /// The holder.
+    /// The number of the member that holds the replica.
     pub node: NodeId,
-    /// Blocks from the root on, each linked to by the one before: where to look. Elsewhere than below the root, and
-    /// where nothing is said, the way is chosen at random.
+    /// The path of blocks to check, starting at the root, each linked from the one before. Where it leaves the DAG or
+    /// ends, the path is chosen at random.
     #[serde(default)]
     pub path: Vec<Cid>,
 }
 
-/// What was found.
+/// The result of a replica audit.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CopyChecked {
-    /// The pin.
+    /// The pin's root CID.
     pub cid: Cid,
-    /// The holder.
+    /// The number of the member that holds the replica.
     pub node: NodeId,
-    /// Whether every block that was asked for came. `None`: the holder did not answer, or reports no copy.
+    /// Whether every requested block was returned. `None`: the holder did not respond, or reports no replica.
     pub whole: Option<bool>,
-    /// A block that is missing there.
+    /// A block that the holder is missing.
     pub lacks: Option<Cid>,
 }

@@ -8,16 +8,16 @@ use serde::{Deserialize, Serialize};
 use super::{PinInfo, PinStatusKind};
 use crate::id::Cid;
 
-/// A pin, and how it was last seen.
+/// A pin and its last seen state.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PinWaitRequest {
-    /// The pin.
+    /// The root CID of the DAG.
     pub cid: Cid,
-    /// Its status then; without one the answer comes at once.
+    /// Its last seen status; if omitted, the call returns immediately.
     #[serde(default)]
     pub status: Option<PinStatusKind>,
-    /// Its live copies then.
+    /// Its last seen number of live replicas.
     #[serde(default)]
     pub replicas_live: u16,
     /// How long to wait for a change, in milliseconds; at most [`PinWaitRequest::WITHIN_MAX_MS`].

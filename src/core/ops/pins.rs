@@ -13,124 +13,124 @@ use crate::member::Liveness;
 use crate::pin::{ContentKind, ReplicaState};
 use crate::pin_tracker::Desire;
 
-/// One pin as users see it.
+/// A pin and its replicas.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PinInfo {
-    /// The root.
+    /// The root CID of the DAG.
     pub cid: Cid,
-    /// Its name.
+    /// The pin's name; may be empty.
     pub name: String,
-    /// The summary of its copies.
+    /// The pin's overall replication status.
     pub status: PinStatusKind,
-    /// Fewest copies.
+    /// Minimum number of replicas.
     pub replicas_min: u16,
-    /// Copies aimed at.
+    /// Target number of replicas.
     pub replicas_max: u16,
-    /// Copies that are durable on members that are there.
+    /// Number of durable replicas on members that are up.
     pub replicas_live: u16,
     /// Bytes of the content, where known.
     pub size_bytes: Option<u64>,
     /// What the root is, where known.
     pub kind: ContentKind,
-    /// Log index of the last change of what is asked or of who holds it.
+    /// Log index of the last change to the pin's options or holders.
     pub revision: u64,
     /// Committed time of the first request, in milliseconds.
     pub created_ms: u64,
-    /// Committed time at which it ends, in milliseconds.
+    /// Expiry, in milliseconds of committed cluster time; `None` if it does not expire.
     pub expires_ms: Option<u64>,
-    /// Free key-value pairs.
+    /// User-defined key-value pairs.
     pub metadata: BTreeMap<String, String>,
-    /// Who holds it or should.
+    /// The members that hold it or are assigned to.
     pub replicas: Vec<ReplicaInfo>,
-    /// Where the oldest claim wants its copies.
+    /// The placement constraint of the oldest claim.
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "Constraint")]
     pub constraint: Constraint,
-    /// Who wants it kept, the oldest first, but at most 16 of them: the pin is what they come to together.
+    /// Its claims, oldest first, at most 16. The pin is the union of all its claims.
     #[serde(default, with = "later")]
     #[schemars(with = "Vec<ClaimInfo>")]
     pub claims: Vec<ClaimInfo>,
-    /// How many there are.
+    /// Total number of claims.
     #[serde(default, with = "later")]
     #[schemars(with = "u64")]
     pub claim_count: u64,
 }
 
-/// A claim on a root as users see it.
+/// One owner's request to keep a root pinned.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ClaimInfo {
-    /// Its number, which it keeps.
+    /// The claim's stable id.
     pub id: ClaimId,
-    /// Whose it is.
+    /// The claim's owner.
     pub owner: Owner,
-    /// Its name.
+    /// The claim's name; may be empty.
     pub name: String,
-    /// Fewest copies.
+    /// Minimum number of replicas.
     pub replicas_min: u16,
-    /// Copies aimed at.
+    /// Target number of replicas.
     pub replicas_max: u16,
-    /// Durable copies where it wants them, whether their holders are heard of now or not.
+    /// Number of durable replicas that satisfy its constraint, whether or not their holders are responding.
     pub copies: u16,
-    /// The summary of those copies.
+    /// The replication status of those replicas.
     pub status: PinStatusKind,
-    /// Where it wants them.
+    /// The claim's placement constraint.
     pub constraint: Constraint,
-    /// Committed time at which it ends, in milliseconds.
+    /// Expiry, in milliseconds of committed cluster time; `None` if it does not expire.
     pub expires_ms: Option<u64>,
     /// Committed time of the first request, in milliseconds.
     pub created_ms: u64,
 }
 
-/// A pin's copies in one word.
+/// A pin's replication status.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum PinStatusKind {
-    /// As many copies as aimed at.
+    /// At the target number of replicas.
     Pinned,
-    /// At least the minimum, fewer than aimed at.
+    /// At or above the minimum, below the target.
     Partial,
-    /// Fewer than the minimum; being copied or repaired.
+    /// Below the minimum; being replicated or repaired.
     Pinning,
-    /// More than aimed at; being trimmed.
+    /// Above the target; being trimmed.
     Surplus,
-    /// Fewer than the minimum, and every assigned holder has given up.
+    /// Below the minimum, and every assigned holder has failed.
     Failed,
 }
 
-/// One holder of a pin as users see it.
+/// One replica of a pin.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ReplicaInfo {
-    /// The holder.
+    /// The number of the member that holds the replica.
     pub node: NodeId,
-    /// Its name; empty when it is gone for good.
+    /// The holder's name; empty if it was removed.
     pub name: String,
-    /// Whether it is there; `None` when it is gone for good.
+    /// The holder's liveness; `None` if it was removed.
     pub liveness: Option<Liveness>,
-    /// It is not heard of now, and does not count as lost yet.
+    /// Whether it is currently unresponsive but not yet considered lost.
     #[serde(default)]
     pub away: bool,
-    /// How far it is.
+    /// The replica's state on this holder.
     pub state: ReplicaState,
 }
 
-/// What the cluster asks of the asking member's copy of a root.
+/// The calling member's assignment for a root.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Assignment {
-    /// `None` if it is not to have one.
+    /// `None` if the member should not hold a replica.
     pub desire: Option<Desire>,
 }
 
-/// Claims to end.
+/// Claims to remove.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PinRmRequest {
-    /// The root.
+    /// The root CID of the DAG.
     pub cid: Cid,
-    /// Only the claim of this name. Without it the asker must have a single one.
+    /// Remove only the claim with this name. If omitted, the caller must have exactly one.
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "Option<String>")]
     pub name: Option<String>,
-    /// Everybody's claims; for users of masters.
+    /// Remove all owners' claims; only for users of masters.
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "bool")]
     pub all: bool,
@@ -143,14 +143,14 @@ impl PinRmRequest {
     }
 }
 
-/// A claim that ended.
+/// A claim that was removed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PinRemoved {
-    /// The root.
+    /// The root CID of the DAG.
     pub cid: Cid,
-    /// The log index at which it ended.
+    /// The log index of the removal.
     pub index: u64,
-    /// Claims of others, for which the root is still kept.
+    /// Number of remaining claims that keep the root pinned.
     #[serde(default, with = "later")]
     #[schemars(with = "u64")]
     pub claims_left: u64,
@@ -172,25 +172,25 @@ pub struct PinLsRequest {
     /// Only pins after this root.
     #[serde(default)]
     pub after: Option<Cid>,
-    /// At most this many, at most 1000.
+    /// Page size; at most 1000.
     #[serde(default)]
     pub limit: Option<usize>,
     /// Only pins whose name contains this.
     #[serde(default)]
     pub name: Option<String>,
-    /// Only pins of which this is true now.
+    /// Only pins that currently have this status.
     #[serde(default)]
     pub status: Option<PinStatusKind>,
 }
 
-/// Pins as a master last knew them, whether or not anything can be decided now.
+/// Pins from a master's last known state, available even without quorum.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PinKnownRequest {
-    /// Only this one.
+    /// Only the pin with this root.
     #[serde(default)]
     pub cid: Option<Cid>,
-    /// Which of the others.
+    /// Paging and filters for the listing.
     #[serde(default)]
     pub page: PinLsRequest,
 }
@@ -200,7 +200,7 @@ pub struct PinKnownRequest {
 pub struct PinPage {
     /// The pins.
     pub items: Vec<PinInfo>,
-    /// Where the next page begins; `None` at the end.
+    /// The cursor of the next page; `None` at the end.
     pub next: Option<Cid>,
 }
 

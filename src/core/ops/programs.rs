@@ -6,24 +6,24 @@ use serde::{Deserialize, Serialize};
 use crate::id::NodeId;
 use crate::level::Level;
 
-/// What every member runs, and what the cluster uses of it.
+/// Each member's version, and the cluster version.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ProgramList {
-    /// The cluster's level: it rises as soon as every member knows a higher one.
+    /// The cluster version; it rises as soon as every member supports a higher one.
     pub level: Level,
-    /// By number.
+    /// The members, sorted by number.
     pub items: Vec<MemberProgram>,
 }
 
-/// What one member runs.
+/// A member's software version.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MemberProgram {
-    /// Its number.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
-    /// Its name.
+    /// The member's node name.
     pub name: String,
-    /// Its program's version; `None` until it has said so, and of programs that can't.
+    /// The version of its binary; `None` until reported, or if it is too old to report it.
     pub version: Option<String>,
-    /// The highest level that its program knows.
+    /// The highest cluster version that its binary supports.
     pub level: Option<Level>,
 }

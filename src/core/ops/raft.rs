@@ -6,43 +6,42 @@ use serde::{Deserialize, Serialize};
 use crate::id::NodeId;
 use crate::member::RaftStanding;
 
-/// Who leads.
+/// The current Raft leader.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LeaderInfo {
-    /// Its number.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
-    /// Its name.
+    /// The member's node name.
     pub name: String,
-    /// The term in which it leads.
+    /// The leader's Raft term.
     pub term: u64,
 }
 
-/// A planned change of the leader.
+/// A planned leadership transfer.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LeaderTransferRequest {
-    /// Who is to lead: a master by number, name or peer id. Without it the leader chooses the one that has most of
-    /// the log.
+    /// The new leader: a master by number, name or peer id. Default: the one with the most complete log.
     #[serde(default)]
     pub node: String,
-    /// The term that is to end, as `cluster.leader.show` says it. Where a later one has begun nobody is chosen again,
-    /// so that asking twice is harmless.
+    /// The term to end, as shown by `cluster.leader.show`. If a later term has begun, nothing happens, which makes
+    /// retries safe.
     #[serde(default)]
     pub term: Option<u64>,
 }
 
-/// Who is where in the log, as the leader knows it.
+/// Raft replication progress, as seen by the leader.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RaftPeers {
     /// The leader.
     pub leader: NodeId,
-    /// Its term.
+    /// The leader's Raft term.
     pub term: u64,
-    /// The last entry that a majority has.
+    /// Index of the last committed entry.
     pub committed: u64,
-    /// The first entry that the leader's log still has; who needs an earlier one gets a checkpoint.
+    /// Index of the first entry in the leader's log; a follower that needs an earlier one gets a checkpoint.
     pub first: u64,
-    /// The last entry of its log.
+    /// Index of the last entry in the leader's log.
     pub last: u64,
     /// The masters, by number.
     pub items: Vec<RaftPeer>,
@@ -51,13 +50,13 @@ pub struct RaftPeers {
 /// A master in Raft.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RaftPeer {
-    /// Its number.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
-    /// Its name.
+    /// The member's node name.
     pub name: String,
-    /// Whether it votes.
+    /// Its Raft membership status.
     pub raft: RaftStanding,
-    /// Whether it leads.
+    /// Whether it is the Raft leader.
     pub leader: bool,
     /// The last entry that it is known to have.
     pub matched: u64,
@@ -65,7 +64,7 @@ pub struct RaftPeer {
     pub behind: u64,
     /// Whether it is being sent a checkpoint.
     pub gets_checkpoint: bool,
-    /// Milliseconds since the leader last heard of it; `None`: not in this term.
+    /// Milliseconds since the leader last saw it; `None` if not in this term.
     pub heard_ms_ago: Option<u64>,
 }
 
@@ -73,7 +72,7 @@ pub struct RaftPeer {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RaftLogRequest {
-    /// Most entries; 20 without it.
+    /// Maximum number of entries. Default: 20.
     #[serde(default)]
     pub limit: Option<u32>,
 }
@@ -83,22 +82,22 @@ pub struct RaftLogRequest {
 pub struct RaftLogPage {
     /// The master.
     pub node: NodeId,
-    /// The oldest first.
+    /// The entries, oldest first.
     pub items: Vec<RaftLogEntry>,
 }
 
-/// One entry of the log, in words.
+/// A human-readable log entry.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RaftLogEntry {
-    /// Its place.
+    /// The entry's position in the Raft log.
     pub index: u64,
     /// The term of the leader that wrote it.
     pub term: u64,
     /// Whether a majority is known to have it.
     pub committed: bool,
-    /// The masters' time when it was proposed, in milliseconds; `None`: it says none.
+    /// Cluster time when it was proposed, in milliseconds; `None` if it has no timestamp.
     pub at_ms: Option<u64>,
-    /// What it does, the first commands of it.
+    /// Descriptions of its first commands.
     pub commands: Vec<String>,
     /// How many commands it has.
     pub command_count: u64,
@@ -113,6 +112,6 @@ pub struct RaftSnapshot {
     pub index: u64,
     /// That entry's term.
     pub term: u64,
-    /// Its size.
+    /// Checkpoint size in bytes.
     pub size_bytes: u64,
 }

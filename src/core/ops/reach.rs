@@ -10,7 +10,7 @@ use crate::member::Role;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProbeRequest {
-    /// The member.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
 }
 
@@ -21,7 +21,7 @@ pub struct ProbeAnswer {
     pub dials: Vec<Dial>,
 }
 
-/// One address, dialled anew.
+/// The result of a fresh dial to one address.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Dial {
     /// The address.
@@ -33,27 +33,27 @@ pub struct Dial {
 /// A node's wall clock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ClockAnswer {
-    /// Milliseconds since 1970.
+    /// Unix time in milliseconds.
     pub wall_ms: u64,
 }
 
-/// How the asked node and every other member reach each other.
+/// Connectivity between this node and every other member.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ReachList {
     /// Masters first, then by number.
     pub items: Vec<Reach>,
-    /// Members that were not looked at, since there are too many.
+    /// Number of members skipped because there are too many.
     pub left_out: usize,
 }
 
-/// How the asked node and one member reach each other.
+/// Connectivity between this node and one member.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Reach {
-    /// The member.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
-    /// Its name.
+    /// The member's node name.
     pub name: String,
-    /// Its role.
+    /// The member's committed role.
     pub role: Role,
     /// The member's addresses, dialled from here.
     pub there: Vec<Dial>,
@@ -63,6 +63,6 @@ pub struct Reach {
     pub silent: Option<String>,
     /// Milliseconds by which its clock is ahead of this node's.
     pub clock_ahead_ms: Option<i64>,
-    /// Milliseconds of the round trip that measured it: the clocks are known to half of it.
+    /// Round-trip time of the measurement, in milliseconds; the clock offset is accurate to half of it.
     pub round_trip_ms: Option<u64>,
 }

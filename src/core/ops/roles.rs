@@ -12,34 +12,34 @@ use crate::role::probe::Probe;
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RoleShowRequest {
-    /// A number, name or peer id; without it all members.
+    /// A number, name or peer id. Default: all members.
     #[serde(default)]
     pub node: Option<String>,
 }
 
-/// What members offer, beside what roles need.
+/// Members' resources compared with the role requirements.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RoleList {
-    /// What roles need at least.
+    /// The minimum requirements of each role.
     pub floors: Floors,
-    /// By number.
+    /// The members, sorted by number.
     pub items: Vec<RoleInfo>,
 }
 
-/// What one member offers.
+/// One member's resources and role eligibility.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RoleInfo {
-    /// Its number.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
-    /// Its name.
+    /// The member's node name.
     pub name: String,
-    /// The role that it has.
+    /// The member's committed role.
     pub role: Role,
-    /// What it has measured; `None` as long as this leader has not heard it.
+    /// Its measurements; `None` until it has reported to this leader.
     pub measured: Option<Probe>,
-    /// What speaks against it in its own role.
+    /// Why it falls short of its current role's requirements, if it does.
     pub concern: Option<String>,
-    /// How it suits each role; empty as long as nothing is known of it.
+    /// Its suitability for each role; empty until it has reported.
     pub suits: Vec<RoleFit>,
 }
 
@@ -48,36 +48,36 @@ pub struct RoleInfo {
 pub struct RoleFit {
     /// The role.
     pub role: Role,
-    /// From 0 to 1,000; `None`: it is below a floor.
+    /// From 0 to 1,000; `None` if it misses a minimum requirement.
     pub suitability: Option<u32>,
     /// The factor that keeps it from the role.
     pub limit: Option<Factor>,
-    /// The same in words, with both figures.
+    /// That factor as text, with the measured and the required value.
     pub reason: Option<String>,
 }
 
-/// A machine that is no member yet, as far as somebody knows it.
+/// The known specifications of a machine that has not joined yet.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodeSketch {
-    /// Processors.
+    /// Number of CPUs.
     pub processors: Option<u32>,
-    /// Memory.
+    /// Memory in bytes.
     pub memory_bytes: Option<u64>,
-    /// Free disk space.
+    /// Free disk space in bytes.
     pub disk_bytes: Option<u64>,
-    /// Microseconds until a small write is durable.
+    /// Latency of a small durable write, in microseconds.
     pub sync_us: Option<u32>,
-    /// Microseconds to the masters and back.
+    /// Round-trip time to the masters, in microseconds.
     pub round_trip_us: Option<u32>,
 }
 
-/// What a machine could be in this cluster.
+/// A role recommendation for a machine.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RoleAdvice {
     /// The role that helps the cluster most.
     pub role: Role,
-    /// Why.
+    /// The reason for the recommendation.
     pub reason: String,
     /// How it suits each role.
     pub suits: Vec<RoleFit>,

@@ -15,25 +15,25 @@ use crate::setting::config::{self, Cause, Config, Edit, KEYS};
 /// What a value is given back to its default with.
 pub const DEFAULT: &str = "default";
 
-/// The configuration as it holds now.
+/// The current cluster configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ConfigInfo {
-    /// Its revision; 0 before anybody has set anything.
+    /// The current revision; 0 if nothing has been set.
     pub revision: u64,
-    /// Every value.
+    /// All settings.
     pub items: Vec<ConfigValue>,
 }
 
-/// One value of the configuration.
+/// One cluster setting.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ConfigValue {
-    /// Its name.
+    /// The setting's key, such as `members.repair_grace`.
     pub name: String,
-    /// What holds.
+    /// The effective value.
     pub value: String,
-    /// What holds if nobody says anything.
+    /// The value used when it is not set.
     pub default: String,
-    /// What it is for.
+    /// A one-line description of the setting.
     pub help: String,
 }
 
@@ -41,22 +41,22 @@ pub struct ConfigValue {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ConfigSetRequest {
-    /// By name; `default` gives one back to its default.
+    /// New values by setting name; `default` resets a setting.
     pub values: BTreeMap<String, String>,
-    /// The revision that they were made from: refused if somebody has changed anything since.
+    /// The revision that the change is based on; the request is rejected if the configuration has changed since.
     #[serde(default)]
     pub base: Option<u64>,
 }
 
-/// A revision to go back to.
+/// A revision to restore.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ConfigRollbackRequest {
-    /// Its number.
+    /// The revision number.
     pub revision: u64,
 }
 
-/// What the configuration was.
+/// The configuration's revision history.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ConfigHistory {
     /// The newest revision first.
@@ -66,15 +66,15 @@ pub struct ConfigHistory {
 /// One revision.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ConfigRevision {
-    /// Its number.
+    /// The revision number.
     pub revision: u64,
-    /// The masters' time, in milliseconds.
+    /// Cluster time of the change, in milliseconds.
     pub at_ms: u64,
     /// The member whose user asked for it.
     pub by: NodeId,
-    /// How it came about.
+    /// What created the revision.
     pub cause: Cause,
-    /// What was different from the one before, as far as that is remembered.
+    /// Differences from the previous revision, if that is still retained.
     pub changes: Vec<String>,
 }
 
@@ -134,7 +134,7 @@ impl ConfigHistory {
     }
 }
 
-/// Decisions on roles.
+/// The history of role changes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RoleHistory {
     /// The newest one first.
@@ -144,30 +144,30 @@ pub struct RoleHistory {
 /// One decision.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RoleDecision {
-    /// The masters' time, in milliseconds; of a planned one, when it is due.
+    /// Cluster time in milliseconds; for a planned change, when it is due.
     pub at_ms: u64,
-    /// The member.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
     /// Its role before.
     pub from: Role,
     /// Its role after.
     pub role: Role,
-    /// Why.
+    /// The cause of the change.
     pub why: Why,
-    /// The same in words.
+    /// The cause as text.
     pub reason: String,
-    /// Who could have had the role, the best first.
+    /// The eligible members, best first.
     pub candidates: Vec<Candidate>,
 }
 
-/// What the cluster will do about roles by itself, if nothing else changes.
+/// The automatic role changes planned if nothing else changes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RolePlan {
     /// The next decision.
     pub next: Option<RoleDecision>,
     /// Milliseconds until then.
     pub due_in_ms: Option<u64>,
-    /// What is left to people, each with its reason.
+    /// Suggested manual actions, each with its reason.
     pub advice: Vec<String>,
 }
 
@@ -211,10 +211,14 @@ impl RolePlan {
 
 fn words(obstacle: Obstacle) -> String {
     match obstacle {
-        Obstacle::Moving(node) => format!("waiting for the promotion or demotion of {node} to finish"),
+        Obstacle::Moving(node) => {
+            format!("waiting for the promotion or demotion of {node} to finish")
+        }
         Obstacle::NoCandidate => {
             "no worker is eligible for promotion; add one, or remove the lost master".to_owned()
         }
-        Obstacle::Off => "masters.replace_after is none, so masters are replaced manually".to_owned(),
+        Obstacle::Off => {
+            "masters.replace_after is none, so masters are replaced manually".to_owned()
+        }
     }
 }

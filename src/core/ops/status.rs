@@ -7,32 +7,32 @@ use crate::id::{ClusterId, NodeId};
 use crate::member::Role;
 use crate::proto::Usage;
 
-/// A node at a glance.
+/// A summary of a node's status.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NodeStatus {
-    /// The program's version.
+    /// The version of the binary.
     pub version: String,
     /// The node's name.
     pub name: String,
-    /// Its peer id.
+    /// The node's libp2p peer id.
     pub peer: String,
-    /// Its role.
+    /// The node's current role.
     pub role: Role,
-    /// Its number; `None` without a cluster.
+    /// Its member number; `None` on a standalone node.
     pub node: Option<NodeId>,
-    /// Its cluster; `None` without one.
+    /// Its cluster id; `None` on a standalone node.
     pub cluster: Option<ClusterId>,
-    /// Where others reach it.
+    /// The addresses it advertises to other members.
     pub addrs: Vec<String>,
     /// Milliseconds since it started.
     pub uptime_ms: u64,
-    /// What it stores.
+    /// Its storage usage.
     pub usage: Usage,
-    /// The cluster as it sees it; `None` without one.
+    /// Its view of the cluster; `None` on a standalone node.
     pub view: Option<ClusterStatus>,
-    /// What needs an operator's eye.
+    /// Problems that need an operator's attention.
     pub warnings: Vec<String>,
-    /// What could be better: members that are below the floors of their own role.
+    /// Advisory notes: members below the minimum requirements of their role.
     #[serde(default)]
     pub notes: Vec<String>,
 }
@@ -40,17 +40,17 @@ pub struct NodeStatus {
 /// The cluster as one node sees it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterStatus {
-    /// The leader, while it is heard of.
+    /// The leader; `None` while there is no contact with one.
     pub leader: Option<NodeId>,
-    /// The term of the last leader that was heard of.
+    /// The term of the last known leader.
     pub term: u64,
     /// The last log index that this node has.
     pub index: u64,
-    /// The set's hash there, short.
+    /// Abbreviated hash of the state at that index.
     pub hash: String,
-    /// Members that are there.
+    /// Number of members that are up.
     pub alive: usize,
-    /// Members that are not heard of now and do not count as lost yet.
+    /// Number of members that are unresponsive but not yet considered lost.
     pub away: usize,
     /// Members that are lost.
     pub lost: usize,

@@ -23,9 +23,9 @@ pub struct TasksSubmitRequest {
 /// Tasks that are committed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TaskSubmitted {
-    /// The number of the first one; the others follow it.
+    /// The id of the first task; the others are numbered consecutively.
     pub id: TaskId,
-    /// The log index.
+    /// The Raft log index of the commit.
     pub index: u64,
 }
 
@@ -33,7 +33,7 @@ pub struct TaskSubmitted {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TaskRequest {
-    /// Its number.
+    /// The task id, unique within the cluster.
     pub id: TaskId,
 }
 
@@ -41,12 +41,12 @@ pub struct TaskRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TaskWaitRequest {
-    /// Its number.
+    /// The task id, unique within the cluster.
     pub id: TaskId,
-    /// The answer comes as soon as its revision is above this; without it, when it has ended.
+    /// Return as soon as the task's revision exceeds this. Default: when the task has finished.
     #[serde(default)]
     pub after: Option<u64>,
-    /// And after so many milliseconds in any case; at most 10000.
+    /// Maximum wait in milliseconds; at most 10000.
     pub within_ms: u64,
 }
 
@@ -60,26 +60,26 @@ pub struct TaskLsRequest {
     pub namespace: Option<String>,
     /// Only those with higher numbers.
     pub after: Option<TaskId>,
-    /// At most this many, at most 1000.
+    /// Page size; at most 1000.
     pub limit: Option<usize>,
 }
 
 /// A page of tasks.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TaskPage {
-    /// By number.
+    /// The tasks, sorted by id.
     pub items: Vec<TaskInfo>,
-    /// Where the next page begins; `None` at the end.
+    /// The cursor of the next page; `None` at the end.
     pub next: Option<TaskId>,
 }
 
-/// From where on to hear of changes.
+/// The position from which to watch task changes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TaskEventsRequest {
-    /// The revision of the last task that was heard of.
+    /// The revision of the last task received.
     pub revision: u64,
-    /// Its number.
+    /// The id of that task.
     pub id: TaskId,
     /// How long to wait for a change, in milliseconds; at most 10000.
     pub within_ms: u64,
@@ -90,44 +90,44 @@ pub struct TaskEventsRequest {
 pub struct TaskEvents {
     /// By revision and number; at most 1000.
     pub items: Vec<TaskInfo>,
-    /// The request that goes on from here.
+    /// The request for the next batch of changes.
     pub next: TaskEventsRequest,
 }
 
-/// Where a task stands.
+/// A task's status.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TaskInfo {
-    /// Its number.
+    /// The task id, unique within the cluster.
     pub id: TaskId,
-    /// Its name.
+    /// The task's name; may be empty.
     pub name: String,
     /// What it runs.
     pub kind: Kind,
-    /// Whose share it counts for.
+    /// The namespace whose share of the workers it uses.
     pub namespace: String,
     /// The member whose user submitted it.
     pub by: NodeId,
-    /// Where it stands.
+    /// The current lifecycle state.
     pub state: TaskState,
     /// Why it failed.
     pub failure: Option<JobFailure>,
-    /// The folder that it made; a fan-out without a reduce step has one for each item instead.
+    /// The output directory; a fan-out without a reduce step has one for each item instead.
     pub result: Option<Cid>,
-    /// The equal task whose result it took.
+    /// The identical task whose result was reused.
     pub reused: Option<TaskId>,
-    /// Its items, a reduce step included.
+    /// Number of items, including a reduce step.
     pub items: u32,
-    /// Those that a worker has.
+    /// Number of items assigned to a worker.
     pub running: u32,
-    /// Those that have succeeded.
+    /// Number of items that have succeeded.
     pub succeeded: u32,
-    /// Those that were given up.
+    /// Number of items that have failed permanently.
     pub failed: u32,
     /// Committed time of its submission or last retry, in milliseconds.
     pub queued_ms: u64,
     /// Committed time of its first start since then.
     pub started_ms: Option<u64>,
-    /// Committed time of its end.
+    /// Committed time at which it finished.
     pub ended_ms: Option<u64>,
     /// The log index of its last change.
     pub revision: u64,
@@ -163,9 +163,9 @@ impl TaskInfo {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TaskItemsRequest {
-    /// The task.
+    /// The task id, unique within the cluster.
     pub id: TaskId,
-    /// The first one's number.
+    /// The number of the first item to return.
     #[serde(default)]
     pub from: u32,
 }
@@ -177,26 +177,26 @@ pub struct ItemPage {
     pub items: Vec<ItemInfo>,
     /// The file that lists a fan-out's inputs, as JSON, in the order of its items.
     pub list: Option<Cid>,
-    /// Where the next page begins; `None` at the end.
+    /// The cursor of the next page; `None` at the end.
     pub next: Option<u32>,
 }
 
-/// Where an item stands.
+/// An item's status.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ItemInfo {
     /// Its number, from 0.
     pub item: u32,
-    /// Where it stands.
+    /// The current lifecycle state.
     pub state: TaskState,
     /// Its worker now, or its last one.
     pub node: Option<NodeId>,
     /// How often a worker has accepted it.
     pub attempts: u32,
-    /// The folder that it made, if it made any file.
+    /// The output directory, if the item produced any file.
     pub result: Option<Cid>,
     /// Why its last attempt failed.
     pub failure: Option<JobFailure>,
-    /// What confined the process that made its result.
+    /// The sandbox of the process that produced its result.
     pub confinement: Option<Confinement>,
 }
 
@@ -216,40 +216,40 @@ impl ItemInfo {
     }
 }
 
-/// Which part of which log.
+/// A range of an item's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TaskLogsRequest {
-    /// The task.
+    /// The task id, unique within the cluster.
     pub id: TaskId,
-    /// Which of its items.
+    /// The item number, from 0.
     #[serde(default)]
     pub item: u32,
-    /// The attempt that `offset` is about; the log of a later one is given from its beginning.
+    /// The attempt that `offset` refers to; the log of a later attempt is returned from its start.
     #[serde(default)]
     pub attempt: u32,
-    /// From which byte on.
+    /// The byte offset to read from.
     #[serde(default)]
     pub offset: u64,
 }
 
-/// A part of the log of an item's latest attempt. It is empty if nothing new came within a moment.
+/// A chunk of the log of an item's latest attempt. It is empty if no new output arrived after a short wait.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LogPart {
-    /// Standard output and standard error; bytes that are no UTF-8 are replaced.
+    /// Standard output and standard error; invalid UTF-8 is replaced.
     pub text: String,
-    /// Whether more is there already.
+    /// Whether more output is already available.
     pub has_more: bool,
-    /// The request that goes on from here; `None`: nothing more will come.
+    /// The request for the next chunk; `None` when the log is complete.
     pub next: Option<TaskLogsRequest>,
 }
 
-/// Why a task waits, or where it went.
+/// Why a task is waiting, or where it was scheduled.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Explanation {
-    /// Its items, a reduce step included.
+    /// Number of items, including a reduce step.
     pub items: u32,
-    /// A sentence each.
+    /// The reasons, one sentence each.
     pub reasons: Vec<String>,
     /// How each worker suits it now.
     pub workers: Vec<WorkerFit>,
@@ -258,9 +258,9 @@ pub struct Explanation {
 /// How a worker suits a task.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct WorkerFit {
-    /// Its number.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
-    /// Its name.
+    /// The member's node name.
     pub name: String,
     /// Bytes of the pins with the task's inputs that it holds.
     pub input_bytes: u64,
@@ -271,14 +271,14 @@ pub struct WorkerFit {
 /// The kinds of tasks.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct KindList {
-    /// All of them.
+    /// All task kinds.
     pub items: Vec<KindInfo>,
 }
 
 /// A kind of task, and who can run it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct KindInfo {
-    /// Which.
+    /// The kind's name, as used in a task specification.
     pub kind: Kind,
     /// What it does.
     pub summary: String,

@@ -139,6 +139,6 @@ fn a_line_of_a_listing_asks_for_the_same_pin_again() {
         serde_json::from_value::<PinAddRequest>(line).map_err(|error| error.to_string())
     };
     assert!(with("replicas_mix", 1.into()).unwrap_err().contains("unknown field"));
-    assert!(with("replicas", 1.into()).unwrap_err().contains("ask with replicas_min"));
-    assert!(with("expires_in_ms", 1.into()).unwrap_err().contains("two ends"));
+    assert!(with("replicas", 1.into()).unwrap_err().contains("set replicas_min"));
+    assert!(with("expires_in_ms", 1.into()).unwrap_err().contains("mutually exclusive"));
 }

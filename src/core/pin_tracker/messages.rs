@@ -61,17 +61,17 @@ impl Default for Config {
 /// One assignment of this node, as its view or a master has it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Desire {
-    /// The root.
+    /// The root CID of the DAG.
     pub cid: Cid,
     /// The assignment.
     pub granted: u64,
-    /// What the cluster believes of this node's copy.
+    /// The committed state of this node's replica.
     pub committed: ReplicaState,
     /// Bytes of the content, where known.
     pub size_bytes: Option<u64>,
-    /// Whom to ask: the origin first, then members with a durable copy.
+    /// Members to fetch from: the origin first, then those with a durable replica.
     pub sources: Vec<NodeId>,
-    /// Whether another member has a durable copy.
+    /// Whether another member has a durable replica.
     pub has_copy: bool,
     /// Whether the root is a single block, below which there is nothing.
     pub is_block: bool,

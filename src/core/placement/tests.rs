@@ -197,7 +197,7 @@ fn a_shortfall_names_every_member_and_its_reason() {
     assert_eq!(
         text,
         "2 holders wanted, 0 found: n1 is lost, n2 is leaving, \
-         n3 holds nothing by its own policy, n4 gave up on it, n5 is a leecher"
+         n3 is configured to hold no replicas, n4 failed to replicate it, n5 is a leecher"
     );
 }
 

@@ -34,11 +34,11 @@ fn it_says_how_many_masters_are_there_and_who_is_not() {
     assert_eq!(error.missing, [NodeId(2), NodeId(3)]);
     assert_eq!(
         error.to_string(),
-        "1 of 3 masters reached, 2 are needed; no leader has been heard for 12 s"
+        "1 of 3 masters reachable, 2 are needed; no contact with a leader for 12 s"
     );
     let error = judge(&facts(&[true, true, false], 12_345)).expect_err("they don't agree");
     assert_eq!(
         error.to_string(),
-        "no leader has been heard for 12 s, although 2 of 3 masters are reached"
+        "no contact with a leader for 12 s, although 2 of 3 masters are reachable"
     );
 }

@@ -153,13 +153,13 @@ fn streams_and_what_is_about_a_node_itself_do_not_leave_it() {
 #[test]
 fn a_refusal_says_who_asked_for_what() {
     let said = |request: &Request| judged(Role::Worker, request).unwrap_err().to_string();
-    assert_eq!(said(&heartbeat(OTHER)), "n7 speaks for n8");
+    assert_eq!(said(&heartbeat(OTHER)), "n7 tried to act on behalf of n8");
     let foreign = judged(Role::Master, &propose(OTHER, [Op::Expire])).unwrap_err();
-    assert_eq!(foreign.to_string(), "not your request ids: n7 used one of n8");
+    assert_eq!(foreign.to_string(), "foreign request id: n7 used one that belongs to n8");
     let remove = propose(ME, [Op::Remove { node: OTHER }]);
     assert_eq!(said(&remove), "the log is for masters only, n7 is a worker");
-    assert_eq!(said(&feed(Scope::Holder(OTHER))), "not your pins: n7 asks for those of n8");
+    assert_eq!(said(&feed(Scope::Holder(OTHER))), "foreign pins: n7 requested those of n8");
     let state = Request::StateHashes { root: [0; 32] };
     assert_eq!(said(&state), "the state is for masters only, n7 is a worker");
-    assert_eq!(said(&operation("store.gc")), "store.gc is not run for others");
+    assert_eq!(said(&operation("store.gc")), "store.gc can't be run on behalf of another node");
 }

@@ -37,7 +37,7 @@ pub enum Why {
         /// Through which member.
         by: NodeId,
     },
-    /// A master was lost for good. With the same decision that one becomes a worker, for the case that it returns.
+    /// A master was permanently lost. The same decision demotes it to worker, in case it returns.
     Replaces {
         /// The master.
         lost: NodeId,
@@ -71,7 +71,7 @@ impl fmt::Display for Why {
 /// A member that could become a master.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct Candidate {
-    /// The member.
+    /// The member's number, unique within the cluster.
     pub node: NodeId,
     /// How well it is suited; more is better.
     pub suitability: u32,

@@ -19,22 +19,22 @@ const GIB: u64 = 1 << 30;
 /// The highest suitability.
 pub const SUITABILITY_MAX: u32 = 1_000;
 
-/// What roles need at least. Zero, or for the last three the highest number, asks for nothing.
+/// The minimum requirements of each role. Zero, or the maximum value for the last three, disables a requirement.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct Floors {
-    /// Memory of a master: it has the whole replicated state there.
+    /// Memory of a master, in bytes; it keeps the whole replicated state in memory.
     pub master_memory_bytes: u64,
-    /// Free disk space of a master: its log and two checkpoints of the state.
+    /// Free disk space of a master, in bytes, for its log and two state checkpoints.
     pub master_disk_bytes: u64,
-    /// Free disk space of a worker: less holds next to nothing.
+    /// Free disk space of a worker, in bytes.
     pub worker_disk_bytes: u64,
     /// How long a candidate for the role of master must have been up, in milliseconds.
     pub master_uptime_ms: u64,
-    /// Microseconds that a master's disk may take for a small durable write.
+    /// Maximum latency of a small durable write on a master, in microseconds.
     pub master_sync_us: u32,
-    /// Microseconds that the way from a master to another one and back may take.
+    /// Maximum round-trip time between masters, in microseconds.
     pub master_round_trip_us: u32,
-    /// Starts within a day, after no orderly end, that a candidate for the role of master may have had.
+    /// Maximum unclean restarts within a day for a master candidate.
     pub master_restarts: u32,
 }
 
@@ -46,21 +46,21 @@ impl Default for Floors {
     }
 }
 
-/// What may keep a node from a role.
+/// A factor that can make a node ineligible for a role.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Factor {
-    /// How long a small write takes until it is durable.
+    /// Latency of a small durable write.
     DiskSync,
-    /// The time to a master and back.
+    /// Round-trip time to a master.
     RoundTrip,
     /// Memory that the node may use.
     Memory,
     /// Free disk space.
     DiskSpace,
-    /// Starts that followed no orderly end.
+    /// Restarts after an unclean shutdown.
     Restarts,
     /// How long it has been up.
     Uptime,
@@ -75,14 +75,14 @@ impl Factor {
     }
 }
 
-/// Why a node is below a role's floors: the first one that it misses.
+/// The first minimum requirement of a role that a node misses.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct Shortfall {
-    /// Which floor.
+    /// The requirement that is missed.
     pub factor: Factor,
     /// What was measured, in the unit of the field in [`Probe`].
     pub measured: u64,
-    /// The floor, in the same unit.
+    /// The required value, in the same unit.
     pub floor: u64,
 }
 
@@ -121,7 +121,12 @@ impl fmt::Display for Shortfall {
                 )
             }
             Factor::Uptime => {
-                write!(f, "just started: up for {} s, minimum {} s", measured / 1_000, floor / 1_000)
+                write!(
+                    f,
+                    "just started: up for {} s, minimum {} s",
+                    measured / 1_000,
+                    floor / 1_000
+                )
             }
         }
     }

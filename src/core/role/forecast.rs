@@ -21,9 +21,7 @@ pub enum Unsafe {
         node: NodeId,
     },
     /// Those that would be left are no majority.
-    #[error(
-        "only {present} of the {masters} remaining masters are up, which is not a majority"
-    )]
+    #[error("only {present} of the {masters} remaining masters are up, which is not a majority")]
     NoQuorum {
         /// Masters that would be left.
         masters: usize,

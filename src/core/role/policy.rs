@@ -95,8 +95,12 @@ pub fn advise(
     let limit = |role| floors.limit(newcomer, role);
     match (present < wanted, limit(Role::Master), limit(Role::Worker)) {
         (true, None, _) => (Role::Master, missing),
-        (true, Some(limit), None) => (Role::Worker, format!("{missing}, but it is not eligible as a master ({limit})")),
-        (false, _, None) => (Role::Worker, format!("{missing}, and workers store the pinned content")),
+        (true, Some(limit), None) => {
+            (Role::Worker, format!("{missing}, but it is not eligible as a master ({limit})"))
+        }
+        (false, _, None) => {
+            (Role::Worker, format!("{missing}, and workers store the pinned content"))
+        }
         (_, _, Some(limit)) => (Role::Leecher, limit.to_string()),
     }
 }

@@ -24,32 +24,32 @@ const RESTARTS_WITHIN_MS: u64 = 24 * 3600 * 1000;
 /// Starts that are remembered; more make nothing worse.
 const RESTARTS_MAX: usize = 64;
 
-/// A node in figures. What can't be told is left out, never guessed.
+/// A node's measurements. Values that can't be measured are omitted, never estimated.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
 pub struct Probe {
-    /// Processors that the node may use.
+    /// Number of CPUs that the node may use.
     pub processors: Option<u32>,
-    /// How busy the machine's processors were over the last minute: 100 is one of them.
+    /// CPU load of the machine over the last minute; 100 is one fully used CPU.
     pub load_percent: Option<u32>,
-    /// Memory that the node may use.
+    /// Memory that the node may use, in bytes.
     pub memory_total_bytes: Option<u64>,
-    /// What of it is free, or can be freed at once.
+    /// Free or immediately reclaimable memory, in bytes.
     pub memory_free_bytes: Option<u64>,
-    /// Size of the file system that the node's folder is on.
+    /// Size of the file system that holds the data directory, in bytes.
     pub disk_total_bytes: Option<u64>,
-    /// What of it is free.
+    /// Free space on that file system, in bytes.
     pub disk_free_bytes: Option<u64>,
-    /// Microseconds until a small write is durable: the median of the last ones.
+    /// Median latency of recent small durable writes, in microseconds.
     pub sync_us: Option<u32>,
-    /// Microseconds to a master and back: the median of the last times.
+    /// Median of recent round-trip times to a master, in microseconds.
     pub round_trip_us: Option<u32>,
-    /// Bytes a second at which blocks came from another member: the best of the last transfers.
+    /// Best throughput of recent block transfers from another member, in bytes per second.
     pub bandwidth_bytes_s: Option<u64>,
     /// Milliseconds since the node's process started.
     pub uptime_ms: u64,
-    /// Starts within the last day that followed no orderly end.
+    /// Restarts after an unclean shutdown within the last day.
     pub restarts: u32,
-    /// What its configuration says of it, such as `gpu`.
+    /// Labels from its configuration, such as `gpu`.
     pub labels: Vec<String>,
 }
 

@@ -278,15 +278,15 @@ pub struct Revision {
     pub values: Values,
 }
 
-/// Why there is a revision.
+/// What created a revision.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Cause {
-    /// The first leader that knew of a configuration took it over from its own file.
+    /// The first leader that supported a cluster configuration initialised it from its own file.
     Begun,
-    /// Somebody set values.
+    /// A user changed settings.
     Set,
-    /// Somebody went back to this revision.
+    /// A user rolled back to this revision.
     RolledBack(u64),
 }
 

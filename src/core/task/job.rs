@@ -10,15 +10,15 @@ pub const CHILD_VERB: &str = "serve-job";
 
 const MIB: u64 = 1 << 20;
 
-/// What one run may use. It is ended when it takes more.
+/// Resource limits of one run. A run that exceeds them is killed.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Debug)]
 #[serde(default, deny_unknown_fields)]
 pub struct JobLimits {
     /// Memory, in bytes.
     pub memory_bytes: u64,
-    /// Time on the clock, in milliseconds.
+    /// Wall-clock time, in milliseconds.
     pub wall_ms: u64,
-    /// Processor time, in milliseconds; without it, only the clock counts.
+    /// CPU time, in milliseconds. Default: only wall-clock time is limited.
     pub cpu_ms: Option<u64>,
     /// Inputs, in bytes; output and scratch files together may have as many again.
     pub disk_bytes: u64,
@@ -26,7 +26,7 @@ pub struct JobLimits {
     pub log_bytes: u64,
     /// Open files of each process.
     pub open_files: u32,
-    /// Processes at once.
+    /// Concurrent processes.
     pub processes: u32,
     /// Units of work of a WebAssembly module, about one for each instruction.
     pub fuel: Option<u64>,
@@ -59,17 +59,17 @@ impl JobLimits {
     }
 }
 
-/// Whose fault a failure is, which decides whether it is tried again.
+/// The cause of a failure, which decides whether it is retried.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Debug)]
 #[serde(rename_all = "snake_case")]
 pub enum FailureClass {
     /// The task itself: its arguments, its inputs or its program. It would fail again.
     User,
-    /// Something that may pass: the network, the worker's disk, an input that was not found.
+    /// A temporary problem: the network, the worker's disk, or an input that was not found.
     Transient,
-    /// The worker went away, or gave the work back.
+    /// The worker was lost, or returned the job.
     NodeLost,
-    /// It took more than its limits.
+    /// The run exceeded its limits.
     Resource,
 }
 
@@ -88,7 +88,7 @@ impl fmt::Display for FailureClass {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Debug, thiserror::Error)]
 #[error("{reason} ({class})")]
 pub struct JobFailure {
-    /// Whose fault it is.
+    /// The cause, which decides whether it is retried.
     pub class: FailureClass,
     /// What happened, in one line.
     pub reason: String,
@@ -101,7 +101,7 @@ impl JobFailure {
     }
 }
 
-/// What kept a run from the rest of the machine, beside its limits.
+/// The sandboxing applied to a run, in addition to its limits.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Debug)]
 pub struct Confinement {
     /// Landlock kept it to its own files.

@@ -23,16 +23,16 @@ pub struct RunnerId {
     pub seq: u64,
 }
 
-/// What a worker has, or a job takes.
+/// Resources that a worker has or a job needs.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema, Debug,
 )]
 pub struct Resources {
-    /// Thousandths of a processor.
+    /// Thousandths of a CPU.
     pub cpu_millis: u32,
-    /// Memory.
+    /// Memory in bytes.
     pub memory_bytes: u64,
-    /// Disk space.
+    /// Disk space in bytes.
     pub disk_bytes: u64,
 }
 
@@ -204,15 +204,15 @@ pub struct Grant {
     pub choice: Choice,
 }
 
-/// Why an item went to its worker.
+/// Why an item was assigned to its worker.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Debug)]
 #[serde(rename_all = "snake_case")]
 pub enum Choice {
-    /// Of those with room it holds most of the inputs.
+    /// Of the workers with free capacity, it holds most of the inputs.
     HoldsInputs,
-    /// It had least to do, and no holder of the inputs could take it.
+    /// It was least loaded, and no holder of the inputs could take the item.
     HoldersBusy,
-    /// It had least to do.
+    /// It was least loaded.
     LeastLoaded,
 }
 

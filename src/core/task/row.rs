@@ -19,7 +19,7 @@ const BACK_OFF_MS_MAX: u64 = 300_000;
 /// Workers that an item may lose: it may be what brings them down.
 const LOSSES_MAX: u8 = 16;
 
-/// Where a task or an item stands.
+/// The lifecycle state of a task or an item.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, Debug,
 )]
@@ -35,9 +35,9 @@ pub enum TaskState {
     Publishing,
     /// Its result is durable.
     Succeeded,
-    /// It is not tried again unless somebody asks for that.
+    /// It failed, and is retried only on request.
     Failed,
-    /// Somebody has ended it.
+    /// It was cancelled by a user.
     Cancelled,
     /// It did not start in time.
     Expired,

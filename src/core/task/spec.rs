@@ -26,7 +26,7 @@ const MINUTE_MS: u64 = 60_000;
 pub struct TaskSpec {
     /// What is run.
     pub run: Step,
-    /// A name for people; the claims on its results have it too.
+    /// A display name, also given to the claims on its results.
     #[serde(default)]
     pub name: String,
     /// What every item gets: `CID`, `CID/path` or `task:NUMBER`, each optionally after `NAME=`.
@@ -35,7 +35,7 @@ pub struct TaskSpec {
     /// Makes it a fan-out, with an item for each file at or below these paths; `*`, `?` and `**` choose among them.
     #[serde(default)]
     pub each: Vec<String>,
-    /// What `each` has come to; `task.run` fills it in.
+    /// The expansion of `each`; `task.run` fills it in.
     #[serde(default)]
     pub fan_out: Option<FanOut>,
     /// What is run on the results of all items of a fan-out.
@@ -44,7 +44,7 @@ pub struct TaskSpec {
     /// Where it runs and when.
     #[serde(default)]
     pub schedule: Schedule,
-    /// What each run may use. Its memory and disk space are set aside on the worker.
+    /// Resource limits of each run. Its memory and disk space are reserved on the worker.
     #[serde(default)]
     pub limits: JobLimits,
     /// How long the stages around a run may take.
@@ -78,9 +78,9 @@ pub struct Step {
 pub struct FanOut {
     /// A file with their paths as a JSON list.
     pub list: Cid,
-    /// How many they are.
+    /// Number of items.
     pub count: u32,
-    /// Roots that they lie below, whose holders are preferred.
+    /// The roots that contain them; workers that hold these are preferred.
     pub roots: Vec<Cid>,
 }
 
@@ -92,11 +92,11 @@ pub struct Schedule {
     pub namespace: String,
     /// Within a namespace, each point counts as a minute of waiting.
     pub priority: u8,
-    /// Thousandths of a processor to set aside for each run; as its kind says without it.
+    /// Thousandths of a CPU to reserve for each run. Default: depends on the kind.
     pub cpu_millis: Option<u32>,
     /// Labels that a worker must have.
     pub labels: BTreeSet<String>,
-    /// Most items on one worker at a time.
+    /// Maximum concurrent items on one worker.
     pub per_worker: Option<u32>,
     /// How often an item is tried again after a transient failure.
     pub retries: u8,
@@ -128,7 +128,7 @@ pub struct Timeouts {
     pub start_ms: u64,
     /// For storing the result.
     pub publish_ms: u64,
-    /// How long a worker goes on without word from a leader.
+    /// How long a worker continues without contact with a leader.
     pub lease_ms: u64,
 }
 
@@ -145,11 +145,11 @@ impl Default for Timeouts {
 pub struct Results {
     /// How long the claims on results and logs last, in milliseconds.
     pub keep_ms: u64,
-    /// Copies; the cluster's default without it.
+    /// Number of replicas. Default: the cluster setting.
     pub replicas: Option<u16>,
-    /// How their files are cut, as `size-BYTES`.
+    /// The chunker for result files, as `size-BYTES`.
     pub chunker: Option<String>,
-    /// Whether the result of an equal task is taken instead of running this one, if its kind is deterministic.
+    /// Whether to reuse the result of an identical task instead of running this one, if its kind is deterministic.
     pub reuse: bool,
 }
 

@@ -53,5 +53,5 @@ fn neither_errors_nor_debug_output_show_the_secret() {
 fn a_token_of_a_level_that_is_not_known_is_refused() {
     let level: Level = serde_json::from_str("99").unwrap();
     let error = JoinToken::from_text(&JoinToken { level, ..token() }.to_text()).unwrap_err();
-    assert!(error.to_string().contains("upgrade it"), "{error}");
+    assert!(error.to_string().contains("upgrade ipfs-kit"), "{error}");
 }

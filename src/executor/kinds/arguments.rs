@@ -15,7 +15,7 @@ impl<'a> Arguments<'a> {
             let Some((key, value)) = word.split_once('=').filter(|(key, _)| keys.contains(key))
             else {
                 let advice = match keys {
-                    [] => "exclude it".to_owned(),
+                    [] => "leave it out".to_owned(),
                     _ => format!("use {}=", keys.join("=, ")),
                 };
                 return Err(user(format!("unknown argument {word:?}; {advice}")));

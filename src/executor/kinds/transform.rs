@@ -146,5 +146,7 @@ fn output_name(words: &[String]) -> Result<Option<&str>, JobFailure> {
 
 fn format_of(input: &Input, given: Option<Format>) -> io::Result<Format> {
     let format = given.or_else(|| Format::of(&input.name));
-    format.ok_or_else(|| invalid("its format can't be inferred from its name; give from=csv or from=jsonl"))
+    format.ok_or_else(|| {
+        invalid("its format can't be inferred from its name; give from=csv or from=jsonl")
+    })
 }

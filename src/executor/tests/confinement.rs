@@ -46,7 +46,7 @@ fn the_operator_can_share_paths_but_not_the_nodes() {
     let mut case = Case::shell("true");
     let readable = vec![case.node.path().into()];
     case.job.program = Program::Exec { path: "/bin/sh".into(), readable };
-    case.fails(Transient, "holds the node's files");
+    case.fails(Transient, "contains the node's files");
 }
 
 #[test]

@@ -113,7 +113,7 @@ fn wrong_arguments_are_the_users_fault() {
         ("", "needs a verb"),
         (&"x".repeat(10_000), "unknown verb"),
         ("copy fast", "unknown argument"),
-        ("concat name=../out", "without a folder"),
+        ("concat name=../out", "without a directory"),
         ("archive name=a name=b", "twice"),
         ("compress level=10", "0 to 9"),
         ("convert", "needs a format"),

@@ -22,7 +22,7 @@ fn a_program_reads_inputs_and_writes_output_and_log() {
 #[test]
 fn the_way_a_program_ends_gives_the_class() {
     Case::shell("exit 3").fails(User, "code 3");
-    Case::shell("exit 75").fails(Transient, "tried again");
+    Case::shell("exit 75").fails(Transient, "requested a retry");
     Case::shell("kill -SEGV $$").fails(User, "signal 11");
     Case::shell("kill -KILL $PPID; sleep 100").fails(Transient, "signal 9");
     let missing = Program::Exec { path: "/no/program".into(), readable: Vec::new() };

@@ -50,7 +50,7 @@ fn a_gzip_bomb_is_cut_off_at_the_limit() {
 fn a_flood_of_empty_files_is_ended() {
     Case::shell("cd output; seq 100001 | xargs touch")
         .limit(|limits| limits.wall_ms = 600_000)
-        .fails(Resource, "files and folders");
+        .fails(Resource, "files and directories");
 }
 
 #[test]

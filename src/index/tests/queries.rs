@@ -69,7 +69,7 @@ fn a_wrong_query_is_refused_with_the_reason() {
         (query("name == x y"), "\"y\""),
         (query("metadata == x"), "metadata.title"),
         (query(&"(".repeat(60_000)), "deep"),
-        (TableQuery { sort: "tags".into(), ..query("") }, "can't be sorted"),
+        (TableQuery { sort: "tags".into(), ..query("") }, "can't sort by"),
         (TableQuery { columns: "cid,cid".into(), ..query("") }, "twice"),
         (TableQuery { after: Some("WyIiLFtdXQ".into()), ..query("") }, "cursor"),
     ];

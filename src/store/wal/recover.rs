@@ -212,7 +212,11 @@ impl Wal {
         let len_bytes = (self.tail.end - self.last_start) as usize;
         let mut frame = vec![0; len_bytes];
         if file.read_at(self.last_start, &mut frame)? != len_bytes {
-            return Err(self.corrupt(self.tail.segment, self.last_start, "the last batch is truncated"));
+            return Err(self.corrupt(
+                self.tail.segment,
+                self.last_start,
+                "the last batch is truncated",
+            ));
         }
         self.buffer = AlignedBuf::with_capacity(len_bytes.max(ALIGN_BYTES));
         self.buffer.extend(&frame);

@@ -30,21 +30,17 @@ fn each_factor_keeps_a_node_from_being_a_master_and_is_named() {
         (
             Probe { sync_us: Some(180_000), ..GOOD },
             Factor::DiskSync,
-            "180.0 ms a sync, at most 50 ms",
+            "180.0 ms per sync, maximum 50 ms",
         ),
-        (
-            Probe { round_trip_us: Some(250_000), ..GOOD },
-            Factor::RoundTrip,
-            "250.0 ms there and back",
-        ),
+        (Probe { round_trip_us: Some(250_000), ..GOOD }, Factor::RoundTrip, "250.0 ms round trip"),
         (
             Probe { memory_total_bytes: Some(GIB / 4), ..GOOD },
             Factor::Memory,
-            "0.2 GiB, at least 0.5 GiB",
+            "0.2 GiB, minimum 0.5 GiB",
         ),
         (Probe { disk_free_bytes: Some(0), ..GOOD }, Factor::DiskSpace, "0.0 GiB free"),
         (Probe { restarts: 9, ..GOOD }, Factor::Restarts, "9 restarts"),
-        (Probe { uptime_ms: 2_000, ..GOOD }, Factor::Uptime, "2 s ago, at least 10 s"),
+        (Probe { uptime_ms: 2_000, ..GOOD }, Factor::Uptime, "up for 2 s, minimum 10 s"),
     ];
     for (probe, factor, said) in cases {
         let limit = Floors::default().suitability(&probe, Role::Master).unwrap_err();

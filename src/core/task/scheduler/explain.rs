@@ -28,7 +28,9 @@ impl Scheduler {
             let queue = tasks.queues().get(&entry.needs);
             let ahead = queue.map_or(0, |queue| queue.range(..(entry.rank(), task)).count());
             let namespace = &entry.needs.namespace;
-            reasons.push(format!("it is queued behind {ahead} similar tasks in namespace {namespace}"));
+            reasons.push(format!(
+                "it is queued behind {ahead} similar tasks in namespace {namespace}"
+            ));
             reasons.append(&mut explanation.reasons);
         }
         Ok(Explanation { reasons, ..explanation })
@@ -97,7 +99,9 @@ fn history(tasks: &Tasks, entry: &Entry) -> Vec<String> {
     for lease in task.items.iter().filter_map(Item::last_lease) {
         let why = match lease.choice {
             Choice::HoldsInputs => "holds the inputs",
-            Choice::HoldersBusy => "was least loaded while all holders of the inputs were at capacity",
+            Choice::HoldersBusy => {
+                "was least loaded while all holders of the inputs were at capacity"
+            }
             Choice::LeastLoaded => "was least loaded",
         };
         *went.entry((lease.node, why)).or_default() += 1;

@@ -16,7 +16,7 @@ pub enum Kind {
     Noop,
     /// Pins its inputs.
     Pin,
-    /// Ends the claims on its inputs.
+    /// Removes the claims on its inputs.
     Unpin,
     /// Reads every block of its inputs.
     Retrieve,
@@ -26,7 +26,7 @@ pub enum Kind {
     Transform,
     /// Runs a WebAssembly module.
     Wasm,
-    /// Runs a program of the worker's.
+    /// Runs a program that the worker allows.
     Exec,
 }
 
