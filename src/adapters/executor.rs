@@ -48,7 +48,7 @@ impl Threads {
 fn step_back() {
     // Without a process id it is about the calling thread. The work is as right without it.
     if let Err(reason) = rustix::process::setpriority_process(None, LEAST_URGENT) {
-        tracing::debug!(%reason, "work that can wait has the priority of all other");
+        tracing::debug!(%reason, "cannot lower the priority of background work");
     }
 }
 
@@ -77,7 +77,7 @@ impl Executor for Threads {
                 let queue = queue.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                 // Full or gone: the job is dropped, and whoever waits for its result sees that.
                 if queue.try_send(job).is_err() {
-                    tracing::error!(?lane, "a lane of blocking work is full; a job was dropped");
+                    tracing::error!(?lane, "a blocking work queue is full; a job was dropped");
                 }
             }
             WorkLane::Bulk => {

@@ -61,7 +61,7 @@ impl From<GatewayError> for Refused {
 impl From<Refused> for GatewayError {
     fn from(refused: Refused) -> Self {
         match refused {
-            Refused::Status(status) => Self { reason: format!("it answered {status}") },
+            Refused::Status(status) => Self { reason: format!("the gateway returned {status}") },
             Refused::Broken(error) => error,
         }
     }
@@ -100,7 +100,7 @@ impl Gateway for HttpGateway {
                 }
             });
             within.await.unwrap_or_else(|_| {
-                Err(failed(format!("no whole block within {} s", BLOCK_MAX.as_secs())))
+                Err(failed(format!("no complete block received within {} s", BLOCK_MAX.as_secs())))
             })
         })
     }
@@ -148,7 +148,9 @@ async fn bounded(mut response: Response) -> Result<Bytes, GatewayError> {
     let mut block = BytesMut::new();
     while let Some(chunk) = response.chunk().await.map_err(trouble)? {
         if block.len() + chunk.len() > BLOCK_BYTES_MAX {
-            return Err(failed(format!("it sent more than {BLOCK_BYTES_MAX} bytes as a block")));
+            return Err(failed(format!(
+                "the gateway sent a block larger than {BLOCK_BYTES_MAX} bytes"
+            )));
         }
         block.extend_from_slice(&chunk);
     }
@@ -171,7 +173,10 @@ async fn pump(mut response: Response, sender: PipeSender) {
                 return;
             }
             Err(error) => {
-                tracing::debug!(error = with_causes(&error), "a gateway's answer broke off");
+                tracing::debug!(
+                    error = with_causes(&error),
+                    "a gateway's response was interrupted"
+                );
                 return;
             }
         }

@@ -82,7 +82,7 @@ fn allowed(path: &Path) -> Option<(String, PathBuf)> {
     let name = path.file_name().and_then(|name| name.to_str());
     let name = name.filter(|name| is_name(name) && path.is_file());
     if name.is_none() {
-        tracing::warn!(path = %path.display(), "left out of tasks.programs: no file with a plain name");
+        tracing::warn!(path = %path.display(), "ignoring an entry of tasks.programs: not a file with a valid name");
     }
     Some((name?.to_owned(), path.to_owned()))
 }

@@ -74,7 +74,7 @@ impl Shared {
             let begun = Instant::now();
             let unreachable = |reason: String| CallError::Unreachable { node: to, reason };
             let handle = handle.ok_or_else(|| unreachable("the network is down".into()))?;
-            let key = key.ok_or_else(|| unreachable("it is no member".into()))?;
+            let key = key.ok_or_else(|| unreachable("not a cluster member".into()))?;
             if !handle.is_connected(&key) {
                 let connect = async {
                     shared.members.taken().await;
@@ -83,7 +83,7 @@ impl Shared {
                 match tokio::time::timeout(CONNECT_WITHIN.min(deadline), connect).await {
                     Ok(Ok(())) => {}
                     Ok(Err(error)) => return Err(unreachable(failed(&error).reason)),
-                    Err(_) => return Err(unreachable("no connection in time".into())),
+                    Err(_) => return Err(unreachable("connection timed out".into())),
                 }
             }
             let max = limits::RESPONSE_BYTES_MAX.min(net::MAX_RESPONSE_BYTES);
@@ -209,7 +209,7 @@ impl Peers for Libp2pNetwork {
         }
         let (len_bytes, limit_bytes) = (message.len(), limits::GOSSIP_BYTES_MAX);
         if len_bytes > limit_bytes {
-            let reason = format!("{len_bytes} bytes are more than {limit_bytes}");
+            let reason = format!("{len_bytes} bytes exceed the limit of {limit_bytes}");
             return Err(PublishError::Refused { reason });
         }
         let handle = self.shared.handle().ok_or(PublishError::NoPeers)?;

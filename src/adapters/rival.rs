@@ -28,7 +28,7 @@ pub async fn answers_at(cluster: ClusterId, key: PeerKey, addrs: Vec<String>) ->
     let (handle, _events, driver) = match net::Net::start(config, net::FrameSink::nowhere()).await {
         Ok(started) => started,
         Err(reason) => {
-            tracing::warn!(%reason, "whether another run of this node exists is not known");
+            tracing::warn!(%reason, "cannot determine whether another instance of this node is running");
             return None;
         }
     };

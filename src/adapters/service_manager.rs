@@ -75,7 +75,7 @@ impl ServiceManager {
         if let Some(socket) = &self.socket
             && let Err(error) = socket.send(message.as_bytes())
         {
-            tracing::warn!(%error, message, "the service manager was not told");
+            tracing::warn!(%error, message, "cannot notify the service manager");
         }
     }
 }

@@ -71,15 +71,17 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: AddArgs) -> VerbResul
 /// Adds what comes on standard input as one file.
 async fn standard_input<W: Write>(session: &mut Session<W>, args: AddArgs) -> VerbResult {
     if args.paths.len() > 1 || args.wrap {
-        let message = "standard input has no name, so it is added on its own";
+        let message = "standard input has no name, so it must be added on its own";
         return Err(CliError::new(Code::Usage, message)
-            .hint("give - alone, without --wrap; or write it into a file and add that")
+            .hint(
+                "pass - as the only path, without --wrap; or save the input to a file and add that",
+            )
             .into());
     }
     if args.preserve_mode || args.preserve_mtime {
-        let message = "standard input has neither a mode nor a time to keep";
+        let message = "standard input has no mode or modification time to preserve";
         return Err(CliError::new(Code::Usage, message)
-            .hint("leave out --preserve-mode and --preserve-mtime, or write it into a file and add that")
+            .hint("omit --preserve-mode and --preserve-mtime, or save the input to a file and add that")
             .into());
     }
     let options = options(&args, String::new())?;
@@ -166,9 +168,9 @@ fn show_stage(progress: &mut Progress, event: &AddEvent) {
     match event {
         AddEvent::Progress { .. } | AddEvent::Blocks { .. } => {}
         AddEvent::Imported { root, .. } => progress.stage(format!("imported {root}")),
-        AddEvent::Committed { .. } => progress.stage("pinned, waiting for copies"),
+        AddEvent::Committed { .. } => progress.stage("pinned, waiting for replicas"),
         AddEvent::Replicated { copies, needed } => {
-            progress.stage(format!("{copies} of {needed} copies"));
+            progress.stage(format!("{copies} of {needed} replicas"));
         }
     }
 }
@@ -199,14 +201,14 @@ fn finish<W: Write>(
     }
     if added.claims_beside > 0 {
         session.say(&format!(
-            "{} is also kept for others; ipfs-kit pin status shows for whom",
+            "{} also has other claims; ipfs-kit pin status shows their owners",
             added.root
         ));
     }
     match (args.ack, added.index) {
-        (_, None) => session.say("this node is in no cluster: the only copy is here"),
+        (_, None) => session.say("this node is standalone: it holds the only replica"),
         (AckArg::Local, Some(_)) => session.say(&format!(
-            "{} copies now; ipfs-kit pin status {} --wait returns when there are enough",
+            "{} replicas so far; ipfs-kit pin status {} --wait waits for the minimum",
             added.copies, added.root
         )),
         (AckArg::Replicated, Some(_)) => {}

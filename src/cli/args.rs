@@ -78,13 +78,13 @@ pub enum NodeCommand {
 pub enum ClientCommand {
     /// Show the state of the node and its cluster
     Status,
-    /// Add files and folders, and pin them
+    /// Add and pin files and directories
     Add(AddArgs),
-    /// Download a file or folder
+    /// Download a file or directory
     Get(GetArgs),
     /// Write a file to standard output
     Cat(CatArgs),
-    /// List a folder
+    /// List a directory
     Ls(LsArgs),
     /// Read, write, export and import DAGs
     #[command(subcommand)]
@@ -95,19 +95,19 @@ pub enum ClientCommand {
     /// Inspect, verify and clean up the node's block store
     #[command(subcommand)]
     Store(StoreCommand),
-    /// Inspect, fill and empty the node's cache
+    /// Inspect, warm and evict the node's cache
     #[command(subcommand)]
     Cache(CacheCommand),
     /// Manage pins
     #[command(subcommand)]
     Pin(PinCommand),
-    /// Run work on the workers, near its data
+    /// Run tasks on workers, close to their data
     #[command(subcommand)]
     Task(TaskCommand),
     /// Manage the members of the cluster
     #[command(subcommand)]
     Node(MemberCommand),
-    /// Show who could have which role, and why
+    /// Show which roles members are eligible for, and why
     #[command(subcommand)]
     Role(RoleCommand),
     /// Manage the cluster
@@ -116,7 +116,7 @@ pub enum ClientCommand {
     /// Manage access to the node's API
     #[command(subcommand)]
     Api(ApiCommand),
-    /// Search what is pinned, and export the cluster's tables
+    /// Search pinned content and export the cluster's tables
     #[command(subcommand)]
     Index(IndexCommand),
     /// Show the node's supervision tree
@@ -128,16 +128,16 @@ pub enum ClientCommand {
     /// Show the configuration
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// Print the versions of the program, its protocols and its data formats
+    /// Print the versions of the binary, its protocols and its data formats
     Version,
     /// Print a shell completion script
     Completions {
         /// Shell to generate the script for
         shell: clap_complete::Shell,
     },
-    /// Write the manual pages to a folder
+    /// Write the man pages to a directory
     Man {
-        /// Folder for the pages
+        /// Output directory
         dir: std::path::PathBuf,
     },
     /// Show help for a command or topic (config, exit-codes, errors)

@@ -66,7 +66,7 @@ fn checked(row: &Value) -> String {
     match (scrub["percent"].as_u64(), scrub["damaged"].as_u64().unwrap_or(0)) {
         (None, _) => "-".to_owned(),
         (Some(percent), 0) => format!("{percent} %"),
-        (Some(percent), damaged) => format!("{percent} %, {damaged} damaged"),
+        (Some(percent), damaged) => format!("{percent} %, {damaged} corrupt"),
     }
 }
 
@@ -115,7 +115,7 @@ pub(super) async fn put<W: Write>(
     let put = session.client.put(data, &options).await?;
     session.print(&put, PUT, "/cid")?;
     if !put.pinned {
-        session.say("not pinned: the next collection takes it, unless something else keeps it");
+        session.say("not pinned: the next garbage collection removes it unless it is in use");
     }
     Ok(Done::Fully)
 }
@@ -128,8 +128,9 @@ pub async fn store<W: Write>(session: &mut Session<W>, command: StoreCommand) ->
             session.print(&figures, STORE, "/used_bytes")?;
             if figures.damaged > 0 {
                 session.say(
-                    "damaged blocks count as absent: members fetch another copy; alone, `ipfs-kit store gc` names the \
-                     pins that are not whole, and adding their files again mends them",
+                    "corrupt blocks are treated as missing: cluster members fetch them again; on a standalone \
+                     node, `ipfs-kit store gc` lists the incomplete pins, and adding their files again repairs \
+                     them",
                 );
             }
             Ok(Done::Fully)
@@ -139,8 +140,8 @@ pub async fn store<W: Write>(session: &mut Session<W>, command: StoreCommand) ->
             session.print(&report, COLLECTED, "/freed_bytes")?;
             if report.held_up {
                 session.say(
-                    "nothing was deleted: a damaged block links to others, and nobody knows which; add the files of \
-                     these pins again, or end the pins",
+                    "nothing was deleted: the links of a corrupt block cannot be read; add the files of these \
+                     pins again, or remove the pins",
                 );
             }
             let incomplete = !report.incomplete_roots.is_empty();
@@ -178,9 +179,9 @@ async fn verify<W: Write>(session: &mut Session<W>) -> VerbResult {
     progress.finish();
     let Some((blocks, bad)) = totals else {
         return Err(
-            CliError::new(Code::Protocol, "the node's answer ended without a result").into()
+            CliError::new(Code::Protocol, "the node's response ended without a result").into()
         );
     };
-    session.say(&format!("{blocks} blocks are fine, {bad} are not"));
+    session.say(&format!("{blocks} blocks are intact, {bad} are corrupt"));
     Ok(if bad > 0 { Done::Degraded } else { Done::Fully })
 }

@@ -17,7 +17,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: CallArgs) -> VerbResu
     let name = args.name.unwrap_or_default();
     let text = if args.request == "-" { apart(read_stdin).await?? } else { args.request };
     let request: Value = serde_json::from_str(&text).map_err(|error| {
-        CliError::new(Code::Usage, format!("the request of {name} is no JSON"))
+        CliError::new(Code::Usage, format!("the request for {name} is not valid JSON"))
             .because(&error)
             .hint("ipfs-kit call --list shows an example of every request")
     })?;

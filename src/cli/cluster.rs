@@ -87,7 +87,7 @@ async fn programs<W: Write>(session: &mut Session<W>) -> VerbResult {
         return Ok(Done::Fully);
     }
     session.print_all(&list.items, PROGRAMS)?;
-    session.out.prose(&format!("\nThe cluster is at level {}.\n", list.level))?;
+    session.out.prose(&format!("\nThe cluster version is {}.\n", list.level))?;
     Ok(Done::Fully)
 }
 
@@ -124,8 +124,10 @@ pub async fn members<W: Write>(session: &mut Session<W>, command: MemberCommand)
         MemberCommand::Role { node, role } => {
             let found = find(session, node).await?;
             if found.role == Role::Master && role != Role::Master {
-                let what =
-                    format!("the cluster has one master fewer: {} becomes a {role}.", whom(&found));
+                let what = format!(
+                    "the cluster will have one master fewer: {} becomes a {role}.",
+                    whom(&found)
+                );
                 session.confirm_on_terminal(&what, &found.name).await?;
             }
             let request = NodeRoleRequest { node: found.peer, role };
@@ -134,7 +136,10 @@ pub async fn members<W: Write>(session: &mut Session<W>, command: MemberCommand)
         }
         MemberCommand::Leave { node } => {
             let found = find(session, node.unwrap_or_default()).await?;
-            let what = format!("{} leaves the cluster; its pins move away first.", whom(&found));
+            let what = format!(
+                "{} will leave the cluster after its pins have moved to other members.",
+                whom(&found)
+            );
             session.confirm(&what, &found.name).await?;
             let request = NodeRequest { node: found.peer };
             let info = session.client.run::<NodeLeave>(&request).await?;
@@ -143,7 +148,7 @@ pub async fn members<W: Write>(session: &mut Session<W>, command: MemberCommand)
         MemberCommand::Rm { node } => {
             let found = find(session, node).await?;
             let what = format!(
-                "{} is taken out at once and for good; copies that only it holds are lost.",
+                "{} will be removed immediately and permanently; content that only it holds will be lost.",
                 whom(&found)
             );
             session.confirm(&what, &found.name).await?;
@@ -191,7 +196,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: ClusterCommand) ->
             let made = session.client.run::<TokenCreate>(&request).await?;
             session.print(&made, TOKEN_MADE, "/token")?;
             session.say(&format!(
-                "on the new machine: ipfs-kit init --role {role} --join - && ipfs-kit up (it asks for the token)"
+                "on the new machine: ipfs-kit init --role {role} --join - && ipfs-kit up (prompts for the token)"
             ));
         }
         TokenCommand::Ls => {

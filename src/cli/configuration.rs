@@ -66,7 +66,7 @@ pub async fn config<W: Write>(
             if pairs.len() % 2 != 0 {
                 let message = format!("{:?} has no value", pairs[pairs.len() - 1]);
                 return Err(CliError::new(Code::Usage, message)
-                    .hint("write a value after each name, such as `pins.replicas_max 4`")
+                    .hint("give a value after each name, such as `pins.replicas_max 4`")
                     .into());
             }
             let pairs = pairs.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone()));

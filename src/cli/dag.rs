@@ -109,7 +109,7 @@ async fn import<W: Write>(session: &mut Session<W>, args: DagImportArgs) -> Verb
         let imported = import_one(session, path, &options).await?;
         if imported.roots.is_empty() && options.pin_roots {
             session.say(&format!(
-                "{} names no roots: nothing is pinned, and the next collection takes its blocks",
+                "{} has no roots: nothing is pinned, and the next garbage collection removes its blocks",
                 path.display()
             ));
         }
@@ -152,9 +152,9 @@ async fn import_one<W: Write>(
     let on_event = |event: AddEvent| {
         progress.set(sent_bytes.load(Ordering::Relaxed));
         match event {
-            AddEvent::Committed { .. } => progress.stage("pinned, waiting for copies"),
+            AddEvent::Committed { .. } => progress.stage("pinned, waiting for replicas"),
             AddEvent::Replicated { copies, needed } => {
-                progress.stage(format!("{copies} of {needed} copies"));
+                progress.stage(format!("{copies} of {needed} replicas"));
             }
             AddEvent::Blocks { .. } | AddEvent::Progress { .. } | AddEvent::Imported { .. } => {}
         }
@@ -184,13 +184,15 @@ impl Source {
                 if error.kind() == io::ErrorKind::NotFound { Code::Path } else { Code::Source };
             CliError::new(code, format!("cannot read {}", path.display()))
                 .because(error)
-                .hint("give a file that exists and can be read, or - for standard input")
+                .hint("specify a readable file, or - for standard input")
         };
         let file = File::open(path).map_err(|error| unreadable(&error))?;
         let metadata = file.metadata().map_err(|error| unreadable(&error))?;
         if metadata.is_dir() {
-            let message = format!("{} is a folder, and a file is needed", path.display());
-            return Err(CliError::new(Code::Source, message).hint("ipfs-kit add takes folders"));
+            let message = format!("{} is a directory, not a file", path.display());
+            return Err(
+                CliError::new(Code::Source, message).hint("use ipfs-kit add for directories")
+            );
         }
         let len_bytes = metadata.is_file().then_some(metadata.len());
         Ok(Self { input: Box::new(file), path: path.to_owned(), len_bytes })
@@ -204,7 +206,9 @@ impl Source {
     /// Everything, of which there may be `max` bytes.
     pub(super) fn read_whole(self, max: u64) -> Result<Vec<u8>, CliError> {
         self.read_bounded(max, "a block").map_err(|error| match error.code() {
-            code if code == Code::TooLarge => error.hint("larger data is split: ipfs-kit add"),
+            code if code == Code::TooLarge => {
+                error.hint("use ipfs-kit add to split larger data into blocks")
+            }
             _ => error,
         })
     }
@@ -218,7 +222,7 @@ impl Source {
             CliError::new(Code::Source, format!("cannot read {name}")).because(&error)
         })?;
         if bytes.len() as u64 > max {
-            let message = format!("{name} has more than the {max} bytes of {what}");
+            let message = format!("{name} exceeds the limit of {max} bytes for {what}");
             return Err(CliError::new(Code::TooLarge, message));
         }
         Ok(bytes)

@@ -100,7 +100,7 @@ pub async fn run(args: &DemoArgs, output: &mut Output<impl Write>) -> Result<Don
     match told {
         Err(signal) => {
             cluster.discard().await;
-            story.say("interrupted; every process and folder is gone");
+            story.say("interrupted; all processes were stopped and their directories removed");
             Err(CliError::new(Code::Cancelled, "the demo was interrupted").ended_by(signal).into())
         }
         Ok(Ok(report)) if report.ok => {
@@ -111,13 +111,13 @@ pub async fn run(args: &DemoArgs, output: &mut Output<impl Write>) -> Result<Don
         Ok(Ok(report)) => {
             let kept = cluster.keep();
             finish(&report, args.json, output)?;
-            Err(CliError::new(Code::Verify, "not everything came back as it was")
-                .hint(format!("the folders are kept in {}", kept.display()))
+            Err(CliError::new(Code::Verify, "the data read back differs from the data added")
+                .hint(format!("the data directories are kept in {}", kept.display()))
                 .into())
         }
         Ok(Err(error)) => {
             let kept = cluster.keep();
-            story.say(&format!("failed; the folders are kept in {}", kept.display()));
+            story.say(&format!("failed; the data directories are kept in {}", kept.display()));
             if args.json {
                 finish(&Report::default(), true, output)?;
             }
@@ -177,7 +177,7 @@ async fn add(
     for (skipped, what) in [
         (&survey.hidden, "hidden entries are skipped"),
         (&survey.special, "sockets, pipes or devices are skipped"),
-        (&survey.excluded, "build folder is skipped"),
+        (&survey.excluded, "build directory is skipped"),
     ] {
         if let Some(line) = skipped.describe(what) {
             story.say(&line);
@@ -215,7 +215,7 @@ async fn add(
     report.root = added.root.to_string();
     report.import_mb_s = round(added.bytes as f64 / 1e6 / took.as_secs_f64().max(1e-6));
     story.say(&format!(
-        "imported in {} ms ({} MB/s); {} durable copies after {} ms; root {}",
+        "imported in {} ms ({} MB/s); {} durable replicas after {} ms; root {}",
         took.as_millis(),
         report.import_mb_s,
         added.copies,
@@ -281,17 +281,17 @@ async fn lose_a_holder(
         })
         .ok_or_else(|| CliError::new(Code::Verify, "no worker holds the pin"))?;
     let name = cluster.nodes()[holder].name.clone();
-    story.say(&format!("kill -9 {name}, which holds a copy"));
+    story.say(&format!("kill -9 {name}, which holds a replica"));
     let begun = Instant::now();
     cluster.kill(holder).await?;
     cluster
-        .reach("the dead worker is noticed", |list| liveness(list, &name) == Some(Liveness::Lost))
+        .reach("the dead worker is detected", |list| liveness(list, &name) == Some(Liveness::Lost))
         .await?;
     report.detect_ms = begun.elapsed().as_millis() as u64;
-    story.say(&format!("noticed after {} ms", report.detect_ms));
-    wait_pin(cluster, root, "two live copies again", |pin| pin.replicas_live >= 2).await?;
+    story.say(&format!("detected after {} ms", report.detect_ms));
+    wait_pin(cluster, root, "two live replicas again", |pin| pin.replicas_live >= 2).await?;
     report.repair_ms = begun.elapsed().as_millis() as u64;
-    story.say(&format!("two live copies again after {} ms", report.repair_ms));
+    story.say(&format!("two live replicas again after {} ms", report.repair_ms));
     Ok(holder)
 }
 
@@ -318,7 +318,7 @@ async fn lose_the_leader(
     let next = leader_of(cluster).await?;
     let next = &cluster.nodes()[next].name;
     story.say(&format!(
-        "{next} leads; something more is pinned with {} copies, {} ms after the kill",
+        "{next} is the leader; a new pin has {} replicas, {} ms after the kill",
         added.copies, report.failover_ms
     ));
     Ok((leader, Note { root: added.root, bytes }))
@@ -365,11 +365,11 @@ async fn rejoin(
     }
     let count = cluster.nodes().len();
     cluster
-        .reach("everybody is back", |list| {
+        .reach("all nodes are back up", |list| {
             list.items.iter().filter(|n| n.liveness == Liveness::Alive).count() == count
         })
         .await?;
-    story.say(&format!("everybody is back after {} ms", begun.elapsed().as_millis()));
+    story.say(&format!("all nodes are back up after {} ms", begun.elapsed().as_millis()));
     let until = Instant::now() + STEP_WITHIN;
     loop {
         let (pins, level) = (pins(cluster).await?, is_level(cluster).await?);
@@ -379,7 +379,9 @@ async fn rejoin(
         }
         if Instant::now() >= until {
             let untidy = pins.items.iter().filter(|pin| !is_exact(pin)).count();
-            let message = format!("{untidy} pins have no exact number of copies, or a node lags");
+            let message = format!(
+                "{untidy} pins are not at their target number of replicas, or a node is lagging"
+            );
             return Err(CliError::new(Code::Timeout, message));
         }
         tokio::time::sleep(LOOK).await;
@@ -387,7 +389,7 @@ async fn rejoin(
     report.rejoin_ms = begun.elapsed().as_millis() as u64;
     report.replicas_ok = true;
     story.say(&format!(
-        "caught up, and every pin has exactly its copies, after {} ms",
+        "caught up, and every pin has its target number of replicas, after {} ms",
         report.rejoin_ms
     ));
     Ok(())
@@ -423,12 +425,14 @@ async fn read_back(
     report.verified_files = verified.files;
     report.verified_bytes = verified.bytes;
     for path in &verified.differing {
-        story.say(&format!("{path} is not what came back; was it changed meanwhile?"));
+        story.say(&format!(
+            "{path} differs from the data read back; was it modified during the demo?"
+        ));
     }
     let entries = verified.files + verified.directories + verified.symlinks;
     let expected = survey.files + survey.directories + survey.symlinks;
     if entries != expected {
-        story.say(&format!("{entries} entries came back, {expected} were added"));
+        story.say(&format!("{entries} entries were read back, {expected} were added"));
         report.verified_files = 0;
     }
     let read = client.cat(&note.root.to_string(), Default::default()).await?;
@@ -472,7 +476,7 @@ async fn leader_of(cluster: &LocalCluster) -> Result<usize, CliError> {
         match leader.filter(|at| cluster.running().any(|running| running == *at)) {
             Some(leader) => return Ok(leader),
             None if Instant::now() >= until => {
-                return Err(CliError::new(Code::NoQuorum, "nobody leads"));
+                return Err(CliError::new(Code::NoQuorum, "there is no leader"));
             }
             None => tokio::time::sleep(LOOK).await,
         }
@@ -502,7 +506,10 @@ async fn wait_pin(
         if Instant::now() >= until {
             let state =
                 asked.map(|pin| format!("{pin:?}")).unwrap_or_else(|error| format!("{error:?}"));
-            return Err(CliError::new(Code::Timeout, format!("waited in vain: {what} ({state})")));
+            return Err(CliError::new(
+                Code::Timeout,
+                format!("timed out waiting until {what} ({state})"),
+            ));
         }
         tokio::time::sleep(LOOK).await;
     }
@@ -541,18 +548,18 @@ fn table(report: &Report) -> String {
         ("root", report.root.clone()),
         ("import", format!("{} MB/s", report.import_mb_s)),
         ("commit, median", format!("{} ms", report.commit_ms_p50)),
-        ("dead worker noticed", format!("{} ms", report.detect_ms)),
-        ("copies repaired", format!("{} ms", report.repair_ms)),
+        ("dead worker detected", format!("{} ms", report.detect_ms)),
+        ("replicas repaired", format!("{} ms", report.repair_ms)),
         ("failover to next pin", format!("{} ms", report.failover_ms)),
         ("rejoined and trimmed", format!("{} ms", report.rejoin_ms)),
-        ("files analyzed by tasks", format!("{}, {} a second", report.tasks, report.tasks_per_s)),
+        ("files analyzed by tasks", format!("{}, {} per second", report.tasks, report.tasks_per_s)),
         (
-            "a worker became a master",
+            "worker promoted to master",
             format!("{} after {} ms", report.promoted, report.promotion_ms),
         ),
         ("verified files", report.verified_files.to_string()),
         ("verified bytes", report.verified_bytes.to_string()),
-        ("every pin has its copies", if report.replicas_ok { "yes" } else { "no" }.into()),
+        ("every pin is fully replicated", if report.replicas_ok { "yes" } else { "no" }.into()),
         ("total", format!("{} s", report.total_s)),
     ];
     let mut text = String::new();

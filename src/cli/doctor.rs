@@ -100,7 +100,7 @@ async fn look_at_node(globals: &Globals, loaded: &Loaded) -> Node {
         }
         Ok(Err(error)) if error.code() == Code::NoNode => Node::Absent,
         Ok(Err(error)) => Node::Silent(error),
-        Err(_) => Node::Silent(CliError::new(Code::Timeout, "the node does not answer")),
+        Err(_) => Node::Silent(CliError::new(Code::Timeout, "the node is not responding")),
     }
 }
 
@@ -110,7 +110,7 @@ async fn look_at_members(client: &Client) -> Vec<Finding> {
     match tokio::time::timeout(REACH_WITHIN, look).await {
         Ok(Ok(list)) => judge::members(&list),
         Ok(Err(error)) => vec![judge::members_unknown(&CliError::from(error).summary())],
-        Err(_) => vec![judge::members_unknown("no answer in time")],
+        Err(_) => vec![judge::members_unknown("timed out")],
     }
 }
 
@@ -188,7 +188,9 @@ fn report<W: Write>(findings: &[Finding], out: &mut Output<W>) -> Result<Done, H
         return Ok(Done::Fully);
     }
     let what = format!("{failed} of {} checks failed", findings.len());
-    Err(CliError::new(Code::Unhealthy, what).hint("each failed check says above what to do").into())
+    Err(CliError::new(Code::Unhealthy, what)
+        .hint("see the hint for each failed check above")
+        .into())
 }
 
 #[cfg(test)]

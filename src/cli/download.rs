@@ -40,9 +40,9 @@ pub(super) fn say_left_out<W: Write>(session: &Session<W>, lines: &[String]) -> 
         return Done::Fully;
     }
     for line in lines {
-        session.say(&format!("left out: {line}"));
+        session.say(&format!("skipped: {line}"));
     }
-    session.say("the rest is there; ipfs-kit cat reads what was left out, by the path that ipfs-kit ls shows");
+    session.say("everything else was written; read a skipped file with ipfs-kit cat, using the path that ipfs-kit ls shows");
     Done::Degraded
 }
 
@@ -71,5 +71,5 @@ pub(super) fn refuse_terminal(instead: &str) -> Result<(), CliError> {
     if !io::stdout().is_terminal() {
         return Ok(());
     }
-    Err(CliError::new(Code::Usage, "binary data does not go to a terminal").hint(instead))
+    Err(CliError::new(Code::Usage, "refusing to write binary data to a terminal").hint(instead))
 }

@@ -22,12 +22,12 @@ use ipfs_kit_engine::secrets::Exposure;
 use super::error::CliError;
 
 /// What to do about two nodes with one identity.
-pub const COPIED: &str = "let one of the two run; a copied folder is no new node: \
-                          make one with ipfs-kit --folder NEW init";
+pub const COPIED: &str = "run only one of the two; a copy of a data directory is not a new node: create one \
+    with ipfs-kit --folder NEW init";
 
 /// What to do about a folder that the node can't use.
-const WRITABLE: &str = "the folder and all in it must belong to the user who runs the node, be writable, and \
-                        lie on a disk that is well; nothing was changed";
+const WRITABLE: &str = "the data directory and its contents must be owned by the user who runs the node, \
+    writable, and on a healthy disk; nothing was changed";
 
 /// The user's form of an engine's error.
 pub fn engine_error(error: &EngineError) -> CliError {
@@ -46,8 +46,8 @@ pub fn engine_error(error: &EngineError) -> CliError {
         EngineError::OtherCluster { .. } => (
             Code::Mismatch,
             Some(
-                "nothing was changed: make a node of its own with ipfs-kit --folder NEW init --join \
-                 -, or remove join.token from this folder"
+                "nothing was changed: create a separate node with ipfs-kit --folder NEW init --join -, or \
+                 remove join.token from this data directory"
                     .into(),
             ),
         ),
@@ -56,10 +56,10 @@ pub fn engine_error(error: &EngineError) -> CliError {
         | EngineError::NoCluster { .. } => (Code::Conflict, Some(place_hint(error))),
         EngineError::Join(_) => (
             Code::Unreachable,
-            Some("check that the masters run and that their port is open from here".into()),
+            Some("check that the masters are running and that their port is reachable from this machine".into()),
         ),
         EngineError::Network(_) => {
-            (Code::Network, Some("ipfs-kit doctor looks at the addresses that it listens on".into()))
+            (Code::Network, Some("run ipfs-kit doctor to check the listen addresses".into()))
         }
         EngineError::Malformed { path, .. } => (Code::Corrupt, Some(malformed_hint(path))),
         EngineError::SmallFile(FileError::Disk(_))
@@ -67,13 +67,13 @@ pub fn engine_error(error: &EngineError) -> CliError {
             JournalError::Disk(_) | JournalError::File(FileError::Disk(_)),
         ) => (Code::Store, Some(WRITABLE.into())),
         EngineError::Journal(_) | EngineError::SmallFile(_) => {
-            (Code::Corrupt, Some("restore the folder, or join anew with a new folder".into()))
+            (Code::Corrupt, Some("restore the data directory, or join again with a new one".into()))
         }
         EngineError::Spec(_) => (Code::Usage, None),
         EngineError::File { .. } | EngineError::ApiFolder(_) => (Code::Io, None),
         EngineError::Group { .. } => (
             Code::Config,
-            Some("set api.group to a group of this machine, or to a number".into()),
+            Some("set api.group to a group name on this machine, or to a numeric group ID".into()),
         ),
         EngineError::Exposed { path, exposure } => {
             (Code::Exposed, Some(exposed_hint(path, exposure)))
@@ -96,14 +96,14 @@ fn said(code: impl Into<AnyCode>, error: &EngineError, hint: Option<String>) -> 
 /// What to do about a node that the cluster does not admit.
 fn refused_hint(code: &AnyCode) -> Option<String> {
     let hint = match code.known()? {
-        Code::Mismatch => "the token is of another cluster than the one at that address",
+        Code::Mismatch => "the token belongs to a different cluster than the one at that address",
         Code::Conflict => {
-            "the token is still good: set another name in this folder's config.yaml, or take the other member out \
-             with ipfs-kit node rm, and run ipfs-kit up again"
+            "the token is still valid: set a different name in this node's config.yaml, or remove the other \
+             member with ipfs-kit node rm, then run ipfs-kit up again"
         }
         Code::Token => {
-            "ask a master for a new one (ipfs-kit cluster token create) and give it to ipfs-kit init --join -, or \
-             put that line into join.token in this folder"
+            "create a new token on a master (ipfs-kit cluster token create) and pass it to ipfs-kit init --join \
+             -, or write it to join.token in the data directory"
         }
         _ => return None,
     };
@@ -114,15 +114,15 @@ fn refused_hint(code: &AnyCode) -> Option<String> {
 fn place_hint(error: &EngineError) -> String {
     match error {
         EngineError::Member { .. } => {
-            "a node stays in its cluster: make another one with ipfs-kit --folder NEW init --join -, or let \
-             this one leave first (ipfs-kit node leave) and make it anew"
+            "a node cannot switch clusters: create another node with ipfs-kit --folder NEW init --join -, or \
+             have this one leave first (ipfs-kit node leave) and recreate it"
                 .into()
         }
         EngineError::OtherRole { asked, .. } => format!(
-            "start it without --role; the cluster changes roles: ipfs-kit node role NODE {asked}"
+            "start it without --role; change the role through the cluster: ipfs-kit node role NODE {asked}"
         ),
-        _ => "nothing was changed: found a cluster with ipfs-kit init --role master, or join one with ipfs-kit \
-              init --join -; what the node holds stays. Without a cluster, start it without a role"
+        _ => "nothing was changed: create a cluster with ipfs-kit init --role master, or join one with ipfs-kit \
+            init --join -; the node keeps its content. To run it standalone, start it without a role"
             .into(),
     }
 }
@@ -132,12 +132,12 @@ fn recover_hint(error: &RecoverError) -> (Code, Option<String>) {
     let (code, hint) = match error {
         RecoverError::NoCluster => (
             Code::Conflict,
-            "make it the first master of a new cluster: ipfs-kit init --role master; what it holds stays",
+            "make it the first master of a new cluster: ipfs-kit init --role master; it keeps its content",
         ),
         RecoverError::NoMaster { .. } => (
             Code::Conflict,
-            "only a master has the whole state: do it on one that is left; without any there is ipfs-kit cluster restore, \
-             on a new master",
+            "only masters have the full state: run this on a surviving master; if there is none, run ipfs-kit \
+             cluster restore on a new master",
         ),
         RecoverError::InUse { .. } => (
             Code::Conflict,
@@ -145,17 +145,17 @@ fn recover_hint(error: &RecoverError) -> (Code, Option<String>) {
              NEW cluster restore FILE",
         ),
         RecoverError::Newer { .. } => {
-            (Code::Version, "use the program that the cluster ran, or a newer one")
+            (Code::Version, "use the version that the cluster ran, or a newer one")
         }
         RecoverError::NothingNewer => (
             Code::Conflict,
-            "start it: as soon as it reaches the master that goes on it ends, and says so; then do this again",
+            "start the node: once it reaches the recovered master, it reports that and exits; then run this command again",
         ),
         RecoverError::History(HistoryError::Open(error)) => return start_error(error),
         RecoverError::History(HistoryError::Disk(_)) => (Code::Store, WRITABLE),
         RecoverError::History(HistoryError::Journal(_) | HistoryError::State(_)) => (
             Code::Corrupt,
-            "nothing was changed; do it on another master that is left, or restore a backup: ipfs-kit cluster restore",
+            "nothing was changed; run this on another surviving master, or restore a backup: ipfs-kit cluster restore",
         ),
     };
     (code, Some(hint.into()))
@@ -166,8 +166,8 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
         StartError::RaftLost => (
             Code::Corrupt,
             Some(
-                "bring the folder raft back (is its disk mounted?), or take the member out (ipfs-kit node \
-                 rm) and join anew with a new folder"
+                "restore the raft directory (is its disk mounted?), or remove the member (ipfs-kit node rm) and \
+                 join again with a new data directory"
                     .into(),
             ),
         ),
@@ -175,8 +175,8 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
         error if is_damage(error) => (
             Code::Corrupt,
             Some(
-                "nothing was changed; check the disk, then restore the folder, or take the member out \
-                 (ipfs-kit node rm) and join anew with a new folder"
+                "nothing was changed; check the disk, then restore the data directory, or remove the member \
+                 (ipfs-kit node rm) and join again with a new data directory"
                     .into(),
             ),
         ),
@@ -186,8 +186,8 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
 
 fn malformed_hint(path: &std::path::Path) -> String {
     format!(
-        "nothing was changed; restore {}, or take the member out (ipfs-kit node rm) and join anew with a new \
-         folder",
+        "nothing was changed; restore {}, or remove the member (ipfs-kit node rm) and join again with a new \
+         data directory",
         path.display()
     )
 }
@@ -197,8 +197,8 @@ fn exposed_hint(path: &std::path::Path, exposure: &Exposure) -> String {
     match exposure {
         Exposure::Writable(_) => remedy,
         Exposure::Mode(_) | Exposure::Owner(_) => format!(
-            "{remedy}; if others may have read a secret, take the member out (ipfs-kit node rm) and join anew with \
-             a new folder"
+            "{remedy}; if other users may have read a secret, remove the member (ipfs-kit node rm) and join \
+             again with a new data directory"
         ),
     }
 }
@@ -226,11 +226,15 @@ fn listen_hint(address: &str, error: &io::Error) -> (Code, Option<String>) {
     match error.kind() {
         io::ErrorKind::AddrInUse => (
             Code::PortInUse,
-            Some(format!("stop what listens on {address}, or set another port with `listen`")),
+            Some(format!(
+                "stop the process that listens on {address}, or set another port with `listen`"
+            )),
         ),
         io::ErrorKind::AddrNotAvailable => (
             Code::Network,
-            Some("set `listen` to an address of this machine; `advertise` may be another".into()),
+            Some(
+                "set `listen` to an address of this machine; `advertise` may differ from it".into(),
+            ),
         ),
         _ => (Code::Network, Some("set another address with `listen`".into())),
     }
@@ -238,7 +242,9 @@ fn listen_hint(address: &str, error: &io::Error) -> (Code, Option<String>) {
 
 fn nothing_listens_hint(error: &net::StartError) -> (Code, Option<String>) {
     match error {
-        net::StartError::NoneListens { source, .. } => listen_hint("one of them", source),
+        net::StartError::NoneListens { source, .. } => {
+            listen_hint("one of these addresses", source)
+        }
         _ => (Code::Network, Some("set `listen` to an address of this machine".into())),
     }
 }
@@ -259,20 +265,23 @@ fn folder_hint(error: &FolderError, folder: &str) -> (Code, Option<String>) {
     match error {
         FolderError::Missing => (
             Code::NotFound,
-            Some(format!("make a node there first: ipfs-kit --folder {folder} init")),
+            Some(format!("create a node there first: ipfs-kit --folder {folder} init")),
         ),
         FolderError::Exists => (
             Code::Conflict,
-            Some(format!("start it with ipfs-kit --folder {folder} up, or choose another folder")),
+            Some(format!(
+                "start it with ipfs-kit --folder {folder} up, or choose another directory"
+            )),
         ),
-        FolderError::Foreign { .. } => (Code::Conflict, Some("choose an empty folder".into())),
-        FolderError::Locked { .. } => {
-            (Code::Conflict, Some("a node of this folder runs already; stop it first".into()))
-        }
+        FolderError::Foreign { .. } => (Code::Conflict, Some("choose an empty directory".into())),
+        FolderError::Locked { .. } => (
+            Code::Conflict,
+            Some("a node is already running in this data directory; stop it first".into()),
+        ),
         FolderError::Newer { .. } => {
-            (Code::Version, Some("use the program that wrote it, or a newer one".into()))
+            (Code::Version, Some("use the version that wrote it, or a newer one".into()))
         }
-        FolderError::Older { .. } => (Code::Version, Some("use the program that wrote it".into())),
+        FolderError::Older { .. } => (Code::Version, Some("use the version that wrote it".into())),
         FolderError::BadVersion => (Code::Corrupt, None),
         FolderError::Disk(_) => (Code::Store, Some(WRITABLE.into())),
     }

@@ -10,19 +10,19 @@ pub fn of(error: &Error) -> Option<String> {
             format!("start it: ipfs-kit up --folder {}", folder.display())
         }
         Error::NoFolder { folder } => {
-            format!("make one: ipfs-kit init --folder {}", folder.display())
+            format!("create one: ipfs-kit init --folder {}", folder.display())
         }
         Error::NoToken { folder, .. } => format!(
-            "give --token-file FILE, or make a node: ipfs-kit init --folder {}",
+            "pass --token-file FILE, or create a node: ipfs-kit init --folder {}",
             folder.display()
         ),
         Error::NotSent { folder, .. } => format!(
-            "another program may have that address; check --api, and api.listen in {}",
+            "another process may be using that address; check --api, and api.listen in {}",
             folder.display()
         ),
-        Error::Foreign { .. } => "check that --api leads to an ipfs-kit node".into(),
+        Error::Foreign { .. } => "check that --api points to an ipfs-kit node".into(),
         Error::Odd { .. } => {
-            "node and command may have different versions; compare `ipfs-kit version` and `ipfs-kit status`".into()
+            "the node and the CLI may be different versions; compare `ipfs-kit version` and `ipfs-kit status`".into()
         }
         other => with_commands(&other.hint()?),
     })

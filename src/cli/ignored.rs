@@ -19,7 +19,7 @@ pub fn leave_out(walk: Walk, lines: &[String], file: Option<&Path>) -> Result<Wa
                 if error.kind() == io::ErrorKind::NotFound { Code::Path } else { Code::Source };
             CliError::new(code, format!("cannot read the rules in {}", file.display()))
                 .because(&error)
-                .hint("give a text file with a pattern on each line; nothing was added")
+                .hint("specify a text file with one pattern per line; nothing was added")
         })?;
         for line in text.lines() {
             add_rule(&mut rules, line)?;
@@ -40,9 +40,9 @@ fn add_rule(rules: &mut GitignoreBuilder, line: &str) -> Result<(), CliError> {
 }
 
 fn bad_rule(line: &str, error: &ignore::Error) -> CliError {
-    CliError::new(Code::Usage, format!("{line:?} is no pattern"))
+    CliError::new(Code::Usage, format!("{line:?} is not a valid pattern"))
         .because(error)
-        .hint("write it as in a .gitignore: *.tmp, /build, node_modules/, !keep.tmp")
+        .hint("use .gitignore syntax: *.tmp, /build, node_modules/, !keep.tmp")
 }
 
 #[cfg(test)]

@@ -78,7 +78,7 @@ fn verdict(session: &Session<impl Write>, shards: &[ShardInfo]) -> Done {
     let pending: u64 = shards.iter().map(|shard| shard.head.pending).sum();
     if pending > 0 {
         session.say(&format!(
-            "Roots whose holders have not described them: {pending}. The next flush asks again."
+            "Roots not yet described by their holders: {pending}. The next flush retries them."
         ));
     }
     if pending > 0 || shards.iter().any(|it| it.problem.is_some()) {
@@ -145,12 +145,11 @@ async fn find<W: Write>(session: &mut Session<W>, words: &[String], args: QueryA
     }
     rows.finish()?;
     if let Some(cursor) = query.after {
-        session.say(&format!("There are more: --after {cursor}"));
+        session.say(&format!("More results: --after {cursor}"));
     }
     match query.local {
-        true => {
-            session.say("These are only the pins of this node, without what their content tells.")
-        }
+        true => session
+            .say("Showing only this node's pins, without metadata extracted from their content."),
         false => say_undescribed(session, undescribed),
     }
     Ok(Done::Fully)
@@ -159,8 +158,8 @@ async fn find<W: Write>(session: &mut Session<W>, words: &[String], args: QueryA
 fn say_undescribed(session: &Session<impl Write>, records: u64) {
     if records > 0 {
         session.say(&format!(
-            "Records without blocks, rows and entries so far: {records}. A cluster adds those when it has a copy, \
-             at its next flush (ipfs-kit index flush)."
+            "Records still missing blocks, rows and entries: {records}. A cluster adds them at the next flush \
+             after it has a replica (ipfs-kit index flush)."
         ));
     }
 }
@@ -179,7 +178,7 @@ async fn show<W: Write>(session: &mut Session<W>, cid: Cid) -> VerbResult {
         session.print_all(&page.items, RECORDS)?;
     }
     if page.next.is_some() {
-        session.say(&format!("There are more: ipfs-kit index find --where 'cid == {cid}'"));
+        session.say(&format!("More results: ipfs-kit index find --where 'cid == {cid}'"));
     }
     Ok(Done::Fully)
 }
@@ -190,7 +189,7 @@ async fn export<W: Write>(session: &mut Session<W>, args: IndexExportArgs) -> Ve
         (Some(dest), _) => refuse_existing(dest)?,
         // Names in CSV are as their users wrote them, control characters included.
         (None, TableFormat::Arrow | TableFormat::Parquet | TableFormat::Csv) => {
-            refuse_terminal("give -o FILE, or use a pipe")?
+            refuse_terminal("pass -o FILE, or use a pipe")?
         }
         (None, TableFormat::Jsonl) => {}
     }

@@ -44,8 +44,9 @@ pub fn make(loaded: &Loaded, join: Option<&str>) -> Result<Made, CliError> {
         (None, Role::Master) => Place::Found,
         (None, Role::Leecher) => Place::Alone,
         (None, Role::Worker) => {
-            return Err(CliError::new(Code::Usage, "a worker belongs to a cluster")
-                .hint("ask a master for a token: ipfs-kit cluster token create --role worker"));
+            return Err(CliError::new(Code::Usage, "a worker must join a cluster").hint(
+                "create a join token on a master: ipfs-kit cluster token create --role worker",
+            ));
         }
     };
     let file = config::initial_file(loaded);
@@ -74,7 +75,7 @@ fn new_settings(loaded: &Loaded) -> Result<Option<String>, CliError> {
         Some(path) if *path != own => {
             let message = format!("the settings of this node are in {}", path.display());
             Err(CliError::new(Code::Conflict, message).hint(format!(
-                "write {} there and leave the flag out; nothing was changed",
+                "set {} there and omit the flag; nothing was changed",
                 first.key.path
             )))
         }
@@ -84,14 +85,18 @@ fn new_settings(loaded: &Loaded) -> Result<Option<String>, CliError> {
 
 pub(super) fn check_token(text: &str, role: Role) -> Result<JoinToken, CliError> {
     let token = JoinToken::from_text(text).map_err(|error| {
-        CliError::new(Code::Token, "the join token can't be read")
+        CliError::new(Code::Token, "cannot read the join token")
             .because(&error)
             .hint("copy the whole line that ipfs-kit cluster token create printed")
     })?;
     if role > token.role_cap {
-        let message = format!("the token admits no {role}; its highest role is {}", token.role_cap);
-        return Err(CliError::new(Code::Token, message)
-            .hint(format!("ipfs-kit cluster token create --role {role} makes one that does")));
+        let message = format!(
+            "the token does not allow the {role} role; its highest role is {}",
+            token.role_cap
+        );
+        return Err(CliError::new(Code::Token, message).hint(format!(
+            "create one that does with ipfs-kit cluster token create --role {role}"
+        )));
     }
     Ok(token)
 }
@@ -107,8 +112,8 @@ impl Token {
     pub(super) fn warn(&self) {
         if self.is_shown {
             say(
-                "warning: others on this machine could read the token in the list of processes, and use it until this \
-                 node has joined; - reads it from standard input, @FILE from a file",
+                "warning: other users of this machine could read the token in the process list and use it until \
+                 this node has joined; - reads it from standard input, @FILE from a file",
             );
         }
     }
@@ -132,9 +137,9 @@ pub(super) fn join_token(join: Option<&str>) -> Result<Option<Token>, CliError> 
     let mut line = String::new();
     let source = Source::open(Path::new(path))?.into_read().take(TOKEN_LINE_BYTES_MAX);
     io::BufReader::new(source).read_line(&mut line).map_err(|error| {
-        CliError::new(Code::Token, "the join token can't be read")
+        CliError::new(Code::Token, "cannot read the join token")
             .because(&error)
-            .hint("give a file, or standard input, whose first line is the token")
+            .hint("the token must be the first line of the file or of standard input")
     })?;
     hidden(line.trim().to_owned())
 }
@@ -187,15 +192,15 @@ fn summary(made: &Made, addrs: &[String]) -> String {
     let settings = &made.settings;
     let folder = settings.folder.display();
     let what = match made.place {
-        Place::Alone => "a node of its own",
+        Place::Alone => "a standalone node",
         Place::Found => "the first master of a new cluster",
-        Place::Join(_) => "a node that joins its cluster at the first start",
+        Place::Join(_) => "a node that joins its cluster on first start",
     };
     let mut text = format!("{} is {what}, peer id {}\n", settings.name, made.key);
-    text.push_str(&format!("folder: {folder}\n"));
+    text.push_str(&format!("data directory: {folder}\n"));
     if made.was_there {
         text.push_str(
-            "what it holds stays, and its pins become the cluster's when it has joined\n",
+            "it keeps its content, and its pins become cluster pins once it has joined\n",
         );
     }
     if !matches!(made.place, Place::Alone) {
@@ -204,7 +209,7 @@ fn summary(made: &Made, addrs: &[String]) -> String {
         ports.dedup();
         text.push_str(&format!("open to other machines: TCP port {}\n", ports.join(", ")));
         if !addrs.is_empty() {
-            text.push_str(&format!("others will reach it at: {}\n", addrs.join(", ")));
+            text.push_str(&format!("other members will reach it at: {}\n", addrs.join(", ")));
         }
     }
     text.push_str(&format!("next: ipfs-kit --folder {folder} up\n"));

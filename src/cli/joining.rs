@@ -45,13 +45,13 @@ pub async fn run<W: Write>(
     };
     let mut session = Session::open(globals, output)?;
     session.say(&format!(
-        "this node is {} of cluster {}; what it holds stays, and its pins become the cluster's",
+        "this node is {} of cluster {}; it keeps its content, and its pins become cluster pins",
         joined.node, joined.cluster
     ));
     let info =
         tokio::time::timeout(SERVES_WITHIN, serving(globals, &loaded)).await.map_err(|_| {
-            CliError::new(Code::Timeout, "this node is a member and does not serve as one yet")
-                .hint("its log says why; ipfs-kit status shows how it is")
+            CliError::new(Code::Timeout, "this node has joined but is not yet serving as a member")
+                .hint("see its log for the reason, and ipfs-kit status for its state")
         })?;
     session.print(&info, MEMBER, "/node")?;
     Ok(Done::Fully)
@@ -87,12 +87,13 @@ fn at_next_start<W: Write>(
     let folder = loaded.settings.folder.display().to_string();
     if !loaded.settings.folder.join("version").exists() {
         return Err(CliError::new(Code::NoNode, format!("there is no node in {folder}"))
-            .hint(format!("make one that joins: ipfs-kit --folder {folder} init --join -"))
+            .hint(format!("create one that joins: ipfs-kit --folder {folder} init --join -"))
             .into());
     }
     let made = init::make(&loaded, Some(token))?;
     output.prose(&format!(
-        "{} does not run, and joins at its next start; what it holds stays, and its pins become the cluster's\n\
+        "{} is not running and will join at its next start; it keeps its content, and its pins become cluster \
+         pins\n\
          next: ipfs-kit --folder {folder} up\n",
         made.settings.name
     ))?;

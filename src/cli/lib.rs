@@ -154,7 +154,7 @@ async fn run_verb<W: Write>(
             // Waited for at the end of the runtime, so that all pages are there or none.
             let made = tokio::task::spawn_blocking(move || pages::man(&dir)).await;
             let first = made.map_err(|error| {
-                CliError::new(Code::Internal, "writing the pages stopped unexpectedly")
+                CliError::new(Code::Internal, "writing the man pages stopped unexpectedly")
                     .because(&error)
             })??;
             output.line(&first.to_string_lossy())?;
@@ -206,8 +206,8 @@ async fn deadline(timeout: Option<Duration>) {
 }
 
 fn too_late() -> CliError {
-    CliError::new(Code::Timeout, "not finished within --timeout; it may still happen")
-        .hint("look with ipfs-kit status, or give it longer")
+    CliError::new(Code::Timeout, "not finished within --timeout; the operation may still complete")
+        .hint("check with ipfs-kit status, or increase --timeout")
 }
 
 /// Whole milliseconds, for requests.

@@ -95,16 +95,15 @@ pub struct LocalCluster {
 impl LocalCluster {
     /// An empty cluster of this very program in a new folder.
     pub fn new() -> Result<Self, CliError> {
-        let program = std::env::current_exe().map_err(|error| {
-            CliError::new(Code::Start, "can't find the program").because(&error)
-        })?;
+        let program = std::env::current_exe()
+            .map_err(|error| CliError::new(Code::Start, "can't find the binary").because(&error))?;
         Self::of(program, Addresses::Any)
     }
 
     /// An empty cluster of a given program in a new folder.
     pub fn of(program: PathBuf, addresses: Addresses) -> Result<Self, CliError> {
         let base = tempfile::Builder::new().prefix("ipfs-kit-").tempdir().map_err(|error| {
-            CliError::new(Code::Io, "can't make a temporary folder").because(&error)
+            CliError::new(Code::Io, "can't create a temporary directory").because(&error)
         })?;
         let (nodes, extra, variables) = (Vec::new(), Vec::new(), Vec::new());
         Ok(Self { base: Some(base), program, addresses, nodes, extra, variables })
@@ -157,13 +156,13 @@ impl LocalCluster {
             self.spawn(at)?;
             if at == 0 {
                 self.wait_ready(0).await?;
-                say(format!("{name} runs and leads ({} ms)", begun.elapsed().as_millis()));
+                say(format!("{name} is up and is the leader ({} ms)", begun.elapsed().as_millis()));
             }
         }
         for at in first.max(1)..self.nodes.len() {
             self.wait_ready(at).await?;
         }
-        self.reach("everybody is there and every master votes", |list| {
+        self.reach("all nodes are up and every master is a voter", |list| {
             let is_there = |(name, role): &(&str, Role)| {
                 let mut nodes = list.items.iter().filter(|node| node.name == *name);
                 let votes = |node: &NodeInfo| node.raft == RaftStanding::Voter;
@@ -174,7 +173,7 @@ impl LocalCluster {
         })
         .await?;
         say(format!(
-            "{} nodes joined with one-time tokens ({} ms)",
+            "{} nodes joined with join tokens ({} ms)",
             shape.len(),
             begun.elapsed().as_millis()
         ));
@@ -288,7 +287,7 @@ impl LocalCluster {
         let until = Instant::now() + START_WITHIN;
         loop {
             if let Some(exit) = self.exited(at) {
-                let message = format!("{} ended while starting ({exit})", self.nodes[at].name);
+                let message = format!("{} exited during startup ({exit})", self.nodes[at].name);
                 return Err(CliError::new(Code::Start, message).hint(self.log_hint(at)));
             }
             if let Ok(client) = self.client(at)
@@ -297,7 +296,7 @@ impl LocalCluster {
                 return Ok(());
             }
             if Instant::now() >= until {
-                let message = format!("{} does not answer", self.nodes[at].name);
+                let message = format!("{} is not responding", self.nodes[at].name);
                 return Err(CliError::new(Code::Timeout, message).hint(self.log_hint(at)));
             }
             tokio::time::sleep(LOOK).await;
@@ -327,7 +326,7 @@ impl LocalCluster {
     /// A client of any master that runs.
     pub fn any_master(&self) -> Result<Client, CliError> {
         let masters = self.running().filter(|at| self.nodes[*at].role == Role::Master);
-        let mut last = CliError::new(Code::NoQuorum, "no master runs");
+        let mut last = CliError::new(Code::NoQuorum, "no master is running");
         for at in masters {
             match self.client(at) {
                 Ok(client) => return Ok(client),
@@ -375,7 +374,7 @@ impl LocalCluster {
     pub async fn members(&self) -> Result<NodeList, CliError> {
         let until = Instant::now() + REACH_WITHIN;
         loop {
-            let mut last = CliError::new(Code::NoQuorum, "no master runs");
+            let mut last = CliError::new(Code::NoQuorum, "no master is running");
             for at in self.running().filter(|at| self.nodes[*at].role == Role::Master) {
                 match self.client(at) {
                     Ok(client) => match client.run::<NodeLs>(&Nothing {}).await {
@@ -406,7 +405,7 @@ impl LocalCluster {
             }
             if begun.elapsed() >= REACH_WITHIN {
                 let shown: Vec<String> = list.items.iter().map(describe).collect();
-                let message = format!("waited in vain: {what} ({})", shown.join(", "));
+                let message = format!("timed out waiting until {what} ({})", shown.join(", "));
                 return Err(CliError::new(Code::Timeout, message));
             }
             tokio::time::sleep(LOOK).await;
@@ -472,7 +471,7 @@ impl LocalCluster {
         if let Some(base) = self.base.take()
             && let Err(error) = base.close()
         {
-            say(&format!("warning: the temporary folder could not be removed: {error}"));
+            say(&format!("warning: the temporary directory could not be removed: {error}"));
         }
     }
 

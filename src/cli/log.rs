@@ -19,7 +19,7 @@ pub fn init(settings: &LogSettings) {
     let lines = lines(settings.format, std::io::stderr);
     let set = tracing_subscriber::registry().with(lines.with_filter(targets(&settings.level)));
     if let Err(error) = set.try_init() {
-        say(&format!("warning: the log can't be set up: {error}"));
+        say(&format!("warning: cannot set up logging: {error}"));
     }
 }
 

@@ -48,7 +48,7 @@ impl Drop for Watching {
 pub async fn change<W: Write>(session: &mut Session<W>, node: String, to: Role) -> VerbResult {
     let found = find(session, node).await?;
     if found.role == to || (to == Role::Worker && found.role == Role::Leecher) {
-        let is = if to == Role::Master { "a master already" } else { "no master" };
+        let is = if to == Role::Master { "already a master" } else { "not a master" };
         session.say(&format!("{} is {is}: nothing to do", whom(&found)));
         session.print(&found, MEMBER, "/role")?;
         return Ok(Done::Fully);
@@ -63,8 +63,8 @@ pub async fn change<W: Write>(session: &mut Session<W>, node: String, to: Role) 
     let watching = Watching {
         verbosity: session.verbosity(),
         goes_on: Some(format!(
-            "nobody watches any more, and nothing is half done: what was committed goes on, the rest is taken back; \
-             ipfs-kit node show {node} says how far it is"
+            "stopped watching; no change is left half done: committed steps continue and the rest is rolled \
+             back; ipfs-kit node show {node} shows the progress"
         )),
     };
     let info = follow(session, &request, &forecast).await?;
@@ -81,7 +81,8 @@ fn foretell<W: Write>(session: &Session<W>, forecast: &RoleForecast) {
     }
     session.say(&format!("Now {}. Then {}.", can_lose(before), can_lose(after)));
     if after.masters.is_multiple_of(2) {
-        session.say("An even number of masters survives no more losses than one fewer: an odd one is better.");
+        session.say("An even number of masters tolerates no more failures than one master fewer; an odd number \
+            is recommended.");
     }
 }
 
@@ -151,8 +152,8 @@ pub async fn drain<W: Write>(session: &mut Session<W>, node: String) -> VerbResu
     let watching = Watching {
         verbosity: session.verbosity(),
         goes_on: Some(format!(
-            "nobody watches any more; the drain goes on: ipfs-kit node drain {node} shows it again, ipfs-kit node \
-             uncordon {node} ends it"
+            "stopped watching; the drain continues: ipfs-kit node drain {node} shows its progress, ipfs-kit \
+             node uncordon {node} cancels it"
         )),
     };
     let moving = until_moved(session, &request).await?;
@@ -174,13 +175,13 @@ async fn warn_of_master<W: Write>(session: &Session<W>, found: &NodeInfo) -> Res
             format!("{}. Without it, {}", can_lose(&forecast.before), can_lose(&forecast.after))
         }
         Err(error) if error.code() == Code::Conflict => {
-            "nothing could be decided while it is down".to_owned()
+            "the cluster would have no quorum while it is down".to_owned()
         }
         Err(error) => return Err(error.into()),
     };
     session.say(&format!(
-        "{node} is a master and keeps its vote: only its pins move. Now {then}. ipfs-kit node demote {node} takes its \
-         vote"
+        "{node} is a master and remains a voter: only its pins move. Now {then}. ipfs-kit node demote {node} \
+         removes its vote"
     ));
     Ok(())
 }
@@ -221,8 +222,8 @@ fn stuck(found: &NodeInfo, moving: &Moving) -> CliError {
         what.push_str(&format!("\nand {more} more"));
     }
     CliError::new(Code::TooFewHolders, what).hint(format!(
-        "they stay on {node}, and nothing is lost; add a member that can hold them, or change where they have to be, \
-         and the drain goes on by itself; ipfs-kit node uncordon {node} ends it"
+        "they stay on {node}, and nothing is lost; the drain resumes automatically once you add a member that \
+         can hold them or change their placement constraints; ipfs-kit node uncordon {node} cancels it"
     ))
 }
 

@@ -67,6 +67,6 @@ fn make_pages(staged: &OpenFolder, to: &OpenFolder) -> io::Result<()> {
 }
 
 fn unwritable(folder: &Path, error: &io::Error) -> CliError {
-    let what = format!("can't write manual pages to {}", folder.display());
-    CliError::new(Code::Destination, what).because(error).hint("name a folder that can be written")
+    let what = format!("can't write man pages to {}", folder.display());
+    CliError::new(Code::Destination, what).because(error).hint("specify a writable directory")
 }

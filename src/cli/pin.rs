@@ -163,8 +163,8 @@ pub(super) fn metadata(pairs: Vec<(String, String)>) -> Result<BTreeMap<String, 
     let mut metadata = BTreeMap::new();
     for (key, value) in pairs {
         if metadata.contains_key(&key) {
-            return Err(CliError::new(Code::Usage, format!("--meta gives {key:?} two values"))
-                .hint("give each key once"));
+            return Err(CliError::new(Code::Usage, format!("--meta sets {key:?} twice"))
+                .hint("specify each key once"));
         }
         metadata.insert(key, value);
     }
@@ -179,10 +179,10 @@ pub(super) fn metadata_of_upload(
     let len_bytes: usize = metadata.iter().map(|(key, value)| key.len() + value.len()).sum();
     if len_bytes > UPLOAD_METADATA_BYTES_MAX {
         let message = format!(
-            "the metadata has {len_bytes} bytes, and an upload carries {UPLOAD_METADATA_BYTES_MAX}"
+            "the metadata is {len_bytes} bytes; the limit for an upload is {UPLOAD_METADATA_BYTES_MAX}"
         );
         return Err(CliError::new(Code::TooLarge, message)
-            .hint("nothing was added; leave it out here and give it to ipfs-kit pin add"));
+            .hint("nothing was added; omit the metadata here and set it with ipfs-kit pin add"));
     }
     Ok(metadata)
 }
@@ -210,12 +210,14 @@ async fn rm<W: Write>(session: &mut Session<W>, args: PinRmArgs) -> VerbResult {
         let removed = session.client.run::<PinRm>(&request(cid.clone())).await?;
         session.print(&removed, REMOVED, "/cid")?;
         if removed.claims_left > 0 {
-            session.say(&format!("{cid} is still kept for others"));
+            session.say(&format!("{cid} is still pinned by other claims"));
         }
         return Ok(Done::Fully);
     }
     let count = cids.len();
-    let what = format!("{count} pins end, and what nothing else keeps is deleted.");
+    let what = format!(
+        "{count} pins will be removed, and content that nothing else references will be deleted."
+    );
     session.confirm_on_terminal(&what, &count.to_string()).await?;
     let mut failed = None;
     let mut rows = session.out.rows(REMOVED);
@@ -242,10 +244,7 @@ async fn known_pins(client: &Client, page: &PinLsRequest) -> Result<PinPage, Err
 async fn known_pin(client: &Client, cid: &Cid) -> Result<PinInfo, CliError> {
     let request = PinKnownRequest { cid: Some(cid.clone()), ..Default::default() };
     let page = client.run::<PinKnown>(&request).await?;
-    page.items
-        .into_iter()
-        .next()
-        .ok_or_else(|| CliError::new(Code::NotFound, "no such pin was known"))
+    page.items.into_iter().next().ok_or_else(|| CliError::new(Code::NotFound, "no such pin"))
 }
 
 async fn ls<W: Write>(session: &mut Session<W>, args: PinLsArgs) -> VerbResult {
@@ -287,7 +286,7 @@ async fn settle<W: Write>(
     session.print(&info, FIELDS, "/status")?;
     if done == Done::Degraded {
         let cid = &info.cid;
-        session.say(&format!("every holder of {cid} has given up; the reasons stand above"));
+        session.say(&format!("pinning {cid} failed on every holder; see the reasons above"));
     }
     Ok(done)
 }
@@ -318,7 +317,7 @@ async fn wait_for<W: Write>(
 async fn next_change<W: Write>(session: &Session<W>, info: PinInfo) -> Result<PinInfo, CliError> {
     match session.client.run::<PinWait>(&PinWaitRequest::after(&info)).await {
         Err(error) if error.is_retryable() && error.code() != Code::NoNode => {
-            session.detail(&format!("asking again: {}", error.code()));
+            session.detail(&format!("retrying: {}", error.code()));
             tokio::time::sleep(ASK_AGAIN).await;
             Ok(info)
         }
@@ -328,7 +327,7 @@ async fn next_change<W: Write>(session: &Session<W>, info: PinInfo) -> Result<Pi
 
 fn waiting(info: &PinInfo) -> String {
     let needed = info.replicas_min;
-    format!("{} of {needed}-{} copies", info.replicas_live, info.replicas_max)
+    format!("{} of {needed}-{} replicas", info.replicas_live, info.replicas_max)
 }
 
 fn reached(status: PinStatusKind, target: WaitFor) -> bool {

@@ -48,7 +48,7 @@ static SNAPSHOT: &[Column] = &[
 fn standing(row: &Value) -> String {
     match (&row["leader"], &row["gets_checkpoint"]) {
         (Value::Bool(true), _) => "leader".to_owned(),
-        (_, Value::Bool(true)) => format!("{}, gets a checkpoint", text(&row["raft"])),
+        (_, Value::Bool(true)) => format!("{}, receiving a checkpoint", text(&row["raft"])),
         _ => text(&row["raft"]),
     }
 }
@@ -91,7 +91,7 @@ pub async fn raft<W: Write>(session: &mut Session<W>, command: RaftCommand) -> V
             }
             session.print_all(&peers.items, PEERS)?;
             session.out.prose(&format!(
-                "\nTerm {}. The log has the entries {} to {}; a majority has all up to {}.\n",
+                "\nTerm {}. The log holds entries {} to {}; committed up to {}.\n",
                 peers.term, peers.first, peers.last, peers.committed
             ))?;
         }

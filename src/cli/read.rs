@@ -169,8 +169,8 @@ fn report<W: Write>(
 fn last_name(path: &str) -> Result<&str, CliError> {
     let name = path.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     if name::impossible(&name::parse(name)).is_some() {
-        return Err(CliError::new(Code::Usage, format!("{path:?} has no name to store it under"))
-            .hint(format!("name one: ipfs-kit get {path} -o DEST")));
+        return Err(CliError::new(Code::Usage, format!("cannot derive a file name from {path:?}"))
+            .hint(format!("specify one: ipfs-kit get {path} -o DEST")));
     }
     Ok(name)
 }

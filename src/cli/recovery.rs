@@ -61,7 +61,8 @@ pub async fn backup<W: Write>(session: &mut Session<W>, args: BackupArgs) -> Ver
     session.print(&report, BACKUP, "/file")?;
     if session.out.format() == Format::Table && session.verbosity() > Verbosity::Quiet {
         session.out.prose(
-            "\nContent is not in it. These members hold it; keep their disks, or copies of the content elsewhere:\n",
+            "\nThe backup does not include content. These members hold it; keep their disks, or back up the \
+             content separately:\n",
         )?;
         session.print_all(&holders(summary.members), HOLDERS)?;
     }
@@ -82,7 +83,7 @@ fn read(file: &Path) -> Result<ClusterState, CliError> {
         };
         CliError::new(code, format!("{} can't be used", file.display()))
             .because(&error)
-            .hint("give a whole file that ipfs-kit cluster backup has written")
+            .hint("specify a complete file written by ipfs-kit cluster backup")
     })
 }
 
@@ -146,7 +147,7 @@ fn restore<W: Write>(
     );
     prose.push_str(&not_restored(&left));
     prose.push_str(&format!(
-        "next: ipfs-kit --folder {folder} up, then make tokens and let the other nodes join as usual\n"
+        "next: ipfs-kit --folder {folder} up, then create join tokens and join the other nodes as usual\n"
     ));
     let mut result = to_value(&left)?;
     if let Some(result) = result.as_object_mut() {
@@ -162,19 +163,19 @@ fn not_restored(left: &LeftBehind) -> String {
     let member = |member: &FormerMember| format!("{} ({})", member.name, member.role);
     let members: Vec<String> = left.members.iter().map(member).collect();
     let mut lines = vec![
-        "not in it: content; add it again, and the pins get their copies".to_owned(),
-        format!("not in it: join tokens, and the members {}", members.join(", ")),
+        "not restored: content; add it again, and the pins will be replicated".to_owned(),
+        format!("not restored: join tokens, and the members {}", members.join(", ")),
     ];
     for (node, claims) in &left.owners {
         lines.push(format!(
-            "{claims} claims are those of users of {node}, who is no member; ipfs-kit pin adopt {node} makes them the \
-             cluster's"
+            "{claims} claims belong to users of {node}, which is not a member; ipfs-kit pin adopt {node} \
+             transfers them to the cluster"
         ));
     }
     if left.bound_count > 0 {
         let roots: Vec<String> = left.bound.iter().map(ToString::to_string).collect();
         lines.push(format!(
-            "{} pins want copies on members that are gone; pin them again with other places: {}",
+            "{} pins require replicas on members that no longer exist; pin them again with other placement constraints: {}",
             left.bound_count,
             roots.join(", ")
         ));
@@ -201,14 +202,14 @@ async fn recover<W: Write>(
     let (last, term, at_ms) =
         (remains.has().state.index(), remains.has().term, remains.has().state.clock_ms());
     let cut = if remains.has().is_cut {
-        " The end of its log is damaged, so it may lack more."
+        " The end of its log is corrupt, so more entries may be missing."
     } else {
         ""
     };
     let risk = format!(
-        "{node} ({name}) goes on without {}, which must be gone for good. It has the log up to entry {last} of term \
-         {term}, {} (UTC).{cut} Whatever was acknowledged later is lost. If another master is left, choose the one with \
-         the higher term, then the higher entry.",
+        "{node} ({name}) will continue without {}, which must be permanently lost. It has the log up to entry \
+         {last} of term {term}, {} (UTC).{cut} Any change acknowledged later will be lost. If another master \
+         survives, choose the one with the higher term, then the higher entry.",
         others.join(", "),
         display_time(at_ms),
     );
@@ -218,8 +219,9 @@ async fn recover<W: Write>(
     confirm(globals, &risk, name).await?;
     let epoch = remains.go_on().map_err(|error| engine_error(&error))?;
     let prose = format!(
-        "{node} ({name}) is the only master now\n{next}then: workers and leechers follow by themselves; on masters that \
-         come back: ipfs-kit cluster rejoin; take the others out with ipfs-kit node rm, and make new masters\n"
+        "{node} ({name}) is the only master now\n\
+         {next}then: workers and leechers follow automatically; on masters that come back, run ipfs-kit cluster \
+         rejoin; remove the others with ipfs-kit node rm, and add new masters\n"
     );
     let result = json!({
         "node": node, "recovered": true, "epoch": epoch, "index": last, "term": term, "at_ms": at_ms,
@@ -235,13 +237,14 @@ async fn rejoin<W: Write>(
     settings: &Settings,
 ) -> VerbResult {
     let what = format!(
-        "{} gives up its part of the old log, and becomes a worker. What was acknowledged there only is lost.",
+        "{} will discard its log from the old epoch and become a worker. Changes acknowledged only in that \
+         epoch will be lost.",
         settings.name
     );
     confirm(globals, &what, &settings.name).await?;
     let newer = history::rejoin(settings).map_err(|error| engine_error(&error))?;
     let prose = format!(
-        "{} follows {} from now on, with all that it holds\nnext: ipfs-kit --folder {} up\n",
+        "{} now follows {} and keeps its content\nnext: ipfs-kit --folder {} up\n",
         settings.name,
         newer.by,
         settings.folder.display()

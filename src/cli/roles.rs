@@ -150,7 +150,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: RoleCommand) -> Ve
                 format!("in {wait_s} s {} becomes a {}: {}", next.node, next.role, next.reason)
             });
             if next.is_none() && plan.advice.is_empty() {
-                session.out.prose("nothing is missing\n")?;
+                session.out.prose("no role changes are needed\n")?;
             }
             for line in next.iter().chain(&plan.advice) {
                 session.out.prose(&format!("{}\n", printable(line)))?;
@@ -171,7 +171,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: RoleCommand) -> Ve
             if values.is_empty() {
                 let message = "nothing to change".to_owned();
                 return Err(CliError::new(Code::Usage, message)
-                    .hint("say --wanted, --replace-after or --cooldown")
+                    .hint("pass --wanted, --replace-after or --cooldown")
                     .into());
             }
             set(session, values, None, POLICY).await?;

@@ -97,7 +97,7 @@ impl<W: Write> Session<W> {
         match said {
             Err(error) if error.code() == Code::NoQuorum => {
                 let Ok(known) = known.await else { return Err(error.into()) };
-                self.say("Nothing can be decided now. This is what was known last:");
+                self.say("The cluster has no quorum. Last known state:");
                 Ok((known, Some(error.into())))
             }
             said => Ok((said?, None)),
@@ -130,7 +130,7 @@ fn refuse_unasked(globals: &Globals, what_happens: &str) -> Result<(), CliError>
         return Ok(());
     }
     Err(CliError::new(Code::Usage, format!("not confirmed: {what_happens}"))
-        .hint("give --yes to do it without asking"))
+        .hint("pass --yes to skip the confirmation"))
 }
 
 /// Asks before something that can't be taken back: `name` must be typed, or `--yes` given.
@@ -140,7 +140,7 @@ pub async fn confirm(globals: &Globals, what_happens: &str, name: &str) -> Resul
         return Ok(());
     }
     say(what_happens);
-    let prompt = format!("Type {} to go on: ", printable(name));
+    let prompt = format!("Type {} to continue: ", printable(name));
     // Who does not see it can give --yes.
     let _ = std::io::stderr().write_all(prompt.as_bytes());
     let read = || {

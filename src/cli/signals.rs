@@ -33,7 +33,7 @@ impl StopSignal {
     /// The failure of a command that it ended.
     pub fn error(self) -> CliError {
         CliError::new(Code::Interrupted, "interrupted")
-            .hint("an add or import leaves nothing behind; what a call began may still happen")
+            .hint("an interrupted add or import leaves nothing behind; other operations may still complete")
             .ended_by(self)
     }
 }
@@ -51,7 +51,7 @@ impl StopSignals {
     pub fn new() -> Result<Self, CliError> {
         let listen = |kind| {
             signal(kind).map_err(|error| {
-                CliError::new(Code::Start, "can't listen to signals").because(&error)
+                CliError::new(Code::Start, "can't install signal handlers").because(&error)
             })
         };
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();

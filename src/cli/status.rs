@@ -54,7 +54,7 @@ fn viewed(row: &Value, describe: impl FnOnce(&Value) -> String) -> String {
 fn leader(row: &Value) -> String {
     viewed(row, |view| match view["leader"].as_u64() {
         Some(node) => format!("n{node} in term {}", view["term"]),
-        None => format!("none; the last one was of term {}", view["term"]),
+        None => format!("none; the last one was in term {}", view["term"]),
     })
 }
 
@@ -93,9 +93,9 @@ pub async fn actors<W: Write>(session: &mut Session<W>) -> VerbResult {
     let tree = session.client.run::<Actors>(&Nothing {}).await?;
     if session.out.format() == Format::Table {
         let snapshot: Snapshot = serde_json::from_value(tree).map_err(|error| {
-            CliError::new(Code::Protocol, "the node's supervision tree was not understood")
+            CliError::new(Code::Protocol, "cannot parse the node's supervision tree")
                 .because(&error)
-                .hint("ipfs-kit actors --output json shows it as it came")
+                .hint("ipfs-kit actors --output json shows the raw response")
         })?;
         session.out.prose(&snapshot.render())?;
     } else {

@@ -133,8 +133,10 @@ async fn submit<W: Write>(session: &mut Session<W>, args: TaskRunArgs) -> VerbRe
     }
     let submitted = session.client.run::<TaskRun>(&spec).await?;
     if is_watched {
-        session
-            .say(&format!("task {} is submitted, and goes on if you stop watching", submitted.id));
+        session.say(&format!(
+            "task {} was submitted, and continues if you stop watching",
+            submitted.id
+        ));
         return watched(session, submitted.id).await;
     }
     session.print(&submitted, &[ID], "/id")?;
@@ -196,8 +198,9 @@ async fn items<W: Write>(session: &mut Session<W>, id: TaskId) -> VerbResult {
 async fn inputs<W: Write>(session: &Session<W>, list: Option<Cid>) -> Result<Value, CliError> {
     let Some(list) = list else { return Ok(Value::Null) };
     let bytes = session.client.cat(&list.to_string(), ByteRange::default()).await?.whole().await?;
-    serde_json::from_slice(&bytes)
-        .map_err(|error| CliError::new(Code::Content, format!("{list} is no list")).because(&error))
+    serde_json::from_slice(&bytes).map_err(|error| {
+        CliError::new(Code::Content, format!("{list} is not a list")).because(&error)
+    })
 }
 
 async fn logs<W: Write>(
@@ -208,7 +211,7 @@ async fn logs<W: Write>(
     let mut part = session.client.run::<TaskLogs>(&request).await?;
     loop {
         if request.offset > 0 && part.next.is_some_and(|next| next.attempt != request.attempt) {
-            session.say("another attempt has begun");
+            session.say("another attempt has started");
         }
         if session.out.format() == Format::Table {
             // Whoever wrote the task's program does not get to steer this terminal.

@@ -241,7 +241,7 @@ fn members_and_tokens_are_shown_and_removal_needs_a_yes() {
     );
     let printed = room.succeed("cluster programs");
     assert!(printed.contains("m1") && printed.contains("0.2.0"), "{printed}");
-    assert!(printed.ends_with("The cluster is at level 1.\n"), "{printed}");
+    assert!(printed.ends_with("The cluster version is 1.\n"), "{printed}");
     assert_eq!(room.succeed("-q cluster programs"), "1\n");
     node.answer(
         "cluster.token.ls",

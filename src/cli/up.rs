@@ -118,20 +118,20 @@ async fn until_stopped(
         biased;
         _ = stop.received() => None,
         () = idle => {
-            tracing::info!("nobody uses this node any more");
+            tracing::info!("idle timeout reached");
             None
         }
         ended = running.node.wait() => Some(ended),
         () = joined => {
             // Whoever wants to stop it meanwhile is heard before it starts anew.
-            tracing::info!("this node is a member now, and starts anew as one");
+            tracing::info!("this node has joined the cluster and is restarting as a member");
             running.stop().await;
             return Ok(Next::StartAnew);
         }
         () = signs_of_life(manager) => unreachable!("they never end"),
     };
     if let Some(Ended::Expelled(Expelled::Follows(newer))) = &ended {
-        tracing::info!(master = %newer.by, epoch = newer.epoch, "going over to a newer history of the cluster");
+        tracing::info!(master = %newer.by, epoch = newer.epoch, "rejoining the cluster in a newer epoch");
         running.go_over(*newer).await.map_err(|error| engine_error(&error))?;
         return Ok(Next::StartAnew);
     }
@@ -144,8 +144,8 @@ async fn until_stopped(
         biased;
         signal = stop.received() => {
             // What was acknowledged is on the disk: a node may end anywhere.
-            return Err(CliError::new(Code::Interrupted, "ended at once, as asked for twice")
-                .hint("nothing is lost; the next start reads what is on the disk")
+            return Err(CliError::new(Code::Interrupted, "exited immediately on a second signal")
+                .hint("nothing is lost; the next start recovers from disk")
                 .ended_by(signal)
                 .into());
         }
@@ -159,8 +159,11 @@ fn failure_of(ended: Ended) -> CliError {
     match ended {
         Ended::Expelled(expelled) => not_wanted(&expelled),
         Ended::DiskFailed { cause } => disk_failed(cause),
-        Ended::Exit(exit) => CliError::new(Code::Start, format!("the node gave up: {exit:?}"))
-            .hint("what is stored is intact; the log above says what failed"),
+        Ended::Exit(exit) => CliError::new(
+            Code::Start,
+            format!("the node stopped after an unrecoverable failure: {exit:?}"),
+        )
+        .hint("stored data is intact; see the log above for the cause"),
     }
 }
 
@@ -169,20 +172,20 @@ fn not_wanted(expelled: &Expelled) -> CliError {
         Expelled::IdentityInUse { .. } => (Code::Identity, COPIED),
         Expelled::NotAMember => (
             Code::Identity,
-            "ipfs-kit node ls on a master shows the members; to come back, make a new node \
-             with a new token: ipfs-kit --folder NEW init --join -",
+            "ipfs-kit node ls on a master lists the members; to join again, create a new node with a new token: \
+             ipfs-kit --folder NEW init --join -",
         ),
         Expelled::Outdated { .. } => (
             Code::Version,
-            "start it with the program that the other members run; what it stores stays",
+            "start it with the version that the other members run; its data is kept",
         ),
         Expelled::LeftBehind(_) | Expelled::Follows(_) => (
             Code::Conflict,
-            "if that is right, let this node go over with what it holds: ipfs-kit cluster rejoin. If the other one \
-             was recovered by mistake, stop it first; its folder is of no use any more",
+            "if the recovery was intended, run ipfs-kit cluster rejoin; this node keeps its content. If the \
+             other master was recovered by mistake, stop it first; its data directory can no longer be used",
         ),
     };
-    CliError::new(code, "the cluster does not want this node").because(expelled).hint(hint)
+    CliError::new(code, "the cluster rejected this node").because(expelled).hint(hint)
 }
 
 /// Tells the service manager that the thread of all actors still runs, since it is on that thread.
@@ -197,12 +200,11 @@ async fn signs_of_life(manager: &ServiceManager) {
 }
 
 fn disk_failed(cause: String) -> CliError {
-    CliError::new(Code::Store, "the disk of the node's folder failed")
+    CliError::new(Code::Store, "the disk that holds the data directory failed")
         .because(&std::io::Error::other(cause))
         .hint(
-            "what was acknowledged before is on the disk, as far as the disk gives it back; look after \
-             the disk (dmesg says more), then start the node again, or replace it: the cluster makes \
-             its copies anew elsewhere",
+            "acknowledged data is on the disk, as far as the disk is still readable; check the disk (see \
+             dmesg), then restart the node, or replace it: the cluster recreates its replicas on other members",
         )
 }
 
@@ -218,7 +220,7 @@ async fn dev(output: &mut Output<impl Write>) -> Result<Done, Halt> {
     };
     if let Err(error) = started {
         let kept = cluster.keep();
-        say(&format!("the folders are kept in {}", kept.display()));
+        say(&format!("the data directories are kept in {}", kept.display()));
         return Err(error.into());
     }
     output.prose(&cluster.endpoints())?;

@@ -16,7 +16,7 @@ const SOCKET_PATH_LEN_BYTES_MAX: usize = 103;
 
 /// An address that is not one. Nothing was changed; the same text fails again.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is no address: {reason}")]
+#[error("{text:?} is not a valid address: {reason}")]
 pub struct AddressError {
     /// What was given.
     pub text: String,
@@ -85,7 +85,8 @@ impl FromStr for HostPort {
             Some(rest) => {
                 let (ip, tail) =
                     rest.split_once(']').ok_or_else(|| fail("the bracket is not closed"))?;
-                let ip: Ipv6Addr = ip.parse().map_err(|_| fail("brackets hold an IPv6 address"))?;
+                let ip: Ipv6Addr =
+                    ip.parse().map_err(|_| fail("brackets must contain an IPv6 address"))?;
                 let port = tail
                     .strip_prefix(':')
                     .ok_or_else(|| fail("a port is missing; write [address]:port"))?;
@@ -102,7 +103,7 @@ impl FromStr for HostPort {
             }
         };
         if !port.bytes().all(|byte| byte.is_ascii_digit()) {
-            return Err(fail("the port is no number"));
+            return Err(fail("the port is not a number"));
         }
         let port = port.parse().map_err(|_| fail("the port is not between 0 and 65535"))?;
         Ok(Self { host, port })
@@ -131,7 +132,7 @@ fn parse_host(text: &str) -> Result<Host, &'static str> {
     }
     // A last label of digits alone is a mistyped IPv4 address, never a name (RFC 1123, 2.1).
     if name.rsplit('.').next().is_some_and(|last| last.bytes().all(|b| b.is_ascii_digit())) {
-        return Err("the host looks like an IPv4 address and is none");
+        return Err("the host looks like an IPv4 address but is not a valid one");
     }
     Ok(Host::Dns(name.to_ascii_lowercase()))
 }
@@ -177,10 +178,10 @@ impl FromStr for ApiAddress {
             return Err(AddressError::new(text, "a path is missing; write unix:PATH"));
         }
         if path.contains(char::REPLACEMENT_CHARACTER) {
-            return Err(AddressError::new(text, "the path is no UTF-8"));
+            return Err(AddressError::new(text, "the path is not valid UTF-8"));
         }
         if path.len() > SOCKET_PATH_LEN_BYTES_MAX {
-            return Err(AddressError::new(text, "a socket's path has at most 103 bytes"));
+            return Err(AddressError::new(text, "a socket path is limited to 103 bytes"));
         }
         Ok(Self::Unix(path.into()))
     }

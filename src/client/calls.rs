@@ -49,11 +49,11 @@ impl<'de> Deserialize<'de> for Bytes {
         let text = String::deserialize(deserializer)?;
         if text.len() > BASE64.encode_len(CALL_BYTES_MAX) {
             return Err(D::Error::custom(
-                "more than 8 MiB of bytes: give a path, or send them as a stream",
+                "more than 8 MiB of inline bytes: pass a path, or send them as a stream",
             ));
         }
         let bytes = BASE64.decode(text.as_bytes());
-        bytes.map(Self).map_err(|error| D::Error::custom(format!("no base64: {error}")))
+        bytes.map(Self).map_err(|error| D::Error::custom(format!("invalid base64: {error}")))
     }
 }
 

@@ -285,7 +285,7 @@ impl Download {
         let mut bytes = Vec::new();
         while let Some(chunk) = self.next().await? {
             if bytes.len() + chunk.len() > wire::ANSWER_BYTES_MAX {
-                return Err(Error::TooLarge { what: "the node's answer" });
+                return Err(Error::TooLarge { what: "the node's response" });
             }
             bytes.extend_from_slice(&chunk);
         }
@@ -298,7 +298,7 @@ impl Download {
 fn find_address(folder: &Path) -> Result<ApiAddress, Error> {
     let socket = folder.join(folder::SOCKET_FILE);
     let is_there = socket.try_exists().map_err(|source| {
-        let source = FolderError::Io { doing: "look into", path: folder.to_owned(), source };
+        let source = FolderError::Io { doing: "inspect", path: folder.to_owned(), source };
         Error::Folder { source }
     })?;
     if is_there {
@@ -340,6 +340,6 @@ fn below_ipfs(path: &str) -> &str {
 
 fn request_id() -> Result<String, Error> {
     let mut bytes = [0u8; REQUEST_ID_LEN_BYTES];
-    getrandom::fill(&mut bytes).map_err(|error| Error::defect("draw a request id", error))?;
+    getrandom::fill(&mut bytes).map_err(|error| Error::defect("generate a request id", error))?;
     Ok(hex::encode(bytes))
 }

@@ -73,7 +73,7 @@ pub enum Error {
         reason: ConnectError,
     },
     /// The connection broke; the request may have had its effect.
-    #[error("the connection to the node at {address} broke")]
+    #[error("the connection to the node at {address} was lost")]
     Broken {
         /// Where the node is.
         address: ApiAddress,
@@ -82,17 +82,17 @@ pub enum Error {
         source: Innermost,
     },
     /// An answer has begun and does not go on.
-    #[error("the node's answer broke off")]
+    #[error("the node's response was interrupted")]
     CutOff {
         /// What happened.
         #[source]
         source: Innermost,
     },
     /// An answer has ended without its last line.
-    #[error("the node's answer ended without a result")]
+    #[error("the node's response ended without a result")]
     NoResult,
     /// Something else answers there.
-    #[error("{address} answers with status {status} and no error that ipfs-kit knows")]
+    #[error("{address} returned status {status} without a recognized error body")]
     Foreign {
         /// Where.
         address: ApiAddress,
@@ -100,7 +100,7 @@ pub enum Error {
         status: u16,
     },
     /// An answer has another form than expected.
-    #[error("the node's answer was not understood")]
+    #[error("cannot parse the node's response")]
     Odd {
         /// What is wrong with it.
         #[source]
@@ -113,7 +113,7 @@ pub enum Error {
         what: &'static str,
     },
     /// A request that can't be sent as it is.
-    #[error("the request of {operation} can't be used: {problem}")]
+    #[error("invalid request for {operation}: {problem}")]
     BadRequest {
         /// The operation.
         operation: &'static str,
@@ -148,7 +148,7 @@ pub enum Error {
         source: UnpackError,
     },
     /// The node takes no more of an upload, and does not say why.
-    #[error("the node stopped taking the upload")]
+    #[error("the node stopped accepting the upload")]
     Stopped {
         /// How that was noticed.
         #[source]
@@ -192,16 +192,16 @@ impl Error {
         let hint = match self {
             Self::Refused { failure } => return failure.hint.clone(),
             Self::NotRunning { .. } => "start the node",
-            Self::NoFolder { .. } => "make a node there",
-            Self::NoToken { .. } => "name a file with the token, or make a node there",
+            Self::NoFolder { .. } => "create a node there",
+            Self::NoToken { .. } => "specify a token file, or create a node there",
             Self::NotSent { folder, .. } => {
                 return Some(format!(
-                    "another program may have that address; check it, and api.listen in {}",
+                    "another process may be using that address; check it, and api.listen in {}",
                     folder.display()
                 ));
             }
-            Self::Foreign { .. } => "check that the address leads to an ipfs-kit node",
-            Self::Odd { .. } => "the node may have another version: `status` says which",
+            Self::Foreign { .. } => "check that the address points to an ipfs-kit node",
+            Self::Odd { .. } => "the node may run a different version: `status` shows which",
             Self::BadRequest { .. } => Step::ListOperations.words(),
             Self::UnknownOperation { .. } => Step::ListOperations.words(),
             Self::Walk { source } => source.hint()?,

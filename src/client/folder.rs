@@ -34,7 +34,7 @@ impl ApiToken {
     pub fn create(path: &Path) -> Result<Self, FolderError> {
         let mut bytes = [0u8; TOKEN_LEN_BYTES];
         getrandom::fill(&mut bytes).map_err(|error| FolderError::Io {
-            doing: "draw a token for",
+            doing: "generate a token for",
             path: path.to_owned(),
             source: error.into(),
         })?;
@@ -124,7 +124,7 @@ pub enum FolderError {
         source: io::Error,
     },
     /// It holds something else.
-    #[error("{} does not hold {expected}", path.display())]
+    #[error("{} does not contain {expected}", path.display())]
     Malformed {
         /// Which file.
         path: PathBuf,

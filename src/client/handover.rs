@@ -62,7 +62,7 @@ pub fn give(mut to: &BlockingStream, file: &File, size_bytes: u64) -> io::Result
         [0] => Ok(Outcome::Taken),
         [1] => Ok(Outcome::Shorter),
         [2] => Ok(Outcome::Refused),
-        _ => Err(io::Error::other("the node speaks another language")),
+        _ => Err(io::Error::other("the node sent an unexpected reply")),
     }
 }
 
@@ -71,7 +71,7 @@ fn send(to: &BlockingStream, file: &File, size_bytes: u64) -> io::Result<()> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut rights = SendAncillaryBuffer::new(&mut space);
     if !rights.push(SendAncillaryMessage::ScmRights(&files)) {
-        return Err(io::Error::other("a message is too small for a file"));
+        return Err(io::Error::other("the control message is too small for a file descriptor"));
     }
     let size = size_bytes.to_le_bytes();
     // A message that short goes whole.
@@ -110,7 +110,7 @@ pub fn lend(to: &BlockingStream, output: &File) -> io::Result<()> {
 pub async fn take_up(offer: &HandoverOffer, node_user: Option<u32>) -> io::Result<BlockingStream> {
     let socket = Path::new(&offer.socket);
     if !socket.is_absolute() || !socket.ends_with(SOCKET_FILE) || !is_ticket(&offer.ticket) {
-        return Err(io::Error::other("the offer is none that a node makes"));
+        return Err(io::Error::other("the node's offer is not valid"));
     }
     let stream = tokio::time::timeout(PATIENCE, greet(socket, &offer.ticket, node_user)).await??;
     let stream = stream.into_std()?;
@@ -122,13 +122,13 @@ async fn greet(socket: &Path, ticket: &str, node_user: Option<u32>) -> io::Resul
     let mut stream = UnixStream::connect(socket).await?;
     let listens = stream.peer_cred()?.uid();
     if !is_trusted(listens, rustix::process::geteuid().as_raw(), node_user) {
-        return Err(io::Error::other("the socket is another user's"));
+        return Err(io::Error::other("the socket belongs to another user"));
     }
     stream.write_all(ticket.as_bytes()).await?;
     let mut answer = [0];
     stream.read_exact(&mut answer).await?;
     if answer != [WELCOME] {
-        return Err(io::Error::other("the socket belongs to another program"));
+        return Err(io::Error::other("the socket belongs to another process"));
     }
     Ok(stream)
 }

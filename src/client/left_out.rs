@@ -39,7 +39,7 @@ impl LeftOut {
 
     /// As the node remembers it for the client.
     pub fn to_failure(&self) -> Failure {
-        Failure::new(CODE, self.lines().join("\n")).hint("the rest is there")
+        Failure::new(CODE, self.lines().join("\n")).hint("everything else was written")
     }
 }
 

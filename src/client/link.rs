@@ -43,10 +43,10 @@ const ANSWER_BYTES_MAX: usize = 4096;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ConnectError {
     /// Nobody listens there.
-    #[error("nobody answers")]
+    #[error("nothing is listening")]
     Absent(#[source] Arc<io::Error>),
     /// Somebody else than the node's user does.
-    #[error("who listens at {} is the user with the id {user}, whose folder that is not", path.display())]
+    #[error("the process listening at {} runs as user ID {user}, which does not own that directory", path.display())]
     Stranger {
         /// The socket.
         path: PathBuf,
@@ -54,16 +54,16 @@ pub enum ConnectError {
         user: u32,
     },
     /// It does not know the token, so it is another node or none.
-    #[error("what answers there does not know this node's token")]
+    #[error("the server at that address does not know this node's token")]
     Unproven,
     /// It knows the token and does not believe that we do.
-    #[error("the node refuses: {}", .0.message)]
+    #[error("the node refused the connection: {}", .0.message)]
     Refused(Failure),
     /// It is no node of ours.
-    #[error("what answers there is no node that this version knows")]
+    #[error("the server at that address is not a node that this version supports")]
     Foreign(#[source] Option<Arc<dyn StdError + Send + Sync>>),
     /// It does not answer.
-    #[error("what listens there did not answer within {} s", CONNECT_MAX.as_secs())]
+    #[error("the server at that address did not respond within {} s", CONNECT_MAX.as_secs())]
     Silent,
 }
 

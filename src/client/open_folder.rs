@@ -139,7 +139,7 @@ impl OpenFolder {
             removed => return Ok(removed?),
         }
         if depth == 0 {
-            return Err(io::Error::other("it has too many folders within each other"));
+            return Err(io::Error::other("its directories are nested too deeply"));
         }
         let folder = Self(self.open(name, OFlags::PATH | OFlags::DIRECTORY, Mode::empty())?);
         // What was got may have a mode that keeps its owner out. By its name it could be a link by now. Of somebody
@@ -174,7 +174,7 @@ impl From<File> for OpenFolder {
 fn entry(name: &OsStr) -> io::Result<&OsStr> {
     let bytes = name.as_bytes();
     if bytes.is_empty() || bytes == b"." || bytes == b".." || bytes.contains(&b'/') {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "no name of an entry"));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "invalid entry name"));
     }
     Ok(name)
 }

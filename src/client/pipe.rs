@@ -37,7 +37,7 @@ pub struct PipeSender {
 
 /// The receiver is gone; nothing that was sent matters to anybody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("nobody reads any more")]
+#[error("the reader has closed the stream")]
 pub struct Gone;
 
 impl PipeSender {
@@ -186,12 +186,12 @@ impl PipeReceiver {
 
 /// The error of a reader whose next bytes did not come.
 pub fn stalled(patience: Duration) -> io::Error {
-    let message = format!("nothing has come for {} s", patience.as_secs_f32());
+    let message = format!("no data received for {} s", patience.as_secs_f32());
     io::Error::new(io::ErrorKind::TimedOut, message)
 }
 
 fn broke_off() -> io::Error {
-    io::Error::new(io::ErrorKind::UnexpectedEof, "the stream broke off")
+    io::Error::new(io::ErrorKind::UnexpectedEof, "the stream was interrupted")
 }
 
 /// The blocking writing end: what is written goes out in large chunks.

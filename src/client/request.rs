@@ -111,7 +111,7 @@ impl Answer {
         let mut body = BytesMut::new();
         while let Some(chunk) = self.chunk().await.map_err(cut_off)? {
             if body.len() + chunk.len() > ANSWER_BYTES_MAX {
-                return Err(Error::TooLarge { what: "the node's answer" });
+                return Err(Error::TooLarge { what: "the node's response" });
             }
             body.extend_from_slice(&chunk);
         }
@@ -137,7 +137,7 @@ impl Answer {
                 }
                 searched = buffer.len();
                 if searched > ANSWER_BYTES_MAX {
-                    let what = "a line of the node's answer";
+                    let what = "a line of the node's response";
                     return Some((Err(Error::TooLarge { what }), None));
                 }
                 match answer.chunk().await {

@@ -162,7 +162,7 @@ fn last_part(dest: &Path) -> OsString {
 pub fn refuse_existing(dest: &Path) -> Result<(), DestinationError> {
     match dest.symlink_metadata() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(cannot("look at", dest, error)),
+        Err(error) => Err(cannot("inspect", dest, error)),
         Ok(_) => Err(exists_already(dest)),
     }
 }
@@ -249,7 +249,7 @@ fn clear_remnant(folder: &OpenFolder, name: &OsStr, dest: &Path) -> Result<(), D
         if remnant.metadata()?.is_dir() {
             let entries = OpenFolder::from(remnant.try_clone()?).entries()?;
             if entries.iter().any(|(name, _)| name != CONTENT) {
-                return Err(io::Error::other("it holds what this program never puts there"));
+                return Err(io::Error::other("it contains unexpected entries"));
             }
         }
         folder.remove(name)

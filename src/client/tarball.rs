@@ -55,7 +55,7 @@ pub enum EntryKind {
 #[derive(Debug, thiserror::Error)]
 pub enum TarError {
     /// The stream broke off or is no archive.
-    #[error("the archive breaks off or is damaged after {after:?}")]
+    #[error("the archive is truncated or corrupt after {after:?}")]
     Read {
         /// The last entry that was seen.
         after: String,
@@ -253,7 +253,8 @@ impl Pending {
                 b"linkpath" => self.target = Some(record.value_bytes().to_vec()),
                 b"mtime" => {
                     let mtime = attributes::parse_time(record.value_bytes());
-                    let mtime = mtime.ok_or(ExtensionError::Invalid("a time that is no number"))?;
+                    let mtime =
+                        mtime.ok_or(ExtensionError::Invalid("a timestamp that is not a number"))?;
                     self.mtime = Some(mtime);
                 }
                 b"size" => {
@@ -294,15 +295,15 @@ fn split_name(name: &[u8]) -> Result<Vec<Vec<u8>>, &'static str> {
         return Err("names must be relative");
     }
     if name.contains(&0) {
-        return Err("names must not hold zero bytes");
+        return Err("names must not contain NUL bytes");
     }
     let parts = name.split(|byte| *byte == b'/').filter(|part| !part.is_empty() && *part != b".");
     let path: Vec<Vec<u8>> = parts.map(<[u8]>::to_vec).collect();
     if path.iter().any(|part| part == b"..") {
-        return Err("names must not hold `..`");
+        return Err("names must not contain `..`");
     }
     if path.len() > DEPTH_MAX {
-        return Err("deeper than 256 folders");
+        return Err("deeper than 256 directories");
     }
     Ok(path)
 }

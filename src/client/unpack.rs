@@ -274,9 +274,9 @@ fn times(mtime: Mtime) -> Timestamps {
 fn why_no_name(folder: &OpenFolder, name: &OsStr, error: &io::Error) -> Option<&'static str> {
     match Errno::from_io_error(error)? {
         Errno::NAMETOOLONG => Some("the name is too long for this file system"),
-        Errno::INVAL | Errno::ILSEQ => Some("this file system does not take the name"),
+        Errno::INVAL | Errno::ILSEQ => Some("this file system does not allow the name"),
         Errno::EXIST if !is_there_exactly(folder, name) => {
-            Some("another name in the folder is the same to this file system")
+            Some("the name collides with another one in the directory on this file system")
         }
         _ => None,
     }

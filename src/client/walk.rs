@@ -416,7 +416,7 @@ fn not_there(path: &Path, source: io::Error) -> WalkError {
 
 fn unreadable(path: &Path, source: io::Error) -> WalkError {
     match source.kind() {
-        io::ErrorKind::NotFound => changed(path, "it vanished"),
+        io::ErrorKind::NotFound => changed(path, "it was removed"),
         _ => WalkError::Unreadable { path: path.to_owned(), source },
     }
 }

@@ -68,20 +68,20 @@ impl FromStr for GatewayUrl {
     fn from_str(text: &str) -> Result<Self, AddressError> {
         let fail = |reason| AddressError::new(text, reason);
         if text.len() > URL_LEN_BYTES_MAX {
-            return Err(fail("a URL has at most 1,024 bytes here"));
+            return Err(fail("a URL is limited to 1,024 bytes"));
         }
         let url = Url::parse(text).map_err(|_| fail("write http://HOST or https://HOST"))?;
         if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none() {
             return Err(fail("write http://HOST or https://HOST"));
         }
         if !url.username().is_empty() || url.password().is_some() {
-            return Err(fail("secrets are no settings; leave out the user and the password"));
+            return Err(fail("settings must not contain secrets; omit the user name and password"));
         }
         if url.query().is_some() || url.fragment().is_some() {
-            return Err(fail("write it without a query and a fragment"));
+            return Err(fail("omit the query and the fragment"));
         }
         if url.path().trim_end_matches('/').ends_with("/ipfs") {
-            return Err(fail("write it without /ipfs at its end"));
+            return Err(fail("omit the trailing /ipfs"));
         }
         Ok(Self(url))
     }

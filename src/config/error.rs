@@ -52,7 +52,7 @@ pub enum ConfigError {
         problems: Vec<Problem>,
     },
     /// No home to put the default folder in.
-    #[error("no home folder is known; set IPFS_KIT_FOLDER or give --folder")]
+    #[error("cannot determine the home directory; set IPFS_KIT_FOLDER or pass --folder")]
     NoHome,
 }
 

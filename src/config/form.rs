@@ -140,7 +140,7 @@ impl Form {
             Self::Name(_) => format!(
                 "a name of at most {NODE_NAME_LEN_BYTES_MAX} letters, digits, '.', '_' and '-'"
             ),
-            Self::Folder => "a folder".to_owned(),
+            Self::Folder => "a directory".to_owned(),
             Self::Addresses(_) => "a list of host:port".to_owned(),
             Self::Gateways => "a list of http or https URLs".to_owned(),
             Self::Labels => format!(
@@ -219,10 +219,10 @@ fn read_folder(text: &str) -> Result<Value, String> {
         return Err("it must not be empty".to_owned());
     }
     if text.contains(char::REPLACEMENT_CHARACTER) {
-        return Err("the path is no UTF-8".to_owned());
+        return Err("the path is not valid UTF-8".to_owned());
     }
     if text.len() > TEXT_LEN_BYTES_MAX || text.contains('\0') {
-        return Err("no path can look like this".to_owned());
+        return Err("not a valid path".to_owned());
     }
     Ok(Value::from(text))
 }
@@ -233,7 +233,9 @@ fn read_addresses(items: &[Value], purpose: AddressUse) -> Result<Value, String>
     if purpose == AddressUse::Advertise
         && let Some(address) = addresses.iter().find(useless)
     {
-        return Err(format!("nobody can reach {address}; name an address and a port"));
+        return Err(format!(
+            "{address} is not reachable by other nodes; specify an address and a port"
+        ));
     }
     Ok(addresses.iter().map(|address| Value::from(address.to_string())).collect())
 }
@@ -247,7 +249,8 @@ fn read_gateways(items: &[Value]) -> Result<Value, String> {
 fn read_labels(items: &[Value]) -> Result<Value, String> {
     let mut labels = BTreeSet::new();
     for item in items {
-        let label = item.as_str().ok_or_else(|| format!("{item} is no label; put it in quotes"))?;
+        let label =
+            item.as_str().ok_or_else(|| format!("{item} is not a label; put it in quotes"))?;
         read_name(label, Emptiness::Refused)?;
         if label.len() > LABEL_LEN_BYTES_MAX {
             return Err(format!("{label:?} is longer than {LABEL_LEN_BYTES_MAX} bytes"));
@@ -262,7 +265,7 @@ fn read_labels(items: &[Value]) -> Result<Value, String> {
 
 fn read_paths(items: &[Value]) -> Result<Value, String> {
     match items.iter().find(|item| !item.as_str().is_some_and(|path| path.starts_with('/'))) {
-        Some(item) => Err(format!("{item} is no absolute path")),
+        Some(item) => Err(format!("{item} is not an absolute path")),
         None if items.len() > TASK_PROGRAMS_MAX => {
             Err(format!("more than {TASK_PROGRAMS_MAX} paths"))
         }
@@ -281,10 +284,10 @@ where
     let mut list: Vec<T> = Vec::with_capacity(items.len());
     for item in items {
         let text =
-            item.as_str().ok_or_else(|| format!("{item} is no address; put it in quotes"))?;
+            item.as_str().ok_or_else(|| format!("{item} is not an address; put it in quotes"))?;
         let address: T = text.parse().map_err(sentence)?;
         if list.contains(&address) {
-            return Err(format!("{address} stands there twice"));
+            return Err(format!("{address} is listed twice"));
         }
         list.push(address);
     }

@@ -267,7 +267,7 @@ fn read_value(key: &Key, value: &Value, base: &Path, sources: &Sources) -> Resul
     let value = key.form.read(value)?;
     let utf8 = |path: &Path| match path.to_str() {
         Some(text) => Ok(text.to_owned()),
-        None => Err("the path is no UTF-8".to_owned()),
+        None => Err("the path is not valid UTF-8".to_owned()),
     };
     match (&key.form, value.as_str()) {
         (Form::Folder, Some(text)) => utf8(&absolute(text, base, sources)).map(Value::from),
@@ -290,7 +290,7 @@ fn unknown_key(name: &str) -> String {
         return "expected a mapping of settings".to_owned();
     }
     if SECRET_WORDS.iter().any(|word| lower.contains(word)) {
-        return "unknown key; keys and tokens are files in the node's folder, never settings"
+        return "unknown key; secret keys and tokens are files in the data directory, never settings"
             .to_owned();
     }
     match suggest::nearest(name, KEYS.iter().map(|key| key.path)) {
@@ -308,8 +308,8 @@ fn refuse_folder_elsewhere(folder: Option<&Path>, layers: &Layers, problems: &mu
         problems.push(Problem {
             key: "folder".to_owned(),
             origin: origin.clone(),
-            message: "this file was found in a node's folder and names another one; \
-                      remove the key, or give the file by --config"
+            message: "this file is in one data directory but names another; remove the key, or pass the file \
+                with --config"
                 .to_owned(),
         });
     }
@@ -369,9 +369,9 @@ fn unknown_variables(environment: &BTreeMap<String, String>) -> Vec<String> {
         .filter(|name| !from_kubernetes(name))
         .map(|name| match suggest::nearest(name, known.iter().map(String::as_str)) {
             Some(near) => {
-                format!("environment variable {name} is no setting; did you mean {near}?")
+                format!("environment variable {name} is not a setting; did you mean {near}?")
             }
-            None => format!("environment variable {name} is no setting"),
+            None => format!("environment variable {name} is not a setting"),
         })
         .collect()
 }

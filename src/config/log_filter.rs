@@ -74,18 +74,18 @@ pub struct LogFilter {
 pub enum LogFilterError {
     /// A part is neither a level nor a module with one.
     #[error(
-        "{part:?} is no level; write one of off, error, warn, info, debug, trace, or MODULE=LEVEL"
+        "{part:?} is not a log level; use one of off, error, warn, info, debug, trace, or MODULE=LEVEL"
     )]
     Level {
         /// The part.
         part: String,
     },
     /// The level for everything is missing, or not in front.
-    #[error("the level for everything comes first and once, such as info,net=debug")]
+    #[error("the default level must come first and only once, such as info,net=debug")]
     Order,
     /// A module can't be called that.
     #[error(
-        "{module:?} is no module; use letters, digits, '_' and '::', such as net or libp2p_swarm"
+        "{module:?} is not a module name; use letters, digits, '_' and '::', such as net or libp2p_swarm"
     )]
     Module {
         /// The name.

@@ -27,7 +27,7 @@ pub(super) fn check(settings: &Settings, origin_of: impl Fn(&str) -> Origin) -> 
         cluster.lease > 2 * cluster.heartbeat,
         "cluster.heartbeat",
         "cluster.lease",
-        "cluster.lease must be more than twice cluster.heartbeat, or one lost message ends a session"
+        "cluster.lease must be more than twice cluster.heartbeat, or one lost message expires a session"
             .to_owned(),
     );
     require(
@@ -35,8 +35,8 @@ pub(super) fn check(settings: &Settings, origin_of: impl Fn(&str) -> Origin) -> 
         "raft.heartbeat_ticks",
         "raft.election_ticks",
         format!(
-            "raft.election_ticks ({}) must be at least twice raft.heartbeat_ticks ({}), or one late \
-             heartbeat is an election",
+            "raft.election_ticks ({}) must be at least twice raft.heartbeat_ticks ({}), or one late heartbeat \
+             triggers an election",
             raft.election_ticks, raft.heartbeat_ticks
         ),
     );
@@ -48,7 +48,7 @@ pub(super) fn check(settings: &Settings, origin_of: impl Fn(&str) -> Origin) -> 
         stays_here || settings.api.expose,
         "api.expose",
         "api.listen",
-        "api.listen leads out of this machine; use a loopback address, or set api.expose: true"
+        "api.listen is reachable from other machines; use a loopback address, or set api.expose: true"
             .to_owned(),
     );
     require(

@@ -18,7 +18,7 @@ pub fn file_without(loaded: &Loaded, left_out: &str) -> String {
     let mut text = String::from(
         "# Configuration of one ipfs-kit node: only what differs from the defaults.\n\
          # All settings: ipfs-kit help config\n\
-         # What is in force, and where it comes from: ipfs-kit config show --origin\n",
+         # Effective values and their sources: ipfs-kit config show --origin\n",
     );
     let mut section_open = "";
     for entry in &loaded.entries {

@@ -38,7 +38,7 @@ impl Entrance for Bell {
         let rung = self.0.try_send(Asked { token, role, reply });
         async move {
             rung.map_err(|_| {
-                Failure::new(Code::Busy, "this node is joining a cluster already")
+                Failure::new(Code::Busy, "this node is already joining a cluster")
                     .hint("`status` shows when it is a member")
             })?;
             answer.await.unwrap_or_else(|_| {

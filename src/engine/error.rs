@@ -23,7 +23,7 @@ use super::history::RecoverError;
 #[derive(Debug, thiserror::Error)]
 pub enum EngineError {
     /// The folder can't be used.
-    #[error("the folder {} can't be used", path.display())]
+    #[error("the data directory {} can't be used", path.display())]
     Folder {
         /// Which.
         path: PathBuf,
@@ -41,7 +41,7 @@ pub enum EngineError {
         source: io::Error,
     },
     /// A file of the folder holds something else.
-    #[error("{} does not hold {expected}", path.display())]
+    #[error("{} does not contain {expected}", path.display())]
     Malformed {
         /// Which.
         path: PathBuf,
@@ -49,7 +49,7 @@ pub enum EngineError {
         expected: &'static str,
     },
     /// A file that holds a secret is open to others, or the folder that it is in.
-    #[error("{} is open to others: {exposure}", path.display())]
+    #[error("{} is accessible to other users: {exposure}", path.display())]
     Exposed {
         /// Which.
         path: PathBuf,
@@ -57,13 +57,13 @@ pub enum EngineError {
         exposure: Exposure,
     },
     /// What the node remembers can't be read.
-    #[error("what the node remembers can't be read")]
+    #[error("cannot read the node's saved state")]
     Journal(#[from] JournalError),
     /// A small file can't be read or written.
-    #[error("a small file in the node's folder can't be used")]
+    #[error("a state file in the data directory can't be used")]
     SmallFile(#[from] FileError),
     /// The address can't be listened on: in use, or not of this machine.
-    #[error("{address} can't be listened on")]
+    #[error("cannot listen on {address}")]
     Listen {
         /// Where.
         address: String,
@@ -72,10 +72,10 @@ pub enum EngineError {
         source: io::Error,
     },
     /// No address of several can be listened on.
-    #[error("members can't reach this node: nothing can be listened on")]
+    #[error("members can't reach this node: cannot listen on any address")]
     NothingListens(#[source] net::StartError),
     /// There is no such group, or nobody can say.
-    #[error("the members of {group} can't be let in")]
+    #[error("cannot grant access to the group {group}")]
     Group {
         /// As it was named.
         group: String,
@@ -93,15 +93,13 @@ pub enum EngineError {
     #[error("the network can't start")]
     Network(#[from] NetworkError),
     /// Another running node has this node's identity.
-    #[error("another running node has this node's identity and answers at {addr}")]
+    #[error("another running node has this node's identity and responds at {addr}")]
     IdentityInUse {
         /// Where.
         addr: String,
     },
     /// The folder's token is for another cluster than the folder.
-    #[error(
-        "this folder's node belongs to cluster {folder}, and its join token to cluster {token}"
-    )]
+    #[error("this node belongs to cluster {folder}, but its join token is for cluster {token}")]
     OtherCluster {
         /// The folder's cluster.
         folder: ClusterId,
@@ -109,7 +107,7 @@ pub enum EngineError {
         token: ClusterId,
     },
     /// The folder's node belongs to a cluster already.
-    #[error("this folder's node is {node} of cluster {cluster} already")]
+    #[error("this node is already {node} of cluster {cluster}")]
     Member {
         /// Its cluster.
         cluster: ClusterId,
@@ -117,7 +115,7 @@ pub enum EngineError {
         node: NodeId,
     },
     /// A role was asked for that is another one than the node's.
-    #[error("this node is a {has} and does not become a {asked} by being started")]
+    #[error("this node is a {has} and cannot become a {asked} by restarting")]
     OtherRole {
         /// Its role.
         has: Role,
@@ -125,7 +123,7 @@ pub enum EngineError {
         asked: Role,
     },
     /// A node without a cluster was to have a role in one.
-    #[error("this node belongs to no cluster, so it can't be a {role}")]
+    #[error("this node is standalone, so it can't be a {role}")]
     NoCluster {
         /// What was asked.
         role: Role,
@@ -134,13 +132,13 @@ pub enum EngineError {
     #[error("this node was not admitted")]
     Join(#[from] JoinFailure),
     /// What the node says of itself is not acceptable.
-    #[error("this node can't found a cluster: {0}")]
+    #[error("this node can't create a cluster: {0}")]
     Spec(Refusal),
     /// The tree did not start.
     #[error("the node did not start")]
     Start(#[from] StartError),
     /// The gateways' client can't be set up.
-    #[error("gateways can't be asked")]
+    #[error("cannot set up the gateway client")]
     Gateways(#[from] GatewayError),
     /// The node's cluster does not go on as was asked.
     #[error(transparent)]

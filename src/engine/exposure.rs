@@ -19,9 +19,9 @@ impl Exposure {
         let path = path.display();
         match self {
             Self::Mode(_) => format!("chmod 600 {path}"),
-            Self::Writable(_) => format!("chmod go-w {path}, or have the node's folder elsewhere"),
+            Self::Writable(_) => format!("chmod go-w {path}, or move the data directory"),
             Self::Owner(_) => {
-                format!("chown {path} to the node's user, or have the node's folder elsewhere")
+                format!("chown {path} to the node's user, or move the data directory")
             }
         }
     }
@@ -30,11 +30,11 @@ impl Exposure {
 impl std::fmt::Display for Exposure {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Mode(mode) => write!(f, "its mode is {mode:03o}, so that others may use it"),
+            Self::Mode(mode) => write!(f, "its mode is {mode:03o}, so other users can access it"),
             Self::Writable(mode) => {
-                write!(f, "its mode is {mode:03o}, so that others may replace what is in it")
+                write!(f, "its mode is {mode:03o}, so other users can replace its contents")
             }
-            Self::Owner(uid) => write!(f, "it belongs to the user with the id {uid}"),
+            Self::Owner(uid) => write!(f, "it is owned by user ID {uid}"),
         }
     }
 }

@@ -96,7 +96,7 @@ impl Front {
             serving.ended.clone()
         };
         if tokio::time::timeout(LEAVE_WITHIN, ended.cancelled()).await.is_err() {
-            tracing::debug!("somebody still listened to the API's last answer");
+            tracing::debug!("an API client was still reading a response at shutdown");
         }
     }
 }
@@ -106,7 +106,7 @@ impl Drop for Front {
     fn drop(&mut self) {
         self.serving.borrow().task.abort();
         if let Err(reason) = api_folder::remove_address(&self.place.folder) {
-            tracing::debug!(%reason, "the API's address file stays");
+            tracing::debug!(%reason, "cannot remove the API address file");
         }
     }
 }

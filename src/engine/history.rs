@@ -29,16 +29,16 @@ const FIRST_TERM: u64 = 1;
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
     /// The node belongs to no cluster.
-    #[error("this folder's node belongs to no cluster")]
+    #[error("this node does not belong to a cluster")]
     NoCluster,
     /// The node has no vote, and not all of the state.
-    #[error("this folder's node, {node}, is no master")]
+    #[error("this node, {node}, is not a master")]
     NoMaster {
         /// Its number.
         node: NodeId,
     },
     /// The cluster of the folder has what the backup lacks.
-    #[error("this folder's cluster is in use: it has {members} members and {pins} pins")]
+    #[error("this node's cluster is in use: it has {members} members and {pins} pins")]
     InUse {
         /// Its members.
         members: usize,
@@ -47,7 +47,7 @@ pub enum RecoverError {
     },
     /// The backup is of a cluster that uses what this program does not know.
     #[error(
-        "the backup is of a cluster at level {level}, this program knows up to {}",
+        "the backup has cluster version {level}, but this binary supports up to {}",
         Level::KNOWN
     )]
     Newer {
@@ -55,10 +55,10 @@ pub enum RecoverError {
         level: Level,
     },
     /// No master has spoken of a newer history.
-    #[error("this node has not heard that its cluster goes on without it")]
+    #[error("this node has not been notified that its cluster was recovered without it")]
     NothingNewer,
     /// The folder can't be read or written.
-    #[error("the node's part in its cluster can't be changed")]
+    #[error("cannot update the node's cluster state")]
     History(#[from] HistoryError),
 }
 
@@ -204,7 +204,7 @@ impl Running {
         // Behind whatever the run that has ended still had to write.
         let follow = move || history::follow(&disk, newer);
         let followed = work(&*executor, WorkLane::Files, follow).await;
-        let dropped = |_| EngineError::Threads(std::io::Error::other("a thread has ended"));
+        let dropped = |_| EngineError::Threads(std::io::Error::other("a thread has exited"));
         Ok(followed.map_err(dropped)?.map_err(RecoverError::from)?)
     }
 }

@@ -61,7 +61,7 @@ pub(super) fn api_interface(
                         open.close().await;
                         Ok(())
                     }
-                    () = closed.cancelled() => Err(Fault::new("api", "the API ended by itself")),
+                    () = closed.cancelled() => Err(Fault::new("api", "the API server stopped unexpectedly")),
                 }
             }
         })

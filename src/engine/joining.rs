@@ -61,7 +61,7 @@ pub(super) async fn join(
         biased;
         ended = run.driver => {
             ended?;
-            Err(NetworkError { reason: "the network ended while joining".into() }.into())
+            Err(NetworkError { reason: "the network stopped while joining".into() }.into())
         }
         joined = membership::join(&**network, token, &spec, JOIN_WITHIN) => Ok(joined?),
     }

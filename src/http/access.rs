@@ -153,11 +153,11 @@ async fn challenge(
     let Some(client) = Nonce::from_text(&challenge.nonce) else {
         return failure_response(&Failure::new(
             Code::Usage,
-            "the challenge has not 64 hexadecimal digits",
+            "the challenge must be 64 hexadecimal digits",
         ));
     };
     let Ok(node) = Nonce::draw() else {
-        return failure_response(&Failure::new(Code::Internal, "nothing random can be had"));
+        return failure_response(&Failure::new(Code::Internal, "cannot generate random bytes"));
     };
     let asked = Challenges { client, node };
     caller.greeting().asked = Some(asked);
@@ -181,14 +181,14 @@ async fn proof(
         caller.greeting().shown = Some(table.generation);
         return json_response(StatusCode::OK, &serde_json::json!({}));
     }
-    failure_response(&Failure::new(Code::Unauthorised, "the token is not this node's"))
+    failure_response(&Failure::new(Code::Unauthorised, "invalid token for this node"))
 }
 
 async fn read<T: DeserializeOwned>(body: Body) -> Result<T, Failure> {
     let bytes = body::whole(body, GREETING_BYTES_MAX, PATIENCE).await;
-    let bytes = bytes.map_err(|unread| unread.failure("the greeting", GREETING_BYTES_MAX))?;
+    let bytes = bytes.map_err(|unread| unread.failure("the handshake", GREETING_BYTES_MAX))?;
     serde_json::from_slice(&bytes)
-        .map_err(|error| Failure::new(Code::Usage, format!("that is no greeting: {error}")))
+        .map_err(|error| Failure::new(Code::Usage, format!("invalid handshake: {error}")))
 }
 
 #[cfg(test)]

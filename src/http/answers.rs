@@ -31,14 +31,14 @@ impl IntoResponse for Refused {
 
 /// No API has such a path.
 pub fn no_route(request: &Request) -> Failure {
-    let message = format!("there is no {} {}", request.method(), request.uri().path());
+    let message = format!("no such route: {} {}", request.method(), request.uri().path());
     Failure::new(Code::UnknownOperation, message)
 }
 
 /// Answers for a path that takes other methods. The header `Allow` says which.
 pub async fn wrong_method(request: Request) -> Refused {
-    let message = format!("{} does not take {}", request.uri().path(), request.method());
-    let hint = "the header Allow says which it takes";
+    let message = format!("{} does not allow {}", request.uri().path(), request.method());
+    let hint = "the Allow header lists the supported methods";
     Failure::new(Code::WrongMethod, message).hint(hint).into()
 }
 
@@ -63,7 +63,7 @@ pub fn json_response(status: StatusCode, value: &impl Serialize) -> Response {
     match serde_json::to_vec(value) {
         Ok(json) => in_json(status, json.into()),
         Err(error) => {
-            tracing::error!(%error, "an answer can't be written as JSON");
+            tracing::error!(%error, "cannot encode a response as JSON");
             StatusCode::INTERNAL_SERVER_ERROR.into_response()
         }
     }

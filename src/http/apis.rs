@@ -87,10 +87,11 @@ async fn authenticate(
         return next.run(request).await;
     }
     let message = match given {
-        Some(_) => "the token is not this node's, or not good for this",
-        None => "a token is needed",
+        Some(_) => "the token is not valid for this node or this request",
+        None => "a token is required",
     };
-    let hint = "api.sock in the node's folder needs none; elsewhere send the content of api.token there as bearer token";
+    let hint = "api.sock in the data directory needs no token; on other addresses, send the content of \
+        api.token from that directory as a bearer token";
     let mut response = api.refusal(&Failure::new(Code::Unauthorised, message).hint(hint));
     let scheme = response.headers_mut().entry(WWW_AUTHENTICATE);
     scheme.or_insert(HeaderValue::from_static("Bearer"));

@@ -24,7 +24,7 @@ pub fn query<T: DeserializeOwned>(uri: &Uri, named: &str) -> Result<T, Failure> 
 pub fn path(behind: Option<Path<String>>, query: Option<String>) -> Result<String, Failure> {
     match (behind, query) {
         (Some(Path(path)), None) | (None, Some(path)) => Ok(path),
-        (None, None) => Err(usage("no path is asked for; give it as ?path=CID/NAME".into())),
-        (Some(_), Some(_)) => Err(usage("two paths are asked for; give one of them".into())),
+        (None, None) => Err(usage("no path given; pass it as ?path=CID/NAME".into())),
+        (Some(_), Some(_)) => Err(usage("two paths given; pass only one".into())),
     }
 }

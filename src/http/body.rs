@@ -28,7 +28,7 @@ impl Unread {
     pub fn failure(self, what: &str, max_bytes: usize) -> Failure {
         let (code, message) = match self {
             Self::TooLarge => (Code::TooLarge, format!("{what} is larger than {max_bytes} bytes")),
-            Self::CutOff => (Code::Usage, format!("{what} broke off, or is malformed")),
+            Self::CutOff => (Code::Usage, format!("{what} is truncated or malformed")),
             Self::Idle(patience) => (Code::Read, format!("{what} stalled: {}", stalled(patience))),
         };
         Failure::new(code, message)

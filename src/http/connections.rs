@@ -102,7 +102,7 @@ async fn serve_within(
 
 fn report(ended: Result<(), tokio::task::JoinError>) {
     if let Err(error) = ended {
-        tracing::error!(%error, "a connection of the API ended unexpectedly");
+        tracing::error!(%error, "an API connection ended unexpectedly");
     }
 }
 
@@ -153,7 +153,7 @@ async fn attend(
             () = sent_away.cancelled() => return,
             result = serving.as_mut() => {
                 if let Err(error) = result {
-                    tracing::debug!(%error, "a connection of the API broke off");
+                    tracing::debug!(%error, "an API connection was interrupted");
                 }
                 return;
             }
@@ -168,7 +168,7 @@ async fn attend(
 /// The answer to a request that nobody should have passed on. What follows it on the connection is not looked at.
 fn refused(reason: &str) -> Response {
     let failure = Failure::new(Code::Usage, reason)
-        .hint("send one request after the other, each with one meaning");
+        .hint("send one request at a time, with unambiguous headers");
     let mut response = failure_response(&failure);
     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     response

@@ -193,8 +193,8 @@ async fn health_of(node: &dyn Node) -> NodeHealth {
 fn opening() -> NodeHealth {
     let reason = Reason {
         code: ReasonCode::Starting,
-        message: "the node opens its folder and looks for its cluster".to_owned(),
-        hint: "its log says how far it is".to_owned(),
+        message: "the node is opening its data directory and connecting to its cluster".to_owned(),
+        hint: "see the node's log for progress".to_owned(),
     };
     NodeHealth { live: true, ready: false, reasons: vec![reason] }
 }
@@ -203,10 +203,10 @@ fn opening() -> NodeHealth {
 fn not_ready(health: &NodeHealth) -> Failure {
     let reasons: Vec<&str> = health.reasons.iter().take(3).map(|of| &*of.message).collect();
     let message = match &reasons[..] {
-        [] => "the node is being started, or stops".to_owned(),
-        reasons => format!("the node is being started, or stops: {}", reasons.join("; ")),
+        [] => "the node is starting or stopping".to_owned(),
+        reasons => format!("the node is starting or stopping: {}", reasons.join("; ")),
     };
-    let hint = "wait a moment; ipfs-kit actors shows every part with its last error";
+    let hint = "wait a moment; ipfs-kit actors shows each component and its last error";
     Failure::new(Code::NotReady, message).hint(hint)
 }
 

@@ -30,7 +30,7 @@ pub enum Exposure {
 #[derive(Debug, thiserror::Error)]
 pub enum BindError {
     /// Somebody else has the address; a retry helps when it is gone.
-    #[error("{address} is in use by another program")]
+    #[error("{address} is in use by another process")]
     InUse {
         /// The address.
         address: ApiAddress,

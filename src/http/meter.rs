@@ -53,12 +53,12 @@ impl Meter {
         );
         registry.register(
             "http_requests_in_flight",
-            "Requests whose answer has not begun",
+            "Requests whose response has not started",
             self.in_flight.clone(),
         );
         registry.register(
             "http_request_seconds",
-            "Time until the answer began",
+            "Time until the response started",
             self.seconds.clone(),
         );
     }

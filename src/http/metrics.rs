@@ -42,7 +42,7 @@ pub async fn metrics(State((node, meter)): State<(Arc<dyn api::Node>, Meter)>) -
     match render(figures, &meter, process::figures()) {
         Ok(text) => (StatusCode::OK, [(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response(),
         Err(error) => {
-            tracing::error!(%error, "the metrics can't be written");
+            tracing::error!(%error, "cannot encode the metrics");
             StatusCode::INTERNAL_SERVER_ERROR.into_response()
         }
     }
@@ -108,11 +108,11 @@ impl Collector for Node {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let (node, mut page) = (&self.0, Page(encoder));
         let about = [("version", node.version.clone()), ("role", node.role.to_string())];
-        page.gauges("build_info", "Always 1; its labels say what runs", [(about, 1)])?;
+        page.gauges("build_info", "Always 1; the labels identify the build", [(about, 1)])?;
         let uptime_seconds = node.uptime_ms as f64 / 1000.0;
         page.gauge("uptime_seconds", "Time since the node started", uptime_seconds)?;
-        page.gauge("live", "Whether /healthz says yes", u64::from(node.live))?;
-        page.gauge("ready", "Whether /readyz says yes", u64::from(node.ready))?;
+        page.gauge("live", "Whether /healthz reports healthy", u64::from(node.live))?;
+        page.gauge("ready", "Whether /readyz reports ready", u64::from(node.ready))?;
         store(&mut page, &node.store)?;
         cache(&mut page, &node.cache)?;
         if let Some(cluster) = &node.cluster {
@@ -126,29 +126,37 @@ impl Collector for Node {
 fn store(page: &mut Page<'_>, store: &StoreMetrics) -> fmt::Result {
     page.gauge("store_blocks", "Blocks held", store.blocks)?;
     page.gauge("store_block_bytes", "Bytes of the blocks held", store.block_bytes)?;
-    page.gauge("store_used_bytes", "Bytes that the block store takes on disk", store.used_bytes)?;
+    page.gauge(
+        "store_used_bytes",
+        "Disk space used by the block store, in bytes",
+        store.used_bytes,
+    )?;
     if let Some(max_bytes) = store.max_bytes {
-        page.gauge("store_max_bytes", "Bytes that the block store may take", max_bytes)?;
+        page.gauge("store_max_bytes", "Size limit of the block store, in bytes", max_bytes)?;
     }
     page.gauge(
         "store_free_bytes",
-        "Bytes that the block store may still take, after its bound and the reserve",
+        "Bytes still available to the block store, given its limit and the reserve",
         store.free_bytes,
     )?;
     page.gauge("store_segments", "Segment files of the block store", store.segments)?;
-    page.gauge("store_damaged_blocks", "Blocks known to be damaged", store.damaged)?;
+    page.gauge("store_damaged_blocks", "Blocks known to be corrupt", store.damaged)?;
     page.gauge(
         "store_trouble",
-        "Whether the disk takes no blocks now",
+        "Whether the disk is currently rejecting block writes",
         u64::from(store.in_trouble),
     )?;
     if let Some(percent) = store.scrub_percent {
         let part = f64::from(percent) / 100.0;
-        page.gauge("store_scrub_progress", "Part of all blocks that this round has checked", part)?;
+        page.gauge(
+            "store_scrub_progress",
+            "Fraction of blocks verified in the current scrub",
+            part,
+        )?;
     }
     if let Some(finished_ms) = store.scrub_finished_ms {
         let seconds = finished_ms as f64 / 1000.0;
-        let help = "When all blocks had last been checked, in seconds since 1970";
+        let help = "Unix time of the last completed scrub, in seconds";
         page.gauge("store_scrub_finished_timestamp_seconds", help, seconds)?;
     }
     page.gauge(
@@ -161,17 +169,21 @@ fn store(page: &mut Page<'_>, store: &StoreMetrics) -> fmt::Result {
 fn cache(page: &mut Page<'_>, cache: &CacheFigures) -> fmt::Result {
     let label = |tier: &TierFigures| [("tier", tier.tier.name().to_owned())];
     let all = |of: fn(&TierFigures) -> u64| cache.tiers.iter().map(move |t| (label(t), of(t)));
-    page.counters("cache_hits", "Blocks that readers got from a tier", all(|tier| tier.hits))?;
-    page.counters("cache_hit_bytes", "Bytes of those blocks", all(|tier| tier.hit_bytes))?;
-    page.counters("cache_misses", "Blocks that a tier did not have", all(|tier| tier.misses))?;
+    page.counters("cache_hits", "Cache hits, in blocks per tier", all(|tier| tier.hits))?;
+    page.counters("cache_hit_bytes", "Bytes served from a tier", all(|tier| tier.hit_bytes))?;
+    page.counters("cache_misses", "Cache misses, in blocks per tier", all(|tier| tier.misses))?;
     let held = |of: fn(Held) -> u64| {
         cache.tiers.iter().filter_map(move |tier| Some((label(tier), of(tier.held?))))
     };
     page.gauges("cache_blocks", "Blocks in a tier", held(|held| held.blocks))?;
-    page.gauges("cache_used_bytes", "Bytes that a tier takes", held(|held| held.used_bytes))?;
-    page.gauges("cache_max_bytes", "Bytes that a tier may take", held(|held| held.max_bytes))?;
-    page.gauges("cache_age_seconds", "Mean age of its blocks", held(|held| held.age_ms / 1000))?;
-    page.counters("cache_evictions", "Blocks that had to make room", held(|held| held.evictions))?;
+    page.gauges("cache_used_bytes", "Bytes used by a tier", held(|held| held.used_bytes))?;
+    page.gauges("cache_max_bytes", "Size limit of a tier, in bytes", held(|held| held.max_bytes))?;
+    page.gauges(
+        "cache_age_seconds",
+        "Mean age of the blocks in a tier",
+        held(|held| held.age_ms / 1000),
+    )?;
+    page.counters("cache_evictions", "Blocks evicted to free space", held(|held| held.evictions))?;
     page.gauge("cache_unwritten_blocks", "Blocks waiting for the disk", cache.unwritten_blocks)?;
     page.counter("cache_skipped_blocks", "Blocks not written to the disk", cache.skipped_blocks)?;
     let stall_seconds = cache.stall_us as f64 / 1e6;
@@ -180,9 +192,21 @@ fn cache(page: &mut Page<'_>, cache: &CacheFigures) -> fmt::Result {
         cache.prefetch.iter().map(move |row| ([("pattern", row.pattern.name().into())], of(row)))
     };
     page.counters("prefetch_bytes", "Bytes prefetched", ahead(|row| row.prefetched_bytes))?;
-    page.counters("prefetch_used_bytes", "Prefetched and read", ahead(|row| row.used_bytes))?;
-    page.counters("prefetch_wasted_bytes", "Prefetched in vain", ahead(|row| row.wasted_bytes))?;
-    page.gauges("prefetch_stopped", "Whether a pattern is off", ahead(|row| row.stopped.into()))
+    page.counters(
+        "prefetch_used_bytes",
+        "Bytes prefetched and then read",
+        ahead(|row| row.used_bytes),
+    )?;
+    page.counters(
+        "prefetch_wasted_bytes",
+        "Bytes prefetched and never read",
+        ahead(|row| row.wasted_bytes),
+    )?;
+    page.gauges(
+        "prefetch_stopped",
+        "Whether prefetching is suspended for an access pattern",
+        ahead(|row| row.stopped.into()),
+    )
 }
 
 fn member(page: &mut Page<'_>, cluster: &ClusterMetrics) -> fmt::Result {
@@ -216,20 +240,16 @@ fn member(page: &mut Page<'_>, cluster: &ClusterMetrics) -> fmt::Result {
     let copies = &cluster.copies;
     let rows =
         [("assigned", copies.assigned), ("pinned", copies.pinned), ("failed", copies.failed)];
-    page.gauges("copies", "Copies that this node is asked to hold, by state", by("state", rows))?;
+    page.gauges("copies", "Replicas assigned to this node, by state", by("state", rows))?;
     let making = &cluster.making;
     let rows = [("fetching", making.fetching), ("untried", making.untried), ("slow", making.slow)];
-    page.gauges("copies_to_make", "Copies that this node has still to make", by("state", rows))?;
+    page.gauges("copies_to_make", "Replicas that this node has yet to create", by("state", rows))?;
     if let Some(repair) = &cluster.repair {
-        page.gauge(
-            "repair_queued_pins",
-            "Pins that wait for repair; on the leader",
-            repair.queued,
-        )?;
-        page.gauge("repair_active_pins", "Pins being copied; on the leader", repair.under_way)?;
+        page.gauge("repair_queued_pins", "Pins waiting for repair; on the leader", repair.queued)?;
+        page.gauge("repair_active_pins", "Pins being replicated; on the leader", repair.under_way)?;
         page.gauge(
             "repair_paused",
-            "Whether repair stands still because many holders vanished at once; on the leader",
+            "Whether repair is paused because many holders were lost at once; on the leader",
             u64::from(repair.paused),
         )?;
     }
@@ -238,31 +258,35 @@ fn member(page: &mut Page<'_>, cluster: &ClusterMetrics) -> fmt::Result {
         [("delta", repaired.deltas), ("outcome", repaired.outcomes), ("plan", repaired.plans)];
     page.counters(
         "repaired_by_repetition",
-        "What was lost on its first way; nothing in a healthy cluster with gossip",
+        "Updates recovered by retransmission; zero in a healthy cluster with gossip",
         by("what", rows),
     )?;
     let rows = [("gossip", cluster.deltas_by_gossip), ("feed", cluster.deltas_by_feed)];
-    page.counters("deltas", "Changes of the state, by the way that was first", by("path", rows))?;
+    page.counters(
+        "deltas",
+        "State updates, by the path that delivered them first",
+        by("path", rows),
+    )?;
     let rows =
         [("gossip", cluster.outcomes_by_gossip), ("heartbeat", cluster.outcomes_by_heartbeat)];
     page.counters(
         "outcomes",
-        "Holders' outcomes heard while leading, by the way that was first",
+        "Pin outcomes received from holders while leader, by the path that delivered them first",
         by("path", rows),
     )
 }
 
 fn raft(page: &mut Page<'_>, raft: &RaftMetrics) -> fmt::Result {
-    page.gauge("raft_term", "Current term of Raft", raft.term)?;
+    page.gauge("raft_term", "Current Raft term", raft.term)?;
     page.gauge("raft_commit_index", "Last committed index", raft.commit)?;
     page.gauge("raft_applied_index", "Last applied index", raft.applied)?;
-    page.gauge("raft_leader", "Whether this node leads", u64::from(raft.leading))?;
+    page.gauge("raft_leader", "Whether this node is the leader", u64::from(raft.leading))?;
     page.gauge("raft_has_leader", "Whether a leader is known", u64::from(raft.has_leader))?;
-    page.gauge("raft_voters", "Masters that vote", raft.voters)?;
-    page.gauge("raft_learners", "Masters that only receive the log", raft.learners)?;
+    page.gauge("raft_voters", "Voting masters", raft.voters)?;
+    page.gauge("raft_learners", "Non-voting masters (learners)", raft.learners)?;
     page.counter(
         "raft_read_rounds",
-        "Times a majority confirmed the leader, so that reads show nothing old",
+        "Times a quorum confirmed the leader, to prevent stale reads",
         raft.read_rounds,
     )
 }
@@ -270,20 +294,24 @@ fn raft(page: &mut Page<'_>, raft: &RaftMetrics) -> fmt::Result {
 fn parts(page: &mut Page<'_>, parts: &[PartMetrics]) -> fmt::Result {
     let of = |part: &PartMetrics| [("actor", part.path.clone())];
     let each = |value: fn(&PartMetrics) -> u64| parts.iter().map(move |p| (of(p), value(p)));
-    page.gauges("actor_up", "Whether a part runs", each(|part| u64::from(part.running)))?;
+    page.gauges(
+        "actor_up",
+        "Whether a component is running",
+        each(|part| u64::from(part.running)),
+    )?;
     page.counters(
         "actor_restarts",
-        "Times a part was started again after a failure",
+        "Restarts of a component after a failure",
         each(|part| part.restarts),
     )?;
     page.counters(
         "actor_swaps",
-        "Times a part was started again as planned, as for another role",
+        "Planned restarts of a component, such as for a role change",
         each(|part| part.swaps),
     )?;
     page.counters(
         "actor_stalls",
-        "Times a part held the thread longer than its budget",
+        "Times a component blocked the thread for longer than its budget",
         each(|part| part.stalls),
     )?;
     let boxes: Vec<(&PartMetrics, MailboxMetrics)> =
@@ -291,11 +319,15 @@ fn parts(page: &mut Page<'_>, parts: &[PartMetrics]) -> fmt::Result {
     let each = |value: fn(&MailboxMetrics) -> u64| {
         boxes.iter().map(move |(part, mailbox)| (of(part), value(mailbox)))
     };
-    page.gauges("actor_mailbox_messages", "Messages that wait", each(|mailbox| mailbox.depth))?;
-    page.gauges("actor_mailbox_capacity", "Most that may wait", each(|mailbox| mailbox.capacity))?;
+    page.gauges("actor_mailbox_messages", "Queued messages", each(|mailbox| mailbox.depth))?;
+    page.gauges(
+        "actor_mailbox_capacity",
+        "Capacity of the message queue",
+        each(|mailbox| mailbox.capacity),
+    )?;
     page.gauges(
         "actor_mailbox_high_water",
-        "Most that waited",
+        "Peak number of queued messages",
         each(|mailbox| mailbox.high_water),
     )?;
     let results = boxes.iter().flat_map(|(part, mailbox)| {
@@ -308,7 +340,7 @@ fn parts(page: &mut Page<'_>, parts: &[PartMetrics]) -> fmt::Result {
         let [actor] = of(part);
         results.map(|(result, count)| ([actor.clone(), ("result", result.to_owned())], count))
     });
-    page.counters("actor_messages", "Messages by what became of them", results)
+    page.counters("actor_messages", "Messages by outcome", results)
 }
 
 /// Rows that differ in one label.
@@ -330,13 +362,13 @@ impl Collector for Process {
             page.gauge("process_resident_memory_bytes", "Resident memory", bytes)?;
         }
         if let Some(seconds) = figures.cpu_seconds {
-            page.counter("process_cpu_seconds", "Processor time, user and system", seconds)?;
+            page.counter("process_cpu_seconds", "CPU time, user and system", seconds)?;
         }
         if let Some(open) = figures.open_files {
             page.gauge("process_open_fds", "Open file descriptors", open)?;
         }
         if let Some(max) = figures.files_max {
-            page.gauge("process_max_fds", "Most file descriptors that may be open", max)?;
+            page.gauge("process_max_fds", "Maximum number of open file descriptors", max)?;
         }
         Ok(())
     }

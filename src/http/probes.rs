@@ -48,10 +48,13 @@ async fn ask(node: &dyn Node) -> NodeHealth {
     let message = match tokio::time::timeout(WITHIN, asked).await {
         Ok(Ok(health)) => return health,
         Ok(Err(failure)) => failure.message,
-        Err(_) => format!("the node did not say how it is within {} s", WITHIN.as_secs()),
+        Err(_) => format!("the node did not report its health within {} s", WITHIN.as_secs()),
     };
-    let reason =
-        Reason { code: ReasonCode::Stalled, message, hint: "the node's log says more".into() };
+    let reason = Reason {
+        code: ReasonCode::Stalled,
+        message,
+        hint: "see the node's log for details".into(),
+    };
     NodeHealth { live: false, ready: false, reasons: vec![reason] }
 }
 

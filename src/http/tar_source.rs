@@ -48,7 +48,7 @@ impl<R: Read + Send> ImportSource for TarSource<R> {
         match tree.state {
             State::Empty => Err(ImportError::Invalid {
                 path: "(archive)".to_owned(),
-                reason: "it holds nothing".to_owned(),
+                reason: "it is empty".to_owned(),
             }),
             State::Leaf | State::Folder { .. } => Ok(()),
         }
@@ -113,12 +113,12 @@ impl Tree<'_> {
             self.sink.directory(b"", said)?;
         }
         let State::Folder { open } = &mut self.state else {
-            return Err(invalid(path, "it comes after a root that is no folder"));
+            return Err(invalid(path, "it follows a root that is not a directory"));
         };
         let (parent, is_directory) = match (path, kind) {
             (path, EntryKind::Directory) => (path, true),
             ([parent @ .., _], _) => (parent, false),
-            ([], _) => return Err(invalid(path, "the root comes twice")),
+            ([], _) => return Err(invalid(path, "the root appears twice")),
         };
         let common = open[1..].iter().zip(parent).take_while(|(a, b)| a.name == **b).count();
         open.truncate(1 + common);
@@ -150,7 +150,10 @@ impl Tree<'_> {
             EntryKind::Symlink { target } => self.sink.symlink(&joined, attributes, target),
             EntryKind::Handed => {
                 let Self { sink, beside: Some(files), .. } = self else {
-                    return Err(invalid(path, "it is said to be handed over, and nothing was"));
+                    return Err(invalid(
+                        path,
+                        "it is marked as passed by file descriptor, but none was passed",
+                    ));
                 };
                 let taken = files.next_to(&mut |bytes| sink.file(&joined, attributes, bytes));
                 taken.unwrap_or_else(|source| {

@@ -130,5 +130,8 @@ fn check_size(cid: &Cid, size_bytes: u64, actual_bytes: u64) -> Result<(), Failu
     if size_bytes == actual_bytes {
         return Ok(());
     }
-    Err(Failure::new(Code::Corrupt, format!("{cid} has another size than its folder says")))
+    Err(Failure::new(
+        Code::Corrupt,
+        format!("the size of {cid} does not match its directory entry"),
+    ))
 }

@@ -129,7 +129,7 @@ async fn deep_folders_come_back_whole_and_too_deep_ones_are_refused() {
     nested(&top, 257);
     let before = pins(&node).await;
     let refused = node.run(&["add", top.to_str().unwrap()]).await;
-    refused.refused(1, "E_SOURCE", &["deeper than 256 folders", "nothing was added"]);
+    refused.refused(1, "E_SOURCE", &["deeper than 256 directories", "nothing was added"]);
     assert_eq!(pins(&node).await, before);
 }
 

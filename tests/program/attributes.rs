@@ -116,7 +116,7 @@ async fn what_has_no_mode_and_time_is_not_said_to_keep_them() {
     let place = Place::new();
     let node = place.node("n", &[]).await;
     let refused = node.run(&["add", "--preserve-mode", "-"]).await;
-    refused.refused(2, "E_USAGE", &["neither a mode nor a time"]);
+    refused.refused(2, "E_USAGE", &["no mode or modification time"]);
 }
 
 #[tokio::test]

@@ -77,7 +77,7 @@ async fn a_file_that_shrinks_while_it_is_added_is_named() {
     sparse(&path, SPARSE_BYTES);
     let add = adding(&node, &path).await;
     std::fs::OpenOptions::new().write(true).open(&path).unwrap().set_len(1).unwrap();
-    let parts = ["growing changed while it was being added", "shorter", "nothing was added"];
+    let parts = ["growing changed while it was being added", "shrank", "nothing was added"];
     failed(&end_of(add).await, 1, "E_SOURCE", &parts);
     left_nothing(&node).await;
 }
@@ -92,7 +92,7 @@ async fn a_file_that_vanishes_while_its_folder_is_added_is_named() {
     std::fs::write(folder.join("second"), "x").unwrap();
     let add = adding(&node, &folder).await;
     std::fs::remove_file(folder.join("second")).unwrap();
-    let parts = ["second changed while it was being added", "vanished", "nothing was added"];
+    let parts = ["second changed while it was being added", "was removed", "nothing was added"];
     failed(&end_of(add).await, 1, "E_SOURCE", &parts);
     left_nothing(&node).await;
 }
@@ -130,7 +130,7 @@ async fn what_has_no_content_is_refused_by_hand_and_skipped_in_a_folder() {
     for path in [folder.join("socket"), pipe, PathBuf::from("/dev/null"), "/dev/zero".into()] {
         let refused = node.run(&["add", path.to_str().unwrap()]).await;
         let name = path.to_str().unwrap();
-        refused.refused(1, "E_SOURCE", &[name, "has no content to add", "give a file"]);
+        refused.refused(1, "E_SOURCE", &[name, "has no content to add", "specify a file"]);
     }
     let added = node.run(&["--output", "json", "add", folder.to_str().unwrap()]).await;
     assert!(added.stderr.contains("skipped 2 sockets, pipes or devices: "), "{added:?}");

@@ -46,7 +46,7 @@ async fn a_folder_that_may_not_be_written_is_named_and_left_as_it_is() {
     let starter: &[&str] = if rustix::process::geteuid().is_root() { &MORTAL } else { &["env"] };
     let ended = kit_through(starter, &folder, &["up"]).await;
     assert_eq!(ended.status.code(), Some(9), "{ended:?}");
-    for part in ["E_STORE", "Permission denied", "belong to the user who runs the node"] {
+    for part in ["E_STORE", "Permission denied", "be owned by the user who runs the node"] {
         assert!(ended.stderr.contains(part), "{part}: {ended:?}");
     }
     assert!(content(&folder) == before, "nothing was changed");

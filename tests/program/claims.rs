@@ -33,12 +33,12 @@ async fn a_promise_stands_whatever_others_ask_of_the_same_bytes() {
     let file = place.file("photo", "the same bytes");
     let file = file.to_str().unwrap();
     let (cid, said) = add(&master, file, &["--replicas", "2", "--meta", "of=summer"]).await;
-    assert!(!said.contains("others"), "{said}");
+    assert!(!said.contains("other claims"), "{said}");
 
     let brief = ["--replicas", "1", "--expire", "1s"];
     let (again, said) = add(&leecher, file, &brief).await;
     assert_eq!(again, cid);
-    assert!(said.contains("also kept for others"), "{said}");
+    assert!(said.contains("also has other claims"), "{said}");
     let pin = claimed(&worker, &cid, 1).await;
     let kept = (&pin["replicas_min"], &pin["expires_ms"], &pin["metadata"]["of"]);
     assert_eq!(kept, (&2.into(), &Value::Null, &"summer".into()), "{pin}");

@@ -66,7 +66,7 @@ async fn a_tree_leaves_as_car_and_comes_back_the_same() {
     assert!(exported.status.success(), "{exported:?}");
     assert_eq!(std::fs::read(&file).unwrap(), std::fs::read(&piped_file).unwrap());
     let again = from.run(&["dag", "export", &root, "-o", text(&file)]).await;
-    again.refused(8, "E_DESTINATION", &["exists already"]);
+    again.refused(8, "E_DESTINATION", &["already exists"]);
 
     let rows = to.json(&["dag", "import", text(&file)]).await;
     assert_eq!((&rows[0]["cid"], &rows[0]["pinned"]), (&root.as_str().into(), &true.into()));
@@ -114,7 +114,7 @@ async fn what_is_wrong_with_a_car_is_said_and_nothing_is_pinned() {
     let missing = node.run(&["dag", "import", "no/such.car"]).await;
     missing.refused(3, "E_PATH", &["cannot read no/such.car"]);
     let folder = node.run(&["dag", "import", text(&node.folder)]).await;
-    folder.refused(1, "E_SOURCE", &["is a folder"]);
+    folder.refused(1, "E_SOURCE", &["is a directory"]);
     let text_file = place.file("text", "no car at all, but some text that goes on and on and on");
     let no_car = node.run(&["dag", "import", text(&text_file)]).await;
     no_car.refused(2, "E_CAR", &["does not begin with the header of a CAR"]);
@@ -186,7 +186,7 @@ async fn blocks_are_put_read_and_deleted_unless_something_keeps_them() {
     node.says(&["block", "put", text(&largest)]).await;
     let too_large = place.file("too-large", vec![1; (2 << 20) + 1]);
     let put = node.run(&["block", "put", text(&too_large)]).await;
-    put.refused(2, "E_TOO_LARGE", &["2097152 bytes of a block", "ipfs-kit add"]);
+    put.refused(2, "E_TOO_LARGE", &["2097152 bytes for a block", "ipfs-kit add"]);
     let put = node.run(&["block", "put", "--cid-codec", "dag-cbor", text(&loose)]).await;
     put.refused(2, "E_CODEC", &["is not what its codec says"]);
     let put = node.run(&["block", "put", "--cid-codec", "cbor", text(&loose)]).await;
@@ -291,7 +291,7 @@ async fn the_store_shows_what_it_has_collects_and_names_what_has_decayed() {
         let bad: serde_json::Value = serde_json::from_str(&verify.stdout).unwrap();
         assert_eq!((&bad[0]["event"], &bad[0]["cid"]), (&"damaged".into(), &root.as_str().into()));
         assert!(bad[0]["segment"].is_u64() && bad[0]["offset"].is_u64(), "{bad}");
-        assert!(verify.stderr.contains("0 blocks are fine, 1 are not"), "{verify:?}");
+        assert!(verify.stderr.contains("0 blocks are intact, 1 are corrupt"), "{verify:?}");
     }
     let gc = node.run(&["--output", "json", "store", "gc"]).await;
     assert_eq!(gc.status.code(), Some(4), "{gc:?}");

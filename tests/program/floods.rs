@@ -195,7 +195,7 @@ async fn an_upload_that_stalls_is_given_up_and_holds_up_no_collection() {
     let answer = String::from_utf8_lossy(&answer);
     assert!(heard.is_ok(), "it is waited for: {answer}");
     assert!(status_of(&answer) == 200 && answer.contains("E_READ"), "{answer}");
-    assert!(answer.contains("nothing has come for 1 s"), "{answer}");
+    assert!(answer.contains("no data received for 1 s"), "{answer}");
     node.says(&["store", "gc"]).await;
     assert_eq!(node.json(&["store", "stat"]).await["blocks"], blocks, "nothing of it is kept");
     assert_eq!(node.json(&["pin", "ls"]).await, serde_json::json!([]));

@@ -160,7 +160,7 @@ async fn entries_of_any_name_are_listed_read_and_given_back_where_they_can_be() 
     }
     assert_eq!(files_in(&place_of_copies), [b"copy"], "nothing went anywhere else");
     for (odd, _) in NAMES.iter().filter(|(_, can)| !can) {
-        let said = format!("left out: {}: ", name::text(odd));
+        let said = format!("skipped: {}: ", name::text(odd));
         assert!(got.stderr.contains(&said), "{said}: {got:?}");
     }
 
@@ -205,7 +205,7 @@ async fn a_link_that_nobody_can_follow_hides_nothing_beside_it_and_is_never_pinn
     let got = node.run(&["get", &root, "-o", copy.to_str().unwrap()]).await;
     assert_eq!(got.status.code(), Some(4), "{got:?}");
     assert_eq!(files_in(&copy), [b"a", b"d"]);
-    for said in ["left out: b: ", "left out: c: ", "left out: e: ", "has a name"] {
+    for said in ["skipped: b: ", "skipped: c: ", "skipped: e: ", "has a name"] {
         assert!(got.stderr.contains(said), "{said}: {got:?}");
     }
     // In a cluster a pin is committed before anybody fetches what is below it.

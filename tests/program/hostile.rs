@@ -174,7 +174,7 @@ async fn no_output_goes_through_a_link_that_was_planted() {
             &["get", "--archive", &cid, "-o", dest],
             &["dag", "export", &cid, "-o", dest],
         ] {
-            node.run(args).await.refused(8, "E_DESTINATION", &["exists already"]);
+            node.run(args).await.refused(8, "E_DESTINATION", &["already exists"]);
         }
         std::fs::remove_file(&planted).unwrap();
         // A page replaces the link.
@@ -212,7 +212,7 @@ async fn a_link_of_somebody_else_leads_to_nothing_of_ones_own() {
         std::os::unix::fs::lchown(theirs.join(name), Some(STRANGER), Some(STRANGER)).unwrap();
     }
     let path = |name: &str| theirs.join(name).to_str().unwrap().to_owned();
-    let why = "a link of the user with the id 65534 leads there";
+    let why = "follows a symbolic link owned by user ID 65534";
     for name in ["folder", "file", "folder/secret"] {
         node.run(&["add", &path(name)]).await.refused(1, "E_SOURCE", &[why]);
     }

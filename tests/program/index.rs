@@ -113,5 +113,8 @@ async fn a_node_alone_finds_its_pins_and_says_what_is_missing() {
     let node = place.node("alone", &[]).await;
     add_survey(&place, &node).await;
     let found = node.run(&["index", "find", "poll"]).await;
-    assert!(found.stdout.contains("survey") && found.stderr.contains("so far: 1"), "{found:?}");
+    assert!(
+        found.stdout.contains("survey") && found.stderr.contains("rows and entries: 1"),
+        "{found:?}"
+    );
 }

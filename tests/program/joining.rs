@@ -27,12 +27,12 @@ async fn a_node_alone_joins_or_founds_a_cluster_and_its_pins_with_it() {
     let place = Place::new();
     let (folder, root) = with_a_pin(&place, "first").await;
     let role = up_ends(&folder, &[("IPFS_KIT_ROLE", "master")]).await;
-    role.refused(8, "E_CONFLICT", &["belongs to no cluster", "init --role master"]);
+    role.refused(8, "E_CONFLICT", &["this node is standalone", "init --role master"]);
     let addr = free_address();
     let found = ["init", "--role", "master", "--listen", &addr, "--advertise", &addr];
     let made = kit(&folder, &found, &[]).await;
-    assert!(made.status.success() && made.stdout.contains("what it holds stays"), "{made:?}");
-    kit(&folder, &found, &[]).await.refused(8, "E_CONFLICT", &["is n1 of cluster"]);
+    assert!(made.status.success() && made.stdout.contains("it keeps its content"), "{made:?}");
+    kit(&folder, &found, &[]).await.refused(8, "E_CONFLICT", &["is already n1 of cluster"]);
     let master = Node::up(&folder, &[]).await;
     is_the_clusters(&master, "first", &root).await;
 
@@ -91,7 +91,7 @@ async fn a_token_need_not_stand_in_the_list_of_processes() {
         init.stdin(std::fs::File::open(&file).unwrap());
         let made = Ended::of(init.output().await.unwrap());
         assert!(made.status.success(), "{way}: {made:?}");
-        assert_eq!(made.stderr.contains("list of processes"), is_shown, "{way}: {made:?}");
+        assert_eq!(made.stderr.contains("process list"), is_shown, "{way}: {made:?}");
         assert!(is_shown || made.stderr.is_empty(), "{way}: {made:?}");
         let kept = std::fs::read_to_string(folder.join("join.token")).unwrap();
         assert!(kept.starts_with(&token), "{way}");
@@ -99,7 +99,7 @@ async fn a_token_need_not_stand_in_the_list_of_processes() {
     let missing = kit(&place.path("w"), &["init", "--join", "@no/such/file"], &[]).await;
     missing.refused(3, "E_PATH", &["cannot read no/such/file"]);
     let nothing = kit(&place.path("w"), &["init", "--join", "-"], &[]).await;
-    nothing.refused(5, "E_TOKEN", &["can't be read"]);
+    nothing.refused(5, "E_TOKEN", &["cannot read the join token"]);
     assert!(!place.path("w").exists());
 }
 
@@ -112,7 +112,7 @@ async fn who_joins_with_a_name_that_is_taken_is_refused_and_joins_with_another()
     let init = ["init", "--name", "m1", "--join", &token, "--listen", &addr, "--advertise", &addr];
     assert!(kit(&folder, &init, &["--api", "127.0.0.1:0"]).await.status.success());
     let refused = up_ends(&folder, &[]).await;
-    refused.refused(8, "E_CONFLICT", &["the name m1 is that of member n1", "another name"]);
+    refused.refused(8, "E_CONFLICT", &["the name m1 is that of member n1", "a different name"]);
     // The token is as good as before.
     let config = folder.join("config.yaml");
     let text = std::fs::read_to_string(&config).unwrap();

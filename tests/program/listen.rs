@@ -75,7 +75,7 @@ async fn a_machine_without_ipv6_is_served_over_ipv4() {
     let only_v6 = [WITHOUT_IPV6, ("IPFS_KIT_LISTEN", "[::]:4701")];
     let (ended, asked) = tokio::join!(up_ends(&folder, &only_v6), asked_while_it_starts(&folder));
     ended.refused(1, "E_NETWORK", &["[::]:4701", "an address of this machine"]);
-    assert!(asked.stderr.contains("is being started"), "{asked:?}");
+    assert!(asked.stderr.contains("is starting"), "{asked:?}");
 }
 
 /// What `status` says once anybody answers.

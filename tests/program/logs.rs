@@ -101,5 +101,5 @@ async fn lines_are_json_where_that_is_set_and_modules_have_levels_of_their_own()
     let text = "log:\n  level: info,net=loud\n";
     std::fs::write(folder.join("config.yaml"), text).unwrap();
     let wrong = kit(&folder, &["config", "show"], &[]).await;
-    wrong.refused(2, "E_CONFIG", &["log.level", "\"net=loud\" is no level", "MODULE=LEVEL"]);
+    wrong.refused(2, "E_CONFIG", &["log.level", "\"net=loud\" is not a log level", "MODULE=LEVEL"]);
 }

@@ -41,7 +41,7 @@ async fn a_copy_of_a_running_node_does_not_start() {
         copy(&node.folder, &folder);
         let ended = up_ends(&folder, OTHER_PORTS).await;
         let parts =
-            ["another running node has this node's identity", "answers at 127.0.0.1:", "init"];
+            ["another running node has this node's identity", "responds at 127.0.0.1:", "init"];
         ended.refused(8, "E_IDENTITY", &parts);
         assert!(!ended.stdout.contains("ready"), "it never served anybody: {ended:?}");
     }
@@ -65,7 +65,7 @@ async fn a_copy_that_does_not_see_the_node_is_refused_by_the_members() {
     copy(&worker.folder, &folder);
     let ended = up_ends(&folder, OTHER_PORTS).await;
     let parts = [
-        "the cluster does not want this node",
+        "the cluster rejected this node",
         "another running node has this node's identity; it is reached at 127.0.0.1:1",
     ];
     ended.refused(8, "E_IDENTITY", &parts);

@@ -48,7 +48,7 @@ async fn a_backup_brings_claims_and_settings_into_a_new_cluster() {
     let file = place.path("cluster.backup");
     let file = file.to_str().unwrap();
     let said = master.says(&["cluster", "backup", file]).await;
-    for part in ["Content is not in it", "w ", "worker"] {
+    for part in ["does not include content", "w ", "worker"] {
         assert!(said.contains(part), "{part:?} is not in {said}");
     }
     master.run(&["cluster", "backup", file]).await.refused(8, "E_DESTINATION", &["cluster.backup"]);
@@ -115,7 +115,7 @@ async fn one_master_goes_on_and_the_workers_follow_with_what_they_hold() {
     let left = third.stopped().await;
     let (first, second) = (first.folder_after_kill().await, second.folder_after_kill().await);
     let asked = kit(&left, &["cluster", "recover"], &[]).await;
-    asked.refused(2, "E_USAGE", &["(m1)", "(m2)", "acknowledged later is lost", "--yes"]);
+    asked.refused(2, "E_USAGE", &["(m1)", "(m2)", "acknowledged later will be lost", "--yes"]);
     kit(&worker.folder, &["cluster", "rejoin", "--yes"], &[]).await.refused(
         8,
         "E_CONFLICT",

@@ -107,7 +107,7 @@ async fn where_others_could_replace_a_nodes_files_there_is_no_node() {
         }
         for mode in [0o777, 0o770, 0o702] {
             set_mode(&node, mode);
-            refused(&format!("its mode is {mode:o}, so that others may replace")).await;
+            refused(&format!("its mode is {mode:o}, so other users can replace")).await;
         }
         set_mode(&node, 0o700);
         set_mode(&above, 0o777);
@@ -115,12 +115,12 @@ async fn where_others_could_replace_a_nodes_files_there_is_no_node() {
         set_mode(&above, 0o755);
         if is_root {
             own(&above, STRANGER);
-            refused("it belongs to the user with the id 65534").await;
+            refused("it is owned by user ID 65534").await;
             // Who was first to take the name in a folder for all.
             own(&above, 0);
             set_mode(&above, 0o1777);
             own(node.parent().unwrap(), STRANGER);
-            refused("it belongs to the user with the id 65534").await;
+            refused("it is owned by user ID 65534").await;
             own(node.parent().unwrap(), 0);
         }
         // As in /tmp.

@@ -7,7 +7,8 @@ use super::harness::{Ended, Node, Place};
 /// What a listing prints although nothing can be decided.
 fn last_known(ended: &Ended) -> Value {
     assert_eq!(ended.status.code(), Some(7), "{ended:?}");
-    for part in ["E_NO_QUORUM", "1 of 3 masters reached", "known last", "start n2, n3 again"] {
+    for part in ["E_NO_QUORUM", "1 of 3 masters reached", "Last known state", "start n2, n3 again"]
+    {
         assert!(ended.stderr.contains(part), "{part:?} is not in {ended:?}");
     }
     serde_json::from_str(&ended.stdout).unwrap_or_else(|error| panic!("{error}: {ended:?}"))

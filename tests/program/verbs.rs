@@ -47,7 +47,10 @@ async fn members_are_promoted_and_demoted_step_by_step_and_serve_all_the_time() 
     let promoted = first.run(&["--yes", "node", "promote", "w1"]).await;
     let plan = ["1. it is committed as a master", "4. it has caught up and votes"];
     in_order(told(&promoted), &plan);
-    in_order(told(&promoted), &["1 master votes, and none may fail", "an odd one is better"]);
+    in_order(
+        told(&promoted),
+        &["1 master votes, and none may fail", "an odd number is recommended"],
+    );
     let steps =
         ["w1 is committed as a master", "w1 runs the parts", "w1 receives", "w1 has caught up"];
     in_order(told(&promoted), &steps);
@@ -140,6 +143,6 @@ async fn the_only_worker_is_drained_to_the_master_and_then_nobody_can_take_what_
     assert_eq!(told.status.code(), Some(1), "{told:?}");
     in_order(
         &told.stderr,
-        &["n1 is a master and keeps its vote", "can't be moved", "n2 is cordoned"],
+        &["n1 is a master and remains a voter", "can't be moved", "n2 is cordoned"],
     );
 }

@@ -20,7 +20,7 @@ async fn a_missing_path_is_named() {
     let place = Place::new();
     let node = alone(&place).await;
     let missing = node.run(&["add", "no/such/thing"]).await;
-    missing.refused(3, "E_PATH", &["there is no file or folder no/such/thing"]);
+    missing.refused(3, "E_PATH", &["no such file or directory: no/such/thing"]);
     // One of several: all or nothing.
     let there = place.file("there", "x");
     let both = node.run(&["add", there.to_str().unwrap(), "no/such/thing"]).await;
@@ -130,10 +130,10 @@ async fn a_wrong_token_is_refused_before_a_folder_is_made() {
     let folder = place.path("w");
     for (text, why) in [("garbage", "not a join token"), (&*damaged, "check digits do not match")] {
         let refused = kit(&folder, &["init", "--join", text], &[]).await;
-        refused.refused(5, "E_TOKEN", &["can't be read", why, "copy the whole line"]);
+        refused.refused(5, "E_TOKEN", &["cannot read the join token", why, "copy the whole line"]);
     }
     let refused = kit(&folder, &["init", "--role", "master", "--join", &token], &[]).await;
-    refused.refused(5, "E_TOKEN", &["admits no master", "--role master"]);
+    refused.refused(5, "E_TOKEN", &["does not allow the master role", "--role master"]);
     assert!(!folder.exists(), "nothing was made");
     place.worker("w", &master).await.works("after").await;
 }
@@ -184,12 +184,12 @@ async fn a_folder_of_another_cluster_does_not_change_sides() {
     refused.refused(
         8,
         "E_CONFLICT",
-        &["this folder's node is n2 of cluster", "stays in its cluster"],
+        &["this node is already n2 of cluster", "cannot switch clusters"],
     );
     let folder = worker.folder.clone();
     worker.stop().await;
     let refused = kit(&folder, &["init", "--join", &token], &[]).await;
-    refused.refused(8, "E_CONFLICT", &["this folder's node is n2 of cluster"]);
+    refused.refused(8, "E_CONFLICT", &["this node is already n2 of cluster"]);
 
     let token_file = folder.join("join.token");
     std::fs::write(&token_file, &token).unwrap();
@@ -285,7 +285,7 @@ async fn a_cid_that_nobody_has_is_not_found() {
     let add = ["pin", "add", NOBODYS, "--replicas", "1"];
     worker.says(&add).await;
     let wait = [&["--timeout", "1s"], &add[..], &["--wait"]].concat();
-    worker.run(&wait).await.refused(62, "E_TIMEOUT", &["it may still happen"]);
+    worker.run(&wait).await.refused(62, "E_TIMEOUT", &["may still complete"]);
     let pin = worker.json(&["pin", "status", NOBODYS]).await;
     assert_eq!((&pin["status"], &pin["replicas_live"]), (&"pinning".into(), &0.into()));
     worker.says(&["pin", "rm", NOBODYS]).await;

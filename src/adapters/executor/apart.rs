@@ -58,7 +58,7 @@ impl Apart {
         let (ended, end) = oneshot::channel();
         let tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
         if tasks.try_send(Given { task, stopped, ended }).is_err() {
-            tracing::error!("too many tasks wait for their thread; one was dropped");
+            tracing::error!("too many tasks are queued for their thread; one was dropped");
         }
         let run = async move {
             let _stop: oneshot::Sender<()> = stop;

@@ -109,7 +109,7 @@ pub(super) fn remove(path: &Path) {
         _ => unlock(path).and_then(|()| fs::remove_dir_all(path)),
     });
     if let Err(reason) = removed {
-        tracing::warn!(path = %path.display(), %reason, "the files of a job stay until the next start");
+        tracing::warn!(path = %path.display(), %reason, "cannot remove a job's files; they remain until the next start");
     }
 }
 

@@ -41,8 +41,7 @@ impl Programs {
                 let (module, cache) =
                     (folder.join("module.wasm"), self.modules.join(cid.to_string()));
                 let written = fs::write(&module, bytes).and_then(|()| self.make_room(&cache));
-                written
-                    .map_err(|error| transient(format!("the module can't be written: {error}")))?;
+                written.map_err(|error| transient(format!("cannot write the module: {error}")))?;
                 Executable::Wasm { executor, module, cache }
             }
         })

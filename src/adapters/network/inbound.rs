@@ -64,7 +64,7 @@ impl Translator {
                 None
             }
             net::Event::FramesLost { peer, frames } => {
-                tracing::debug!(%peer, frames, "frames were lost with a connection");
+                tracing::debug!(%peer, frames, "frames were lost when a connection closed");
                 None
             }
             net::Event::Call(call) => {
@@ -90,7 +90,7 @@ impl Translator {
                     if let Ok(answer) = answer
                         && let Err(reason) = to.send(answer)
                     {
-                        tracing::trace!(%reason, "an answer came too late");
+                        tracing::trace!(%reason, "a response arrived too late");
                     }
                 }
                 () = to.cancelled() => {}

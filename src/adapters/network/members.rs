@@ -57,7 +57,7 @@ impl Members {
                 continue;
             };
             if let Err(reason) = handle.set_registry(registry_of(&registry)).await {
-                tracing::error!(%reason, "the registry was not taken");
+                tracing::error!(%reason, "cannot update the peer registry");
             }
             let mut pending = self.pending.write().unwrap_or_else(PoisonError::into_inner);
             if pending.take_if(|newest| Arc::ptr_eq(newest, &registry)).is_some() {

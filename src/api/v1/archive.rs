@@ -39,12 +39,12 @@ pub async fn get(
     let path = asked::path(path, query.path)?;
     let root_name = query.root.map(|root| name::parse(&root));
     if let Some(reason) = root_name.as_deref().and_then(name::impossible) {
-        return Err(usage(format!("the root can't be called so: {reason}")).into());
+        return Err(usage(format!("invalid root name: {reason}")).into());
     }
     let mut entries = api.node.walk(path);
     // The first entry decides between an error with a status code and a stream.
     let Some(Walked::Entry(first)) = entries.next().await.transpose()? else {
-        return Err(usage("there is nothing at the path".into()).into());
+        return Err(usage("the path does not exist".into()).into());
     };
     let root = first.cid.to_string();
     let entries = futures_util::stream::iter([Ok(Walked::Entry(first))]).chain(entries);

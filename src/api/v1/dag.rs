@@ -78,7 +78,7 @@ pub async fn put_block(State(api): State<V1>, uri: Uri, body: Body) -> Answer {
     let data = body::whole(body, BLOCK_BYTES_MAX, api.body_idle).await.map_err(|unread| {
         let failure = unread.failure("the upload", BLOCK_BYTES_MAX);
         match unread {
-            Unread::TooLarge => failure.hint("larger data is split: ipfs-kit add"),
+            Unread::TooLarge => failure.hint("use ipfs-kit add to split larger data into blocks"),
             Unread::CutOff | Unread::Idle(_) => failure,
         }
     })?;

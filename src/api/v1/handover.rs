@@ -78,7 +78,7 @@ impl Handovers {
         let listener = match bind(&path) {
             Ok(listener) => Some(listener),
             Err(error) => {
-                tracing::debug!(path = %path.display(), %error, "files can't be handed over");
+                tracing::debug!(path = %path.display(), %error, "file descriptor passing is unavailable");
                 None
             }
         };
@@ -131,12 +131,12 @@ impl Handovers {
                     strangers.spawn(async move {
                         let greeted = tokio::time::timeout(GREETING, handovers.greet(stream)).await;
                         if let Ok(Err(error)) = greeted {
-                            tracing::debug!(%error, "nothing will be handed over");
+                            tracing::debug!(%error, "the handshake for file descriptor passing failed");
                         }
                     });
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "files can't be handed over for a moment");
+                    tracing::warn!(%error, "file descriptor passing is temporarily unavailable");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -149,7 +149,7 @@ impl Handovers {
         stream.read_exact(&mut ticket).await?;
         let mut offers = self.offers();
         let offer = offers.iter_mut().find(|offer| offer.ticket.as_bytes() == ticket);
-        let offer = offer.ok_or_else(|| io::Error::other("nobody was given this ticket"))?;
+        let offer = offer.ok_or_else(|| io::Error::other("unknown ticket"))?;
         // One byte finds room in an empty buffer.
         rustix::net::send(&stream, &[WELCOME], SendFlags::NOSIGNAL | SendFlags::DONTWAIT)?;
         offer.client = Some(stream);

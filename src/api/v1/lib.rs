@@ -90,13 +90,13 @@ async fn rotate(State(api): State<V1>, Path(purpose): Path<String>) -> Answer {
     let purpose = match purpose.as_str() {
         "api" => Purpose::Api,
         "metrics" => Purpose::Metrics,
-        _ => return Err(usage("tokens are for api or for metrics".into()).into()),
+        _ => return Err(usage("the token purpose must be api or metrics".into()).into()),
     };
     let path = api.tokens.rotate(purpose).map_err(|error| {
-        let message = format!("the old token stays: {error}");
-        Failure::new(Code::Io, message).hint("look after the disk, then try again")
+        let message = format!("rotation failed, and the old token remains valid: {error}");
+        Failure::new(Code::Io, message).hint("check the disk, then try again")
     })?;
-    tracing::info!(?purpose, "there is a new token");
+    tracing::info!(?purpose, "token rotated");
     Ok(json_response(StatusCode::OK, &serde_json::json!({ "file": path })))
 }
 
@@ -107,8 +107,8 @@ async fn operations() -> Response {
 /// `POST /handover`: how large files come in without going through here.
 async fn handover(State(api): State<V1>) -> Answer {
     let offer = api.handovers.offer().ok_or_else(|| {
-        let message = "no file can be handed over to this node just now";
-        Failure::new(Code::NotFound, message).hint("send its bytes")
+        let message = "this node cannot accept file descriptors right now";
+        Failure::new(Code::NotFound, message).hint("upload the file's content instead")
     })?;
     Ok(json_response(StatusCode::OK, &offer))
 }
@@ -137,7 +137,7 @@ async fn call(
         answer = api.node.call(name, request) => answer,
         // It may wait for something that this node does not live to see.
         () = leaving.begun(), if waits => {
-            Err(Failure::new(Code::Busy, "the node is stopping").hint("ask another node, or again when it is back"))
+            Err(Failure::new(Code::Busy, "the node is stopping").hint("use another node, or retry after this one restarts"))
         }
     };
     Ok(in_json(StatusCode::OK, answer?))
@@ -145,9 +145,10 @@ async fn call(
 
 /// Why a stream broke off, for the client that saw it end too early.
 async fn failure_of(State(api): State<V1>, Path(request): Path<String>) -> Answer {
-    let failure = api.failures.find(&request).ok_or_else(|| {
-        Failure::new(Code::NotFound, "no failure of such a request is remembered")
-    })?;
+    let failure = api
+        .failures
+        .find(&request)
+        .ok_or_else(|| Failure::new(Code::NotFound, "no failure is recorded for this request"))?;
     Ok(json_response(StatusCode::OK, &failure))
 }
 
@@ -156,12 +157,12 @@ async fn figures_of(State(api): State<V1>, Path(request): Path<String>) -> Answe
     let figures = api
         .reads
         .find(&request)
-        .ok_or_else(|| Failure::new(Code::NotFound, "no figures of such a read are remembered"))?;
+        .ok_or_else(|| Failure::new(Code::NotFound, "no statistics are recorded for this read"))?;
     Ok(json_response(StatusCode::OK, &figures.read(|figures| *figures)))
 }
 
 async fn nothing_there(request: Request) -> Refused {
-    let hint = format!("GET {}/operations lists what there is", wire::PREFIX);
+    let hint = format!("GET {}/operations lists the available operations", wire::PREFIX);
     no_route(&request).hint(hint).into()
 }
 

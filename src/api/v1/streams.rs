@@ -38,7 +38,7 @@ pub async fn add(State(api): State<V1>, uri: Uri, headers: HeaderMap, body: Body
     let options: AddOptions = asked::query(&uri, "the options are")?;
     let is_file = headers.get(CONTENT_TYPE).is_some_and(|value| value == wire::OCTETS);
     if is_file && (options.preserve_mode || options.preserve_mtime) {
-        let message = "the bytes of a file come without its mode and time; send it as TAR";
+        let message = "a raw file upload carries no mode or modification time; send it as TAR";
         return Err(usage(message.to_owned()).into());
     }
     let answer = upload::answer(&headers, body, api.body_idle, |bytes, events| {

@@ -278,7 +278,7 @@ async fn stalled(head: &str, part: &[u8]) -> String {
 #[tokio::test]
 async fn a_body_that_stalls_ends_its_request_with_a_reason() {
     let part = upload(&[("a", &[7; 4000])]);
-    let why = "nothing has come for 0.05 s";
+    let why = "no data received for 0.05 s";
     for head in ["PUT /api/v1/add", "PUT /api/v1/dag/import"] {
         let answer = stalled(head, &part[..2000]).await;
         assert!(answer.contains("\"event\":\"failed\""), "{answer}");

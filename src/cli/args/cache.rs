@@ -7,9 +7,9 @@ use ipfs_kit_core::id::Cid;
 /// `cache …`
 #[derive(Debug, Subcommand)]
 pub enum CacheCommand {
-    /// Show hits, misses and sizes of each tier, and what prefetching achieves
+    /// Show hits, misses and size for each tier, and prefetch statistics
     Stats {
-        /// Show them again every second
+        /// Refresh every second
         #[arg(long)]
         watch: bool,
     },
@@ -22,7 +22,7 @@ pub enum CacheCommand {
         #[arg(long, default_value_t = 100)]
         limit: usize,
     },
-    /// Fetch a file, folder or other DAG into the cache, without pinning it
+    /// Fetch a file, directory or other DAG into the cache, without pinning it
     Warm {
         /// CID of the root
         cid: Cid,

@@ -22,36 +22,37 @@ pub enum MemberCommand {
         /// Number (n3), peer ID or name of the member; for one named n3, write name:n3
         node: Option<String>,
     },
-    /// Make a member a master
+    /// Promote a member to master
     ///
-    /// Says what will happen, asks, and shows each step until the member votes.
+    /// Shows the plan, asks for confirmation, and reports each step until the member is a voter.
     Promote {
         /// Number (n3), peer ID or name of the member; for one named n3, write name:n3
         #[arg(value_parser = NonEmptyStringValueParser::new())]
         node: String,
     },
-    /// Make a master a worker
+    /// Demote a master to worker
     ///
-    /// Says what will happen, asks, and shows each step. A leader hands over first. What the member holds stays readable.
+    /// Shows the plan, asks for confirmation, and reports each step. A leader transfers leadership first. The member's
+    /// content stays readable.
     Demote {
         /// Number (n3), peer ID or name of the member; for one named n3, write name:n3
         #[arg(value_parser = NonEmptyStringValueParser::new())]
         node: String,
     },
-    /// Make this node, which is alone, a member of a cluster; it keeps its blocks, and its pins become the cluster's
+    /// Join this standalone node to a cluster; it keeps its blocks, and its pins become cluster pins
     ///
-    /// A running node serves on until it is admitted, and then starts its parts anew. One that does not run joins at its
+    /// A running node keeps serving until it is admitted, then restarts its components. A stopped node joins at its
     /// next start.
     Join {
         /// Join token: - reads it from standard input, @FILE from a file. Other users of this machine can see a token
         /// that is given directly
         #[arg(value_name = "-|@FILE|TOKEN")]
         token: String,
-        /// Role to ask for [default: the highest that the token admits]
+        /// Role to request [default: the highest that the token allows]
         #[arg(long)]
         role: Option<Role>,
     },
-    /// Place nothing new on a member; what it holds stays [default: this node]
+    /// Stop placing new replicas on a member; existing replicas stay [default: this node]
     Cordon {
         /// Number (n3), peer ID or name of the member; for one named n3, write name:n3
         #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -59,14 +60,14 @@ pub enum MemberCommand {
     },
     /// Cordon a member and move its pins to other members [default: this node]
     ///
-    /// Ends when the member holds nothing any more. If pins can't be moved it names them with the reason, and fails.
-    /// Until then they stay where they are. The member stays in the cluster, cordoned, until `node uncordon`.
+    /// Returns when the member holds no pins. If some pins cannot be moved, lists them with the reason and fails.
+    /// They stay on the member until they can be moved. The member stays in the cluster, cordoned, until `node uncordon`.
     Drain {
         /// Number (n3), peer ID or name of the member; for one named n3, write name:n3
         #[arg(value_parser = NonEmptyStringValueParser::new())]
         node: Option<String>,
     },
-    /// Take a cordoned or drained member back [default: this node]
+    /// Return a cordoned or drained member to service [default: this node]
     Uncordon {
         /// Number (n3), peer ID or name of the member; for one named n3, write name:n3
         #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -97,42 +98,42 @@ pub enum MemberCommand {
 /// `cluster …`
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Show what every member runs, and the level of the cluster
+    /// Show each member's version and the cluster version
     ///
-    /// The level rises when every member's program knows the next one. Until then each node can go back to the
-    /// program that it ran before.
+    /// The cluster version advances once every member's binary supports the next one. Until then, each node can be
+    /// rolled back to its previous binary.
     Programs,
-    /// Show or change the settings of the whole cluster
+    /// Show or change cluster-wide settings
     #[command(subcommand)]
     Config(ClusterConfigCommand),
-    /// Show or change what the users of leechers may have kept
+    /// Show or change the pinning limits for users of leechers
     Limits {
-        /// Change them
+        /// Change the limits
         #[command(subcommand)]
         set: Option<LimitsCommand>,
     },
-    /// Show or change which master leads
+    /// Show the leader or transfer leadership
     #[command(subcommand)]
     Leader(LeaderCommand),
-    /// Look at the log by which the masters agree
+    /// Inspect the Raft log and its replication
     #[command(subcommand)]
     Raft(RaftCommand),
     /// Write the cluster's state to a file: members, pins with their claims, and settings
     ///
-    /// Content is not in it: the command says which members hold it. Join tokens and keys are not in it either.
+    /// The backup excludes content, join tokens and keys. The command lists the members that hold the content.
     Backup(BackupArgs),
-    /// Give a new cluster the pins and settings of a backup
+    /// Restore the pins and settings of a backup into a new cluster
     ///
-    /// For a node that is stopped, and that ipfs-kit init --role master has made. The other nodes join it as usual.
+    /// Run this on a stopped node created with ipfs-kit init --role master. The other nodes then join as usual.
     Restore(RestoreArgs),
-    /// Go on with this master alone when most masters are gone for good
+    /// Make this the only master after a majority of masters is permanently lost
     ///
-    /// For a master that is stopped. What only the lost masters had is lost, and the command says up to where this one
-    /// knows the log. The other members follow it with all that they hold; other masters need ipfs-kit cluster rejoin.
+    /// Run this on a stopped master. Changes that only the lost masters had are lost; the command shows this master's last
+    /// log entry. The other members follow it and keep their content; other masters need ipfs-kit cluster rejoin.
     Recover,
-    /// Let a master that was left behind by ipfs-kit cluster recover go over to the others
+    /// Rejoin the cluster with a master that was excluded by ipfs-kit cluster recover
     ///
-    /// For a node that is stopped. It becomes a worker and keeps what it holds.
+    /// Run this on a stopped node. It becomes a worker and keeps its content.
     Rejoin,
     /// Manage join tokens
     #[command(subcommand)]
@@ -142,15 +143,15 @@ pub enum ClusterCommand {
 /// `cluster limits …`
 #[derive(Debug, Subcommand)]
 pub enum LimitsCommand {
-    /// Change all limits; what is left out has none
+    /// Replace all limits; an omitted option means no limit
     Set {
-        /// Copies of a CID
+        /// Maximum number of replicas per CID
         #[arg(long, value_name = "N")]
         replicas: Option<u16>,
-        /// Bytes that the users of one leecher have kept together, such as 10GiB
+        /// Maximum total size pinned by the users of one leecher, such as 10GiB
         #[arg(long, value_name = "SIZE", value_parser = size)]
         bytes: Option<u64>,
-        /// Lifetime of what they have kept, such as 30d
+        /// Maximum TTL of their pins, such as 30d
         #[arg(long, value_name = "DURATION", value_parser = duration)]
         life: Option<Duration>,
     },

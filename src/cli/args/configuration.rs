@@ -10,18 +10,18 @@ pub enum ClusterConfigCommand {
         /// Name of the setting, such as pins.replicas_min
         key: Option<String>,
     },
-    /// Change settings for the whole cluster, all at once
+    /// Change cluster-wide settings atomically
     Set {
         /// Names and values, such as `pins.replicas_max 4`; the value `default` resets a setting
         #[arg(required = true, num_args = 2.., value_names = ["KEY", "VALUE"])]
         pairs: Vec<String>,
-        /// Refuse if the configuration is not at this revision any more
+        /// Fail if the configuration is no longer at this revision
         #[arg(long, value_name = "REVISION")]
         base: Option<u64>,
     },
     /// Show earlier revisions, and who changed what
     History,
-    /// Go back to what held at an earlier revision
+    /// Roll back to an earlier revision
     Rollback {
         /// Number of the revision, as shown by `cluster config history`
         revision: u64,

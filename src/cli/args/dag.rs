@@ -107,7 +107,7 @@ pub enum StoreCommand {
     Stat,
     /// Run garbage collection now
     Gc,
-    /// Verify every block, and list damaged ones
+    /// Verify every block, and list corrupt ones
     Verify,
 }
 
@@ -135,19 +135,19 @@ pub struct DagImportArgs {
     /// Name of the pins
     #[arg(long, default_value = "")]
     pub name: String,
-    /// Number of copies: N, or MIN-MAX [default: set by the cluster]
+    /// Number of replicas: N, or MIN-MAX [default: set by the cluster]
     #[arg(long, value_name = "N|MIN-MAX")]
     pub replicas: Option<Replicas>,
-    /// Where the copies have to be
+    /// Placement constraints
     #[command(flatten)]
     pub place: PlaceArgs,
-    /// When to return: once the minimum number of copies exists, or once this node has the data
+    /// When to return: once the minimum number of replicas exists, or once this node has the data
     #[arg(long, value_enum, default_value_t)]
     pub ack: AckArg,
     /// Remove the pins after this time, such as 30d
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub expire: Option<Duration>,
-    /// What to store with the pin
+    /// Metadata to store with the pin
     #[command(flatten)]
     pub metadata: MetadataArgs,
 }

@@ -12,37 +12,37 @@ use super::values::{MetadataArgs, PlaceArgs, Replicas, chunker, duration, profil
 /// Arguments of `add`.
 #[derive(Clone, Debug, Args)]
 pub struct AddArgs {
-    /// Files and folders to add; several are put into one new folder; - reads standard input
+    /// Files and directories to add; multiple paths are wrapped in one directory; - reads standard input
     #[arg(required = true, value_name = "PATH")]
     pub paths: Vec<PathBuf>,
-    /// Put a single PATH into a new folder too, which keeps its name
+    /// Wrap a single PATH in a directory too, to preserve its name
     #[arg(short, long, visible_alias = "wrap-with-directory")]
     pub wrap: bool,
-    /// Name of the pin [default: the last part of a single PATH]
+    /// Name of the pin [default: the last component of a single PATH]
     #[arg(long)]
     pub name: Option<String>,
-    /// Number of copies: N, or MIN-MAX [default: set by the cluster]
+    /// Number of replicas: N, or MIN-MAX [default: set by the cluster]
     #[arg(long, value_name = "N|MIN-MAX")]
     pub replicas: Option<Replicas>,
-    /// Where the copies have to be
+    /// Placement constraints
     #[command(flatten)]
     pub place: PlaceArgs,
     /// How to split files into blocks: unixfs-v1-2025 or unixfs-v0-2015 [default: set by the node]
     #[arg(long, value_parser = profile)]
     pub profile: Option<ImportProfile>,
-    /// Block size for files, in place of the profile's: size-BYTES
+    /// Block size for files, overriding the profile: size-BYTES
     #[arg(short, long, value_name = "size-BYTES", value_parser = chunker)]
     pub chunker: Option<String>,
-    /// Preserve the permissions of files and folders
+    /// Preserve the permissions of files and directories
     #[arg(long)]
     pub preserve_mode: bool,
-    /// Preserve the modification times of files, folders and links
+    /// Preserve the modification times of files, directories and symbolic links
     #[arg(long)]
     pub preserve_mtime: bool,
     /// Print the CID without storing or pinning anything
     #[arg(short = 'n', long, conflicts_with_all = ["replicas", "zones", "nodes", "ack", "expire", "MetadataArgs"])]
     pub only_hash: bool,
-    /// When to return: once the minimum number of copies exists, or once this node has the data
+    /// When to return: once the minimum number of replicas exists, or once this node has the data
     #[arg(long, value_enum, default_value_t)]
     pub ack: AckArg,
     /// Include hidden files
@@ -57,7 +57,7 @@ pub struct AddArgs {
     /// Remove the pin after this time, such as 30d
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub expire: Option<Duration>,
-    /// What to store with the pin
+    /// Metadata to store with the pin
     #[command(flatten)]
     pub metadata: MetadataArgs,
 }
@@ -65,7 +65,7 @@ pub struct AddArgs {
 /// When `add` returns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum AckArg {
-    /// The minimum number of copies is durable in the cluster
+    /// The minimum number of replicas is durable in the cluster
     #[default]
     Replicated,
     /// The data is durable on this node
@@ -87,7 +87,7 @@ pub struct GetArgs {
     /// CID, optionally followed by a path below it
     #[arg(value_name = "CID[/PATH]")]
     pub path: String,
-    /// Destination, which must not exist yet [default: the last part of the path, in the current folder]
+    /// Destination, which must not exist yet [default: the last component of the path, in the current directory]
     #[arg(short = 'o', long = "to", value_name = "DEST")]
     pub dest: Option<PathBuf>,
     /// Write a TAR archive instead [default: DEST.tar; - writes to standard output]

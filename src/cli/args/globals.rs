@@ -18,17 +18,17 @@ pub struct Globals {
     /// Output format
     #[arg(long, global = true, value_enum, default_value_t, env = "IPFS_KIT_OUTPUT")]
     pub output: Format,
-    /// Folder of the node [default: ~/.ipfs-kit]
+    /// Data directory of the node [default: ~/.ipfs-kit]
     #[arg(long, global = true, value_name = "FOLDER")]
     pub folder: Option<OsString>,
-    /// Configuration file [default: config.yaml in the folder]
+    /// Configuration file [default: config.yaml in the data directory]
     #[arg(long, global = true, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// Address of the node's API: host:port or unix:PATH [env: IPFS_KIT_API, for commands that talk to a node]
-    /// [default: api.sock in the folder, or the address in api.addr there]
+    /// [default: api.sock in the data directory, or the address in api.addr there]
     #[arg(long, global = true, value_name = "ADDRESS")]
     pub api: Option<String>,
-    /// File with the API token, for addresses of the form host:port [default: api.token in the folder]
+    /// File with the API token, for addresses of the form host:port [default: api.token in the data directory]
     #[arg(long, global = true, value_name = "FILE", env = "IPFS_KIT_TOKEN_FILE")]
     pub token_file: Option<PathBuf>,
     /// Give up after this time, such as 30s or 5m

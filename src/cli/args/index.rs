@@ -21,10 +21,10 @@ Filters:
 /// `index …`
 #[derive(Debug, Subcommand)]
 pub enum IndexCommand {
-    /// Find pins and the files in them by words and filters
+    /// Search pins and their files by keyword and filter
     #[command(after_help = FILTERS)]
     Find {
-        /// Parts of the name, path, title, description or tags; leave them out to list everything
+        /// Text to match in the name, path, title, description or tags; omit to list everything
         words: Vec<String>,
         /// Which rows and columns
         #[command(flatten)]
@@ -32,21 +32,21 @@ pub enum IndexCommand {
     },
     /// Show the records of a CID with all their columns
     Show {
-        /// A pinned CID, or that of a file in an indexed folder
+        /// A pinned CID, or the CID of a file in an indexed directory
         cid: Cid,
     },
-    /// Show the index's shards in figures
+    /// Show statistics for each index shard
     Stats,
     /// Write the index or another table as Parquet, Arrow, CSV or JSON lines
     #[command(after_help = FILTERS)]
     Export(IndexExportArgs),
-    /// Describe new content and write it into segments now, instead of within index.flush
+    /// Index new content and write it to segments now, without waiting for the index.flush interval
     Flush {
         /// Also merge each shard's segments into one
         #[arg(long)]
         compact: bool,
     },
-    /// Pin the index as a folder of Parquet files, and print its CID
+    /// Pin the index as a directory of Parquet files, and print its CID
     Publish {
         /// Name of the pin [default: catalogue]
         #[arg(long)]
@@ -55,7 +55,7 @@ pub enum IndexCommand {
         #[arg(long, value_name = "DURATION", value_parser = duration)]
         expire: Option<Duration>,
     },
-    /// Write the index anew from claims and content
+    /// Rebuild the index from claims and content
     Rebuild,
     /// Read every segment and compare it with the claims
     Verify,
@@ -89,7 +89,7 @@ impl IndexExportArgs {
 /// Which rows and columns of a table.
 #[derive(Debug, Args)]
 pub struct QueryArgs {
-    /// Show only rows that pass this filter; can be repeated
+    /// Show only rows that match this filter; can be repeated
     #[arg(long = "where", value_name = "FILTER")]
     pub filters: Vec<String>,
     /// Columns to show, separated by commas
@@ -101,10 +101,10 @@ pub struct QueryArgs {
     /// Maximum number of rows
     #[arg(long, value_name = "N")]
     pub limit: Option<usize>,
-    /// Go on where a search with --limit has stopped
+    /// Continue from the cursor returned by a search with --limit
     #[arg(long, value_name = "CURSOR")]
     pub after: Option<String>,
-    /// Search only the pins that this node holds, without asking a master
+    /// Search only the pins that this node holds, without querying a master
     #[arg(long)]
     pub local: bool,
 }

@@ -31,10 +31,10 @@ pub struct InitArgs {
     /// Maximum disk space for blocks, such as 500GiB
     #[arg(long, value_name = "SIZE")]
     pub storage_max: Option<String>,
-    /// Failure domain, such as a rack; copies are spread across zones where possible
+    /// Failure domain, such as a rack; replicas are spread across zones where possible
     #[arg(long)]
     pub zone: Option<String>,
-    /// Default number of copies of a pin: N, or MIN-MAX
+    /// Default number of replicas of a pin: N, or MIN-MAX
     #[arg(long, value_name = "N|MIN-MAX")]
     pub replicas: Option<Replicas>,
 }
@@ -78,9 +78,9 @@ pub struct UpArgs {
 /// Arguments of `demo`.
 #[derive(Clone, Debug, Default, Args)]
 pub struct DemoArgs {
-    /// Folder or file to add [default: the current folder without hidden files and `target`]
+    /// Directory or file to add [default: the current directory, excluding hidden files and `target`]
     pub path: Option<PathBuf>,
-    /// Analyze every file in a task, and not only the first hundred
+    /// Run the analysis task on every file instead of the first 100
     #[arg(long)]
     pub tasks: bool,
     /// Print the results as one JSON object at the end

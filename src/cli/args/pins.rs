@@ -11,18 +11,18 @@ use super::values::{MetadataArgs, PlaceArgs, Replicas, duration};
 /// `pin …`
 #[derive(Debug, Subcommand)]
 pub enum PinCommand {
-    /// Pin a CID and everything below it
+    /// Pin a CID recursively
     Add(PinAddArgs),
-    /// Remove your claims on CIDs; what others claim is kept. Asks for confirmation if there are several CIDs
+    /// Remove your claims on CIDs; other owners' claims are kept. Asks for confirmation if there are several CIDs
     Rm(PinRmArgs),
-    /// Keep for the cluster what the users of a leecher claim, such as one that is gone
+    /// Transfer the claims of a leecher's users to the cluster, for example after the leecher is lost
     Adopt {
         /// Number (n3), peer ID or name of the leecher
         node: String,
     },
     /// List pins
     Ls(PinLsArgs),
-    /// Show a pin and its copies
+    /// Show a pin and its replicas
     Status(PinStatusArgs),
 }
 
@@ -31,22 +31,22 @@ pub enum PinCommand {
 pub struct PinAddArgs {
     /// CID to pin
     pub cid: Cid,
-    /// Name; a pin of the same name is changed, under another name the CID is claimed once more
+    /// Name of the pin; the same name updates the existing claim, a different name adds another claim on the CID
     #[arg(long, default_value = "")]
     pub name: String,
-    /// Number of copies: N, or MIN-MAX [default: set by the cluster]
+    /// Number of replicas: N, or MIN-MAX [default: set by the cluster]
     #[arg(long, value_name = "N|MIN-MAX")]
     pub replicas: Option<Replicas>,
-    /// Where the copies have to be
+    /// Placement constraints
     #[command(flatten)]
     pub place: PlaceArgs,
     /// Remove the pin after this time, such as 30d
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub expire: Option<Duration>,
-    /// What to store with the pin
+    /// Metadata to store with the pin
     #[command(flatten)]
     pub metadata: MetadataArgs,
-    /// Return when it has its copies
+    /// Wait for replication
     #[command(flatten)]
     pub wait: WaitArgs,
 }
@@ -57,10 +57,10 @@ pub struct PinRmArgs {
     /// Pinned CIDs
     #[arg(required = true, value_name = "CID")]
     pub cids: Vec<Cid>,
-    /// Remove the claim with this name, where you have several
+    /// Remove only the claim with this name, if you have several
     #[arg(long)]
     pub name: Option<String>,
-    /// Remove everybody's claims; needs a master
+    /// Remove the claims of all owners; requires a master
     #[arg(long, conflicts_with = "name")]
     pub all: bool,
 }
@@ -70,7 +70,7 @@ pub struct PinRmArgs {
 pub struct PinStatusArgs {
     /// Pinned CID
     pub cid: Cid,
-    /// Return when it has its copies
+    /// Wait for replication
     #[command(flatten)]
     pub wait: WaitArgs,
 }
@@ -78,7 +78,7 @@ pub struct PinStatusArgs {
 /// Waiting for a pin's copies.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct WaitArgs {
-    /// Wait until the minimum or the target number of copies exists
+    /// Wait until the minimum or the target number of replicas exists
     #[arg(long, value_enum, value_name = "FOR", num_args = 0..=1, require_equals = true, default_missing_value = "min")]
     pub wait: Option<WaitFor>,
 }
@@ -86,9 +86,9 @@ pub struct WaitArgs {
 /// What `--wait` waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum WaitFor {
-    /// The minimum number of copies
+    /// The minimum number of replicas
     Min,
-    /// The target number of copies, and no extra ones
+    /// Exactly the target number of replicas
     Max,
 }
 
@@ -112,15 +112,15 @@ pub struct PinLsArgs {
 /// A pin's copies in one word, as `pin ls` shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum PinState {
-    /// The target number of copies exists
+    /// The target number of replicas exists
     Pinned,
-    /// At least the minimum number of copies exists, but not the target number
+    /// At least the minimum number of replicas exists, but not the target number
     Partial,
-    /// Fewer copies than the minimum; more are being made
+    /// Fewer replicas than the minimum; replication is in progress
     Pinning,
-    /// More copies than the target number; the extra ones are being removed
+    /// More replicas than the target number; the extra ones are being removed
     Surplus,
-    /// Fewer copies than the minimum, and every holder has given up
+    /// Fewer replicas than the minimum, and pinning failed on every holder
     Failed,
 }
 

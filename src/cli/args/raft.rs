@@ -6,11 +6,11 @@ use clap::builder::NonEmptyStringValueParser;
 /// `cluster leader …`
 #[derive(Debug, Subcommand)]
 pub enum LeaderCommand {
-    /// Show which master leads
+    /// Show the current leader
     Show,
-    /// Hand the leadership over to another master
+    /// Transfer leadership to another master
     Transfer {
-        /// Number (n3), peer ID or name of the master [default: the one that has most of the log]
+        /// Number (n3), peer ID or name of the master [default: the one with the most up-to-date log]
         #[arg(value_parser = NonEmptyStringValueParser::new())]
         node: Option<String>,
     },
@@ -19,9 +19,9 @@ pub enum LeaderCommand {
 /// `cluster raft …`
 #[derive(Debug, Subcommand)]
 pub enum RaftCommand {
-    /// Show how much of the log each master has
+    /// Show each master's log replication progress
     Peers,
-    /// Show the last entries of a master's log, in words
+    /// Show the latest entries of a master's log in readable form
     Log {
         /// Number of entries, up to 1000
         #[arg(long, value_name = "N")]

@@ -7,7 +7,7 @@ use clap::Args;
 /// Arguments of `cluster backup`.
 #[derive(Debug, Args)]
 pub struct BackupArgs {
-    /// New file for the backup
+    /// Backup file to create
     pub file: PathBuf,
 }
 

@@ -10,7 +10,7 @@ use super::values::{duration, size};
 /// `role …`
 #[derive(Debug, Subcommand)]
 pub enum RoleCommand {
-    /// Show what members offer, which roles they could have, and what keeps them from the others
+    /// Show members' resources, the roles they are eligible for, and the requirements they do not meet
     Show {
         /// Number (n3), peer ID or name of the member; for one named n3, write name:n3 [default: all members]
         #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -18,10 +18,10 @@ pub enum RoleCommand {
     },
     /// Show which roles changed, when and why
     History,
-    /// Show what the cluster will do about roles by itself, and what it leaves to you; with figures of a machine that is to
-    /// join, show which role it should get
+    /// Show planned automatic role changes and recommended manual ones; given the specifications of a new machine,
+    /// recommend a role for it
     Plan(SketchArgs),
-    /// Show or change when the cluster replaces masters by itself
+    /// Show or change the policy for replacing masters automatically
     #[command(subcommand)]
     Policy(PolicyCommand),
 }
@@ -29,40 +29,40 @@ pub enum RoleCommand {
 /// `role policy …`
 #[derive(Debug, Subcommand)]
 pub enum PolicyCommand {
-    /// Show the settings of the policy
+    /// Show the policy settings
     Show,
-    /// Change them; short for `cluster config set masters.…`
+    /// Change the policy settings; shorthand for `cluster config set masters.…`
     Set {
-        /// Number of masters to keep: an odd number, or none
+        /// Number of masters to maintain: an odd number, or none
         #[arg(long, value_name = "N")]
         wanted: Option<String>,
-        /// How long a master may be lost before a worker takes its place, such as 10m
+        /// How long a master may be lost before a worker replaces it, such as 10m
         #[arg(long, value_name = "DURATION")]
         replace_after: Option<String>,
-        /// Shortest time between two changes that the cluster makes by itself, such as 1m
+        /// Minimum interval between automatic role changes, such as 1m
         #[arg(long, value_name = "DURATION")]
         cooldown: Option<String>,
     },
-    /// Leave every change of a role to people
+    /// Disable automatic role changes
     Off,
 }
 
 /// A machine that is no member yet. What is not said is not held against it.
 #[derive(Debug, Default, Args)]
 pub struct SketchArgs {
-    /// Its processors
+    /// Number of CPUs of the new machine
     #[arg(long, value_name = "N")]
     pub processors: Option<u32>,
-    /// Its memory, such as 8GiB
+    /// Memory of the new machine, such as 8GiB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub memory: Option<u64>,
-    /// Its free disk space, such as 1TB
+    /// Free disk space of the new machine, such as 1TB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub disk: Option<u64>,
-    /// How long its disk takes for a small durable write, such as 2ms
+    /// Disk latency of the new machine for a small durable write, such as 2ms
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub sync: Option<Duration>,
-    /// The time from it to the masters and back, such as 10ms
+    /// Round-trip time from the new machine to the masters, such as 10ms
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub round_trip: Option<Duration>,
 }

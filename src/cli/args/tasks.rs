@@ -17,55 +17,55 @@ pub enum TaskCommand {
     Run(Box<TaskRunArgs>),
     /// List tasks
     Ls {
-        /// Only those in this state, such as running or failed
+        /// Show only tasks in this state, such as running or failed
         #[arg(long, value_parser = state)]
         state: Option<TaskState>,
-        /// Only those of this namespace
+        /// Show only tasks in this namespace
         #[arg(long, value_name = "NAME")]
         namespace: Option<String>,
     },
     /// Show a task
     Show {
-        /// Number of the task
+        /// Task ID
         id: TaskId,
-        /// Wait for its end, showing progress
+        /// Wait for the task to finish, showing progress
         #[arg(long)]
         watch: bool,
     },
     /// List the items of a task, with the results so far
     Items {
-        /// Number of the task
+        /// Task ID
         id: TaskId,
     },
-    /// Wait for a task and print the CID of its result, or those of its items
+    /// Wait for a task and print the CID of its result, or of each item's result
     Result {
-        /// Number of the task
+        /// Task ID
         id: TaskId,
     },
     /// Print what a task has written to standard output and standard error
     Logs {
-        /// Number of the task
+        /// Task ID
         id: TaskId,
         /// Item of a fan-out; the last one is the reduce step
         #[arg(long, value_name = "N", default_value_t = 0)]
         item: u32,
-        /// Go on until it has ended
+        /// Stream the output until the task finishes
         #[arg(short, long)]
         follow: bool,
     },
-    /// End a task and stop its jobs
+    /// Cancel a task and stop its jobs
     Cancel {
-        /// Number of the task
+        /// Task ID
         id: TaskId,
     },
-    /// Queue again what has not succeeded of a task that has ended
+    /// Requeue the unsuccessful items of a finished task
     Retry {
-        /// Number of the task
+        /// Task ID
         id: TaskId,
     },
-    /// Say why a task waits, or where it went and why
+    /// Explain why a task is waiting, or where it was scheduled and why
     Explain {
-        /// Number of the task
+        /// Task ID
         id: TaskId,
     },
     /// List the kinds of tasks, and how many workers can run each
@@ -75,10 +75,10 @@ pub enum TaskCommand {
 /// `task run`
 #[derive(Debug, Args)]
 pub struct TaskRunArgs {
-    /// Kind of work: noop, pin, unpin, retrieve, analyze, transform, wasm or exec
+    /// Task kind: noop, pin, unpin, retrieve, analyze, transform, wasm or exec
     #[arg(required_unless_present = "file")]
     pub kind: Option<Kind>,
-    /// Its arguments, for wasm and exec after the program; put -- before any that begin with -
+    /// Task arguments (for wasm and exec, the program comes first); put -- before any that begin with -
     pub args: Vec<String>,
     /// Read the task from a YAML or JSON file; other options override it
     #[arg(short, long, value_name = "FILE", conflicts_with = "kind")]
@@ -86,7 +86,7 @@ pub struct TaskRunArgs {
     /// Input: CID, CID/path or task:NUMBER, optionally after NAME= (repeatable)
     #[arg(short, long, value_name = "PATH")]
     pub input: Vec<String>,
-    /// Run once for each file at or below a path, which may have *, ? and ** (repeatable)
+    /// Run once for each file at or below a path, which may contain *, ? and ** (repeatable)
     #[arg(long, value_name = "PATH")]
     pub each: Vec<String>,
     /// Run this on the results of --each: a kind and its arguments, separated by spaces
@@ -95,52 +95,52 @@ pub struct TaskRunArgs {
     /// Name of the task and of its results
     #[arg(long)]
     pub name: Option<String>,
-    /// Namespace; all get equal shares of the workers [default: default]
+    /// Namespace; each namespace gets an equal share of the workers [default: default]
     #[arg(long, value_name = "NAME")]
     pub namespace: Option<String>,
-    /// From 0 to 255; each point counts as a minute of waiting [default: 0]
+    /// Priority from 0 to 255; each point counts as one minute in the queue [default: 0]
     #[arg(long, value_name = "N")]
     pub priority: Option<u8>,
     /// Label that the worker must have, such as gpu (repeatable)
     #[arg(long)]
     pub label: Vec<String>,
-    /// Processors to set aside for each run, such as 0.5
+    /// CPUs to reserve for each run, such as 0.5
     #[arg(long, value_name = "N", value_parser = thousandths)]
     pub cpus: Option<u32>,
     /// Memory limit of each run [default: 512MiB]
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub memory: Option<u64>,
-    /// Limit on the inputs of each run, and on what it writes [default: 1GiB]
+    /// Size limit for the inputs of each run, and for its output [default: 1GiB]
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub disk: Option<u64>,
     /// Time limit of each run [default: 1h]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub time: Option<Duration>,
-    /// How long a worker goes on without word from a leader [default: 30s]
+    /// How long a worker keeps running the task without contact with a leader [default: 30s]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub lease: Option<Duration>,
     /// Retries after transient failures [default: 3]
     #[arg(long, value_name = "N")]
     pub retries: Option<u8>,
-    /// Never start it again by itself once it may have started
+    /// Never retry automatically once the task may have started
     #[arg(long)]
     pub at_most_once: bool,
     /// How long results and logs are kept [default: 7d]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub keep: Option<Duration>,
-    /// Copies of the results [default: the cluster's]
+    /// Number of replicas of the results [default: set by the cluster]
     #[arg(long, value_name = "N")]
     pub replicas: Option<u16>,
-    /// How the files of the results are split, as size-BYTES
+    /// Chunker for result files, as size-BYTES
     #[arg(long, value_parser = chunker)]
     pub chunker: Option<String>,
-    /// Run it even if an equal task has a result
+    /// Run even if an identical task already has a result
     #[arg(long)]
     pub no_reuse: bool,
-    /// Wait for its end, showing progress
+    /// Wait for the task to finish, showing progress
     #[arg(long)]
     pub watch: bool,
-    /// Check it and show who could run it, without submitting it
+    /// Validate the task and show eligible workers, without submitting it
     #[arg(long, conflicts_with = "watch")]
     pub dry_run: bool,
 }

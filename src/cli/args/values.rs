@@ -26,7 +26,7 @@ impl std::str::FromStr for Replicas {
         let number = |part: &str| match part.parse::<u16>() {
             Ok(count) if count > 0 => Ok(count),
             _ => Err(format!(
-                "{part:?} is no number of copies; write N or MIN-MAX, such as 2 or 2-3"
+                "{part:?} is not a valid number of replicas; use N or MIN-MAX, such as 2 or 2-3"
             )),
         };
         let (min, max) = match text.split_once('-') {
@@ -34,7 +34,7 @@ impl std::str::FromStr for Replicas {
             Some((min, max)) => (number(min)?, number(max)?),
         };
         if min > max {
-            return Err(format!("{min} is more than {max}; write MIN-MAX"));
+            return Err(format!("{min} is greater than {max}; use MIN-MAX"));
         }
         Ok(Self { min, max })
     }
@@ -43,10 +43,10 @@ impl std::str::FromStr for Replicas {
 /// Where copies have to be.
 #[derive(Clone, Debug, Default, Args)]
 pub struct PlaceArgs {
-    /// Keep the copies in this zone; can be repeated
+    /// Place the replicas in this zone; can be repeated
     #[arg(long = "zone", value_name = "ZONE")]
     pub zones: Vec<String>,
-    /// Keep the copies on this member (n3); can be repeated
+    /// Place the replicas on this member (n3); can be repeated
     #[arg(long = "on", value_name = "NODE")]
     pub nodes: Vec<NodeId>,
 }
@@ -95,10 +95,10 @@ pub struct MetadataArgs {
     /// Metadata to store with the pin, such as title=Holidays; can be repeated
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     meta: Vec<(String, String)>,
-    /// Tag to find it by; can be repeated
+    /// Searchable tag; can be repeated
     #[arg(long, value_parser = clap::builder::NonEmptyStringValueParser::new())]
     tag: Vec<String>,
-    /// Levels of a folder whose entries the index lists: a number, or all; none leaves the pin out too [default: 0]
+    /// Directory depth to index: a number, or all; none also excludes the pin itself from the index [default: 0]
     #[arg(long, value_name = "DEPTH", value_parser = depth)]
     index: Option<String>,
 }

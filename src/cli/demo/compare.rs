@@ -52,8 +52,9 @@ pub async fn with_source(client: &Client, root: &Cid, source: &Path) -> Result<V
     };
     let (compared, fed) = tokio::join!(comparing, feeding);
     fed?;
-    compared?
-        .map_err(|error| CliError::new(Code::Verify, "the tree can't be compared").because(&error))
+    compared?.map_err(|error| {
+        CliError::new(Code::Verify, "cannot compare the directory tree").because(&error)
+    })
 }
 
 fn compare(archive: impl Read, source: &Path) -> std::io::Result<Verified> {

@@ -32,7 +32,7 @@ pub(super) async fn lose_a_master_for_good(
         list.items.iter().any(|n| n.name == *name && n.role == Role::Master && !n.leader)
     };
     let Some(at) = cluster.running().find(is_follower) else {
-        return Err(CliError::new(Code::Verify, "no master follows another one"));
+        return Err(CliError::new(Code::Verify, "no running master is a follower"));
     };
     let name = cluster.nodes()[at].name.clone();
     let lost = list.items.iter().find(|node| node.name == name).map(|node| node.node);
@@ -40,18 +40,20 @@ pub(super) async fn lose_a_master_for_good(
     let begun = Instant::now();
     cluster.kill(at).await?;
     let masters = SHAPE.iter().filter(|(_, role)| *role == Role::Master).count();
-    cluster.reach("a worker takes its place", |list| voters_beside(list, lost) == masters).await?;
+    cluster
+        .reach("a worker replaces the lost master", |list| voters_beside(list, lost) == masters)
+        .await?;
     report.promotion_ms = begun.elapsed().as_millis() as u64;
 
     let history = cluster.any_master()?.run::<RolesDecided>(&Nothing {}).await?;
     let is_of_it = |why: &Why| matches!(why, Why::Replaces { lost: of, .. } if Some(*of) == lost);
     let decision = history.items.iter().find(|decision| is_of_it(&decision.why));
     let decision = decision.ok_or_else(|| {
-        CliError::new(Code::Verify, "the cluster does not remember why a role changed")
+        CliError::new(Code::Verify, "the cluster has no record of why the role changed")
     })?;
     report.promoted = name_of(&cluster.members().await?, decision.node);
     story.say(&format!(
-        "{} is a master after {} ms, since {}",
+        "{} is a master after {} ms, because {}",
         report.promoted, report.promotion_ms, decision.reason
     ));
     Ok(())

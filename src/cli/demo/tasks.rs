@@ -79,7 +79,7 @@ pub(super) async fn analyze(
     let (equal, repeated) = compare(&client, id, source, cluster.path()).await?;
     report.tasks_ok = report.tasks == count && equal == count;
     story.say(&format!(
-        "{} results, {} a second; {repeated} files were begun twice; {equal} equal a local run",
+        "{} results, {} per second; {repeated} files were started twice; {equal} match a local run",
         report.tasks, report.tasks_per_s
     ));
     Ok(())
@@ -120,7 +120,7 @@ async fn reach(client: &Client, id: TaskId, count: u32) -> Result<TaskInfo, CliE
             moved = Instant::now();
         }
     }
-    Err(CliError::new(Code::Timeout, format!("task {id} does not get on")))
+    Err(CliError::new(Code::Timeout, format!("task {id} is making no progress")))
 }
 
 /// How many results equal those of a local run, and how many items were begun more than once.
@@ -132,7 +132,7 @@ async fn compare(
 ) -> Result<(u32, u32), CliError> {
     let read = async |path: String| client.cat(&path, ByteRange::default()).await?.whole().await;
     let failed = |error: &(dyn std::error::Error + 'static)| {
-        CliError::new(Code::Verify, "the results can't be compared").because(error)
+        CliError::new(Code::Verify, "cannot compare the results").because(error)
     };
     let (pool, mut paths) = (Arc::new(jobs::pool()), Vec::<String>::new());
     let (mut equal, mut repeated, mut next) = (0, 0, Some(0));

@@ -112,8 +112,12 @@ pub(super) fn config(loaded: &Loaded) -> Finding {
 }
 
 pub(super) fn no_folder(folder: &Path) -> Finding {
-    let finding = format!("{} holds no node", folder.display());
-    fail("folder", finding, "ipfs-kit init makes one; --folder names another")
+    let finding = format!("there is no node in {}", folder.display());
+    fail(
+        "folder",
+        finding,
+        "create one with ipfs-kit init, or select another data directory with --folder",
+    )
 }
 
 pub(super) fn secrets(exposed: &Result<Option<(PathBuf, Exposure)>, EngineError>) -> Finding {
@@ -131,13 +135,13 @@ pub(super) fn secrets(exposed: &Result<Option<(PathBuf, Exposure)>, EngineError>
 
 pub(super) fn node(node: &Node) -> Finding {
     match node {
-        Node::Runs { .. } => pass("node", "it runs and answers"),
+        Node::Runs { .. } => pass("node", "running and responding"),
         Node::Starts { reason, .. } => {
-            let hint = "wait a moment; if it stays so, look into the node's log";
+            let hint = "wait a moment; if this persists, check the node's log";
             warn("node", reason.summary(), hint)
         }
-        Node::Absent => warn("node", "none runs in the folder", "ipfs-kit up"),
-        Node::Silent(error) => fail("node", error.summary(), "look into the node's log"),
+        Node::Absent => warn("node", "not running in this data directory", "ipfs-kit up"),
+        Node::Silent(error) => fail("node", error.summary(), "check the node's log"),
     }
 }
 
@@ -152,13 +156,14 @@ pub(super) fn health(health: &NodeHealth) -> Vec<Finding> {
 
 /// What the node itself warns of.
 pub(super) fn warnings(warnings: &[String]) -> Vec<Finding> {
-    let hint = "it works as long as it is only this; the node's log says more";
+    let hint = "the node keeps working despite this warning; see its log for details";
     warnings.iter().map(|warning| warn("warning", with_commands(warning), hint)).collect()
 }
 
 pub(super) fn files(limit: Option<u64>) -> Finding {
-    let hint =
-        format!("raise it to {FILES_WANTED} or more: ulimit -n, or LimitNOFILE= of the unit");
+    let hint = format!(
+        "raise it to {FILES_WANTED} or more: ulimit -n, or LimitNOFILE= in the systemd unit"
+    );
     match limit {
         None => pass("open files", "no limit"),
         Some(limit) if limit < FILES_MIN => fail("open files", format!("at most {limit}"), hint),
@@ -175,8 +180,8 @@ pub(super) fn open_files_limit(limits: &str) -> Option<u64> {
 
 pub(super) fn space(free_bytes: u64, reserve_bytes: u64) -> Finding {
     let (free, reserve) = (display_size(free_bytes), display_size(reserve_bytes));
-    let finding = format!("{free} free, of which {reserve} are kept");
-    let hint = "free space there, or lower storage.reserve";
+    let finding = format!("{free} free, of which {reserve} are reserved");
+    let hint = "free up disk space, or lower storage.reserve";
     match free_bytes.checked_sub(reserve_bytes) {
         None | Some(0) => fail("disk space", finding, hint),
         Some(left) if left < SPACE_WANTED_BYTES => warn("disk space", finding, hint),
@@ -189,7 +194,7 @@ pub(super) fn syncs(times: &io::Result<Vec<Duration>>) -> Finding {
     let times = match times {
         Ok(times) => times,
         Err(error) => {
-            let hint = "the folder must be writable and its disk sound; dmesg says more";
+            let hint = "the data directory must be writable and its disk healthy; check dmesg";
             return fail("disk sync", error.to_string(), hint);
         }
     };
@@ -197,7 +202,7 @@ pub(super) fn syncs(times: &io::Result<Vec<Duration>>) -> Finding {
     let worst = times.last().copied().unwrap_or_default();
     let ms = |time: Duration| time.as_secs_f64() * 1000.0;
     let finding = format!("median {:.2} ms, worst {:.2} ms", ms(median), ms(worst));
-    let hint = "a commit takes at least this long; give the folder a faster disk";
+    let hint = "a commit takes at least this long; move the data directory to a faster disk";
     if median > SYNC_TOO_SLOW {
         fail("disk sync", finding, hint)
     } else if median > SYNC_SLOW || worst > SYNC_TOO_SLOW {
@@ -211,7 +216,7 @@ pub(super) fn port(address: &str, error: Option<&io::Error>) -> Finding {
     match error {
         None => pass("port", format!("{address} is free")),
         Some(error) => {
-            let hint = "stop what listens there, or set listen or api.listen";
+            let hint = "stop the process that listens there, or change listen or api.listen";
             fail("port", format!("{address}: {error}"), hint)
         }
     }
@@ -219,12 +224,13 @@ pub(super) fn port(address: &str, error: Option<&io::Error>) -> Finding {
 
 /// One of several addresses for members: without it the node goes on.
 pub(super) fn spare_port(address: &str, error: &io::Error) -> Finding {
-    let hint = "the node listens on its other addresses; take this one out of listen, or free it";
+    let hint =
+        "the node listens on its other addresses; remove this one from listen, or free the port";
     warn("port", format!("{address}: {error}"), hint)
 }
 
 pub(super) fn members_unknown(reason: &str) -> Finding {
-    fail("members", reason, "look into the node's log")
+    fail("members", reason, "check the node's log")
 }
 
 pub(super) fn members(list: &ReachList) -> Vec<Finding> {
@@ -232,12 +238,12 @@ pub(super) fn members(list: &ReachList) -> Vec<Finding> {
     if list.items.is_empty() {
         findings.push(warn(
             "members",
-            "there is no other one",
-            "one machine alone survives nothing",
+            "no other members",
+            "a single machine provides no fault tolerance",
         ));
     }
     if list.left_out > 0 {
-        let finding = format!("{} more were not looked at", list.left_out);
+        let finding = format!("{} more were not checked", list.left_out);
         findings.push(warn("members", finding, "run doctor on other members too"));
     }
     findings
@@ -248,14 +254,14 @@ fn member(reach: &Reach) -> Vec<Finding> {
     let mut findings = vec![dials(
         &format!("to {who}"),
         &reach.there,
-        "open its port in its firewall and on the way, or correct its advertise",
+        "open that member's port in its firewall and any in between, or correct its advertise setting",
     )];
     if let Some(back) = &reach.back {
-        let hint = "open this machine's port in its firewall and on the way, or correct advertise";
+        let hint = "open this machine's port in its firewall and any in between, or correct the advertise setting";
         findings.push(dials(&format!("from {who}"), back, hint));
     }
     if let Some(reason) = &reach.silent {
-        let hint = "look at that machine: does its node run?";
+        let hint = "check that the node on that machine is running";
         findings.push(fail(&format!("from {who}"), &**reason, hint));
     }
     findings.extend(clock(&who, reach));
@@ -269,7 +275,7 @@ fn dials(check: &str, dials: &[Dial], hint: &str) -> Finding {
     let reached: Vec<&str> =
         dials.iter().filter(|dial| dial.error.is_none()).map(|dial| &*dial.addr).collect();
     match (reached.is_empty(), failed.is_empty()) {
-        (true, true) => fail(check, "no address is advertised", "set advertise there"),
+        (true, true) => fail(check, "no address is advertised", "set advertise on that node"),
         (true, false) => fail(check, failed.join("; "), hint),
         (false, false) => warn(check, failed.join("; "), hint),
         (false, true) => pass(check, format!("reached at {}", reached.join(", "))),
@@ -283,8 +289,8 @@ fn clock(who: &str, reach: &Reach) -> Option<Finding> {
     let check = format!("clock of {who}");
     let word = if ahead_ms < 0 { "behind" } else { "ahead" };
     let finding =
-        format!("{} ms {word}, known to {} ms", ahead_ms.unsigned_abs(), trip_ms.div_ceil(2));
-    let hint = "let a time service (NTP) set the clocks of both machines";
+        format!("{} ms {word}, accurate to {} ms", ahead_ms.unsigned_abs(), trip_ms.div_ceil(2));
+    let hint = "synchronize the clocks of both machines with NTP";
     Some(match surely_ms {
         _ if surely_ms > CLOCK_FAIL_MS => fail(&check, finding, hint),
         _ if surely_ms > CLOCK_WARN_MS => warn(&check, finding, hint),

@@ -29,14 +29,13 @@ fn read(path: &Path) -> Result<TaskSpec, CliError> {
     let read = file.take(limits::REQUEST_BYTES_MAX as u64 + 1).read_to_string(&mut text);
     read.map_err(|error| failed(Code::Usage, "can't be read as text").because(&error))?;
     if text.len() > limits::REQUEST_BYTES_MAX {
-        return Err(
-            failed(Code::TooLarge, "is over 1 MiB").hint("name folders in `each`, not files")
-        );
+        return Err(failed(Code::TooLarge, "is over 1 MiB")
+            .hint("list directories in `each` instead of individual files"));
     }
     parse(&text).map_err(|error| {
-        failed(Code::Usage, "describes no task")
+        failed(Code::Usage, "is not a valid task specification")
             .because(&error)
-            .hint("the schema is that of task.run in `ipfs-kit call --schema`")
+            .hint("see the schema of task.run in `ipfs-kit call --schema`")
     })
 }
 
@@ -57,13 +56,13 @@ pub(super) fn of(args: TaskRunArgs) -> Result<TaskSpec, CliError> {
     let mut spec = match (&args.file, args.kind) {
         (Some(path), _) => read(path)?,
         (None, Some(kind)) => TaskSpec::of(step(kind, args.args.into_iter())),
-        (None, None) => return Err(CliError::new(Code::Usage, "give a kind, or --file")),
+        (None, None) => return Err(CliError::new(Code::Usage, "specify a task kind, or --file")),
     };
     if let Some(text) = args.reduce {
         let mut words = text.split_whitespace().map(str::to_owned);
         let kind = words.next().unwrap_or_default().parse();
         let kind = kind.map_err(|kinds: String| {
-            CliError::new(Code::Usage, "--reduce begins with no kind").hint(kinds)
+            CliError::new(Code::Usage, "--reduce must begin with a task kind").hint(kinds)
         })?;
         spec.reduce = Some(step(kind, words));
     }

@@ -54,7 +54,7 @@ pub(super) async fn to_its_end<W: Write>(
             progress.stage(format!("task {id} is {}, {done} of {} done", task.state, task.items));
         }
         if task.running == 0 && explain_at.take_if(|at| *at <= Instant::now()).is_some() {
-            session.say(&format!("task {id} waits; `ipfs-kit task explain {id}` says why"));
+            session.say(&format!("task {id} is waiting; `ipfs-kit task explain {id}` shows why"));
         }
         task = patiently::<TaskWait>(&session.client, &request).await?;
     }
@@ -74,7 +74,6 @@ pub fn failure(task: &TaskInfo) -> Option<CliError> {
         _ => return None,
     };
     let (id, more) = (task.id, if task.items > 1 { "items" } else { "logs" });
-    let hint =
-        format!("see `ipfs-kit task {more} {id}`; `ipfs-kit task retry {id}` queues it again");
+    let hint = format!("see `ipfs-kit task {more} {id}`; `ipfs-kit task retry {id}` requeues it");
     Some(CliError::new(Code::Task, format!("task {id} {what}")).hint(hint))
 }

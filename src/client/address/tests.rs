@@ -23,7 +23,7 @@ fn names_what_is_wrong() {
         ("::1:4701", "brackets"),
         ("[127.0.0.1]:1", "IPv6"),
         ("host:70000", "65535"),
-        ("host:+1", "no number"),
+        ("host:+1", "not a number"),
         ("host:", "65535"),
         (":1", "host is missing"),
         ("256.1.1.1:1", "looks like an IPv4"),

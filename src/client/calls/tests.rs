@@ -18,5 +18,5 @@ fn options_stand_beside_what_is_added_and_slips_are_told() {
     assert!(serde_json::from_value::<AddCall>(json!({"bytes": "%"})).is_err());
     let much = "A".repeat(BASE64.encode_len(CALL_BYTES_MAX) + 4);
     let refused = serde_json::from_value::<AddCall>(json!({ "bytes": much })).unwrap_err();
-    assert!(refused.to_string().contains("give a path"));
+    assert!(refused.to_string().contains("pass a path"));
 }

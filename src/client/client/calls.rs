@@ -115,7 +115,7 @@ impl Call {
         let request = Q::deserialize(request)
             .map_err(|error| Error::BadRequest { operation, problem: error.to_string() })?;
         let answer = run(self, request).await?;
-        serde_json::to_value(answer).map_err(|error| Error::defect("write the answer", error))
+        serde_json::to_value(answer).map_err(|error| Error::defect("write the response", error))
     }
 }
 
@@ -256,7 +256,7 @@ async fn bounded(mut download: Download) -> Result<Vec<u8>, Error> {
         if bytes.len() + chunk.len() > CALL_BYTES_MAX {
             return Err(bad(
                 "cat",
-                "an answer holds 8 MiB: ask for a part, with offset and length",
+                "a response is limited to 8 MiB: request a range with offset and length",
             ));
         }
         bytes.extend_from_slice(&chunk);

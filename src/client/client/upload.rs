@@ -93,7 +93,7 @@ impl Client {
         drop(end);
         let produced = produced.await;
         let (produced, _kept) =
-            produced.map_err(|error| Error::defect("go on with the upload", error))?;
+            produced.map_err(|error| Error::defect("continue the upload", error))?;
         match (answered, produced) {
             (Ok(added), Ok(produced)) => Ok((added, produced)),
             (_, Err(Unsent::Source(error))) => Err(error),

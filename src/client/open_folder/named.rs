@@ -67,7 +67,9 @@ pub fn find(path: &Path) -> io::Result<(Named, Metadata)> {
     match strangers.into_iter().find(|stranger| *stranger != found.1.uid()) {
         Some(stranger) => Err(io::Error::new(
             io::ErrorKind::PermissionDenied,
-            format!("a link of the user with the id {stranger} leads there, to what is not theirs"),
+            format!(
+                "the path follows a symbolic link owned by user ID {stranger} to a target that this user does not own"
+            ),
         )),
         None => Ok(found),
     }

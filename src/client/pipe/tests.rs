@@ -100,7 +100,7 @@ async fn a_reader_waits_for_slow_bytes_and_not_for_ever() {
     }
     let stalled = heard.recv().await.unwrap().unwrap_err();
     assert_eq!(stalled.kind(), io::ErrorKind::TimedOut);
-    assert_eq!(stalled.to_string(), "nothing has come for 60 s");
+    assert_eq!(stalled.to_string(), "no data received for 60 s");
     // Whoever sends learns that nobody waits any more.
     sender.gone().await;
 }

@@ -9,13 +9,13 @@ use ipfs_kit_core::error_code::Code;
 #[derive(Debug, thiserror::Error)]
 pub enum DestinationError {
     /// Nothing is overwritten.
-    #[error("{} exists already", path.display())]
+    #[error("{} already exists", path.display())]
     Exists {
         /// The destination.
         path: PathBuf,
     },
     /// Somebody else is at it.
-    #[error("another command is making {} just now", path.display())]
+    #[error("another command is currently writing {}", path.display())]
     UnderWay {
         /// The destination.
         path: PathBuf,
@@ -51,13 +51,13 @@ impl DestinationError {
     /// What to do about it.
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::Exists { .. } => "name another destination, or move it away",
-            Self::UnderWay { .. } => "wait for it, or name another destination",
+            Self::Exists { .. } => "choose another destination, or move the existing one",
+            Self::UnderWay { .. } => "wait for it to finish, or choose another destination",
             Self::InTheWay { .. } => {
-                "a command that was killed left it, or one is at work there: remove it if none is"
+                "it belongs to a command that was killed or is still running: remove it if none is running"
             }
             Self::Refused { .. } => {
-                "name another destination, in a folder that can be written, with room for it"
+                "choose another destination, in a writable directory with enough free space"
             }
         }
     }

@@ -30,7 +30,7 @@ fn what_a_killed_command_left_is_replaced_and_what_is_at_work_stays() {
             for again in [Staging::file, Staging::folder] {
                 let error = again(&dest).err().expect("somebody is at work");
                 assert_eq!(error.code(), Code::Destination);
-                assert!(error.to_string().contains("just now"), "{error}");
+                assert!(error.to_string().contains("is currently writing"), "{error}");
             }
             assert!(path_of(&first).exists());
             // A killed process gives its lock back and removes nothing.

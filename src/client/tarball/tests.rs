@@ -226,6 +226,6 @@ fn archives_of_other_makes_say_a_mode_and_a_time_of_everything() {
     }
     for wrong in ["15 mtime=never\n", "14 mtime=1.-5\n", "9 mtime=\n"] {
         let error = stated(&with_pax(wrong)).unwrap_err().to_string();
-        assert!(error.contains("a time that is no number"), "{wrong}: {error}");
+        assert!(error.contains("a timestamp that is not a number"), "{wrong}: {error}");
     }
 }

@@ -26,13 +26,13 @@ pub enum UnpackError {
         source: TarError,
     },
     /// An entry is not below a folder of the archive.
-    #[error("the archive puts {} into what is no folder in it", path.display())]
+    #[error("the archive puts {} under an entry that is not a directory", path.display())]
     Misplaced {
         /// Where it would have been.
         path: PathBuf,
     },
     /// A file without its bytes.
-    #[error("the archive leaves the bytes of {} out", path.display())]
+    #[error("the archive omits the content of {}", path.display())]
     WithoutBytes {
         /// Which one.
         path: PathBuf,
@@ -41,7 +41,7 @@ pub enum UnpackError {
     #[error("the node sent an empty archive")]
     Empty,
     /// It ends within a file.
-    #[error("the archive breaks off in {}", path.display())]
+    #[error("the archive is truncated in {}", path.display())]
     CutOff {
         /// Which one.
         path: PathBuf,
@@ -50,7 +50,7 @@ pub enum UnpackError {
         source: io::Error,
     },
     /// More than anybody made by hand.
-    #[error("more than {max} folders with a mode or time")]
+    #[error("more than {max} directories with a mode or modification time")]
     TooMany {
         /// The bound.
         max: usize,
@@ -80,7 +80,7 @@ impl UnpackError {
         match self {
             Self::Destination { source } => Some(source.hint()),
             Self::Misplaced { .. } => {
-                Some("nothing was written; the node that sent it is not to be trusted")
+                Some("nothing was written; do not trust the node that sent it")
             }
             _ => None,
         }

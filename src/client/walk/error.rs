@@ -12,7 +12,7 @@ use crate::tarball::DEPTH_MAX;
 #[derive(Debug, thiserror::Error)]
 pub enum WalkError {
     /// Nothing stands at a path that was given.
-    #[error("there is no file or folder {}", path.display())]
+    #[error("no such file or directory: {}", path.display())]
     Absent {
         /// The path.
         path: PathBuf,
@@ -41,13 +41,13 @@ pub enum WalkError {
         path: PathBuf,
     },
     /// Folders within folders without end.
-    #[error("{} is deeper than {DEPTH_MAX} folders", path.display())]
+    #[error("{} is deeper than {DEPTH_MAX} directories", path.display())]
     TooDeep {
         /// The innermost one.
         path: PathBuf,
     },
     /// Two of the paths that were given end in the same name.
-    #[error("{} and {} would both be called {}", one.display(), other.display(), name.display())]
+    #[error("{} and {} would both be named {}", one.display(), other.display(), name.display())]
     SameName {
         /// One of them.
         one: PathBuf,
@@ -57,7 +57,7 @@ pub enum WalkError {
         name: OsString,
     },
     /// Whoever is written to takes no more. A node says why in its answer.
-    #[error("the node stopped taking the upload")]
+    #[error("the node stopped accepting the upload")]
     Stopped {
         /// How that was noticed.
         #[source]
@@ -82,14 +82,16 @@ impl WalkError {
     /// What to do about it.
     pub fn hint(&self) -> Option<&'static str> {
         match self {
-            Self::Absent { .. } => Some("give a path that exists; nothing was added"),
-            Self::Unreadable { .. } => Some("make it readable or leave it out; nothing was added"),
+            Self::Absent { .. } => Some("specify an existing path; nothing was added"),
+            Self::Unreadable { .. } => Some("make it readable or exclude it; nothing was added"),
             Self::Changed { .. } => {
-                Some("add it again when nobody writes to it; nothing was added")
+                Some("add it again once it is no longer being modified; nothing was added")
             }
-            Self::NoContent { .. } => Some("give a file or a folder"),
-            Self::TooDeep { .. } => Some("nothing was added; add the inner folders on their own"),
-            Self::SameName { .. } => Some("add their parent folder, or give them different names"),
+            Self::NoContent { .. } => Some("specify a file or a directory"),
+            Self::TooDeep { .. } => Some("nothing was added; add the subdirectories separately"),
+            Self::SameName { .. } => {
+                Some("add their parent directory, or give them different names")
+            }
             Self::Stopped { .. } => None,
         }
     }

@@ -125,10 +125,10 @@ impl<'a> Sink<'a> {
         }
         (self.on_bytes)(bytes_before + size_bytes);
         if file.read_at(&mut [0], size_bytes)? > 0 {
-            return Err(Trouble::Changed("it became longer"));
+            return Err(Trouble::Changed("it grew"));
         }
         if file.metadata()?.modified().ok() != before.modified().ok() {
-            return Err(Trouble::Changed("it was written to"));
+            return Err(Trouble::Changed("it was modified"));
         }
         Ok(size_bytes)
     }
@@ -148,7 +148,7 @@ impl<'a> Sink<'a> {
             let want = buffer.len().min(usize::try_from(left_bytes).unwrap_or(usize::MAX));
             let read = read_some(file, &mut buffer[..want])?;
             if read == 0 {
-                return Err(Trouble::Changed("it became shorter"));
+                return Err(Trouble::Changed("it shrank"));
             }
             self.write(&buffer[..read])?;
             left_bytes -= read as u64;
@@ -172,7 +172,7 @@ impl<'a> Sink<'a> {
             .map_err(|source| WalkError::Stopped { source })?
         {
             Outcome::Taken => Ok(()),
-            Outcome::Shorter => Err(Trouble::Changed("it became shorter")),
+            Outcome::Shorter => Err(Trouble::Changed("it shrank")),
             Outcome::Refused => {
                 Err(WalkError::Stopped { source: io::ErrorKind::ConnectionAborted.into() }.into())
             }

@@ -151,9 +151,9 @@ fn a_file_that_changes_while_it_is_read_fails_the_add_by_name() {
     };
     let large = READ_LEN_BYTES as u64 * 2;
     let cases: [(&str, Change<'_>); 3] = [
-        ("shorter", &resize(READ_LEN_BYTES as u64 + 1)),
-        ("longer", &resize(large + 1)),
-        ("written to", &|path| {
+        ("shrank", &resize(READ_LEN_BYTES as u64 + 1)),
+        ("it grew", &resize(large + 1)),
+        ("was modified", &|path| {
             let file = OpenOptions::new().write(true).open(path).unwrap();
             file.set_modified(std::time::UNIX_EPOCH).unwrap();
         }),
@@ -181,7 +181,7 @@ fn a_file_that_vanishes_is_named() {
     let mut out =
         Meddler { seen: 0, meddle: Some(Box::new(|| std::fs::remove_dir_all(&gone).unwrap())) };
     let error = walk.write_tar(&mut out, &mut |_| {}).unwrap_err();
-    assert!(error.to_string().contains("vanished"));
+    assert!(error.to_string().contains("was removed"));
 }
 
 #[test]

@@ -117,10 +117,7 @@ fn a_named_file_must_exist_and_may_choose_the_folder() {
     std::fs::create_dir(home.path().join(".ipfs-kit")).unwrap();
     std::fs::write(home.path().join(".ipfs-kit/config.yaml"), "folder: elsewhere\n").unwrap();
     let error = load(&bare(home.path())).unwrap_err().to_string();
-    assert!(
-        error.contains("config.yaml:1: folder: this file was found in a node's folder"),
-        "{error}"
-    );
+    assert!(error.contains("config.yaml:1: folder: this file is in one data directory"), "{error}");
 }
 
 #[test]
@@ -143,7 +140,7 @@ fn unknown_variables_are_warnings_and_kubernetes_is_none() {
     }
     assert_eq!(
         load(&sources).unwrap().warnings,
-        ["environment variable IPFS_KIT_ROEL is no setting; did you mean IPFS_KIT_ROLE?"]
+        ["environment variable IPFS_KIT_ROEL is not a setting; did you mean IPFS_KIT_ROLE?"]
     );
     sources.environment.insert("IPFS_KIT_ROLE".to_owned(), "boss".to_owned());
     let error = load(&sources).unwrap_err().to_string();
@@ -180,6 +177,6 @@ fn text_that_is_no_utf8_is_refused_rather_than_guessed() {
     {
         let mut sources = with_file(home.path(), "config.yaml", "");
         sources.environment.insert(name.to_owned(), value.to_owned());
-        assert!(load(&sources).unwrap_err().to_string().contains("no UTF-8"), "{name}");
+        assert!(load(&sources).unwrap_err().to_string().contains("not valid UTF-8"), "{name}");
     }
 }

@@ -28,7 +28,7 @@ async fn a_slow_body_is_taken_in_and_a_silent_one_is_given_up() {
     assert_eq!(silent, Unread::Idle(LONG));
     let failure = silent.failure("the request", MAX);
     assert_eq!(failure.code, "E_READ");
-    assert_eq!(failure.message, "the request stalled: nothing has come for 60 s");
+    assert_eq!(failure.message, "the request stalled: no data received for 60 s");
 }
 
 #[tokio::test(start_paused = true)]

@@ -36,13 +36,13 @@ impl Heads {
         let headers = request.headers();
         let hosts = headers.get_all(HOST).iter().count();
         if hosts > 1 || (hosts == 0 && request.version() == Version::HTTP_11) {
-            return Some("a request has exactly one header Host");
+            return Some("a request must have exactly one Host header");
         }
         if headers.contains_key(TRANSFER_ENCODING)
             && !head.is_some_and(|head| has_no_length(&head, request.method().as_str()))
         {
             return Some(
-                "a request with Transfer-Encoding has no Content-Length, and waits for the last answer",
+                "a request with Transfer-Encoding must not have Content-Length or be pipelined",
             );
         }
         None

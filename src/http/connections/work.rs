@@ -34,6 +34,6 @@ impl Work {
 }
 
 pub(super) fn busy() -> Response {
-    let message = format!("{CONNECTIONS_MAX} requests are being answered, and others wait");
+    let message = format!("{CONNECTIONS_MAX} requests are in progress, and more are queued");
     failure_response(&Failure::new(Code::Busy, message).hint("try again in a moment"))
 }

@@ -80,9 +80,9 @@ fn foreign_archives_get_a_root_and_their_folders_are_told_once() {
 
 #[test]
 fn nothing_follows_a_root_that_is_a_file() {
-    assert!(drive(&[".", "a"]).unwrap_err().to_string().contains("after a root"));
+    assert!(drive(&[".", "a"]).unwrap_err().to_string().contains("follows a root"));
     assert!(drive(&["a", "."]).unwrap_err().to_string().contains("twice"));
-    assert!(drive(&[]).unwrap_err().to_string().contains("holds nothing"));
+    assert!(drive(&[]).unwrap_err().to_string().contains("it is empty"));
 }
 
 #[test]
@@ -90,5 +90,5 @@ fn what_was_never_handed_over_is_refused() {
     let mut bytes = entry_header(&["a"], &EntryKind::Handed);
     bytes.extend_from_slice(&END);
     let refused = Box::new(TarSource::new(&bytes[..])).drive(&mut Recorder::default());
-    assert!(refused.unwrap_err().to_string().contains("nothing was"));
+    assert!(refused.unwrap_err().to_string().contains("none was passed"));
 }

@@ -43,7 +43,7 @@ impl HandedFiles {
     pub fn next_file(&mut self) -> io::Result<HandedFile<'_>> {
         let (file, size_bytes) = self.receive()?;
         if !file.metadata()?.is_file() {
-            return Err(io::Error::other("what was handed over is no file"));
+            return Err(io::Error::other("the passed descriptor is not a file"));
         }
         let (ahead, bytes) = pipe();
         let (verdict, heard) = sync_channel(1);
@@ -71,7 +71,8 @@ impl HandedFiles {
             }
         }
         let file = files.pop().filter(|_| received.bytes == size.len());
-        let file = File::from(file.ok_or_else(|| io::Error::other("no file was handed over"))?);
+        let file =
+            File::from(file.ok_or_else(|| io::Error::other("no file descriptor was passed"))?);
         Ok((file, u64::from_le_bytes(size)))
     }
 }
@@ -97,7 +98,7 @@ fn read_ahead(file: &File, size_bytes: u64, mut to: BlockingWriter) -> io::Resul
         let left_bytes = usize::try_from(size_bytes - at).unwrap_or(usize::MAX);
         let want = left_bytes.min(READ_LEN_BYTES);
         match file.read_at(&mut buffer[..want], at) {
-            Ok(0) => return Err(io::Error::new(ErrorKind::UnexpectedEof, "it became shorter")),
+            Ok(0) => return Err(io::Error::new(ErrorKind::UnexpectedEof, "it shrank")),
             Ok(read) => {
                 to.write_all(&buffer[..read])?;
                 at += read as u64;

@@ -50,7 +50,7 @@ impl HandedFiles {
     fn write(self, mut chunks: mpsc::Receiver<Bytes>) -> io::Result<u64> {
         let (mut output, _) = self.receive()?;
         if !never_waits(&output)? {
-            return Err(io::Error::other("what was handed over is no file"));
+            return Err(io::Error::other("the passed descriptor is not a file"));
         }
         let mut written = 0;
         while let Some(chunk) = chunks.blocking_recv() {
@@ -62,6 +62,6 @@ impl HandedFiles {
 }
 
 fn unwritable(error: &io::Error) -> Failure {
-    Failure::new(Code::Io, format!("the output can't be written to: {error}"))
-        .hint("make room there, or name another one")
+    Failure::new(Code::Io, format!("cannot write to the output: {error}"))
+        .hint("free up space there, or choose another destination")
 }

@@ -102,10 +102,12 @@ async fn what_is_no_file_is_refused() {
     let device = File::open("/dev/zero").unwrap();
     let client = pair.client.try_clone().unwrap();
     let given = tokio::task::spawn_blocking(move || give(&client, &device, 1));
-    assert!(pair.node.next_file().err().unwrap().to_string().contains("is no file"));
+    assert!(pair.node.next_file().err().unwrap().to_string().contains("is not a file"));
     // Eight bytes without a file are no file either.
     (&pair.client).write_all(&[0; 8]).unwrap();
-    assert!(pair.node.next_file().err().unwrap().to_string().contains("no file was handed over"));
+    assert!(
+        pair.node.next_file().err().unwrap().to_string().contains("no file descriptor was passed")
+    );
     drop(pair);
     assert!(given.await.unwrap().is_err(), "the node has gone");
 }

@@ -76,7 +76,9 @@ impl Lines {
             if !line.trim_ascii().is_empty() {
                 let parsed = serde_json::from_slice(&line);
                 batch.push(
-                    parsed.map_err(|error| usage(format!("the line is no request: {error}"))),
+                    parsed.map_err(|error| {
+                        usage(format!("the line is not a valid request: {error}"))
+                    }),
                 );
             }
         }
@@ -106,6 +108,6 @@ impl Lines {
 }
 
 fn overlong() -> Failure {
-    let message = format!("a line is longer than {LINE_BYTES_MAX} bytes; the stream ends here");
+    let message = format!("a line is longer than {LINE_BYTES_MAX} bytes; closing the stream");
     Failure::new(Code::TooLarge, message)
 }

@@ -97,7 +97,7 @@ async fn what_breaks_off_on_the_way_to_an_output_is_no_success() {
     let for_reading = File::open(&path).unwrap();
     let broken = client.cat_into("a", ByteRange::default(), &for_reading).await;
     let error = told(broken.unwrap_err());
-    assert!(error.contains("the output can't be written to") && error.contains("E_IO"), "{error}");
+    assert!(error.contains("cannot write to the output") && error.contains("E_IO"), "{error}");
 }
 
 /// Serves this as the API of the node of `folder`.

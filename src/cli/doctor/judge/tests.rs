@@ -83,7 +83,7 @@ fn clocks_are_judged_by_what_is_sure() {
     assert_eq!(of(-501, 0).status, Status::Warn);
     assert_eq!(of(501, 2).status, Status::Pass, "the trip leaves that open");
     assert_eq!(of(10_001, 0).status, Status::Fail);
-    assert_eq!(of(-3_600_000, 40).finding, "3600000 ms behind, known to 20 ms");
+    assert_eq!(of(-3_600_000, 40).finding, "3600000 ms behind, accurate to 20 ms");
     assert_eq!(clock("w1", &reach(Vec::new(), None)), None);
 }
 
