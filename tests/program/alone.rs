@@ -62,20 +62,20 @@ async fn what_only_a_cluster_can_promise_is_refused() {
     let file = place.file("file", "x");
     let file = file.to_str().unwrap();
     let add = node.run(&["add", "--replicas", "2", file]).await;
-    add.refused(1, "E_TOO_FEW_HOLDERS", &["2 copies need a cluster", "init --join"]);
+    add.refused(1, "E_TOO_FEW_HOLDERS", &["2 replicas need a cluster", "init --join"]);
     let add = node.run(&["add", "--expire", "1h", file]).await;
-    add.refused(6, "E_NOT_RUNNING", &["ends no pin by itself"]);
+    add.refused(6, "E_NOT_RUNNING", &["does not support pin expiry"]);
     assert!(pins(&node).await.is_empty());
     let cid = node.says(&["-q", "add", "--replicas", "1", file]).await.trim().to_owned();
     // Also what it could do in part.
     let more = node.run(&["pin", "add", &cid, "--replicas", "1-3"]).await;
-    more.refused(1, "E_TOO_FEW_HOLDERS", &["3 copies need a cluster"]);
+    more.refused(1, "E_TOO_FEW_HOLDERS", &["3 replicas need a cluster"]);
     let long = node.run(&["pin", "add", &cid, "--name", &"x".repeat(256)]).await;
     assert_eq!(long.status.code(), Some(2), "{long:?}");
     assert!(long.stderr.contains("at most 255 bytes"), "{long:?}");
     let nobodys = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
     let absent = node.run(&["pin", "add", nobodys]).await;
-    absent.refused(3, "E_NOT_FOUND", &[nobodys, "is not here", "add the files here"]);
+    absent.refused(3, "E_NOT_FOUND", &[nobodys, "is not stored locally", "add the files here"]);
     assert_eq!(pins(&node).await, [cid]);
     node.run(&["node", "ls"]).await.refused(6, "E_NOT_RUNNING", &["init --join"]);
 }
@@ -169,7 +169,7 @@ async fn a_chunker_decides_the_blocks_of_files() {
         let refused = node.run(&["add", "--chunker", wrong, file]).await;
         assert_eq!(refused.status.code(), Some(2), "{refused:?}");
         assert!(
-            refused.stderr.contains("it is size-BYTES, with 1 to 2096896 bytes"),
+            refused.stderr.contains("use size-BYTES, with 1 to 2096896 bytes"),
             "{refused:?}"
         );
     }

@@ -115,7 +115,7 @@ async fn an_interrupted_init_makes_no_node_and_can_be_repeated() {
         interrupt(&folder, lost);
         let before = content(&folder);
         let up = up_ends(&folder, &[]).await;
-        up.refused(3, "E_NOT_FOUND", &["the folder holds no node", "init"]);
+        up.refused(3, "E_NOT_FOUND", &["the data directory is not initialised", "init"]);
         assert!(content(&folder) == before, "{lost:?}: nothing was changed");
         // Another wish than the first time: nothing of that is left.
         let made = init(&[]).await;
@@ -124,7 +124,7 @@ async fn an_interrupted_init_makes_no_node_and_can_be_repeated() {
         keys.insert(made["peer"].to_string());
         assert!(!folder.join("membership").exists());
         let again = kit(&folder, &["init"], &[]).await;
-        again.refused(8, "E_CONFLICT", &["the folder holds a node already"]);
+        again.refused(8, "E_CONFLICT", &["the data directory is already initialised"]);
         interrupt(&folder, &[]);
     }
     assert_eq!(keys.len(), 10, "every attempt has a key of its own");
@@ -235,7 +235,7 @@ async fn pitfall_14_a_member_that_has_lost_its_raft_folder_neither_founds_again_
     for folder in [&joined, &founder] {
         let away = without_raft(folder);
         let up = up_ends(folder, &[]).await;
-        up.refused(9, "E_CORRUPT", &["raft is empty", "is its disk mounted?"]);
+        up.refused(9, "E_CORRUPT", &["raft directory is empty", "is its disk mounted?"]);
         std::fs::remove_dir_all(folder.join("raft")).unwrap();
         std::fs::rename(away, folder.join("raft")).unwrap();
     }

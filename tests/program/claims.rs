@@ -44,7 +44,7 @@ async fn a_promise_stands_whatever_others_ask_of_the_same_bytes() {
     assert_eq!(kept, (&2.into(), &Value::Null, &"summer".into()), "{pin}");
 
     // What a leecher's users did not ask for they can't end, and what they did is theirs alone.
-    leecher.run(&["pin", "rm", &cid]).await.refused(6, "E_NOT_PERMITTED", &["the cluster keeps"]);
+    leecher.run(&["pin", "rm", &cid]).await.refused(6, "E_NOT_PERMITTED", &["claimed by the cluster"]);
     add(&leecher, file, &[]).await;
     worker.says(&["pin", "rm", &cid]).await;
     let pin = claimed(&master, &cid, 1).await;
@@ -146,7 +146,7 @@ async fn a_claim_has_its_copies_where_it_wants_them() {
     assert_eq!((holders(&pin), &pin["status"]), (vec!["e"], &"pinned".into()), "{pin}");
     let far = ["pin", "add", &cid, "--name", "far", "--replicas", "1", "--wait"];
     let refused = east.run(&[&far[..], &["--zone", "nowhere"]].concat()).await;
-    refused.refused(1, "E_TOO_FEW_HOLDERS", &["is not where it is wanted"]);
+    refused.refused(1, "E_TOO_FEW_HOLDERS", &["does not match the placement constraint"]);
     east.says(&[&far[..], &["--on", "n3"]].concat()).await;
     let pin = claimed(&master, &cid, 2).await;
     assert_eq!((holders(&pin), &pin["status"]), (vec!["e", "w"], &"pinned".into()), "{pin}");

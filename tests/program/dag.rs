@@ -117,19 +117,19 @@ async fn what_is_wrong_with_a_car_is_said_and_nothing_is_pinned() {
     folder.refused(1, "E_SOURCE", &["is a directory"]);
     let text_file = place.file("text", "no car at all, but some text that goes on and on and on");
     let no_car = node.run(&["dag", "import", text(&text_file)]).await;
-    no_car.refused(2, "E_CAR", &["does not begin with the header of a CAR"]);
+    no_car.refused(2, "E_CAR", &["does not begin with a CAR header"]);
     let empty =
         piped(&node, &["dag", "import", "-"], Path::new("/dev/null"), &place.path("o")).await;
     empty.refused(2, "E_CAR", &["it is empty"]);
 
     let cut = place.file("cut", &good[..good.len() - 1]);
     let cut = node.run(&["dag", "import", text(&cut)]).await;
-    cut.refused(2, "E_CAR", &["it is cut off", "nothing was pinned"]);
+    cut.refused(2, "E_CAR", &["it is truncated", "nothing was pinned"]);
     let mut wrong = good.clone();
     *wrong.last_mut().unwrap() ^= 1;
     let wrong = place.file("wrong", wrong);
     let wrong = node.run(&["dag", "import", text(&wrong)]).await;
-    wrong.refused(2, "E_CAR", &["wrong block at byte", &blocks[41].0.to_string()]);
+    wrong.refused(2, "E_CAR", &["invalid block at byte", &blocks[41].0.to_string()]);
 
     let part = place.file("part", write_car(&[root], &blocks[..30].to_vec()));
     let part = node.run(&["dag", "import", text(&part)]).await;
@@ -142,7 +142,7 @@ async fn what_is_wrong_with_a_car_is_said_and_nothing_is_pinned() {
     let (cbor, bytes) = block(Codec::DagCbor, vec![0xff]);
     let broken = place.file("broken", write_car(&[cbor], &vec![(cbor, bytes)]));
     let broken = node.run(&["dag", "import", text(&broken)]).await;
-    assert!(broken.stderr.contains("block is no dag-cbor"), "{broken:?}");
+    assert!(broken.stderr.contains("block is not valid dag-cbor"), "{broken:?}");
     assert_eq!(pins(&node).await, 0);
 
     // Without pins there is nothing that has to be whole.
@@ -150,7 +150,7 @@ async fn what_is_wrong_with_a_car_is_said_and_nothing_is_pinned() {
     let rows = node.json(&["dag", "import", "--pin-roots=false", text(&part)]).await;
     assert_eq!((&rows[0]["pinned"], &rows[0]["blocks"]), (&false.into(), &30.into()));
     let export = node.run(&["dag", "export", &root.to_string(), "-o", "x.car"]).await;
-    export.refused(3, "E_NOT_FOUND", &["is not here"]);
+    export.refused(3, "E_NOT_FOUND", &["is not stored locally"]);
     assert!(!place.path("x.car").exists(), "a part does not pass as the whole");
     let nobodys = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
     let absent = node.run(&["dag", "export", nobodys]).await;
@@ -170,7 +170,7 @@ async fn blocks_are_put_read_and_deleted_unless_something_keeps_them() {
     let other = node.says(&["-q", "block", "put", "--hash", "blake3", text(&other)]).await;
     node.says(&["block", "rm", &cid]).await;
     node.run(&["block", "get", &cid]).await.refused(3, "E_NOT_FOUND", &[&cid]);
-    node.run(&["block", "rm", &cid]).await.refused(3, "E_NOT_FOUND", &["is not here"]);
+    node.run(&["block", "rm", &cid]).await.refused(3, "E_NOT_FOUND", &["is not stored locally"]);
     assert_eq!(node.says(&["block", "get", other.trim()]).await, "other", "nothing else went");
 
     let folder = place.path("data");
@@ -188,9 +188,9 @@ async fn blocks_are_put_read_and_deleted_unless_something_keeps_them() {
     let put = node.run(&["block", "put", text(&too_large)]).await;
     put.refused(2, "E_TOO_LARGE", &["2097152 bytes for a block", "ipfs-kit add"]);
     let put = node.run(&["block", "put", "--cid-codec", "dag-cbor", text(&loose)]).await;
-    put.refused(2, "E_CODEC", &["is not what its codec says"]);
+    put.refused(2, "E_CODEC", &["is not valid for its codec"]);
     let put = node.run(&["block", "put", "--cid-codec", "cbor", text(&loose)]).await;
-    put.refused(2, "E_CODEC", &["no codec \"cbor\"", "dag-cbor"]);
+    put.refused(2, "E_CODEC", &["unknown codec \"cbor\"", "dag-cbor"]);
     let put = node.run(&["block", "put", "--mhtype", "md5", text(&loose)]).await;
     put.refused(2, "E_HASH", &["md5", "sha2-256"]);
     node.run(&["block", "put", "no/such"]).await.refused(3, "E_PATH", &["no/such"]);
@@ -238,7 +238,7 @@ async fn values_are_put_and_read_by_path() {
     }
     let broken = place.file("broken", "{\"a\":");
     let put = node.run(&["dag", "put", text(&broken)]).await;
-    put.refused(2, "E_CODEC", &["block is no dag-json"]);
+    put.refused(2, "E_CODEC", &["block is not valid dag-json"]);
     let not_pb = node.run(&["dag", "put", "--store-codec", "dag-pb", text(&json)]).await;
     not_pb.refused(2, "E_CODEC", &["dag-pb"]);
     let nobodys = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";

@@ -17,7 +17,7 @@ async fn a_disk_that_takes_no_blocks_is_named_and_the_node_works_once_it_does() 
     let refused = node.run(&["add", file.to_str().unwrap()]).await;
     refused.refused(9, "E_STORE", &["blocks/", "File too large", "ipfs-kit status"]);
     let names_the_disk = |status: &serde_json::Value| {
-        status["warnings"].to_string().contains("the disk takes no blocks")
+        status["warnings"].to_string().contains("block writes to the disk are failing")
     };
     node.until(&["status"], names_the_disk).await;
     let pins = node.json(&["pin", "ls"]).await;
@@ -39,7 +39,7 @@ async fn the_reserve_of_the_disk_is_left_alone() {
     let node = Node::up(&folder, &[("IPFS_KIT_STORAGE_RESERVE", "1000TiB")]).await;
     let file = place.file("file", "x");
     let refused = node.run(&["add", file.to_str().unwrap()]).await;
-    refused.refused(1, "E_FULL", &["bytes left", "kept free", "storage.reserve"]);
+    refused.refused(1, "E_FULL", &["bytes left", "of them free", "storage.reserve"]);
     node.stop().await;
     Node::up(&folder, &[]).await.works("after").await;
 }

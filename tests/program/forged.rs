@@ -103,7 +103,7 @@ async fn what_somebody_wrote_into_a_block_is_never_given_out_as_its_content() {
         gives_out_nothing(&place, &node, &root, &root).await;
         gives_out_nothing(&place, &node, &tree, &leaf).await;
         let warned = |status: &serde_json::Value| {
-            status["warnings"].to_string().contains("damaged blocks: 2")
+            status["warnings"].to_string().contains("corrupt blocks: 2")
         };
         node.until(&["status"], warned).await;
         assert_eq!(node.json(&["store", "stat"]).await["damaged"], 2);
@@ -152,7 +152,7 @@ async fn a_forged_copy_convinces_no_member_and_is_replaced_by_a_good_one() {
 
     // A second copy is asked for. The worker has to show its own before that counts, and can't; then it gets a good one.
     let added = master.run(&["-q", "add", text(&file), "--replicas", "2"]).await;
-    assert!(added.status.success() || added.stderr.contains("n2: it said to have it"), "{added:?}");
+    assert!(added.status.success() || added.stderr.contains("n2: it reported a replica"), "{added:?}");
     master.until(&["pin", "status", &root], |pin| pin["status"] == "pinned").await;
     assert_eq!(worker.says(&["cat", &root]).await, content);
 

@@ -194,9 +194,9 @@ async fn a_lie_is_never_believed_and_its_teller_not_asked_again() {
 
     let misled = node(&place, "misled", &[&liar]).await;
     let failed = misled.run(&["pin", "add", &root]).await;
-    failed.refused(3, "E_NOT_FOUND", &["is not here"]);
+    failed.refused(3, "E_NOT_FOUND", &["is not stored locally"]);
     let failed = misled.run(&["get", &root, "-o", text(&place.path("never"))]).await;
-    failed.refused(1, "E_UNAVAILABLE", &["without a good answer"]);
+    failed.refused(1, "E_UNAVAILABLE", &["without a valid response"]);
     misled.works("and goes on").await;
 }
 
@@ -213,7 +213,7 @@ async fn gateways_that_have_nothing_are_silent_or_never_end_cost_nothing() {
     let gone = Gateway { url: format!("http://{}", free_address()), asked: Arc::default() };
     let node = node(&place, "n", &[&flood, &gone]).await;
     let failed = node.run(&["cat", &root]).await;
-    failed.refused(1, "E_UNAVAILABLE", &["2 without a good answer"]);
+    failed.refused(1, "E_UNAVAILABLE", &["2 without a valid response"]);
     assert!(node.log().contains("a gateway does not answer"), "{}", node.log());
     node.works("and goes on").await;
 }

@@ -112,7 +112,7 @@ async fn who_joins_with_a_name_that_is_taken_is_refused_and_joins_with_another()
     let init = ["init", "--name", "m1", "--join", &token, "--listen", &addr, "--advertise", &addr];
     assert!(kit(&folder, &init, &["--api", "127.0.0.1:0"]).await.status.success());
     let refused = up_ends(&folder, &[]).await;
-    refused.refused(8, "E_CONFLICT", &["the name m1 is that of member n1", "a different name"]);
+    refused.refused(8, "E_CONFLICT", &["the name m1 is taken by member n1", "a different name"]);
     // The token is as good as before.
     let config = folder.join("config.yaml");
     let text = std::fs::read_to_string(&config).unwrap();
@@ -124,7 +124,7 @@ async fn who_joins_with_a_name_that_is_taken_is_refused_and_joins_with_another()
     // Whoever takes another's name later keeps the one that it had.
     let folder = node.stopped().await;
     let node = Node::up(&folder, &[("IPFS_KIT_NAME", "m1")]).await;
-    let warned = |status: &Value| status["warnings"].to_string().contains("the name m1 is that of");
+    let warned = |status: &Value| status["warnings"].to_string().contains("the name m1 is taken by");
     node.until(&["status"], warned).await;
     let members = master.json(&["node", "ls"]).await;
     assert_eq!(members[1]["name"], "w1");

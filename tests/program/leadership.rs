@@ -37,7 +37,7 @@ async fn the_leadership_goes_where_it_is_sent_and_the_log_can_be_read() {
     first.run(&["cluster", "leader", "transfer", "w"]).await.refused(
         8,
         "E_CONFLICT",
-        &["does not vote"],
+        &["is not a voter"],
     );
     worker.run(&["cluster", "leader", "transfer", "m1"]).await.refused(
         6,

@@ -66,7 +66,7 @@ async fn a_copy_that_does_not_see_the_node_is_refused_by_the_members() {
     let ended = up_ends(&folder, OTHER_PORTS).await;
     let parts = [
         "the cluster rejected this node",
-        "another running node has this node's identity; it is reached at 127.0.0.1:1",
+        "another running node has this node's identity; its address is 127.0.0.1:1",
     ];
     ended.refused(8, "E_IDENTITY", &parts);
     assert!(ended.stdout.contains("refuses this run"), "the log says who: {ended:?}");

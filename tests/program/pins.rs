@@ -18,7 +18,7 @@ async fn a_pin_without_a_number_promises_no_less_because_a_member_is_away() {
     let lost = |list: &serde_json::Value| list[1]["liveness"] == "lost";
     master.until(&["node", "ls"], lost).await;
     let refused = master.run(&["pin", "add", cid.trim()]).await;
-    refused.refused(1, "E_TOO_FEW_HOLDERS", &["2 copies are the minimum", "is lost"]);
+    refused.refused(1, "E_TOO_FEW_HOLDERS", &["at least 2 replicas are required", "is lost"]);
     // Whoever wants less says so.
     master.says(&["pin", "add", "--replicas", "1", "--wait", cid.trim()]).await;
 }
@@ -109,7 +109,7 @@ async fn a_saved_listing_restores_the_pins() {
     }
     let late = format!(r#"{{"cid":"{NOBODYS}","replicas_min":1,"expires_ms":1}}"#);
     let refused = cluster.run(&["call", "pin.add", &late]).await;
-    refused.refused(2, "E_USAGE", &["has passed", "expires_in_ms"]);
+    refused.refused(2, "E_USAGE", &["is in the past", "expires_in_ms"]);
 }
 
 const NOBODYS: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";

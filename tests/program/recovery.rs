@@ -66,7 +66,7 @@ async fn a_backup_brings_claims_and_settings_into_a_new_cluster() {
     drop((folder, worker, leecher));
 
     let folder = place.path("new");
-    kit(&folder, &restore, &[]).await.refused(3, "E_NOT_FOUND", &["no node"]);
+    kit(&folder, &restore, &[]).await.refused(3, "E_NOT_FOUND", &["not initialised"]);
     found(&folder).await;
     let mut wrong = bytes.clone();
     wrong[bytes.len() / 2] ^= 1;
@@ -146,7 +146,7 @@ async fn one_master_goes_on_and_the_workers_follow_with_what_they_hold() {
         }));
     }
     for ended in both {
-        ended.await.unwrap().refused(8, "E_CONFLICT", &["newer history", "cluster rejoin"]);
+        ended.await.unwrap().refused(8, "E_CONFLICT", &["newer epoch", "cluster rejoin"]);
     }
     let rejoined = kit(&second, &["cluster", "rejoin", "--yes"], &[]).await;
     assert!(rejoined.status.success(), "{rejoined:?}");

@@ -32,7 +32,7 @@ async fn settings_hold_for_everybody_and_an_earlier_revision_can_be_brought_back
     let wrong = [&config[..], &["set", "masters.wanted", "4"]].concat();
     master.run(&wrong).await.refused(2, "E_USAGE", &["masters.wanted", "odd number"]);
     let unknown = [&config[..], &["set", "masters.many", "4"]].concat();
-    master.run(&unknown).await.refused(2, "E_USAGE", &["no setting \"masters.many\""]);
+    master.run(&unknown).await.refused(2, "E_USAGE", &["unknown setting \"masters.many\""]);
     let stale = [&config[..], &["set", "pins.replicas_max", "5", "--base", "1"]].concat();
     master.run(&stale).await.refused(8, "E_CONFLICT", &["at revision 2"]);
 

@@ -36,7 +36,7 @@ async fn members_are_promoted_and_demoted_step_by_step_and_serve_all_the_time() 
     let place = Place::new();
     let first = place.master("m1").await;
     let only = first.run(&["--yes", "node", "demote", "m1"]).await;
-    only.refused(8, "E_CONFLICT", &["n1 is the last master", "cluster token create --role master"]);
+    only.refused(8, "E_CONFLICT", &["n1 is the last live master", "cluster token create --role master"]);
     let second = place.worker("w1", &first).await;
     let cid = add(&first, &place, "kept", &["--replicas", "1"]).await;
 
@@ -45,14 +45,14 @@ async fn members_are_promoted_and_demoted_step_by_step_and_serve_all_the_time() 
     assert_eq!(member(&first, "w1").await["role"], "worker");
 
     let promoted = first.run(&["--yes", "node", "promote", "w1"]).await;
-    let plan = ["1. it is committed as a master", "4. it has caught up and votes"];
+    let plan = ["1. it is committed as a master", "4. it catches up and becomes a voter"];
     in_order(told(&promoted), &plan);
     in_order(
         told(&promoted),
         &["1 master votes, and none may fail", "an odd number is recommended"],
     );
     let steps =
-        ["w1 is committed as a master", "w1 runs the parts", "w1 receives", "w1 has caught up"];
+        ["w1 is committed as a master", "w1 runs the components", "w1 receives", "w1 catches up"];
     in_order(told(&promoted), &steps);
     let now = member(&second, "w1").await;
     assert_eq!((&now["role"], &now["raft"]), (&"master".into(), &"voter".into()));
@@ -68,10 +68,10 @@ async fn members_are_promoted_and_demoted_step_by_step_and_serve_all_the_time() 
     let name = leads["name"].as_str().unwrap();
     let demoted = old.run(&["--yes", "node", "demote", name]).await;
     let steps = [
-        "hands the leadership over",
+        "transfers leadership",
         "gives up its vote",
         "leaves Raft",
-        "runs the parts of a worker",
+        "runs the components of a worker",
     ];
     in_order(told(&demoted), &steps);
     assert_eq!(member(new, name).await["role"], "worker");
@@ -110,7 +110,7 @@ async fn a_cordoned_member_gets_nothing_new_and_a_drained_one_gives_everything_a
 
     // One pin has to be there.
     let drained = master.run(&["node", "drain", "w1"]).await;
-    let why = ["1 pin can't be moved off n2", &fixed, "it has to be in n2", "node uncordon n2"];
+    let why = ["1 pin can't be moved off n2", &fixed, "it must be in n2", "node uncordon n2"];
     drained.refused(1, "E_TOO_FEW_HOLDERS", &why);
     let pin = master.json(&["pin", "status", &held]).await;
     assert_eq!((&pin["replicas"][0]["name"], &pin["replicas_live"]), (&"w2".into(), &1.into()));

@@ -31,7 +31,7 @@ async fn what_may_mean_another_member_is_refused_with_the_candidates() {
         ("node.role", r#"{"node":"","role":"worker"}"#),
     ] {
         let ended = master.run(&["call", operation, request]).await;
-        ended.refused(2, "E_USAGE", &["no member is named"]);
+        ended.refused(2, "E_USAGE", &["no member was specified"]);
         let ended = worker.run(&["call", operation, request]).await;
         ended.refused(6, "E_NOT_PERMITTED", &["it is for masters"]);
     }

@@ -128,7 +128,7 @@ async fn a_wrong_token_is_refused_before_a_folder_is_made() {
     let token = master.token(&[]).await;
     let damaged = format!("{}aaaa", &token[..token.len() - 4]);
     let folder = place.path("w");
-    for (text, why) in [("garbage", "not a join token"), (&*damaged, "check digits do not match")] {
+    for (text, why) in [("garbage", "not a join token"), (&*damaged, "checksum does not match")] {
         let refused = kit(&folder, &["init", "--join", text], &[]).await;
         refused.refused(5, "E_TOKEN", &["cannot read the join token", why, "copy the whole line"]);
     }
@@ -268,7 +268,7 @@ async fn a_cid_that_nobody_has_is_not_found() {
     for (node, asked) in
         [(&lonely, "there is no other member to ask"), (&master, one), (&worker, one)]
     {
-        let parts = [NOBODYS, "is not here", asked, "nobody has it"];
+        let parts = [NOBODYS, "is not stored locally", asked, "no member has it"];
         node.run(&["cat", NOBODYS]).await.refused(3, "E_NOT_FOUND", &parts);
         node.run(&["ls", NOBODYS]).await.refused(3, "E_NOT_FOUND", &parts);
         let path = dest.to_str().unwrap();

@@ -101,7 +101,7 @@ fn a_guest_reaches_nothing_else() {
 #[test]
 fn the_way_a_guest_ends_gives_the_class() {
     Case::new("(call $exit (i32.const 3))").fails(User, "code 3");
-    Case::new("(call $exit (i32.const 75))").fails(Transient, "tried again");
+    Case::new("(call $exit (i32.const 75))").fails(Transient, "requested a retry");
     Case::new("unreachable").fails(User, "unreachable");
     Case::new("(drop (call $fstat (i32.const 3) (i32.const -8)))").fails(User, "crashed");
 }
