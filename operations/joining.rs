@@ -11,7 +11,7 @@ impl Handles<ops::NodeJoin, Asker> for Operations {
     async fn handle(&self, request: NodeJoinRequest, _: Asker) -> Result<Joined, Failure> {
         if let Some(cluster) = &self.parts.cluster {
             let message =
-                format!("this node is {} of cluster {} already", cluster.node, cluster.id);
+                format!("this node is already {} of cluster {}", cluster.node, cluster.id);
             return Err(failure(Code::Conflict, message).hint(
                 "a node can't change clusters; create another node to join a second cluster",
             ));

@@ -2,6 +2,7 @@
 
 use ipfs_kit_core::ops::{AddEvent, Added, ContentInfo};
 use ipfs_kit_core::proto::OperationFailure as Failure;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Every route begins with it.
@@ -60,7 +61,7 @@ pub struct Proof {
 }
 
 /// Where and under which ticket files may be handed over, once.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HandoverOffer {
     /// The path of a unix socket on the node's machine.
     pub socket: String,
@@ -69,7 +70,7 @@ pub struct HandoverOffer {
 }
 
 /// A line of the answer to an upload. The last one is `Added` or `Failed`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum AddLine<T = Added> {
     /// How it ended.
@@ -79,7 +80,7 @@ pub enum AddLine<T = Added> {
 }
 
 /// The last line of the answer to an upload.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "lowercase")]
 pub enum AddEnd<T = Added> {
     /// It is done.
@@ -92,7 +93,7 @@ pub enum AddEnd<T = Added> {
 }
 
 /// A line of a listing.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum LsLine {
     /// The listing ends here, unfinished.

@@ -106,6 +106,18 @@ pub struct OpInfo {
     pub site: Site,
     /// One answer, or a stream that only the API's own routes carry.
     pub shape: Shape,
+    /// Who it is meant for.
+    pub audience: Audience,
+}
+
+/// Who an operation is meant for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Audience {
+    /// Users.
+    Public,
+    /// Nodes, as a step of another operation. It can be called, but the reference leaves it out.
+    Internal,
 }
 
 /// Who may run an operation.

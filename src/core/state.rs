@@ -35,6 +35,9 @@ mod tests;
 mod versions;
 mod window;
 
+#[cfg(test)]
+pub(crate) use persist::Piece;
+
 pub use apply::Standing;
 pub(crate) use claims::{Claimed, Claims};
 pub(crate) use held::Holdings;

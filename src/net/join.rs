@@ -201,3 +201,6 @@ impl From<FrameError> for JoinError {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

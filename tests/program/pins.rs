@@ -64,9 +64,8 @@ async fn several_pins_end_at_once_and_one_that_is_none_keeps_no_other() {
     assert_eq!(count(&["pin", "ls", "--status", "failed"]).await, 0);
     node.says(&["pin", "rm", &cids[0]]).await;
     let several = ["pin", "rm", &cids[0], &cids[1], &cids[2]];
-    node.run(&several).await.refused(2, "E_USAGE", &["3 pins will be removed", "--yes"]);
-    assert_eq!(count(&["pin", "ls"]).await, 2, "nobody has said yes");
-    let ended = node.run(&[&several[..], &["--yes"]].concat()).await;
+    // Without a terminal nobody is asked, as under xargs.
+    let ended = node.run(&several).await;
     ended.refused(3, "E_NOT_FOUND", &[&cids[0], "is not pinned"]);
     assert!(cids[1..].iter().all(|cid| ended.stdout.contains(cid)), "{ended:?}");
     assert_eq!(count(&["pin", "ls"]).await, 0);

@@ -10,6 +10,7 @@ use ipfs_kit_actors::api::Walked;
 use ipfs_kit_client::pipe::pipe;
 use ipfs_kit_client::wire;
 use ipfs_kit_content::name;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use ipfs_kit_http::answers::Answer;
 use ipfs_kit_http::asked::{self, usage};
@@ -18,9 +19,10 @@ use ipfs_kit_http::tar_writer;
 use super::shared::V1;
 
 /// How an archive is to be.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct ArchiveQuery {
+pub struct ArchiveQuery {
+    /// A CID, optionally followed by a path below it.
     #[serde(default)]
     path: Option<String>,
     /// The name of its root; `.` without one.

@@ -10,6 +10,7 @@ use ipfs_kit_actors::api::{CarOptions, Failure, PutOptions, VerifyLine};
 use ipfs_kit_client::wire;
 use ipfs_kit_core::id::{Cid, ParseError};
 use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio::sync::mpsc;
 use ipfs_kit_http::answers::{Answer, begun, json_response};
@@ -42,11 +43,13 @@ pub async fn import(State(api): State<V1>, uri: Uri, headers: HeaderMap, body: B
 }
 
 /// What is asked of a value.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct ValueQuery {
+pub struct ValueQuery {
+    /// A CID, optionally followed by a path below it.
     #[serde(default)]
     path: Option<String>,
+    /// The codec of the response; `dag-json` by default.
     #[serde(default)]
     codec: Option<String>,
 }

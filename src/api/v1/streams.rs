@@ -14,6 +14,7 @@ use ipfs_kit_actors::api::{
 };
 use ipfs_kit_client::wire::{self, LsLine};
 use ipfs_kit_core::ops::{ContentStat, PathRequest};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio::sync::mpsc;
 use ipfs_kit_http::answers::{Answer, begun};
@@ -74,13 +75,16 @@ impl<R: io::Read + Send> ImportSource for FileSource<R> {
 }
 
 /// The range as query parameters, for clients that find headers awkward.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct RangeQuery {
+pub struct RangeQuery {
+    /// A CID, optionally followed by a path below it.
     #[serde(default)]
     path: Option<String>,
+    /// The first byte to read.
     #[serde(default)]
     offset: Option<u64>,
+    /// The maximum number of bytes; by default, to the end of the file.
     #[serde(default)]
     length: Option<u64>,
 }
@@ -176,12 +180,13 @@ fn file_response(
 }
 
 /// What is listed.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct ListQuery {
+pub struct ListQuery {
+    /// A CID, optionally followed by a path below it.
     #[serde(default)]
     path: Option<String>,
-    /// Whether no entry is looked at.
+    /// List names and CIDs only, without reading the entries' blocks.
     #[serde(default)]
     names_only: bool,
 }

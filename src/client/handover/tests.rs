@@ -44,3 +44,10 @@ fn ones_own_user_root_and_the_nodes_are_trusted_and_no_others() {
     assert!(!is_trusted(1001, 1000, Some(990)));
     assert!(!is_trusted(1001, 0, None), "not even by root");
 }
+
+#[test]
+fn outcomes_keep_their_bytes() {
+    use Outcome::*;
+    let all = [Taken, Shorter, Refused];
+    assert_eq!(all.map(|variant| variant as u8), [0, 1, 2]);
+}

@@ -219,3 +219,17 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn entry_kinds_keep_their_bytes() {
+    use crate::log::EntryKind::*;
+    let all = [Normal, Membership];
+    assert_eq!(all.map(|variant| variant as u8), [0, 1]);
+}
+
+#[test]
+fn message_kinds_keep_their_bytes() {
+    use MessageKind::*;
+    let all = [RequestVote, RequestVoteResponse, RequestPreVote, RequestPreVoteResponse, Append, AppendResponse, Heartbeat, HeartbeatResponse, TimeoutNow, ReadIndex, ReadIndexResponse, Snapshot];
+    assert_eq!(all.map(|variant| variant as u8), [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
+}

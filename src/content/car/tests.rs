@@ -12,8 +12,19 @@ use crate::ipld;
 use crate::limits::{MAX_BLOCK_LEN_BYTES, MAX_CAR_HEADER_LEN_BYTES};
 
 /// `fixtures.car` of <https://github.com/ipld/codec-fixtures> (MIT or Apache-2.0): every fixture in every
-/// codec that has a form for it.
-const FIXTURES: &[u8] = include_bytes!("tests/codec-fixtures.car");
+/// codec that has a form for it. `None` on a machine without the public test files.
+fn codec_fixtures() -> Option<Vec<u8>> {
+    let directory = std::env::var_os("IPFS_KIT_FIXTURES").unwrap_or("../shared/fixtures".into());
+    let root = std::path::Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("../..");
+    let directory = root.join(directory);
+    if !directory.exists() {
+        // Not `eprintln!`, whose output the test runner hides when a test passes.
+        let skipped = format!("SKIPPED: {} does not exist; set IPFS_KIT_FIXTURES\n", directory.display());
+        std::io::Write::write_all(&mut std::io::stderr(), skipped.as_bytes()).unwrap();
+        return None;
+    }
+    Some(std::fs::read(directory.join("codec-fixtures.car")).unwrap())
+}
 
 type Contents = (Vec<Cid>, Vec<Block>);
 
@@ -60,7 +71,8 @@ fn sample() -> (Vec<Cid>, Vec<Block>, Vec<u8>) {
 
 #[test]
 fn the_published_codec_fixtures_come_out_as_they_are() {
-    let (roots, blocks) = read(FIXTURES).unwrap();
+    let Some(fixtures) = codec_fixtures() else { return };
+    let (roots, blocks) = read(&fixtures).unwrap();
     assert_eq!((roots.len(), blocks.len()), (0, 273));
     let all: BTreeSet<Cid> = blocks.iter().map(|block| block.cid).collect();
     let mut seen = [0; 4];
@@ -85,7 +97,7 @@ fn the_published_codec_fixtures_come_out_as_they_are() {
     }
     assert_eq!(seen, [0, 17, 128, 128]);
     // Reading back what we write of it gives the same bytes.
-    assert_eq!(write(&roots, &blocks), FIXTURES);
+    assert_eq!(write(&roots, &blocks), fixtures);
 }
 
 #[test]

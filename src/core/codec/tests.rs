@@ -2,6 +2,9 @@
 
 use super::*;
 
+mod golden;
+mod sample;
+
 #[test]
 fn a_sealed_value_opens_only_as_what_it_is() {
     let bytes = seal(Kind::Record, &(7u64, "seven".to_owned()));

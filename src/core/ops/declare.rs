@@ -143,7 +143,8 @@ pub fn by_name(mut operations: Vec<OpInfo>) -> Vec<OpInfo> {
 }
 
 /// Declares a registry. Each operation has a comment, which is its line of help, a name, its types, and in brackets
-/// who may run it, what must be running for it, and where it runs; then a request that works, as JSON.
+/// who may run it, what must be running for it, where it runs, and `Internal` if it is not meant for users; then a
+/// request that works, as JSON.
 ///
 /// It makes a type for each operation, `ALL`, `find`, `schemas`, and the traits `HandlesAll` and `OpensAll`: whatever
 /// serves the registry has them as soon as it has a handler for each operation.
@@ -152,7 +153,7 @@ macro_rules! operations {
     (
         unary {$(
             #[doc = $summary:literal]
-            $op:ident = $name:literal [$roles:ident, $component:ident, $site:ident]:
+            $op:ident = $name:literal [$roles:ident, $component:ident, $site:ident $(, $audience:ident)?]:
                 $request:ty => $response:ty, $example:expr;
         )*}
         streamed {$(
@@ -175,6 +176,7 @@ macro_rules! operations {
                     component: $crate::ops::Component::$component,
                     site: $crate::ops::Site::$site,
                     shape: $crate::ops::Shape::Unary,
+                    audience: [$($crate::ops::Audience::$audience,)? $crate::ops::Audience::Public][0],
                 };
             }
 
@@ -197,6 +199,7 @@ macro_rules! operations {
                     component: $crate::ops::Component::$stream_component,
                     site: $crate::ops::Site::Local,
                     shape: $crate::ops::Shape::Stream,
+                    audience: $crate::ops::Audience::Public,
                 };
             }
         )*
@@ -219,6 +222,21 @@ macro_rules! operations {
         pub fn schemas(name: &str) -> Option<$crate::ops::Schemas> {
             match name {
                 $($name => Some($crate::ops::Schemas::of::<$request, $response>()),)*
+                _ => None,
+            }
+        }
+
+        /// The schemas of a unary operation's request and response, as parts of a larger document.
+        // Compiled where it is called, which is optimized less than this crate.
+        #[inline]
+        pub fn subschemas(
+            name: &str,
+            requests: &mut schemars::SchemaGenerator,
+            responses: &mut schemars::SchemaGenerator,
+        ) -> Option<(schemars::Schema, schemars::Schema)> {
+            let _ = (&requests, &responses);
+            match name {
+                $($name => Some((requests.subschema_for::<$request>(), responses.subschema_for::<$response>())),)*
                 _ => None,
             }
         }

@@ -115,7 +115,7 @@ crate::operations! {
         Health = "health" [Everyone, Node, Local]:
             Nothing => NodeHealth, "{}";
         /// extract index metadata from roots that a member holds
-        IndexDescribe = "index.describe" [Members, Index, Any]:
+        IndexDescribe = "index.describe" [Members, Index, Any, Internal]:
             DescribeRequest => Descriptions, r#"{"questions":[]}"#;
         /// search the index by words and filters (paginated)
         IndexFind = "index.find" [Everyone, Ipfs, Local]:
@@ -124,7 +124,7 @@ crate::operations! {
         IndexFlush = "index.flush" [Members, Cluster, Local]:
             FlushRequest => IndexStats, "{}";
         /// read a page of any table in Arrow format
-        IndexPageOf = "index.page" [Everyone, Cluster, Master]:
+        IndexPageOf = "index.page" [Everyone, Cluster, Master, Internal]:
             TablePageRequest => TablePage, r#"{"table":"nodes"}"#;
         /// pin a snapshot of the index as standard Parquet files
         IndexPublish = "index.publish" [Members, Cluster, Local]:
@@ -133,7 +133,7 @@ crate::operations! {
         IndexRebuild = "index.rebuild" [Members, Cluster, Local]:
             ShardsRequest => IndexStats, "{}";
         /// run one step of flushing, rebuilding or verifying a shard
-        IndexShard = "index.shard" [Members, Cluster, Leader]:
+        IndexShard = "index.shard" [Members, Cluster, Leader, Internal]:
             ShardRequest => ShardInfo, r#"{"shard":0,"work":"flush"}"#;
         /// show a CID's index records, as a root and in directories
         IndexShow = "index.show" [Everyone, Ipfs, Local]:
@@ -151,7 +151,7 @@ crate::operations! {
         Metrics = "metrics" [Everyone, Node, Local]:
             Nothing => NodeMetrics, "{}";
         /// read this node's wall clock
-        NodeClock = "node.clock" [Everyone, Cluster, Any]:
+        NodeClock = "node.clock" [Everyone, Cluster, Any, Internal]:
             Nothing => ClockAnswer, "{}";
         /// stop placing new replicas on a member; existing ones stay
         NodeCordon = "node.cordon" [Everyone, Cluster, Leader]:
@@ -178,7 +178,7 @@ crate::operations! {
         NodeMoving = "node.moving" [Everyone, Cluster, Leader]:
             NodeRequest => Moving, NODE;
         /// dial every address of a member from this node
-        NodeProbe = "node.probe" [Everyone, Cluster, Any]:
+        NodeProbe = "node.probe" [Everyone, Cluster, Any, Internal]:
             ProbeRequest => ProbeAnswer, r#"{"node":2}"#;
         /// check connectivity between this node and the other members
         NodeReach = "node.reach" [Everyone, Cluster, Local]:
@@ -202,13 +202,13 @@ crate::operations! {
         PinAdopt = "pin.adopt" [Masters, Cluster, Leader]:
             NodeRequest => PinsAdopted, NODE;
         /// get the calling member's assignment for a root from the leader
-        PinAssigned = "pin.assigned" [Everyone, Cluster, Leader]:
+        PinAssigned = "pin.assigned" [Everyone, Cluster, Leader, Internal]:
             CidRequest => Assignment, CID;
         /// verify that a holder has the replica it reports
-        PinCheck = "pin.check" [Everyone, Cluster, Leader]:
+        PinCheck = "pin.check" [Everyone, Cluster, Leader, Internal]:
             PinCheckRequest => CopyChecked, r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","node":2}"#;
         /// make a member prioritise a replica that a caller is waiting for
-        PinHurry = "pin.hurry" [Everyone, Cluster, Any]:
+        PinHurry = "pin.hurry" [Everyone, Cluster, Any, Internal]:
             CidRequest => Nothing, CID;
         /// list pins from a master's last known state (paginated)
         PinKnown = "pin.known" [Everyone, Cluster, AnyMaster]:
@@ -268,7 +268,7 @@ crate::operations! {
         TaskExplain = "task.explain" [Everyone, Cluster, Leader]:
             TaskRequest => Explanation, TASK;
         /// show who could run a task whose fan-out is already expanded
-        TaskForecast = "task.forecast" [Everyone, Cluster, Leader]:
+        TaskForecast = "task.forecast" [Everyone, Cluster, Leader, Internal]:
             TaskSpec => Explanation, SPEC;
         /// list a task's items and their results (paginated)
         TaskItems = "task.items" [Everyone, Cluster, Master]:

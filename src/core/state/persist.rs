@@ -26,7 +26,7 @@ const PIECE_WINDOWS_MAX: usize = 64;
 const PIECE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 #[derive(Serialize, Deserialize)]
-enum Piece {
+pub(crate) enum Piece {
     Head {
         cluster: Option<ClusterId>,
         epoch: u64,

@@ -83,3 +83,17 @@ fn the_callee_is_told_a_deadline_that_is_not_before_the_callers() {
     assert_eq!(told(Duration::ZERO), Duration::ZERO);
     assert_eq!(told(Duration::MAX), Duration::from_millis(u64::from(u32::MAX)));
 }
+
+#[test]
+fn statuses_keep_their_bytes() {
+    use Status::*;
+    let all = [Answered, Busy, Unanswered, ResponseTooLarge];
+    assert_eq!(all.map(|variant| variant as u8), [0, 1, 2, 3]);
+}
+
+#[test]
+fn call_classes_keep_their_bytes() {
+    use crate::config::CallClass::*;
+    let all = [Control, Pulse, Bulk];
+    assert_eq!(all.map(|variant| variant as u8), [0, 1, 2]);
+}
