@@ -2,14 +2,15 @@
 # Builds the packages, installs them into a new virtual environment, and tests them there as their users would.
 #
 #   python/test.sh                   all three, with the program that packages carry
-#   python/test.sh --program FILE    the same, over a program that was built already
+#   python/test.sh --program FILE    the same with an existing binary, and the native module in the dev profile
 #
 # Exits 77 where there is no Python of 3.10 or newer, or no index of packages.
 set -euo pipefail
 cd "$(dirname "$0")"
 
-program=
-[ "${1:-}" != --program ] || program=$(realpath "$2")
+program= profile=release
+# `cargo test` passes --program, and has already compiled the dependencies in the dev profile.
+[ "${1:-}" != --program ] || { program=$(realpath "$2"); profile=dev; }
 
 new_enough='import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))'
 python=
@@ -36,7 +37,7 @@ fi
 
 "$tools/bin/python" -m pip install --quiet 'maturin>=1.9,<2' 'hatchling>=1.26' build
 rm -rf "$wheels" "$env"
-"$tools/bin/maturin" build --quiet --release --out "$wheels"
+"$tools/bin/maturin" build --quiet --profile "$profile" --out "$wheels"
 "$tools/bin/python" -m build --quiet --wheel --no-isolation --outdir "$wheels" compat
 [ -n "$program" ] || (cd node && "$tools/bin/maturin" build --quiet --release --out "$wheels")
 
@@ -45,5 +46,7 @@ rm -rf "$wheels" "$env"
 [ -z "$program" ] || export IPFS_KIT_PROGRAM="$program"
 # Away from the sources, so that what is imported is what was installed.
 cp -r tests pyproject.toml README.md ../docs/catalogue.md "$env/"
+# IPFS_KIT_UPDATE=1 writes the snapshot of public names here, not to the copy.
+export PYTHON_TESTS_SOURCE="$PWD/tests"
 cd "$env"
 exec bin/python -m pytest -q tests
