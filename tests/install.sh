@@ -1,0 +1,115 @@
+#!/usr/bin/env bash
+# Installs ipfs-kit as the manual describes, and runs the demo with each installed binary outside the checkout.
+#
+#   tests/install.sh             all parts
+#   tests/install.sh cargo       cargo install from this clone's git URL
+#   tests/install.sh pip-clone   the commands of python/README.md for a clone
+#   tests/install.sh pip-git     the commands of python/README.md for a git URL
+#
+# `cargo` and `pip-git` install HEAD; `pip-clone` installs the working tree. All parts build in CARGO_TARGET_DIR.
+# Exits 77 if the pip parts were skipped, for lack of Python 3.10 or newer or of a package index, and nothing failed.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+root=$PWD
+
+all="cargo pip-clone pip-git"
+parts=${*:-$all}
+for part in $parts; do
+  [[ " $all " == *" $part "* ]] || { echo "unknown part '$part'; the parts are: $all" >&2; exit 2; }
+done
+
+CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+export CARGO_TARGET_DIR PIP_DISABLE_PIP_VERSION_CHECK=1
+# The test must use only what it installs.
+unset PYTHONPATH "${!IPFS_KIT_@}"
+
+work=$(mktemp -d)
+built_elsewhere=
+clean_up() {
+  rm -rf "$work"
+  # pip builds its own checkout of HEAD into the same target directory. Cargo compares modification times, so it would
+  # take that build for one of the uncommitted files here.
+  [ -z "$built_elsewhere" ] || git -C "$root" diff -z --name-only HEAD | (cd "$root" && xargs -0r touch -c --)
+}
+trap clean_up EXIT
+
+fail() { echo "FAILED: $*" >&2; exit 1; }
+
+url="file://$root"
+if [ "$(git rev-parse --is-shallow-repository)" = true ]; then
+  # Cargo cannot fetch from a shallow clone, so serve HEAD's files from a repository with one commit.
+  git init --quiet "$work/repository"
+  git archive HEAD | tar -x -C "$work/repository"
+  git -C "$work/repository" add --all --force
+  git -C "$work/repository" -c user.name=test -c user.email=test@example.invalid commit --quiet --no-gpg-sign -m HEAD
+  url="file://$work/repository"
+fi
+
+# demo BINARY: runs the demo in a new directory that holds a few files.
+demo() {
+  local data
+  data=$(mktemp -d -p "$work")
+  mkdir "$data/notes"
+  echo "hello" > "$data/hello.txt"
+  seq 1 10000 > "$data/notes/numbers.txt"
+  head -c 3000000 /dev/urandom > "$data/random.bin"
+  (cd "$data" && "$1" demo)
+}
+
+install_with_cargo() {
+  (cd "$work" && cargo install --locked --git "$url" ipfs-kit --root "$work/prefix")
+  demo "$work/prefix/bin/ipfs-kit"
+}
+
+# Prints the `pip install` lines of the page's shell blocks.
+documented_commands() { sed -n '/^```sh$/,/^```$/{/^pip install /p}' python/README.md; }
+
+find_python() {
+  local new_enough='import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))' name
+  for name in python3 python3.14 python3.13 python3.12 python3.11 python3.10; do
+    if command -v "$name" >/dev/null && "$name" -c "$new_enough" 2>/dev/null; then
+      echo "$name"
+      return
+    fi
+  done
+  return 1
+}
+
+status=0
+skip() { echo "SKIPPED: $*"; status=77; }
+
+# install_with_pip PART DIRECTORY COMMANDS: runs the commands in the directory, in a new virtual environment.
+install_with_pip() {
+  local env="$work/$1" log="$work/$1.log" directory=$2 commands=$3 python
+  [ -n "$commands" ] || fail "python/README.md has no commands for $1"
+  python=$(find_python) || { skip "Python 3.10 or newer with venv is not installed"; return; }
+  "$python" -m venv "$env"
+  if ! timeout 60 "$env/bin/pip" download --quiet --no-deps --dest "$work/probe" fsspec 2>/dev/null; then
+    skip "no Python package index is reachable"
+    return
+  fi
+
+  (cd "$directory" && PATH="$env/bin:$PATH" PIP_LOG="$log" bash -euxc "$commands")
+  # The project does not own these names on any index.
+  if grep -i 'to search for versions of ipfskit' "$log"; then fail "pip looked up one of our packages on an index"; fi
+  "$env/bin/pip" check
+
+  local binary
+  binary=$(cd "$work" && "$env/bin/python" -c 'import ipfs_kit.daemon, ipfs_kit_py; print(ipfs_kit.daemon.program())')
+  [ "$binary" = "$(realpath "$env/bin/ipfs-kit")" ] || fail "the package uses $binary and not the binary from the wheel"
+  demo "$binary"
+}
+
+for part in $parts; do
+  printf '\n== %s (%s s)\n' "$part" "$SECONDS"
+  case $part in
+    cargo) install_with_cargo ;;
+    pip-clone) install_with_pip "$part" "$root" "$(documented_commands | grep -vF 'git+URL')" ;;
+    pip-git)
+      built_elsewhere=yes
+      commands=$(documented_commands | grep -F 'git+URL' || true)
+      install_with_pip "$part" "$work" "${commands//git+URL/"git+$url"}"
+      ;;
+  esac
+done
+exit "$status"
