@@ -11,7 +11,9 @@ use ipfs_kit_core::follow::View;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::limits;
-use ipfs_kit_core::ops::{self, Dispatcher, Erased, Handles, OpInfo, Operation, Packing, Route, Site};
+use ipfs_kit_core::ops::{
+    self, Dispatcher, Erased, Handles, OpInfo, Operation, Packing, Route, Site,
+};
 use ipfs_kit_core::proto::{Forwarded, Request, Response};
 use ipfs_kit_supervision::ActorRef;
 use tokio::time::Instant;

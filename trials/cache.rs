@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use ipfs_kit_actors::content::tiers::FOLDER;
 use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, Timing};
 use ipfs_kit_cli::task::watch::patiently;
-use ipfs_kit_actors::content::tiers::FOLDER;
 use ipfs_kit_client::Client;
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::id::Cid;

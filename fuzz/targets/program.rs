@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use ipfs_kit_config::{ApiAddress, HostPort, Sources, load, quantity};
 use ipfs_kit_client::tarball::{self, EntryKind, TarError};
+use ipfs_kit_config::{ApiAddress, HostPort, Sources, load, quantity};
 use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
 use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::ops;

@@ -11,7 +11,9 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{self, Dispatcher, Explanation, Handles, TaskSubmitted, TasksSubmitRequest};
+use ipfs_kit_core::ops::{
+    self, Dispatcher, Explanation, Handles, TaskSubmitted, TasksSubmitRequest,
+};
 use ipfs_kit_core::task::shared_claim_name;
 use ipfs_kit_core::task::spec::{FanOut, TaskSpec};
 

@@ -230,7 +230,7 @@ def program() -> str:
     found = shutil.which("ipfs-kit")
     if found:
         return found
-    raise IPFSConfigurationError("ipfs-kit is not here", "E_CONFIG", "pip install ipfskit-node")
+    raise IPFSConfigurationError("ipfs-kit is not here", "E_CONFIG", "pip install ./python/node in a clone of the repository")
 
 
 def run(arguments: list[str], text: str = "") -> Any:

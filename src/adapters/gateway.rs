@@ -12,11 +12,11 @@ use futures_util::future::BoxFuture;
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::ports::{Gateway, GatewayError};
 use ipfs_kit_client::pipe::{PipeSender, pipe};
+use ipfs_kit_config::GatewayUrl;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
 use reqwest::header::ACCEPT;
 use reqwest::{Client, Response, StatusCode, redirect};
-use ipfs_kit_config::GatewayUrl;
 
 use super::http_client;
 

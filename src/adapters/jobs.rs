@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use ipfs_kit_actors::ports::Executor;
 use ipfs_kit_actors::ports::jobs::{JobFolder, Jobs};
+use ipfs_kit_config::Settings;
 use ipfs_kit_core::role::probe::Probe;
 use ipfs_kit_core::task::LeaseId;
 use ipfs_kit_core::task::job::CHILD_VERB;
 use ipfs_kit_core::task::messages::{Capacity, Resources, WASM_LABEL};
 use ipfs_kit_core::task::spec::is_name;
 use ipfs_kit_executor::{Pool, lease_clock_ms};
-use ipfs_kit_config::Settings;
 
 mod folder;
 mod output;

@@ -2,8 +2,8 @@
 
 use ipfs_kit_client::address::AddressError;
 use ipfs_kit_client::{Client, Target};
-use ipfs_kit_core::error_code::Code;
 use ipfs_kit_config::Loaded;
+use ipfs_kit_core::error_code::Code;
 
 use super::args::Globals;
 use super::error::CliError;

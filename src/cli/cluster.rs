@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use ipfs_kit_config::quantity::display_size;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     ClusterLimits, ClusterLimitsSet, ClusterPrograms, NodeCordon, NodeKnown, NodeLeave, NodeLs,
@@ -10,7 +11,6 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::setting::LeecherLimits;
 use serde_json::Value;
-use ipfs_kit_config::quantity::display_size;
 
 use super::args::{ClusterCommand, LimitsCommand, MemberCommand, TokenCommand};
 use super::error::{Done, VerbResult, ended};

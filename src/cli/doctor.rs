@@ -10,11 +10,11 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use ipfs_kit_client::Client;
+use ipfs_kit_config::{self as config, ApiAddress, Loaded};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{self, Nothing};
-use ipfs_kit_http::process;
-use ipfs_kit_config::{self as config, ApiAddress, Loaded};
 use ipfs_kit_engine::secrets;
+use ipfs_kit_http::process;
 
 use super::args::Globals;
 use super::client;

@@ -7,6 +7,10 @@ use ipfs_kit_actors::node::history::HistoryError;
 use ipfs_kit_actors::node::journal::JournalError;
 use ipfs_kit_actors::node::membership::JoinFailure;
 use ipfs_kit_core::error_code::{AnyCode, Code};
+use ipfs_kit_engine::EngineError;
+use ipfs_kit_engine::history::RecoverError;
+use ipfs_kit_engine::secrets::Exposure;
+use ipfs_kit_http::BindError;
 use ipfs_kit_net as net;
 use ipfs_kit_store::blocks::{LeaseError, OpenError};
 use ipfs_kit_store::checkpoint::CheckpointError;
@@ -14,10 +18,6 @@ use ipfs_kit_store::files::FileError;
 use ipfs_kit_store::folder::FolderError;
 use ipfs_kit_store::raft_log::RaftLogError;
 use ipfs_kit_store::wal::WalError;
-use ipfs_kit_http::BindError;
-use ipfs_kit_engine::EngineError;
-use ipfs_kit_engine::history::RecoverError;
-use ipfs_kit_engine::secrets::Exposure;
 
 use super::error::CliError;
 

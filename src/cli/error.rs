@@ -6,10 +6,10 @@ use std::io;
 
 use ipfs_kit_client::staging::DestinationError;
 use ipfs_kit_client::walk::WalkError;
-use serde_json::json;
 use ipfs_kit_config::ConfigError;
 use ipfs_kit_core::error_code::{AnyCode, Class, Code};
 use ipfs_kit_core::proto::OperationFailure;
+use serde_json::json;
 
 use super::hint;
 use super::output::Format;

@@ -3,10 +3,10 @@
 use std::io::Write;
 use std::time::Duration;
 
+use ipfs_kit_config::{self as config, Loaded};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{NodeInfo, NodeJoin, NodeJoinRequest, NodeRequest, NodeShow};
-use ipfs_kit_config::{self as config, Loaded};
 
 use super::args::Globals;
 use super::client;

@@ -15,10 +15,10 @@ use std::time::Duration;
 
 use clap::Parser;
 use clap::error::ErrorKind;
+use ipfs_kit_adapters::process::keep_secrets;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::task::job::CHILD_VERB;
 use ipfs_kit_engine::DiskMaker;
-use ipfs_kit_adapters::process::keep_secrets;
 
 use args::{ApiCommand, Cli, ClientCommand, Command, Globals, MemberCommand};
 use error::{CliError, Done, Halt, VerbResult};

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::io::Write;
 
+use ipfs_kit_config as config;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops;
 use serde_json::{Value, json};
-use ipfs_kit_config as config;
 
 use super::args::{self, ConfigCommand, Globals, HelpArgs};
 use super::error::{CliError, Done, VerbResult, errors_text, exit_codes_text};

@@ -5,6 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use ipfs_kit_client::Client;
+use ipfs_kit_config::{self as config, Flag, Sources};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
 use ipfs_kit_core::ops::{
@@ -12,7 +13,6 @@ use ipfs_kit_core::ops::{
 };
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
-use ipfs_kit_config::{self as config, Flag, Sources};
 
 use super::error::CliError;
 use super::init;

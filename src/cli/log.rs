@@ -2,11 +2,11 @@
 
 use std::io::Write;
 
+use ipfs_kit_config::{LogFilter, LogFormat, LogLevel, LogSettings};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, Registry, fmt};
-use ipfs_kit_config::{LogFilter, LogFormat, LogLevel, LogSettings};
 
 use super::plain::{LogLines, say};
 

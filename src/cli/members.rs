@@ -3,11 +3,11 @@
 use std::io::Write;
 
 use ipfs_kit_client::Error;
+use ipfs_kit_config::quantity::display_size;
 use ipfs_kit_core::member::Cordon;
 use ipfs_kit_core::ops::{NodeInfo, NodeRequest, NodeShow};
 use serde::Deserialize;
 use serde_json::Value;
-use ipfs_kit_config::quantity::display_size;
 
 use super::output::{Column, Show, text};
 use super::session::Session;

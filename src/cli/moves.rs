@@ -4,13 +4,13 @@ use std::io::Write;
 use std::time::Duration;
 
 use ipfs_kit_client::Error;
+use ipfs_kit_config::quantity::display_size;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     Masters, Moving, NodeDrain, NodeForecast, NodeInfo, NodeMoving, NodeRequest, NodeRole,
     NodeRoleRequest, NodeShow, RoleForecast, RoleStep,
 };
-use ipfs_kit_config::quantity::display_size;
 
 use super::error::{CliError, Done, VerbResult};
 use super::members::{MEMBER, find, whom};

@@ -7,9 +7,9 @@
 use std::fs::File;
 use std::io::{self, Write};
 
+use ipfs_kit_config::quantity::display_size;
 use serde_json::Value;
 use unicode_width::UnicodeWidthStr;
-use ipfs_kit_config::quantity::display_size;
 
 use super::plain::{printable, printable_json, printable_lines};
 

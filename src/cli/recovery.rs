@@ -4,12 +4,12 @@ use std::io::Write;
 use std::path::Path;
 
 use ipfs_kit_client::staging::refuse_existing;
+use ipfs_kit_config::{self as config, Settings};
 use ipfs_kit_core::backup::{self, BACKUP_BYTES_MAX};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::state::{ClusterState, FormerMember, LeftBehind};
-use serde_json::{Value, json};
-use ipfs_kit_config::{self as config, Settings};
 use ipfs_kit_engine::history::{self, Remains};
+use serde_json::{Value, json};
 
 use super::args::{BackupArgs, ClusterCommand, Globals, RestoreArgs};
 use super::dag::Source;

@@ -3,11 +3,11 @@
 use std::io::{BufRead, IsTerminal, Write};
 
 use ipfs_kit_client::{Client, Error};
+use ipfs_kit_config::{self as config, Loaded};
 use ipfs_kit_core::error_code::Code;
 use serde::Serialize;
 use serde_json::Value;
 use tokio::sync::oneshot;
-use ipfs_kit_config::{self as config, Loaded};
 
 use super::args::Globals;
 use super::client;
@@ -112,7 +112,11 @@ impl<W: Write> Session<W> {
 
     /// Like [`Session::confirm`], but without a terminal it goes ahead: for commands that scripts have always run
     /// without `--yes`.
-    pub async fn confirm_on_terminal(&self, what_happens: &str, name: &str) -> Result<(), CliError> {
+    pub async fn confirm_on_terminal(
+        &self,
+        what_happens: &str,
+        name: &str,
+    ) -> Result<(), CliError> {
         if !std::io::stdin().is_terminal() {
             return Ok(());
         }

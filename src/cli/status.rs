@@ -2,11 +2,11 @@
 
 use std::io::Write;
 
+use ipfs_kit_config::quantity::display_size;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{Actors, Nothing, Status};
 use ipfs_kit_supervision::Snapshot;
 use serde_json::Value;
-use ipfs_kit_config::quantity::display_size;
 
 use super::error::{CliError, Done, VerbResult};
 use super::hint::with_commands;

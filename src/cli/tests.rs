@@ -1,9 +1,9 @@
 //! Whole commands against a served node: what users type, print and get as exit code.
 
 use clap::Parser;
+use ipfs_kit_api_testkit::{self as fake, Item, Served, cid, failure};
 use ipfs_kit_core::error_code::Code;
 use serde_json::{Value, json};
-use ipfs_kit_api_testkit::{self as fake, Item, Served, cid, failure};
 
 use super::*;
 

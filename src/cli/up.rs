@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use ipfs_kit_actors::cluster::monitoring::Expelled;
 use ipfs_kit_actors::node::Ended;
-use ipfs_kit_core::error_code::Code;
 use ipfs_kit_adapters::service_manager::ServiceManager;
 use ipfs_kit_config as config;
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_engine::{self as engine, DiskMaker, Running};
 
 use super::args::{Globals, UpArgs};

@@ -4,8 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 
 pub use ipfs_kit_client::address::{AddressError, ApiAddress, Host, HostPort};
-use url::Url;
 use serde::{Deserialize, Serialize};
+use url::Url;
 
 /// Longest URL of a gateway.
 const URL_LEN_BYTES_MAX: usize = 1_024;

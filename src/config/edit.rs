@@ -26,7 +26,8 @@ fn with_line(text: &str, section: &str, line: &str) -> String {
     let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
     let heading = format!("{section}:");
     let mut lines: Vec<&str> = text.lines().collect();
-    let found = lines.iter().position(|line| line.trim_start_matches('\u{feff}').starts_with(&heading));
+    let found =
+        lines.iter().position(|line| line.trim_start_matches('\u{feff}').starts_with(&heading));
     let at = found.unwrap_or_else(|| {
         lines.extend(["", &heading]);
         lines.len() - 1

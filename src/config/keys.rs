@@ -43,6 +43,18 @@ pub enum DefaultValue {
     HomeFolder,
 }
 
+impl DefaultValue {
+    /// The default as help shows it.
+    pub fn describe(&self) -> &'static str {
+        match self {
+            Self::Text("") => "empty",
+            Self::Text(text) => text,
+            Self::HostName => "the host name",
+            Self::HomeFolder => "~/.ipfs-kit",
+        }
+    }
+}
+
 /// Every setting, in the order of help and `config show`.
 pub static KEYS: &[Key] = &[
     key(

@@ -11,7 +11,21 @@ const MODULES_MAX: usize = 32;
 const MODULE_LEN_BYTES_MAX: usize = 64;
 /// Crates that users name without their prefix: `net` is `ipfs_kit_net`.
 const CRATES: [&str; 15] = [
-    "actors", "adapters", "api", "cli", "config", "consensus", "content", "core", "engine", "frames", "http", "net", "operations", "store", "supervision",
+    "actors",
+    "adapters",
+    "api",
+    "cli",
+    "config",
+    "consensus",
+    "content",
+    "core",
+    "engine",
+    "frames",
+    "http",
+    "net",
+    "operations",
+    "store",
+    "supervision",
 ];
 /// Module paths that earlier releases logged under, with the targets that replace them; the longest comes first.
 const FORMER: [(&str, &[&str]); 4] = [
@@ -157,7 +171,9 @@ impl From<LogFilter> for String {
 impl LogFilter {
     /// The modules with the names that the compiler gives them.
     pub fn targets(&self) -> impl Iterator<Item = (String, LogLevel)> {
-        self.modules.iter().flat_map(|(module, level)| targets(module).into_iter().map(|target| (target, *level)))
+        self.modules
+            .iter()
+            .flat_map(|(module, level)| targets(module).into_iter().map(|target| (target, *level)))
     }
 }
 

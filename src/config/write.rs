@@ -65,12 +65,7 @@ fn write_value(text: &mut String, indent: &str, name: &str, value: &Value) {
 pub fn help_text() -> String {
     let mut text = String::new();
     for key in KEYS {
-        let default = match key.default {
-            DefaultValue::Text("") => "empty".to_owned(),
-            DefaultValue::Text(default) => default.to_owned(),
-            DefaultValue::HostName => "the host name".to_owned(),
-            DefaultValue::HomeFolder => "~/.ipfs-kit".to_owned(),
-        };
+        let default = key.default.describe();
         let list = if matches!(key.form, Form::Addresses(_) | Form::Gateways | Form::Labels) {
             ", comma-separated"
         } else {

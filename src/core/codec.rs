@@ -183,9 +183,13 @@ pub fn open<T: DeserializeOwned>(kind: Kind, bytes: &[u8], limit_bytes: usize) -
 }
 
 /// Decodes what [`seal_named`] wrote.
-pub(crate) fn open_named<T: DeserializeOwned>(bytes: &[u8], limit_bytes: usize) -> Result<T, Error> {
+pub(crate) fn open_named<T: DeserializeOwned>(
+    bytes: &[u8],
+    limit_bytes: usize,
+) -> Result<T, Error> {
     let kind = Kind::Operation;
-    serde_ipld_dagcbor::from_slice(body(kind, bytes, limit_bytes)?).map_err(|error| malformed(kind, &error))
+    serde_ipld_dagcbor::from_slice(body(kind, bytes, limit_bytes)?)
+        .map_err(|error| malformed(kind, &error))
 }
 
 fn malformed(kind: Kind, reason: &dyn Display) -> Error {

@@ -2,9 +2,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 
+use ipfs_kit_config::{HostPort, Settings};
 use ipfs_kit_core::id::{ClusterId, Incarnation};
 use ipfs_kit_net as net;
-use ipfs_kit_config::{HostPort, Settings};
 
 use super::error::EngineError;
 

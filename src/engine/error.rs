@@ -11,10 +11,10 @@ use ipfs_kit_client::folder as api_folder;
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::id::{ClusterId, NodeId};
 use ipfs_kit_core::member::Role;
+use ipfs_kit_http::BindError;
 use ipfs_kit_net as net;
 use ipfs_kit_store::files::FileError;
 use ipfs_kit_store::folder::FolderError;
-use ipfs_kit_http::BindError;
 
 use super::exposure::Exposure;
 use super::history::RecoverError;

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ipfs_kit_actors::ports::Clock;
+use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_core::id::Incarnation;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::token::JoinToken;
@@ -12,7 +13,6 @@ use ipfs_kit_net as net;
 use ipfs_kit_store::disk::{Disk, DiskError, RealDisk};
 use ipfs_kit_store::files::{read_bounded, write_atomic};
 use ipfs_kit_store::folder::FolderError;
-use ipfs_kit_adapters::clock::SystemClock;
 
 use super::error::{EngineError, file_error};
 

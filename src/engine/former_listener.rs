@@ -30,7 +30,8 @@ const STATE_BYTES_MAX: u64 = 64;
 /// operator has set it. Can be interrupted at any point.
 pub fn keep(loaded: &mut Loaded, disk: DiskMaker) -> Result<(), EngineError> {
     let folder = loaded.settings.folder.clone();
-    let is_set = |entry: &config::Entry| entry.key.path == "api.listen" && entry.origin != Origin::Default;
+    let is_set =
+        |entry: &config::Entry| entry.key.path == "api.listen" && entry.origin != Origin::Default;
     let is_former = exists(&folder, TOKEN_FILE)? && !exists(&folder, METRICS_TOKEN_FILE)?;
     if loaded.entries.iter().any(is_set) || !(is_former || exists(&folder, STATE_FILE)?) {
         return Ok(());
@@ -47,9 +48,13 @@ pub fn keep(loaded: &mut Loaded, disk: DiskMaker) -> Result<(), EngineError> {
     loaded.settings.api.listen = ADDRESS.parse().ok();
     if add_to_config(loaded, &*disk)? {
         write(&*disk, STATE_FILE, WRITTEN)?;
-        tracing::info!("wrote api.listen: {ADDRESS} to the configuration, the default of the release that created this data directory");
+        tracing::info!(
+            "wrote api.listen: {ADDRESS} to the configuration, the default of the release that created this data directory"
+        );
     } else {
-        tracing::warn!("using api.listen: {ADDRESS}, the default of the release that created this data directory; add it to the configuration, or set it to \"\" to use the socket only");
+        tracing::warn!(
+            "using api.listen: {ADDRESS}, the default of the release that created this data directory; add it to the configuration, or set it to \"\" to use the socket only"
+        );
     }
     Ok(())
 }
@@ -69,7 +74,9 @@ fn add_to_config(loaded: &Loaded, disk: &dyn Disk) -> Result<bool, EngineError> 
         return Ok(false);
     };
     let old = read_bounded(disk, name, CONFIG_BYTES_MAX)?.unwrap_or_default();
-    let new = std::str::from_utf8(&old).ok().and_then(|old| config::with_setting(old, "api", "listen", ADDRESS));
+    let new = std::str::from_utf8(&old)
+        .ok()
+        .and_then(|old| config::with_setting(old, "api", "listen", ADDRESS));
     new.map(|new| write(disk, name, new.as_bytes())).transpose().map(|written| written.is_some())
 }
 

@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ipfs_kit_adapters::groups;
 use ipfs_kit_client::folder as api_folder;
+use ipfs_kit_config::{self as config, ApiAddress, Settings};
+use ipfs_kit_http::{self as http, BindError, Door, Exposure, Listener, Tokens, give_to};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use ipfs_kit_adapters::groups;
-use ipfs_kit_http::{self as http, BindError, Door, Exposure, Listener, Tokens, give_to};
-use ipfs_kit_config::{self as config, ApiAddress, Settings};
 
 use super::error::{EngineError, file_error};
 use super::former_listener;

@@ -8,14 +8,14 @@ use ipfs_kit_actors::node::history::{self, HistoryError};
 use ipfs_kit_actors::node::journal::{self, JournalError};
 use ipfs_kit_actors::node::settings::{Membership, Newer};
 use ipfs_kit_actors::ports::{Clock, WorkLane, work};
+use ipfs_kit_adapters::clock::SystemClock;
+use ipfs_kit_config::Settings;
 use ipfs_kit_core::id::{NodeId, PeerKey};
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::{Member, RaftStanding, Role};
 use ipfs_kit_core::state::{ClusterState, LeftBehind};
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::folder::Folder;
-use ipfs_kit_adapters::clock::SystemClock;
-use ipfs_kit_config::Settings;
 
 use super::error::{EngineError, folder_error};
 use super::files::{KEY_FILE, open_disk, read_key, real_disk, remove_join_token};

@@ -10,7 +10,10 @@ use ipfs_kit_actors::node::journal::{self, MEMBERSHIP_FILE};
 use ipfs_kit_actors::node::membership;
 use ipfs_kit_actors::node::settings::Membership;
 use ipfs_kit_actors::ports::{Clock, Entropy};
+use ipfs_kit_adapters::clock::SystemClock;
+use ipfs_kit_adapters::entropy::SystemEntropy;
 use ipfs_kit_client::folder::{ApiToken, METRICS_TOKEN_FILE, TOKEN_FILE};
+use ipfs_kit_config::{FILE_NAME as CONFIG_FILE, Settings};
 use ipfs_kit_core::id::{ClusterId, Incarnation, PeerKey};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::token::JoinToken;
@@ -18,13 +21,11 @@ use ipfs_kit_net as net;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::files::{read_bounded, write_atomic};
 use ipfs_kit_store::folder::{Folder, NewFolder, UNFINISHED_FILE};
-use ipfs_kit_adapters::clock::SystemClock;
-use ipfs_kit_adapters::entropy::SystemEntropy;
-use ipfs_kit_config::{FILE_NAME as CONFIG_FILE, Settings};
 
 use super::error::{EngineError, file_error, folder_error};
 use super::files::{
-    CONFIG_BYTES_MAX, JOIN_TOKEN_FILE, KEY_FILE, open_disk, read_join_token, read_key, real_disk, remove_join_token,
+    CONFIG_BYTES_MAX, JOIN_TOKEN_FILE, KEY_FILE, open_disk, read_join_token, read_key, real_disk,
+    remove_join_token,
 };
 use super::secrets;
 use super::settings::spec_of;
@@ -33,7 +34,8 @@ use super::settings::spec_of;
 mod tests;
 
 /// Everything that `init` writes beside what makes the folder a node's.
-const FILES: [&str; 6] = [KEY_FILE, TOKEN_FILE, METRICS_TOKEN_FILE, CONFIG_FILE, JOIN_TOKEN_FILE, MEMBERSHIP_FILE];
+const FILES: [&str; 6] =
+    [KEY_FILE, TOKEN_FILE, METRICS_TOKEN_FILE, CONFIG_FILE, JOIN_TOKEN_FILE, MEMBERSHIP_FILE];
 
 /// What the configuration was before a node got new settings with its place in a cluster.
 const OLD_CONFIG_FILE: &str = "config.yaml.old";

@@ -8,9 +8,9 @@ use ipfs_kit_actors::api::Node;
 use ipfs_kit_actors::node::Interface;
 use ipfs_kit_api_v1::V1;
 use ipfs_kit_api_v1::handover::Handovers;
-use ipfs_kit_supervision::{ChildSpec, Fault};
-use ipfs_kit_http::{Api, Apis, Context, MetricsAccess, Tokens};
 use ipfs_kit_config::Settings;
+use ipfs_kit_http::{Api, Apis, Context, MetricsAccess, Tokens};
+use ipfs_kit_supervision::{ChildSpec, Fault};
 
 use super::front::Front;
 

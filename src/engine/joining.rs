@@ -9,14 +9,14 @@ use ipfs_kit_actors::node::journal::Journal;
 use ipfs_kit_actors::node::membership::{self, Admission};
 use ipfs_kit_actors::node::settings::Membership;
 use ipfs_kit_actors::ports::{Executor, Network, NetworkError, Peers};
-use ipfs_kit_core::id::PeerKey;
-use ipfs_kit_core::member::MemberSpec;
-use ipfs_kit_core::token::JoinToken;
-use ipfs_kit_store::disk::Disk;
 use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_adapters::rival;
 use ipfs_kit_config::Settings;
+use ipfs_kit_core::id::PeerKey;
+use ipfs_kit_core::member::MemberSpec;
+use ipfs_kit_core::token::JoinToken;
+use ipfs_kit_store::disk::Disk;
 
 use super::addresses::advertised;
 use super::error::EngineError;

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use ipfs_kit_actors::content::tiers::Bounds;
 use ipfs_kit_actors::node::settings::{Membership, NodeSettings, RaftSettings, Timing};
+use ipfs_kit_config::Settings;
 use ipfs_kit_core::id::{Incarnation, PeerKey};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
 use ipfs_kit_core::replication;
-use ipfs_kit_config::Settings;
 
 use super::addresses::advertised;
 

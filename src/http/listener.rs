@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use ipfs_kit_client::address::{ApiAddress, Host, HostPort};
 use ipfs_kit_client::connection::Connection;
 use tokio::net::{TcpListener, UnixListener};
-use ipfs_kit_client::address::{ApiAddress, Host, HostPort};
 
 use super::access::Caller;
 use super::socket;

@@ -168,10 +168,7 @@ async fn a_chunker_decides_the_blocks_of_files() {
     for wrong in ["size-0", "rabin"] {
         let refused = node.run(&["add", "--chunker", wrong, file]).await;
         assert_eq!(refused.status.code(), Some(2), "{refused:?}");
-        assert!(
-            refused.stderr.contains("use size-BYTES, with 1 to 2096896 bytes"),
-            "{refused:?}"
-        );
+        assert!(refused.stderr.contains("use size-BYTES, with 1 to 2096896 bytes"), "{refused:?}");
     }
 }
 

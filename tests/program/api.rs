@@ -66,8 +66,7 @@ async fn a_node_answers_in_its_folder_and_nowhere_else_unless_told() {
     assert!(!folder.join("api.addr").exists());
     node.works("through the socket").await;
     let socket = folder.join("api.sock");
-    let client =
-        ipfs_kit_api_testkit::http_client().unix_socket(socket.as_path()).build().unwrap();
+    let client = ipfs_kit_api_testkit::http_client().unix_socket(socket.as_path()).build().unwrap();
     let answer = client.get("http://localhost/metrics").send().await.unwrap();
     assert_eq!(answer.status(), 200, "whoever gets in needs no token");
     assert!(node.log().contains("API at unix:"), "{}", node.log());

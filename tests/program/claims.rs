@@ -44,7 +44,11 @@ async fn a_promise_stands_whatever_others_ask_of_the_same_bytes() {
     assert_eq!(kept, (&2.into(), &Value::Null, &"summer".into()), "{pin}");
 
     // What a leecher's users did not ask for they can't end, and what they did is theirs alone.
-    leecher.run(&["pin", "rm", &cid]).await.refused(6, "E_NOT_PERMITTED", &["claimed by the cluster"]);
+    leecher.run(&["pin", "rm", &cid]).await.refused(
+        6,
+        "E_NOT_PERMITTED",
+        &["claimed by the cluster"],
+    );
     add(&leecher, file, &[]).await;
     worker.says(&["pin", "rm", &cid]).await;
     let pin = claimed(&master, &cid, 1).await;

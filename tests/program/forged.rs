@@ -152,7 +152,10 @@ async fn a_forged_copy_convinces_no_member_and_is_replaced_by_a_good_one() {
 
     // A second copy is asked for. The worker has to show its own before that counts, and can't; then it gets a good one.
     let added = master.run(&["-q", "add", text(&file), "--replicas", "2"]).await;
-    assert!(added.status.success() || added.stderr.contains("n2: it reported a replica"), "{added:?}");
+    assert!(
+        added.status.success() || added.stderr.contains("n2: it reported a replica"),
+        "{added:?}"
+    );
     master.until(&["pin", "status", &root], |pin| pin["status"] == "pinned").await;
     assert_eq!(worker.says(&["cat", &root]).await, content);
 

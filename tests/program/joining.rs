@@ -124,7 +124,8 @@ async fn who_joins_with_a_name_that_is_taken_is_refused_and_joins_with_another()
     // Whoever takes another's name later keeps the one that it had.
     let folder = node.stopped().await;
     let node = Node::up(&folder, &[("IPFS_KIT_NAME", "m1")]).await;
-    let warned = |status: &Value| status["warnings"].to_string().contains("the name m1 is taken by");
+    let warned =
+        |status: &Value| status["warnings"].to_string().contains("the name m1 is taken by");
     node.until(&["status"], warned).await;
     let members = master.json(&["node", "ls"]).await;
     assert_eq!(members[1]["name"], "w1");

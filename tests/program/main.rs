@@ -57,6 +57,8 @@ mod pins;
 #[cfg(test)]
 mod recovery;
 #[cfg(test)]
+mod releases;
+#[cfg(test)]
 mod removed;
 #[cfg(test)]
 mod roles;

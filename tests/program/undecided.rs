@@ -7,8 +7,7 @@ use super::harness::{Ended, Node, Place};
 /// What a listing prints although nothing can be decided.
 fn last_known(ended: &Ended) -> Value {
     assert_eq!(ended.status.code(), Some(7), "{ended:?}");
-    for part in ["E_NO_QUORUM", "1 of 3 masters reachable", "Last known state", "restart n2, n3"]
-    {
+    for part in ["E_NO_QUORUM", "1 of 3 masters reachable", "Last known state", "restart n2, n3"] {
         assert!(ended.stderr.contains(part), "{part:?} is not in {ended:?}");
     }
     serde_json::from_str(&ended.stdout).unwrap_or_else(|error| panic!("{error}: {ended:?}"))
@@ -40,8 +39,9 @@ async fn without_a_quorum_every_node_says_so_and_shows_what_it_knew() {
 
     for node in [&master, &worker] {
         // That nobody leads is known at once; whether somebody will, a moment later.
-        let is_undecided =
-            |status: &Value| status["warnings"].to_string().contains("the cluster can't accept changes");
+        let is_undecided = |status: &Value| {
+            status["warnings"].to_string().contains("the cluster can't accept changes")
+        };
         node.until(&["status"], is_undecided).await;
         // The parts of that one may be from before and after the moment.
         let status = node.json(&["status"]).await;

@@ -36,7 +36,11 @@ async fn members_are_promoted_and_demoted_step_by_step_and_serve_all_the_time() 
     let place = Place::new();
     let first = place.master("m1").await;
     let only = first.run(&["--yes", "node", "demote", "m1"]).await;
-    only.refused(8, "E_CONFLICT", &["n1 is the last live master", "cluster token create --role master"]);
+    only.refused(
+        8,
+        "E_CONFLICT",
+        &["n1 is the last live master", "cluster token create --role master"],
+    );
     let second = place.worker("w1", &first).await;
     let cid = add(&first, &place, "kept", &["--replicas", "1"]).await;
 

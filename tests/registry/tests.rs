@@ -40,7 +40,11 @@ impl Dispatcher for Node {
         component != Component::Index || self.has_index
     }
 
-    async fn run(&self, route: &Route<Self, ()>, request: Erased) -> Result<Erased, OperationFailure> {
+    async fn run(
+        &self,
+        route: &Route<Self, ()>,
+        request: Erased,
+    ) -> Result<Erased, OperationFailure> {
         route.handle(self, request, ()).await
     }
 }

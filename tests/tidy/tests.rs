@@ -120,27 +120,27 @@ fn no_room_knows_what_it_must_not() {
     none(violations);
 }
 
-/// The server of all APIs knows none of them, and none knows another.
+/// A change to one API recompiles neither the server, nor another API, nor the operations.
 #[test]
-fn an_api_is_known_to_its_table_alone() {
-    let sources = sources(&[".rs"]).unwrap();
-    let room = Path::new("src/api");
-    let of = |source: &Source| -> Option<String> {
-        let first = source.path.strip_prefix(room).ok()?.components().next()?;
-        Some(first.as_os_str().to_str()?.trim_end_matches(".rs").to_owned())
-    };
-    let apis: std::collections::BTreeSet<String> = sources.iter().filter_map(of).collect();
-    assert!(apis.contains("v1"), "{apis:?}");
+fn only_the_engine_depends_on_an_api() {
     let mut violations = Vec::new();
-    for source in sources.iter().filter(|source| !is_test(&source.path)) {
-        let Some(own) = of(source).filter(|own| own != "fake") else { continue };
-        for other in apis.iter().filter(|other| **other != own && *other != "common") {
-            if source.text.contains(&format!("api::{other}::")) {
-                let rule = format!("an API does not know {other}; share it in src/api/common");
-                violations.push(Violation { path: source.path.clone(), line: 0, rule });
+    let mut apis = 0;
+    for manifest in sources(&["Cargo.toml"]).unwrap() {
+        let is_in = |directory: &str| manifest.path.starts_with(directory);
+        for name in dependencies(&manifest.text) {
+            let is_api = name.starts_with("ipfs-kit-api-");
+            apis += usize::from(is_api);
+            let is_wrong = match is_api {
+                true => !is_in("src/engine") && !is_in("src/api/testkit"),
+                false => name == "ipfs-kit-operations" && (is_in("src/api") || is_in("src/http")),
+            };
+            if is_wrong {
+                let rule = format!("may not depend on {name}; APIs share code through src/http");
+                violations.push(Violation { path: manifest.path.clone(), line: 0, rule });
             }
         }
     }
+    assert!(apis > 0);
     none(violations);
 }
 

@@ -1,9 +1,12 @@
 //! Metrics of a fake node.
 
-use ipfs_kit_core::cache::figures::{CacheFigures, Held, Pattern, PrefetchFigures, Tier, TierFigures};
+use ipfs_kit_core::cache::figures::{
+    CacheFigures, Held, Pattern, PrefetchFigures, Tier, TierFigures,
+};
 use ipfs_kit_core::member::{Liveness, Role};
 use ipfs_kit_core::metrics::{
-    ClusterMetrics, CopyTally, MailboxMetrics, MakingMetrics, MemberCount, NodeMetrics, PartMetrics, PinTally, RaftMetrics, RepairMetrics, RepairedByRepetition, StoreMetrics,
+    ClusterMetrics, CopyTally, MailboxMetrics, MakingMetrics, MemberCount, NodeMetrics,
+    PartMetrics, PinTally, RaftMetrics, RepairMetrics, RepairedByRepetition, StoreMetrics,
 };
 
 /// A master that leads; every figure is its own number.
@@ -114,4 +117,3 @@ fn a_cache() -> CacheFigures {
         stall_us: 2_500_000,
     }
 }
-

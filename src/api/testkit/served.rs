@@ -5,15 +5,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_client::folder::{self, ApiToken, TOKEN_FILE};
 use ipfs_kit_api_v1::V1;
 use ipfs_kit_api_v1::handover::Handovers;
+use ipfs_kit_client::address::ApiAddress;
+use ipfs_kit_client::folder::{self, ApiToken, TOKEN_FILE};
+use ipfs_kit_http::{self as http, Apis, Context, Door, Exposure, Listener, MetricsAccess, Tokens};
 use reqwest::{Client, ClientBuilder, Method, RequestBuilder, Response};
 use tempfile::TempDir;
-use ipfs_kit_http::{
-    self as http, Apis, Context, Door, Exposure, Listener, MetricsAccess, Tokens,
-};
-use ipfs_kit_client::address::ApiAddress;
 
 use super::{FakeNode, Shared};
 

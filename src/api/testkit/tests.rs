@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
 use ipfs_kit_api_v1::V1;
 use ipfs_kit_api_v1::handover::Handovers;
+use ipfs_kit_client::address::ApiAddress;
+use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
 use ipfs_kit_http::{Api, Apis, Context, Door, Exposure, Listener, MetricsAccess, Tokens, serve};
 use reqwest::Response;
 use serde_json::{Value, json};
-use ipfs_kit_client::address::ApiAddress;
 
 use crate::{FakeNode, PATIENCE, Shared as Fake, a_master, http_client};
 

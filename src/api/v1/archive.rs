@@ -10,11 +10,11 @@ use ipfs_kit_actors::api::Walked;
 use ipfs_kit_client::pipe::pipe;
 use ipfs_kit_client::wire;
 use ipfs_kit_content::name;
-use schemars::JsonSchema;
-use serde::Deserialize;
 use ipfs_kit_http::answers::Answer;
 use ipfs_kit_http::asked::{self, usage};
 use ipfs_kit_http::tar_writer;
+use schemars::JsonSchema;
+use serde::Deserialize;
 
 use super::shared::V1;
 

@@ -93,4 +93,3 @@ pub async fn figures_of(State(api): State<V1>, Path(request): Path<String>) -> A
         .ok_or_else(|| Failure::new(Code::NotFound, "no statistics are recorded for this read"))?;
     Ok(json_response(StatusCode::OK, &figures.read(|figures| *figures)))
 }
-

@@ -10,14 +10,14 @@ use ipfs_kit_actors::api::{CarOptions, Failure, PutOptions, VerifyLine};
 use ipfs_kit_client::wire;
 use ipfs_kit_core::id::{Cid, ParseError};
 use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
-use schemars::JsonSchema;
-use serde::Deserialize;
-use tokio::sync::mpsc;
 use ipfs_kit_http::answers::{Answer, begun, json_response};
 use ipfs_kit_http::asked::{self, usage};
 use ipfs_kit_http::body::{self, Unread};
 use ipfs_kit_http::ndjson::{self, LINES_MAX, line};
 use ipfs_kit_http::upload;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use tokio::sync::mpsc;
 
 use super::shared::V1;
 

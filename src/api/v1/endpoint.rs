@@ -42,9 +42,23 @@ macro_rules! methods {
 methods!(get post put);
 
 impl Endpoint {
-    fn new(method: &'static str, path: &'static str, handler: MethodRouter<V1>, summary: &'static str) -> Self {
+    fn new(
+        method: &'static str,
+        path: &'static str,
+        handler: MethodRouter<V1>,
+        summary: &'static str,
+    ) -> Self {
         let (consumes, produces) = (Vec::new(), Vec::new());
-        Self { method, path, summary, query: None, has_path_suffix: false, consumes, produces, handler }
+        Self {
+            method,
+            path,
+            summary,
+            query: None,
+            has_path_suffix: false,
+            consumes,
+            produces,
+            handler,
+        }
     }
 
     pub fn query<T: JsonSchema>(self) -> Self {

@@ -12,11 +12,11 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use ipfs_kit_client::handover::{SOCKET_FILE, TICKET_LEN_BYTES, WELCOME};
 use ipfs_kit_client::wire::HandoverOffer;
+use ipfs_kit_http::{ACCEPT_PAUSE, CONNECTIONS_MAX};
 use rustix::net::SendFlags;
 use tokio::io::{AsyncReadExt, Interest};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::task::JoinSet;
-use ipfs_kit_http::{ACCEPT_PAUSE, CONNECTIONS_MAX};
 
 mod files;
 mod output;

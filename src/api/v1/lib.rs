@@ -36,7 +36,8 @@ impl Api for V1 {
     }
 
     fn routes(&self) -> Router {
-        let routes = endpoints().into_iter().fold(Router::new(), |router, endpoint| endpoint.add_to(router));
+        let routes =
+            endpoints().into_iter().fold(Router::new(), |router, endpoint| endpoint.add_to(router));
         let routes = routes.route(openapi::PATH, get(openapi::serve));
         Router::new()
             .nest(wire::PREFIX, routes)

@@ -40,7 +40,11 @@ pub fn document(include: fn(&OpInfo) -> bool) -> Value {
         }
     }
     let own = responses(json!({ JSON: {} }));
-    add(PATH, "get", json!({ "operationId": "get_openapi_json", "summary": "This document", "responses": own }));
+    add(
+        PATH,
+        "get",
+        json!({ "operationId": "get_openapi_json", "summary": "This document", "responses": own }),
+    );
     let failure = schemas.responses.subschema_for::<OperationFailure>();
     json!({
         "openapi": "3.1.0",
@@ -72,7 +76,8 @@ impl Generators {
     fn new() -> Self {
         let settings = SchemaSettings::draft2020_12();
         let requests = settings.clone().for_deserialize().with(|it| it.inline_subschemas = true);
-        let responses = settings.for_serialize().with(|it| it.definitions_path = DEFINITIONS.into());
+        let responses =
+            settings.for_serialize().with(|it| it.definitions_path = DEFINITIONS.into());
         Self { requests: requests.into_generator(), responses: responses.into_generator() }
     }
 
@@ -81,10 +86,17 @@ impl Generators {
     }
 
     fn route(&mut self, endpoint: &Endpoint, path: &str) -> Value {
-        let in_path: Vec<&str> = path.split('/').filter_map(|it| it.strip_prefix('{')?.strip_suffix('}')).collect();
+        let in_path: Vec<&str> =
+            path.split('/').filter_map(|it| it.strip_prefix('{')?.strip_suffix('}')).collect();
         let text = json!({ "type": "string" });
-        let mut parameters: Vec<Value> = in_path.iter().map(|name| json!({ "name": name, "in": "path", "required": true, "schema": text })).collect();
-        let query = endpoint.query.map(|schema_of| schema_of(&mut self.requests).to_value()).unwrap_or_default();
+        let mut parameters: Vec<Value> = in_path
+            .iter()
+            .map(|name| json!({ "name": name, "in": "path", "required": true, "schema": text }))
+            .collect();
+        let query = endpoint
+            .query
+            .map(|schema_of| schema_of(&mut self.requests).to_value())
+            .unwrap_or_default();
         for (name, schema) in query["properties"].as_object().into_iter().flatten() {
             if !in_path.contains(&name.as_str()) {
                 parameters.push(json!({ "name": name, "in": "query", "schema": schema }));
@@ -106,7 +118,8 @@ impl Generators {
 
     /// `None` for a streamed operation, which has a route of its own.
     fn call(&mut self, info: &OpInfo) -> Option<Value> {
-        let (request, response) = ops::subschemas(info.name, &mut self.requests, &mut self.responses)?;
+        let (request, response) =
+            ops::subschemas(info.name, &mut self.requests, &mut self.responses)?;
         let example = serde_json::from_str::<Value>(info.example).ok();
         Some(json!({
             "operationId": info.name,

@@ -18,13 +18,13 @@ use ipfs_kit_actors::api::{self, Failure, Node};
 use ipfs_kit_core::ops::{
     Each, Line, Operation, PinsAdd, PinsAddRequest, PinsStatus, PinsStatusRequest,
 };
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use tokio::sync::mpsc;
 use ipfs_kit_http::answers::Answer;
 use ipfs_kit_http::body;
 use ipfs_kit_http::leaving::Leaving;
 use ipfs_kit_http::ndjson::{self, LINES_MAX};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::mpsc;
 
 use super::shared::V1;
 

@@ -1,11 +1,10 @@
 //! The routes of `/api/v1`.
 
-use ipfs_kit_client::wire::{
-    AddLine, CAR, HandoverOffer, LsLine, NDJSON, OCTETS, TAR,
-};
+use ipfs_kit_client::wire::{AddLine, CAR, HandoverOffer, LsLine, NDJSON, OCTETS, TAR};
 use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_core::ops::{
-    AddOptions, CarImported, CarOptions, CidRequest, Line, PinAddRequest, PinCommitted, PinInfo, Put, PutOptions, TableFormat, TableQuery, VerifyLine,
+    AddOptions, CarImported, CarOptions, CidRequest, Line, PinAddRequest, PinCommitted, PinInfo,
+    Put, PutOptions, TableFormat, TableQuery, VerifyLine,
 };
 use ipfs_kit_core::proto::OperationFailure;
 
@@ -25,25 +24,49 @@ fn node() -> Vec<Endpoint> {
     vec![
         get("/operations", calls::operations, "List the operations").produces(JSON),
         post(CALL, calls::call, "Call an operation").consumes(JSON).produces(JSON),
-        get("/failures/{request}", calls::failure_of, "Why the stream with this x-request-id broke off")
-            .produces_as::<OperationFailure>(JSON),
-        get("/reads/{request}", calls::figures_of, "Cache statistics of the read with this x-request-id, if it set x-ipfs-kit-stats")
-            .produces_as::<ReadFigures>(JSON),
-        post("/handover", calls::handover, "Get a ticket for passing file descriptors over a Unix socket")
-            .produces_as::<HandoverOffer>(JSON),
-        get("/hold", calls::hold, "Keep a node with --idle-exit running for as long as the response is open"),
-        post("/tokens/{purpose}", calls::rotate, "Replace the token for `api` or `metrics`; the response names its file")
-            .produces(JSON),
+        get(
+            "/failures/{request}",
+            calls::failure_of,
+            "Why the stream with this x-request-id broke off",
+        )
+        .produces_as::<OperationFailure>(JSON),
+        get(
+            "/reads/{request}",
+            calls::figures_of,
+            "Cache statistics of the read with this x-request-id, if it set x-ipfs-kit-stats",
+        )
+        .produces_as::<ReadFigures>(JSON),
+        post(
+            "/handover",
+            calls::handover,
+            "Get a ticket for passing file descriptors over a Unix socket",
+        )
+        .produces_as::<HandoverOffer>(JSON),
+        get(
+            "/hold",
+            calls::hold,
+            "Keep a node with --idle-exit running for as long as the response is open",
+        ),
+        post(
+            "/tokens/{purpose}",
+            calls::rotate,
+            "Replace the token for `api` or `metrics`; the response names its file",
+        )
+        .produces(JSON),
     ]
 }
 
 fn content() -> Vec<Endpoint> {
     vec![
-        put("/add", streams::add, "Import and pin a TAR archive or one file; the last line has the result")
-            .query::<AddOptions>()
-            .consumes(TAR)
-            .consumes(OCTETS)
-            .produces_as::<AddLine>(NDJSON),
+        put(
+            "/add",
+            streams::add,
+            "Import and pin a TAR archive or one file; the last line has the result",
+        )
+        .query::<AddOptions>()
+        .consumes(TAR)
+        .consumes(OCTETS)
+        .produces_as::<AddLine>(NDJSON),
         get("/cat", streams::cat, "Read a file, or the range given by the query or a Range header")
             .query::<streams::RangeQuery>()
             .path_suffix()
@@ -57,10 +80,14 @@ fn content() -> Vec<Endpoint> {
             .path_suffix()
             .produces_as::<LsLine>(NDJSON),
         get("/dag/export/{cid}", dag::export, "Export a DAG as CAR").produces(CAR),
-        put("/dag/import", dag::import, "Import a CAR and pin its roots; the last line has the result")
-            .query::<CarOptions>()
-            .consumes(CAR)
-            .produces_as::<AddLine<CarImported>>(NDJSON),
+        put(
+            "/dag/import",
+            dag::import,
+            "Import a CAR and pin its roots; the last line has the result",
+        )
+        .query::<CarOptions>()
+        .consumes(CAR)
+        .produces_as::<AddLine<CarImported>>(NDJSON),
         get("/dag/value", dag::value, "Read a value of a DAG")
             .query::<dag::ValueQuery>()
             .path_suffix()
@@ -72,21 +99,31 @@ fn content() -> Vec<Endpoint> {
             .query::<PutOptions>()
             .consumes(OCTETS)
             .produces_as::<Put>(JSON),
-        get("/store/verify", dag::verify, "Verify every stored block").produces_as::<VerifyLine>(NDJSON),
+        get("/store/verify", dag::verify, "Verify every stored block")
+            .produces_as::<VerifyLine>(NDJSON),
     ]
 }
 
 fn state() -> Vec<Endpoint> {
-    let table = get("/tables/{table}", tables::table, "Export a table in the format given by `?format=`, an extension or Accept");
+    let table = get(
+        "/tables/{table}",
+        tables::table,
+        "Export a table in the format given by `?format=`, an extension or Accept",
+    );
     let media_types = TableFormat::MEDIA_TYPES.into_iter().map(|(_, media_type)| media_type);
     vec![
         post("/pins/add", pins::add, "Add many pins: one request per line, answered in order")
             .consumes_as::<PinAddRequest>(NDJSON)
             .produces_as::<Line<PinCommitted>>(NDJSON),
-        post("/pins/status", pins::status, "Look up many pins: one request per line, answered in order")
-            .consumes_as::<CidRequest>(NDJSON)
-            .produces_as::<Line<PinInfo>>(NDJSON),
-        get("/cluster/backup", streams::backup, "Download the cluster's state, without content").produces(OCTETS),
+        post(
+            "/pins/status",
+            pins::status,
+            "Look up many pins: one request per line, answered in order",
+        )
+        .consumes_as::<CidRequest>(NDJSON)
+        .produces_as::<Line<PinInfo>>(NDJSON),
+        get("/cluster/backup", streams::backup, "Download the cluster's state, without content")
+            .produces(OCTETS),
         media_types.fold(table.query::<TableQuery>(), Endpoint::produces),
     ]
 }

@@ -14,15 +14,15 @@ use ipfs_kit_actors::api::{
 };
 use ipfs_kit_client::wire::{self, LsLine};
 use ipfs_kit_core::ops::{ContentStat, PathRequest};
-use schemars::JsonSchema;
-use serde::Deserialize;
-use tokio::sync::mpsc;
 use ipfs_kit_http::answers::{Answer, begun};
 use ipfs_kit_http::asked::{self, usage};
 use ipfs_kit_http::ndjson;
 use ipfs_kit_http::range::{self, Range};
 use ipfs_kit_http::tar_source::TarSource;
 use ipfs_kit_http::upload;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use tokio::sync::mpsc;
 
 use super::handover::HandedFiles;
 use super::shared::V1;

@@ -7,9 +7,9 @@ use axum::http::{HeaderMap, Uri};
 use axum::response::IntoResponse;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::ops::{TableFormat, TablePageRequest};
-use serde::de::DeserializeOwned;
 use ipfs_kit_http::answers::{Answer, begun};
 use ipfs_kit_http::asked::{self, usage};
+use serde::de::DeserializeOwned;
 
 use super::shared::V1;
 

@@ -4,16 +4,16 @@ use std::io::Read;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_api_testkit::{self as fake, Item, cid, failure};
 use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
 use ipfs_kit_client::handover::take_up;
 use ipfs_kit_client::tarball::{END, EntryKind, entry_header, padding};
 use ipfs_kit_client::wire::{HandoverOffer, TICKET_HEADER};
 use ipfs_kit_core::error_code::Code;
-use reqwest::{Method, StatusCode};
-use serde_json::{Value, json};
 use ipfs_kit_http::MetricsAccess;
 use ipfs_kit_http::answers::failure_response;
-use ipfs_kit_api_testkit::{self as fake, Item, cid, failure};
+use reqwest::{Method, StatusCode};
+use serde_json::{Value, json};
 
 async fn code(response: reqwest::Response) -> (StatusCode, String) {
     let status = response.status();

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use ipfs_kit_core::ops::Ack;
 use ipfs_kit_config::ImportProfile;
+use ipfs_kit_core::ops::Ack;
 
 use super::values::{MetadataArgs, PlaceArgs, Replicas, chunker, duration, profile, size};
 

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use ipfs_kit_core::member::Role;
 use ipfs_kit_config::Flag;
+use ipfs_kit_core::member::Role;
 
 use super::values::{Replicas, duration};
 

@@ -182,7 +182,8 @@ fn sources(folder: &std::path::Path, found: &mut Vec<std::path::PathBuf>) {
 /// A hint that names a command or a flag that there is not is worse than none.
 #[test]
 fn every_command_that_hints_and_pages_name_exists() {
-    let root = std::path::PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("../..");
+    let root =
+        std::path::PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("../..");
     let mut files = vec![root.join("README.md"), root.join("CONTRIBUTING.md")];
     for folder in ["src", "actors", "docs"] {
         sources(&root.join(folder), &mut files);

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use clap::Args;
+use ipfs_kit_config::ImportProfile;
+use ipfs_kit_config::quantity::{parse_duration, parse_size};
 use ipfs_kit_content::profile::Chunker;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::index::{ALL_LEVELS, DEPTH_KEY, TAGS_KEY, UNLISTED};
-use ipfs_kit_config::ImportProfile;
-use ipfs_kit_config::quantity::{parse_duration, parse_size};
 
 /// How many copies: `N`, or `MIN-MAX`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,15 +4,15 @@ use std::io::Write as _;
 
 use axum::http::StatusCode;
 use futures_util::StreamExt;
+use ipfs_kit_api_testkit::{self as fake, Item, Served, failure};
 use ipfs_kit_client::folder::{self, ApiToken};
 use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::walk::{Hidden, Walk};
 use ipfs_kit_client::{Error, Unsent};
+use ipfs_kit_config as config;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{AddEvent, AddOptions, ByteRange, CarOptions, ContentInfo};
 use serde_json::json;
-use ipfs_kit_api_testkit::{self as fake, Item, Served, failure};
-use ipfs_kit_config as config;
 
 use super::*;
 

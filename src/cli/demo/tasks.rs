@@ -6,6 +6,7 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use ipfs_kit_adapters::jobs;
 use ipfs_kit_client::Client;
 use ipfs_kit_content::name;
 use ipfs_kit_core::error_code::Code;
@@ -20,7 +21,6 @@ use ipfs_kit_core::task::job::JobLimits;
 use ipfs_kit_core::task::spec::{Input, Kind, Step, TaskSpec};
 use ipfs_kit_executor::{INPUTS, Job, OUTPUT, Pool, Program};
 use tokio::time::Instant;
-use ipfs_kit_adapters::jobs;
 
 use super::{CliError, LocalCluster, Report, STEP_WITHIN, Story, blocking, leader_of, round};
 use crate::task::watch::{failure, patiently};

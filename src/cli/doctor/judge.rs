@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ipfs_kit_client::Client;
-use ipfs_kit_core::health::NodeHealth;
-use ipfs_kit_core::ops::{Dial, Reach, ReachList};
-use serde::Serialize;
 use ipfs_kit_config::Loaded;
 use ipfs_kit_config::quantity::display_size;
+use ipfs_kit_core::health::NodeHealth;
+use ipfs_kit_core::ops::{Dial, Reach, ReachList};
 use ipfs_kit_engine::EngineError;
 use ipfs_kit_engine::secrets::Exposure;
+use serde::Serialize;
 
 use crate::error::CliError;
 use crate::hint::with_commands;

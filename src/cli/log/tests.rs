@@ -3,10 +3,10 @@
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 
+use ipfs_kit_config::LogFormat;
 use serde_json::Value;
 use tracing::Level;
 use tracing_subscriber::layer::SubscriberExt;
-use ipfs_kit_config::LogFormat;
 
 use super::{lines, targets};
 

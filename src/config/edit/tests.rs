@@ -30,7 +30,8 @@ fn json_stays_json() {
 
 #[test]
 fn what_can_not_be_edited_safely_is_left_alone() {
-    for text in ["api: {expose: true} # mine\n", "\"api\":\n  expose: true\n", "- a\n", "api: 1\n"] {
+    for text in ["api: {expose: true} # mine\n", "\"api\":\n  expose: true\n", "- a\n", "api: 1\n"]
+    {
         assert_eq!(edited(text), None, "{text}");
     }
 }

@@ -230,6 +230,19 @@ fn entry_kinds_keep_their_bytes() {
 #[test]
 fn message_kinds_keep_their_bytes() {
     use MessageKind::*;
-    let all = [RequestVote, RequestVoteResponse, RequestPreVote, RequestPreVoteResponse, Append, AppendResponse, Heartbeat, HeartbeatResponse, TimeoutNow, ReadIndex, ReadIndexResponse, Snapshot];
+    let all = [
+        RequestVote,
+        RequestVoteResponse,
+        RequestPreVote,
+        RequestPreVoteResponse,
+        Append,
+        AppendResponse,
+        Heartbeat,
+        HeartbeatResponse,
+        TimeoutNow,
+        ReadIndex,
+        ReadIndexResponse,
+        Snapshot,
+    ];
     assert_eq!(all.map(|variant| variant as u8), [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
 }

@@ -19,7 +19,8 @@ fn codec_fixtures() -> Option<Vec<u8>> {
     let directory = root.join(directory);
     if !directory.exists() {
         // Not `eprintln!`, whose output the test runner hides when a test passes.
-        let skipped = format!("SKIPPED: {} does not exist; set IPFS_KIT_FIXTURES\n", directory.display());
+        let skipped =
+            format!("SKIPPED: {} does not exist; set IPFS_KIT_FIXTURES\n", directory.display());
         std::io::Write::write_all(&mut std::io::stderr(), skipped.as_bytes()).unwrap();
         return None;
     }

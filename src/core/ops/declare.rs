@@ -120,7 +120,9 @@ pub fn pack_request<T: Serialize>(
 pub fn unpack<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, codec::Error> {
     let limit_bytes = limits::RESPONSE_BYTES_MAX;
     match Packing::of(bytes) {
-        Packing::Positions => later::by_position(|| codec::open(Kind::Operation, bytes, limit_bytes)),
+        Packing::Positions => {
+            later::by_position(|| codec::open(Kind::Operation, bytes, limit_bytes))
+        }
         Packing::Names => codec::open_named(bytes, limit_bytes),
     }
 }

@@ -102,7 +102,8 @@ impl<H, By: 'static> Route<H, By> {
     pub fn response_to_json(&self, response: &dyn Any) -> Result<Bytes, Failure> {
         let json = (self.response_to_json)(response).ok_or_else(|| undeclared(self.name))?;
         json.map(Bytes::from).map_err(|error| {
-            let message = format!("the response of {} can't be written as JSON: {error}", self.name);
+            let message =
+                format!("the response of {} can't be written as JSON: {error}", self.name);
             Failure::new(Code::Internal, message)
         })
     }

@@ -239,6 +239,11 @@ impl KeyInfo {
         value.map_or_else(|| NONE.to_owned(), |value| self.form.show(value))
     }
 
+    /// The values that it takes, in words.
+    pub fn describe(&self) -> String {
+        self.form.rule() + if self.may_be_none { ", or none" } else { "" }
+    }
+
     fn check(&self, value: Option<u64>) -> Result<(), String> {
         let is_fine = value.map_or(self.may_be_none, |value| self.form.allows(value));
         let or_none = if self.may_be_none { ", or none" } else { "" };

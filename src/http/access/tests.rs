@@ -4,11 +4,11 @@ use std::sync::{Arc, Mutex};
 
 use axum::extract::Request as Asked;
 use axum::http::Request;
+use ipfs_kit_api_testkit as fake;
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::link::{self, Link};
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
-use ipfs_kit_api_testkit as fake;
 
 use super::*;
 

@@ -3,9 +3,9 @@
 use axum::body::{Body, Bytes};
 use axum::routing::get;
 use futures_util::FutureExt;
+use ipfs_kit_client::address::ApiAddress;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use ipfs_kit_client::address::ApiAddress;
 
 use super::*;
 use crate::Exposure;

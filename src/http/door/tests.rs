@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use ipfs_kit_api_testkit::{FakeNode, Item, PATIENCE, Shared as Fake};
+use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
 use ipfs_kit_core::health::{NodeHealth, Reason, ReasonCode};
 use reqwest::{Client, Method, Response as Answered};
 use serde_json::{Value, json};
-use ipfs_kit_api_testkit::{FakeNode, Item, PATIENCE, Shared as Fake};
-use ipfs_kit_client::address::ApiAddress;
 
 use super::*;
 use crate::{Context, Exposure, Handovers, Listener, MetricsAccess, serve, table};

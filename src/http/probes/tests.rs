@@ -1,11 +1,10 @@
 //! What a load balancer and a scraper see, with and without the token.
 
+use ipfs_kit_api_testkit::{self as fake, MetricsAccess, PATIENCE, Served, a_master, failure};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::health::{NodeHealth, Reason, ReasonCode};
 use reqwest::{Method, Response};
 use serde_json::{Value, json};
-use ipfs_kit_api_testkit::{self as fake, MetricsAccess, PATIENCE, Served, a_master, failure};
-
 
 async fn served(access: MetricsAccess) -> Served {
     fake::serve_with(|_| "127.0.0.1:0".to_owned(), access, PATIENCE).await

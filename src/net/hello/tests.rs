@@ -150,6 +150,16 @@ async fn silence_times_out_at_both_ends() {
 #[test]
 fn verdicts_keep_their_bytes() {
     use Verdict::*;
-    let all = [Accepted, ForeignCluster, NotRegistered, WrongEpoch, WrongWireVersion, StaleIncarnation, Malformed, IdentityInUse, Removed];
+    let all = [
+        Accepted,
+        ForeignCluster,
+        NotRegistered,
+        WrongEpoch,
+        WrongWireVersion,
+        StaleIncarnation,
+        Malformed,
+        IdentityInUse,
+        Removed,
+    ];
     assert_eq!(all.map(|variant| variant as u8), [0, 1, 2, 3, 4, 5, 6, 7, 8]);
 }

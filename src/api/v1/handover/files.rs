@@ -12,9 +12,9 @@ use std::time::Duration;
 use ipfs_kit_actors::api::ImportError;
 use ipfs_kit_client::handover::Outcome;
 use ipfs_kit_client::pipe::{BlockingReader, BlockingWriter, pipe};
+use ipfs_kit_http::tar_source::Beside;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use tokio::runtime::Handle;
-use ipfs_kit_http::tar_source::Beside;
 
 /// How long the importer waits for a file whose entry has come.
 const PATIENCE: Duration = Duration::from_secs(60);

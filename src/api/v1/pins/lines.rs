@@ -5,8 +5,8 @@ use bytes::{Buf, BytesMut};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::limits;
-use serde::de::DeserializeOwned;
 use ipfs_kit_http::asked::usage;
+use serde::de::DeserializeOwned;
 
 /// Longest line: a pin with all the metadata that it may have, written with escapes.
 const LINE_BYTES_MAX: usize = 512 * 1024;

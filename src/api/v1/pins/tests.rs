@@ -1,9 +1,9 @@
 //! Streams of pins as a client sees them.
 
+use ipfs_kit_api_testkit::{self as fake, Served, cid, failure};
 use ipfs_kit_core::error_code::Code;
 use reqwest::{Body, Method, StatusCode};
 use serde_json::{Value, json};
-use ipfs_kit_api_testkit::{self as fake, Served, cid, failure};
 
 async fn answer_of(served: &Served, body: impl Into<Body>) -> reqwest::Response {
     served.request(Method::POST, "/api/v1/pins/add").body(body).send().await.unwrap()

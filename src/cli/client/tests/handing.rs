@@ -12,12 +12,12 @@ use axum::routing::{get, post, put};
 use axum::{Json, Router};
 use clap::Parser;
 use futures_util::StreamExt;
+use ipfs_kit_api_testkit::{self as fake, Item};
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::{folder, wire};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixListener;
-use ipfs_kit_api_testkit::{self as fake, Item};
 
 use super::*;
 use crate::args::{Cli, Command};

@@ -21,7 +21,11 @@ fn samples_of<T: Serialize + DeserializeOwned>(name: &str) -> Samples {
         let key = format!("{}/{}", name.replace(' ', ""), variant.unwrap_or("-"));
         (key, hex::encode(&sealed[ENVELOPE_BYTES..]))
     };
-    if variants.is_empty() { [encode(None)].into() } else { variants.into_iter().map(encode).collect() }
+    if variants.is_empty() {
+        [encode(None)].into()
+    } else {
+        variants.into_iter().map(encode).collect()
+    }
 }
 
 macro_rules! samples {
@@ -99,9 +103,14 @@ fn crate_directory() -> PathBuf {
 fn every_variant_keeps_its_bytes() {
     let path = crate_directory().join("codec/tests/golden.txt");
     let text = std::fs::read_to_string(&path).unwrap();
-    let golden: BTreeMap<&str, &str> = text.lines().map(|line| line.split_once(' ').unwrap()).collect();
+    let golden: BTreeMap<&str, &str> =
+        text.lines().map(|line| line.split_once(' ').unwrap()).collect();
     let current = current();
-    let changed: Vec<_> = golden.iter().filter(|(key, bytes)| current.get(**key).is_none_or(|now| now != *bytes)).map(|(key, _)| key).collect();
+    let changed: Vec<_> = golden
+        .iter()
+        .filter(|(key, bytes)| current.get(**key).is_none_or(|now| now != *bytes))
+        .map(|(key, _)| key)
+        .collect();
     assert!(changed.is_empty(), "data of earlier releases would be misread: {changed:#?}");
     if std::env::var_os("IPFS_KIT_UPDATE").is_some() {
         let lines: String = current.iter().map(|(key, bytes)| format!("{key} {bytes}\n")).collect();
@@ -114,7 +123,8 @@ fn every_variant_keeps_its_bytes() {
 #[test]
 fn every_enum_that_can_be_decoded_has_golden_bytes() {
     let current = current();
-    let types = current.keys().map(|key| key.split(['/']).next().unwrap().rsplit("::").next().unwrap());
+    let types =
+        current.keys().map(|key| key.split(['/']).next().unwrap().rsplit("::").next().unwrap());
     let covered: BTreeSet<&str> = types.chain(JSON_ONLY).collect();
     let mut found = Vec::new();
     decodable_enums(&crate_directory(), &mut found);
@@ -136,7 +146,10 @@ fn decodable_enums(directory: &Path, found: &mut Vec<String>) {
         }
         for item in std::fs::read_to_string(path).unwrap().split("#[derive(").skip(1) {
             let (derives, rest) = item.split_once(")]").unwrap();
-            let words = rest.lines().filter(|line| !line.trim().starts_with(['#', '/'])).flat_map(str::split_whitespace);
+            let words = rest
+                .lines()
+                .filter(|line| !line.trim().starts_with(['#', '/']))
+                .flat_map(str::split_whitespace);
             let mut words = words.skip_while(|word| word.starts_with("pub"));
             if derives.contains("Deserialize") && words.next() == Some("enum") {
                 found.push(words.next().unwrap().split('<').next().unwrap().to_owned());

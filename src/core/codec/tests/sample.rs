@@ -35,7 +35,8 @@ struct Sampler<'a> {
 
 impl Sampler<'_> {
     fn field(self, name: &str) -> Self {
-        let seed = name.bytes().fold(self.seed, |seed, byte| seed.wrapping_mul(31).wrapping_add(byte));
+        let seed =
+            name.bytes().fold(self.seed, |seed, byte| seed.wrapping_mul(31).wrapping_add(byte));
         Self { seed, top: None }
     }
 
@@ -107,7 +108,11 @@ impl<'de> Deserializer<'de> for Sampler<'_> {
         visitor.visit_unit()
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         visitor.visit_newtype_struct(self)
     }
 
@@ -119,7 +124,12 @@ impl<'de> Deserializer<'de> for Sampler<'_> {
         visitor.visit_seq(self.items(len))
     }
 
-    fn deserialize_tuple_struct<V: Visitor<'de>>(self, _: &'static str, len: usize, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_tuple_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        len: usize,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         visitor.visit_seq(self.items(len))
     }
 
@@ -127,11 +137,21 @@ impl<'de> Deserializer<'de> for Sampler<'_> {
         visitor.visit_map(self.items(2))
     }
 
-    fn deserialize_struct<V: Visitor<'de>>(self, _: &'static str, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         visitor.visit_seq(self.fields(fields))
     }
 
-    fn deserialize_enum<V: Visitor<'de>>(self, _: &'static str, variants: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        variants: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         let chosen = self.top.and_then(|(chosen, all)| {
             all.borrow_mut().extend(variants);
             chosen
@@ -147,7 +167,10 @@ struct Items<T>(std::vec::IntoIter<T>);
 impl<'de> SeqAccess<'de> for Items<Sampler<'_>> {
     type Error = Error;
 
-    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
+    fn next_element_seed<S: DeserializeSeed<'de>>(
+        &mut self,
+        seed: S,
+    ) -> Result<Option<S::Value>, Error> {
         self.0.next().map(|item| seed.deserialize(item)).transpose()
     }
 }
@@ -155,7 +178,10 @@ impl<'de> SeqAccess<'de> for Items<Sampler<'_>> {
 impl<'de> MapAccess<'de> for Items<Sampler<'_>> {
     type Error = Error;
 
-    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
+    fn next_key_seed<S: DeserializeSeed<'de>>(
+        &mut self,
+        seed: S,
+    ) -> Result<Option<S::Value>, Error> {
         self.next_element_seed(seed)
     }
 
@@ -173,7 +199,10 @@ impl<'de, 'a> EnumAccess<'de> for Variant<'a> {
     type Error = Error;
     type Variant = Sampler<'a>;
 
-    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Sampler<'a>), Error> {
+    fn variant_seed<S: DeserializeSeed<'de>>(
+        self,
+        seed: S,
+    ) -> Result<(S::Value, Sampler<'a>), Error> {
         Ok((seed.deserialize(StrDeserializer::new(self.name))?, self.content))
     }
 }
@@ -193,7 +222,11 @@ impl<'de> VariantAccess<'de> for Sampler<'_> {
         visitor.visit_seq(self.items(len))
     }
 
-    fn struct_variant<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
+    fn struct_variant<V: Visitor<'de>>(
+        self,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         visitor.visit_seq(self.fields(fields))
     }
 }

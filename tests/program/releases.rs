@@ -1,0 +1,164 @@
+//! Data directories that releases wrote open whole, and commands print at least what they printed then. See
+//! `tests/compat/record-release.sh` for what the archives hold.
+
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use super::harness::{Node, Place, http_get, kit};
+
+const FIRST: &str = "a71c4bc";
+const FORMER_API: &str = "127.0.0.1:4702";
+/// Keeps the first release's standalone node off [`FORMER_API`], which one test needs for itself.
+const NO_PORT: (&str, &str) = ("IPFS_KIT_API_LISTEN", "127.0.0.1:0");
+/// Fields whose values follow the cluster's progress and are not stored data.
+const MOVING: [&str; 1] = ["index"];
+
+fn archives() -> PathBuf {
+    PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("tests/compat/releases")
+}
+
+fn unpack(release: &str) -> Place {
+    let place = Place::new();
+    let file = std::fs::File::open(archives().join(format!("{release}.tar.gz"))).unwrap();
+    tar::Archive::new(flate2::read::GzDecoder::new(file)).unpack(place.path("")).unwrap();
+    place
+}
+
+/// The first place where `now` lacks something that `then` has.
+fn lost(then: &Value, now: &Value, with_values: bool) -> Option<String> {
+    match (then, now) {
+        (Value::Object(then), Value::Object(now)) => then.iter().find_map(|(key, then)| {
+            let Some(now) = now.get(key) else { return Some(format!(".{key} is gone")) };
+            let with_values = with_values && !MOVING.contains(&key.as_str());
+            Some(format!(".{key}{}", lost(then, now, with_values)?))
+        }),
+        (Value::Array(then), Value::Array(now)) if !with_values || then.len() == now.len() => {
+            // Without values, items have no identity: any one with these fields will do.
+            let missing = |then| {
+                let mut differences = now.iter().map(|now| lost(then, now, with_values));
+                let first = differences.next()??;
+                differences.all(|it| it.is_some()).then(|| format!("[]{first}"))
+            };
+            then.iter().find_map(missing)
+        }
+        _ if with_values => (then != now).then(|| format!(" was {then}, and is {now}")),
+        (Value::Null, _) | (_, Value::Null) => None,
+        _ => (std::mem::discriminant(then) != std::mem::discriminant(now))
+            .then(|| format!(" was {then}, and is {now}")),
+    }
+}
+
+/// Runs the commands that were recorded on a node.
+async fn answers_as_recorded(place: &Place, name: &str, node: &Node) {
+    let text = std::fs::read_to_string(place.path("answers.json")).unwrap();
+    let answers = serde_json::Deserializer::from_str(&text).into_iter::<Value>();
+    let answers: Vec<_> = answers.map(Result::unwrap).filter(|it| it["node"] == name).collect();
+    assert!(!answers.is_empty(), "{name}");
+    for answer in answers {
+        let command: Vec<&str> = answer["command"].as_str().unwrap().split(' ').collect();
+        let now = node.json(&command).await;
+        let lost = lost(&answer["output"], &now, answer["compare"] == "values");
+        assert_eq!(lost, None, "{name}: {command:?}");
+    }
+}
+
+async fn has_the_content(place: &Place, node: &Node) {
+    let pins = node.json(&["pin", "ls"]).await;
+    assert_eq!(pins.as_array().unwrap().len(), 2, "{pins}");
+    let tree = pins.as_array().unwrap().iter().find(|pin| pin["name"] == "tree").unwrap();
+    let small = pins.as_array().unwrap().iter().find(|pin| pin["name"] != "tree").unwrap();
+    for (pin, below, file) in [
+        (small, "", "small.txt"),
+        (tree, "/large.txt", "tree/large.txt"),
+        (tree, "/deep/table.csv", "tree/deep/table.csv"),
+    ] {
+        let read = node.says(&["cat", &format!("{}{below}", pin["cid"].as_str().unwrap())]).await;
+        assert!(
+            read == std::fs::read_to_string(place.path("content").join(file)).unwrap(),
+            "{file}"
+        );
+    }
+    node.says(&["store", "verify"]).await;
+}
+
+async fn opens(release: &str) {
+    let place = unpack(release);
+    let standalone = Node::up(&place.path("standalone"), &[NO_PORT]).await;
+    answers_as_recorded(&place, "standalone", &standalone).await;
+    standalone.says(&["store", "gc"]).await;
+    has_the_content(&place, &standalone).await;
+    assert_eq!(setting(&standalone.folder, "storage.max").await, "2GiB");
+
+    // The master runs by itself at first, so what it reads comes from its own store.
+    let master = Node::up(&place.path("master"), &[]).await;
+    master.until(&["pin", "ls"], Value::is_array).await;
+    has_the_content(&place, &master).await;
+    let worker = Node::up(&place.path("worker"), &[]).await;
+    let are_pinned =
+        |pins: &Value| pins.as_array().unwrap().iter().all(|it| it["status"] == "pinned");
+    worker.until(&["pin", "ls"], are_pinned).await;
+    answers_as_recorded(&place, "master", &master).await;
+    answers_as_recorded(&place, "worker", &worker).await;
+    has_the_content(&place, &worker).await;
+
+    let new = place.file("new.txt", "added after the upgrade");
+    worker.says(&["add", "--replicas", "2", new.to_str().unwrap()]).await;
+}
+
+async fn setting(folder: &Path, key: &str) -> Value {
+    let shown = kit(folder, &["--output", "json", "config", "show"], &[]).await;
+    let all: Vec<Value> = serde_json::from_str(&shown.stdout).unwrap();
+    all.iter().find(|row| row["key"] == key).unwrap()["value"].clone()
+}
+
+#[tokio::test]
+async fn the_data_of_every_release_opens_whole() {
+    let mut opened = 0;
+    for archive in std::fs::read_dir(archives()).unwrap() {
+        let name = archive.unwrap().file_name().into_string().unwrap();
+        println!("{name}");
+        opens(name.strip_suffix(".tar.gz").unwrap()).await;
+        opened += 1;
+    }
+    assert!(opened >= 2);
+}
+
+#[tokio::test]
+async fn a_node_of_the_first_release_keeps_its_port() {
+    let place = unpack(FIRST);
+    let folder = place.path("standalone");
+    // Busy either way, through this test or through another program.
+    let occupied = TcpListener::bind(FORMER_API);
+    for _ in ["at the upgrade", "at a later start"] {
+        let node = Node::up(&folder, &[]).await;
+        assert!(node.log().contains(&format!("{FORMER_API} is in use")), "{}", node.log());
+        node.stop().await;
+        assert_eq!(setting(&folder, "api.listen").await, FORMER_API);
+    }
+    if occupied.map(drop).is_ok() {
+        let node = Node::up(&folder, &[]).await;
+        let token = std::fs::read_to_string(folder.join("api.token")).unwrap();
+        assert_eq!(std::fs::read_to_string(folder.join("api.addr")).unwrap().trim(), FORMER_API);
+        assert_eq!(http_get(&node, "/metrics", Some(token.trim())).await.0, 200);
+        node.stop().await;
+    }
+    // An operator who removes the setting is rid of the port.
+    std::fs::write(folder.join("config.yaml"), "name: standalone\n").unwrap();
+    let node = Node::up(&folder, &[]).await;
+    assert!(!node.log().contains(FORMER_API), "{}", node.log());
+}
+
+#[tokio::test]
+async fn no_other_node_gets_that_port() {
+    let place = unpack(FIRST);
+    let (explicit, new) = (place.path("standalone"), place.path("new"));
+    assert!(kit(&new, &["init"], &[]).await.status.success());
+    for (folder, settings) in [(explicit, &[NO_PORT][..]), (new, &[])] {
+        let before = std::fs::read(folder.join("config.yaml")).unwrap();
+        let node = Node::up(&folder, settings).await;
+        assert!(!node.log().contains(FORMER_API), "{}", node.log());
+        assert_eq!(std::fs::read(folder.join("config.yaml")).unwrap(), before);
+    }
+}
