@@ -59,6 +59,7 @@ pub fn failure_response(failure: &Failure) -> Response {
     json_response(status, failure)
 }
 
+/// A response with a value as JSON; status 500 if the value has no JSON form.
 pub fn json_response(status: StatusCode, value: &impl Serialize) -> Response {
     match serde_json::to_vec(value) {
         Ok(json) => in_json(status, json.into()),
@@ -69,6 +70,7 @@ pub fn json_response(status: StatusCode, value: &impl Serialize) -> Response {
     }
 }
 
+/// A response with a body that already is JSON.
 pub fn in_json(status: StatusCode, json: Bytes) -> Response {
     (status, [(CONTENT_TYPE, HeaderValue::from_static("application/json"))], json).into_response()
 }

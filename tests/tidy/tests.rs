@@ -144,6 +144,21 @@ fn only_the_engine_depends_on_an_api() {
     none(violations);
 }
 
+/// A profile inherits the overrides of its parent.
+#[test]
+fn packages_are_built_with_full_optimization() {
+    let manifest = std::fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    let levels = |profile: &str| -> Vec<(&str, &str)> {
+        let (_, table) = manifest.split_once(&format!("[profile.{profile}.package]")).unwrap();
+        let lines = table.lines().take_while(|line| !line.starts_with('['));
+        lines.filter_map(|line| line.split_once(".opt-level = ")).collect()
+    };
+    let (release, dist) = (levels("release"), levels("dist"));
+    assert!(!release.is_empty());
+    let lowered: Vec<_> = release.iter().filter(|(name, _)| !dist.contains(&(name, "3"))).collect();
+    assert!(lowered.is_empty(), "set these to 3 in `dist`: {lowered:?}");
+}
+
 /// Clippy reads the nearest file only.
 #[test]
 fn actors_have_every_ban_of_the_workspace() {

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{FakeNode, PATIENCE, Shared as Fake, a_master, http_client};
 
+mod door;
 mod shelf;
 
 use shelf::Shelf;

@@ -103,8 +103,9 @@ impl Generators {
             }
         }
         let words = path.split(['/', '{', '}']).filter(|word| !word.is_empty());
+        let id = [endpoint.method].into_iter().chain(words).collect::<Vec<_>>().join("_");
         let mut operation = json!({
-            "operationId": [endpoint.method].into_iter().chain(words).collect::<Vec<_>>().join("_"),
+            "operationId": id,
             "summary": endpoint.summary,
             "parameters": parameters,
             "responses": responses(content(&endpoint.produces, &mut self.responses)),

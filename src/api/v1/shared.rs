@@ -22,12 +22,12 @@ const REMEMBERED_MAX: usize = 64;
 /// The node's own API; clones share it.
 #[derive(Clone)]
 pub struct V1 {
-    pub node: Arc<dyn Node>,
-    pub tokens: Arc<Tokens>,
-    pub body_idle: Duration,
-    pub handovers: Arc<Handovers>,
-    pub failures: Arc<Remembered<Failure>>,
-    pub reads: Arc<Remembered<Shared<ReadFigures>>>,
+    pub(crate) node: Arc<dyn Node>,
+    pub(crate) tokens: Arc<Tokens>,
+    pub(crate) body_idle: Duration,
+    pub(crate) handovers: Arc<Handovers>,
+    pub(crate) failures: Arc<Remembered<Failure>>,
+    pub(crate) reads: Arc<Remembered<Shared<ReadFigures>>>,
 }
 
 impl V1 {

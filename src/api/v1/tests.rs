@@ -3,7 +3,6 @@
 use std::io::Read;
 use std::time::Duration;
 
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_api_testkit::{self as fake, Item, cid, failure};
 use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
 use ipfs_kit_client::handover::take_up;
@@ -11,7 +10,6 @@ use ipfs_kit_client::tarball::{END, EntryKind, entry_header, padding};
 use ipfs_kit_client::wire::{HandoverOffer, TICKET_HEADER};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_http::MetricsAccess;
-use ipfs_kit_http::answers::failure_response;
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 

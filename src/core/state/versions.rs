@@ -49,7 +49,7 @@ impl Stamp {
 
 /// What the state knows of one shard.
 #[derive(Clone, Serialize, Deserialize, Debug, Default)]
-pub(super) struct Shard {
+pub(crate) struct Shard {
     head: Head,
     /// The log index of its last change.
     changed: u64,
