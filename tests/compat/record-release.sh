@@ -73,13 +73,13 @@ fill worker --replicas 2
 on master pin add "$small" --name small.txt --replicas 2 --meta kind=note >/dev/null
 if has task; then
   # The log so far becomes a checkpoint, so that both are read.
-  on master cluster config set members.repair_grace=5m >/dev/null
+  on master cluster config set members.repair_grace 5m >/dev/null
   on master pin add "$small" --name second-claim --replicas 1 >/dev/null
   # It waits for a label that nobody has: a finished task would be forgotten a week after this recording.
   task=$(on master -q task run analyze --input "$small" --name waiting --label absent)
   on master index flush >/dev/null
   on master cluster raft snapshot >/dev/null
-  on master cluster config set pins.replicas_max=4 >/dev/null
+  on master cluster config set pins.replicas_max 4 >/dev/null
   record values master cluster config get
   record values master cluster config history
   record values master task show "$task"

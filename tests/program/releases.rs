@@ -12,8 +12,8 @@ const FIRST: &str = "a71c4bc";
 const FORMER_API: &str = "127.0.0.1:4702";
 /// Keeps the first release's standalone node off [`FORMER_API`], which one test needs for itself.
 const NO_PORT: (&str, &str) = ("IPFS_KIT_API_LISTEN", "127.0.0.1:0");
-/// Fields whose values follow the cluster's progress and are not stored data.
-const MOVING: [&str; 1] = ["index"];
+/// Fields that hold prose, whose wording may change.
+const PROSE: [&str; 1] = ["help"];
 
 fn archives() -> PathBuf {
     PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("tests/compat/releases")
@@ -31,7 +31,7 @@ fn lost(then: &Value, now: &Value, with_values: bool) -> Option<String> {
     match (then, now) {
         (Value::Object(then), Value::Object(now)) => then.iter().find_map(|(key, then)| {
             let Some(now) = now.get(key) else { return Some(format!(".{key} is gone")) };
-            let with_values = with_values && !MOVING.contains(&key.as_str());
+            let with_values = with_values && !PROSE.contains(&key.as_str());
             Some(format!(".{key}{}", lost(then, now, with_values)?))
         }),
         (Value::Array(then), Value::Array(now)) if !with_values || then.len() == now.len() => {
