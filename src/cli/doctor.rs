@@ -13,7 +13,7 @@ use ipfs_kit_client::Client;
 use ipfs_kit_config::{self as config, ApiAddress, Loaded};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{self, Nothing};
-use ipfs_kit_engine::secrets;
+use ipfs_kit_engine::{former_listener, secrets};
 use ipfs_kit_http::process;
 
 use super::args::Globals;
@@ -140,7 +140,12 @@ fn ports(loaded: &Loaded) -> Vec<Finding> {
         Err(error) if is_any_free => judge::spare_port(address, error),
         tried => judge::port(address, tried.as_ref().err()),
     });
-    let of_api = api.iter().map(|(address, tried)| judge::port(address, tried.as_ref().err()));
+    let is_kept = |address| matches!(former_listener::is_kept(&settings.folder, address), Ok(true));
+    let is_optional = settings.api.listen.as_ref().is_some_and(is_kept);
+    let of_api = api.iter().map(|(address, tried)| match tried {
+        Err(error) if is_optional => judge::optional_api_port(address, error),
+        tried => judge::port(address, tried.as_ref().err()),
+    });
     of_members.chain(of_api).collect()
 }
 

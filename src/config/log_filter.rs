@@ -171,9 +171,13 @@ impl From<LogFilter> for String {
 impl LogFilter {
     /// The modules with the names that the compiler gives them.
     pub fn targets(&self) -> impl Iterator<Item = (String, LogLevel)> {
-        self.modules
-            .iter()
-            .flat_map(|(module, level)| targets(module).into_iter().map(|target| (target, *level)))
+        let mut modules: Vec<_> =
+            self.modules.iter().map(|(module, level)| (targets(module), *level)).collect();
+        // Later ones win, so a name for several crates must not follow the name of one of them.
+        modules.sort_by_key(|(targets, _)| targets.len() == 1);
+        modules
+            .into_iter()
+            .flat_map(|(targets, level)| targets.into_iter().map(move |target| (target, level)))
     }
 }
 

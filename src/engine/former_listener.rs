@@ -3,6 +3,9 @@
 //! Those directories are the ones without `metrics.token`. The first start creates that file, so the decision is
 //! recorded before, in [`STATE_FILE`].
 
+use std::error::Error;
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -30,10 +33,15 @@ const STATE_BYTES_MAX: u64 = 64;
 /// operator has set it. Can be interrupted at any point.
 pub fn keep(loaded: &mut Loaded, disk: DiskMaker) -> Result<(), EngineError> {
     let folder = loaded.settings.folder.clone();
-    let is_set =
-        |entry: &config::Entry| entry.key.path == "api.listen" && entry.origin != Origin::Default;
+    let origin = loaded
+        .entries
+        .iter()
+        .find(|entry| entry.key.path == "api.listen")
+        .map(|entry| &entry.origin);
+    let (is_in_file, is_unset) =
+        (matches!(origin, Some(Origin::File { .. })), origin == Some(&Origin::Default));
     let is_former = exists(&folder, TOKEN_FILE)? && !exists(&folder, METRICS_TOKEN_FILE)?;
-    if loaded.entries.iter().any(is_set) || !(is_former || exists(&folder, STATE_FILE)?) {
+    if !exists(&folder, STATE_FILE)? && (!is_former || is_in_file) {
         return Ok(());
     }
     secrets::refuse_exposed_place(&folder)?;
@@ -45,39 +53,54 @@ pub fn keep(loaded: &mut Loaded, disk: DiskMaker) -> Result<(), EngineError> {
         Some(_) => {}
         None => write(&*disk, STATE_FILE, PENDING)?,
     }
-    loaded.settings.api.listen = ADDRESS.parse().ok();
-    if add_to_config(loaded, &*disk)? {
-        write(&*disk, STATE_FILE, WRITTEN)?;
-        tracing::info!(
-            "wrote api.listen: {ADDRESS} to the configuration, the default of the release that created this data directory"
-        );
-    } else {
-        tracing::warn!(
-            "using api.listen: {ADDRESS}, the default of the release that created this data directory; add it to the configuration, or set it to \"\" to use the socket only"
-        );
+    if is_unset {
+        loaded.settings.api.listen = ADDRESS.parse().ok();
+        let why = "the default of the release that created this data directory";
+        if let Err(reason) = add_to_config(loaded, &*disk) {
+            tracing::warn!(
+                "using api.listen: {ADDRESS}, {why}; add it to the configuration, or set it to \"\" to use the socket only (the file was not changed: {reason})"
+            );
+            return Ok(());
+        }
+        tracing::info!("wrote api.listen: {ADDRESS} to the configuration, {why}");
+    } else if !is_in_file {
+        // A flag or a variable holds for this start only.
+        return Ok(());
     }
-    Ok(())
+    write(&*disk, STATE_FILE, WRITTEN)
 }
 
 /// Whether `address` is the kept listener. The operator did not ask for it, so a busy port must not stop the node.
-pub(super) fn is_kept(folder: &Path, address: &ApiAddress) -> Result<bool, EngineError> {
+pub fn is_kept(folder: &Path, address: &ApiAddress) -> Result<bool, EngineError> {
     Ok(address.to_string() == ADDRESS && exists(folder, STATE_FILE)?)
 }
 
-/// False if the file is not the node's to change: outside the data directory, a link, or in a form that can't be
-/// edited without losing comments.
-fn add_to_config(loaded: &Loaded, disk: &dyn Disk) -> Result<bool, EngineError> {
+/// Fails if the file is not the node's to change, or can't be edited without losing comments.
+fn add_to_config(loaded: &Loaded, disk: &dyn Disk) -> Result<(), Box<dyn Error>> {
     let folder = &loaded.settings.folder;
     let path = loaded.file.clone().unwrap_or_else(|| folder.join(config::FILE_NAME));
     let name = path.file_name().and_then(|name| name.to_str());
-    let Some(name) = name.filter(|_| path.parent() == Some(folder) && !path.is_symlink()) else {
-        return Ok(false);
+    let name =
+        name.filter(|_| path.parent() == Some(folder)).ok_or("it is outside the data directory")?;
+    let before = loaded.file.as_ref().map(std::fs::symlink_metadata).transpose()?;
+    let is_own = |file: &Metadata| {
+        file.is_file()
+            && file.uid() == rustix::process::geteuid().as_raw()
+            && !file.permissions().readonly()
     };
-    let old = read_bounded(disk, name, CONFIG_BYTES_MAX)?.unwrap_or_default();
-    let new = std::str::from_utf8(&old)
-        .ok()
-        .and_then(|old| config::with_setting(old, "api", "listen", ADDRESS));
-    new.map(|new| write(disk, name, new.as_bytes())).transpose().map(|written| written.is_some())
+    if !before.as_ref().is_none_or(is_own) {
+        return Err("it is a link, read-only, or another user's".into());
+    }
+    let old = String::from_utf8(read_bounded(disk, name, CONFIG_BYTES_MAX)?.unwrap_or_default())?;
+    let new = config::with_setting(&old, "api", "listen", ADDRESS)
+        .ok_or("its api section is not in block style")?;
+    write_atomic(disk, name, new.as_bytes())?;
+    if let Some(before) = before {
+        // The new file is private. If it stays so, the node can still read it.
+        let _ = std::os::unix::fs::chown(&path, None, Some(before.gid()))
+            .and_then(|()| std::fs::set_permissions(&path, before.permissions()));
+    }
+    Ok(())
 }
 
 fn write(disk: &dyn Disk, name: &str, bytes: &[u8]) -> Result<(), EngineError> {

@@ -62,6 +62,7 @@ pub enum FolderError {
     #[error("the data directory is already initialised")]
     Exists,
     /// Another process uses it. It was not touched; retry when that process has ended.
+    // Released Python packages match the first words of this message.
     #[error("the folder is in use: {holder}")]
     Locked {
         /// Who holds the lock, with the process id where it is known.

@@ -2,6 +2,7 @@
 //! `tests/compat/record-release.sh` for what the archives hold.
 
 use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
@@ -144,6 +145,7 @@ async fn a_node_of_the_first_release_keeps_its_port() {
         assert_eq!(http_get(&node, "/metrics", Some(token.trim())).await.0, 200);
         node.stop().await;
     }
+    a_configuration_that_is_read_only_stays_as_it_is().await;
     // An operator who removes the setting is rid of the port.
     std::fs::write(folder.join("config.yaml"), "name: standalone\n").unwrap();
     let node = Node::up(&folder, &[]).await;
@@ -161,4 +163,17 @@ async fn no_other_node_gets_that_port() {
         assert!(!node.log().contains(FORMER_API), "{}", node.log());
         assert_eq!(std::fs::read(folder.join("config.yaml")).unwrap(), before);
     }
+}
+
+/// Not a test of its own, because it may take the port.
+async fn a_configuration_that_is_read_only_stays_as_it_is() {
+    let place = unpack(FIRST);
+    let config = place.path("standalone/config.yaml");
+    std::fs::set_permissions(&config, PermissionsExt::from_mode(0o400)).unwrap();
+    let before = std::fs::read(&config).unwrap();
+    // An override for one start does not settle the matter.
+    let folder = Node::up(&place.path("standalone"), &[NO_PORT]).await.stopped().await;
+    let node = Node::up(&folder, &[]).await;
+    assert!(node.log().contains(&format!("using api.listen: {FORMER_API}")), "{}", node.log());
+    assert_eq!(std::fs::read(&config).unwrap(), before);
 }

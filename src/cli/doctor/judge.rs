@@ -222,6 +222,12 @@ pub(super) fn port(address: &str, error: Option<&io::Error>) -> Finding {
     }
 }
 
+/// The API's port that was kept at an upgrade: the node starts without it.
+pub(super) fn optional_api_port(address: &str, error: &io::Error) -> Finding {
+    let hint = "the API will be served on its socket only; free the port, or remove api.listen";
+    warn("port", format!("{address}: {error}"), hint)
+}
+
 /// One of several addresses for members: without it the node goes on.
 pub(super) fn spare_port(address: &str, error: &io::Error) -> Finding {
     let hint =

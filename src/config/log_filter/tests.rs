@@ -35,10 +35,10 @@ fn rooms_have_short_names() {
         "info,net=debug,actors::content::transfer=trace,http=warn,raft=error".parse().unwrap();
     let targets: Vec<(String, LogLevel)> = filter.targets().collect();
     let expected = [
-        ("ipfs_kit_net", LogLevel::Debug),
-        ("ipfs_kit_actors::content::transfer", LogLevel::Trace),
         ("ipfs_kit_http", LogLevel::Warn),
         ("ipfs_kit_api", LogLevel::Warn),
+        ("ipfs_kit_net", LogLevel::Debug),
+        ("ipfs_kit_actors::content::transfer", LogLevel::Trace),
         ("raft", LogLevel::Error),
     ];
     assert_eq!(targets, expected.map(|(name, level)| (name.to_owned(), level)));
