@@ -14,13 +14,13 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::args::{AckArg, AddArgs};
-use super::dag::Source;
 use super::error::{CliError, Done, Halt, VerbResult};
 use super::ignored;
 use super::output::{Column, Format, Show};
 use super::pin::metadata_of_upload;
 use super::progress::Progress;
 use super::session::{Session, to_value};
+use super::source::Source;
 
 static FIELDS: &[Column] = &[
     Column::text("ROOT", "/root"),
@@ -107,7 +107,7 @@ fn options(args: &AddArgs, default_name: String) -> Result<AddOptions, CliError>
         only_hash: args.only_hash,
         replicas_min: args.replicas.map(|replicas| replicas.min),
         replicas_max: args.replicas.map(|replicas| replicas.max),
-        expires_in_ms: args.expire.map(super::millis),
+        expires_in_ms: args.expire.map(super::args::millis),
         metadata: metadata_of_upload(args.metadata.pairs())?,
         constraint: args.place.clone().into(),
         ack: args.ack.into(),

@@ -37,6 +37,7 @@ pub use recovery::{BackupArgs, RestoreArgs};
 pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
 pub use tasks::{TaskCommand, TaskRunArgs};
 pub use values::Replicas;
+pub use values::millis;
 
 /// Run an IPFS cluster on your own machines
 #[derive(Debug, Parser)]

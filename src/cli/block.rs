@@ -11,11 +11,11 @@ use ipfs_kit_core::ops::{
 };
 
 use super::args::{BlockCommand, StoreCommand};
-use super::dag::Source;
 use super::download::refuse_terminal;
 use super::error::{CliError, Done, VerbResult};
 use super::output::{Column, Format, Show};
 use super::session::{Session, apart, to_value};
+use super::source::Source;
 use serde_json::Value;
 
 static BLOCK: &[Column] =

@@ -180,7 +180,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: ClusterCommand) ->
                     let limits = LeecherLimits {
                         replicas_max: replicas,
                         bytes_max: bytes,
-                        life_ms_max: life.map(super::millis),
+                        life_ms_max: life.map(super::args::millis),
                     };
                     session.client.run::<ClusterLimitsSet>(&limits).await?
                 }
@@ -191,7 +191,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: ClusterCommand) ->
     };
     match command {
         TokenCommand::Create { role, expire, uses } => {
-            let expires_in_ms = expire.map(super::millis);
+            let expires_in_ms = expire.map(super::args::millis);
             let request = TokenCreateRequest { role, expires_in_ms, uses: Some(uses) };
             let made = session.client.run::<TokenCreate>(&request).await?;
             session.print(&made, TOKEN_MADE, "/token")?;

@@ -101,7 +101,9 @@ pub async fn run(args: &DemoArgs, output: &mut Output<impl Write>) -> Result<Don
         Err(signal) => {
             cluster.discard().await;
             story.say("interrupted; all processes were stopped and their directories removed");
-            Err(CliError::new(Code::Cancelled, "the demo was interrupted").ended_by(signal).into())
+            Err(CliError::new(Code::Cancelled, "the demo was interrupted")
+                .ended_by(signal.exit_code())
+                .into())
         }
         Ok(Ok(report)) if report.ok => {
             cluster.discard().await;

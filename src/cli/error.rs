@@ -2,7 +2,8 @@
 
 use std::error::Error;
 use std::fmt::Write as _;
-use std::io;
+use std::io::{self, Write};
+use std::process::ExitCode;
 
 use ipfs_kit_client::staging::DestinationError;
 use ipfs_kit_client::walk::WalkError;
@@ -14,7 +15,6 @@ use serde_json::json;
 use super::hint;
 use super::output::Format;
 use super::plain::{printable, printable_json};
-use super::signals::StopSignal;
 
 /// Longest cause chain that is printed; a longer one is a circle.
 const CAUSES_MAX: usize = 16;
@@ -26,7 +26,7 @@ pub struct CliError {
     causes: Vec<String>,
     hint: Option<String>,
     code: AnyCode,
-    ended_by: Option<StopSignal>,
+    ended_by: Option<u8>,
 }
 
 impl CliError {
@@ -72,10 +72,10 @@ impl CliError {
         self
     }
 
-    /// With the signal that ended the command, which its exit code tells.
+    /// With the exit code of the signal that ended the command.
     #[must_use]
-    pub fn ended_by(mut self, signal: StopSignal) -> Self {
-        self.ended_by = Some(signal);
+    pub fn ended_by(mut self, exit_code: u8) -> Self {
+        self.ended_by = Some(exit_code);
         self
     }
 
@@ -103,7 +103,7 @@ impl CliError {
 
     /// The command's exit code: that of its kind, or of the signal that ended it.
     pub fn exit_code(&self) -> u8 {
-        self.ended_by.map_or(self.class().exit_code(), StopSignal::exit_code)
+        self.ended_by.unwrap_or(self.class().exit_code())
     }
 
     /// The form for standard error: prose, or one JSON object.
@@ -241,6 +241,19 @@ pub type VerbResult = Result<Done, Halt>;
 /// The end of a verb that has printed something, with what kept it from printing what was asked for.
 pub fn ended(short: Option<CliError>) -> VerbResult {
     short.map_or(Ok(Done::Fully), |error| Err(error.into()))
+}
+
+/// Reports how a command ended; the exit codes are those of `help exit-codes`.
+pub fn finish(result: VerbResult, format: Format) -> ExitCode {
+    match result {
+        Ok(Done::Fully) | Err(Halt::PipeClosed) => ExitCode::SUCCESS,
+        Ok(Done::Degraded) => ExitCode::from(Class::Degraded.exit_code()),
+        Err(Halt::Failed(error)) => {
+            // Where standard error is gone too, the exit code still tells.
+            let _ = std::io::stderr().write_all(error.render(format).as_bytes());
+            ExitCode::from(error.exit_code())
+        }
+    }
 }
 
 /// The text of `help exit-codes`.

@@ -63,7 +63,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: IndexCommand) -> V
         IndexCommand::Publish { name, expire } => {
             // Publishing does this too, but shows no progress.
             let shards = each::<ops::IndexFlush>(session, flush(true)).await?;
-            let request = PublishRequest { name, expires_in_ms: expire.map(super::millis) };
+            let request = PublishRequest { name, expires_in_ms: expire.map(super::args::millis) };
             let published = session.client.run::<ops::IndexPublish>(&request).await?;
             session.print(&published, PUBLISHED, "/cid")?;
             say_undescribed(session, published.undescribed);

@@ -14,11 +14,11 @@ use ipfs_kit_store::folder::FolderError;
 use serde_json::json;
 
 use super::args::{Globals, InitArgs};
-use super::dag::Source;
 use super::engine_error::engine_error;
 use super::error::{CliError, Done, Halt};
 use super::output::{Format, Output};
 use super::plain::say;
+use super::source::Source;
 
 /// Most bytes that are read of a line with a token; no token is as long.
 const TOKEN_LINE_BYTES_MAX: u64 = 64 * 1024;

@@ -21,7 +21,7 @@ use ipfs_kit_core::task::job::CHILD_VERB;
 use ipfs_kit_engine::DiskMaker;
 
 use args::{ApiCommand, Cli, ClientCommand, Command, Globals, MemberCommand};
-use error::{CliError, Done, Halt, VerbResult};
+use error::{CliError, Done, VerbResult, finish};
 use output::{Format, Output};
 use plain::printable;
 use session::Session;
@@ -64,6 +64,7 @@ mod recovery;
 mod roles;
 pub mod session;
 pub mod signals;
+mod source;
 mod status;
 pub mod task;
 pub mod up;
@@ -208,26 +209,6 @@ async fn deadline(timeout: Option<Duration>) {
 fn too_late() -> CliError {
     CliError::new(Code::Timeout, "not finished within --timeout; the operation may still complete")
         .hint("check with ipfs-kit status, or increase --timeout")
-}
-
-/// Whole milliseconds, for requests.
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// Reports how a command ended; the exit codes are those of `help exit-codes`.
-pub fn finish(result: VerbResult, format: Format) -> ExitCode {
-    match result {
-        Ok(Done::Fully) | Err(Halt::PipeClosed) => ExitCode::SUCCESS,
-        Ok(Done::Degraded) => {
-            ExitCode::from(ipfs_kit_core::error_code::Class::Degraded.exit_code())
-        }
-        Err(Halt::Failed(error)) => {
-            // Where standard error is gone too, the exit code still tells.
-            let _ = std::io::stderr().write_all(error.render(format).as_bytes());
-            ExitCode::from(error.exit_code())
-        }
-    }
 }
 
 /// Help and version are no errors; everything else is one, in the format that was asked for.

@@ -192,7 +192,7 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
         name: args.name,
         replicas_min: args.replicas.map(|replicas| replicas.min),
         replicas_max: args.replicas.map(|replicas| replicas.max),
-        expires_in_ms: args.expire.map(super::millis),
+        expires_in_ms: args.expire.map(super::args::millis),
         metadata: metadata(args.metadata.pairs())?,
         constraint: args.place.into(),
         ..PinAddRequest::of(args.cid)

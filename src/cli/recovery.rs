@@ -12,7 +12,6 @@ use ipfs_kit_engine::history::{self, Remains};
 use serde_json::{Value, json};
 
 use super::args::{BackupArgs, ClusterCommand, Globals, RestoreArgs};
-use super::dag::Source;
 use super::download;
 use super::engine_error::engine_error;
 use super::error::{CliError, Done, Halt, VerbResult};
@@ -21,6 +20,7 @@ use super::output::{Column, Format, Output, Show, display_time, text};
 use super::plain::say;
 use super::progress::Verbosity;
 use super::session::{Session, confirm, to_value, warn};
+use super::source::Source;
 
 static BACKUP: &[Column] = &[
     Column::text("FILE", "/file"),

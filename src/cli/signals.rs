@@ -6,7 +6,7 @@ use ipfs_kit_core::error_code::Code;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
-use super::error::CliError;
+use super::error::{CliError, finish};
 use super::output::Format;
 
 /// How long a command may take to hear that it is to end. One that waits for a terminal or for the reader of a pipe
@@ -34,7 +34,7 @@ impl StopSignal {
     pub fn error(self) -> CliError {
         CliError::new(Code::Interrupted, "interrupted")
             .hint("an interrupted add or import leaves nothing behind; other operations may still complete")
-            .ended_by(self)
+            .ended_by(self.exit_code())
     }
 }
 
@@ -89,7 +89,7 @@ impl StopSignals {
             // A command that is over needs no word.
             let is_over = tell.send((signal, hears)).is_err();
             if !is_over && tokio::time::timeout(HEARS_WITHIN, heard).await.is_err() {
-                super::finish(Err(signal.error().into()), format);
+                finish(Err(signal.error().into()), format);
                 std::process::exit(signal.exit_code().into());
             }
         });

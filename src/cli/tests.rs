@@ -5,6 +5,7 @@ use ipfs_kit_api_testkit::{self as fake, Item, Served, cid, failure};
 use ipfs_kit_core::error_code::Code;
 use serde_json::{Value, json};
 
+use super::error::Halt;
 use super::*;
 
 const CID: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";

@@ -146,7 +146,7 @@ async fn until_stopped(
             // What was acknowledged is on the disk: a node may end anywhere.
             return Err(CliError::new(Code::Interrupted, "exited immediately on a second signal")
                 .hint("nothing is lost; the next start recovers from disk")
-                .ended_by(signal)
+                .ended_by(signal.exit_code())
                 .into());
         }
         () = running.stop() => {}

@@ -4,12 +4,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use ipfs_kit_actors::node::StartError;
+use ipfs_kit_actors::node::history::HistoryError;
 use ipfs_kit_actors::node::journal::JournalError;
 use ipfs_kit_actors::node::membership::JoinFailure;
 use ipfs_kit_actors::ports::{GatewayError, NetworkError};
 use ipfs_kit_client::folder as api_folder;
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::id::{ClusterId, NodeId};
+use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_http::BindError;
 use ipfs_kit_net as net;
@@ -17,7 +19,6 @@ use ipfs_kit_store::files::FileError;
 use ipfs_kit_store::folder::FolderError;
 
 use super::exposure::Exposure;
-use super::history::RecoverError;
 
 /// Why a node could not be made or started. What is stored is intact.
 #[derive(Debug, thiserror::Error)]
@@ -154,4 +155,41 @@ pub(super) fn folder_error(path: &Path, source: FolderError) -> EngineError {
 
 pub(super) fn file_error(path: PathBuf, source: io::Error) -> EngineError {
     EngineError::File { path, source }
+}
+
+/// Why a node's cluster does not go on as was asked. Nothing was changed.
+#[derive(Debug, thiserror::Error)]
+pub enum RecoverError {
+    /// The node belongs to no cluster.
+    #[error("this node does not belong to a cluster")]
+    NoCluster,
+    /// The node has no vote, and not all of the state.
+    #[error("this node, {node}, is not a master")]
+    NoMaster {
+        /// Its number.
+        node: NodeId,
+    },
+    /// The cluster of the folder has what the backup lacks.
+    #[error("this node's cluster is in use: it has {members} members and {pins} pins")]
+    InUse {
+        /// Its members.
+        members: usize,
+        /// Its pins.
+        pins: usize,
+    },
+    /// The backup is of a cluster that uses what this program does not know.
+    #[error(
+        "the backup has cluster version {level}, but this binary supports up to {}",
+        Level::KNOWN
+    )]
+    Newer {
+        /// The cluster's.
+        level: Level,
+    },
+    /// No master has spoken of a newer history.
+    #[error("this node has not been notified that its cluster was recovered without it")]
+    NothingNewer,
+    /// The folder can't be read or written.
+    #[error("cannot update the node's cluster state")]
+    History(#[from] HistoryError),
 }

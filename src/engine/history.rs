@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use ipfs_kit_actors::consensus::Replayed;
-use ipfs_kit_actors::node::history::{self, HistoryError};
+use ipfs_kit_actors::node::history;
 use ipfs_kit_actors::node::journal::{self, JournalError};
 use ipfs_kit_actors::node::settings::{Membership, Newer};
-use ipfs_kit_actors::ports::{Clock, WorkLane, work};
+use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::id::{NodeId, PeerKey};
@@ -17,50 +17,14 @@ use ipfs_kit_core::state::{ClusterState, LeftBehind};
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::folder::Folder;
 
+pub use super::error::RecoverError;
 use super::error::{EngineError, folder_error};
 use super::files::{KEY_FILE, open_disk, read_key, real_disk, remove_join_token};
+use super::secrets;
 use super::settings::spec_of;
-use super::{Running, secrets};
 
 /// Raft's term in which a cluster from a backup begins.
 const FIRST_TERM: u64 = 1;
-
-/// Why a node's cluster does not go on as was asked. Nothing was changed.
-#[derive(Debug, thiserror::Error)]
-pub enum RecoverError {
-    /// The node belongs to no cluster.
-    #[error("this node does not belong to a cluster")]
-    NoCluster,
-    /// The node has no vote, and not all of the state.
-    #[error("this node, {node}, is not a master")]
-    NoMaster {
-        /// Its number.
-        node: NodeId,
-    },
-    /// The cluster of the folder has what the backup lacks.
-    #[error("this node's cluster is in use: it has {members} members and {pins} pins")]
-    InUse {
-        /// Its members.
-        members: usize,
-        /// Its pins.
-        pins: usize,
-    },
-    /// The backup is of a cluster that uses what this program does not know.
-    #[error(
-        "the backup has cluster version {level}, but this binary supports up to {}",
-        Level::KNOWN
-    )]
-    Newer {
-        /// The cluster's.
-        level: Level,
-    },
-    /// No master has spoken of a newer history.
-    #[error("this node has not been notified that its cluster was recovered without it")]
-    NothingNewer,
-    /// The folder can't be read or written.
-    #[error("cannot update the node's cluster state")]
-    History(#[from] HistoryError),
-}
 
 impl From<JournalError> for RecoverError {
     fn from(error: JournalError) -> Self {
@@ -187,24 +151,4 @@ pub fn rejoin(settings: &Settings) -> Result<Newer, EngineError> {
     remove_join_token(&settings.folder)?;
     history::follow(&place.disk, newer).map_err(RecoverError::from)?;
     Ok(newer)
-}
-
-impl Running {
-    /// Notes a newer history, for [`rejoin`].
-    pub fn remember(&self, newer: Newer) -> Result<(), EngineError> {
-        Ok(journal::save_newer(&**self.lock.disk(), newer)?)
-    }
-
-    /// Stops in order, and has the next run belong to a newer history.
-    pub async fn go_over(mut self, newer: Newer) -> Result<(), EngineError> {
-        let executor = Arc::clone(&self.node.parts().executor);
-        self.node.stop().await;
-        self.front.leave().await;
-        let disk = Arc::clone(self.lock.disk());
-        // Behind whatever the run that has ended still had to write.
-        let follow = move || history::follow(&disk, newer);
-        let followed = work(&*executor, WorkLane::Files, follow).await;
-        let dropped = |_| EngineError::Threads(std::io::Error::other("a thread has exited"));
-        Ok(followed.map_err(dropped)?.map_err(RecoverError::from)?)
-    }
 }

@@ -10,9 +10,9 @@ use std::time::Duration;
 use ipfs_kit_actors::content::gateways::Gateways;
 use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::node::membership::Admission;
-use ipfs_kit_actors::node::settings::Membership;
+use ipfs_kit_actors::node::settings::{Membership, Newer};
 use ipfs_kit_actors::node::{self, RunningNode, World};
-use ipfs_kit_actors::ports::{Network, Peers};
+use ipfs_kit_actors::ports::{Network, Peers, WorkLane, work};
 use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_adapters::entropy::SystemEntropy;
 use ipfs_kit_adapters::executor::Threads;
@@ -48,7 +48,7 @@ pub use error::EngineError;
 pub use files::{DiskMaker, real_disk};
 
 use addresses::{check_listen, net_config};
-use error::folder_error;
+use error::{RecoverError, folder_error};
 use front::Front;
 use settings::{node_settings, role_of, spec_of};
 
@@ -83,6 +83,24 @@ impl Running {
                 }
             }
         }
+    }
+
+    /// Notes a newer history, for [`rejoin`].
+    pub fn remember(&self, newer: Newer) -> Result<(), EngineError> {
+        Ok(journal::save_newer(&**self.lock.disk(), newer)?)
+    }
+
+    /// Stops in order, and has the next run belong to a newer history.
+    pub async fn go_over(mut self, newer: Newer) -> Result<(), EngineError> {
+        let executor = Arc::clone(&self.node.parts().executor);
+        self.node.stop().await;
+        self.front.leave().await;
+        let disk = Arc::clone(self.lock.disk());
+        // Behind whatever the run that has ended still had to write.
+        let follow = move || node::history::follow(&disk, newer);
+        let followed = work(&*executor, WorkLane::Files, follow).await;
+        let dropped = |_| EngineError::Threads(std::io::Error::other("a thread has exited"));
+        Ok(followed.map_err(dropped)?.map_err(RecoverError::from)?)
     }
 
     /// Stops in order and lets the folder go.

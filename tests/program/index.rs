@@ -72,7 +72,11 @@ async fn the_leader_flushes_by_itself_and_writes_lost_segments_again() {
         manifests.find_map(Value::as_str).map(str::to_owned)
     };
     let first = manifest(&master.json(&["index", "stats"]).await).unwrap();
-    master.run(&["pin", "rm", &first]).await.refused(6, "E_NOT_PERMITTED", &["the index keeps"]);
+    master.run(&["pin", "rm", &first]).await.refused(
+        6,
+        "E_NOT_PERMITTED",
+        &["claimed by the index"],
+    );
     master.says(&["pin", "rm", "--all", &first]).await;
     master
         .until(&["index", "stats"], |shards| manifest(shards).is_some_and(|it| it != first))

@@ -122,7 +122,8 @@ fn mentions(text: &str) -> Vec<String> {
     });
     let text: String = joined.collect();
     let ends = ['"', '`', '\n', '(', ')', ',', ';', ':', '|', '<', '>', '#', '…', '\'', '\\'];
-    let mentions = text.split("ipfs-kit ").skip(1);
+    // A table's cell may end with the bare name.
+    let mentions = text.split("ipfs-kit ").skip(1).filter(|rest| !rest.starts_with('|'));
     mentions.map(|rest| rest.split(ends).next().unwrap_or_default().trim().to_owned()).collect()
 }
 

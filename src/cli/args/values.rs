@@ -116,3 +116,8 @@ fn depth(text: &str) -> Result<String, String> {
     let is_known = [ALL_LEVELS, UNLISTED].contains(&text) || text.parse::<u8>().is_ok();
     is_known.then(|| text.to_owned()).ok_or_else(|| "expected 0 to 255, all or none".to_owned())
 }
+
+/// Whole milliseconds, for requests.
+pub fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

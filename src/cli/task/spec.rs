@@ -66,7 +66,7 @@ pub(super) fn of(args: TaskRunArgs) -> Result<TaskSpec, CliError> {
         })?;
         spec.reduce = Some(step(kind, words));
     }
-    let ms = |time: Option<_>| time.map(crate::millis);
+    let ms = |time: Option<_>| time.map(crate::args::millis);
     spec.inputs.extend(args.input);
     spec.each.extend(args.each);
     spec.schedule.labels.extend(args.label);

@@ -23,7 +23,7 @@ fn unknown_keys_and_bad_values_name_key_file_and_line_all_at_once() {
     assert_eq!(found.len(), 4, "{found:?}");
     assert_eq!(found[0], "/config.yaml:2: rol: unknown key; did you mean role?");
     assert!(
-        found[1].starts_with("/config.yaml:4: raft.tick: \"fast\" is no duration"),
+        found[1].starts_with("/config.yaml:4: raft.tick: \"fast\" is not a valid duration"),
         "{found:?}"
     );
     assert!(

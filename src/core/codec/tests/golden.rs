@@ -130,7 +130,7 @@ fn every_enum_that_can_be_decoded_has_golden_bytes() {
     decodable_enums(&crate_directory(), &mut found);
     assert!(found.len() > 40, "{found:?}");
     found.retain(|name| !covered.contains(name.as_str()));
-    assert!(found.is_empty(), "add these to `current`: {found:?}");
+    assert!(found.is_empty(), "add these to the list above: {found:?}");
 }
 
 fn decodable_enums(directory: &Path, found: &mut Vec<String>) {
