@@ -155,7 +155,10 @@ fn packages_are_built_with_full_optimization() {
     };
     let (release, dist) = (levels("release"), levels("dist"));
     assert!(!release.is_empty());
-    let lowered: Vec<_> = release.iter().filter(|(name, _)| !dist.contains(&(name, "3"))).collect();
+    let lowered: Vec<_> = release
+        .iter()
+        .filter(|(name, level)| *level != "3" && !dist.contains(&(name, "3")))
+        .collect();
     assert!(lowered.is_empty(), "set these to 3 in `dist`: {lowered:?}");
 }
 
