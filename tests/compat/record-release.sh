@@ -50,8 +50,9 @@ fill() {
 
 record_content() {
   record values "$1" pin ls
-  record values "$1" pin status "$tree"
-  record values "$1" ls "$tree"
+  # The first release computed wrong sizes for these two.
+  record fields "$1" pin status "$tree"
+  record fields "$1" ls "$tree"
   record values "$1" dag stat "$tree"
   record fields "$1" status
   record fields "$1" store stat

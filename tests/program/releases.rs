@@ -68,8 +68,8 @@ async fn answers_as_recorded(place: &Place, name: &str, node: &Node) {
 async fn has_the_content(place: &Place, node: &Node) {
     let pins = node.json(&["pin", "ls"]).await;
     assert_eq!(pins.as_array().unwrap().len(), 2, "{pins}");
-    let tree = pins.as_array().unwrap().iter().find(|pin| pin["name"] == "tree").unwrap();
-    let small = pins.as_array().unwrap().iter().find(|pin| pin["name"] != "tree").unwrap();
+    // Sorted by CID, in which a raw block comes before a directory.
+    let (small, tree) = (&pins[0], &pins[1]);
     for (pin, below, file) in [
         (small, "", "small.txt"),
         (tree, "/large.txt", "tree/large.txt"),
