@@ -17,7 +17,7 @@ pub const FILE_VARIABLE: &str = "IPFS_KIT_CONFIG";
 pub const JOIN_VARIABLE: &str = "IPFS_KIT_JOIN";
 
 /// Variables of the client that are no settings of a node.
-const CLIENT_VARIABLES: [&str; 9] = [
+const CLIENT_VARIABLES: [&str; 11] = [
     FILE_VARIABLE,
     JOIN_VARIABLE,
     "IPFS_KIT_API",
@@ -28,6 +28,9 @@ const CLIENT_VARIABLES: [&str; 9] = [
     "IPFS_KIT_PROGRAM",
     "IPFS_KIT_JOIN_TOKEN",
     "IPFS_KIT_CONFIG_PATH",
+    // Of the tests, whose nodes inherit them.
+    "IPFS_KIT_FIXTURES",
+    "IPFS_KIT_UPDATE",
 ];
 
 /// Where settings may come from. Plain values, so that loading is a function.

@@ -164,10 +164,10 @@ async fn a_node_that_runs_alone_joins_without_being_stopped_and_keeps_what_it_ha
     let token = master.token(&["--role", "worker"]).await;
     let joined = join(token.clone()).await;
     assert!(joined.status.success(), "{joined:?}, {}", node.log());
-    assert!(joined.stderr.contains("this node is already n2 of cluster"), "{joined:?}");
+    assert!(joined.stderr.contains("this node is n2 of cluster"), "{joined:?}");
     assert_eq!((node.pid(), &node.json(&["status"]).await["role"]), (pid, &"worker".into()));
     is_the_clusters(&master, "late", &root).await;
-    join(token).await.refused(8, "E_CONFLICT", &["this node is n2 of cluster"]);
+    join(token).await.refused(8, "E_CONFLICT", &["this node is already n2 of cluster"]);
 
     // One that does not run joins at its next start.
     let (node, root) = alone(&place, "later").await;
