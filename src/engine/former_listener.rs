@@ -1,7 +1,7 @@
 //! Keeps the API's TCP listener for data directories of the first release, which listened there by default.
 //!
 //! Those directories are the ones without `metrics.token`. The first start creates that file, so the decision is
-//! recorded before, in [`STATE_FILE`].
+//! recorded before, in the file `api.upgrade`.
 
 use std::error::Error;
 use std::fs::Metadata;

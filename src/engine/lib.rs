@@ -85,7 +85,7 @@ impl Running {
         }
     }
 
-    /// Notes a newer history, for [`rejoin`].
+    /// Notes a newer history, for [`history::rejoin`].
     pub fn remember(&self, newer: Newer) -> Result<(), EngineError> {
         Ok(journal::save_newer(&**self.lock.disk(), newer)?)
     }

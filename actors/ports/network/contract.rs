@@ -2,7 +2,7 @@
 //! simulation can't be kinder than the world.
 //!
 //! They know nothing but the ports. Each waits for what has to happen, and fails when it does not within
-//! [`PATIENCE`].
+//! `PATIENCE`.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
