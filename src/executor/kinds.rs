@@ -2,8 +2,10 @@
 
 pub(crate) mod analyze;
 mod arguments;
+mod concat;
 mod condition;
 mod files;
+mod reading;
 mod rows;
 mod text;
 pub(crate) mod transform;

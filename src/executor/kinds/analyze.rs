@@ -1,16 +1,17 @@
 //! `analyze`: one line of JSON about each file, from one pass over it.
 
 use std::fs::File;
-use std::io::{self, BufReader, ErrorKind, Read, Write};
+use std::io::{self, BufReader, Read, Write};
 use std::path::Path;
 
 use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_tabular::{Error, Format};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use super::arguments::Arguments;
 use super::files::{BUFFER_BYTES, Input, each_file, write_one};
-use super::rows::{self, Format};
+use super::reading::{Reading, format_named_by};
 use super::text::{Counter, Counts};
 
 /// How much of a file decides its type.
@@ -29,32 +30,40 @@ struct Analysis {
 }
 
 #[derive(Serialize)]
-#[serde(rename_all = "snake_case")]
+#[serde(untagged)]
 enum Table {
-    Rows(u64),
+    Counted {
+        rows: u64,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        blank_rows: Option<u64>,
+    },
     /// A finding, not a failure: one odd file must not cost the analysis of a whole tree.
-    Malformed(String),
+    Malformed { malformed: String },
 }
 
 pub(crate) fn run(args: &[String]) -> Result<(), JobFailure> {
-    Arguments::parse(args, &[])?;
+    let reading = Reading::parse(&Arguments::parse(args, &Reading::KEYS)?)?;
     write_one("analysis.jsonl", |output| {
         each_file("analyze", |input| {
-            serde_json::to_writer(&mut *output, &analyze(input)?)?;
+            serde_json::to_writer(&mut *output, &analyze(&reading, input)?)?;
             output.write_all(b"\n")
         })
     })
 }
 
-fn analyze(input: &Input) -> io::Result<Analysis> {
+fn analyze(reading: &Reading, input: &Input) -> io::Result<Analysis> {
     let file = File::open(&input.path)?;
     let tap = Tap { file, head: Vec::new(), hash: Sha256::new(), text: Counter::default() };
     let mut reader = BufReader::with_capacity(BUFFER_BYTES, tap);
-    let table = match Format::of(&input.name).map(|format| rows::count(format, &mut reader)) {
-        Some(Err(error)) if error.kind() == ErrorKind::InvalidData => {
-            Some(Table::Malformed(error.to_string()))
+    let count = |format| ipfs_kit_tabular::count(format, &mut reader, &reading.options);
+    let table = match reading.format(input).map(count) {
+        None => None,
+        Some(Ok(counts)) => {
+            let blank_rows = Some(counts.blank_rows).filter(|rows| *rows > 0);
+            Some(Table::Counted { rows: counts.rows, blank_rows })
         }
-        rows => rows.transpose()?.map(Table::Rows),
+        Some(Err(Error::Io(error))) => return Err(error),
+        Some(Err(invalid)) => Some(Table::Malformed { malformed: invalid.to_string() }),
     };
     io::copy(&mut reader, &mut io::sink())?;
     let tap = reader.into_inner();
@@ -73,7 +82,7 @@ fn analyze(input: &Input) -> io::Result<Analysis> {
 /// not a bitmap.
 fn mime(name: &Path, head: &[u8], is_text: bool) -> &'static str {
     let by_content = infer::get(head).map(|kind| kind.mime_type());
-    let by_name = match Format::of(name) {
+    let by_name = match format_named_by(name) {
         Some(Format::JsonLines) => Some("application/x-ndjson"),
         _ => mime_guess::from_path(name).first_raw(),
     };

@@ -31,6 +31,13 @@ impl<'a> Arguments<'a> {
         self.0.get(key).copied()
     }
 
+    /// Whether an argument is given that has only one valid value.
+    pub(super) fn is(&self, key: &str, word: &str) -> Result<bool, JobFailure> {
+        Ok(self
+            .value(key, &format!("{key}={word}"), |text| (text == word).then_some(()))?
+            .is_some())
+    }
+
     /// The value as `read` understands it; `expected` tells the user what it would understand.
     pub(super) fn value<T>(
         &self,

@@ -1,5 +1,6 @@
 //! Inputs and output, as the built-in kinds read and write them.
 
+use std::fmt::Display;
 use std::fs::{self, File, Metadata};
 use std::io::{self, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -24,6 +25,11 @@ impl Input {
     pub(super) fn open(&self) -> io::Result<BufReader<File>> {
         Ok(BufReader::with_capacity(BUFFER_BYTES, File::open(&self.path)?))
     }
+
+    /// Writes to the job's log what was left out of this input, or changed.
+    pub(super) fn report(&self, what: impl Display) {
+        eprintln!("{:?}: {what}", self.name);
+    }
 }
 
 /// Visits files, folders and links in the order of their paths. `verb` says in a failure what was tried.
@@ -46,7 +52,19 @@ pub(super) fn each_file(
     verb: &str,
     mut visit: impl FnMut(&Input) -> io::Result<()>,
 ) -> Result<(), JobFailure> {
-    each_entry(verb, |input| if input.metadata.is_file() { visit(input) } else { Ok(()) })
+    let (mut has_link, mut has_file) = (false, false);
+    each_entry(verb, |input| {
+        if input.metadata.is_symlink() {
+            has_link = true;
+            input.report("left out, because it is a symbolic link");
+        }
+        has_file |= input.metadata.is_file();
+        if input.metadata.is_file() { visit(input) } else { Ok(()) }
+    })?;
+    if has_link && !has_file {
+        return Err(user(format!("there are only symbolic links to {verb}; give their targets")));
+    }
+    Ok(())
 }
 
 /// A new file of the output. Two inputs that lead to the same name are an error, not a lost file.

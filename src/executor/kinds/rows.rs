@@ -1,192 +1,167 @@
-//! Tables, a row at a time: CSV with a header, and JSON lines.
+//! Filters and converts tables, a row at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, BufRead, ErrorKind, Read, Write};
-use std::path::Path;
+use std::io::{self, Write};
 
-use csv::StringRecord;
+use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_tabular::{Error, Format, Marks, Record, text, write_row};
 use serde::Serializer;
-use serde_json::value::RawValue;
 
-use super::condition::Condition;
+use super::condition::{Condition, Selection};
 use super::files::Input;
+use super::reading::{Reading, invalid, report_blank_rows};
+use crate::failure::user;
 
-/// Values stay as they are written, so that no number loses digits.
-type Object<'a> = BTreeMap<String, &'a RawValue>;
+/// How many names an error lists.
+const NAMES_MAX: usize = 20;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Format {
-    Csv,
-    JsonLines,
-}
-
-impl Format {
-    pub(super) fn named(name: &str) -> Option<Self> {
-        match name.to_ascii_lowercase().as_str() {
-            "csv" => Some(Self::Csv),
-            "jsonl" | "ndjson" => Some(Self::JsonLines),
-            _ => None,
-        }
-    }
-
-    pub(super) fn of(path: &Path) -> Option<Self> {
-        Self::named(path.extension()?.to_str()?)
-    }
-
-    pub(super) fn extension(self) -> &'static str {
-        match self {
-            Self::Csv => "csv",
-            Self::JsonLines => "jsonl",
-        }
-    }
-}
-
-pub(super) fn invalid(reason: impl Into<String>) -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, reason.into())
-}
-
-pub(super) fn count(format: Format, reader: impl BufRead) -> io::Result<u64> {
-    let mut rows = 0;
-    let mut add = || {
-        rows += 1;
-        Ok(())
-    };
-    match format {
-        Format::Csv => Csv::new(reader)?.each(|_, _| add())?,
-        Format::JsonLines => each_object(reader, |_, _| add())?,
-    }
-    Ok(rows)
-}
-
-/// Without a condition every row is kept.
-pub(super) fn filter(
-    format: Format,
-    condition: Option<&Condition>,
+/// Copies the rows of CSV or TSV that pass a condition, or all of them.
+pub(super) fn copy_csv(
+    reading: &Reading,
     input: &Input,
+    (from, to): (Format, Format),
+    condition: Option<&Condition<'_>>,
     mut output: impl Write,
 ) -> io::Result<()> {
-    if format == Format::Csv {
-        return filter_csv(condition, Csv::new(input.open()?)?, output);
+    let mut table = reading.csv(input, from)?;
+    if table.header().width() == 0 {
+        return Ok(());
     }
-    each_object(input.open()?, |line, object| match condition {
-        Some(condition) if !condition.holds(&cell(&object, condition.field)?) => Ok(()),
-        _ => output.write_all(line).and_then(|()| output.write_all(b"\n")),
-    })?;
+    let column = condition.map(|it| column_named(table.header(), it.field)).transpose()?;
+    let mut selection =
+        condition.zip(column).map(|(it, column)| (Selection::new(it, table.marks(column)), column));
+    write_row(&mut output, to.separator(), table.header().iter())?;
+    let mut row = Record::default();
+    while table.read(&mut row)? {
+        if let Some((selection, column)) = &mut selection
+            && !selection.keeps(row.line(), row.get(*column), false)?
+        {
+            continue;
+        }
+        write_row(&mut output, to.separator(), row.iter())?;
+    }
+    if let Some((selection, _)) = selection {
+        selection.report(input);
+    }
+    report_blank_rows(input, table.counts());
     output.flush()
 }
 
-fn filter_csv(
-    condition: Option<&Condition>,
-    table: Csv<impl Read>,
-    output: impl Write,
-) -> io::Result<()> {
-    if table.header.is_empty() {
-        return Ok(());
+fn column_named(header: &Record, name: &str) -> io::Result<usize> {
+    let named = |clean: fn(&str) -> &str| -> Vec<usize> {
+        let is_named = |column: &usize| text::is_same(clean(header.get(*column)), clean(name));
+        (0..header.width()).filter(is_named).collect()
+    };
+    match (&named(|name| name)[..], &named(str::trim)[..]) {
+        ([column], _) | ([], [column]) => Ok(*column),
+        (_, []) => {
+            Err(invalid(format!("it has no column {name:?}, only {}", listed(header.iter()))))
+        }
+        _ => Err(invalid(format!("two columns are named {name:?}"))),
     }
-    let column = condition.map(|condition| table.column(condition.field)).transpose()?;
-    let mut writer = csv::Writer::from_writer(output);
-    writer.write_record(&table.header)?;
-    table.each(|_, row| match condition.zip(column) {
-        Some((condition, column)) if !condition.holds(&row[column]) => Ok(()),
-        _ => Ok(writer.write_record(row)?),
-    })?;
-    writer.flush()
 }
 
-pub(super) fn csv_to_json_lines(input: &Input, mut output: impl Write) -> io::Result<()> {
-    let table = Csv::new(input.open()?)?;
-    if table.header.iter().collect::<BTreeSet<_>>().len() < table.header.len() {
-        return Err(invalid("two columns have the same name"));
+fn listed<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    names.take(NAMES_MAX).map(|name| format!("{name:?}")).collect::<Vec<_>>().join(", ")
+}
+
+/// The fields that a job has seen in JSON Lines. One file may lack the filter's field, but not all of them.
+#[derive(Default)]
+pub(super) struct SeenFields {
+    has_rows: bool,
+    has_wanted: bool,
+    others: BTreeSet<String>,
+}
+
+impl SeenFields {
+    pub(super) fn check(&self, field: &str) -> Result<(), JobFailure> {
+        if self.has_rows && !self.has_wanted {
+            let seen = listed(self.others.iter().map(String::as_str));
+            return Err(user(format!("no row has the field {field:?}; the fields are: {seen}")));
+        }
+        Ok(())
     }
-    table.each(|header, row| {
-        serde_json::Serializer::new(&mut output).collect_map(header.iter().zip(row))?;
-        output.write_all(b"\n")
-    })?;
+}
+
+/// Copies the lines that pass a condition, or all of them.
+pub(super) fn copy_json_lines(
+    reading: &Reading,
+    input: &Input,
+    mut filter: Option<(&Condition<'_>, &mut SeenFields)>,
+    mut output: impl Write,
+) -> io::Result<()> {
+    let mut table = reading.json_lines(input)?;
+    let marks = Marks::new(reading.options.decimal);
+    let mut selection = filter.as_ref().map(|(condition, _)| Selection::new(condition, marks));
+    while let Some(object) = table.read()? {
+        if let (Some((condition, seen)), Some(selection)) = (&mut filter, &mut selection) {
+            let json = object.get(condition.field)?;
+            seen.has_rows = true;
+            seen.has_wanted |= json.is_some();
+            if !seen.has_wanted && seen.others.len() < NAMES_MAX {
+                seen.others.extend(object.names().map(str::to_owned));
+            }
+            let json = json.unwrap_or("null");
+            if !selection.keeps(object.line, &object.cell(json)?, !json.starts_with('"'))? {
+                continue;
+            }
+        }
+        writeln!(output, "{}", object.json)?;
+    }
+    if let Some(selection) = selection {
+        selection.report(input);
+    }
+    report_blank_rows(input, table.counts());
+    output.flush()
+}
+
+pub(super) fn csv_to_json_lines(
+    reading: &Reading,
+    input: &Input,
+    from: Format,
+    mut output: impl Write,
+) -> io::Result<()> {
+    let mut table = reading.csv(input, from)?;
+    let (header, mut names) = (table.header().clone(), BTreeSet::new());
+    if let Some(name) = header.iter().find(|name| !names.insert(*name)) {
+        return Err(invalid(format!("two columns have the same name, {name:?}")));
+    }
+    let mut row = Record::default();
+    while table.read(&mut row)? {
+        serde_json::Serializer::new(&mut output).collect_map(header.iter().zip(row.iter()))?;
+        output.write_all(b"\n")?;
+    }
+    report_blank_rows(input, table.counts());
     output.flush()
 }
 
 /// Reads the file twice, since its last row may bring a new column.
-pub(super) fn json_lines_to_csv(input: &Input, output: impl Write) -> io::Result<()> {
-    let mut columns = BTreeSet::new();
-    each_object(input.open()?, |_, object| {
-        columns.extend(object.into_keys());
-        Ok(())
-    })?;
-    if columns.is_empty() {
-        return Ok(());
-    }
-    let mut writer = csv::Writer::from_writer(output);
-    writer.write_record(&columns)?;
-    each_object(input.open()?, |_, object| {
-        let cells = columns.iter().map(|column| cell(&object, column));
-        Ok(writer.write_record(cells.collect::<io::Result<Vec<_>>>()?)?)
-    })?;
-    writer.flush()
-}
-
-/// A field as text: a string without its quotes, nothing for a null or a missing one, else its JSON.
-fn cell(object: &Object, field: &str) -> io::Result<String> {
-    match object.get(field).map(|value| value.get()) {
-        None | Some("null") => Ok(String::new()),
-        Some(json) if json.starts_with('"') => Ok(serde_json::from_str(json)?),
-        Some(json) => Ok(json.to_owned()),
-    }
-}
-
-fn each_object(
-    reader: impl BufRead,
-    mut visit: impl FnMut(&[u8], Object) -> io::Result<()>,
+pub(super) fn json_lines_to_csv(
+    reading: &Reading,
+    input: &Input,
+    to: Format,
+    mut output: impl Write,
 ) -> io::Result<()> {
-    for (line, number) in reader.split(b'\n').zip(1u64..) {
-        let line = line?;
-        if line.trim_ascii().is_empty() {
-            continue;
+    let (mut table, mut columns) = (reading.json_lines(input)?, BTreeSet::new());
+    while let Some(object) = table.read()? {
+        columns.extend(object.names().map(str::to_owned));
+    }
+    report_blank_rows(input, table.counts());
+    match (columns.is_empty(), table.counts().rows) {
+        (true, 0) => return Ok(()),
+        (true, _) => return Err(invalid("its rows have no fields, so there are no columns")),
+        (false, _) => write_row(&mut output, to.separator(), columns.iter())?,
+    }
+    let mut table = reading.json_lines(input)?;
+    while let Some(object) = table.read()? {
+        let mut cells = BTreeMap::new();
+        for (name, json) in object.fields() {
+            if cells.insert(name, object.cell(json)?).is_some() {
+                return Err(Error::at(object.line, format!("has the field {name:?} twice")).into());
+            }
         }
-        let object = serde_json::from_slice(&line).map_err(|error| {
-            invalid(format!("line {number} is not a json object (column {})", error.column()))
-        })?;
-        visit(&line, object)?;
+        let row = columns.iter().map(|name| cells.get(name.as_str()).map_or("", |cell| &**cell));
+        write_row(&mut output, to.separator(), row)?;
     }
-    Ok(())
-}
-
-struct Csv<R> {
-    reader: csv::Reader<R>,
-    header: StringRecord,
-}
-
-impl<R: Read> Csv<R> {
-    fn new(reader: R) -> io::Result<Self> {
-        let mut reader = csv::Reader::from_reader(reader);
-        let header = reader.headers().map_err(read_error)?.clone();
-        Ok(Self { reader, header })
-    }
-
-    fn column(&self, name: &str) -> io::Result<usize> {
-        let column = self.header.iter().position(|column| column == name);
-        column.ok_or_else(|| invalid(format!("it has no column {name:?}")))
-    }
-
-    /// Visits the header together with each row, which is as long.
-    fn each(
-        mut self,
-        mut visit: impl FnMut(&StringRecord, &StringRecord) -> io::Result<()>,
-    ) -> io::Result<()> {
-        let mut row = StringRecord::new();
-        while self.reader.read_record(&mut row).map_err(read_error)? {
-            visit(&self.header, &row)?;
-        }
-        Ok(())
-    }
-}
-
-fn read_error(error: csv::Error) -> io::Error {
-    let line = error.position().map_or(1, csv::Position::line);
-    match error.into_kind() {
-        csv::ErrorKind::Io(error) => error,
-        csv::ErrorKind::UnequalLengths { expected_len, len, .. } => {
-            invalid(format!("line {line} has {len} fields, but the header has {expected_len}"))
-        }
-        _ => invalid(format!("line {line} is not csv in utf-8")),
-    }
+    output.flush()
 }

@@ -8,17 +8,18 @@ use std::path::Path;
 use flate2::Compression;
 use flate2::bufread::{GzEncoder, MultiGzDecoder};
 use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_tabular::Format;
 use tar::{EntryType, Header};
 
 use super::arguments::Arguments;
 use super::condition::Condition;
 use super::files::{Input, create, each_entry, each_file, write_one};
-use super::rows::{self, Format, invalid};
+use super::reading::{FORMATS, Reading};
+use super::rows::{self, SeenFields};
 use crate::failure::{Blame, user};
 use crate::job::OUTPUT;
 
 const VERBS: &str = "copy, concat, filter, convert, archive, compress or decompress";
-const FORMATS: &str = "csv or jsonl";
 
 pub(crate) fn run(args: &[String]) -> Result<(), JobFailure> {
     let Some((verb, words)) = args.split_first() else {
@@ -51,37 +52,48 @@ fn copy(words: &[String]) -> Result<(), JobFailure> {
 }
 
 fn concat(words: &[String]) -> Result<(), JobFailure> {
-    write_one(output_name(words)?.unwrap_or("concat"), |output| {
-        each_file("concatenate", |input| io::copy(&mut input.open()?, output).map(drop))
-    })
+    let arguments = Arguments::parse(words, &[&["name", "as"][..], &Reading::KEYS].concat())?;
+    super::concat::run(output_name(&arguments)?.unwrap_or("concat"), &arguments)
 }
 
 fn filter(words: &[String]) -> Result<(), JobFailure> {
-    let arguments = Arguments::parse(words, &[&["field", "from"][..], &Condition::TESTS].concat())?;
-    let from = arguments.value("from", FORMATS, Format::named)?;
-    let condition = Condition::parse(&arguments)?;
+    let arguments = Arguments::parse(words, &[&Condition::keys()[..], &Reading::KEYS].concat())?;
+    let reading = Reading::parse(&arguments)?;
+    let condition = Condition::parse(&arguments, reading.options.decimal)?;
+    let mut seen = SeenFields::default();
     each_file("filter", |input| {
-        rows::filter(format_of(input, from)?, Some(&condition), input, create(&input.name)?)
-    })
+        let (format, output) = (reading.required_format(input)?, create(&input.name)?);
+        match format {
+            Format::JsonLines => {
+                rows::copy_json_lines(&reading, input, Some((&condition, &mut seen)), output)
+            }
+            _ => rows::copy_csv(&reading, input, (format, format), Some(&condition), output),
+        }
+    })?;
+    seen.check(condition.field)
 }
 
 fn convert(words: &[String]) -> Result<(), JobFailure> {
-    let arguments = Arguments::parse(words, &["to", "from"])?;
-    let from = arguments.value("from", FORMATS, Format::named)?;
+    let arguments = Arguments::parse(words, &[&["to"][..], &Reading::KEYS].concat())?;
+    let reading = Reading::parse(&arguments)?;
     let to = arguments.value("to", FORMATS, Format::named)?;
-    let to = to.ok_or_else(|| user("convert needs a format; give to=csv or to=jsonl"))?;
+    let to = to.ok_or_else(|| user("convert needs a format; give to=csv, to=tsv or to=jsonl"))?;
     each_file("convert", |input| {
         let output = create(&input.name.with_extension(to.extension()))?;
-        match format_of(input, from)? {
-            from if from == to => rows::filter(from, None, input, output),
-            Format::Csv => rows::csv_to_json_lines(input, output),
-            Format::JsonLines => rows::json_lines_to_csv(input, output),
+        match (reading.required_format(input)?, to) {
+            (Format::JsonLines, Format::JsonLines) => {
+                rows::copy_json_lines(&reading, input, None, output)
+            }
+            (Format::JsonLines, _) => rows::json_lines_to_csv(&reading, input, to, output),
+            (from, Format::JsonLines) => rows::csv_to_json_lines(&reading, input, from, output),
+            formats => rows::copy_csv(&reading, input, formats, None, output),
         }
     })
 }
 
 fn archive(words: &[String]) -> Result<(), JobFailure> {
-    write_one(output_name(words)?.unwrap_or("archive.tar"), |output| {
+    let arguments = Arguments::parse(words, &["name"])?;
+    write_one(output_name(&arguments)?.unwrap_or("archive.tar"), |output| {
         let mut archive = tar::Builder::new(output);
         each_entry("archive", |input| {
             let Input { name, path, metadata } = input;
@@ -138,15 +150,8 @@ fn save(mut content: impl Read, name: &Path) -> io::Result<()> {
     output.flush()
 }
 
-fn output_name(words: &[String]) -> Result<Option<&str>, JobFailure> {
-    Arguments::parse(words, &["name"])?.value("name", "a file name without a directory", |name| {
+fn output_name<'a>(arguments: &Arguments<'a>) -> Result<Option<&'a str>, JobFailure> {
+    arguments.value("name", "a file name without a directory", |name| {
         Path::new(name).file_name().is_some_and(|last| last == name).then_some(name)
-    })
-}
-
-fn format_of(input: &Input, given: Option<Format>) -> io::Result<Format> {
-    let format = given.or_else(|| Format::of(&input.name));
-    format.ok_or_else(|| {
-        invalid("its format can't be inferred from its name; give from=csv or from=jsonl")
     })
 }

@@ -40,7 +40,13 @@ fn analyze_tells_types_and_rows() {
     assert_eq!(analysis("a", b"a\xe2\x82", &keys), json!(["application/octet-stream", null, null]));
     assert_eq!(analysis("a", "", &keys), json!(["text/plain", null, 0]));
     let found = analysis("a.csv", "a\n1,2\n", &["rows", "malformed"]);
-    assert_eq!(found, json!([null, "line 2 has 2 fields, but the header has 1"]));
+    assert_eq!(
+        found,
+        json!([
+            null,
+            "line 2 has 2 fields, but the header has 1; correct it, or give separator= or skip="
+        ])
+    );
 }
 
 #[test]
@@ -89,7 +95,7 @@ fn what_is_compressed_comes_back_unless_it_is_cut() {
 fn filter_keeps_the_rows_that_pass_every_test() {
     let objects = "{\"name\": \"Bo\", \"age\": 7}\n{\"name\":\"Lee\",\"age\":31}\n";
     for tests in ["age min=7 max=30", "name equals=Bo", "name contains=B", "age min=0 not=31"] {
-        let case = Case::transform(&format!("filter field={tests}"));
+        let case = Case::transform(&format!("filter invalid=skip field={tests}"));
         let case = case.input("a.csv", PEOPLE).input("b.jsonl", objects).succeeds();
         assert_eq!(case.text("a.csv"), "name,age\nBo,7\n");
         assert_eq!(case.text("b.jsonl"), "{\"name\": \"Bo\", \"age\": 7}\n");
@@ -117,7 +123,7 @@ fn wrong_arguments_are_the_users_fault() {
         ("archive name=a name=b", "twice"),
         ("compress level=10", "0 to 9"),
         ("convert", "needs a format"),
-        ("convert to=xml", "csv or jsonl"),
+        ("convert to=xml", "csv, tsv or jsonl"),
         ("filter min=1", "needs a field"),
         ("filter field=age", "needs a test"),
         ("filter field=age min=nan", "a number"),
@@ -137,7 +143,7 @@ fn a_missing_input_is_the_users_fault() {
 #[test]
 fn a_file_that_is_not_what_it_says_is_the_users_fault() {
     let convert = || Case::transform("convert to=jsonl");
-    convert().input("a.csv", b"\x89PNG").fails(User, "not csv");
+    convert().input("a.csv", b"\x89PNG").fails(User, "not UTF-8");
     convert().input("a.csv", "a,a\n1,2\n").fails(User, "same name");
     convert().input("a\n.jsonl", "{}\n[]\n").fails(User, "line 2 is not a json object");
     convert().input("a", PEOPLE).fails(User, "from=csv");

@@ -6,3 +6,4 @@ mod confinement;
 mod kinds;
 mod lifetime;
 mod limits;
+mod tables;

@@ -1,7 +1,7 @@
 //! Types of files, and rows of those that are tables.
 
-use csv_core::ReadFieldResult;
 use ipfs_kit_core::index::facts::TextTable;
+use ipfs_kit_tabular::{Format, Options};
 
 use super::footer;
 
@@ -48,30 +48,12 @@ pub fn parquet_rows(last: impl Fn(u64) -> Option<Vec<u8>>) -> Option<u64> {
     footer::rows(&last(len_bytes + TRAILER_BYTES)?)
 }
 
-/// The rows of a text; `None` if it is no such table.
+/// The rows of a text; `None` if it is malformed or ambiguous.
 pub fn text_rows(table: TextTable, mut text: &[u8]) -> Option<u64> {
-    let delimiter = match table {
-        TextTable::Csv => b',',
-        TextTable::Tsv => b'\t',
-        TextTable::Jsonl => {
-            let lines = text.split(|byte| *byte == b'\n');
-            return Some(lines.filter(|line| !line.trim_ascii().is_empty()).count() as u64);
-        }
+    let format = match table {
+        TextTable::Csv => Format::Csv,
+        TextTable::Tsv => Format::Tsv,
+        TextTable::Jsonl => Format::JsonLines,
     };
-    // Field by field, since a single row may have millions.
-    let mut reader = csv_core::ReaderBuilder::new().delimiter(delimiter).build();
-    let (mut unused, mut header, mut fields, mut rows) = ([0; 1024], None, 0_u64, 0_u64);
-    loop {
-        let (result, read, _) = reader.read_field(text, &mut unused);
-        text = &text[read..];
-        match result {
-            ReadFieldResult::InputEmpty | ReadFieldResult::OutputFull => {}
-            ReadFieldResult::Field { record_end: false } => fields += 1,
-            ReadFieldResult::Field { .. } if *header.get_or_insert(fields) != fields => {
-                return None;
-            }
-            ReadFieldResult::Field { .. } => (fields, rows) = (0, rows + 1),
-            ReadFieldResult::End => return Some(rows.saturating_sub(1)),
-        }
-    }
+    ipfs_kit_tabular::count(format, &mut text, &Options::default()).ok().map(|counts| counts.rows)
 }

@@ -52,7 +52,11 @@ fn files_have_types_and_tables_have_rows() {
     ["a", "b", "c", "d"].iter().for_each(|name| _ = world.claim(0, name, &[]));
     world.flush();
     let parquet = world.shards()[0].segments().next().unwrap().bytes.clone();
-    let files: [(&str, &[u8], &str, Option<u64>); 6] = [
+    let files: [(&str, &[u8], &str, Option<u64>); 10] = [
+        ("semicolons.csv", b"a;b\n1,5;2\n;\n", "text/plain", Some(1)),
+        ("titled.csv", b"Staff,\nname,age\nAnn,31\n", "text/plain", None),
+        ("unclosed.csv", b"a,b\n1,\"x\n2,y\n", "text/plain", None),
+        ("merged.jsonl", b"{}{}\n", "text/plain", None),
         ("a.csv", b"BMI,note\n1,\"two\nlines\"\n2,x\n", "text/plain", Some(2)),
         ("ragged.csv", b"a,b\n1\n", "text/plain", None),
         ("a.jsonl", b"{}\n\n{}\n{}", "text/plain", Some(3)),
