@@ -14,7 +14,7 @@ pub use ipfs_kit_core::ops::{
     Ack, AddEvent, AddOptions, Added, ByteRange, CarImported, CarOptions, CarRoot, Put, PutOptions,
     VerifyLine,
 };
-use ipfs_kit_core::ops::{ContentInfo, Operation, TableFormat, TablePageRequest};
+use ipfs_kit_core::ops::{ContentInfo, Operation, TableOutput, TablePageRequest};
 pub use ipfs_kit_core::proto::OperationFailure as Failure;
 use tokio::sync::mpsc;
 
@@ -63,7 +63,7 @@ pub trait Node: Dag + Send + Sync {
     fn table(
         &self,
         request: TablePageRequest,
-        format: TableFormat,
+        output: TableOutput,
     ) -> BoxStream<'static, Result<Bytes, Failure>>;
 
     /// A backup of the cluster's state, in the form of `ipfs_kit_core::backup`; masters only.

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, ContentInfo, Dispatcher, TableFormat, TablePageRequest};
+use ipfs_kit_core::ops::{self, ContentInfo, Dispatcher, TableOutput, TablePageRequest};
 use tokio::sync::mpsc;
 
 use crate::Operations;
@@ -71,11 +71,11 @@ impl api::Node for Handle {
     fn table(
         &self,
         request: TablePageRequest,
-        format: TableFormat,
+        output: TableOutput,
     ) -> BoxStream<'static, Result<Bytes, Failure>> {
         let operations = Arc::clone(&self.0);
         opened(async move {
-            let export = operations.open::<ops::IndexExport>((request, format)).await?;
+            let export = operations.open::<ops::IndexExport>((request, output)).await?;
             Ok(export.bytes(operations))
         })
     }

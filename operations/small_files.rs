@@ -38,16 +38,21 @@ impl ImportSource for OneFile {
     }
 }
 
-/// A folder of files to import, by their names.
+/// A folder of files to import, by their paths. Those of one subdirectory stand together.
 pub(super) struct Folder(pub Vec<(String, Bytes)>);
 
 impl ImportSource for Folder {
     fn drive(self: Box<Self>, sink: &mut dyn ImportSink) -> Result<(), ImportError> {
         sink.directory(&[], Attributes::default())?;
-        let mut files = self.0.iter();
-        files.try_for_each(|(name, bytes)| {
-            sink.file(name.as_bytes(), Attributes::default(), &mut &bytes[..])
-        })
+        let mut open = "";
+        for (path, bytes) in &self.0 {
+            if let Some((directory, _)) = path.split_once('/').filter(|(it, _)| *it != open) {
+                sink.directory(directory.as_bytes(), Attributes::default())?;
+                open = directory;
+            }
+            sink.file(path.as_bytes(), Attributes::default(), &mut &bytes[..])?;
+        }
+        Ok(())
     }
 }
 

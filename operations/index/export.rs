@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::ops::{self, Opens, TableFormat, TablePage, TablePageRequest};
+use ipfs_kit_core::ops::{self, Opens, TableOutput, TablePage, TablePageRequest};
 use ipfs_kit_index::Error;
 use ipfs_kit_index::formats::{self, Writer};
 
@@ -14,17 +14,17 @@ use crate::Operations;
 /// What is left of an export.
 pub struct Export {
     request: TablePageRequest,
-    format: TableFormat,
+    output: TableOutput,
     /// From the first page on, which has the schema.
     writer: Option<Writer>,
 }
 
 impl Opens<ops::IndexExport> for Operations {
-    type Given = (TablePageRequest, TableFormat);
+    type Given = (TablePageRequest, TableOutput);
     type Stream = Export;
 
-    async fn open(&self, (request, format): Self::Given) -> Result<Export, Failure> {
-        Ok(Export { request, format, writer: None })
+    async fn open(&self, (request, output): Self::Given) -> Result<Export, Failure> {
+        Ok(Export { request, output, writer: None })
     }
 }
 
@@ -52,7 +52,7 @@ impl Export {
         let writer = self
             .writer
             .take()
-            .map_or_else(|| Writer::new(self.format, batch.schema_ref(), page.undescribed), Ok)?;
+            .map_or_else(|| Writer::new(self.output, batch.schema_ref(), page.undescribed), Ok)?;
         let bytes = self.writer.insert(writer).write(&batch, is_last)?;
         Ok((bytes, (!is_last).then_some(self)))
     }

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import datetime
 import json
+import numbers
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -120,4 +121,6 @@ def _literal(value: Any) -> str:
         return str(value).lower()
     if isinstance(value, datetime.datetime):
         return str(round(value.timestamp() * 1000))
+    if isinstance(value, (numbers.Number, datetime.date)):
+        return str(value)
     return "'" + str(value).replace("'", "''") + "'"

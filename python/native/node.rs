@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::{Client, Error, Target};
-use ipfs_kit_core::ops::{AddOptions, ByteRange, TableFormat, TablePageRequest};
+use ipfs_kit_core::ops::{AddOptions, ByteRange, TableOutput, TablePageRequest};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
@@ -119,8 +119,9 @@ impl Node {
         let TablePageRequest { table, query } =
             serde_json::from_str(request).map_err(|error| no_request(&error))?;
         let client = self.client()?;
-        let read =
-            async { collect(client.table(table, &query, TableFormat::Arrow).await?, None).await };
+        let read = async {
+            collect(client.table(table, &query, TableOutput::default()).await?, None).await
+        };
         Ok(PyBytes::new(py, &wait(py, read)?))
     }
 

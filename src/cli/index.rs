@@ -8,7 +8,7 @@ use ipfs_kit_core::index::{SHARDS, ShardId};
 use ipfs_kit_core::limits::PAGE_MAX;
 use ipfs_kit_core::ops::{
     self, CidRequest, FlushRequest, IndexStats, Nothing, Operation, PublishRequest, ShardInfo,
-    ShardsRequest, Table, TableFormat, TableQuery,
+    ShardsRequest, Table, TableFormat, TableOutput, TableQuery,
 };
 use serde_json::{Value, json};
 
@@ -16,6 +16,7 @@ use super::args::{IndexCommand, IndexExportArgs, QueryArgs};
 use super::download::{self, refuse_terminal};
 use super::error::{CliError, Done, VerbResult};
 use super::output::{Column, Format, Show, text};
+use super::plain::say;
 use super::progress::Progress;
 use super::session::Session;
 
@@ -184,20 +185,25 @@ async fn show<W: Write>(session: &mut Session<W>, cid: Cid) -> VerbResult {
 }
 
 async fn export<W: Write>(session: &mut Session<W>, args: IndexExportArgs) -> VerbResult {
-    let format = args.format();
-    match (&args.dest, format) {
+    let named = args.format.or_else(|| TableFormat::of_file(args.dest.as_ref()?));
+    let output = TableOutput { format: named.unwrap_or(TableFormat::Jsonl), exact: args.exact };
+    match (&args.dest, output.format) {
         (Some(dest), _) => refuse_existing(dest)?,
-        // Names in CSV are as their users wrote them, control characters included.
-        (None, TableFormat::Arrow | TableFormat::Parquet | TableFormat::Csv) => {
-            refuse_terminal("pass -o FILE, or use a pipe")?
-        }
-        (None, TableFormat::Jsonl) => {}
+        (None, TableFormat::Jsonl | TableFormat::Json) => {}
+        (None, TableFormat::Csv | TableFormat::Tsv) if !args.exact => {}
+        (None, _) => refuse_terminal("pass -o FILE, or use a pipe")?,
+    }
+    if let Some(dest) = args.dest.as_ref().filter(|_| named.is_none()) {
+        say(&format!(
+            "warning: the extension of {} names no known format, so it gets JSON lines; --format selects another",
+            dest.display()
+        ));
     }
     if args.table == Table::Content && !args.query.local {
         let nothing = TableQuery { limit: Some(0), ..TableQuery::default() };
         say_undescribed(session, session.client.run::<ops::IndexFind>(&nothing).await?.undescribed);
     }
-    let mut rows = session.client.table(args.table, &query_of(args.query), format).await?;
+    let mut rows = session.client.table(args.table, &query_of(args.query), output).await?;
     let Some(dest) = args.dest else { return download::print(session, rows).await };
     let bytes = download::keep(session, &mut rows, &dest, "exporting".into()).await?;
     let fields = &[Column::text("FILE", "/file"), Column::shown("SIZE", "/bytes", Show::Size)];

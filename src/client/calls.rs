@@ -197,9 +197,12 @@ pub struct TableCall {
     /// What of it.
     #[serde(default)]
     pub query: TableQuery,
-    /// How it is written.
+    /// How it is written. Default: what the file's extension names, or an Arrow stream.
     #[serde(default)]
-    pub format: TableFormat,
+    pub format: Option<TableFormat>,
+    /// Write text in CSV and TSV unchanged, also where a spreadsheet or a terminal would execute it.
+    #[serde(default)]
+    pub exact: bool,
     /// The file that it becomes. Nothing may be there yet.
     pub to: PathBuf,
 }

@@ -15,6 +15,7 @@ pub mod ipld;
 pub mod limits;
 pub mod links;
 pub mod name;
+pub mod printable;
 pub mod profile;
 mod protobuf;
 pub mod read;

@@ -51,7 +51,7 @@ pub use declare::{
 pub use dispatch::{Dispatcher, not_admitted};
 pub use index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
-    ShardInfo, ShardRequest, ShardWork, ShardsRequest, Table, TableFormat, TablePage,
+    ShardInfo, ShardRequest, ShardWork, ShardsRequest, Table, TableFormat, TableOutput, TablePage,
     TablePageRequest, TableQuery,
 };
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};

@@ -2,21 +2,28 @@
 //! asked the same of the same rows gives the same answer.
 
 use std::cmp::Ordering;
+use std::ops::RangeInclusive;
 
 use arrow_array::Array;
 use arrow_array::cast::AsArray;
 use arrow_array::types::{Int64Type, TimestampMillisecondType};
 use arrow_buffer::BooleanBuffer;
 use arrow_schema::DataType;
+use ipfs_kit_tabular::text::{composed, folded, is_same};
 use serde_json::Value;
 
 use crate::cell::Cell;
 use crate::error::Error;
 use crate::group::Group;
 
+mod literal;
 mod parse;
+mod target;
+mod time;
 
-pub use parse::{column_place, parse, words};
+use literal::Literal;
+pub use parse::{parse, words};
+pub use target::column_place;
 
 /// A condition on rows. Negations have been moved down to the terms.
 #[derive(Clone, Debug)]
@@ -38,13 +45,17 @@ pub struct Term {
 
 #[derive(Clone, Debug)]
 enum Test {
-    /// Values must be less than, equal to or greater than this one.
-    Compares(Ordering, Value),
-    Not(Box<Test>),
-    /// Sorted.
+    /// Equal to one of these, byte for byte. Sorted.
     In(Vec<Value>),
+    /// Of numbers and times.
+    Within(RangeInclusive<i64>),
+    /// Text must be less than, equal to or greater than what this means.
+    Compares(Ordering, Literal),
+    Not(Box<Test>),
+    AnyOf(Vec<Test>),
+    /// Texts in tests are in normalization form C.
     Contains(String),
-    /// As `Contains`, in either case; itself in lower case.
+    /// As `Contains`, in either case; itself folded.
     HasWord(String),
     StartsWith(String),
     EndsWith(String),
@@ -105,7 +116,7 @@ impl Term {
                 let maps = column.as_map();
                 let (keys, offsets) = (maps.keys().as_string::<i32>(), maps.value_offsets());
                 BooleanBuffer::collect_bool(maps.len(), |row| {
-                    let at = span(offsets, row).find(|at| keys.value(*at) == key);
+                    let at = span(offsets, row).find(|at| is_same(keys.value(*at), key));
                     let value = at.map_or(Cell::Null, |at| Cell::at(&**maps.values(), at));
                     self.test.of(value) == Some(truth)
                 })
@@ -134,12 +145,14 @@ impl Test {
             Self::IsNull => value == Cell::Null,
             _ if value == Cell::Null => return None,
             Self::Not(test) => !test.of(value)?,
-            Self::Compares(order, with) => value.cmp(&Cell::of(with)) == *order,
+            Self::AnyOf(tests) => tests.iter().any(|test| test.of(value) == Some(true)),
             Self::In(values) => values.binary_search_by(|one| Cell::of(one).cmp(&value)).is_ok(),
-            Self::Contains(part) => value.text()?.contains(part),
-            Self::HasWord(word) => value.text()?.to_lowercase().contains(word),
-            Self::StartsWith(start) => value.text()?.starts_with(start),
-            Self::EndsWith(end) => value.text()?.ends_with(end),
+            Self::Within(range) => matches!(value, Cell::Int(number) if range.contains(&number)),
+            Self::Compares(order, with) => with.holds(*order, value.text()?)?,
+            Self::Contains(part) => composed(value.text()?).contains(part),
+            Self::HasWord(word) => folded(value.text()?).contains(word),
+            Self::StartsWith(start) => composed(value.text()?).starts_with(start),
+            Self::EndsWith(end) => composed(value.text()?).ends_with(end),
         })
     }
 
@@ -153,20 +166,19 @@ impl Test {
         let passed = match (self, numbers.or(times), column.as_string_opt::<i32>()) {
             (Self::IsNull, ..) => return if truth { !&known } else { known },
             (Self::Not(test), ..) => return test.rows(!truth, column),
-            (Self::Compares(order, with), Some(numbers), _) => {
-                let with = with.as_i64().expect("the parser has read it as the column's type");
-                match order {
-                    Ordering::Less => packed(numbers, |number| number < with),
-                    Ordering::Equal => packed(numbers, |number| number == with),
-                    Ordering::Greater => packed(numbers, |number| number > with),
-                }
-            }
-            (Self::Compares(Ordering::Equal, Value::String(with)), _, Some(texts)) => {
+            (Self::Within(range), Some(numbers), _) => match (*range.start(), *range.end()) {
+                (i64::MIN, last) => packed(numbers, |number| number <= last),
+                (first, i64::MAX) => packed(numbers, |number| number >= first),
+                (first, last) => packed(numbers, |number| (number >= first) & (number <= last)),
+            },
+            (Self::In(values), _, Some(texts)) if let [Value::String(with)] = &values[..] => {
                 BooleanBuffer::collect_bool(len, |row| texts.value(row) == with)
             }
-            (.., Some(texts)) => BooleanBuffer::collect_bool(len, |row| {
-                self.of(Cell::Text(texts.value(row))) == Some(true)
-            }),
+            (.., Some(texts)) => {
+                return BooleanBuffer::collect_bool(len, |row| {
+                    known.value(row) && self.of(Cell::Text(texts.value(row))) == Some(truth)
+                });
+            }
             _ => {
                 BooleanBuffer::collect_bool(len, |row| self.of(Cell::at(column, row)) == Some(true))
             }
@@ -184,11 +196,19 @@ impl Test {
         match self {
             Self::IsNull => !truth || bounds.has_nulls,
             Self::Not(test) => test.may_be(!truth, group, column),
-            Self::Compares(Ordering::Equal, value) if truth => may_have(value),
-            Self::Compares(..) => [min, max].iter().any(|end| self.of(*end) == Some(truth)),
+            Self::AnyOf(tests) if truth => {
+                tests.iter().any(|test| test.may_be(true, group, column))
+            }
             Self::In(values) if truth => values.iter().any(may_have),
-            Self::StartsWith(start) if truth => {
-                (min..=max).contains(&Cell::Text(start)) || self.of(min) == Some(true)
+            Self::In(_) => min != max || self.of(min) == Some(false),
+            Self::Within(range) if truth => {
+                Cell::Int(*range.start()) <= max && min <= Cell::Int(*range.end())
+            }
+            Self::Within(_) => [min, max].iter().any(|end| self.of(*end) == Some(false)),
+            // The bounds are of the text as it is stored, in whichever normalization form.
+            Self::StartsWith(start) if truth && start.is_ascii() => {
+                (min..=max).contains(&Cell::Text(start))
+                    || min.text().is_some_and(|min| min.starts_with(start))
             }
             _ => true,
         }

@@ -1,14 +1,16 @@
 //! Tables as bytes: pages between members, and exports for users.
 
-use std::mem::take;
+use std::mem::{replace, take};
 
 use arrow_array::RecordBatch;
 use arrow_ipc::reader::StreamReader;
-use arrow_ipc::writer::StreamWriter;
+use arrow_ipc::writer::{FileWriter, StreamWriter};
 use arrow_schema::{ArrowError, Schema};
 use bytes::Bytes;
+use ipfs_kit_content::printable::{printable_json, printable_lines};
 use ipfs_kit_core::limits;
-use ipfs_kit_core::ops::TableFormat;
+use ipfs_kit_core::ops::{TableFormat, TableOutput};
+use ipfs_kit_tabular::{Number, write_row};
 use parquet::arrow::ArrowWriter;
 use serde_json::Value;
 
@@ -50,8 +52,10 @@ pub struct Writer(Form);
 enum Form {
     Arrow(Box<StreamWriter<Vec<u8>>>),
     Parquet(Box<ArrowWriter<Vec<u8>>>),
-    Csv { header: Option<Vec<String>> },
+    Feather(Box<FileWriter<Vec<u8>>>),
+    Csv { header: Option<Vec<String>>, separator: u8, exact: bool },
     Jsonl,
+    Json { has_rows: bool },
 }
 
 impl Writer {
@@ -59,18 +63,22 @@ impl Writer {
     ///
     /// # Errors
     /// The format has no place for one of them.
-    pub fn new(format: TableFormat, schema: &Schema, undescribed: u64) -> Result<Self, Error> {
+    pub fn new(output: TableOutput, schema: &Schema, undescribed: u64) -> Result<Self, Error> {
         let mut schema = schema.clone();
         schema.metadata.insert("undescribed".to_owned(), undescribed.to_string());
-        Ok(Self(match format {
+        Ok(Self(match output.format {
             TableFormat::Arrow => Form::Arrow(StreamWriter::try_new(Vec::new(), &schema)?.into()),
             TableFormat::Parquet => Form::Parquet(
                 ArrowWriter::try_new(Vec::new(), schema.into(), Some(writer_properties()))?.into(),
             ),
-            TableFormat::Csv => Form::Csv {
+            TableFormat::Feather => Form::Feather(FileWriter::try_new(Vec::new(), &schema)?.into()),
+            TableFormat::Csv | TableFormat::Tsv => Form::Csv {
                 header: Some(schema.fields().iter().map(|it| it.name().clone()).collect()),
+                separator: if output.format == TableFormat::Tsv { b'\t' } else { b',' },
+                exact: output.exact,
             },
             TableFormat::Jsonl => Form::Jsonl,
+            TableFormat::Json => Form::Json { has_rows: false },
         }))
     }
 
@@ -90,26 +98,69 @@ impl Writer {
                 is_last.then(|| writer.finish()).transpose()?;
                 take(writer.inner_mut())
             }
-            Form::Csv { header } => csv(header.take(), batch).map_err(ArrowError::from)?,
-            Form::Jsonl => {
-                objects(batch).map(|row| row.to_string() + "\n").collect::<String>().into()
+            Form::Feather(writer) => {
+                writer.write(batch)?;
+                is_last.then(|| writer.finish()).transpose()?;
+                take(writer.get_mut())
+            }
+            Form::Csv { header, separator, exact } => {
+                csv(header.take(), batch, *separator, *exact).map_err(ArrowError::from)?
+            }
+            Form::Jsonl => objects(batch).map(|row| json(&row) + "\n").collect::<String>().into(),
+            Form::Json { has_rows } => {
+                let mut text = String::new();
+                for row in objects(batch) {
+                    text += if replace(has_rows, true) { ",\n" } else { "[\n" };
+                    text += &json(&row);
+                }
+                if is_last {
+                    text += if *has_rows { "\n]\n" } else { "[]\n" };
+                }
+                text.into()
             }
         };
         Ok(bytes.into())
     }
 }
 
-fn csv(header: Option<Vec<String>>, batch: &RecordBatch) -> std::io::Result<Vec<u8>> {
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    header.map(|names| writer.write_record(names)).transpose()?;
+fn json(value: &Value) -> String {
+    printable_json(&value.to_string()).into()
+}
+
+fn csv(
+    header: Option<Vec<String>>,
+    batch: &RecordBatch,
+    separator: u8,
+    exact: bool,
+) -> std::io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    header.map(|names| write_row(&mut bytes, separator, names.iter())).transpose()?;
     for row in 0..batch.num_rows() {
-        writer.write_record(batch.columns().iter().map(|column| {
-            match cell::json(&**column, row) {
-                Value::Null => String::new(),
-                Value::String(text) => text,
-                other => other.to_string(),
-            }
-        }))?;
+        let cells = batch.columns().iter().map(|column| match cell::json(&**column, row) {
+            Value::Null => String::new(),
+            Value::String(text) if exact => text,
+            Value::String(text) => inert(&text, separator),
+            other if exact => other.to_string(),
+            // The same JSON, which no spreadsheet splits.
+            other => json(&other).replace(';', "\\u003b"),
+        });
+        write_row(&mut bytes, separator, cells.collect::<Vec<_>>().iter())?;
     }
-    writer.into_inner().map_err(csv::IntoInnerError::into_error)
+    Ok(bytes)
+}
+
+/// Text that neither a spreadsheet nor a terminal executes.
+fn inert(text: &str, separator: u8) -> String {
+    let text = printable_lines(text);
+    if Number::plain(&text).is_some() {
+        return text.into();
+    }
+    // A spreadsheet that expects another separator begins a cell after each one.
+    let ends_cell = |c| matches!(c, ';' | '\n') || c == ',' && separator != b',';
+    let guarded = text.split_inclusive(ends_cell).map(|part| {
+        let start = part.trim_start_matches(|c: char| c.is_whitespace() || c == '"');
+        let is_formula = start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
+        [if is_formula { "'" } else { "" }, part]
+    });
+    guarded.flatten().collect()
 }

@@ -72,9 +72,13 @@ impl Manifest {
                 _ => Err(damaged("a compacted shard has several segments")),
             }
         };
-        let segments = ShardId::all().zip(shards).map(file).collect::<Result<_, _>>()?;
+        let segments: Vec<_> = ShardId::all().zip(shards).map(file).collect::<Result<_, _>>()?;
+        // The same files again, for readers that take every file of a directory.
+        let again = segments.iter().map(|it| (format!("parquet/{}", it.name), it.bytes.clone()));
+        let again: Vec<_> = again.collect();
         let filled = shards.iter().filter(|shard| shard.segments().next().is_some());
-        Ok(Self::beside(segments, filled.map(|shard| shard.version).min().unwrap_or(0)))
+        let version = filled.map(|shard| shard.version).min().unwrap_or(0);
+        Ok([Self::beside(segments, version), again].concat())
     }
 
     fn beside(segments: Vec<Segment>, version: u64) -> Vec<(String, Bytes)> {

@@ -122,3 +122,37 @@ async fn a_node_alone_finds_its_pins_and_says_what_is_missing() {
         "{found:?}"
     );
 }
+
+#[tokio::test]
+async fn an_export_has_the_format_that_its_extension_names() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    master.says(&["add", place.file("=1+1", "x").to_str().unwrap(), "--replicas", "1"]).await;
+    let starts: [(&str, &[u8]); 7] = [
+        ("x.arrow", b"ARROW1"),
+        ("x.Feather", b"ARROW1"),
+        ("x.arrows", b"\xff\xff\xff\xff"),
+        ("x.tsv", b"name\tstatus\n'=1+1\tpinned\n"),
+        ("x.json", b"[\n{"),
+        ("x.ndjson", b"{"),
+        ("x.xlsx", b"{"),
+    ];
+    for (file, start) in starts {
+        let ended =
+            master.run(&["index", "export", "pins", "--columns", "name,status", "-o", file]).await;
+        assert!(std::fs::read(place.path(file)).unwrap().starts_with(start), "{file}");
+        assert_eq!(ended.stderr.contains("warning"), file == "x.xlsx", "{ended:?}");
+    }
+    let exact = ["index", "export", "pins", "--columns", "name", "--format", "csv", "--exact"];
+    assert_eq!(master.says(&exact).await, "name\n=1+1\n");
+    let token = std::fs::read_to_string(place.path("m/api.token")).unwrap();
+    let served =
+        http_get(&master, "/api/v1/tables/pins.csv?columns=name", Some(token.trim())).await;
+    assert_eq!(served, (200, "name\n'=1+1\n".into()));
+
+    let catalogue = master.says(&["-q", "index", "publish"]).await;
+    let files = master.json(&["ls", &format!("{}/parquet", catalogue.trim())]).await;
+    let names =
+        files.as_array().unwrap().iter().map(|file| file["name"].as_str().unwrap().to_owned());
+    assert!(names.eq((0..8).map(|shard| format!("content-{shard}.parquet"))));
+}

@@ -264,9 +264,9 @@ impl Node for Shared {
     fn table(
         &self,
         request: ipfs_kit_core::ops::TablePageRequest,
-        format: ipfs_kit_core::ops::TableFormat,
+        output: ipfs_kit_core::ops::TableOutput,
     ) -> BoxStream<'static, Result<Bytes, Failure>> {
-        stream::iter([Ok(format!("{:?} as {format:?}", request.table).into())]).boxed()
+        stream::iter([Ok(format!("{:?} as {:?}", request.table, output.format).into())]).boxed()
     }
 
     fn backup(&self) -> BoxStream<'static, Result<Bytes, Failure>> {

@@ -4,7 +4,7 @@ use ipfs_kit_client::wire::{AddLine, CAR, HandoverOffer, LsLine, NDJSON, OCTETS,
 use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_core::ops::{
     AddOptions, CarImported, CarOptions, CidRequest, Line, PinAddRequest, PinCommitted, PinInfo,
-    Put, PutOptions, TableFormat, TableQuery, VerifyLine,
+    Put, PutOptions, TableFormat, VerifyLine,
 };
 use ipfs_kit_core::proto::OperationFailure;
 
@@ -124,6 +124,6 @@ fn state() -> Vec<Endpoint> {
         .produces_as::<Line<PinInfo>>(NDJSON),
         get("/cluster/backup", streams::backup, "Download the cluster's state, without content")
             .produces(OCTETS),
-        media_types.fold(table.query::<TableQuery>(), Endpoint::produces),
+        media_types.fold(table.query::<tables::Parameters>(), Endpoint::produces),
     ]
 }

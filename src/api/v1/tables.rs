@@ -6,14 +6,31 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, Uri};
 use axum::response::IntoResponse;
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::ops::{TableFormat, TablePageRequest};
+use ipfs_kit_core::ops::{TableFormat, TableOutput, TablePageRequest, TableQuery};
 use ipfs_kit_http::answers::{Answer, begun};
 use ipfs_kit_http::asked::{self, usage};
+use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use super::shared::V1;
 
 const FORMAT: &str = "format=";
+const EXACT: &str = "exact=";
+
+/// The parameters of the route.
+#[derive(JsonSchema)]
+#[expect(
+    dead_code,
+    reason = "only its schema is used: serde can't flatten a query string with numbers"
+)]
+pub struct Parameters {
+    #[serde(flatten)]
+    query: TableQuery,
+    /// The output format.
+    format: Option<TableFormat>,
+    /// Write text in CSV and TSV unchanged, also where a spreadsheet or a terminal would execute it.
+    exact: Option<bool>,
+}
 
 /// `GET /tables/NAME?where=…&columns=…`. The format is said by `?format=`, as in `NAME.parquet`, or by `Accept`.
 pub async fn table(
@@ -24,7 +41,10 @@ pub async fn table(
 ) -> Answer {
     let pairs = uri.query().unwrap_or_default().split('&');
     let format = pairs.clone().find_map(|pair| pair.strip_prefix(FORMAT));
-    let others: Vec<&str> = pairs.filter(|pair| !pair.starts_with(FORMAT)).collect();
+    let exact = pairs.clone().find_map(|pair| pair.strip_prefix(EXACT)).map(str::parse);
+    let exact = exact.unwrap_or(Ok(false)).map_err(|_| usage("exact is true or false".into()))?;
+    let others: Vec<&str> =
+        pairs.filter(|pair| !pair.starts_with(FORMAT) && !pair.starts_with(EXACT)).collect();
     let others = format!("/?{}", others.join("&")).parse().expect("it is a part of a valid one");
     let query = asked::query(&others, "the query is")?;
     let (name, extension) = name.split_once('.').map_or((&*name, None), |(a, b)| (a, Some(b)));
@@ -33,7 +53,7 @@ pub async fn table(
         None => accepted(&headers).unwrap_or_default(),
     };
     let request = TablePageRequest { table: read("table", name)?, query };
-    let bytes = begun(api.node.table(request, format)).await?;
+    let bytes = begun(api.node.table(request, TableOutput { format, exact })).await?;
     let media = TableFormat::MEDIA_TYPES.into_iter().find(|(of, _)| *of == format);
     let media = media.map(|(_, media)| [(CONTENT_TYPE, media)]);
     Ok((media, Body::from_stream(api.remembering(headers, bytes))).into_response())
@@ -41,7 +61,9 @@ pub async fn table(
 
 fn accepted(headers: &HeaderMap) -> Option<TableFormat> {
     let accept = headers.get(ACCEPT)?.to_str().ok()?;
-    Some(TableFormat::MEDIA_TYPES.into_iter().find(|(_, media)| accept.contains(media))?.0)
+    // Many HTTP libraries accept JSON by default, and their users expect the Arrow stream.
+    let mut known = TableFormat::MEDIA_TYPES.into_iter().filter(|(it, _)| *it != TableFormat::Json);
+    Some(known.find(|(_, media)| accept.contains(media))?.0)
 }
 
 fn read<T: DeserializeOwned>(what: &str, word: &str) -> Result<T, Failure> {

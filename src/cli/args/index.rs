@@ -37,7 +37,7 @@ pub enum IndexCommand {
     },
     /// Show statistics for each index shard
     Stats,
-    /// Write the index or another table as Parquet, Arrow, CSV or JSON lines
+    /// Write the index or another table as Parquet, Arrow, CSV, TSV or JSON
     #[command(after_help = FILTERS)]
     Export(IndexExportArgs),
     /// Index new content and write it to segments now, without waiting for the index.flush interval
@@ -70,20 +70,15 @@ pub struct IndexExportArgs {
     /// File to write [default: standard output]
     #[arg(short = 'o', long = "to", value_name = "FILE")]
     pub dest: Option<PathBuf>,
-    /// parquet, arrow, csv or jsonl [default: the file's extension, or jsonl]
+    /// parquet, arrow (an IPC stream), feather (an IPC file), csv, tsv, jsonl or json [default: the file's extension, or jsonl]
     #[arg(long, value_parser = word::<TableFormat>)]
-    format: Option<TableFormat>,
+    pub format: Option<TableFormat>,
+    /// Write text in CSV and TSV unchanged, also where a spreadsheet or a terminal would execute it
+    #[arg(long)]
+    pub exact: bool,
     /// Which rows and columns
     #[command(flatten)]
     pub query: QueryArgs,
-}
-
-impl IndexExportArgs {
-    /// How the table is to be written.
-    pub fn format(&self) -> TableFormat {
-        let by_name = || word(self.dest.as_ref()?.extension()?.to_str()?).ok();
-        self.format.or_else(by_name).unwrap_or(TableFormat::Jsonl)
-    }
 }
 
 /// Which rows and columns of a table.

@@ -1,5 +1,6 @@
 //! Nothing that a terminal obeys gets through, and JSON says the same as before.
 
+use ipfs_kit_content::name::is_plain;
 use serde_json::{Value, json};
 
 use super::*;

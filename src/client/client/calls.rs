@@ -8,7 +8,7 @@ use std::pin::pin;
 use futures_util::StreamExt;
 use ipfs_kit_core::ops::{
     self, AddOptions, Added, ByteRange, CarImported, CidRequest, Nothing, PathRequest, Put,
-    PutOptions, Schemas, VerifyLine,
+    PutOptions, Schemas, TableFormat, TableOutput, VerifyLine,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -206,8 +206,9 @@ async fn back_up(mut call: Call, request: BackupCall) -> Result<Written, Error> 
 }
 
 async fn export_table(mut call: Call, request: TableCall) -> Result<Written, Error> {
-    let TableCall { table, query, format, to } = request;
-    let rows = call.client.table(table, &query, format).await?;
+    let TableCall { table, query, format, exact, to } = request;
+    let format = format.or_else(|| TableFormat::of_file(&to)).unwrap_or_default();
+    let rows = call.client.table(table, &query, TableOutput { format, exact }).await?;
     Ok(Written { bytes: call.keep(rows, &to).await?, to })
 }
 

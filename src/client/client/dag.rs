@@ -4,7 +4,7 @@ use futures_util::{Stream, StreamExt};
 use hyper::Method;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    AddEvent, CarImported, CarOptions, Put, PutOptions, Table, TableFormat, TableQuery, VerifyLine,
+    AddEvent, CarImported, CarOptions, Put, PutOptions, Table, TableOutput, TableQuery, VerifyLine,
 };
 
 use super::{Client, Download, content};
@@ -28,10 +28,11 @@ impl Client {
         &self,
         table: Table,
         query: &TableQuery,
-        format: TableFormat,
+        output: TableOutput,
     ) -> Result<Download, Error> {
-        let path = format!("/tables/{table:?}.{format:?}").to_lowercase();
-        self.answered(Asking::new(Method::GET, &path).query(query)?).await
+        let path = format!("/tables/{table:?}.{:?}", output.format).to_lowercase();
+        let exact = output.exact.then_some(("exact", true));
+        self.answered(Asking::new(Method::GET, &path).query(query)?.query(&exact.as_slice())?).await
     }
 
     /// A block's bytes.

@@ -1,5 +1,7 @@
 //! What users ask of the index and of the other tables.
 
+use std::path::Path;
+
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -34,23 +36,52 @@ pub enum Table {
 pub enum TableFormat {
     /// An Arrow IPC stream.
     #[default]
+    #[serde(alias = "arrows")]
     Arrow,
     /// A Parquet file.
     Parquet,
     /// CSV with a header; lists and maps are JSON.
     Csv,
     /// A JSON object on each line.
+    #[serde(alias = "ndjson")]
     Jsonl,
+    /// As CSV, with tabs between the values.
+    Tsv,
+    /// An Arrow IPC file, also known as Feather.
+    Feather,
+    /// One JSON array of objects.
+    Json,
 }
 
 impl TableFormat {
     /// All of them, with their media types.
-    pub const MEDIA_TYPES: [(Self, &str); 4] = [
+    pub const MEDIA_TYPES: [(Self, &str); 7] = [
         (Self::Arrow, "application/vnd.apache.arrow.stream"),
         (Self::Parquet, "application/vnd.apache.parquet"),
         (Self::Csv, "text/csv"),
         (Self::Jsonl, "application/x-ndjson"),
+        (Self::Tsv, "text/tab-separated-values"),
+        (Self::Feather, "application/vnd.apache.arrow.file"),
+        (Self::Json, "application/json"),
     ];
+
+    /// The format that other tools expect in a file of this name.
+    pub fn of_file(path: &Path) -> Option<Self> {
+        match &*path.extension()?.to_str()?.to_lowercase() {
+            "arrow" | "ipc" => Some(Self::Feather),
+            "pq" => Some(Self::Parquet),
+            other => serde_json::from_value(other.into()).ok(),
+        }
+    }
+}
+
+/// How a table is written.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct TableOutput {
+    /// The format.
+    pub format: TableFormat,
+    /// Whether CSV and TSV have text unchanged, also where a spreadsheet or a terminal would execute it.
+    pub exact: bool,
 }
 
 /// Selects rows and columns of a table. The fields are the same in JSON and in a URL query string.

@@ -9,12 +9,11 @@
 
 use std::cmp::Ordering;
 
-use arrow_schema::{DataType, Fields};
-use chrono::{DateTime, NaiveDate, NaiveTime};
-use ipfs_kit_core::quantity::parse_size;
-use serde_json::Value;
+use arrow_schema::Fields;
+use ipfs_kit_tabular::text::folded;
 
-use super::{Filter, Term, Test};
+use super::target::{Target, Word};
+use super::{Filter, Test};
 use crate::cell::Cell;
 use crate::error::{Error, wrong};
 
@@ -45,7 +44,7 @@ pub fn words(text: &str, fields: &Fields) -> Result<Filter, Error> {
     }
     let anywhere = |word: &str| {
         let targets = WORDY.iter().filter_map(|name| Target::find(name, fields).ok());
-        let terms: Vec<_> = targets.map(|it| it.with(Test::HasWord(word.to_lowercase()))).collect();
+        let terms: Vec<_> = targets.map(|it| it.with(Test::HasWord(folded(word)))).collect();
         if terms.is_empty() {
             Err(wrong("this table has no names to search"))
         } else {
@@ -53,82 +52,6 @@ pub fn words(text: &str, fields: &Fields) -> Result<Filter, Error> {
         }
     };
     text.split_whitespace().map(anywhere).collect::<Result<_, _>>().map(Filter::All)
-}
-
-/// Where a column stands.
-pub fn column_place(name: &str, fields: &Fields) -> Result<usize, Error> {
-    fields.find(name).map(|(place, _)| place).ok_or_else(|| {
-        let names: Vec<&str> = fields.iter().map(|field| field.name().as_str()).collect();
-        wrong(format!("there is no column {name:?}; there are {}", names.join(", ")))
-    })
-}
-
-/// What a name such as `tags` or `metadata.title` means.
-struct Target<'a> {
-    name: &'a str,
-    column: usize,
-    member: Option<&'a str>,
-    /// Of single values.
-    kind: &'a DataType,
-    /// Whether a row has any number of them.
-    is_many: bool,
-}
-
-impl<'a> Target<'a> {
-    fn find(name: &'a str, fields: &'a Fields) -> Result<Self, Error> {
-        let (first, member) = name.split_once('.').map_or((name, None), |(a, b)| (a, Some(b)));
-        let column = column_place(first, fields)?;
-        let (kind, is_list) = match fields[column].data_type() {
-            DataType::List(item) => (item.data_type(), true),
-            other => (other, false),
-        };
-        let (kind, is_many) = match (kind, member) {
-            (DataType::Map(..), key) => (&DataType::Utf8, key.is_none()),
-            (DataType::Struct(fields), Some(field)) => {
-                (fields[column_place(field, fields)?].data_type(), is_list)
-            }
-            (DataType::Struct(fields), None) => {
-                return Err(wrong(format!("name a field, such as {name}.{}", fields[0].name())));
-            }
-            (_, Some(_)) => return Err(wrong(format!("{first} has no fields"))),
-            (kind, None) => (kind, is_list),
-        };
-        Ok(Self { name, column, member, kind, is_many })
-    }
-
-    fn value(&self, text: &str) -> Result<Value, Error> {
-        let number = || text.parse::<i64>().ok();
-        let size = || parse_size(text).ok()?.try_into().ok();
-        let (value, wanted) = match self.kind {
-            DataType::Utf8 => return Ok(text.into()),
-            DataType::Boolean => (text.parse::<bool>().ok().map(Value::from), "true or false"),
-            DataType::Timestamp(..) => (
-                number().or_else(|| time_ms(text)).map(Value::from),
-                "a time such as 2026-01-31 or 2026-01-31T12:00:00Z",
-            ),
-            _ => {
-                (number().or_else(size).map(Value::from), "a whole number, or a size such as 5MiB")
-            }
-        };
-        value.ok_or_else(|| wrong(format!("{} is compared with {wanted}, not {text:?}", self.name)))
-    }
-
-    fn text(&self, text: String) -> Result<String, Error> {
-        match self.kind {
-            DataType::Utf8 => Ok(text),
-            _ => Err(wrong(format!("{} is not text", self.name))),
-        }
-    }
-
-    fn with(&self, test: Test) -> Filter {
-        Filter::Is(true, Term { column: self.column, member: self.member.map(str::to_owned), test })
-    }
-}
-
-fn time_ms(text: &str) -> Option<i64> {
-    let day = || Some(text.parse::<NaiveDate>().ok()?.and_time(NaiveTime::MIN).and_utc());
-    let moment = DateTime::parse_from_rfc3339(text).ok().map(|time| time.to_utc());
-    Some(moment.or_else(day)?.timestamp_millis())
 }
 
 struct Parser<'a> {
@@ -157,7 +80,7 @@ impl<'a> Parser<'a> {
         }
         self.terms += 1;
         let name = self.text("a column")?;
-        let target = Target::find(&name, self.fields)?;
+        let target = Target::find(&name.text, self.fields)?;
         Ok(target.with(self.test(&target)?))
     }
 
@@ -165,7 +88,7 @@ impl<'a> Parser<'a> {
         let (unknown, token) = (self.expected(TESTS), self.peek());
         self.take(token);
         let mut text = || self.text("a value");
-        let mut compares = |order| Ok::<_, Error>(Test::Compares(order, target.value(&text()?)?));
+        let mut compares = |order| target.compares(order, &text()?);
         Ok(match &*token.to_lowercase().replace('_', "-") {
             "==" | "=" => compares(Ordering::Equal)?,
             "<" => compares(Ordering::Less)?,
@@ -174,24 +97,35 @@ impl<'a> Parser<'a> {
             ">=" => Test::Not(compares(Ordering::Less)?.into()),
             "<=" => Test::Not(compares(Ordering::Greater)?.into()),
             "contains" if target.is_many => compares(Ordering::Equal)?,
-            "contains" => Test::Contains(target.text(text()?)?),
-            "starts-with" => Test::StartsWith(target.text(text()?)?),
-            "ends-with" => Test::EndsWith(target.text(text()?)?),
+            "contains" => Test::Contains(target.text(&text()?)?),
+            "starts-with" => Test::StartsWith(target.text(&text()?)?),
+            "ends-with" => Test::EndsWith(target.text(&text()?)?),
             "is-null" => Test::IsNull,
-            "in" => Test::In(self.values(target)?),
+            "in" => self.one_of(target)?,
             _ => return Err(unknown),
         })
     }
 
-    fn values(&mut self, target: &Target<'_>) -> Result<Vec<Value>, Error> {
+    fn one_of(&mut self, target: &Target<'_>) -> Result<Test, Error> {
         let brackets = [("(", ")"), ("[", "]")].into_iter().find(|(open, _)| self.take(open));
         let (_, close) = brackets.ok_or_else(|| self.expected("values in parentheses"))?;
         if self.take(close) {
-            return Ok(Vec::new());
+            return Ok(Test::In(Vec::new()));
         }
-        let mut values = self.several(",", |parser| target.value(&parser.text("a value")?))?;
+        let equals = |parser: &mut Self| target.compares(Ordering::Equal, &parser.text("a value")?);
+        let (mut values, mut tests) = (Vec::new(), Vec::new());
+        for test in self.several(",", equals)? {
+            match test {
+                Test::In(some) => values.extend(some),
+                Test::Within(range) if range.start() == range.end() => {
+                    values.push((*range.end()).into())
+                }
+                other => tests.push(other),
+            }
+        }
         values.sort_by(|one, next| Cell::of(one).cmp(&Cell::of(next)));
-        if self.take(close) { Ok(values) } else { Err(self.expected(close)) }
+        tests.push(Test::In(values));
+        if self.take(close) { Ok(Test::AnyOf(tests)) } else { Err(self.expected(close)) }
     }
 
     fn several<T>(
@@ -207,12 +141,16 @@ impl<'a> Parser<'a> {
     }
 
     /// A bare word, or anything in quotes. A quote inside them is written twice.
-    fn text(&mut self, what: &str) -> Result<String, Error> {
+    fn text(&mut self, what: &str) -> Result<Word, Error> {
         let Some(quote) = self.rest.chars().next().filter(|first| matches!(first, '"' | '\''))
         else {
             let word = self.peek();
+            if word.starts_with(['“', '”', '„', '‘', '’', '«']) {
+                return Err(wrong(format!("{word} has a typographic quote; use ' or \"")));
+            }
             let is_word = word.starts_with(is_in_word) && self.take(word);
-            return if is_word { Ok(word.into()) } else { Err(self.expected(what)) };
+            let word = Word { text: word.into(), is_quoted: false };
+            return if is_word { Ok(word) } else { Err(self.expected(what)) };
         };
         let mut parts = Vec::new();
         while let Some(inside) = self.rest.strip_prefix(quote) {
@@ -222,7 +160,7 @@ impl<'a> Parser<'a> {
             self.rest = rest;
         }
         self.rest = self.rest.trim_start();
-        Ok(parts.join(&quote.to_string()))
+        Ok(Word { text: parts.join(&quote.to_string()), is_quoted: true })
     }
 
     fn peek(&self) -> &'a str {

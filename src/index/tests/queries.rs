@@ -61,7 +61,7 @@ fn maps_structs_times_and_words_are_searched_in_the_tail_and_in_segments() {
 fn a_wrong_query_is_refused_with_the_reason() {
     let wrong = [
         (query("size > 1"), "no column \"size\"; there are root, path"),
-        (query("size_bytes > many"), "a whole number"),
+        (query("size_bytes > many"), "a number, or a size"),
         (query("size_bytes contains 1"), "not text"),
         (query("name like x"), "\"like\" where it needs one of"),
         (query("name == 'x"), "not closed"),
