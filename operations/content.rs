@@ -9,7 +9,7 @@ use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::name;
 use ipfs_kit_content::read::{ReadError, Resolved, Resolver};
 use ipfs_kit_core::cache::guess::{Folder, Part, Read};
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::{Cid, NodeId, ParsedCid};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
@@ -216,7 +216,9 @@ async fn follow(
         Resolver::new(root.to_cid(), names).map_err(|error| read_failure(&error.into()))?;
     let resolved = blocks.next_seeing(&mut resolver, see).await;
     let resolved = resolved.map_err(|error| read_failure(&error))?;
-    resolved.ok_or_else(|| failure(Code::NotFound, format!("{root}/{names} does not exist")))
+    resolved.ok_or_else(|| {
+        failure(Code::NotFound, format!("{root}/{names} does not exist")).reason(Reason::NoSuchPath)
+    })
 }
 
 /// The folder in which the names below a root end, if there are any.
@@ -261,12 +263,13 @@ pub(super) fn read_failure(error: &Error) -> Failure {
                 .hint("try again: a node that may have it could not be reached")
         }
         Error::Find(FindError::NotFound { .. }) => failure(Code::NotFound, text)
+            .reason(Reason::MissingBlock)
             .hint("the members that hold it may be down (see `node.ls`), or no member has it"),
         Error::Find(FindError::Unverifiable(_)) => failure(Code::Hash, text).hint(KNOWN),
         Error::Find(FindError::Store { .. }) => failure(Code::Store, text),
         Error::Find(FindError::Stopping) | Error::Busy(_) => failure(Code::Busy, text),
         Error::Content(ReadError::NotFound { .. } | ReadError::NotADirectory { .. }) => {
-            failure(Code::NotFound, text).hint("`ls` lists the entries")
+            failure(Code::NotFound, text).reason(Reason::NoSuchPath).hint("`ls` lists the entries")
         }
         Error::Content(ReadError::Codec { .. }) => failure(Code::NotUnixfs, text),
         Error::Content(_) => failure(Code::Content, text),

@@ -9,7 +9,7 @@ use ipfs_kit_content::links::links;
 use ipfs_kit_content::read::{ReadError, Resolver};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::constraint::Constraint;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles};
 use ipfs_kit_core::pin::ContentKind;
 use ipfs_kit_store::blocks::VerifiedBlock;
@@ -193,6 +193,7 @@ const KNOWN_CODECS: &str = "supported codecs are raw, dag-pb, dag-cbor and dag-j
 
 fn nothing(cid: cid::Cid, path: &str) -> Failure {
     failure(Code::NotFound, format!("there is no {path} in {cid}"))
+        .reason(Reason::NoSuchPath)
         .hint(format!("`dag.get {cid}` shows the whole value"))
 }
 

@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use ipfs_kit_actors::api::{AddOptions, Failure, ImportSource};
 use ipfs_kit_actors::ports::jobs::{Launch, Program};
 use ipfs_kit_actors::tasks::runner::Job;
-use ipfs_kit_core::error_code::{Class, Code};
+use ipfs_kit_core::error_code::{Class, Code, Reason};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{CidRequest, PinStatus};
@@ -27,10 +27,12 @@ const LAST_LOG_WITHIN: Duration = Duration::from_secs(2);
 /// What a run has made.
 type Output = Option<Box<dyn ImportSource>>;
 
-/// Whose fault a failed operation is. What is not found may be on a member that comes back.
+/// Whose fault a failed operation is. A missing block may be on a member that comes back.
 fn classed(failure: Failure) -> JobFailure {
     let is_content = [Code::Content, Code::NotUnixfs].iter().any(|code| failure.code == *code);
-    let is_users = is_content || matches!(failure.code.class(), Class::Usage | Class::Role);
+    let is_users = is_content
+        || failure.reason == Some(Reason::NoSuchPath)
+        || matches!(failure.code.class(), Class::Usage | Class::Role);
     let class = if is_users { FailureClass::User } else { FailureClass::Transient };
     JobFailure::new(class, failure.message)
 }

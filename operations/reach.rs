@@ -153,7 +153,10 @@ pub(super) async fn ask<O: Operation>(
         Ok(Response::Operation { result: Ok(answer) }) => {
             ops::unpack(&answer).map_err(|error| error.to_string())
         }
-        Ok(Response::Operation { result: Err(failure) }) => Err(failure.message),
+        Ok(
+            Response::Operation { result: Err(failure) }
+            | Response::OperationFailed { failure, .. },
+        ) => Err(failure.message),
         Ok(other) => Err(unexpected(node, &other).to_string()),
         Err(error) => Err(error.to_string()),
     }

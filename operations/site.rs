@@ -92,8 +92,12 @@ impl Operations {
 
     /// What the other members can read.
     fn packing(&self) -> Packing {
+        Packing::at(self.level())
+    }
+
+    fn level(&self) -> Level {
         let cluster = self.parts.cluster.as_ref();
-        Packing::at(cluster.map_or(Level::FIRST, |cluster| cluster.view.read(View::level)))
+        cluster.map_or(Level::FIRST, |cluster| cluster.view.read(View::level))
     }
 
     fn own_user(&self) -> Asker {
@@ -151,7 +155,7 @@ impl Operations {
                 let leader = self.parts.consensus().and_then(|consensus| consensus.leader());
                 Response::NotLeader { leader }
             }
-            result => Response::Operation { result },
+            result => Response::operation(result, self.level()),
         }
     }
 

@@ -277,6 +277,9 @@ impl Deps {
         };
         let reason = match self.guide.ask(node, &request, within).await {
             Ok(Response::Operation { result }) => return result.map_err(ForwardError::Failed),
+            Ok(Response::OperationFailed { failure, reason }) => {
+                return Err(ForwardError::Failed(failure.reason(reason)));
+            }
             Ok(other) => unexpected(node, &other).to_string(),
             Err(error) => error.to_string(),
         };

@@ -7,7 +7,7 @@ use futures_util::TryStreamExt;
 use globset::{GlobBuilder, GlobMatcher};
 use ipfs_kit_actors::api::{AddOptions, Failure, WalkEntry, WalkKind, Walked};
 use ipfs_kit_content::name;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Role;
@@ -124,6 +124,7 @@ impl Operations {
         }
         if paths.len() == before {
             return Err(failure(Code::NotFound, format!("no file matches or is below {pattern}"))
+                .reason(Reason::NoSuchPath)
                 .hint("`ls` lists the entries; **/ matches any number of directories"));
         }
         paths[before..].sort_unstable_by(|one, next| one.split('/').cmp(next.split('/')));

@@ -1,7 +1,7 @@
 //! Failures of a node or of its client, as Python's exceptions.
 
 use ipfs_kit_client::Error;
-use ipfs_kit_core::error_code::{AnyCode, Code};
+use ipfs_kit_core::error_code::{AnyCode, Code, Reason};
 use pyo3::create_exception;
 use pyo3::exceptions::PyException;
 use pyo3::prelude::*;
@@ -10,7 +10,7 @@ create_exception!(
     ipfs_kit._native,
     NodeError,
     PyException,
-    "A request that failed: (message, code, kind, hint, whether a retry may help)."
+    "A request that failed: (message, code, kind, hint, whether a retry may help, reason)."
 );
 
 /// With its causes in one line, as the command line shows them.
@@ -24,16 +24,17 @@ pub fn raised(error: Error) -> PyErr {
         }
         next = cause.source();
     }
-    new(message, &error.code(), error.hint())
+    new(message, &error.code(), error.hint(), error.reason())
 }
 
 /// Refuses what is no request.
 pub fn no_request(error: &serde_json::Error) -> PyErr {
     let message = format!("the request is not one that can be sent: {error}");
-    new(message, &Code::Usage.into(), None)
+    new(message, &Code::Usage.into(), None, None)
 }
 
-fn new(message: String, code: &AnyCode, hint: Option<String>) -> PyErr {
+fn new(message: String, code: &AnyCode, hint: Option<String>, reason: Option<Reason>) -> PyErr {
+    let reason = serde_json::json!(reason).as_str().map(str::to_owned);
     let kind = format!("{:?}", code.class());
-    NodeError::new_err((message, code.name().to_owned(), kind, hint, code.is_retryable()))
+    NodeError::new_err((message, code.name().to_owned(), kind, hint, code.is_retryable(), reason))
 }

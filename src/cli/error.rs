@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use ipfs_kit_client::staging::DestinationError;
 use ipfs_kit_client::walk::WalkError;
 use ipfs_kit_config::ConfigError;
-use ipfs_kit_core::error_code::{AnyCode, Class, Code};
+use ipfs_kit_core::error_code::{AnyCode, Class, Code, Reason};
 use ipfs_kit_core::proto::OperationFailure;
 use serde_json::json;
 
@@ -26,6 +26,7 @@ pub struct CliError {
     causes: Vec<String>,
     hint: Option<String>,
     code: AnyCode,
+    reason: Option<Reason>,
     ended_by: Option<u8>,
 }
 
@@ -37,6 +38,7 @@ impl CliError {
             causes: Vec::new(),
             hint: None,
             code: code.into(),
+            reason: None,
             ended_by: None,
         }
     }
@@ -111,7 +113,7 @@ impl CliError {
         match format {
             Format::Table => self.render_text(),
             Format::Json | Format::Ndjson => {
-                let object = json!({
+                let mut object = json!({
                     "error": {
                         "code": self.code,
                         "message": self.what,
@@ -120,6 +122,9 @@ impl CliError {
                         "retryable": self.is_retryable(),
                     }
                 });
+                if let Some(reason) = self.reason {
+                    object["error"]["reason"] = json!(reason);
+                }
                 format!("{}\n", printable_json(&object.to_string()))
             }
         }
@@ -140,6 +145,9 @@ impl CliError {
         if let Some(hint) = &self.hint {
             push("  hint", hint);
         }
+        if let Some(reason) = json!(self.reason).as_str() {
+            push("  reason", reason);
+        }
         push("  code", self.code.name());
         text
     }
@@ -149,7 +157,7 @@ impl CliError {
 impl From<CliError> for OperationFailure {
     fn from(error: CliError) -> Self {
         let mut failure = Self::new(Code::Internal, error.summary());
-        (failure.code, failure.hint) = (error.code, error.hint);
+        (failure.code, failure.hint, failure.reason) = (error.code, error.hint, error.reason);
         failure
     }
 }
@@ -162,6 +170,7 @@ impl From<ipfs_kit_client::Error> for CliError {
             causes: Vec::new(),
             hint: hint::of(&error),
             code: error.code(),
+            reason: error.reason(),
             ended_by: None,
         };
         known.because_source(&error)

@@ -6,7 +6,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ipfs_kit_core::error_code::{AnyCode, Code};
+use ipfs_kit_core::error_code::{AnyCode, Code, Reason};
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::proto::OperationFailure as Failure;
 
@@ -185,6 +185,11 @@ impl Error {
             Self::Defect { .. } => Code::Internal,
         };
         code.into()
+    }
+
+    /// Which of its code's cases it is, if the node has said so.
+    pub fn reason(&self) -> Option<Reason> {
+        if let Self::Refused { failure } = self { failure.reason } else { None }
     }
 
     /// One thing to do about it, for users of every interface.

@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What kind of failure a code is; scripts act on the kind, people on the code.
@@ -244,6 +245,21 @@ impl fmt::Display for Code {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.name())
     }
+}
+
+/// Tells failures apart that share a code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "FailureReason")]
+pub enum Reason {
+    /// No reachable node has a block that is needed. The file or directory may well exist.
+    MissingBlock,
+    /// The directory or block was read, and has no entry of that name.
+    NoSuchPath,
+    /// A reason that a later version has added.
+    #[serde(other)]
+    #[schemars(skip)]
+    Other,
 }
 
 /// A code as it was heard. Another version may have one that this table lacks: that stays readable, is a plain

@@ -55,13 +55,17 @@ pub enum Feature {
     JudgedLearners,
     /// Roots have versions, and the index has segments.
     Index,
+    /// Failures of forwarded operations keep their reason.
+    FailureReasons,
+    /// Masters summarize the states of all pins for other members.
+    PinSummary,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(6);
+    pub const KNOWN: Self = Self(7);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -76,6 +80,7 @@ impl Level {
             | Feature::ViewParts => 4,
             Feature::Tasks | Feature::StayingOrigins | Feature::JudgedLearners => 5,
             Feature::Index => 6,
+            Feature::FailureReasons | Feature::PinSummary => 7,
         };
         self.0 >= since
     }

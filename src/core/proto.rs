@@ -3,15 +3,13 @@
 //! Raft messages have their own bounded envelope in the consensus room; everything here is sealed by
 //! [`crate::codec`] and bounded by [`crate::limits`] before it is decoded.
 
-use std::borrow::Cow;
-
 use bytes::Bytes;
-use schemars::{JsonSchema, Schema, SchemaGenerator};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, Outcome, RequestId};
 use crate::delta::{Beacon, Delta};
-use crate::error_code::{AnyCode, Code};
+use crate::error_code::{AnyCode, Reason};
 use crate::follow::{self, Referral, Scope, View};
 use crate::id::{Cid, ClusterId, Incarnation, NodeId};
 use crate::level::{Feature, Level, Program};
@@ -21,6 +19,10 @@ use crate::role::probe::Probe;
 use crate::task::LeaseId;
 use crate::task::messages::{CheckIn, Notice, Orders, Reports};
 use crate::token::JoinToken;
+
+mod failure;
+
+pub use failure::OperationFailure;
 
 /// A unary request between members.
 #[derive(Clone, PartialEq, Serialize, Deserialize, Debug)]
@@ -243,6 +245,13 @@ pub enum Response {
     Orders(Orders),
     /// A part of a job's log; `None`: no such job runs there.
     JobLog(Option<Bytes>),
+    /// A failed [`Response::Operation`] with its reason, for which the positional encoding has no field.
+    OperationFailed {
+        /// The failure.
+        failure: OperationFailure,
+        /// Its reason.
+        reason: Reason,
+    },
 }
 
 impl Response {
@@ -254,69 +263,17 @@ impl Response {
             false => Self::Snapshot(Box::new(view)),
         }
     }
-}
 
-/// An operation's error as it crosses the wire. It says whether a retry may help, for whoever has no table of codes;
-/// what is read here goes by this version's own.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
-#[serde(from = "Told", into = "Told")]
-#[non_exhaustive]
-pub struct OperationFailure {
-    /// The stable code.
-    pub code: AnyCode,
-    /// What failed and why.
-    pub message: String,
-    /// What to do next.
-    pub hint: Option<String>,
-}
-
-impl OperationFailure {
-    /// A failure without a hint.
-    pub fn new(code: Code, message: impl Into<String>) -> Self {
-        Self { code: code.into(), message: message.into(), hint: None }
-    }
-
-    /// With what to do next.
+    /// The result of an operation, in a form that every member of a cluster at `level` reads.
     #[must_use]
-    pub fn hint(self, hint: impl Into<String>) -> Self {
-        Self { hint: Some(hint.into()), ..self }
-    }
-}
-
-/// The form of a failure on the wire.
-#[derive(Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "OperationFailure")]
-struct Told {
-    /// The stable code.
-    code: String,
-    /// What failed and why.
-    message: String,
-    /// What to do next.
-    hint: Option<String>,
-    /// Whether a retry may help.
-    retryable: bool,
-}
-
-impl From<Told> for OperationFailure {
-    fn from(told: Told) -> Self {
-        Self { code: told.code.into(), message: told.message, hint: told.hint }
-    }
-}
-
-impl From<OperationFailure> for Told {
-    fn from(failure: OperationFailure) -> Self {
-        let retryable = failure.code.is_retryable();
-        Self { code: failure.code.into(), message: failure.message, hint: failure.hint, retryable }
-    }
-}
-
-impl JsonSchema for OperationFailure {
-    fn schema_name() -> Cow<'static, str> {
-        Told::schema_name()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        Told::json_schema(generator)
+    pub fn operation(result: Result<Bytes, OperationFailure>, level: Level) -> Self {
+        let reason = result.as_ref().err().and_then(|failure| failure.reason);
+        match (result, reason) {
+            (Err(failure), Some(reason)) if level.has(Feature::FailureReasons) => {
+                Self::OperationFailed { failure, reason }
+            }
+            (result, _) => Self::Operation { result },
+        }
     }
 }
 

@@ -114,6 +114,9 @@ fn the_error_reference_is_current() {
     let text = format!(
         "Every failure has a stable `code`, a `message`, usually a `hint`, and `retryable`, which says whether the same\n\
          request may succeed later. Programs should match on the code, because messages can change.\n\n\
+         `E_NOT_FOUND` for content also has a `reason`: `no_such_path` if a directory has no entry of that name, and\n\
+         `missing_block` if no reachable node has a block. The second means that data is lost or unreachable, and not\n\
+         that the file does not exist.\n\n\
          ## Error codes\n\n{}\n## Exit statuses\n\n\
          A command exits with 0 on success, with 129 after SIGHUP and with 143 after SIGTERM.\n\n{}",
         table(["Code", "Exit status", "HTTP status", "Retryable", "Meaning"], codes),

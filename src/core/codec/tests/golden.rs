@@ -47,6 +47,7 @@ fn current() -> Samples {
         command::Outcome,
         command::Refusal,
         delta::Change,
+        error_code::Reason,
         health::ReasonCode,
         index::facts::TextTable,
         member::Cordon,
