@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
+import math
 import os
 import warnings
 from collections.abc import Mapping
@@ -32,6 +34,9 @@ CONFIG_VARIABLE = "IPFS_KIT_CONFIG_PATH"
 
 #: True for every node, so that there is nothing to enable.
 _ALWAYS = frozenset({"enable_libp2p", "enable_metadata_index", "enable_monitoring"})
+
+_TRUE = ("true", "yes", "y", "on", "1")
+_FALSE = ("false", "no", "n", "off", "0")
 
 
 @dataclass(frozen=True)
@@ -79,10 +84,10 @@ def load(given: Mapping[str, Any], file: str | os.PathLike[str] | None = None) -
         cluster_name=_text(told, "cluster_name") or "",
         folder=_path(folder),
         token=_text(told, "token"),
-        auto_start=bool(told.pop("auto_start_daemons", True)),
+        auto_start=_boolean("auto_start_daemons", told.pop("auto_start_daemons", True)),
         idle_exit=_seconds("idle_exit", told.pop("idle_exit", 60)),
         retry_for=_seconds("retry_for", told.pop("retry_for", 10)),
-        cluster_management=bool(cluster_management),
+        cluster_management=_boolean("enable_cluster_management", cluster_management),
     )
     unknown = sorted(key for key in told if key not in _ALWAYS)
     if unknown:
@@ -108,8 +113,10 @@ def _of_environment() -> dict[str, Any]:
 
 def _read(path: Path) -> dict[str, Any]:
     try:
-        text = path.read_text(encoding="utf-8")
-        told = json.loads(text) if path.suffix == ".json" else _yaml(text, path)
+        data = path.read_bytes()
+        # Windows tools write a byte order mark or UTF-16. YAML detects its encoding by the same rules as JSON.
+        text = data.decode(json.detect_encoding(data))
+        told = json.loads(text) if path.suffix.lower() == ".json" else _yaml(text, path)
     except (OSError, ValueError) as error:
         raise _wrong(f"{path} can't be read: {error}", "a YAML or JSON file") from error
     if not isinstance(told, dict):
@@ -123,7 +130,8 @@ def _yaml(text: str, path: Path) -> Any:
     except ImportError as error:
         raise _wrong(f"{path} is YAML, and PyYAML is not here", "pip install pyyaml, or JSON") from error
     try:
-        return yaml.safe_load(text) or {}
+        document = yaml.safe_load(text)
+        return {} if document is None else document
     except yaml.YAMLError as error:
         raise ValueError(error) from error
 
@@ -141,10 +149,19 @@ def _text(told: dict[str, Any], key: str) -> str | None:
     return value
 
 
+def _boolean(key: str, value: Any) -> bool:
+    word = str(value).strip().lower()
+    if word not in _TRUE + _FALSE:
+        raise _wrong(f"{key} is {value!r}", "true or false")
+    return word in _TRUE
+
+
 def _seconds(key: str, value: Any) -> float:
-    if isinstance(value, bool) or not isinstance(value, (int, float)) or value <= 0:
-        raise _wrong(f"{key} is {value!r}", "seconds, more than 0")
-    return float(value)
+    if isinstance(value, (int, float, str)) and not isinstance(value, bool):
+        with contextlib.suppress(ValueError, OverflowError):
+            if 0 < float(value) < math.inf:
+                return float(value)
+    raise _wrong(f"{key} is {value!r}", "seconds, more than 0")
 
 
 def _wrong(problem: str, expected: str) -> IPFSConfigurationError:

@@ -40,3 +40,47 @@ def test_a_repository_of_kubo_is_left_alone(home: Path) -> None:
     with pytest.raises(IPFSConfigurationError, match="name another folder"):
         ipfs_kit(ipfs_path=kubo)
     assert [path.name for path in kubo.iterdir()] == ["datastore_spec"]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize("name", ["config.json", "config.yaml"])
+def test_a_file_may_have_a_bom_or_be_utf_16(home: Path, name: str, encoding: str) -> None:
+    (home / name).write_text('{"role":"leecher","cluster_name":"café"}\r\n', encoding=encoding)
+    loaded = settings.load({}, home / name)
+    assert (loaded.role_was_said, loaded.cluster_name) == (True, "café")
+
+
+@pytest.mark.parametrize("value", ["false", "False", " no ", "N", "OFF", "0", 0, False, "true", "yes", "on", "1", 1])
+def test_booleans_may_be_quoted(home: Path, value: object) -> None:
+    (home / "config.json").write_text(json.dumps({"role": "leecher", "auto_start_daemons": value}))
+    loaded = settings.load({"enable_cluster_management": value}, home / "config.json")
+    assert loaded.auto_start is loaded.cluster_management is (value in ("true", "yes", "on", "1", 1))
+
+
+def test_numbers_may_be_quoted(home: Path) -> None:
+    loaded = settings.load({"idle_exit": "30", "retry_for": " 0.5 "})
+    assert (loaded.idle_exit, loaded.retry_for) == (30, 0.5)
+
+
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [
+        *(("auto_start_daemons", value) for value in ("flase", "", 2, None, [])),
+        ("enable_cluster_management", "never"),
+        *(("retry_for", value) for value in ("soon", "0", "inf", float("nan"), True)),
+    ],
+)
+def test_an_unrecognised_value_is_named(home: Path, key: str, value: object) -> None:
+    (home / "config.json").write_text(json.dumps({key: value}))
+    with pytest.raises(IPFSConfigurationError) as raised:
+        settings.load({}, home / "config.json")
+    assert raised.value.message == f"{key} is {value!r}"
+
+
+def test_only_an_empty_yaml_file_means_no_settings(home: Path) -> None:
+    file = home / "config.yaml"
+    file.write_text("# nothing\n")
+    assert settings.load({}, file) == settings.load({})
+    file.write_text("false")
+    with pytest.raises(IPFSConfigurationError, match="holds no settings"):
+        settings.load({}, file)
