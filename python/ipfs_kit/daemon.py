@@ -211,8 +211,13 @@ def process_of(folder: Path) -> int | None:
     """The node that answers in a folder."""
     with socket.socket(socket.AF_UNIX) as peer:
         try:
-            peer.connect(str(folder / "api.sock"))
-        except OSError:
+            # Through a descriptor, because the full path may exceed the 107 bytes of a socket address.
+            directory = os.open(folder, os.O_PATH)
+            try:
+                peer.connect(f"/proc/self/fd/{directory}/api.sock")
+            finally:
+                os.close(directory)
+        except (FileNotFoundError, NotADirectoryError, ConnectionError):
             return None
         credentials = peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
     return int(struct.unpack("3i", credentials)[0])

@@ -173,3 +173,10 @@ def test_many_kits_leave_room_for_others(home: Path) -> None:
     kits = [ipfs_kit() for _ in range(300)]
     assert all(kit.ipfs_id()["success"] for kit in (kits[0], kits[-1]))
     assert daemon.run(["--folder", str(kits[0].settings.folder), "status"])["role"] == "leecher"
+
+
+def test_a_node_with_a_long_path_is_stopped(home: Path) -> None:
+    kit = ipfs_kit(ipfs_path=home / ("long" * 30), idle_exit=5)
+    kit.stop()
+    with pytest.raises(IPFSConnectionError):
+        ipfs_kit(ipfs_path=kit.settings.folder, auto_start_daemons=False)
