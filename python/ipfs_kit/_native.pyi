@@ -9,7 +9,8 @@ def operations() -> list[str]:
 class NodeError(Exception):
     """A request that failed."""
 
-    args: tuple[str, str, str, str | None, bool]
+    #: Message, code, kind, hint, whether a retry may help, and reason (see ``IPFSError``).
+    args: tuple[str, str, str, str | None, bool, str | None]
 
 class Node:
     """The node of a folder, or at an address."""

@@ -11,7 +11,11 @@ from . import _native
 
 
 class IPFSError(Exception):
-    """A request that failed. ``code`` is stable; ``ipfs-kit help errors`` lists all of them."""
+    """A request that failed. ``code`` is stable; ``ipfs-kit help errors`` lists all of them.
+
+    ``reason`` refines ``E_NOT_FOUND``: ``"missing_block"`` if no reachable node has a block that is needed,
+    ``"no_such_path"`` if the directory was read and has no such name. Otherwise it is ``None``.
+    """
 
     error_type = "ipfs_error"
 
@@ -21,12 +25,15 @@ class IPFSError(Exception):
         code: str = "E_INTERNAL",
         hint: str | None = None,
         recoverable: bool = False,
+        reason: str | None = None,
     ) -> None:
+        # `reason` is pickled as an attribute. OSError would take a fifth argument for a file name.
         super().__init__(message, code, hint, recoverable)
         self.message = message
         self.code = code
         self.hint = hint
         self.recoverable = recoverable
+        self.reason = reason
 
     def __str__(self) -> str:
         hint = f"; {self.hint}" if self.hint else ""
@@ -69,6 +76,19 @@ class IPFSPinningError(IPFSError):
     error_type = "pinning_error"
 
 
+class IPFSMissingBlockError(IPFSError, OSError):
+    """The fsspec file system needs a block that no reachable node has.
+
+    It is not a ``FileNotFoundError``, which libraries answer by skipping the file or by using a fill value.
+    """
+
+    error_type = "content_not_found"
+
+
+class IPFSLinkError(IPFSValidationError, OSError):
+    """The fsspec file system met a symbolic link that is absolute, leaves its tree, is dangling or is a loop."""
+
+
 _BY_CODE: dict[str, type[IPFSError]] = {
     "E_CONFIG": IPFSConfigurationError,
     "E_REPLICATION": IPFSPinningError,
@@ -87,12 +107,17 @@ _BY_KIND: dict[str, type[IPFSError]] = {
     "Usage": IPFSValidationError,
 }
 
+# A running node may be older than this package and send no reason. Only its hint then identifies a nonexistent path.
+_NO_SUCH_PATH_HINTS = ("`ls` lists the entries", "`ls` shows what is there", "ipfs-kit ls shows what is there")
+
 
 def of_native(error: _native.NodeError) -> IPFSError:
     """The same failure as one of the classes above."""
-    message, code, kind, hint, recoverable = error.args
+    message, code, kind, hint, recoverable, reason = error.args
+    if reason is None and code == "E_NOT_FOUND" and hint in _NO_SUCH_PATH_HINTS:
+        reason = "no_such_path"
     found = _BY_CODE.get(code) or _BY_KIND.get(kind) or IPFSError
-    return found(message, code, in_calls(hint) if hint else None, recoverable)
+    return found(message, code, in_calls(hint) if hint else None, recoverable, reason)
 
 
 def in_calls(hint: str) -> str:
@@ -114,7 +139,7 @@ def _call(named: re.Match[str]) -> str:
 
 class Result(dict[str, Any]):
     """The answer to a request: ``success``, ``operation``, ``timestamp``, ``correlation_id``, and what was asked for or
-    ``error``, ``error_type``, ``recoverable``, ``code`` and ``hint``.
+    ``error``, ``error_type``, ``recoverable``, ``code``, ``hint`` and ``reason``.
 
     Who reads from a failure what only a success has, hears why it failed.
     """
@@ -149,5 +174,6 @@ class Result(dict[str, Any]):
             recoverable=error.recoverable,
             code=error.code,
             hint=error.hint,
+            reason=error.reason,
         )
         return self

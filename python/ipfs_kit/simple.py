@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any, BinaryIO
 
 from . import names
-from .errors import IPFSContentNotFoundError
+from .errors import IPFSContentNotFoundError, IPFSValidationError
 from .kit import ipfs_kit
 
 
@@ -56,16 +56,34 @@ class IPFSSimpleAPI(contextlib.AbstractContextManager["IPFSSimpleAPI"]):
 
     def open(self, path: str, mode: str = "rb") -> BinaryIO:
         """A file to read from, anywhere in it."""
-        from .filesystem import IPFSKitFileSystem
+        from .filesystem import _SimpleAPIFileSystem
 
-        return IPFSKitFileSystem(folder=self.kit.settings.folder).open(path, mode)
+        settings = self.kit.settings
+        return _SimpleAPIFileSystem(
+            folder=settings.folder,
+            auto_start_daemons=settings.auto_start,
+            idle_exit=settings.idle_exit,
+            retry_for=settings.retry_for,
+        ).open(path, mode)
 
     def exists(self, path: str) -> bool:
-        """Whether somebody who can be reached has it."""
+        """For a CID, whether a reachable node has it. For ``CID/path``, whether the tree has that path.
+
+        If a missing block prevents the lookup of ``CID/path``, the answer is unknown and the error is raised.
+        """
+        path = names.text(path, "path")
         try:
-            self.kit.ask("stat", {"path": names.text(path, "path")})
+            self.kit.ask("stat", {"path": path})
             return True
-        except IPFSContentNotFoundError:
+        except IPFSContentNotFoundError as error:
+            is_root = "/" not in path.removeprefix("ipfs://").removeprefix("/ipfs/").rstrip("/")
+            if error.reason != "no_such_path" and not is_root:
+                raise
+            return False
+        except IPFSValidationError as error:
+            # The path does not start with a CID.
+            if error.code != "E_USAGE":
+                raise
             return False
 
     def ls(self, path: str) -> list[dict[str, Any]]:
