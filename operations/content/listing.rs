@@ -310,7 +310,7 @@ fn describe(entry: &mut ContentInfo, seen: Result<Resolved, ipfs_kit_content::re
             let (name, name_hex) = (std::mem::take(&mut entry.name), entry.name_hex.take());
             *entry = ContentInfo { name, name_hex, ..info("", &resolved) };
         }
-        Err(error) => tracing::debug!(%error, "an entry of a directory is not valid"),
+        Err(error) => entry.problem = Some(error.to_string()),
     }
 }
 

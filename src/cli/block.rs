@@ -144,7 +144,7 @@ pub async fn store<W: Write>(session: &mut Session<W>, command: StoreCommand) ->
                      pins again, or remove the pins",
                 );
             }
-            let incomplete = !report.incomplete_roots.is_empty();
+            let incomplete = report.held_up || !report.incomplete_roots.is_empty();
             Ok(if incomplete { Done::Degraded } else { Done::Fully })
         }
         StoreCommand::Verify => verify(session).await,

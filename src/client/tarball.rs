@@ -162,7 +162,7 @@ pub fn read_entries<E: From<TarError>>(
     archive: impl Read,
     mut visit: impl FnMut(&[Vec<u8>], &EntryKind, &Stated, &mut dyn Read) -> Result<(), E>,
 ) -> Result<(), E> {
-    let mut archive = tar::Archive::new(archive);
+    let mut archive = tar::Archive::new(UntilEndMarker { archive, has_begun: false });
     let mut after = String::from("the beginning");
     let entries = archive.entries().map_err(|source| broken(&after, source))?;
     let mut pending = Pending::default();
@@ -198,6 +198,25 @@ pub fn read_entries<E: From<TarError>>(
         visit(&path, &kind, &stated, &mut bytes)?;
     }
     Ok(())
+}
+
+/// The tar crate takes the end of the stream for the end of the archive, so one that is cut between two entries would
+/// pass as complete. It stops reading at the end marker.
+struct UntilEndMarker<R> {
+    archive: R,
+    /// A stream without bytes is an empty archive.
+    has_begun: bool,
+}
+
+impl<R: Read> Read for UntilEndMarker<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.archive.read(buffer)?;
+        if read == 0 && self.has_begun && !buffer.is_empty() {
+            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the archive is truncated"));
+        }
+        self.has_begun |= read > 0;
+        Ok(read)
+    }
 }
 
 fn broken(after: &str, source: io::Error) -> TarError {

@@ -123,9 +123,9 @@ fn pax_names_are_understood_and_pax_sizes_refused() {
 }
 
 #[test]
-fn an_archive_that_is_cut_within_a_file_is_an_error() {
+fn an_archive_that_is_cut_anywhere_before_its_end_marker_is_an_error() {
     let bytes = archive(&[(vec![b"a"], file(1000), &[7; 1000])]);
-    for cut in [100, 512, 513, 1000, 1511] {
+    for cut in [100, 512, 513, 1000, 1511, 1536] {
         assert!(read(&bytes[..cut]).is_err(), "cut at {cut}");
     }
     let mut flipped = bytes;

@@ -35,6 +35,8 @@ enum Over {
     Ended,
     /// A line is too long to be read; this is yet to be said.
     Overlong,
+    /// The node stops or the body broke off, so requests may be lost; this is yet to be said.
+    Interrupted,
     /// Nothing more is read.
     Closed,
 }
@@ -63,7 +65,7 @@ impl Lines {
     pub fn end(&mut self) {
         let end = self.text.iter().rposition(|byte| *byte == b'\n');
         self.text.truncate(end.map_or(0, |end| end + 1));
-        self.over = Over::Closed;
+        self.over = Over::Interrupted;
     }
 
     /// The next lines as requests, as many as may run together; empty lines are none.
@@ -82,9 +84,9 @@ impl Lines {
                 );
             }
         }
-        if batch.is_empty() && self.over == Over::Overlong {
+        if batch.is_empty() && matches!(self.over, Over::Overlong | Over::Interrupted) {
+            batch.push(Err(if self.over == Over::Overlong { overlong() } else { interrupted() }));
             self.over = Over::Closed;
-            batch.push(Err(overlong()));
         }
         (!batch.is_empty()).then_some(batch)
     }
@@ -110,4 +112,9 @@ impl Lines {
 fn overlong() -> Failure {
     let message = format!("a line is longer than {LINE_BYTES_MAX} bytes; closing the stream");
     Failure::new(Code::TooLarge, message)
+}
+
+fn interrupted() -> Failure {
+    let message = "the stream ended early: the node is stopping, or the request broke off";
+    Failure::new(Code::Upload, message).hint("send the requests that have no response again")
 }

@@ -78,3 +78,14 @@ async fn answers_come_while_the_client_still_sends() {
     drop(sender);
     assert_eq!(response.chunk().await.unwrap(), None);
 }
+
+#[test]
+fn a_stream_that_ends_early_says_so_after_what_has_come() {
+    let mut lines = super::lines::Lines::default();
+    lines.take::<()>(Some(Ok("1\n2".into())));
+    lines.end();
+    assert_eq!(lines.next_batch::<u8>(), Some(vec![Ok(1)]));
+    let last = lines.next_batch::<u8>().unwrap();
+    assert!(matches!(&last[..], [Err(failure)] if failure.code == Code::Upload));
+    assert_eq!(lines.next_batch::<u8>(), None);
+}
