@@ -46,6 +46,8 @@ pub trait Gateway: Send + Sync {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub struct GatewayError {
+    /// What it says about the gateway.
+    pub fault: ipfs_kit_core::fetch::gateways::Fault,
     /// What happened.
     pub reason: String,
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use ipfs_kit_core::constraint::Constraint;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::error_code::{Code, Reason};
+use ipfs_kit_core::fetch::Asked;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
@@ -113,7 +114,9 @@ impl Operations {
         // Guards what the gateways bring, too.
         let _guard = self.parts.guards.guard(root.to_cid());
         let mut look = self.look(root).await?;
-        if matches!(look, Look::Absent(_)) && self.bring(root).await? {
+        let mut asked = Asked::default();
+        if matches!(look, Look::Absent(_)) && !self.parts.gateways.is_empty() {
+            asked = self.bring(root).await?;
             look = self.look(root).await?;
         }
         let absent = match look {
@@ -121,7 +124,13 @@ impl Operations {
             Look::Absent(absent) => absent,
         };
         let message = format!("{absent}, a block of {root}, is not stored locally");
-        Err(failure(Code::NotFound, message).hint(
+        if asked.silent > 0 {
+            let message = format!("{message}; gateways without a valid response: {}", asked.silent);
+            return Err(
+                failure(Code::Unavailable, message).hint("try again; the log has the cause")
+            );
+        }
+        Err(failure(Code::NotFound, message).reason(Reason::MissingBlock).hint(
             "a standalone node can pin only content it can get: add the files here, \
              configure gateways that have them, or join a cluster",
         ))
@@ -138,17 +147,17 @@ impl Operations {
         })
     }
 
-    /// Whether the gateways had something of what is missing below a root.
-    async fn bring(&self, root: &Cid) -> Result<bool, Failure> {
+    /// Fetches what is missing below a root from gateways; says who was asked for a block that did not come.
+    async fn bring(&self, root: &Cid) -> Result<Asked, Failure> {
         let Parts { blocks, executor, gateways, .. } = &self.parts;
         let to = Destination { blocks, executor: &**executor };
-        let came = gateways.bring(&root.to_cid(), to).await.map_err(|error| match error {
+        let (_, asked) = gateways.bring(&root.to_cid(), to).await.map_err(|error| match error {
             TransferError::Store { full: true, reason } => failure(Code::Full, reason),
             TransferError::Store { reason, .. } => failure(Code::Store, reason).hint(DISK_FAILED),
             TransferError::Stopping => failure(Code::Busy, error.to_string()),
             other => failure(Code::Content, other.to_string()),
         })?;
-        Ok(came.blocks > 0)
+        Ok(asked)
     }
 }
 

@@ -2,12 +2,13 @@
 //! [`ipfs_kit_core::fetch::gateways`] gives. Every byte is checked against its CID before it is believed.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use ipfs_kit_content::cid::{Cid, verify};
+use ipfs_kit_content::cid::{Cid, VerifyError, verify};
 use ipfs_kit_core::fetch::Asked;
-use ipfs_kit_core::fetch::gateways::{Answer, Fault, GatewayLedger, Round};
+use ipfs_kit_core::fetch::gateways::{Answer, Fault, GatewayLedger, Next, Round};
 use ipfs_kit_store::blocks::BlockStore;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
@@ -61,23 +62,39 @@ impl Gateways {
         self.all.is_empty()
     }
 
+    /// A sentence for each gateway that is not being asked now.
+    pub fn warnings(&self) -> Vec<String> {
+        let now_ms = self.now_ms();
+        let warning = |(at, gateway): (usize, &Arc<dyn Gateway>)| {
+            let pause = self.ledger.read(|ledger| ledger.pause(now_ms, at))?;
+            let why = match pause.fault {
+                Fault::Wrong => "it sent bytes that fail their hash",
+                Fault::Busy { .. } => "it limits the rate of requests",
+                Fault::Down | Fault::Request => "it is unreachable, or not a trustless gateway",
+            };
+            let seconds = (pause.until_ms - now_ms).div_ceil(1000);
+            Some(format!("the gateway {} is paused for {seconds} s: {why}", gateway.name()))
+        };
+        self.all.iter().enumerate().filter_map(warning).collect()
+    }
+
     /// A block from the first gateway that has it, checked.
     ///
     /// # Errors
     /// How many were asked; those that are left alone for now count as silent. Retrying later may help.
     pub async fn block(&self, cid: Cid) -> Result<Bytes, Asked> {
-        let mut round = Round::default();
-        while let Some((at, _turn)) = self.next(&round).await {
+        let mut round = Round::new(self.now_ms());
+        while let Some((at, _turn)) = self.next(&mut round).await {
             match self.all[at].block(cid).await {
                 Ok(Some(bytes)) => match verify(&cid, &bytes) {
                     Ok(()) => {
                         self.answered(&mut round, at, Answer::Gave);
                         return Ok(bytes);
                     }
-                    Err(error) => self.blame(&mut round, at, Fault::Wrong, &error),
+                    Err(error) => self.blame(&mut round, at, fault_of(&error), &error),
                 },
                 Ok(None) => self.answered(&mut round, at, Answer::Without),
-                Err(error) => self.blame(&mut round, at, Fault::Silent, &error),
+                Err(error) => self.blame(&mut round, at, error.fault, &error),
             }
         }
         Err(self.ledger.read(|ledger| ledger.asked(&round)))
@@ -100,7 +117,7 @@ impl Gateways {
     }
 
     /// Makes the DAG under `root` whole and durable from gateways alone, as far as they have it: the total
-    /// says how much came. First as a CAR, then block by block. Dropping the future cancels it; what came
+    /// says how much came, and the second value who was asked for a block that did not. First as a CAR, then block by block. Dropping the future cancels it; what came
     /// is kept.
     ///
     /// # Errors
@@ -109,22 +126,28 @@ impl Gateways {
         &self,
         root: &Cid,
         to: Destination<'_>,
-    ) -> Result<Transferred, TransferError> {
+    ) -> Result<(Transferred, Asked), TransferError> {
         if self.is_empty() {
-            return Ok(Transferred::default());
+            return Ok(Default::default());
         }
         bring::bring(self, root, &to).await
     }
 
     /// The next gateway for a question, and a turn to ask it.
-    async fn next(&self, round: &Round) -> Option<(usize, SemaphorePermit<'_>)> {
-        let next = || self.ledger.read(|ledger| ledger.next(self.now_ms(), round));
-        // Nobody waits for a turn that is of no use.
-        next()?;
-        // The semaphore is never closed; were it, nothing could be asked.
-        let turn = self.turns.acquire().await.ok()?;
-        // Others may have found out meanwhile whom not to ask.
-        Some((next()?, turn))
+    async fn next(&self, round: &mut Round) -> Option<(usize, SemaphorePermit<'_>)> {
+        let mut turn = None;
+        loop {
+            match (self.ledger.read(|ledger| ledger.next(self.now_ms(), round)), turn.take()) {
+                (Next::GiveUp, _) => return None,
+                (Next::Ask(at), Some(turn)) => return Some((at, turn)),
+                // Others may find out meanwhile whom not to ask. The semaphore is never closed.
+                (Next::Ask(_), None) => turn = Some(self.turns.acquire().await.ok()?),
+                (Next::Wait { ms }, unused) => {
+                    drop(unused);
+                    tokio::time::sleep(Duration::from_millis(ms)).await;
+                }
+            }
+        }
     }
 
     fn answered(&self, round: &mut Round, at: usize, answer: Answer) {
@@ -135,7 +158,9 @@ impl Gateways {
         let (gateway, error) = (self.all[at].name(), crate::causes::with_causes(error));
         match fault {
             Fault::Wrong => tracing::error!(gateway, error, "a gateway sent wrong bytes"),
-            Fault::Silent => tracing::warn!(gateway, error, "a gateway does not answer"),
+            Fault::Down => tracing::warn!(gateway, error, "a gateway does not answer"),
+            Fault::Request => tracing::warn!(gateway, error, "a request to a gateway failed"),
+            Fault::Busy { .. } => tracing::info!(gateway, error, "a gateway limits requests"),
         }
         self.answered(round, at, Answer::Failed(fault));
     }
@@ -143,4 +168,8 @@ impl Gateways {
     fn now_ms(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
+}
+
+fn fault_of(error: &VerifyError) -> Fault {
+    if matches!(error, VerifyError::Mismatch { .. }) { Fault::Wrong } else { Fault::Request }
 }

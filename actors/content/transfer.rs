@@ -59,7 +59,7 @@ impl Transfer {
         let mut run = Run::new(self, root, sources, purpose)?;
         while let Some(outside) = run.complete().await? {
             let to = Destination { blocks: &self.blocks, executor: &*self.executor };
-            let came = self.gateways.bring(&outside, to).await?;
+            let (came, _) = self.gateways.bring(&outside, to).await?;
             run.done += came;
             run.fetch.asked_outside(came.blocks > 0);
             if came.blocks > 0 {

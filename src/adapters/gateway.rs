@@ -13,9 +13,10 @@ use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::ports::{Gateway, GatewayError};
 use ipfs_kit_client::pipe::{PipeSender, pipe};
 use ipfs_kit_config::GatewayUrl;
-use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::cid::{Cid, verify};
+use ipfs_kit_core::fetch::gateways::Fault;
 use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
-use reqwest::header::ACCEPT;
+use reqwest::header::{ACCEPT, CONTENT_TYPE, DATE, HeaderMap, RETRY_AFTER};
 use reqwest::{Client, Response, StatusCode, redirect};
 
 use super::http_client;
@@ -44,40 +45,16 @@ pub struct HttpGateway {
     http: Client,
 }
 
-/// Why there is no answer with content.
-enum Refused {
-    /// The server says so.
-    Status(StatusCode),
-    /// There was none.
-    Broken(GatewayError),
-}
-
-impl From<GatewayError> for Refused {
-    fn from(error: GatewayError) -> Self {
-        Self::Broken(error)
-    }
-}
-
-impl From<Refused> for GatewayError {
-    fn from(refused: Refused) -> Self {
-        match refused {
-            Refused::Status(status) => Self { reason: format!("the gateway returned {status}") },
-            Refused::Broken(error) => error,
-        }
-    }
-}
-
 /// The gateways at these URLs; they share connections.
 pub fn gateways(urls: &[GatewayUrl]) -> Result<Vec<Arc<dyn Gateway>>, GatewayError> {
     if urls.is_empty() {
         return Ok(Vec::new());
     }
-    let http = http_client::of_internet(urls.iter().any(GatewayUrl::is_https))
-        .connect_timeout(CONNECT_MAX)
-        .read_timeout(QUIET_MAX)
-        .redirect(redirect::Policy::limited(REDIRECTS_MAX))
-        .build()
-        .map_err(trouble)?;
+    let http = http_client::of_internet(urls.iter().any(GatewayUrl::is_https), |client| {
+        let redirects = redirect::Policy::limited(REDIRECTS_MAX);
+        client.connect_timeout(CONNECT_MAX).read_timeout(QUIET_MAX).redirect(redirects)
+    });
+    let http = http.map_err(trouble)?;
     let gateway = |url: &GatewayUrl| {
         let (name, url, http) = (url.to_string(), url.clone(), http.clone());
         Arc::new(HttpGateway { name, url, http }) as Arc<dyn Gateway>
@@ -96,7 +73,13 @@ impl Gateway for HttpGateway {
             let within = tokio::time::timeout(BLOCK_MAX, async {
                 match asked.await? {
                     None => Ok(None),
-                    Some(response) => bounded(response).await.map(Some),
+                    Some(response) => {
+                        let typed = check_type(&response, RAW.1);
+                        let block = bounded(response).await?;
+                        // A static server may give the right bytes any type.
+                        typed.or_else(|error| verify(&cid, &block).map_err(|_| error))?;
+                        Ok(Some(block))
+                    }
                 }
             });
             within.await.unwrap_or_else(|_| {
@@ -111,13 +94,9 @@ impl Gateway for HttpGateway {
     ) -> BoxFuture<'static, Result<Option<Box<dyn Read + Send>>, GatewayError>> {
         let asked = self.ask(root, CAR);
         Box::pin(async move {
-            let response = match asked.await {
-                Ok(Some(response)) => response,
-                Ok(None) => return Ok(None),
-                // It makes no CARs, or not of this; that says nothing about single blocks.
-                Err(Refused::Status(status)) if status.is_client_error() => return Ok(None),
-                Err(refused) => return Err(refused.into()),
-            };
+            // A server that makes no CARs may still give single blocks.
+            let response = asked.await?.filter(|response| check_type(response, CAR.1).is_ok());
+            let Some(response) = response else { return Ok(None) };
             let (sender, receiver) = pipe();
             tokio::spawn(pump(response, sender));
             Ok(Some(Box::new(receiver.into_blocking()) as Box<dyn Read + Send>))
@@ -131,16 +110,47 @@ impl HttpGateway {
         &self,
         cid: Cid,
         (query, accept): (&str, &'static str),
-    ) -> impl Future<Output = Result<Option<Response>, Refused>> + Send + use<> {
+    ) -> impl Future<Output = Result<Option<Response>, GatewayError>> + Send + use<> {
         let request = self.http.get(self.url.of(&cid.to_string(), query)).header(ACCEPT, accept);
         async move {
             let response = request.send().await.map_err(trouble)?;
-            match response.status() {
-                StatusCode::OK => Ok(Some(response)),
-                StatusCode::NOT_FOUND | StatusCode::GONE => Ok(None),
-                status => Err(Refused::Status(status)),
-            }
+            let (status, retry_after_ms) = (response.status(), retry_after_ms(response.headers()));
+            let fault = match status {
+                StatusCode::OK => return Ok(Some(response)),
+                StatusCode::NOT_FOUND
+                | StatusCode::GONE
+                | StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS => return Ok(None),
+                StatusCode::TOO_MANY_REQUESTS => Fault::Busy { retry_after_ms },
+                StatusCode::SERVICE_UNAVAILABLE if retry_after_ms.is_some() => {
+                    Fault::Busy { retry_after_ms }
+                }
+                _ => Fault::Request,
+            };
+            Err(GatewayError { fault, reason: format!("the gateway returned {status}") })
         }
+    }
+}
+
+/// `Retry-After` is a number of seconds, or a date on the server's own clock.
+fn retry_after_ms(headers: &HeaderMap) -> Option<u64> {
+    let text = |name| headers.get(name)?.to_str().ok();
+    let date = |name| httpdate::parse_http_date(text(name)?).ok();
+    let until_date =
+        || Some(date(RETRY_AFTER)?.duration_since(date(DATE)?).unwrap_or_default().as_secs());
+    let seconds: u64 = text(RETRY_AFTER)?.trim().parse().ok().or_else(until_date)?;
+    Some(seconds.saturating_mul(1000))
+}
+
+/// A login or error page with status 200 is not a wrong block. Static servers name no type, or the generic one.
+fn check_type(response: &Response, asked: &str) -> Result<(), GatewayError> {
+    let essence = |text: &str| text.split(';').next().unwrap_or_default().trim().to_lowercase();
+    let sent = response.headers().get(CONTENT_TYPE);
+    match sent.map(|sent| essence(&String::from_utf8_lossy(sent.as_bytes()))) {
+        Some(sent) if sent != essence(asked) && !sent.ends_with("/octet-stream") => {
+            let reason = format!("the server sent {sent:.80} instead of {}", essence(asked));
+            Err(GatewayError { fault: Fault::Down, reason })
+        }
+        _ => Ok(()),
     }
 }
 
@@ -184,10 +194,11 @@ async fn pump(mut response: Response, sender: PipeSender) {
 }
 
 fn failed(reason: String) -> GatewayError {
-    GatewayError { reason }
+    GatewayError { fault: Fault::Request, reason }
 }
 
 fn trouble(error: reqwest::Error) -> GatewayError {
+    let fault = if error.is_connect() { Fault::Down } else { Fault::Request };
     // The URL is in the gateway's name.
-    failed(with_causes(&error.without_url()))
+    GatewayError { fault, reason: with_causes(&error.without_url()) }
 }

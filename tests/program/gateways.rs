@@ -20,7 +20,7 @@ use super::harness::{Node, Place, free_address};
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Manner {
     Honest,
-    /// Single blocks are all it gives.
+    /// Single blocks are all it gives, with a type that does not fit.
     NoCars,
     /// Its CARs break off half-way.
     CutCars,
@@ -30,6 +30,12 @@ enum Manner {
     Empty,
     /// What it sends as a block never ends.
     Floods,
+    /// It answers with this status for what it does not have.
+    Lacks(StatusCode),
+    /// It refuses its first requests with `Retry-After`.
+    Limits,
+    /// It answers everything with a page.
+    Page,
 }
 
 /// A server that has one DAG.
@@ -50,7 +56,7 @@ impl Gateway {
         let mut reader = CarReader::open(car).unwrap();
         let mut blocks = BTreeMap::new();
         while let Some(block) = reader.next_block().unwrap() {
-            blocks.insert(block.cid, block.data.to_vec());
+            blocks.insert(block.cid.into_v1().unwrap(), block.data.to_vec());
         }
         let asked = Arc::new(Mutex::new(Vec::new()));
         let served = Served { manner, car: car.to_vec(), blocks, asked: Arc::clone(&asked) };
@@ -75,7 +81,17 @@ async fn serve(
 ) -> Response {
     let query = query.unwrap_or_default();
     served.asked.lock().unwrap().push(format!("{cid}?{query}"));
-    let cid: Cid = cid.parse().unwrap();
+    let cid = cid.parse::<Cid>().unwrap().into_v1().unwrap();
+    match served.manner {
+        Manner::Lacks(status) if !served.blocks.contains_key(&cid) => {
+            return status.into_response();
+        }
+        Manner::Limits if served.asked.lock().unwrap().len() <= 3 => {
+            return (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "1")]).into_response();
+        }
+        Manner::Page => return axum::response::Html("Please log in").into_response(),
+        _ => {}
+    }
     let Some(block) = served.blocks.get(&cid).filter(|_| served.manner != Manner::Empty) else {
         return StatusCode::NOT_FOUND.into_response();
     };
@@ -83,6 +99,7 @@ async fn serve(
     let mut bytes = if is_car { served.car.clone() } else { block.clone() };
     match served.manner {
         Manner::NoCars if is_car => return StatusCode::NOT_ACCEPTABLE.into_response(),
+        Manner::NoCars => return ([("content-type", "text/plain")], bytes).into_response(),
         Manner::CutCars if is_car => bytes.truncate(bytes.len() / 2),
         Manner::Lies => *bytes.last_mut().unwrap() ^= 1,
         Manner::Floods => bytes.resize(MAX_BLOCK_LEN_BYTES + 1, 0),
@@ -194,7 +211,10 @@ async fn a_lie_is_never_believed_and_its_teller_not_asked_again() {
 
     let misled = node(&place, "misled", &[&liar]).await;
     let failed = misled.run(&["pin", "add", &root]).await;
-    failed.refused(3, "E_NOT_FOUND", &["is not stored locally"]);
+    failed.refused(1, "E_UNAVAILABLE", &["is not stored locally"]);
+    let warning = misled.json(&["status"]).await["warnings"][0].to_string();
+    assert!(warning.contains(&liar.url) && warning.contains("fail their hash"), "{warning}");
+    assert!(misled.run(&["doctor"]).await.stdout.contains("fail their hash"));
     let failed = misled.run(&["get", &root, "-o", text(&place.path("never"))]).await;
     failed.refused(1, "E_UNAVAILABLE", &["without a valid response"]);
     misled.works("and goes on").await;
@@ -233,4 +253,63 @@ async fn a_worker_of_a_cluster_fetches_what_no_member_has() {
     same(&folder, &back);
     assert_eq!(gateway.asked("format=car"), 1, "the master has no gateway and asked the worker");
     worker.stop().await;
+}
+
+#[tokio::test]
+async fn a_failure_for_one_cid_says_nothing_about_others() {
+    let place = Place::new();
+    let (_, root, car) = tree(&place).await;
+    let lacking = ipfs_kit_content::cid::cid_v1_raw(b"nobody has this").to_string();
+    for status in [
+        StatusCode::BAD_GATEWAY,
+        StatusCode::GATEWAY_TIMEOUT,
+        StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS,
+    ] {
+        let gateway = Gateway::of(&car, Manner::Lacks(status)).await;
+        let reader = node(&place, status.as_str(), &[&gateway]).await;
+        for _ in 0..5 {
+            assert!(!reader.run(&["cat", &lacking]).await.status.success());
+        }
+        assert_eq!(gateway.asked(&lacking), 5);
+        assert_eq!(reader.says(&["cat", &format!("{root}/inner/0")]).await, "\0\0\0\0");
+    }
+}
+
+#[tokio::test]
+async fn readers_wait_as_a_gateway_tells_them_and_a_page_is_not_a_wrong_block() {
+    let place = Place::new();
+    let (_, root, car) = tree(&place).await;
+    let page = Gateway::of(&car, Manner::Page).await;
+    let limited = Gateway::of(&car, Manner::Limits).await;
+    let reader = node(&place, "n", &[&page, &limited]).await;
+    let read = async |number| reader.says(&["cat", &format!("{root}/inner/{number}")]).await.len();
+    assert_eq!(futures_util::future::join_all((0..12).map(read)).await, [4; 12]);
+    let log = reader.log();
+    assert!(log.contains("sent text/html instead of") && !log.contains("wrong bytes"), "{log}");
+}
+
+#[tokio::test]
+async fn a_car_may_name_a_block_by_another_cid_and_is_left_where_it_repeats_what_is_here() {
+    let place = Place::new();
+    let origin = place.node("origin", &[]).await;
+    std::fs::create_dir(place.path("tree")).unwrap();
+    place.file("tree/a-large", (0..1_u32 << 20).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
+    let mut gateways = Vec::new();
+    for name in ["first.car", "second.car"] {
+        let root = origin.says(&["-q", "add", "tree", "--profile", "unixfs-v0-2015"]).await;
+        let root: Cid = root.trim().parse().unwrap();
+        // As a subdomain gateway does it.
+        origin.says(&["dag", "export", &root.into_v1().unwrap().to_string(), "-o", name]).await;
+        let car = std::fs::read(place.path(name)).unwrap();
+        gateways.push((root.to_string(), Gateway::of(&car, Manner::Honest).await));
+        place.file("tree/b-small", "new");
+    }
+    let keeper = node(&place, "keeper", &[&gateways[0].1, &gateways[1].1]).await;
+    for ((root, gateway), single_blocks) in gateways.iter().zip([0, 1]) {
+        keeper.says(&["pin", "add", root]).await;
+        assert_eq!(
+            (gateway.asked(&format!("{root}?format=car")), gateway.asked("format=raw")),
+            (1, single_blocks)
+        );
+    }
 }

@@ -1,19 +1,20 @@
 //! A whole DAG from outside. One request for a CAR brings it at the speed of the line; what a CAR leaves
 //! out, or a gateway that makes none, is asked for block by block.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::io::{BufReader, Read};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use ipfs_kit_content::car::{CarError, CarReader};
-use ipfs_kit_content::cid::{Cid, Codec};
+use ipfs_kit_content::cid::{Cid, Codec, Multihash};
 use ipfs_kit_content::walk::DagWalk;
+use ipfs_kit_core::fetch::Asked;
 use ipfs_kit_core::fetch::gateways::{Answer, Fault, Round};
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 
-use super::{Destination, Gateways, REQUESTS_MAX};
-use crate::causes::with_causes;
+use super::{Destination, Gateways, REQUESTS_MAX, fault_of};
 use crate::content::fetched::{LEAVES, TransferError, Transferred, invalid, put, walk_present};
 use crate::ports::{WorkLane, work};
 
@@ -22,9 +23,9 @@ const WANTED_MAX: usize = 1_536;
 /// Blocks and bytes of a CAR that are put together.
 const BATCH_BLOCKS: usize = 1_024;
 const BATCH_BYTES: usize = 4 * 1024 * 1024;
-/// Bytes of a CAR that nobody asked for, beyond as many as were of use: what is here already comes again,
-/// but a sender without an end is left.
-const USELESS_BYTES_MAX: u64 = 256 * 1024 * 1024;
+/// A CAR also brings what is here already. It is left once that is more than this and half of what was of use;
+/// the rest is then cheaper block by block.
+const UNNEEDED_BYTES_MAX: u64 = 1024 * 1024;
 /// Bytes that are read from a CAR at once.
 const READ_AHEAD_BYTES: usize = 64 * 1024;
 
@@ -33,62 +34,46 @@ const READ_AHEAD_BYTES: usize = 64 * 1024;
 enum CarFault {
     #[error("its CAR is invalid")]
     Car(#[from] CarError),
-    #[error("its CAR contains too many unrequested blocks")]
-    Useless,
     #[error(transparent)]
     Here(#[from] TransferError),
-}
-
-impl CarFault {
-    fn fault(&self) -> Fault {
-        match self {
-            Self::Car(CarError::Read { .. } | CarError::Truncated { .. }) | Self::Here(_) => {
-                Fault::Silent
-            }
-            Self::Car(_) | Self::Useless => Fault::Wrong,
-        }
-    }
 }
 
 pub(super) async fn bring(
     gateways: &Gateways,
     root: &Cid,
     to: &Destination<'_>,
-) -> Result<Transferred, TransferError> {
+) -> Result<(Transferred, Asked), TransferError> {
     let walk = DagWalk::new([*root], LEAVES).map_err(invalid)?;
     let blocks = to.blocks.clone();
     let mut incoming =
-        Incoming { walk, wanted: BTreeSet::new(), blocks, came: Transferred::default() };
+        Incoming { walk, wanted: BTreeMap::new(), blocks, came: Transferred::default() };
     incoming = on_bulk(to, incoming, Incoming::look_ahead).await?;
     if Codec::of(root) != Some(Codec::Raw) {
         incoming = as_cars(gateways, root, to, incoming).await?;
     }
-    while !incoming.wanted.is_empty() {
-        let batch: Vec<Cid> = incoming.wanted.iter().copied().take(REQUESTS_MAX).collect();
-        let (found, _) = gateways.blocks(&batch).await;
-        if found.is_empty() {
-            break;
-        }
-        let is_whole_batch = found.len() == batch.len();
+    let mut missed = None;
+    while missed.is_none() && !incoming.wanted.is_empty() {
+        let batch: Vec<Cid> = incoming.wanted.values().map(|it| it[0]).take(REQUESTS_MAX).collect();
+        let answers = join_all(batch.iter().map(|cid| gateways.block(*cid))).await;
+        missed = answers.iter().find_map(|answer| answer.clone().err());
+        let found = batch.into_iter().zip(answers).filter_map(|(cid, it)| Some((cid, it.ok()?)));
+        let found = found.collect();
         incoming = on_bulk(to, incoming, move |incoming| incoming.take(found)).await?;
-        if !is_whole_batch {
-            break;
-        }
     }
     let incoming = on_bulk(to, incoming, Incoming::sync).await?;
-    Ok(incoming.came)
+    Ok((incoming.came, missed.unwrap_or_default()))
 }
 
-/// Asks one gateway after the other for a CAR until all is here.
+/// Asks one gateway after the other for a CAR, until one has sent all that it is good for.
 async fn as_cars(
     gateways: &Gateways,
     root: &Cid,
     to: &Destination<'_>,
     mut incoming: Incoming,
 ) -> Result<Incoming, TransferError> {
-    let mut round = Round::default();
+    let mut round = Round::new(gateways.now_ms());
     while !incoming.wanted.is_empty()
-        && let Some((at, _turn)) = gateways.next(&round).await
+        && let Some((at, _turn)) = gateways.next(&mut round).await
     {
         let car = match gateways.all[at].car(*root).await {
             Ok(Some(car)) => car,
@@ -97,34 +82,30 @@ async fn as_cars(
                 continue;
             }
             Err(error) => {
-                gateways.blame(&mut round, at, Fault::Silent, &error);
+                gateways.blame(&mut round, at, error.fault, &error);
                 continue;
             }
         };
         // The job can't be called back, but it looks whether somebody still waits.
         let waiting = Arc::new(());
         let watched = Arc::downgrade(&waiting);
-        let blocks_before = incoming.came.blocks;
         let job = move || {
             let taken = incoming.take_car(car, &watched);
             (incoming, taken)
         };
         let done = work(to.executor, WorkLane::Bulk, job).await;
         let (back, taken) = done.map_err(|_| TransferError::Stopping)?;
-        let brought = back.came.blocks > blocks_before;
         incoming = back;
         match taken {
-            Ok(()) => gateways.answered(&mut round, at, Answer::Gave),
-            Err(CarFault::Here(error)) => return Err(error),
-            Err(fault) if brought && fault.fault() == Fault::Silent => {
-                gateways.answered(&mut round, at, Answer::GavePart);
-                tracing::debug!(
-                    gateway = gateways.all[at].name(),
-                    error = with_causes(&fault),
-                    "its CAR broke off"
-                );
+            Ok(()) => {
+                gateways.answered(&mut round, at, Answer::Gave);
+                break;
             }
-            Err(fault) => gateways.blame(&mut round, at, fault.fault(), &fault),
+            Err(CarFault::Here(error)) => return Err(error),
+            Err(CarFault::Car(CarError::Block { source, .. })) => {
+                gateways.blame(&mut round, at, fault_of(&source), &source);
+            }
+            Err(fault) => gateways.blame(&mut round, at, Fault::Request, &fault),
         }
     }
     Ok(incoming)
@@ -142,8 +123,8 @@ async fn on_bulk(
 /// A DAG on its way in.
 struct Incoming {
     walk: DagWalk,
-    /// Blocks that the walk has named and that are not here.
-    wanted: BTreeSet<Cid>,
+    /// Blocks that the walk has named and that are not here, by multihash: a gateway may name one by another CID.
+    wanted: BTreeMap<Multihash, Vec<Cid>>,
     blocks: BlockStore,
     came: Transferred,
 }
@@ -154,7 +135,9 @@ impl Incoming {
         let room = WANTED_MAX.saturating_sub(self.wanted.len());
         let mut missing = Vec::new();
         walk_present(&mut self.walk, &self.blocks, room, &mut missing)?;
-        self.wanted.extend(missing);
+        for cid in missing {
+            self.wanted.entry(*cid.hash()).or_default().push(cid);
+        }
         Ok(())
     }
 
@@ -170,8 +153,9 @@ impl Incoming {
     }
 
     fn accept(&mut self, cid: &Cid, bytes: &Bytes) -> Result<(), TransferError> {
-        self.walk.visited(cid, Some(bytes)).map_err(invalid)?;
-        self.wanted.remove(cid);
+        for named in self.wanted.remove(cid.hash()).unwrap_or_default() {
+            self.walk.visited(&named, Some(bytes)).map_err(invalid)?;
+        }
         self.came.blocks += 1;
         self.came.bytes += bytes.len() as u64;
         Ok(())
@@ -181,7 +165,7 @@ impl Incoming {
     fn take_car(&mut self, car: Box<dyn Read + Send>, waiting: &Weak<()>) -> Result<(), CarFault> {
         let mut car = CarReader::open(BufReader::with_capacity(READ_AHEAD_BYTES, car))?;
         let (mut batch, mut batch_bytes) = (Vec::new(), 0);
-        let (mut useful, mut useless) = (0, 0);
+        let (mut useful, mut unneeded) = (0, 0);
         let mut end = Ok(());
         while !self.wanted.is_empty() {
             let block = match car.next_block() {
@@ -197,10 +181,9 @@ impl Incoming {
                 return Err(TransferError::Stopping.into());
             }
             let len_bytes = block.data.len();
-            if !self.wanted.contains(&block.cid) {
-                useless += len_bytes as u64;
-                if useless > USELESS_BYTES_MAX + useful {
-                    end = Err(CarFault::Useless);
+            if !self.wanted.contains_key(block.cid.hash()) {
+                unneeded += (len_bytes + block.cid.encoded_len()) as u64;
+                if unneeded > UNNEEDED_BYTES_MAX + useful / 2 {
                     break;
                 }
                 continue;
