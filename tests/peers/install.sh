@@ -1,0 +1,82 @@
+#!/usr/bin/env bash
+# Prints the path of a real peer's binary, and installs the peer first if it is not cached.
+#
+# Usage: tests/peers/install.sh NAME
+#
+# Peers are installed from conda-forge with micromamba, under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers. Without
+# micromamba, Kubo is built with Go 1.26 or newer. If the peer can't be installed, the script prints "SKIPPED: why" to
+# stderr and exits 77.
+set -euo pipefail
+
+# The conda-forge package, its exact version, and its binary.
+peers='
+kubo 0.40.1 ipfs
+'
+kubo_module_version=v0.42.0
+
+skip() {
+  echo "SKIPPED: $1" >&2
+  exit 77
+}
+
+from_conda_forge() { # DIRECTORY
+  # A private package cache, so that an interrupted download leaves nothing for the next attempt to trust.
+  CONDA_PKGS_DIRS=$1.tmp micromamba create --quiet --yes --prefix "$1" --always-copy \
+    --override-channels --channel conda-forge "$name==$version" ||
+    skip "micromamba could not install $name $version from conda-forge"
+}
+
+kubo_from_source() ( # DIRECTORY
+  # Kubo's go.mod has replacements, which `go install` of a version refuses; a module around it does not.
+  cd "$1.tmp"
+  printf '//go:build tools\n\npackage tools\n\nimport _ "github.com/ipfs/kubo/cmd/ipfs"\n' >tools.go
+  go mod init kubo-wrapper &&
+    go mod edit -require "github.com/ipfs/kubo@$kubo_module_version" &&
+    GOFLAGS=-mod=mod go build -o "$1/bin/$binary" github.com/ipfs/kubo/cmd/ipfs ||
+    skip "micromamba is not installed, and Go could not build Kubo $kubo_module_version"
+)
+
+is_installed() { [ -e "$1/installed" ] && [ -x "$1/bin/$binary" ]; }
+
+# A conda environment contains its own path, so it can't be built elsewhere and renamed. It is installed in place under
+# a lock, and a marker is written last. The installer inherits the lock, so it holds it even if this script is killed.
+provide() { # DIRECTORY INSTALLER
+  if ! is_installed "$1"; then
+    command -v flock >/dev/null || skip "flock (util-linux) is not installed"
+    mkdir -p "$cache"
+    exec 9>"$1.lock"
+    flock 9
+    if ! is_installed "$1"; then
+      rm -rf "$1/installed" "$1" "$1.tmp"
+      mkdir "$1.tmp"
+      "$2" "$1" >&2
+      rm -rf "$1.tmp"
+      [ -x "$1/bin/$binary" ] || { echo "install.sh: $name has no binary named $binary" >&2; exit 1; }
+      touch "$1/installed"
+    fi
+  fi
+  echo "$1/bin/$binary"
+}
+
+while read -r name version binary && [[ -z $name || $name != "${1:-}" ]]; do :; done <<<"$peers"
+if [ $# -ne 1 ] || [ -z "$name" ]; then
+  echo "usage: tests/peers/install.sh NAME; the names are:$(awk 'NF { printf " %s", $1 }' <<<"$peers")" >&2
+  exit 2
+fi
+
+# An interrupted installer must not count as a skip.
+trap 'exit 130' INT
+
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers
+[[ $cache == /* ]] || cache=$PWD/$cache
+prebuilt=$cache/$name-$version
+built=$cache/kubo-$kubo_module_version
+if is_installed "$prebuilt" || command -v micromamba >/dev/null; then
+  provide "$prebuilt" from_conda_forge
+elif [ "$name" != kubo ]; then
+  skip "$name needs micromamba, which is not installed"
+elif is_installed "$built" || command -v go >/dev/null; then
+  provide "$built" kubo_from_source
+else
+  skip "kubo needs micromamba or Go, and neither is installed"
+fi
