@@ -7,16 +7,16 @@ use std::time::Duration;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::metrics::{
-    ClusterMetrics, CopyTally, MailboxMetrics, MakingMetrics, NodeMetrics, PartMetrics, PinTally,
+    ClusterMetrics, CopyTally, MailboxMetrics, MakingMetrics, NodeMetrics, PartMetrics,
     RaftMetrics, RepairMetrics, RepairedByRepetition, StoreMetrics, count_members,
 };
-use ipfs_kit_core::ops::{self, Handles, Nothing};
+use ipfs_kit_core::ops::{self, Handles, Nothing, PinSummary};
 use ipfs_kit_core::pin::{Pin, SharedPin};
 use ipfs_kit_core::query;
 use tokio::time::Instant;
 
 use super::tallies::Tallies;
-use super::{Asker, Operations, failure};
+use super::{Asker, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::store::scrub;
 use ipfs_kit_actors::node::Cluster;
@@ -43,6 +43,14 @@ impl Operations {
         let until = Instant::now() + (begun.elapsed() * COUNT_SHARE).min(COUNT_LASTS);
         self.tallies.write(|known| *known = Some((until, tallies)));
         tallies
+    }
+}
+
+impl Handles<ops::PinSummarize, Asker> for Operations {
+    async fn handle(&self, _: Nothing, _: Asker) -> Result<PinSummary, Failure> {
+        let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
+        let pins = self.tallies(cluster).await.pins;
+        pins.ok_or_else(|| failure(Code::NotReady, "this master has no state yet".into()))
     }
 }
 
@@ -96,15 +104,15 @@ async fn in_slices(mut slice: impl FnMut(Option<&Cid>) -> Option<Cid>) {
     }
 }
 
-async fn count_pins(cluster: &Cluster) -> PinTally {
-    let mut tally = PinTally::default();
+async fn count_pins(cluster: &Cluster) -> PinSummary {
+    let mut tally = PinSummary::default();
     let away = cluster.outlook.away();
     in_slices(|after| {
         cluster.consensus.state.read(|state| {
             let pins = state.pins_after(after).take(SLICE);
             count(pins, |pin| {
                 if !state.is_index_only(&pin.spec.cid) {
-                    tally.add(query::pin_status(state, &away, pin).0);
+                    query::count_pin(state, &away, pin, &mut tally);
                 }
             })
         })
@@ -170,7 +178,7 @@ fn figures(cluster: &Cluster, tallies: Tallies) -> ClusterMetrics {
         session_ms_ago: session.map(|session| session.at.elapsed().as_millis() as u64),
         members,
         raft,
-        pins: tallies.pins,
+        pins: tallies.pins.map(|pins| pins.by_status),
         copies: tallies.copies,
         making: cluster.making.read(|status| MakingMetrics {
             fetching: status.fetching as u64,

@@ -1,15 +1,20 @@
 //! The node at a glance.
 
+use std::time::Duration;
+
 use ipfs_kit_core::audit::Distrusted;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::member::{Liveness, Member};
-use ipfs_kit_core::ops::{self, ClusterStatus, Handles, NodeStatus, Nothing};
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::member::{Liveness, Member, Role};
+use ipfs_kit_core::ops::{self, ClusterStatus, Handles, NodeStatus, Nothing, PinSummary};
 
 use super::{Asker, Operations, failure};
 use ipfs_kit_actors::api::Failure;
 
-/// Most cordoned members that a warning names.
-const CORDONED_NAMED_MAX: usize = 8;
+/// Most members that a warning names.
+const NAMED_MAX: usize = 8;
+/// How long `status` waits for a master's count of the pins.
+const SUMMARY_WITHIN: Duration = Duration::from_secs(2);
 
 impl Operations {
     fn status(&self) -> Option<ClusterStatus> {
@@ -43,8 +48,25 @@ impl Operations {
         }))
     }
 
+    /// The pins by state, and what to say about them first.
+    async fn pin_summary(&self) -> (Option<PinSummary>, Vec<String>) {
+        let Some(cluster) = &self.parts.cluster else { return (None, Vec::new()) };
+        let is_master = cluster.consensus.status.read(|status| status.running);
+        // A lost quorum has a warning of its own.
+        let may_ask = cluster.outlook.check_quorum().is_ok()
+            && cluster.view.read(|view| view.level().has(Feature::PinSummary));
+        if !is_master && !may_ask {
+            return (None, Vec::new());
+        }
+        match tokio::time::timeout(SUMMARY_WITHIN, self.ask::<ops::PinSummarize>(Nothing {})).await
+        {
+            Ok(Ok(pins)) => (Some(pins), pins.warnings()),
+            _ => (None, vec!["the states of the pins are unknown: no master has answered".into()]),
+        }
+    }
+
     fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
+        let mut warnings = self.parts.gateways.warnings();
         if let Some(cause) = self.parts.blocks.trouble() {
             warnings.push(format!(
                 "block writes to the disk are failing; pending blocks are held in \
@@ -70,6 +92,7 @@ impl Operations {
                  are kept locally, see the log for the reason";
             warnings.push(warning.into());
         }
+        warnings.extend(cluster.view.read(|view| lost(view.members().values())));
         warnings.extend(cluster.view.read(|view| cordoned(view.members().values())));
         cluster.heard.read(|heard| {
             for (node, of) in heard {
@@ -114,21 +137,29 @@ impl Operations {
     }
 }
 
+/// Leechers hold nothing, and come and go.
+fn lost<'a>(members: impl Iterator<Item = &'a Member>) -> Option<String> {
+    let lost = members.filter(|it| it.liveness == Liveness::Lost && it.spec.role != Role::Leecher);
+    let shown = listed(lost.map(|member| format!("{} ({})", member.id, member.spec.name)))?;
+    Some(format!("lost members: {shown}; start them again, or remove them with `node.rm`"))
+}
+
 /// A cordon is easily forgotten.
 fn cordoned<'a>(members: impl Iterator<Item = &'a Member>) -> Option<String> {
     let named = |member: &Member| Some(format!("{} ({})", member.id, member.cordon()?));
-    let all: Vec<String> = members.filter_map(named).collect();
-    let more = match all.len().saturating_sub(CORDONED_NAMED_MAX) {
-        0 => String::new(),
-        more => format!(" and {more} more"),
-    };
-    let shown = all[..all.len().min(CORDONED_NAMED_MAX)].join(", ");
-    (!all.is_empty()).then(|| {
-        format!(
-            "no new replicas are placed on {shown}{more}; `node.uncordon` makes a member \
-             eligible again"
-        )
-    })
+    let shown = listed(members.filter_map(named))?;
+    Some(format!(
+        "no new replicas are placed on {shown}; `node.uncordon` makes a member eligible again"
+    ))
+}
+
+/// The first few; `None` if there are none.
+fn listed(mut names: impl Iterator<Item = String>) -> Option<String> {
+    let shown = names.by_ref().take(NAMED_MAX).collect::<Vec<_>>().join(", ");
+    match names.count() {
+        0 => Some(shown).filter(|shown| !shown.is_empty()),
+        more => Some(format!("{shown} and {more} more")),
+    }
 }
 
 impl Handles<ops::Actors, Asker> for Operations {
@@ -140,6 +171,8 @@ impl Handles<ops::Actors, Asker> for Operations {
 
 impl Handles<ops::Status, Asker> for Operations {
     async fn handle(&self, _: Nothing, _: Asker) -> Result<NodeStatus, Failure> {
+        let (pins, mut warnings) = self.pin_summary().await;
+        warnings.extend(self.warnings());
         let parts = &self.parts;
         let spec = parts.spec.read(Clone::clone);
         let cluster = parts.cluster.as_ref();
@@ -154,7 +187,8 @@ impl Handles<ops::Status, Asker> for Operations {
             uptime_ms: parts.started.elapsed().as_millis() as u64,
             usage: parts.usage.read(|usage| *usage),
             view: self.status(),
-            warnings: self.warnings(),
+            pins,
+            warnings,
             notes: self.role_notes(),
         })
     }

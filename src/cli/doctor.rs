@@ -55,19 +55,23 @@ pub async fn run<W: Write>(globals: &Globals, out: &mut Output<W>) -> Result<Don
     let node = look_at_node(globals, &loaded).await;
     findings.push(judge::node(&node));
     findings.push(judge::files(files_max(folder, &node)));
-    if let Ok(space) = rustix::fs::statvfs(folder) {
-        let free = space.f_bavail.saturating_mul(space.f_frsize);
-        findings.push(judge::space(free, loaded.settings.storage.reserve_bytes));
-    }
+    findings.push(match rustix::fs::statvfs(folder) {
+        Ok(space) => {
+            let free = space.f_bavail.saturating_mul(space.f_frsize);
+            judge::space(free, loaded.settings.storage.reserve_bytes)
+        }
+        Err(error) => judge::space_unknown(&error.into()),
+    });
     let probed = folder.clone();
     let syncs = tokio::task::spawn_blocking(move || sync_times(&probed)).await;
     let syncs = syncs.unwrap_or_else(|error| Err(io::Error::other(error)));
     findings.push(judge::syncs(&syncs));
     match &node {
-        Node::Runs { client, health, in_cluster, warnings } => {
+        Node::Runs { client, health, status } => {
+            findings.splice(..0, status.pins.iter().flat_map(judge::pins));
             findings.extend(judge::health(health));
-            findings.extend(judge::warnings(warnings));
-            if *in_cluster {
+            findings.extend(judge::warnings(&status.warnings, status.pins));
+            if status.cluster.is_some() {
                 findings.extend(look_at_members(client).await);
             }
         }
@@ -94,10 +98,7 @@ async fn look_at_node(globals: &Globals, loaded: &Loaded) -> Node {
     match tokio::time::timeout(STATUS_WITHIN, look).await {
         Ok(Ok((health, Err(reason)))) => Node::Starts { reason, health: Some(health) },
         Ok(Err(reason)) if reason.code() == NOT_READY => Node::Starts { reason, health: None },
-        Ok(Ok((health, Ok(status)))) => {
-            let (in_cluster, warnings) = (status.cluster.is_some(), status.warnings);
-            Node::Runs { client, health, in_cluster, warnings }
-        }
+        Ok(Ok((health, Ok(status)))) => Node::Runs { client, health, status: status.into() },
         Ok(Err(error)) if error.code() == Code::NoNode => Node::Absent,
         Ok(Err(error)) => Node::Silent(error),
         Err(_) => Node::Silent(CliError::new(Code::Timeout, "the node is not responding")),

@@ -24,7 +24,7 @@ static STATUS: &[Column] = &[
     Column::shown("CLUSTER", "/cluster", Show::Custom(cluster)),
     Column::shown("LEADER", "/view/leader", Show::Custom(leader)),
     Column::shown("MEMBERS", "/view", Show::Custom(members)),
-    Column::text("PINS", "/view/pins"),
+    Column::shown("PINS", "/view/pins", Show::Custom(pins)),
     Column::shown("STATE", "/view", Show::Custom(state)),
     Column::shown("NEWS", "/view", Show::Custom(news)),
     Column::shown("WARNINGS", "/warnings", Show::Custom(warnings)),
@@ -63,6 +63,21 @@ fn members(row: &Value) -> String {
         let (alive, away, lost) = (&view["alive"], &view["away"], &view["lost"]);
         format!("{alive} alive, {away} away, {lost} lost")
     })
+}
+
+fn pins(row: &Value) -> String {
+    let Some(by_status) = row["pins"]["by_status"].as_object() else {
+        return viewed(row, |view| view["pins"].to_string());
+    };
+    let counts = by_status.iter().filter_map(|(state, count)| Some((state, count.as_u64()?)));
+    let total: u64 = counts.clone().map(|(_, count)| count).sum();
+    let each =
+        counts.filter(|(_, count)| *count > 0).map(|(state, count)| format!("{count} {state}"));
+    if total == 0 {
+        "0".into()
+    } else {
+        format!("{total} ({})", each.collect::<Vec<_>>().join(", "))
+    }
 }
 
 fn state(row: &Value) -> String {

@@ -81,7 +81,7 @@ pub use settings::{
     ConfigHistory, ConfigInfo, ConfigRevision, ConfigRollbackRequest, ConfigSetRequest,
     ConfigValue, DEFAULT, RoleDecision, RoleHistory, RolePlan,
 };
-pub use status::{ClusterStatus, NodeStatus};
+pub use status::{ClusterStatus, NodeStatus, PinSummary};
 pub use table::*;
 pub use tasks::{
     Explanation, ItemInfo, ItemPage, KindInfo, KindList, LogPart, TaskEvents, TaskEventsRequest,

@@ -8,8 +8,8 @@ use crate::id::{NodeId, TokenId};
 use crate::limits;
 use crate::member::Member;
 use crate::ops::{
-    ClaimInfo, NodeInfo, PinInfo, PinLsRequest, PinPage, PinStatusKind, ReplicaInfo, TokenInfo,
-    TokenList,
+    ClaimInfo, NodeInfo, PinInfo, PinLsRequest, PinPage, PinStatusKind, PinSummary, ReplicaInfo,
+    TokenInfo, TokenList,
 };
 use crate::pin::{Pin, Replica, ReplicaState, SharedPin};
 use crate::state::{ClusterState, TokenRecord};
@@ -50,6 +50,26 @@ pub fn pin_status(
         _ => PinStatusKind::Pinned,
     };
     (status, live)
+}
+
+/// Counts a pin in a summary.
+pub fn count_pin(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, into: &mut PinSummary) {
+    let (status, live) = pin_status(state, away, pin);
+    into.by_status.add(status);
+    if !matches!(status, PinStatusKind::Pinning | PinStatusKind::Failed) {
+        return;
+    }
+    let is_up =
+        |node| state.members().get(node).is_some_and(Member::is_present) && !away.contains(node);
+    let is_coming =
+        |(node, replica): &(_, &Replica)| replica.state == ReplicaState::Assigned && is_up(*node);
+    let coming = pin.replicas.iter().filter(is_coming).count();
+    // A replica that is assigned while the only complete ones are down has no source.
+    if live == 0 && (coming == 0 || pin.pinned_on().next().is_some()) {
+        into.unavailable += 1;
+    } else if coming == 0 || live + coming < pin.spec.replicas_min.into() {
+        into.under_replicated += 1;
+    }
 }
 
 fn summary(

@@ -8,7 +8,7 @@ use ipfs_kit_client::Client;
 use ipfs_kit_config::Loaded;
 use ipfs_kit_config::quantity::display_size;
 use ipfs_kit_core::health::NodeHealth;
-use ipfs_kit_core::ops::{Dial, Reach, ReachList};
+use ipfs_kit_core::ops::{Dial, NodeStatus, PinSummary, Reach, ReachList};
 use ipfs_kit_engine::EngineError;
 use ipfs_kit_engine::secrets::Exposure;
 use serde::Serialize;
@@ -64,10 +64,8 @@ pub enum Node {
         client: Client,
         /// What it says of itself.
         health: NodeHealth,
-        /// Whether it belongs to a cluster.
-        in_cluster: bool,
-        /// What it warns of.
-        warnings: Vec<String>,
+        /// Its status.
+        status: Box<NodeStatus>,
     },
     /// It is being started, and answers that.
     Starts {
@@ -154,10 +152,20 @@ pub(super) fn health(health: &NodeHealth) -> Vec<Finding> {
     reasons.map(|reason| fail("readiness", &*reason.message, with_commands(&reason.hint))).collect()
 }
 
-/// What the node itself warns of.
-pub(super) fn warnings(warnings: &[String]) -> Vec<Finding> {
+pub(super) fn pins(pins: &PinSummary) -> Vec<Finding> {
+    let hint = "bring the members that are down back, or add members; ipfs-kit pin status shows a pin's holders";
+    match pins.warnings() {
+        none if none.is_empty() => vec![pass("pins", "none is unavailable or under-replicated")],
+        some => some.iter().map(|warning| fail("pins", with_commands(warning), hint)).collect(),
+    }
+}
+
+/// What the node itself warns of, apart from its pins.
+pub(super) fn warnings(warnings: &[String], pins: Option<PinSummary>) -> Vec<Finding> {
     let hint = "the node keeps working despite this warning; see its log for details";
-    warnings.iter().map(|warning| warn("warning", with_commands(warning), hint)).collect()
+    let of_pins = pins.unwrap_or_default().warnings();
+    let others = warnings.iter().filter(|warning| !of_pins.contains(warning));
+    others.map(|warning| warn("warning", with_commands(warning), hint)).collect()
 }
 
 pub(super) fn files(limit: Option<u64>) -> Finding {
@@ -187,6 +195,10 @@ pub(super) fn space(free_bytes: u64, reserve_bytes: u64) -> Finding {
         Some(left) if left < SPACE_WANTED_BYTES => warn("disk space", finding, hint),
         Some(_) => pass("disk space", finding),
     }
+}
+
+pub(super) fn space_unknown(error: &io::Error) -> Finding {
+    warn("disk space", format!("unknown: {error}"), "check the file system of the data directory")
 }
 
 /// `times` in ascending order.

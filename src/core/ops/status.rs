@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::{ClusterId, NodeId};
 use crate::member::Role;
+use crate::metrics::PinTally;
 use crate::proto::Usage;
 
 /// A summary of a node's status.
@@ -30,11 +31,37 @@ pub struct NodeStatus {
     pub usage: Usage,
     /// Its view of the cluster; `None` on a standalone node.
     pub view: Option<ClusterStatus>,
+    /// The cluster's pins by state; `None` on a standalone node, and while no master answers.
+    #[serde(default)]
+    pub pins: Option<PinSummary>,
     /// Problems that need an operator's attention.
     pub warnings: Vec<String>,
     /// Advisory notes: members below the minimum requirements of their role.
     #[serde(default)]
     pub notes: Vec<String>,
+}
+
+/// All pins of a cluster by state, as one master last counted them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct PinSummary {
+    /// Pins by their status.
+    pub by_status: PinTally,
+    /// Pins without a replica on a member that is up, except new ones that are being fetched.
+    pub unavailable: u64,
+    /// Other pins that stay below their minimum, even when the transfers under way have finished.
+    pub under_replicated: u64,
+}
+
+impl PinSummary {
+    /// A sentence for each kind of pin that is in danger, the worst first.
+    pub fn warnings(&self) -> Vec<String> {
+        let kinds = [
+            (self.unavailable, "unavailable", "no member that is up holds them"),
+            (self.under_replicated, "under-replicated", "they are below their minimum of replicas"),
+        ];
+        let warning = |(count, state, why)| format!("{state} pins: {count}; {why}, see `pin.ls`");
+        kinds.into_iter().filter(|(count, ..)| *count > 0).map(warning).collect()
+    }
 }
 
 /// The cluster as one node sees it.

@@ -13,13 +13,13 @@ use super::{
     Explanation, ItemPage, Joined, KindList, LeaderInfo, LeaderTransferRequest, LogPart, LsPage,
     LsRequest, Moving, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, NodeRequest,
     NodeRoleRequest, NodeSketch, NodeStatus, Nothing, PathRequest, PinAddRequest, PinCheckRequest,
-    PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved, PinRmRequest, PinWaitRequest,
-    PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo, PinsStatusRequest, ProbeAnswer, ProbeRequest,
-    ProgramList, RaftLogPage, RaftLogRequest, RaftPeers, RaftSnapshot, ReachList, RoleAdvice,
-    RoleForecast, RoleHistory, RoleList, RolePlan, RoleShowRequest, StoreFigures, TaskEvents,
-    TaskEventsRequest, TaskInfo, TaskItemsRequest, TaskLogsRequest, TaskLsRequest, TaskPage,
-    TaskRequest, TaskSubmitted, TaskWaitRequest, TasksSubmitRequest, TokenCreateRequest,
-    TokenCreated, TokenInfo, TokenList, TokenRequest,
+    PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved, PinRmRequest, PinSummary,
+    PinWaitRequest, PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo, PinsStatusRequest,
+    ProbeAnswer, ProbeRequest, ProgramList, RaftLogPage, RaftLogRequest, RaftPeers, RaftSnapshot,
+    ReachList, RoleAdvice, RoleForecast, RoleHistory, RoleList, RolePlan, RoleShowRequest,
+    StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest, TaskLogsRequest,
+    TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest, TasksSubmitRequest,
+    TokenCreateRequest, TokenCreated, TokenInfo, TokenList, TokenRequest,
 };
 use crate::cache::figures::{Amount, CacheFigures};
 use crate::health::NodeHealth;
@@ -222,6 +222,9 @@ crate::operations! {
         /// show a pin and its replicas
         PinStatus = "pin.status" [Everyone, Ipfs, Leader]:
             CidRequest => PinInfo, CID;
+        /// count all pins by state
+        PinSummarize = "pin.summary" [Everyone, Cluster, AnyMaster, Internal]:
+            Nothing => PinSummary, "{}";
         /// wait for a pin or its replicas to change
         PinWait = "pin.wait" [Everyone, Ipfs, Local]:
             PinWaitRequest => PinInfo, r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","status":"pinning","within_ms":1000}"#;

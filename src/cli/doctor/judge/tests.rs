@@ -41,7 +41,7 @@ fn a_node_that_starts_is_no_failure_and_one_that_is_silent_is() {
 
 #[test]
 fn what_a_node_warns_of_is_a_warning_and_one_address_of_several_too() {
-    let warned = warnings(&["nobody is heard at [::]:1".to_owned()]);
+    let warned = warnings(&["nobody is heard at [::]:1".to_owned()], None);
     assert_eq!(statuses(&warned), [Status::Warn]);
     let error = io::Error::from(io::ErrorKind::AddrNotAvailable);
     assert_eq!(statuses(&[spare_port("[::]:1", &error)]), [Status::Warn]);
