@@ -63,7 +63,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: AddArgs) -> VerbResul
     for skipped in [hidden, special, ignored].into_iter().flatten() {
         session.say(&format!("skipped {skipped}"));
     }
-    let options = options(&args, walk.default_name())?;
+    let options = options(&session.client, &args, walk.default_name()).await?;
     let added = upload(session, Upload::Walk(walk, survey.bytes), &options).await?;
     finish(session, &args, &added, &options.name, &survey)
 }
@@ -84,7 +84,7 @@ async fn standard_input<W: Write>(session: &mut Session<W>, args: AddArgs) -> Ve
             .hint("omit --preserve-mode and --preserve-mtime, or save the input to a file and add that")
             .into());
     }
-    let options = options(&args, String::new())?;
+    let options = options(&session.client, &args, String::new()).await?;
     let added = upload(session, Upload::StandardInput, &options).await?;
     finish(session, &args, &added, &options.name, &Survey::default())
 }
@@ -97,7 +97,11 @@ enum Upload {
     StandardInput,
 }
 
-fn options(args: &AddArgs, default_name: String) -> Result<AddOptions, CliError> {
+async fn options(
+    client: &ipfs_kit_client::Client,
+    args: &AddArgs,
+    default_name: String,
+) -> Result<AddOptions, CliError> {
     Ok(AddOptions {
         name: args.name.clone().unwrap_or(default_name),
         profile: args.profile.map(|profile| profile.as_str().to_owned()),
@@ -109,7 +113,7 @@ fn options(args: &AddArgs, default_name: String) -> Result<AddOptions, CliError>
         replicas_max: args.replicas.map(|replicas| replicas.max),
         expires_in_ms: args.expire.map(super::args::millis),
         metadata: metadata_of_upload(args.metadata.pairs())?,
-        constraint: args.place.clone().into(),
+        constraint: super::names::constraint(client, &args.place).await?,
         ack: args.ack.into(),
     })
 }

@@ -36,8 +36,8 @@ pub use raft::{LeaderCommand, RaftCommand};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
 pub use tasks::{TaskCommand, TaskRunArgs};
-pub use values::Replicas;
 pub use values::millis;
+pub use values::{PlaceArgs, Replicas};
 
 /// Run an IPFS cluster on your own machines
 #[derive(Debug, Parser)]
@@ -79,6 +79,8 @@ pub enum NodeCommand {
 pub enum ClientCommand {
     /// Show the state of the node and its cluster
     Status,
+    /// Stop the node that runs in the data directory, and wait until it has exited
+    Stop,
     /// Add and pin files and directories
     Add(AddArgs),
     /// Download a file or directory

@@ -96,7 +96,7 @@ async fn import<W: Write>(session: &mut Session<W>, args: DagImportArgs) -> Verb
         replicas_max: args.replicas.map(|replicas| replicas.max),
         expires_in_ms: args.expire.map(super::args::millis),
         metadata: metadata_of_upload(args.metadata.pairs())?,
-        constraint: args.place.into(),
+        constraint: super::names::constraint(&session.client, &args.place).await?,
         ack: args.ack.into(),
     };
     let mut done = Vec::new();

@@ -561,7 +561,7 @@ fn table(report: &Report) -> String {
         ),
         ("verified files", report.verified_files.to_string()),
         ("verified bytes", report.verified_bytes.to_string()),
-        ("every pin is fully replicated", if report.replicas_ok { "yes" } else { "no" }.into()),
+        ("fully replicated", if report.replicas_ok { "yes" } else { "no" }.into()),
         ("total", format!("{} s", report.total_s)),
     ];
     let mut text = String::new();

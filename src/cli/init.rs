@@ -134,14 +134,16 @@ pub(super) fn join_token(join: Option<&str>) -> Result<Option<Token>, CliError> 
     if path == "-" && io::stdin().is_terminal() {
         say("paste the line that ipfs-kit cluster token create printed, and press Enter:");
     }
-    let mut line = String::new();
     let source = Source::open(Path::new(path))?.into_read().take(TOKEN_LINE_BYTES_MAX);
-    io::BufReader::new(source).read_line(&mut line).map_err(|error| {
+    let lines = io::BufReader::new(source).lines();
+    let mut lines = lines.map(|line| Ok(line?.trim_start_matches('\u{feff}').trim().to_owned()));
+    let first: Option<io::Result<String>> =
+        lines.find(|line| !line.as_ref().is_ok_and(String::is_empty));
+    hidden(first.transpose().map(Option::unwrap_or_default).map_err(|error| {
         CliError::new(Code::Token, "cannot read the join token")
             .because(&error)
-            .hint("the token must be the first line of the file or of standard input")
-    })?;
-    hidden(line.trim().to_owned())
+            .hint("the token must be the first line of the file or of standard input, in UTF-8")
+    })?)
 }
 
 /// Runs the command.

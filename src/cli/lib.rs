@@ -14,7 +14,6 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
-use clap::error::ErrorKind;
 use ipfs_kit_adapters::process::keep_secrets;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::task::job::CHILD_VERB;
@@ -22,8 +21,7 @@ use ipfs_kit_engine::DiskMaker;
 
 use args::{ApiCommand, Cli, ClientCommand, Command, Globals, MemberCommand};
 use error::{CliError, Done, VerbResult, finish};
-use output::{Format, Output};
-use plain::printable;
+use output::Output;
 use session::Session;
 use signals::StopSignals;
 
@@ -52,6 +50,7 @@ pub mod local_cluster;
 mod log;
 mod members;
 mod moves;
+mod names;
 mod nodes;
 pub mod output;
 mod pages;
@@ -66,8 +65,10 @@ pub mod session;
 pub mod signals;
 mod source;
 mod status;
+mod stop;
 pub mod task;
 pub mod up;
+mod usage;
 
 /// Threads of a client command: one for the network, one for the disk.
 const WORKER_THREADS: usize = 2;
@@ -88,10 +89,7 @@ pub fn main(disk: DiskMaker) -> ExitCode {
     keep_secrets();
     let cli = match Cli::try_parse_from(&typed) {
         Ok(cli) => cli,
-        Err(error) => {
-            let error = own_help(in_plain_words(error, &typed), &typed);
-            return not_understood(&error, format_asked_for(&typed));
-        }
+        Err(error) => return usage::report(error, &typed),
     };
     let format = cli.globals.output;
     let result = match cli.command {
@@ -151,6 +149,7 @@ async fn run_verb<W: Write>(
     }
     match command {
         ClientCommand::Doctor => return doctor::run(globals, &mut output).await,
+        ClientCommand::Stop => return stop::run(globals).await,
         ClientCommand::Man { dir } => {
             // Waited for at the end of the runtime, so that all pages are there or none.
             let made = tokio::task::spawn_blocking(move || pages::man(&dir)).await;
@@ -193,6 +192,7 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Config(_)
         | ClientCommand::Version
         | ClientCommand::Doctor
+        | ClientCommand::Stop
         | ClientCommand::Completions { .. }
         | ClientCommand::Man { .. }
         | ClientCommand::Help(_) => unreachable!("they ran before a node was looked for"),
@@ -209,64 +209,6 @@ async fn deadline(timeout: Option<Duration>) {
 fn too_late() -> CliError {
     CliError::new(Code::Timeout, "not finished within --timeout; the operation may still complete")
         .hint("check with ipfs-kit status, or increase --timeout")
-}
-
-/// Help and version are no errors; everything else is one, in the format that was asked for.
-fn not_understood(error: &clap::Error, format: Format) -> ExitCode {
-    if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
-        // A reader that is gone, as in `--help | head`, has seen enough.
-        let _ = error.print();
-        return ExitCode::SUCCESS;
-    }
-    match format {
-        Format::Table => {
-            // Where standard error is gone, the exit code still tells.
-            let _ = error.print();
-            ExitCode::from(ipfs_kit_core::error_code::Class::Usage.exit_code())
-        }
-        Format::Json | Format::Ndjson => {
-            let text = error.to_string();
-            let first = text.lines().next().unwrap_or_default();
-            let message = first.strip_prefix("error: ").unwrap_or(first).to_owned();
-            let failure = CliError::new(Code::Usage, message).hint("ipfs-kit help");
-            finish(Err(failure.into()), format)
-        }
-    }
-}
-
-/// Help on a command without the global options; any other error as it is.
-fn own_help(error: clap::Error, typed: &[OsString]) -> clap::Error {
-    match error.kind() {
-        ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            args::for_help().try_get_matches_from(typed).err().unwrap_or(error)
-        }
-        _ => error,
-    }
-}
-
-/// The same error without control characters: what was typed may be what others wrote, and stands in the message.
-fn in_plain_words(error: clap::Error, typed: &[OsString]) -> clap::Error {
-    let plain = typed.iter().map(|word| printable(&word.to_string_lossy()).into_owned().into());
-    let plain: Vec<OsString> = plain.collect();
-    if plain == typed {
-        return error;
-    }
-    // Should the line be understood now, this says at least of what kind the error was.
-    Cli::try_parse_from(plain).err().unwrap_or_else(|| clap::Error::new(error.kind()))
-}
-
-/// The format as far as a line that was not understood tells.
-fn format_asked_for(typed: &[OsString]) -> Format {
-    let words: Vec<&str> = typed.iter().filter_map(|word| word.to_str()).collect();
-    let value = words.iter().enumerate().find_map(|(at, word)| match *word {
-        "--output" => words.get(at + 1).copied(),
-        word => word.strip_prefix("--output="),
-    });
-    match value {
-        Some("json") => Format::Json,
-        Some("ndjson") => Format::Ndjson,
-        _ => Format::Table,
-    }
 }
 
 #[cfg(test)]

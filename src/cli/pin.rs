@@ -145,7 +145,8 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: PinCommand) -> Ver
         }
         PinCommand::Ls(args) => ls(session, args).await,
         PinCommand::Status(args) => {
-            let request = CidRequest { cid: args.cid };
+            let (cid, _) = super::names::pin(&session.client, &args.cid).await?;
+            let request = CidRequest { cid };
             let said = session.client.run::<PinStatus>(&request).await;
             let known = known_pin(&session.client, &request.cid);
             let (info, undecided) = session.or_last_known(said, known).await?;
@@ -194,7 +195,7 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
         replicas_max: args.replicas.map(|replicas| replicas.max),
         expires_in_ms: args.expire.map(super::args::millis),
         metadata: metadata(args.metadata.pairs())?,
-        constraint: args.place.into(),
+        constraint: super::names::constraint(&session.client, &args.place).await?,
         ..PinAddRequest::of(args.cid)
     };
     let info = session.client.run::<PinAdd>(&request).await?;
@@ -205,9 +206,13 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
 /// failure the rest is left as it is.
 async fn rm<W: Write>(session: &mut Session<W>, args: PinRmArgs) -> VerbResult {
     let PinRmArgs { cids, name, all } = args;
-    let request = |cid| PinRmRequest { cid, name: name.clone(), all };
-    if let [cid] = &cids[..] {
-        let removed = session.client.run::<PinRm>(&request(cid.clone())).await?;
+    let mut requests = Vec::new();
+    for word in &cids {
+        let (cid, named) = super::names::pin(&session.client, word).await?;
+        requests.push(PinRmRequest { cid, name: name.clone().or(named.filter(|_| !all)), all });
+    }
+    if let [request] = &requests[..] {
+        let (removed, cid) = (session.client.run::<PinRm>(request).await?, &request.cid);
         session.print(&removed, REMOVED, "/cid")?;
         if removed.claims_left > 0 {
             session.say(&format!("{cid} is still pinned by other claims"));
@@ -221,15 +226,15 @@ async fn rm<W: Write>(session: &mut Session<W>, args: PinRmArgs) -> VerbResult {
     session.confirm_on_terminal(&what, &count.to_string()).await?;
     let mut failed = None;
     let mut rows = session.out.rows(REMOVED);
-    for cid in cids {
-        match session.client.run::<PinRm>(&request(cid)).await {
+    for request in &requests {
+        match session.client.run::<PinRm>(request).await {
             Ok(removed) => rows.push(&to_value(&removed)?)?,
             Err(error) => {
-                let goes_on = error.code() == Code::NotFound;
-                failed.get_or_insert(error);
-                if !goes_on {
+                if error.code() != Code::NotFound {
+                    failed = Some(error);
                     break;
                 }
+                failed.get_or_insert(error);
             }
         }
     }

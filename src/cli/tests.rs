@@ -6,6 +6,7 @@ use ipfs_kit_core::error_code::Code;
 use serde_json::{Value, json};
 
 use super::error::Halt;
+use super::output::Format;
 use super::*;
 
 const CID: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
@@ -334,15 +335,4 @@ fn some_verbs_need_no_node() {
     assert!(on_pins.contains("--replicas") && !on_pins.contains("--token-file"), "{on_pins}");
     let (_, result) = run_words("ipfs-kit help nonsense".split(' '));
     assert!(matches!(result, Err(Halt::Failed(error)) if error.class().exit_code() == 2));
-}
-
-#[test]
-fn a_line_that_is_not_understood_fails_in_the_format_that_it_asks_for() {
-    let format = |line: &str| {
-        let words: Vec<OsString> = line.split(' ').map(OsString::from).collect();
-        format_asked_for(&words)
-    };
-    assert_eq!(format("ipfs-kit --output json nonsense"), Format::Json);
-    assert_eq!(format("ipfs-kit nonsense --output=ndjson"), Format::Ndjson);
-    assert_eq!(format("ipfs-kit nonsense --output"), Format::Table);
 }

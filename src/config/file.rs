@@ -91,7 +91,7 @@ pub(super) fn read(path: &Path) -> Result<Node, ConfigError> {
             path: path.to_owned(),
             line: location.map_or(0, |location| location.line()),
             column: location.map_or(0, |location| location.column()),
-            message: plain_message(&error),
+            message: yaml_message(&error, &text),
         }
     })
 }
@@ -107,11 +107,26 @@ pub(super) fn parse(text: &str) -> Result<Node, serde_saphyr::Error> {
     serde_saphyr::from_str_with_options(text, options)
 }
 
-/// The parser's message without the place, which we print in our own form.
-fn plain_message(error: &serde_saphyr::Error) -> String {
-    let text = error.without_snippet().to_string();
-    let first = text.lines().next().unwrap_or_default();
-    first.split(" at line ").next().unwrap_or(first).trim_end_matches([',', ' ']).to_owned()
+/// A parser's error about `text`, for whoever wrote it: without the library's terms, and without the place.
+pub fn yaml_message(error: &serde_saphyr::Error, text: &str) -> String {
+    let key_of_line = || {
+        let line =
+            text.lines().nth(usize::try_from(error.location()?.line()).ok()?.checked_sub(1)?)?;
+        Some(line.split_once(':')?.0.trim_start_matches([' ', '-']))
+    };
+    match error.without_snippet() {
+        serde_saphyr::Error::DuplicateMappingKey { key: Some(key), .. } => {
+            format!("the key {key} is given twice; remove one")
+        }
+        serde_saphyr::Error::NullIntoString { .. } => {
+            format!("{} has no value; give one, or remove it", key_of_line().unwrap_or("a key"))
+        }
+        other => {
+            let text = other.render_with_formatter(&serde_saphyr::UserMessageFormatter);
+            let first = text.lines().next().unwrap_or_default();
+            first.split(" at line ").next().unwrap_or(first).trim_end_matches([',', ' ']).to_owned()
+        }
+    }
 }
 
 impl<'de> Deserialize<'de> for Node {

@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 pub use address::{ApiAddress, GatewayUrl, HostPort};
 pub use edit::with_setting;
 pub use error::{ConfigError, Problem};
+pub use file::yaml_message;
 pub use ipfs_kit_core::member::{HoldChoice, Role};
 pub use load::{Entry, Flag, JOIN_VARIABLE, Loaded, Sources, load};
 pub use log_filter::{LogFilter, LogLevel};

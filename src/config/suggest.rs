@@ -1,5 +1,7 @@
 //! "Did you mean": the known word that is closest to a mistyped one.
 
+use strsim::osa_distance as distance;
+
 /// The candidate nearest to `word` by Damerau-Levenshtein distance (optimal string alignment), if it is
 /// near enough to be what was meant. A candidate whose last dotted segment is `word` wins outright.
 pub(crate) fn nearest<'a>(
@@ -36,25 +38,6 @@ fn joined(word: &str) -> String {
 
 fn last_segment(path: &str) -> &str {
     path.rsplit('.').next().unwrap_or_default()
-}
-
-fn distance(left: &str, right: &str) -> usize {
-    let (left, right): (Vec<char>, Vec<char>) = (left.chars().collect(), right.chars().collect());
-    let mut before_last: Vec<usize> = Vec::new();
-    let mut last: Vec<usize> = (0..=right.len()).collect();
-    for (i, &l) in left.iter().enumerate() {
-        let mut row = Vec::with_capacity(right.len() + 1);
-        row.push(i + 1);
-        for (j, &r) in right.iter().enumerate() {
-            let mut cost = (last[j] + usize::from(l != r)).min(last[j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && l == right[j - 1] && left[i - 1] == r {
-                cost = cost.min(before_last[j - 1] + 1);
-            }
-            row.push(cost);
-        }
-        before_last = std::mem::replace(&mut last, row);
-    }
-    last[right.len()]
 }
 
 #[cfg(test)]

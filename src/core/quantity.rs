@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use humantime::DurationError;
+
 /// A quantity that is not one. Nothing was changed; the same text fails again.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?} is not a valid {what}: {reason}")]
@@ -24,33 +26,33 @@ impl QuantityError {
 const DURATION_UNITS: [(&str, u64); 5] =
     [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)];
 
-/// Size units in bytes, largest first: the binary ones are what we print, the decimal ones we accept.
-const SIZE_UNITS: [(&str, u64); 10] = [
-    ("TiB", 1 << 40),
-    ("TB", 1_000_000_000_000),
-    ("GiB", 1 << 30),
-    ("GB", 1_000_000_000),
-    ("MiB", 1 << 20),
-    ("MB", 1_000_000),
-    ("KiB", 1 << 10),
-    ("kB", 1000),
-    ("KB", 1000),
-    ("B", 1),
-];
+/// The size units that are printed, largest first.
+const SIZE_UNITS: [(&str, u64); 5] =
+    [("TiB", 1 << 40), ("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
-/// Reads `500ms`, `10s`, `5m`, `1h`, `30d`: one whole number and one unit.
+/// Reads `500ms`, `1.5h`, `1m30s` or `2 weeks`.
 pub fn parse_duration(text: &str) -> Result<Duration, QuantityError> {
     let fail = |reason| QuantityError::new("duration", text, reason);
-    let (digits, unit) = split_unit(text);
-    let number: u64 = digits
-        .parse()
-        .map_err(|_| fail("write a whole number and a unit, such as 500ms, 10s, 5m, 1h or 30d"))?;
-    let (_, scale_ms) = DURATION_UNITS
-        .iter()
-        .find(|(name, _)| *name == unit)
-        .ok_or_else(|| fail("the unit is ms, s, m, h or d"))?;
-    let millis = number.checked_mul(*scale_ms).ok_or_else(|| fail("it is too large"))?;
-    Ok(Duration::from_millis(millis))
+    // The library counts these in nanoseconds, which overflow long before 64 bits of milliseconds.
+    if let Some(millis) = text.strip_suffix("ms").and_then(|it| it.trim_end().parse().ok()) {
+        return Ok(Duration::from_millis(millis));
+    }
+    if text.split(|c: char| !c.is_alphabetic()).any(|unit| unit == "M") {
+        return Err(fail("M is ambiguous; write m for minutes, or months"));
+    }
+    let duration =
+        humantime::parse_duration(&text.to_lowercase()).map_err(|error| match error {
+            DurationError::NumberOverflow => fail("it is too large or too precise"),
+            DurationError::UnknownUnit { unit, .. } if !unit.is_empty() => {
+                fail("the unit is ms, s, m, h, d or w")
+            }
+            _ => fail("write a number and a unit, such as 500ms, 10s, 1m30s, 1.5h or 30d"),
+        })?;
+    match u64::try_from(duration.as_millis()) {
+        Ok(millis) if Duration::from_millis(millis) == duration => Ok(duration),
+        Ok(_) => Err(fail("it is not a whole number of milliseconds")),
+        Err(_) => Err(fail("it is too large")),
+    }
 }
 
 /// Writes a duration in its largest exact unit; what [`parse_duration`] reads. Below a millisecond is
@@ -67,21 +69,18 @@ pub fn format_duration(duration: Duration) -> String {
     format!("{}{unit}", millis / scale_ms)
 }
 
-/// Reads `10GiB`, `500MB`, `64KiB`, `1B` or a bare number of bytes.
+/// Reads `10GiB`, `1.5TB`, `500G`, `500Gi`, `500 gb` or a bare number of bytes. Units without an `i` are decimal.
 pub fn parse_size(text: &str) -> Result<u64, QuantityError> {
     let fail = |reason| QuantityError::new("size", text, reason);
-    let (digits, unit) = split_unit(text);
-    let number: u64 = digits
-        .parse()
-        .map_err(|_| fail("write a whole number and a unit, such as 10GiB, 500MB or 64KiB"))?;
-    if unit.is_empty() {
-        return Ok(number);
+    let is_bytes = text.trim_end_matches([' ', 'B', 'b']).ends_with(|c: char| c.is_ascii_digit());
+    match parse_size::parse_size(text) {
+        Ok(_) if is_bytes && text.contains('.') => {
+            Err(fail("a fraction needs a unit, such as GiB"))
+        }
+        Ok(bytes) => Ok(bytes),
+        Err(parse_size::Error::PosOverflow) => Err(fail("it is too large")),
+        Err(_) => Err(fail("write a number and a unit, such as 64KiB, 500MB or 1.5TB")),
     }
-    let (_, scale) = SIZE_UNITS
-        .iter()
-        .find(|(name, _)| *name == unit)
-        .ok_or_else(|| fail("the unit is B, KiB, MiB, GiB, TiB, kB, MB, GB or TB"))?;
-    number.checked_mul(*scale).ok_or_else(|| fail("it is too large"))
 }
 
 /// Writes a size in its largest exact binary unit; what [`parse_size`] reads.
@@ -91,13 +90,12 @@ pub fn format_size(bytes: u64) -> String {
     }
     let (unit, scale) = SIZE_UNITS
         .iter()
-        .filter(|(_, scale)| scale.is_power_of_two())
         .find(|(_, scale)| bytes.is_multiple_of(*scale))
         .expect("every whole number is a multiple of the last unit, 1 B");
     format!("{}{unit}", bytes / scale)
 }
 
-/// Writes a size for reading, rounded to three digits: `1.43 GiB`. Not for [`parse_size`].
+/// Writes a size for reading, rounded to three digits: `1.43 GiB`.
 pub fn display_size(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     let exponent = bytes.checked_ilog2().map_or(0, |log| log as usize / 10);
@@ -113,12 +111,6 @@ pub fn display_size(bytes: u64) -> String {
         0
     };
     format!("{scaled:.decimals$} {}", UNITS[exponent])
-}
-
-fn split_unit(text: &str) -> (&str, &str) {
-    let end = text.bytes().position(|b| !b.is_ascii_digit()).unwrap_or(text.len());
-    let (digits, unit) = text.split_at(end);
-    (digits, unit.trim_start_matches(' '))
 }
 
 /// Serde form of a [`Duration`]: the text.

@@ -58,7 +58,8 @@ impl JoinToken {
 
     /// Reads the line of text; a mistyped or cut one is told apart from none at all.
     pub fn from_text(text: &str) -> Result<Self, ParseError> {
-        let text = text.trim();
+        // Editors on Windows begin a file with a byte order mark.
+        let text = text.trim_start_matches('\u{feff}').trim();
         let fail = |expected| ParseError::new("join token", &redact(text), expected);
         let body =
             text.strip_prefix(PREFIX).ok_or_else(|| fail("a line that starts with ipfskit1"))?;

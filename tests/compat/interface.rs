@@ -42,7 +42,9 @@ fn commands(command: &Command, path: &str, lines: &mut Lines) {
     for arg in command.get_arguments() {
         let longs = arg.get_long().into_iter().chain(arg.get_all_aliases().unwrap_or_default());
         let mut names: Vec<String> = longs.map(|long| format!("--{long}")).collect();
-        names.extend(arg.get_short().map(|short| format!("-{short}")));
+        let shorts =
+            arg.get_short().into_iter().chain(arg.get_all_short_aliases().unwrap_or_default());
+        names.extend(shorts.map(|short| format!("-{short}")));
         if arg.is_positional() {
             position += 1;
             names.push(format!("#{position}"));

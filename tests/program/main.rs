@@ -49,6 +49,8 @@ mod logs;
 #[cfg(test)]
 mod masters;
 #[cfg(test)]
+mod missing;
+#[cfg(test)]
 mod one_identity;
 #[cfg(test)]
 mod paths;
@@ -74,6 +76,8 @@ mod streams;
 mod tasks;
 #[cfg(test)]
 mod three_machines;
+#[cfg(test)]
+mod typed;
 #[cfg(test)]
 mod undecided;
 #[cfg(test)]

@@ -15,6 +15,9 @@ pub struct AddArgs {
     /// Files and directories to add; multiple paths are wrapped in one directory; - reads standard input
     #[arg(required = true, value_name = "PATH")]
     pub paths: Vec<PathBuf>,
+    /// Accepted as in Kubo; directories are always added with their contents
+    #[arg(short, long)]
+    pub recursive: bool,
     /// Wrap a single PATH in a directory too, to preserve its name
     #[arg(short, long, visible_alias = "wrap-with-directory")]
     pub wrap: bool,

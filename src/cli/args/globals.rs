@@ -35,7 +35,7 @@ pub struct Globals {
     #[arg(long, global = true, value_name = "DURATION", env = "IPFS_KIT_TIMEOUT", value_parser = duration)]
     pub timeout: Option<Duration>,
     /// Print only data and errors
-    #[arg(short, long, global = true, conflicts_with = "verbose")]
+    #[arg(short, short_alias = 'Q', long, global = true, conflicts_with = "verbose")]
     pub quiet: bool,
     /// Print more details
     #[arg(short, long, global = true)]

@@ -54,9 +54,9 @@ pub struct PinAddArgs {
 /// Arguments of `pin rm`.
 #[derive(Clone, Debug, Args)]
 pub struct PinRmArgs {
-    /// Pinned CIDs
+    /// CIDs or names of pins
     #[arg(required = true, value_name = "CID")]
-    pub cids: Vec<Cid>,
+    pub cids: Vec<String>,
     /// Remove only the claim with this name, if you have several
     #[arg(long)]
     pub name: Option<String>,
@@ -68,8 +68,8 @@ pub struct PinRmArgs {
 /// Arguments of `pin status`.
 #[derive(Clone, Debug, Args)]
 pub struct PinStatusArgs {
-    /// Pinned CID
-    pub cid: Cid,
+    /// CID or name of the pin
+    pub cid: String,
     /// Wait for replication
     #[command(flatten)]
     pub wait: WaitArgs,

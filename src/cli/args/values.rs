@@ -6,8 +6,6 @@ use clap::Args;
 use ipfs_kit_config::ImportProfile;
 use ipfs_kit_config::quantity::{parse_duration, parse_size};
 use ipfs_kit_content::profile::Chunker;
-use ipfs_kit_core::constraint::Constraint;
-use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::index::{ALL_LEVELS, DEPTH_KEY, TAGS_KEY, UNLISTED};
 
 /// How many copies: `N`, or `MIN-MAX`.
@@ -46,15 +44,9 @@ pub struct PlaceArgs {
     /// Place the replicas in this zone; can be repeated
     #[arg(long = "zone", value_name = "ZONE")]
     pub zones: Vec<String>,
-    /// Place the replicas on this member (n3); can be repeated
+    /// Place the replicas on this member, by number (n3) or name; can be repeated
     #[arg(long = "on", value_name = "NODE")]
-    pub nodes: Vec<NodeId>,
-}
-
-impl From<PlaceArgs> for Constraint {
-    fn from(args: PlaceArgs) -> Self {
-        Self { zones: args.zones.into_iter().collect(), nodes: args.nodes.into_iter().collect() }
-    }
+    pub nodes: Vec<String>,
 }
 
 /// A duration with its unit.

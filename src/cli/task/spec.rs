@@ -33,8 +33,10 @@ fn read(path: &Path) -> Result<TaskSpec, CliError> {
             .hint("list directories in `each` instead of individual files"));
     }
     parse(&text).map_err(|error| {
+        let line = error.location().map(|at| format!("line {}: ", at.line())).unwrap_or_default();
+        let cause = std::io::Error::other(line + &ipfs_kit_config::yaml_message(&error, &text));
         failed(Code::Usage, "is not a valid task specification")
-            .because(&error)
+            .because(&cause)
             .hint("see the schema of task.run in `ipfs-kit call --schema`")
     })
 }

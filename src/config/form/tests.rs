@@ -10,7 +10,7 @@ fn wrong_values_say_what_was_wanted() {
         ("role", json!("boss"), "one of leecher, worker, master, found \"boss\""),
         ("gossip.enabled", json!("yes"), "expected true or false"),
         ("cluster.lease", json!(10), "a unit is missing"),
-        ("cluster.lease", json!("10 parsecs"), "the unit is ms, s, m, h or d"),
+        ("cluster.lease", json!("10 parsecs"), "the unit is ms, s, m, h, d or w"),
         ("cluster.lease", json!("1ms"), "out of range; expected a duration from 200ms to 1d"),
         ("storage.max", json!("0B"), "out of range"),
         ("storage.max", json!(5), "a unit is missing"),

@@ -14,14 +14,29 @@ fn reads_the_units() {
     assert_eq!(parse_size("10GiB").unwrap(), 10 << 30);
     assert_eq!(parse_size("10GB").unwrap(), 10_000_000_000);
     assert_eq!(parse_size("7").unwrap(), 7);
+    for (text, seconds) in
+        [("1m30s", 90), ("1w", 604_800), ("1.5h", 5400), ("2h 5m", 7500), ("1H", 3600)]
+    {
+        assert_eq!(parse_duration(text), Ok(Duration::from_secs(seconds)), "{text}");
+    }
+    for (text, bytes) in [
+        ("1.5TB", 1_500_000_000_000),
+        ("500G", 500_000_000_000),
+        ("500Gi", 500 << 30),
+        ("500 gb", 500_000_000_000),
+        ("9007199254740993", 9_007_199_254_740_993),
+        (&display_size(1536), 1536),
+    ] {
+        assert_eq!(parse_size(text), Ok(bytes), "{text}");
+    }
 }
 
 #[test]
 fn refuses_what_is_ambiguous_or_too_large() {
-    for text in ["", "10", "s", "1.5s", "-1s", "10 sec", "1h30m", "99999999999999999999s"] {
+    for text in ["", "10", "s", "5M", "-1s", "1,5s", "500us", "1h30", "99999999999999999999s"] {
         assert!(parse_duration(text).is_err(), "{text:?}");
     }
-    for text in ["", "GiB", "1.5GiB", "-1B", "1gib", "1G", "99999999999TiB"] {
+    for text in ["", "GiB", "1.5", "-1B", "1,5GB", "1GG", "99999999999TiB"] {
         assert!(parse_size(text).is_err(), "{text:?}");
     }
     assert!(parse_duration("18446744073709551615d").unwrap_err().to_string().contains("too large"));
