@@ -56,6 +56,9 @@ impl Histogram {
     }
 
     fn percentile_us(&self, percent: u64) -> u64 {
+        if self.total == 0 {
+            return self.max_us;
+        }
         let wanted = (u64::from(self.total) * percent).div_ceil(100);
         let mut seen = 0;
         for (index, count) in self.counts.iter().enumerate() {

@@ -74,7 +74,8 @@ impl Content {
         // Zeros over zeros leave nothing to store: preallocated files stay small.
         let end = offset + data.len();
         if self.bytes.len() < end && !(offset >= self.bytes.len() && is_zero(data)) {
-            self.bytes.resize(end, 0);
+            // Not `resize`, which writes a byte at a time in debug builds.
+            self.bytes.append(&mut vec![0; end - self.bytes.len()]);
         }
         if self.bytes.len() >= end {
             self.bytes[offset..end].copy_from_slice(data);
