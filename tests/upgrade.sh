@@ -2,13 +2,13 @@
 # Upgrades a cluster of an earlier program to this one, a node at a time, under load. Afterwards everything is compared
 # with what users were told.
 #
-# Usage: tests/upgrade.sh [COMMIT [SEED]]        without one, the last commit that knew the first level only
+# Usage: tests/upgrade.sh [COMMIT [SEED]]        without one, the latest release
 #
 # Builds both programs, so it takes some minutes and is no part of the ordinary tests.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-commit=${1:-d997a3c} seed=${2:-1}
+commit=${1:-c91db7b} seed=${2:-1}
 mkdir -p "${CARGO_TARGET_DIR:-target}"
 target=$(realpath "${CARGO_TARGET_DIR:-target}")
 work=$(mktemp -d)
