@@ -83,7 +83,7 @@ pub fn parse_size(text: &str) -> Result<u64, QuantityError> {
     }
 }
 
-/// Writes a size in its largest exact binary unit; what [`parse_size`] reads.
+/// Writes a size in its largest exact binary unit; what [`parse_size()`] reads.
 pub fn format_size(bytes: u64) -> String {
     if bytes == 0 {
         return "0B".to_owned();
