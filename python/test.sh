@@ -2,15 +2,14 @@
 # Builds the packages, installs them into a new virtual environment, and tests them there as their users would.
 #
 #   python/test.sh                   all three, with the program that packages carry
-#   python/test.sh --program FILE    the same with an existing binary, and the native module in the dev profile
+#   python/test.sh --program FILE    the same with an existing binary, and the native module from the test build
 #
 # Exits 77 where there is no Python of 3.10 or newer, or no index of packages.
 set -euo pipefail
 cd "$(dirname "$0")"
 
-program= profile=release
-# `cargo test` passes --program, and has already compiled the dependencies in the dev profile.
-[ "${1:-}" != --program ] || { program=$(realpath "$2"); profile=dev; }
+program=
+[ "${1:-}" != --program ] || program=$(realpath "$2")
 
 new_enough='import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))'
 python=
@@ -35,11 +34,30 @@ if ! timeout 60 "$tools/bin/python" -m pip download --quiet --no-deps --dest "$w
   exit 77
 fi
 
+# maturin selects one package, which changes the features of its dependencies, and would compile them all again. With
+# this selection they are those of `cargo test --workspace`.
+wheel_from_test_build() {
+  local tree="$work/tree" version
+  version=$("$program" --version)
+  cargo build --quiet --workspace --lib --test python
+  rm -rf "$tree" && mkdir "$tree"
+  cp -r ipfs_kit README.md "$tree/"
+  cp "$CARGO_TARGET_DIR/debug/libipfs_kit_native.so" "$tree/ipfs_kit/_native.abi3.so"
+  sed -e 's/^requires = .*/requires = ["hatchling"]/' -e 's/^build-backend = .*/build-backend = "hatchling.build"/' \
+    -e "s/^dynamic = .*/version = \"${version##* }\"/" pyproject.toml >"$tree/pyproject.toml"
+  printf '[tool.hatch.build]\npackages = ["ipfs_kit"]\nignore-vcs = true\n' >>"$tree/pyproject.toml"
+  "$tools/bin/python" -m build --quiet --wheel --no-isolation --outdir "$wheels" "$tree"
+}
+
 "$tools/bin/python" -m pip install --quiet 'maturin>=1.9,<2' 'hatchling>=1.26' build
 rm -rf "$wheels" "$env"
-"$tools/bin/maturin" build --quiet --profile "$profile" --out "$wheels"
+if [ -n "$program" ]; then
+  wheel_from_test_build
+else
+  "$tools/bin/maturin" build --quiet --release --out "$wheels"
+  (cd node && "$tools/bin/maturin" build --quiet --release --out "$wheels")
+fi
 "$tools/bin/python" -m build --quiet --wheel --no-isolation --outdir "$wheels" compat
-[ -n "$program" ] || (cd node && "$tools/bin/maturin" build --quiet --release --out "$wheels")
 
 "$python" -m venv "$env"
 "$env/bin/python" -m pip install --quiet "$wheels"/*.whl -r tests/requirements.txt
