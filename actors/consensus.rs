@@ -37,6 +37,7 @@ mod recovery_error;
 mod replay;
 mod requests;
 mod snapshots;
+mod timekeeping;
 
 pub use handle::{ConsensusHandle, Input, ProposeError, RaftStatus, StatePart, Unfed, Writing};
 pub use look::{Seen, newest_entries};
@@ -166,6 +167,7 @@ pub(crate) struct Task {
     telling: Alarm,
     /// Who waits for a checkpoint.
     wanted: Vec<look::Wanted>,
+    timekeeping: timekeeping::Timekeeping,
 }
 
 /// What the shells were told of the leadership.

@@ -17,7 +17,7 @@ use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_supervision::AskError;
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, RwLock};
 use tokio::time::Instant;
 
 use tallies::Tallies;
@@ -58,6 +58,7 @@ mod status;
 mod streams;
 mod tallies;
 mod tasks;
+mod time;
 mod tokens;
 
 pub use askers::Asker;
@@ -89,6 +90,9 @@ pub struct Operations {
     tallies: Shared<Option<(Instant, Tallies)>>,
     /// The lists that jobs have read last: every item of a fan-out needs the same one.
     lists: Shared<VecDeque<(Cid, List)>>,
+    /// Read from computing an expiry until its commit, and written to confirm a clock jump. An expiry that was computed
+    /// before the confirmation and committed after it would be early by the whole jump.
+    time_base: RwLock<()>,
 }
 
 impl Operations {
@@ -102,6 +106,7 @@ impl Operations {
             dialled: Shared::new(BTreeMap::new()),
             tallies,
             lists: Shared::default(),
+            time_base: RwLock::default(),
         }
     }
 }

@@ -46,6 +46,7 @@ impl Operations {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let member = asker.member.unwrap_or(cluster.node);
         let _place = cluster.right_of_way.queue(member, request.pins.len()).await;
+        let _time_base = self.time_base.read().await;
         let mut items: Vec<Option<Line<PinCommitted>>> = Vec::new();
         items.resize_with(request.pins.len(), || None);
         let mut commands = vec![Gathered::default()];

@@ -346,6 +346,7 @@ impl Handles<ops::PinAdd, Asker> for Operations {
             cluster.right_of_way.note_waiter();
         }
         let cid = request.cid.clone();
+        let _time_base = self.time_base.read().await;
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
         let claim = consensus.state.read(|state| {
             let (spec, constraint) = self.wanted(request, state, now_ms)?;
@@ -380,7 +381,7 @@ pub(super) fn place(
             .hint("upgrade the other members first; `cluster.programs` shows their versions"));
     }
     let counts =
-        |node: &NodeId| state.members().get(node).is_none_or(|member| constraint.admits(member));
+        |node: &NodeId| state.members().get(node).is_some_and(|member| constraint.admits(member));
     let beside: BTreeSet<NodeId> = state
         .pins()
         .get(&spec.cid)

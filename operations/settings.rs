@@ -42,7 +42,7 @@ impl Operations {
     /// What the cluster will do about roles by itself, as this leader sees it.
     pub(super) fn role_plan(&self) -> Option<RolePlan> {
         let cluster = self.parts.cluster.as_ref()?;
-        let now_ms = cluster.consensus.masters_ms(cluster.node, self.parts.clock.wall_ms());
+        let now_ms = cluster.consensus.time(cluster.node, self.parts.clock.wall_ms()).stamp_ms;
         let interval = cluster.outlook.interval;
         let mut plan =
             masters::consult(&cluster.consensus, &cluster.heard, interval, now_ms, |facts, fit| {

@@ -7,6 +7,9 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::{Liveness, Member, Role};
 use ipfs_kit_core::ops::{self, ClusterStatus, Handles, NodeStatus, Nothing, PinSummary};
+use ipfs_kit_core::quantity::format_duration;
+use ipfs_kit_core::restored::{NEXT_WAIT_MS, Restored};
+use ipfs_kit_core::time::Jump;
 
 use super::{Asker, Operations, failure};
 use ipfs_kit_actors::api::Failure;
@@ -92,6 +95,8 @@ impl Operations {
                  are kept locally, see the log for the reason";
             warnings.push(warning.into());
         }
+        warnings.extend(cluster.view.read(|view| view.time().jump.as_ref().map(Jump::warning)));
+        warnings.extend(cluster.view.read(|view| view.restored().and_then(awaited)));
         warnings.extend(cluster.view.read(|view| lost(view.members().values())));
         warnings.extend(cluster.view.read(|view| cordoned(view.members().values())));
         cluster.heard.read(|heard| {
@@ -142,6 +147,15 @@ fn lost<'a>(members: impl Iterator<Item = &'a Member>) -> Option<String> {
     let lost = members.filter(|it| it.liveness == Liveness::Lost && it.spec.role != Role::Leecher);
     let shown = listed(lost.map(|member| format!("{} ({})", member.id, member.spec.name)))?;
     Some(format!("lost members: {shown}; start them again, or remove them with `node.rm`"))
+}
+
+fn awaited(restored: &Restored) -> Option<String> {
+    let shown = listed(restored.awaited_names().map(str::to_owned))?;
+    Some(format!(
+        "workers of the restored backup have not rejoined: {shown}; their replicas are not replaced until {} after \
+         the last worker that does",
+        format_duration(Duration::from_millis(NEXT_WAIT_MS))
+    ))
 }
 
 /// A cordon is easily forgotten.

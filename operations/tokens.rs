@@ -67,18 +67,20 @@ impl Handles<ops::TokenCreate, Asker> for Operations {
         self.parts.entropy.fill(&mut id);
         self.parts.entropy.fill(&mut secret);
         let life_ms = request.expires_in_ms.unwrap_or(LIFE_MS);
+        let expires_ms = self.parts.now_committed_ms().saturating_add(life_ms);
+        let ahead_ms = consensus.state.read(|state| state.time().ahead_ms());
         let token = JoinToken {
             cluster,
             epoch,
             token: TokenId(id),
             secret,
             role_cap: request.role,
-            // Committed time is at least as late as the newest stamp, so this is never short.
-            expires_ms: self.parts.now_committed_ms().saturating_add(life_ms),
+            // People compare it with their own clocks, which may be right during a jump.
+            expires_ms: expires_ms.saturating_add_signed(ahead_ms.max(0)),
             masters,
             level,
         };
-        let create = create(&token, request.uses.unwrap_or(1))?;
+        let create = create(&token, expires_ms, request.uses.unwrap_or(1))?;
         // Each try has a secret of its own: a token that nobody was told of expires.
         self.submit(create, asker.anew()).await?;
         Ok(TokenCreated {
@@ -90,9 +92,9 @@ impl Handles<ops::TokenCreate, Asker> for Operations {
     }
 }
 
-fn create(made: &JoinToken, uses: u32) -> Result<Op, Failure> {
+fn create(made: &JoinToken, expires_ms: u64, uses: u32) -> Result<Op, Failure> {
     let (token, secret_hash) = (made.token, made.secret_hash());
-    let (role_cap, expires_ms) = (made.role_cap, made.expires_ms);
+    let role_cap = made.role_cap;
     if uses == 1 {
         return Ok(Op::CreateToken { token, secret_hash, role_cap, expires_ms });
     }

@@ -120,6 +120,18 @@ pub enum Fault {
         /// In milliseconds; 0 is right.
         offset_ms: i64,
     },
+    /// A wall clock is set wrong by hours or more.
+    ClockJump {
+        /// Whose.
+        host: HostId,
+        /// In milliseconds; 0 is right.
+        jump_ms: i64,
+    },
+    /// Time passes that no monotonic clock counts, as while machines are off.
+    TimePasses {
+        /// In milliseconds.
+        skipped_ms: i64,
+    },
     /// A wall clock runs at a wrong speed.
     ClockDrift {
         /// Whose.

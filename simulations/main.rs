@@ -63,6 +63,9 @@ struct Arguments {
     /// Seconds of processor time after which a seed counts as hanging; ten times as long if it only waits.
     #[arg(long, value_name = "N", default_value_t = 300)]
     patience: u64,
+    /// Lets the masters' clocks jump in every seed: they are wrong for a while, or the masters are off for a month.
+    #[arg(long)]
+    clock_jumps: bool,
     /// Switches the repair paths off: the checkers must notice. Exits 0 if every seed fails.
     #[arg(long)]
     disable_repair: bool,
@@ -94,7 +97,13 @@ impl Arguments {
         let print = if self.trace { Print::Events } else { Print::Nothing };
         let Self { masters, workers, leechers, zones, .. } = *self;
         let wishes = Wishes { masters, workers, leechers, zones };
-        Options { churn_ms: self.seconds * 1_000, wishes, sabotage, print }
+        Options {
+            churn_ms: self.seconds * 1_000,
+            wishes,
+            sabotage,
+            clock_jumps: self.clock_jumps,
+            print,
+        }
     }
 
     fn seeds(&self) -> Range<u64> {

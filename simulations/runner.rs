@@ -26,6 +26,8 @@ pub struct Options {
     pub wishes: Wishes,
     /// What is switched off.
     pub sabotage: BTreeSet<Sabotage>,
+    /// Whether the masters' clocks jump in every run, and not only in those that draw it.
+    pub clock_jumps: bool,
     /// Whether every event is printed.
     pub print: Print,
 }
@@ -45,6 +47,7 @@ impl Default for Options {
             churn_ms: 90_000,
             wishes: Wishes::default(),
             sabotage: BTreeSet::new(),
+            clock_jumps: false,
             print: Print::Nothing,
         }
     }
@@ -213,8 +216,8 @@ fn play_with(seed: u64, options: &Options, lines: Lines) -> (Report, Trace) {
         let layout = Layout::draw(seed, &options.wishes);
         let mut stage = scenarios::stage_of(seed, &layout, &options.sabotage, trace.clone());
         let mut plan = FaultPlan::default();
-        let played =
-            scenarios::run(&mut stage, &options.sabotage, options.churn_ms, &mut plan).await;
+        let Options { sabotage, churn_ms, clock_jumps, .. } = options;
+        let played = scenarios::run(&mut stage, sabotage, *churn_ms, *clock_jumps, &mut plan).await;
         let violations = played.err().map(|broken| broken.found).unwrap_or_default();
         for violation in &violations {
             trace.event(format_args!("BROKEN {violation}"));

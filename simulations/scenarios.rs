@@ -6,6 +6,7 @@ pub mod convergence;
 pub mod crowd;
 pub mod faultless;
 pub mod idle;
+pub mod jumps;
 pub mod librarian;
 pub mod operator;
 pub mod story;
@@ -96,10 +97,16 @@ pub async fn run(
     stage: &mut Stage,
     sabotage: &BTreeSet<Sabotage>,
     churn_ms: u64,
+    has_jump: bool,
     plan: &mut FaultPlan,
 ) -> Result<(), Broken> {
     story::run(stage, sabotage).await?;
     crowd::run(stage).await?;
-    let operator = churn::run(stage, churn_ms, plan).await?;
-    convergence::run(stage, operator).await
+    let jump = jumps::prepare(stage, has_jump).await?;
+    let operator = churn::run(stage, churn_ms, jump, plan).await?;
+    convergence::run(stage, operator).await?;
+    match jump {
+        Some(case) => jumps::check(stage, case).await,
+        None => Ok(()),
+    }
 }

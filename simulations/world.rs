@@ -187,6 +187,7 @@ impl World {
             }
             host.clock.set_drift_ppm(0);
             host.clock.set_offset_ms(0);
+            host.clock.set_jump_ms(0);
         }
     }
 }

@@ -36,7 +36,9 @@ pub struct Admissions {
 impl Admissions {
     /// The state forgets tokens that expired; the token itself remembers why nobody knows it.
     fn explain(&self, refusal: Refusal, request: &JoinRequest) -> Refusal {
-        let now_ms = self.consensus.state.read(ClusterState::clock_ms);
+        let later =
+            |it: &ClusterState| it.clock_ms().saturating_add_signed(it.time().ahead_ms().max(0));
+        let now_ms = self.consensus.state.read(later);
         match refusal {
             Refusal::UnknownToken if request.token.expires_ms <= now_ms => Refusal::TokenExpired,
             other => other,

@@ -12,6 +12,7 @@ use ipfs_kit_core::masters_clock::MastersClock;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::proto::Response;
 use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_core::time::{Clocks, Reading, Timekeeper};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
@@ -192,6 +193,7 @@ pub struct ConsensusHandle {
     /// Another leads, or nobody.
     leadership: News,
     masters_clock: Shared<MastersClock>,
+    timekeeper: Shared<Timekeeper>,
     /// Where the monotone time of that clock begins.
     since: Instant,
 }
@@ -229,6 +231,7 @@ impl ConsensusHandle {
             applied,
             leadership,
             masters_clock,
+            timekeeper: Shared::default(),
             since,
         }
     }
@@ -244,24 +247,29 @@ impl ConsensusHandle {
         self.masters_clock.write(MastersClock::forget);
     }
 
-    /// The time to stamp into entries, where this node's own clock shows `wall_ms`.
-    pub(crate) fn stamp(
-        &self,
-        own: NodeId,
-        wall_ms: u64,
-        masters: impl IntoIterator<Item = NodeId>,
-    ) -> u64 {
-        let now_ms = self.monotone_ms();
-        self.masters_clock.read(|clock| clock.stamp(own, wall_ms, masters, now_ms))
+    /// Cluster time, where this master's own clock shows `own_ms`.
+    pub fn time(&self, own: NodeId, own_ms: u64) -> Reading {
+        let voters = self.status.read(|status| status.voters.clone());
+        self.time_among(own, own_ms, voters)
     }
 
-    /// The masters' time now, as this leader knows it.
-    pub fn masters_ms(&self, own: NodeId, wall_ms: u64) -> u64 {
-        let masters: Vec<NodeId> = self.state.read(|state| {
-            let masters = state.members().values().filter(|m| m.spec.role == Role::Master);
-            masters.map(|master| master.id).collect()
-        });
-        self.stamp(own, wall_ms, masters)
+    pub(super) fn time_among(
+        &self,
+        own: NodeId,
+        own_ms: u64,
+        voters: impl IntoIterator<Item = NodeId>,
+    ) -> Reading {
+        let monotonic_ms = self.monotone_ms();
+        let median_ms = self.masters_clock.read(|it| it.stamp(own, own_ms, voters, monotonic_ms));
+        let clocks =
+            Clocks { monotonic_ms, own_ms, median_ms: (median_ms > 0).then_some(median_ms) };
+        self.state.read(|state| self.timekeeper.write(|keeper| keeper.read(state, clocks)))
+    }
+
+    /// Notes when committed time was what it is now.
+    pub(super) fn observe_time(&self) {
+        let (committed_ms, now_ms) = (self.state.read(ClusterState::clock_ms), self.monotone_ms());
+        self.timekeeper.write(|keeper| keeper.observe(committed_ms, now_ms));
     }
 
     fn monotone_ms(&self) -> u64 {

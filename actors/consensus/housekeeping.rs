@@ -43,19 +43,17 @@ impl Task {
         self.core.tick()?;
         self.ticks += 1;
         self.repeat_leadership();
+        self.deps.handle.observe_time();
         if self.ticks.is_multiple_of(LOOK_TICKS) {
+            if self.room_bytes() > 0 {
+                self.keep_time()?;
+            }
             self.reconcile_members();
             self.checkpoint_if_due();
             self.end_suspicion();
             self.retry_offer();
         }
         Ok(())
-    }
-
-    /// The masters' time, for an entry.
-    fn stamp_ms(&self) -> u64 {
-        let masters = self.conf.voters.iter().map(|voter| NodeId(voter.get()));
-        self.deps.handle.stamp(self.deps.node, self.deps.clock.wall_ms(), masters)
     }
 
     /// How much may be proposed now. Nothing before this leader has applied all that others have committed: it
@@ -71,7 +69,7 @@ impl Task {
         if room_bytes == 0 || !self.requests.has_queued() {
             return Ok(());
         }
-        let stamped_ms = self.stamp_ms();
+        let Some(stamped_ms) = self.keep_time()? else { return Ok(()) };
         let Taken { entries, foreseen } = self.deps.handle.state.read(|state| {
             self.requests.take(stamped_ms, room_bytes, |command| state.foresee(command))
         });
@@ -210,7 +208,7 @@ impl Task {
                 },
             })
             .collect();
-        let entry = Entry { stamped_ms: self.stamp_ms(), commands };
+        let entry = Entry { stamped_ms: self.time().stamp_ms, commands };
         self.membership_asked += 1;
         let run = u128::from(self.deps.incarnation.0) << 64;
         let request = raft::RequestId(run | self.membership_asked);

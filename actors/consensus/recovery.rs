@@ -16,6 +16,7 @@ use super::log_view::StoredLog;
 use super::recovery_error::RecoveryError;
 use super::requests::Requests;
 use super::snapshots::{load, to_raft};
+use super::timekeeping::Timekeeping;
 use super::{Deps, Task, Told, raft_id};
 use crate::supervision::TaskCtx;
 
@@ -108,6 +109,7 @@ pub(super) fn recover(deps: Deps, ctx: TaskCtx) -> Result<Task, RecoveryError> {
         unwritten: None,
         telling: Alarm::default(),
         wanted: Vec::new(),
+        timekeeping: Timekeeping::default(),
         deps,
     })
 }

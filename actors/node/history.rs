@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use ipfs_kit_core::id::PeerKey;
+use ipfs_kit_core::id::{NodeId, PeerKey};
+use ipfs_kit_core::limits;
 use ipfs_kit_core::member::{Member, RaftStanding, Role};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_store::checkpoint::{Checkpoints, Damaged};
@@ -42,6 +43,12 @@ pub enum HistoryError {
     /// The disk failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
+    /// Without its key and addresses the node would never find the new history.
+    #[error("this node has no record of {node}")]
+    UnknownMaster {
+        /// The master that announced the new history.
+        node: NodeId,
+    },
 }
 
 /// What tells a folder's logs from those of others.
@@ -104,24 +111,38 @@ pub fn follow(disk: &Arc<dyn Disk>, newer: Newer) -> Result<(), HistoryError> {
     }
     let view = journal::load_view(&**disk);
     let of_view = view.iter().flat_map(|view| view.members().values());
-    // The membership is saved at every change of the masters; a master's view may be very old.
-    let known: Vec<&Member> = membership.members.iter().chain(of_view).collect();
-    let find = |node| known.iter().copied().find(|member| member.id == node).cloned();
-    let (mut master, mut own) = (find(newer.by), find(membership.node));
-    if let Some(master) = &mut master {
-        master.spec.role = Role::Master;
+    let mut known: Vec<Member> = membership.members.iter().chain(of_view).cloned().collect();
+    let find = |known: &[Member], node| known.iter().find(|member| member.id == node).cloned();
+    let unknown = |node| HistoryError::UnknownMaster { node };
+    let mut own = find(&known, membership.node).ok_or_else(|| unknown(membership.node))?;
+    // A master that starts has the members of its checkpoint first, and may have saved those last. Its log has them all.
+    match read_state(disk, &own.spec.key, &membership) {
+        Ok(has) => known.extend(has.iter().flat_map(|has| has.state.members().values().cloned())),
+        Err(reason) => tracing::warn!(%reason, "the log of the old epoch can't be read"),
     }
-    if let Some(own) = &mut own {
-        own.raft = RaftStanding::None;
-        if own.spec.role == Role::Master {
-            own.spec.role = Role::Worker;
+    let mut master = find(&known, newer.by).ok_or_else(|| unknown(newer.by))?;
+    master.spec.role = Role::Master;
+    for addr in known.iter().filter(|it| it.id == newer.by).flat_map(|it| &it.spec.addrs) {
+        if master.spec.addrs.len() < limits::ADDRS_MAX && !master.spec.addrs.contains(addr) {
+            master.spec.addrs.push(addr.clone());
         }
-        Holdings::leave_history(Arc::clone(disk), identity_of(&own.spec.key))
-            .map_err(StartError::from)?;
     }
-    let members = master.into_iter().chain(own).collect();
-    let followed = Membership { epoch: newer.epoch, founder: false, members, ..membership };
-    Ok(journal::save_membership(&**disk, &followed)?)
+    own.raft = RaftStanding::None;
+    own.spec.role = own.spec.role.min(Role::Worker);
+    let (key, members) = (own.spec.key, vec![master, own]);
+    enter(disk, &key, &Membership { epoch: newer.epoch, founder: false, members, ..membership })
+}
+
+/// Makes the node a member of another history, and keeps what it holds.
+pub fn enter(
+    disk: &Arc<dyn Disk>,
+    key: &PeerKey,
+    membership: &Membership,
+) -> Result<(), HistoryError> {
+    Holdings::leave_history(Arc::clone(disk), identity_of(key)).map_err(StartError::from)?;
+    // A view without an epoch would pass for one of the new history, and bring back the old masters.
+    journal::forget_view(&**disk)?;
+    Ok(journal::save_membership(&**disk, membership)?)
 }
 
 /// Removes all files below a folder, which need not exist.

@@ -135,6 +135,14 @@ pub fn load_view(disk: &dyn Disk) -> Option<View> {
     }
 }
 
+/// Removes the remembered view; durable on return.
+pub(super) fn forget_view(disk: &dyn Disk) -> Result<(), DiskError> {
+    match disk.remove(VIEW_FILE) {
+        Err(error) if error.is_not_found() => Ok(()),
+        removed => removed.and_then(|()| disk.sync_dir("")),
+    }
+}
+
 /// Remembers the membership; durable on return.
 pub fn save_membership(disk: &dyn Disk, membership: &Membership) -> Result<(), JournalError> {
     let bytes = codec::seal(Kind::Record, membership);

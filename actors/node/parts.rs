@@ -170,9 +170,10 @@ impl Parts {
         self.cluster.as_ref().map(|cluster| &cluster.view)
     }
 
-    /// A time that is not before committed time, in milliseconds.
+    /// Cluster time on a master, in milliseconds: what a TTL is added to. Elsewhere, the wall clock.
     pub fn now_committed_ms(&self) -> u64 {
-        let committed = self.consensus().map_or(0, |c| c.state.read(ClusterState::clock_ms));
-        self.clock.wall_ms().max(committed)
+        let wall_ms = self.clock.wall_ms();
+        let master = self.cluster.as_ref().filter(|it| it.consensus.status.read(|now| now.running));
+        master.map_or(wall_ms, |cluster| cluster.consensus.time(cluster.node, wall_ms).now_ms)
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use actix::{Actor, AsyncContext, Handler, SpawnHandle};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::replication::{self, Effect, Input, Note, Planner, Status};
+use ipfs_kit_core::time;
 
 use crate::cluster::coordination::{Coordination, Submit};
 use crate::cluster::outlook::Outlook;
@@ -51,6 +52,8 @@ pub struct Deps {
 pub struct ClusterCtlActor {
     deps: Deps,
     planner: Planner,
+    /// The time of the planner's last step.
+    now_ms: u64,
     leading: bool,
     wake: Option<SpawnHandle>,
 }
@@ -59,19 +62,19 @@ impl ClusterCtlActor {
     /// A fresh actor over what survives.
     pub fn new(deps: Deps) -> Self {
         let planner = Planner::new(deps.config);
-        Self { deps, planner, leading: false, wake: None }
+        Self { deps, planner, now_ms: 0, leading: false, wake: None }
     }
 
     fn drive(&mut self, ctx: &mut Ctx<Self>, input: Input<'_>) {
         let mut effects = Vec::new();
-        let now_ms = self.deps.clock.wall_ms();
+        let time = self.deps.consensus.time(self.deps.auditor.node, self.deps.clock.wall_ms());
         let planner = &mut self.planner;
-        let masters = self.deps.consensus.status.read(|status| status.voters.clone());
-        let stamp_ms = self.deps.consensus.stamp(self.deps.auditor.node, now_ms, masters);
-        // It is 0 until the masters' clocks are known.
-        if stamp_ms > 0 {
-            planner.tell_time(now_ms, stamp_ms);
-        }
+        // A confirmed step back leaves all of the planner's deadlines far in the future.
+        let is_set_back = self.now_ms.saturating_sub(time.steady_ms) > time::STEP_MS_MAX / 2;
+        let input = if is_set_back && self.leading { Input::BecameLeader } else { input };
+        let now_ms = if is_set_back { time.steady_ms } else { time.steady_ms.max(self.now_ms) };
+        self.now_ms = now_ms;
+        planner.tell_time(now_ms, time.now_ms);
         self.deps.consensus.state.read(|state| planner.step(now_ms, state, input, &mut effects));
         for effect in effects {
             match effect {

@@ -99,7 +99,7 @@ pub struct Tenure {
 impl Tenure {
     fn with<R>(&self, act: impl FnOnce(&mut Scheduler, Sight) -> R) -> R {
         let Deps { node, consensus, clock, outlook, .. } = &self.deps;
-        let (away, stamp_ms) = (outlook.away(), consensus.masters_ms(*node, clock.wall_ms()));
+        let (away, stamp_ms) = (outlook.away(), consensus.time(*node, clock.wall_ms()).stamp_ms);
         consensus.state.read(|state| {
             self.scheduler.write(|scheduler| {
                 let now_ms = self.since.elapsed().as_millis() as u64;

@@ -54,6 +54,10 @@ pub fn inject(cluster: &Cluster, fault: &Fault) {
         Fault::ClockOffset { host, offset_ms } => {
             world.host(*host).clock.set_offset_ms(*offset_ms);
         }
+        Fault::ClockJump { host, jump_ms } => world.host(*host).clock.set_jump_ms(*jump_ms),
+        Fault::TimePasses { skipped_ms } => {
+            world.hosts().iter().for_each(|host| host.clock.skip_ms(*skipped_ms));
+        }
         Fault::ClockDrift { host, drift_ppm } => world.host(*host).clock.set_drift_ppm(*drift_ppm),
     }
 }

@@ -1,6 +1,7 @@
 //! Churn: users go on working while an operator changes the cluster and everything that the seed has drawn goes wrong.
 
 use super::client::Client;
+use super::jumps;
 use super::librarian::Librarian;
 use super::operator::{self, AtWork};
 use super::shape_of;
@@ -17,15 +18,16 @@ const FIRST_TREE: u64 = 100;
 pub async fn run(
     stage: &mut Stage,
     churn_ms: u64,
+    jump: Option<jumps::Case>,
     plan: &mut FaultPlan,
 ) -> Result<Option<AtWork>, Broken> {
     let from_ms = stage.now_ms();
-    *plan = FaultPlan::draw(
-        stage.seed,
-        &shape_of(&stage.cluster.borrow()),
-        from_ms,
-        from_ms + churn_ms,
-    );
+    let (shape, until_ms) = (shape_of(&stage.cluster.borrow()), from_ms + churn_ms);
+    *plan = FaultPlan::draw(stage.seed, &shape, from_ms, until_ms);
+    if let Some(case) = jump {
+        plan.faults.extend(jumps::faults(case, stage.seed, &shape, from_ms, until_ms));
+        plan.faults.sort_by_key(|planned| planned.at_ms);
+    }
     stage.tell(&format!("churn: {:?}", plan.mix));
     stage.plan(plan.clone());
     let clients: Vec<_> = (0..CLIENTS)

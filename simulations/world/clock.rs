@@ -23,6 +23,10 @@ pub struct SimClock {
 struct Errors {
     offset_ms: AtomicI64,
     drift_ppm: AtomicI64,
+    /// No error: time that has passed without being simulated.
+    skipped_ms: AtomicI64,
+    /// A large error, beside `offset_ms`.
+    jump_ms: AtomicI64,
 }
 
 impl SimClock {
@@ -37,6 +41,16 @@ impl SimClock {
         self.errors.offset_ms.store(offset_ms, Ordering::Relaxed);
     }
 
+    /// Sets the clock wrong by far more than its offset; 0 ends that.
+    pub fn set_jump_ms(&self, jump_ms: i64) {
+        self.errors.jump_ms.store(jump_ms, Ordering::Relaxed);
+    }
+
+    /// Lets time pass that is not simulated, for good.
+    pub fn skip_ms(&self, skipped_ms: i64) {
+        self.errors.skipped_ms.fetch_add(skipped_ms, Ordering::Relaxed);
+    }
+
     /// Makes the clock run this much faster (or slower), in parts per million. The time that has passed
     /// counts as if it had been so from the beginning.
     pub fn set_drift_ppm(&self, drift_ppm: i64) {
@@ -48,7 +62,9 @@ impl Clock for SimClock {
     fn wall_ms(&self) -> u64 {
         let passed_ms = i64::try_from(self.trace.now_ms()).unwrap_or(i64::MAX / MILLION);
         let drifted_ms = passed_ms * self.errors.drift_ppm.load(Ordering::Relaxed) / MILLION;
-        let offset_ms = self.errors.offset_ms.load(Ordering::Relaxed);
+        let Errors { offset_ms, skipped_ms, jump_ms, .. } = &*self.errors;
+        let offsets = [offset_ms, skipped_ms, jump_ms];
+        let offset_ms: i64 = offsets.iter().map(|it| it.load(Ordering::Relaxed)).sum();
         u64::try_from(EPOCH_MS + passed_ms + drifted_ms + offset_ms).unwrap_or_default()
     }
 }

@@ -21,7 +21,7 @@ mod values;
 
 pub use api::{ApiCommand, ApiTokenCommand, CallArgs};
 pub use cache::{CacheCommand, TierArg};
-pub use cluster::{ClusterCommand, LimitsCommand, MemberCommand, TokenCommand};
+pub use cluster::{ClusterCommand, LimitsCommand, MemberCommand, TimeCommand, TokenCommand};
 pub use configuration::ClusterConfigCommand;
 pub use dag::{
     BlockCommand, DagCommand, DagExportArgs, DagGetArgs, DagImportArgs, PutArgs, StoreCommand,

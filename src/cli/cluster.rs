@@ -169,8 +169,9 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: ClusterCommand) ->
         }
         ClusterCommand::Leader(command) => return raft::leader(session, command).await,
         ClusterCommand::Raft(command) => return raft::raft(session, command).await,
+        ClusterCommand::Time { confirm } => return super::time::run(session, confirm).await,
         ClusterCommand::Backup(args) => return recovery::backup(session, args).await,
-        ClusterCommand::Restore(_) | ClusterCommand::Recover | ClusterCommand::Rejoin => {
+        ClusterCommand::Restore(_) | ClusterCommand::Recover | ClusterCommand::Rejoin { .. } => {
             unreachable!("they ran before a node was looked for")
         }
         ClusterCommand::Limits { set } => {

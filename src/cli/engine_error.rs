@@ -149,7 +149,16 @@ fn recover_hint(error: &RecoverError) -> (Code, Option<String>) {
         }
         RecoverError::NothingNewer => (
             Code::Conflict,
-            "start the node: once it reaches the recovered master, it reports that and exits; then run this command again",
+            "after a recovery, start the node: once it reaches the recovered master, it reports that and exits; then \
+             run this command again. After a restore, pass a token of the new cluster with --join",
+        ),
+        RecoverError::NotNewer { .. } => (
+            Code::Conflict,
+            "nothing was changed; create the token on the master that ran ipfs-kit cluster restore or recover",
+        ),
+        RecoverError::History(HistoryError::UnknownMaster { .. }) => (
+            Code::Conflict,
+            "nothing was changed; start the node, and run this command again once it has exited",
         ),
         RecoverError::History(HistoryError::Open(error)) => return start_error(error),
         RecoverError::History(HistoryError::Disk(_)) => (Code::Store, WRITABLE),

@@ -67,6 +67,7 @@ mod source;
 mod status;
 mod stop;
 pub mod task;
+mod time;
 pub mod up;
 mod usage;
 

@@ -7,14 +7,16 @@ use ipfs_kit_client::staging::refuse_existing;
 use ipfs_kit_config::{self as config, Settings};
 use ipfs_kit_core::backup::{self, BACKUP_BYTES_MAX};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::member::Role;
 use ipfs_kit_core::state::{ClusterState, FormerMember, LeftBehind};
-use ipfs_kit_engine::history::{self, Remains};
+use ipfs_kit_engine::history::{self, Membership, Remains};
 use serde_json::{Value, json};
 
 use super::args::{BackupArgs, ClusterCommand, Globals, RestoreArgs};
 use super::download;
 use super::engine_error::engine_error;
 use super::error::{CliError, Done, Halt, VerbResult};
+use super::init;
 use super::members::node_id;
 use super::output::{Column, Format, Output, Show, display_time, text};
 use super::plain::say;
@@ -107,9 +109,10 @@ pub async fn offline<W: Write>(
             Ok(settings) => recover(globals, output, &settings).await,
             Err(error) => Err(error.into()),
         }),
-        ClusterCommand::Rejoin => Some(match settings() {
-            Ok(settings) => rejoin(globals, output, &settings).await,
-            Err(error) => Err(error.into()),
+        ClusterCommand::Rejoin { join } => Some(match (settings(), join) {
+            (Ok(settings), None) => rejoin(globals, output, &settings).await,
+            (Ok(settings), Some(token)) => rejoin_with(globals, output, &settings, token).await,
+            (Err(error), _) => Err(error.into()),
         }),
         _ => None,
     }
@@ -147,7 +150,8 @@ fn restore<W: Write>(
     );
     prose.push_str(&not_restored(&left));
     prose.push_str(&format!(
-        "next: ipfs-kit --folder {folder} up, then create join tokens and join the other nodes as usual\n"
+        "next: ipfs-kit --folder {folder} up, then ipfs-kit cluster token create --uses N\n\
+         then: on each surviving worker, stop the node and run ipfs-kit cluster rejoin --join TOKEN\n"
     ));
     let mut result = to_value(&left)?;
     if let Some(result) = result.as_object_mut() {
@@ -163,19 +167,20 @@ fn not_restored(left: &LeftBehind) -> String {
     let member = |member: &FormerMember| format!("{} ({})", member.name, member.role);
     let members: Vec<String> = left.members.iter().map(member).collect();
     let mut lines = vec![
-        "not restored: content; add it again, and the pins will be replicated".to_owned(),
+        "not restored: content; it returns with the workers that rejoin, or when you add it again"
+            .to_owned(),
         format!("not restored: join tokens, and the members {}", members.join(", ")),
     ];
     for (node, claims) in &left.owners {
         lines.push(format!(
-            "{claims} claims belong to users of {node}, which is not a member; ipfs-kit pin adopt {node} \
+            "{claims} claims belong to users of {node}, which is not a member; unless it rejoins, ipfs-kit pin adopt {node} \
              transfers them to the cluster"
         ));
     }
     if left.bound_count > 0 {
         let roots: Vec<String> = left.bound.iter().map(ToString::to_string).collect();
         lines.push(format!(
-            "{} pins require replicas on members that no longer exist; pin them again with other placement constraints: {}",
+            "{} pins require replicas on former members; unless those rejoin, pin them again with other placement constraints: {}",
             left.bound_count,
             roots.join(", ")
         ));
@@ -250,5 +255,26 @@ async fn rejoin<W: Write>(
         settings.folder.display()
     );
     tell(globals, output, &json!({ "epoch": newer.epoch, "master": newer.by }), &prose)?;
+    Ok(Done::Fully)
+}
+
+async fn rejoin_with<W: Write>(
+    globals: &Globals,
+    output: &mut Output<W>,
+    settings: &Settings,
+    token: &str,
+) -> VerbResult {
+    let token = init::join_token(Some(token))?
+        .ok_or_else(|| CliError::new(Code::Token, "no join token was given"))?;
+    token.warn();
+    let token = init::check_token(&token.text, Role::Leecher)?;
+    let joined = history::rejoin_with(settings, &token).await;
+    let Membership { cluster, epoch, node, .. } = joined.map_err(|error| engine_error(&error))?;
+    let prose = format!(
+        "{} is {node} of cluster {cluster} and keeps its content\nnext: ipfs-kit --folder {} up\n",
+        settings.name,
+        settings.folder.display()
+    );
+    tell(globals, output, &json!({ "cluster": cluster, "epoch": epoch, "node": node }), &prose)?;
     Ok(Done::Fully)
 }

@@ -18,8 +18,7 @@ mod words;
 /// One log entry: commands in order, and the leader's clock.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Entry {
-    /// The masters' time when it was proposed, as the leader knew it, in milliseconds. Committed time is the largest stamp so
-    /// far, so a leader whose clock is behind can't turn it back. 0: the leader stamps nothing.
+    /// Cluster time when it was proposed, in milliseconds; see [`crate::time`]. 0: the leader stamps nothing.
     pub stamped_ms: u64,
     /// What to do, in this order.
     pub commands: Vec<Command>,
@@ -215,6 +214,18 @@ pub enum Op {
     Task(TaskOp),
     /// Gives a shard of the index new segments.
     Swap(Box<Swap>),
+    /// Records how far the masters' clocks are ahead of cluster time; 0 means that they agree.
+    NoteJump {
+        /// What the state says so far; the command is refused if that has changed.
+        from_ms: i64,
+        /// The difference now.
+        to_ms: i64,
+    },
+    /// Sets cluster time to the masters' clocks.
+    ConfirmJump {
+        /// The jump that the operator saw; the command is refused if it has changed.
+        ahead_ms: i64,
+    },
 }
 
 /// A pin and the holders that the leader chose for it.
@@ -444,4 +455,7 @@ pub enum Refusal {
     /// Somebody else has given the shard new segments; flush again.
     #[error("the index shard was changed concurrently")]
     StaleShard,
+    /// The command is about a clock jump that has ended or changed.
+    #[error("the masters' clocks do not differ from cluster time by that amount any more")]
+    StaleJump,
 }

@@ -11,10 +11,12 @@ use crate::id::{NodeId, PeerKey};
 use crate::level::Level;
 use crate::member::Member;
 use crate::pin::SharedPin;
+use crate::restored::Restored;
 use crate::setting::{self, Setting};
 use crate::state::ClusterState;
 use crate::table::Rows;
 pub use crate::table::Scope;
+use crate::time::Time;
 
 pub mod first;
 mod parts;
@@ -189,7 +191,7 @@ impl View {
             self.take(change);
         }
         self.index = delta.to;
-        self.clock_ms = self.clock_ms.max(delta.clock_ms);
+        self.clock_ms = delta.clock_ms;
         self.hash = delta.hash;
     }
 
@@ -257,6 +259,16 @@ impl View {
     /// The pins in scope.
     pub fn pins(&self) -> &Rows<SharedPin> {
         &self.pins
+    }
+
+    /// Jumps of the masters' clocks.
+    pub fn time(&self) -> &Time {
+        setting::time(&self.settings)
+    }
+
+    /// Former members that may return; `None` unless the cluster was restored from a backup.
+    pub fn restored(&self) -> Option<&Restored> {
+        setting::restored(&self.settings)
     }
 
     /// The cluster's level.

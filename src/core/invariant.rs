@@ -303,6 +303,7 @@ fn check_tokens(state: &ClusterState, found: &mut Found) {
 pub struct History {
     index: u64,
     clock_ms: u64,
+    confirmations: u32,
     epoch: u64,
     identities: BTreeMap<NodeId, PeerKey>,
     present: BTreeSet<NodeId>,
@@ -316,7 +317,9 @@ impl History {
         let mut found = Found::new();
         let before = (self.epoch, self.index, self.clock_ms);
         let now = (state.epoch(), state.index(), state.clock_ms());
-        let forward = now.0 > before.0 || (now.1 >= before.1 && now.2 >= before.2);
+        let confirmations = state.time().confirmations;
+        let is_set = std::mem::replace(&mut self.confirmations, confirmations) != confirmations;
+        let forward = now.0 > before.0 || (now.1 >= before.1 && (is_set || now.2 >= before.2));
         expect(&mut found, LOG_2, forward && now.0 >= before.0, || {
             format!("epoch, index, time went from {before:?} to {now:?}")
         });

@@ -59,6 +59,8 @@ pub enum Feature {
     FailureReasons,
     /// Masters summarize the states of all pins for other members.
     PinSummary,
+    /// Cluster time does not follow large jumps of the masters' clocks until they are confirmed.
+    GuardedTime,
 }
 
 impl Level {
@@ -80,6 +82,7 @@ impl Level {
             | Feature::ViewParts => 4,
             Feature::Tasks | Feature::StayingOrigins | Feature::JudgedLearners => 5,
             Feature::Index => 6,
+            Feature::GuardedTime => 7,
             Feature::FailureReasons | Feature::PinSummary => 7,
         };
         self.0 >= since

@@ -1,10 +1,8 @@
-//! What time it is among the masters.
+//! The median of the masters' wall clocks, which [`crate::time`] follows.
 //!
-//! Committed time ends pins and tokens, and never goes back: one leader whose clock is an hour ahead would
-//! end them all an hour too early. So a leader does not stamp its own time but the median of the masters'
-//! clocks, of which it hears with every heartbeat; what it has heard goes on by its own monotone time, so
-//! that a step of its wall clock moves nothing else. Of an even number the slower middle counts: what ends
-//! too late does no harm.
+//! One leader whose clock is ahead must not expire pins early. It learns the other masters' clocks from their
+//! heartbeats, and advances them by its own monotonic time, so that a step of its wall clock moves nothing else. Of an
+//! even number the slower middle counts: what expires too late does no harm.
 
 use std::collections::BTreeMap;
 

@@ -40,6 +40,7 @@ mod table;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod time;
 
 pub use cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, CachedBlock};
 pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};
@@ -88,6 +89,7 @@ pub use tasks::{
     TaskInfo, TaskItemsRequest, TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest,
     TaskSubmitted, TaskWaitRequest, TasksSubmitRequest, WorkerFit,
 };
+pub use time::{TimeConfirmRequest, TimeInfo};
 
 /// What stands in the registry for one operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]

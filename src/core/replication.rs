@@ -19,6 +19,8 @@ use crate::id::{Cid, NodeId};
 use crate::member::{Liveness, RaftStanding};
 use crate::pin::{Pin, SharedPin};
 use crate::placement::Fleet;
+use crate::restored::Restored;
+use crate::setting::SettingKey;
 use crate::state::ClusterState;
 
 mod agenda;
@@ -109,7 +111,7 @@ impl Planner {
         Self { config, ..Self::default() }
     }
 
-    /// Takes one input at `now_ms`, the wall clock that this node would stamp into an entry. A step looks
+    /// Takes one input at `now_ms`, which is close to committed time and never goes back. A step looks
     /// at no more than [`SCAN_SLICE`] pins and emits no more than a bounded number of effects; what is
     /// left asks for the next step at once.
     pub fn step(
@@ -143,6 +145,7 @@ impl Planner {
                         only_pins = false;
                         self.note_member(edit.key, state);
                     }
+                    Change::Setting(edit) if edit.key == SettingKey::Restored => self.look_at_all(),
                     Change::Setting(_) => {}
                 }
             }
@@ -265,6 +268,9 @@ impl Planner {
             return;
         }
         self.proposed.remove(cid);
+        if state.restored().is_some_and(|restored| restored.holds_back(&pin)) {
+            return;
+        }
         let copies = Copies::of(&pin, state, &self.away);
         if copies.are_still() {
             self.repairing.remove(cid);
@@ -525,7 +531,10 @@ impl Planner {
 /// The earliest end of a pin or a token.
 fn next_end_ms(state: &ClusterState) -> Option<u64> {
     let tokens = state.tokens().values().map(|token| token.expires_ms);
-    tokens.chain(state.next_expiry_ms()).min()
+    // Each page of a shift is due at once, and differs from the one before.
+    let shift = state.time().shift.as_ref().map(|shift| shift.pages);
+    let wait = state.restored().and_then(Restored::due_ms);
+    shift.or_else(|| tokens.chain(state.next_expiry_ms()).chain(wait).min())
 }
 
 #[cfg(test)]

@@ -12,8 +12,10 @@ pub use value::Form;
 
 use crate::codec::{self, Kind};
 use crate::level::Level;
+use crate::restored::Restored;
 use crate::role::decision::Decisions;
 use crate::table::{Row, Rows, Scope};
+use crate::time::Time;
 use config::Config;
 
 /// One setting with its value. Further ones are added at the end.
@@ -27,6 +29,10 @@ pub enum Setting {
     Config(Config),
     /// The last decisions on roles.
     Decisions(Decisions),
+    /// Jumps of the masters' clocks.
+    Time(Time),
+    /// The members of the cluster whose backup this one was restored from.
+    Restored(Restored),
 }
 
 /// Pin limits for the users of one leecher. An omitted value means no limit.
@@ -55,6 +61,10 @@ pub enum SettingKey {
     Config,
     /// [`Setting::Decisions`].
     Decisions,
+    /// [`Setting::Time`].
+    Time,
+    /// [`Setting::Restored`].
+    Restored,
 }
 
 impl Setting {
@@ -65,6 +75,8 @@ impl Setting {
             Self::Leechers(_) => SettingKey::Leechers,
             Self::Config(_) => SettingKey::Config,
             Self::Decisions(_) => SettingKey::Decisions,
+            Self::Time(_) => SettingKey::Time,
+            Self::Restored(_) => SettingKey::Restored,
         }
     }
 }
@@ -113,6 +125,22 @@ pub fn config(settings: &Rows<Setting>) -> Option<&Config> {
 pub fn decisions(settings: &Rows<Setting>) -> Option<&Decisions> {
     match settings.get(&SettingKey::Decisions) {
         Some(Setting::Decisions(decisions)) => Some(decisions),
+        _ => None,
+    }
+}
+
+/// Jumps of the masters' clocks.
+pub(crate) fn time(settings: &Rows<Setting>) -> &Time {
+    match settings.get(&SettingKey::Time) {
+        Some(Setting::Time(time)) => time,
+        _ => &Time::UNTOUCHED,
+    }
+}
+
+/// Former members that may return; `None` unless the cluster was restored from a backup.
+pub(crate) fn restored(settings: &Rows<Setting>) -> Option<&Restored> {
+    match settings.get(&SettingKey::Restored) {
+        Some(Setting::Restored(restored)) => Some(restored),
         _ => None,
     }
 }

@@ -28,10 +28,12 @@ mod history;
 mod judge;
 mod persist;
 mod pins;
+mod restored;
 mod settings;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod time;
 mod versions;
 mod window;
 
@@ -131,7 +133,7 @@ impl ClusterState {
         self.index
     }
 
-    /// Committed time in milliseconds: monotone, judged by leaders' stamps.
+    /// Committed time in milliseconds: the largest stamp so far. It goes back only when an operator confirms a jump.
     pub fn clock_ms(&self) -> u64 {
         self.clock_ms
     }

@@ -96,14 +96,8 @@ impl Entering {
 
     /// Only the last step counts: before it the node is alone, and the same token admits it again.
     async fn join(&self, token: &JoinToken, role: Role) -> Result<NodeId, EngineError> {
-        let settings = &self.settings;
-        check_listen(&settings.listen).await?;
-        let keypair = files::read_key(&settings.folder.join(files::KEY_FILE))?;
-        let key = PeerKey(keypair.peer_key().into());
-        let config = net_config(settings, keypair, self.incarnation, (token.cluster, token.epoch));
-        let apart = self.executor.apart_runtime();
-        let network = Arc::new(Libp2pNetwork::new(config, self.runtime.clone(), apart));
-        let admitted = joining::join(spec_of(settings, key, role), token, &network).await?;
+        let threads = (&*self.executor, &self.runtime);
+        let admitted = joining::ask(&self.settings, self.incarnation, threads, token, role).await?;
         journal::save_membership(&*self.disk, &admitted.membership)?;
         Ok(admitted.membership.node)
     }

@@ -189,6 +189,14 @@ pub enum RecoverError {
     /// No master has spoken of a newer history.
     #[error("this node has not been notified that its cluster was recovered without it")]
     NothingNewer,
+    /// The token's cluster is no successor of this node's.
+    #[error(
+        "the token is for cluster {cluster}, which was not restored or recovered after this node joined its own"
+    )]
+    NotNewer {
+        /// The token's.
+        cluster: ClusterId,
+    },
     /// The folder can't be read or written.
     #[error("cannot update the node's cluster state")]
     History(#[from] HistoryError),

@@ -6,22 +6,25 @@ use std::sync::Arc;
 use ipfs_kit_actors::consensus::Replayed;
 use ipfs_kit_actors::node::history;
 use ipfs_kit_actors::node::journal::{self, JournalError};
-use ipfs_kit_actors::node::settings::{Membership, Newer};
+pub use ipfs_kit_actors::node::settings::Membership;
+use ipfs_kit_actors::node::settings::Newer;
 use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_adapters::clock::SystemClock;
+use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::id::{NodeId, PeerKey};
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::{Member, RaftStanding, Role};
 use ipfs_kit_core::state::{ClusterState, LeftBehind};
+use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::folder::Folder;
 
 pub use super::error::RecoverError;
 use super::error::{EngineError, folder_error};
-use super::files::{KEY_FILE, open_disk, read_key, real_disk, remove_join_token};
-use super::secrets;
-use super::settings::spec_of;
+use super::files::{KEY_FILE, next_incarnation, open_disk, read_key, real_disk, remove_join_token};
+use super::settings::{role_of, spec_of};
+use super::{joining, secrets};
 
 /// Raft's term in which a cluster from a backup begins.
 const FIRST_TERM: u64 = 1;
@@ -134,9 +137,10 @@ pub fn restore(settings: &Settings, mut state: ClusterState) -> Result<LeftBehin
         }
     }
     let first = spec_of(settings, place.key, Role::Master);
-    let epoch = epoch.max(state.epoch()) + 1;
-    let (node, left) =
-        state.restore(cluster, epoch, &first, SystemClock.wall_ms()).map_err(EngineError::Spec)?;
+    // By the time, like that of a recovery: a former member may have been in any epoch that began since the backup.
+    let now_ms = SystemClock.wall_ms();
+    let epoch = now_ms.max(epoch.max(state.epoch()) + 1);
+    let (node, left) = state.restore(cluster, epoch, &first, now_ms).map_err(EngineError::Spec)?;
     let members = state.members().values().cloned().collect();
     let membership = Membership { cluster, epoch, node, founder: false, members };
     history::begin(&place.disk, &place.key, &state, FIRST_TERM, &membership)
@@ -151,4 +155,29 @@ pub fn rejoin(settings: &Settings) -> Result<Newer, EngineError> {
     remove_join_token(&settings.folder)?;
     history::follow(&place.disk, newer).map_err(RecoverError::from)?;
     Ok(newer)
+}
+
+/// Lets a stopped member join a cluster in a newer epoch with a token, and keep what it holds. Only the last write counts:
+/// until then the node is as it was, and the same token admits it again.
+pub async fn rejoin_with(
+    settings: &Settings,
+    token: &JoinToken,
+) -> Result<Membership, EngineError> {
+    let place = Place::open(settings)?;
+    let before = &place.membership;
+    if (before.cluster, before.epoch) == (token.cluster, token.epoch) {
+        return Ok(place.membership);
+    }
+    if token.epoch <= before.epoch {
+        return Err(RecoverError::NotNewer { cluster: token.cluster }.into());
+    }
+    // A master's log is of no use there, and it is promoted again like any worker.
+    let role = role_of(settings, Some(before)).min(Role::Worker);
+    let incarnation = next_incarnation(&settings.folder, &*place.disk)?;
+    let runtime = tokio::runtime::Handle::current();
+    let threads = Threads::start(runtime.clone()).map_err(EngineError::Threads)?;
+    let admitted = joining::ask(settings, incarnation, (&threads, &runtime), token, role).await?;
+    remove_join_token(&settings.folder)?;
+    history::enter(&place.disk, &place.key, &admitted.membership).map_err(RecoverError::from)?;
+    Ok(admitted.membership)
 }

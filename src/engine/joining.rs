@@ -13,13 +13,15 @@ use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_adapters::rival;
 use ipfs_kit_config::Settings;
-use ipfs_kit_core::id::PeerKey;
-use ipfs_kit_core::member::MemberSpec;
+use ipfs_kit_core::id::{Incarnation, PeerKey};
+use ipfs_kit_core::member::{MemberSpec, Role};
 use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_store::disk::Disk;
 
-use super::addresses::advertised;
+use super::addresses::{advertised, check_listen, net_config};
 use super::error::EngineError;
+use super::files;
+use super::settings::spec_of;
 
 /// How long the first `up` of a joining node asks the masters.
 const JOIN_WITHIN: Duration = Duration::from_secs(30);
@@ -43,6 +45,22 @@ pub(super) async fn refuse_rival(
         Some(addr) => Err(EngineError::IdentityInUse { addr }),
         None => Ok(()),
     }
+}
+
+/// [`join`] for a node that has no network of the token's cluster.
+pub(super) async fn ask(
+    settings: &Settings,
+    incarnation: Incarnation,
+    (threads, runtime): (&Threads, &tokio::runtime::Handle),
+    token: &JoinToken,
+    role: Role,
+) -> Result<Admission, EngineError> {
+    check_listen(&settings.listen).await?;
+    let keypair = files::read_key(&settings.folder.join(files::KEY_FILE))?;
+    let key = PeerKey(keypair.peer_key().into());
+    let config = net_config(settings, keypair, incarnation, (token.cluster, token.epoch));
+    let network = Arc::new(Libp2pNetwork::new(config, runtime.clone(), threads.apart_runtime()));
+    join(spec_of(settings, key, role), token, &network).await
 }
 
 /// Asks the token's masters over a network run of its own, before there is anything to supervise.

@@ -105,7 +105,12 @@ impl Running {
 
     /// Stops in order and lets the folder go.
     pub async fn stop(mut self) {
+        let executor = Arc::clone(&self.node.parts().executor);
         let exit = self.node.stop().await;
+        // The process would otherwise end with small files still queued, and keep an earlier version of them.
+        if let Err(reason) = work(&*executor, WorkLane::Files, || ()).await {
+            tracing::warn!(%reason, "not all small files were written");
+        }
         tracing::info!(?exit, "stopped");
         self.front.leave().await;
     }

@@ -153,7 +153,7 @@ async fn one_master_goes_on_and_the_workers_follow_with_what_they_hold() {
     let second = Node::up(&second, &[]).await;
     second.until(&["status"], |status| status["role"] == "worker").await;
     master.says(&["node", "rm", "m1", "--yes"]).await;
-    master.until(&["node", "show", "m2"], |node| node["away"] == false).await;
+    master.until(&["node", "show", "m2"], |node| node["heard_ms_ago"].is_number()).await;
     master.says(&["node", "role", "m2", "master"]).await;
     master.says(&["node", "role", "former", "master"]).await;
     let votes = |list: &Value| {
@@ -198,4 +198,70 @@ async fn a_backup_does_not_replace_what_was_claimed_since() {
     let ended =
         kit(&master.stopped().await, &["cluster", "restore", file.to_str().unwrap()], &[]).await;
     ended.refused(8, "E_CONFLICT", &["is in use"]);
+}
+
+#[tokio::test]
+async fn workers_rejoin_a_restored_cluster_and_nothing_is_copied() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let mut workers = Vec::new();
+    for name in ["w1", "w2", "w3"] {
+        workers.push(place.worker(name, &master).await);
+    }
+    let mut pins = vec![add(&master, &place, "bound", &["--replicas", "1", "--on", "w3"]).await];
+    for name in ["a", "b", "c", "d"] {
+        pins.push(add(&master, &place, name, &["--replicas", "2"]).await);
+    }
+    let holders = |pin: &Value| -> Vec<Value> {
+        let replicas = pin["replicas"].as_array().into_iter().flatten();
+        replicas.filter(|it| it["state"] == "pinned").map(|it| it["node"].clone()).collect()
+    };
+    let mut before = Vec::new();
+    for cid in &pins {
+        let is_whole = |pin: &Value| pin["replicas_live"] == pin["replicas_max"];
+        before.push(holders(&master.until(&["pin", "status", cid], is_whole).await));
+    }
+    assert_eq!(before[1].len(), 2);
+    let file = place.path("cluster.backup");
+    master.says(&["cluster", "backup", file.to_str().unwrap()]).await;
+    let late = add(&master, &place, "late", &["--replicas", "1", "--on", "w1"]).await;
+    let task = master.json(&["task", "run", "noop"]).await["id"].as_u64().unwrap();
+    master.kill().await;
+
+    let folder = place.path("new");
+    found(&folder).await;
+    let restored = kit(&folder, &["cluster", "restore", file.to_str().unwrap()], &[]).await;
+    assert!(restored.stdout.contains("cluster rejoin --join"), "{restored:?}");
+    let master = Node::up(&folder, &[]).await;
+    let token = master.token(&["--uses", "3"]).await;
+    assert!(master.says(&["status"]).await.contains("have not rejoined"));
+    let foreign = place.master("foreign").await.token(&[]).await;
+    let mut rejoined = Vec::new();
+    for worker in workers {
+        let folder = worker.stopped().await;
+        let refused = kit(
+            &folder,
+            &["cluster", "rejoin", "--join"],
+            &[&format!("@{}", place.file("t", &foreign).display())],
+        )
+        .await;
+        refused.refused(8, "E_CONFLICT", &["was not restored", "nothing was changed"]);
+        kill_at_many_points(&folder, &["cluster", "rejoin", "--join", &token]).await;
+        let ended = kit(&folder, &["cluster", "rejoin", "--join", &token], &[]).await;
+        assert!(ended.status.success(), "{ended:?}");
+        rejoined.push(Node::up(&folder, &[]).await);
+    }
+    for (cid, before) in pins.iter().zip(&before) {
+        master.until(&["pin", "status", cid], |pin| holders(pin) == *before).await;
+    }
+    for node in rejoined.iter().chain([&master]) {
+        let log = node.log();
+        let of_pins = log.lines().filter(|line| pins.iter().any(|cid| line.contains(cid)));
+        let mut held = of_pins.filter(|line| line.contains(" held "));
+        assert!(held.all(|line| line.contains("blocks=0")), "{log}");
+    }
+    master.until(&["pin", "status", &late], |pin| pin["name"] == "recovered").await;
+    assert_eq!(master.says(&["cat", &late]).await, "content of late");
+    assert!(!master.says(&["status"]).await.contains("have not rejoined"));
+    assert!(master.json(&["task", "run", "noop"]).await["id"].as_u64().unwrap() > task);
 }

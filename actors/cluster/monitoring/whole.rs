@@ -48,7 +48,7 @@ impl Monitoring {
 
     fn decide_roles(&self, ctx: &mut Ctx<Self>) {
         let consensus = &self.deps.consensus;
-        let now_ms = consensus.masters_ms(self.deps.node, self.deps.clock.wall_ms());
+        let now_ms = consensus.time(self.deps.node, self.deps.clock.wall_ms()).stamp_ms;
         let (heard, interval) = (&self.deps.heard, self.deps.heartbeat);
         let planned = consult(consensus, heard, interval, now_ms, |facts, fit| facts.plan(fit));
         if let Plan::Next(Planned { due_ms, decision }) = planned

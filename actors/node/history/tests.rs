@@ -2,7 +2,7 @@
 
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
-use ipfs_kit_core::id::{ClusterId, Incarnation};
+use ipfs_kit_core::id::{ClusterId, Incarnation, TokenId};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec};
 use ipfs_kit_store::disk::SimDisk;
 use ipfs_kit_store::raft_log::{self, Batch};
@@ -117,4 +117,39 @@ fn who_goes_over_knows_the_master_and_has_nothing_of_raft() {
     // An older one is nothing to go over to.
     follow(&disk, Newer { epoch: 6, by: membership.node }).unwrap();
     assert_eq!(journal::load_membership(&*disk).unwrap().unwrap(), now);
+}
+
+/// The master of [`founded`], whose log admits a second master after the checkpoint. Its membership lacks that one.
+fn with_a_master_only_in_the_log(seed: u64) -> (Arc<dyn Disk>, MemberSpec) {
+    let (sim, membership) = founded(seed);
+    let disk: Arc<dyn Disk> = Arc::new(sim);
+    let (key, addrs) = (PeerKey([6; 32]), vec!["127.0.0.1:4702".into()]);
+    let other = MemberSpec { key, name: "other".into(), addrs, ..spec() };
+    let (token, secret_hash) = (TokenId([1; 8]), [2; 32]);
+    let create = Op::CreateToken { token, secret_hash, role_cap: Role::Master, expires_ms: 9_000 };
+    let ops = [create, Op::Join { token, secret_hash, spec: other.clone() }];
+    let request = |seq| RequestId { node: membership.node, incarnation: Incarnation(2), seq };
+    let commands = (6..).zip(ops).map(|(seq, op)| Command { request: request(seq), op }).collect();
+    let data = codec::seal(Kind::Entry, &Entry { stamped_ms: 6_000, commands }).into();
+    let entries = vec![raft_log::Entry { index: 6, term: 3, kind: 0, data, ..Default::default() }];
+    let (log, ..) = open_raft(&disk, identity_of(&KEY), membership.epoch).unwrap();
+    log.append(&Batch { restart_after: None, entries, hard_state: None }).unwrap();
+    (disk, other)
+}
+
+#[test]
+fn a_master_that_rejoins_finds_the_recovered_one_in_its_log() {
+    let (disk, other) = with_a_master_only_in_the_log(4);
+    follow(&disk, Newer { epoch: 7, by: NodeId(2) }).unwrap();
+    let now = journal::load_membership(&*disk).unwrap().unwrap();
+    assert!(now.members.iter().any(|member| member.spec == other), "{now:?}");
+}
+
+#[test]
+fn a_node_that_knows_nothing_of_the_recovered_master_stays_as_it_is() {
+    let (sim, before) = founded(5);
+    let disk: Arc<dyn Disk> = Arc::new(sim);
+    let followed = follow(&disk, Newer { epoch: 7, by: NodeId(9) });
+    assert!(matches!(followed, Err(HistoryError::UnknownMaster { .. })), "{followed:?}");
+    assert_eq!(journal::load_membership(&*disk).unwrap().unwrap(), before);
 }

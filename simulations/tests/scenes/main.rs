@@ -8,6 +8,7 @@ mod crowd;
 mod flood;
 mod full_disk;
 mod healthy;
+mod jumps;
 mod leaving;
 mod liar;
 mod members;

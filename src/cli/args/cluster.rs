@@ -118,26 +118,48 @@ pub enum ClusterCommand {
     /// Inspect the Raft log and its replication
     #[command(subcommand)]
     Raft(RaftCommand),
+    /// Show cluster time, or confirm a jump of the masters' clocks
+    ///
+    /// Pins and join tokens expire by cluster time. It does not follow a large jump of the masters' clocks until you
+    /// confirm the jump, because a wrong clock would otherwise expire pins early.
+    Time {
+        /// Confirm the jump
+        #[command(subcommand)]
+        confirm: Option<TimeCommand>,
+    },
     /// Write the cluster's state to a file: members, pins with their claims, and settings
     ///
     /// The backup excludes content, join tokens and keys. The command lists the members that hold the content.
     Backup(BackupArgs),
     /// Restore the pins and settings of a backup into a new cluster
     ///
-    /// Run this on a stopped node created with ipfs-kit init --role master. The other nodes then join as usual.
+    /// Run this on a stopped node created with ipfs-kit init --role master. Surviving workers then return with their
+    /// content through ipfs-kit cluster rejoin --join, and new nodes join as usual.
     Restore(RestoreArgs),
     /// Make this the only master after a majority of masters is permanently lost
     ///
     /// Run this on a stopped master. Changes that only the lost masters had are lost; the command shows this master's last
     /// log entry. The other members follow it and keep their content; other masters need ipfs-kit cluster rejoin.
     Recover,
-    /// Rejoin the cluster with a master that was excluded by ipfs-kit cluster recover
+    /// Rejoin a cluster that was recovered or restored, and keep this node's content
     ///
-    /// Run this on a stopped node. It becomes a worker and keeps its content.
-    Rejoin,
+    /// Run this on a stopped node. Without --join, it turns a master that ipfs-kit cluster recover excluded into a
+    /// worker. With --join, any former member joins the cluster that ipfs-kit cluster restore created.
+    Rejoin {
+        /// Join token of the restored or recovered cluster; - reads it from standard input, @FILE from a file
+        #[arg(long, value_name = "TOKEN")]
+        join: Option<String>,
+    },
     /// Manage join tokens
     #[command(subcommand)]
     Token(TokenCommand),
+}
+
+/// `cluster time …`
+#[derive(Debug, Subcommand)]
+pub enum TimeCommand {
+    /// Set cluster time to the masters' clocks, forward or back; pins whose time has passed expire
+    Confirm,
 }
 
 /// `cluster limits …`

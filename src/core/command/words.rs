@@ -54,6 +54,10 @@ impl Op {
                 format!("flush index shard {} up to {}", swap.shard.number(), swap.version)
             }
             Self::Task(op) => op.in_words(),
+            Self::NoteJump { to_ms, .. } => {
+                format!("the clocks are {to_ms} ms ahead of cluster time")
+            }
+            Self::ConfirmJump { ahead_ms } => format!("move cluster time by {ahead_ms} ms"),
             // What needs no more than its name and its values.
             other => format!("{other:?}").to_lowercase(),
         }

@@ -19,7 +19,8 @@ use super::{
     ReachList, RoleAdvice, RoleForecast, RoleHistory, RoleList, RolePlan, RoleShowRequest,
     StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest, TaskLogsRequest,
     TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest, TasksSubmitRequest,
-    TokenCreateRequest, TokenCreated, TokenInfo, TokenList, TokenRequest,
+    TimeConfirmRequest, TimeInfo, TokenCreateRequest, TokenCreated, TokenInfo, TokenList,
+    TokenRequest,
 };
 use crate::cache::figures::{Amount, CacheFigures};
 use crate::health::NodeHealth;
@@ -99,6 +100,12 @@ crate::operations! {
         /// make a master checkpoint the cluster state now
         RaftSnapshotTake = "cluster.raft.snapshot" [Masters, Cluster, AnyMaster]:
             Nothing => RaftSnapshot, "{}";
+        /// show cluster time, and any unconfirmed jump of the masters' clocks
+        ClusterTime = "cluster.time" [Everyone, Cluster, Leader]:
+            Nothing => TimeInfo, "{}";
+        /// set cluster time to the masters' clocks after a jump
+        ClusterTimeConfirm = "cluster.time.confirm" [Masters, Cluster, Leader]:
+            TimeConfirmRequest => TimeInfo, r#"{"ahead_ms":2592000000}"#;
         /// create a join token
         TokenCreate = "cluster.token.create" [Members, Cluster, Leader]:
             TokenCreateRequest => TokenCreated, r#"{"role":"worker","expires_in_ms":3600000}"#;

@@ -13,6 +13,7 @@ use crate::table::Edit;
 mod cordons;
 mod histories;
 mod places;
+mod restored;
 
 /// A leader's planner, the state, and holders that carry out what they are assigned.
 struct Cluster {

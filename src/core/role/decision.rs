@@ -113,6 +113,13 @@ impl Decisions {
         Self { decided: kept.chain([decided]).collect() }
     }
 
+    /// The same decisions with corrected times.
+    pub(crate) fn with_times(&self, right: impl Fn(u64) -> u64) -> Self {
+        let correct =
+            |decided: &Decided| Decided { at_ms: right(decided.at_ms), ..decided.clone() };
+        Self { decided: self.decided.iter().map(correct).collect() }
+    }
+
     /// Whether another member has this one's role because it was lost.
     pub fn has_replaced(&self, node: NodeId) -> bool {
         let is_of = |why: Why| matches!(why, Why::Replaces { lost, .. } if lost == node);

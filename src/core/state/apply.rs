@@ -32,7 +32,7 @@ impl ClusterState {
     /// [`ClusterState::skip`]ped). Outcomes come in the commands' order.
     pub fn apply(&mut self, index: u64, entry: &Entry, standing: Standing) -> Applied {
         self.index = index;
-        self.clock_ms = self.clock_ms.max(entry.stamped_ms);
+        self.take_stamp(entry.stamped_ms);
         let mut applied = Applied::default();
         for command in &entry.commands {
             let outcome = self.run(command, standing, &mut applied.changes);
@@ -124,6 +124,8 @@ impl ClusterState {
             Op::Task(op) => Ok(self.execute_task(op, out)),
             Op::Swap(swap) => self.swap(swap, out),
             Op::Release { cid, owner, which } => self.release(cid, *owner, which, out),
+            Op::NoteJump { to_ms, .. } => self.note_jump(*to_ms, out),
+            Op::ConfirmJump { .. } => self.confirm_jump(out),
         }
     }
 
@@ -157,8 +159,10 @@ impl ClusterState {
         raft: RaftStanding,
         out: &mut Vec<Change>,
     ) -> Executed {
-        self.next_node += 1;
-        let id = NodeId(self.next_node);
+        let id = self.readmit(&spec.key, out)?.unwrap_or_else(|| {
+            self.next_node += 1;
+            NodeId(self.next_node)
+        });
         // Nobody cordons itself.
         let spec = MemberSpec { hold: spec.hold.own().into(), ..spec.clone() };
         let member = Member {
@@ -255,6 +259,10 @@ impl ClusterState {
     }
 
     fn expire(&mut self, out: &mut Vec<Change>) -> Executed {
+        if let Some(shift) = self.time().shift.clone() {
+            return self.shift_page(shift, out);
+        }
+        self.stop_waiting_if_due(out)?;
         for _ in 0..limits::PAGE_MAX {
             let Some(cid) = self.first_ended() else { break };
             let now_ms = self.clock_ms;

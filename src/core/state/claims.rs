@@ -211,7 +211,10 @@ impl ClusterState {
         let place = claims.iter().position(|old| old.owner == owner && old.name == spec.name);
         if let Some(place) = place {
             let old = &claims[place];
-            let new = Claim::of(spec, &wanted.constraint, owner, old.id, old.created_ms);
+            let new = Claim {
+                expires_ms: self.renewed_expiry(old, spec.expires_ms),
+                ..Claim::of(spec, &wanted.constraint, owner, old.id, old.created_ms)
+            };
             if !was_one {
                 self.claims.unindex(&root.pin.spec.cid, old);
                 self.claims.index(&root.pin.spec.cid, &new);
@@ -306,6 +309,28 @@ impl ClusterState {
             let known = root.pin.spec.clone();
             self.settle(root, left, &known, &[], out);
         }
+    }
+
+    /// Changes each claim on a root, but not its owner.
+    pub(super) fn edit_claims(
+        &mut self,
+        cid: &Cid,
+        out: &mut Vec<Change>,
+        edit: impl Fn(&mut Claim),
+    ) {
+        let Some((root, mut claims)) = self.open(cid) else { return };
+        let is_indexed = claims.len() > 1;
+        for claim in &mut claims {
+            if is_indexed {
+                self.claims.unindex(cid, claim);
+            }
+            edit(claim);
+            if is_indexed {
+                self.claims.index(cid, claim);
+            }
+        }
+        let known = root.pin.spec.clone();
+        self.settle(root, claims, &known, &[], out);
     }
 
     /// Makes a root's pin what its claims come to. Where that is what it was, nobody hears of it.

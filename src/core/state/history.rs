@@ -8,11 +8,14 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::ClusterState;
+use super::apply::assigned;
 use crate::claim::Owner;
 use crate::command::{Outcome, Refusal};
 use crate::id::{Cid, ClusterId, NodeId};
+use crate::level::Level;
 use crate::member::{Liveness, Member, MemberSpec, RaftStanding, Role};
-use crate::pin::{Pin, Replicas, SharedPin};
+use crate::pin::{Pin, SharedPin};
+use crate::setting::Setting;
 
 #[cfg(test)]
 mod tests;
@@ -23,7 +26,7 @@ const ROOTS_NAMED: usize = 20;
 /// What a backup says that means nothing in the cluster that it was restored to.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct LeftBehind {
-    /// Members, who join anew.
+    /// Former members, which may rejoin.
     pub members: Vec<FormerMember>,
     /// Leechers whose users' claims stay until somebody adopts or ends them, and how many they are.
     pub owners: BTreeMap<NodeId, u64>,
@@ -36,7 +39,7 @@ pub struct LeftBehind {
 /// Who was a member when the backup was made.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct FormerMember {
-    /// Its number, which nobody gets again.
+    /// Its number, which only it gets again.
     pub node: NodeId,
     /// Its name.
     pub name: String,
@@ -79,7 +82,8 @@ impl ClusterState {
     }
 
     /// Makes a backup's state that of a new cluster with one master, and says what is left behind. Its pins and their
-    /// claims are as they were; no member has a copy yet.
+    /// claims are as they were. Their replicas stay assigned to the former members, and count once those have returned
+    /// and verified them.
     ///
     /// # Errors
     /// What is wrong with the master's own word.
@@ -94,7 +98,11 @@ impl ClusterState {
         let left_behind = self.left_behind();
         self.begin_history(epoch);
         self.cluster = Some(cluster);
-        self.clock_ms = self.clock_ms.max(now_ms);
+        // Its only member runs this binary. Time stays the backup's: the leader judges the difference like any other.
+        if self.level() < Level::KNOWN {
+            self.set(Setting::Level(Level::KNOWN), &mut Vec::new())?;
+        }
+        self.remember_members(now_ms)?;
         self.removed.clear();
         self.windows.clear();
         let members: Vec<NodeId> = self.members.keys().copied().collect();
@@ -104,7 +112,10 @@ impl ClusterState {
         let roots: Vec<Cid> = self.pins.keys().collect();
         for cid in roots {
             let Some(mut pin) = self.pins.get(&cid).map(SharedPin::read) else { continue };
-            pin.replicas = Replicas::default();
+            let holders: Vec<NodeId> = pin.replicas.keys().copied().collect();
+            for node in holders {
+                pin.replicas.insert(node, assigned(self.index));
+            }
             pin.spec.origin = None;
             pin.revision = self.index;
             self.put_pin(&cid, Some(pin), &mut Vec::new());
@@ -121,7 +132,7 @@ impl ClusterState {
         self.index += 1;
         self.tokens.clear();
         self.shared_tokens.clear();
-        self.tasks.begin_history(self.moment());
+        self.tasks.begin_history(self.moment(), epoch);
     }
 
     /// Who the members are, and how many pins each has.

@@ -96,10 +96,12 @@ impl ClusterState {
             Op::Set { setting: Setting::Level(level) } if *level <= self.level() => {
                 Err(out_of_bounds("the cluster's level", "it only rises"))
             }
-            Op::Set { setting: Setting::Config(_) | Setting::Decisions(_) } => {
+            Op::Set { setting: Setting::Level(_) | Setting::Leechers(_) } => Ok(()),
+            Op::Set { .. } => {
                 Err(out_of_bounds("a setting with a history", "it changes by its own command"))
             }
-            Op::Set { .. } => Ok(()),
+            Op::NoteJump { from_ms, .. } => self.judge_jump(*from_ms),
+            Op::ConfirmJump { ahead_ms } => self.judge_confirmation(*ahead_ms),
             Op::Swap(swap) => self.judge_swap(swap),
             Op::Task(op) => Ok(self.judge_task(op)?),
             Op::Report { .. } | Op::Expire => Ok(()),

@@ -165,6 +165,25 @@ impl Tasks {
         self.entries.insert(task, entry);
     }
 
+    /// Corrects the times of all tasks after a confirmed clock jump.
+    pub(crate) fn move_times(&mut self, now: Moment, right: impl Fn(u64) -> u64) {
+        let times = |task: &Task| {
+            [Some(task.queued_ms), task.started_ms, task.end.as_ref().map(|end| end.at_ms)]
+        };
+        let is_wrong = |task| times(task).into_iter().flatten().any(|at_ms| right(at_ms) != at_ms);
+        let wrong = self.entries.iter().filter(|(_, entry)| is_wrong(&entry.task));
+        for id in wrong.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.edit(id, now, |entry| {
+                let task = &mut entry.task;
+                task.queued_ms = right(task.queued_ms);
+                task.started_ms = task.started_ms.map(&right);
+                if let Some(end) = &mut task.end {
+                    end.at_ms = right(end.at_ms);
+                }
+            });
+        }
+    }
+
     /// Replaces one item.
     fn put_item(&mut self, id: ItemId, now: Moment, item: Item) {
         let Some((_, old)) = self.item(id) else { return };

@@ -61,9 +61,25 @@ fn a_new_cluster_has_the_claims_of_the_backup_and_names_what_it_left_behind() {
     assert_eq!(state.members().keys().copied().collect::<Vec<_>>(), [node]);
     for n in [1, 2] {
         assert_eq!(state.claims(&cid(n)), before.claims(&cid(n)));
-        assert_eq!(state.pins()[&cid(n)].read().replicas.len(), 0);
+        assert_eq!(state.pins()[&cid(n)].read().pinned_on().count(), 0);
     }
     assert_eq!(left.members.len(), 3);
     assert_eq!(left.owners, BTreeMap::from([(leecher, 1)]));
     assert_eq!((left.bound, left.bound_count), (vec![cid(2)], 1));
+}
+
+#[test]
+fn task_numbers_of_a_new_epoch_are_above_all_that_were_given_out() {
+    let backup = World::with_workers(1).state;
+    let last_after = |epoch| {
+        let mut state = backup.clone();
+        state.restore(ClusterId([1; 16]), epoch, &spec(50, Role::Master), 0).unwrap();
+        state.tasks.last.0
+    };
+    let (now_ms, day_ms) = (1_800_000_000_000, 86_400_000);
+    assert!(last_after(2) >= 1_000_000_000, "also with a wrong clock");
+    assert_eq!(last_after(now_ms + day_ms) - last_after(now_ms), day_ms);
+    let mut recovered = backup.clone();
+    recovered.go_on_with(NodeId(1), now_ms).unwrap();
+    assert_eq!(recovered.tasks.last.0, now_ms);
 }

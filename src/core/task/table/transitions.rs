@@ -15,6 +15,8 @@ use crate::task::{ItemId, LeaseId, TaskId, TaskRefusal};
 
 /// Tasks that expire, and tasks that are forgotten, in one command.
 const SWEPT_MAX: usize = 4096;
+/// How many task numbers a new epoch skips at least.
+const UNSEEN_TASKS_MAX: u64 = 1_000_000_000;
 
 /// What users ask for.
 impl Tasks {
@@ -128,7 +130,10 @@ impl Tasks {
     }
 
     /// The end of the log may be lost, and with it the word that a job has started.
-    pub(crate) fn begin_history(&mut self, now: Moment) {
+    pub(crate) fn begin_history(&mut self, now: Moment, epoch: u64) {
+        // Numbers were given out that this state never saw. An epoch is a time in milliseconds, which is above all of
+        // them, also those of another restore of the same backup; the margin is for a clock that is wrong.
+        self.last = TaskId(epoch.max(self.last.0.saturating_add(UNSEEN_TASKS_MAX)));
         let all = self.entries.iter();
         let once = all.filter(|(_, entry)| entry.task.spec.schedule.at_most_once);
         for task in once.map(|(task, _)| *task).collect::<Vec<_>>() {

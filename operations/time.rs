@@ -1,0 +1,35 @@
+//! Cluster time, and the confirmation of a jump of the masters' clocks.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::command::Op;
+use ipfs_kit_core::ops::{self, Handles, Nothing, TimeConfirmRequest, TimeInfo};
+
+use super::{Asker, Operations};
+
+impl Operations {
+    async fn time_info(&self) -> Result<TimeInfo, Failure> {
+        let jump = self.linearizable(|state| state.time().jump).await?;
+        let (now_ms, ahead_ms) = (self.parts.now_committed_ms(), jump.map_or(0, |it| it.ahead_ms));
+        let clocks_ms = now_ms.saturating_add_signed(ahead_ms);
+        let consensus = self.parts.consensus().filter(|_| ahead_ms > 0);
+        let expiring =
+            consensus.map_or(0, |it| it.state.read(|state| state.expiring_by(clocks_ms)));
+        Ok(TimeInfo { now_ms, clocks_ms, ahead_ms, since_ms: jump.map(|it| it.since_ms), expiring })
+    }
+}
+
+impl Handles<ops::ClusterTime, Asker> for Operations {
+    async fn handle(&self, _: Nothing, _: Asker) -> Result<TimeInfo, Failure> {
+        self.time_info().await
+    }
+}
+
+impl Handles<ops::ClusterTimeConfirm, Asker> for Operations {
+    async fn handle(&self, request: TimeConfirmRequest, asker: Asker) -> Result<TimeInfo, Failure> {
+        if request.ahead_ms != 0 {
+            let _exclusive = self.time_base.write().await;
+            self.submit_to_see(Op::ConfirmJump { ahead_ms: request.ahead_ms }, asker).await?;
+        }
+        self.time_info().await
+    }
+}

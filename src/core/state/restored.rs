@@ -1,0 +1,57 @@
+//! Former members return to a cluster that was restored from a backup. See [`crate::restored`].
+
+use super::ClusterState;
+use crate::command::Refusal;
+use crate::delta::Change;
+use crate::id::{NodeId, PeerKey};
+use crate::member::{Member, Role};
+use crate::restored::{FIRST_WAIT_MS, NEXT_WAIT_MS, Restored};
+use crate::setting::{self, Setting};
+
+impl ClusterState {
+    /// Former members that may return; `None` unless the cluster was restored from a backup.
+    pub fn restored(&self) -> Option<&Restored> {
+        setting::restored(&self.settings)
+    }
+
+    /// Remembers the members of the backup, which are about to be removed.
+    pub(super) fn remember_members(&mut self, now_ms: u64) -> Result<(), Refusal> {
+        let is_awaited = |member: &&Member| {
+            member.spec.role == Role::Worker
+                && member.is_present()
+                && self.holding_count(member.id) > 0
+        };
+        let members = self.members.values();
+        let restored = Restored {
+            index: self.index,
+            former: members.clone().map(|m| (m.spec.key, (m.id, m.spec.name.clone()))).collect(),
+            awaited: members.filter(is_awaited).map(|member| member.id).collect(),
+            until_ms: self.clock_ms.max(now_ms).saturating_add(FIRST_WAIT_MS),
+        };
+        self.set(Setting::Restored(restored), &mut Vec::new()).map(drop)
+    }
+
+    /// The number that a key had in the backup, if any.
+    pub(super) fn readmit(
+        &mut self,
+        key: &PeerKey,
+        out: &mut Vec<Change>,
+    ) -> Result<Option<NodeId>, Refusal> {
+        let Some(mut restored) = self.restored().cloned() else { return Ok(None) };
+        let Some((node, _)) = restored.former.remove(key) else { return Ok(None) };
+        if restored.awaited.remove(&node) {
+            restored.until_ms = self.clock_ms.saturating_add(NEXT_WAIT_MS);
+        }
+        self.set(Setting::Restored(restored), out)?;
+        Ok(Some(node))
+    }
+
+    pub(super) fn stop_waiting_if_due(&mut self, out: &mut Vec<Change>) -> Result<(), Refusal> {
+        let is_due = |it: &&Restored| it.due_ms().is_some_and(|at_ms| at_ms <= self.clock_ms);
+        if let Some(mut restored) = self.restored().filter(is_due).cloned() {
+            restored.awaited.clear();
+            self.set(Setting::Restored(restored), out)?;
+        }
+        Ok(())
+    }
+}
