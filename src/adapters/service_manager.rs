@@ -1,5 +1,7 @@
 //! Talks to the service manager that started this process, after `sd_notify(3)`: one datagram for each
 //! message, to the socket that it named. Without one, nothing is said.
+//!
+//! The `sd-notify` crate is not used: its send blocks, and it does not support abstract sockets.
 
 use std::ffi::OsStr;
 use std::io;

@@ -1,4 +1,6 @@
 //! `log.level`: the least severe level that the log holds, for everything and for single modules.
+//!
+//! `tracing_subscriber` filters but does not parse: it would accept a typo such as `inof` as a module name.
 
 use std::fmt;
 use std::str::FromStr;
