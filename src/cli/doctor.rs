@@ -21,6 +21,7 @@ use super::client;
 use super::error::{CliError, Done, Halt};
 use super::output::{Column, Output};
 use super::session::to_value;
+use super::stop;
 use judge::{Finding, Node};
 
 mod judge;
@@ -54,7 +55,7 @@ pub async fn run<W: Write>(globals: &Globals, out: &mut Output<W>) -> Result<Don
     findings.push(judge::secrets(&secrets::exposed(folder)));
     let node = look_at_node(globals, &loaded).await;
     findings.push(judge::node(&node));
-    findings.push(judge::files(files_max(folder, &node)));
+    findings.push(open_files(folder, &node));
     findings.push(match rustix::fs::statvfs(folder) {
         Ok(space) => {
             let free = space.f_bavail.saturating_mul(space.f_frsize);
@@ -115,16 +116,18 @@ async fn look_at_members(client: &Client) -> Vec<Finding> {
     }
 }
 
-/// The limit of the running node's process, else of this one.
-fn files_max(folder: &Path, node: &Node) -> Option<u64> {
-    let own = process::files_max();
-    if !matches!(node, Node::Runs { .. } | Node::Starts { .. }) {
-        return own;
+/// The limit of the node's process. If none runs, that of this process, which `up` would inherit here.
+fn open_files(folder: &Path, node: &Node) -> Finding {
+    if matches!(node, Node::Absent) {
+        return judge::files(process::files_max());
     }
-    let pid = fs::read_to_string(folder.join("lock")).ok();
-    let pid = pid.and_then(|text| text.trim().parse::<u32>().ok());
-    let limits = pid.and_then(|pid| fs::read_to_string(format!("/proc/{pid}/limits")).ok());
-    limits.map_or(own, |text| judge::open_files_limit(&text))
+    // The PID in the lock file of a container's node belongs to another process here, so it is verified.
+    let pid = stop::holder(&folder.join("lock")).ok().flatten();
+    let path = pid.map(|pid| format!("/proc/{}/limits", pid.as_raw_pid()));
+    // The file is empty while the process exits.
+    let limits =
+        path.and_then(|path| fs::read_to_string(path).ok()).filter(|text| !text.is_empty());
+    limits.map_or_else(judge::files_unknown, |text| judge::files(judge::open_files_limit(&text)))
 }
 
 /// Whether what a node would listen on is free. Of the members' addresses one is enough.

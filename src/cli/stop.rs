@@ -47,7 +47,7 @@ pub async fn run(globals: &Globals) -> VerbResult {
 
 /// The process that holds the lock. The number in the file outlives it, and may then be another process's, so the
 /// kernel has to confirm it.
-fn holder(lock: &Path) -> io::Result<Option<Pid>> {
+pub(super) fn holder(lock: &Path) -> io::Result<Option<Pid>> {
     let pid = match fs::read_to_string(lock) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         read => read?.trim().to_owned(),

@@ -47,6 +47,8 @@ mod listings;
 #[cfg(test)]
 mod logs;
 #[cfg(test)]
+mod machine;
+#[cfg(test)]
 mod masters;
 #[cfg(test)]
 mod missing;

@@ -180,6 +180,11 @@ pub(super) fn files(limit: Option<u64>) -> Finding {
     }
 }
 
+pub(super) fn files_unknown() -> Finding {
+    let hint = "run doctor as the node's user, and inside its container if it has one";
+    warn("open files", "unknown: the limits of the node's process can't be read", hint)
+}
+
 /// The soft limit in the text of `/proc/PID/limits`; `None` without one.
 pub(super) fn open_files_limit(limits: &str) -> Option<u64> {
     let line = limits.lines().find_map(|line| line.strip_prefix("Max open files"))?;
