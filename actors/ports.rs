@@ -70,6 +70,9 @@ pub trait Machine: Send + Sync {
     /// Processors, memory and disk now, as far as the system tells; the rest is left out. It may read and write small
     /// files, and takes as long as the disk does.
     fn look(&self) -> Probe;
+
+    /// The value of [`Probe::volatile`]. It does not block.
+    fn is_volatile(&self) -> bool;
 }
 
 /// Randomness that nobody can guess: secrets of tokens.

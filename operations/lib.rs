@@ -39,6 +39,7 @@ mod index;
 mod jobs;
 mod joining;
 mod limits;
+mod machine;
 mod many_pins;
 mod members;
 mod metrics;

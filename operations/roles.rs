@@ -26,7 +26,8 @@ impl Operations {
     fn probe_of(&self, node: NodeId) -> Option<Probe> {
         let cluster = self.parts.cluster.as_ref()?;
         if cluster.node == node {
-            return cluster.measured.read(Clone::clone);
+            let level = cluster.view.read(|view| view.level());
+            return cluster.measured.read(Clone::clone).map(|probe| probe.at(level));
         }
         cluster.heard.read(|heard| heard.get(&node).and_then(HeardOf::probe))
     }

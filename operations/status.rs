@@ -187,6 +187,7 @@ impl Handles<ops::Status, Asker> for Operations {
     async fn handle(&self, _: Nothing, _: Asker) -> Result<NodeStatus, Failure> {
         let (pins, mut warnings) = self.pin_summary().await;
         warnings.extend(self.warnings());
+        warnings.extend(self.machine_warnings());
         let parts = &self.parts;
         let spec = parts.spec.read(Clone::clone);
         let cluster = parts.cluster.as_ref();

@@ -40,7 +40,7 @@ use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
 use crate::pins::right_of_way::RightOfWay;
 use crate::ports::jobs::Jobs;
-use crate::ports::{Clock, Entrance, Entropy, Executor};
+use crate::ports::{Clock, Entrance, Entropy, Executor, Machine};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{ActorRef, Tree};
 use crate::tasks::runner::RunnerActor;
@@ -72,6 +72,8 @@ pub struct Parts {
     pub gateways: Gateways,
     /// How the node joins a cluster while it runs, if it is alone.
     pub entrance: Option<Arc<dyn Entrance>>,
+    /// What the node runs on.
+    pub machine: Arc<dyn Machine>,
     /// Where jobs run.
     pub jobs: Arc<dyn Jobs>,
     /// The index.

@@ -198,6 +198,10 @@ impl Router {
             Request::Measured(heartbeat, probe) => {
                 asked(self.monitoring.ask(HeartbeatCame(heartbeat, Some(probe))).await)
             }
+            Request::MeasuredVolatile(heartbeat, mut probe) => {
+                probe.volatile = true;
+                asked(self.monitoring.ask(HeartbeatCame(heartbeat, Some(probe))).await)
+            }
             Request::Goodbye { node, incarnation } => {
                 told(self.monitoring.tell(GoodbyeCame { node, incarnation }))
             }

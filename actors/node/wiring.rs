@@ -89,6 +89,7 @@ pub(super) fn wire(
         cache: refs.cache.clone(),
         gateways: world.gateways.clone(),
         entrance: world.entrance.clone(),
+        machine: Arc::clone(&world.machine),
         jobs: Arc::clone(&world.jobs),
         index: refs.index.clone(),
         shards: Arc::new(Shards::new(Arc::clone(&world.executor), settings.index_bytes_max)),

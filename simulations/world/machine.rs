@@ -46,4 +46,8 @@ impl Machine for SimMachine {
     fn look(&self) -> Probe {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
+
+    fn is_volatile(&self) -> bool {
+        self.look().volatile
+    }
 }

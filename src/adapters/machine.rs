@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ipfs_kit_actors::ports::Machine;
+use ipfs_kit_config::Settings;
 use ipfs_kit_core::role::probe::Probe;
 use ipfs_kit_store::disk::Disk;
 
@@ -16,16 +17,21 @@ mod tests;
 use resources::Resources;
 pub use syncs::{Syncs, TimedDisk};
 
+/// File system types, from statfs(2).
+const TMPFS_MAGIC: u32 = 0x0102_1994;
+const RAMFS_MAGIC: u32 = 0x8584_58f6;
+
 /// The machine under a node.
 pub struct SystemMachine {
     disk: Arc<dyn Disk>,
     syncs: Arc<Syncs>,
+    volatile: bool,
 }
 
 impl SystemMachine {
-    /// With the disk of the node's folder, and the times of its syncs.
-    pub fn new(disk: Arc<dyn Disk>, syncs: Arc<Syncs>) -> Self {
-        Self { disk, syncs }
+    /// With the disk of the node's folder, the times of its syncs, and the result of [`is_volatile`].
+    pub fn new(disk: Arc<dyn Disk>, syncs: Arc<Syncs>, volatile: bool) -> Self {
+        Self { disk, syncs, volatile }
     }
 
     /// What can be told without trying the disk.
@@ -40,6 +46,7 @@ impl SystemMachine {
             memory_free_bytes: memory.map(|memory| memory.free_bytes),
             disk_total_bytes: space.map(|space| space.total_bytes),
             disk_free_bytes: space.map(|space| space.free_bytes),
+            volatile: self.volatile,
             ..Probe::default()
         }
     }
@@ -49,4 +56,16 @@ impl Machine for SystemMachine {
     fn look(&self) -> Probe {
         Probe { sync_us: self.syncs.median_us(&*self.disk), ..self.size() }
     }
+
+    fn is_volatile(&self) -> bool {
+        self.volatile
+    }
+}
+
+/// Whether the data directory is on tmpfs or ramfs, unless `storage.allow_volatile` accepts that.
+#[must_use]
+pub fn is_volatile(settings: &Settings) -> bool {
+    // The type of this field differs between architectures; magic numbers have 32 bits.
+    let magic = rustix::fs::statfs(&settings.folder).map(|found| found.f_type as u32);
+    !settings.storage.allow_volatile && matches!(magic, Ok(TMPFS_MAGIC | RAMFS_MAGIC))
 }

@@ -9,6 +9,7 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use ipfs_kit_adapters::machine::is_volatile;
 use ipfs_kit_client::Client;
 use ipfs_kit_config::{self as config, ApiAddress, Loaded};
 use ipfs_kit_core::error_code::Code;
@@ -77,7 +78,11 @@ pub async fn run<W: Write>(globals: &Globals, out: &mut Output<W>) -> Result<Don
             }
         }
         Node::Starts { health, .. } => findings.extend(health.iter().flat_map(judge::health)),
-        Node::Absent | Node::Silent(_) => findings.extend(ports(&loaded)),
+        Node::Absent | Node::Silent(_) => {
+            // A running node reports this among its own warnings.
+            findings.extend(judge::volatile(is_volatile(&loaded.settings), loaded.settings.role));
+            findings.extend(ports(&loaded));
+        }
     }
     report(&findings, out)
 }

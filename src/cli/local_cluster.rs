@@ -265,6 +265,9 @@ impl LocalCluster {
         }
         let variables = self.variables.iter().map(|(name, value)| (name, value));
         let child = command
+            // The temporary directory may be on tmpfs. Earlier releases, which trials run too, would reject this
+            // setting in the file.
+            .env("IPFS_KIT_STORAGE_ALLOW_VOLATILE", "true")
             .envs(variables)
             .arg("--folder")
             .arg(&node.folder)

@@ -126,6 +126,12 @@ pub static KEYS: &[Key] = &[
         "How often every stored block is read and verified; 0s means never.",
     ),
     key(
+        "storage.allow_volatile",
+        Form::Switch,
+        "false",
+        "Whether a data directory on tmpfs or ramfs is treated as durable, without a warning; for test clusters.",
+    ),
+    key(
         "transfer.max",
         Form::Size(0, TIB),
         "0B",

@@ -137,6 +137,8 @@ pub struct StorageSettings {
     /// How long it may take until every stored block was read again; 0 means never.
     #[serde(with = "quantity::duration")]
     pub scrub: Duration,
+    /// Whether a data directory on tmpfs or ramfs is treated as durable.
+    pub allow_volatile: bool,
 }
 
 /// How fast this node fetches what it is to hold; 0 is no limit. Readers are not held up by it.

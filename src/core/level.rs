@@ -61,6 +61,8 @@ pub enum Feature {
     PinSummary,
     /// Cluster time does not follow large jumps of the masters' clocks until they are confirmed.
     GuardedTime,
+    /// Heartbeats say that a member's data directory is on volatile storage.
+    VolatileStorage,
 }
 
 impl Level {
@@ -82,8 +84,11 @@ impl Level {
             | Feature::ViewParts => 4,
             Feature::Tasks | Feature::StayingOrigins | Feature::JudgedLearners => 5,
             Feature::Index => 6,
-            Feature::GuardedTime => 7,
             Feature::FailureReasons | Feature::PinSummary => 7,
+            Feature::FailureReasons
+            | Feature::PinSummary
+            | Feature::VolatileStorage
+            | Feature::GuardedTime => 7,
         };
         self.0 >= since
     }

@@ -45,6 +45,7 @@ pub mod index;
 pub mod invariant;
 pub mod level;
 pub mod limits;
+pub mod machine;
 pub mod masters_clock;
 pub mod member;
 pub mod metrics;

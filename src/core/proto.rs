@@ -116,6 +116,8 @@ pub enum Request {
         /// From which byte on.
         offset: u64,
     },
+    /// [`Request::Measured`] for a probe with [`Probe::volatile`] set; needs [`Feature::VolatileStorage`].
+    MeasuredVolatile(Heartbeat, Probe),
 }
 
 /// What shows that a block is there: its bytes, hashed with a key that the one who asks has just drawn.
@@ -130,7 +132,14 @@ impl Request {
         if let Self::CheckIn(check_in) = self {
             return check_in.is_small();
         }
-        matches!(self, Self::Heartbeat(_) | Self::Measured(..) | Self::Goodbye { .. } | Self::Alive)
+        matches!(
+            self,
+            Self::Heartbeat(_)
+                | Self::Measured(..)
+                | Self::MeasuredVolatile(..)
+                | Self::Goodbye { .. }
+                | Self::Alive
+        )
     }
 }
 

@@ -131,7 +131,11 @@ pub fn authorise(
             }
         }
         // Masters pass on what they hear.
-        Request::Heartbeat(heartbeat) | Request::Measured(heartbeat, _) if role != Role::Master => {
+        Request::Heartbeat(heartbeat)
+        | Request::Measured(heartbeat, _)
+        | Request::MeasuredVolatile(heartbeat, _)
+            if role != Role::Master =>
+        {
             own_name(from, heartbeat.node)
         }
         Request::Goodbye { node, .. } => own_name(from, *node),
@@ -160,6 +164,7 @@ pub fn authorise(
         | Request::JobLog { .. }
         | Request::Heartbeat(_)
         | Request::Measured(..)
+        | Request::MeasuredVolatile(..)
         | Request::Feed { .. }
         | Request::ViewPart { .. }
         | Request::Blocks { .. }

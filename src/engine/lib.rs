@@ -18,10 +18,11 @@ use ipfs_kit_adapters::entropy::SystemEntropy;
 use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_adapters::gateway::gateways;
 use ipfs_kit_adapters::jobs::ChildJobs;
-use ipfs_kit_adapters::machine::{Syncs, SystemMachine, TimedDisk};
+use ipfs_kit_adapters::machine::{Syncs, SystemMachine, TimedDisk, is_volatile};
 use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_config::{ApiAddress, Settings};
 use ipfs_kit_core::id::{ClusterId, PeerKey};
+use ipfs_kit_core::machine::volatile_warning;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_http::Tokens;
@@ -163,7 +164,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
         is_alone.then(|| Entering::new(settings, incarnation, &disk, &executor, &runtime)).unzip();
     let role = role_of(settings, membership.as_ref());
     let told = node_settings(settings, key, role, membership, incarnation);
-    let machine = Arc::new(SystemMachine::new(Arc::clone(&disk), syncs));
+    let machine = Arc::new(SystemMachine::new(Arc::clone(&disk), syncs, is_volatile(settings)));
     let world = World {
         network: network.map(|n| (Arc::clone(&n) as Arc<dyn Network>, n as Arc<dyn Peers>)),
         clock: Arc::new(SystemClock),
@@ -177,9 +178,17 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
         service: ipfs_kit_operations::over,
         interfaces: vec![interface::api_interface(settings, Rc::clone(&front), tokens)],
     };
+    log_machine_warnings(&world, role);
     let node = node::start(told, world).await?;
     let addrs = node.parts().spec.read(|spec| spec.addrs.clone());
     Ok(Running { node, front, addrs, admission, entering, lock })
+}
+
+/// Logs the protections that the machine lacks; `status` repeats them.
+fn log_machine_warnings(world: &World, role: Role) {
+    if let Some(warning) = volatile_warning(role).filter(|_| world.machine.is_volatile()) {
+        tracing::warn!("{warning}");
+    }
 }
 
 /// The cluster that the node belongs to or joins now, with its epoch; none for a node alone.

@@ -22,6 +22,8 @@ const LOOK: Duration = Duration::from_millis(20);
 pub const FILES_KIB_MAX: &str = "FILES_KIB_MAX";
 /// Among a node's settings: it runs where IPv6 is switched off, and nothing but the loopback is there.
 pub const WITHOUT_IPV6: (&str, &str) = ("WITHOUT_IPV6", "1");
+/// Default settings of nodes, so that tests do not depend on what the machine lacks.
+const ANY_MACHINE: [(&str, &str); 1] = [("IPFS_KIT_STORAGE_ALLOW_VOLATILE", "true")];
 /// Lets the kernel choose.
 const ANY_PORT: &str = "127.0.0.1:0";
 /// Below what Linux and others give to connections, above what services use.
@@ -41,6 +43,13 @@ pub struct Ended {
 impl Place {
     pub fn new() -> Self {
         Self(tempfile::Builder::new().prefix("ipfs-kit-program-").tempdir().unwrap())
+    }
+
+    /// One on tmpfs, if this machine has that at the usual path.
+    pub fn in_memory() -> Option<Self> {
+        const TMPFS_MAGIC: rustix::fs::FsWord = 0x0102_1994;
+        rustix::fs::statfs("/dev/shm").ok().filter(|found| found.f_type == TMPFS_MAGIC)?;
+        tempfile::Builder::new().prefix("ipfs-kit-program-").tempdir_in("/dev/shm").ok().map(Self)
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -370,7 +379,7 @@ pub async fn up_ends(folder: &Path, settings: &[(&str, &str)]) -> Ended {
 fn start(folder: &Path, settings: &[(&str, &str)]) -> Child {
     let log = std::fs::File::create(log_of(folder)).unwrap();
     let mut command = command(folder);
-    command.args(["up", "--with-parent"]).envs(settings.iter().copied());
+    command.args(["up", "--with-parent"]).envs(ANY_MACHINE).envs(settings.iter().copied());
     if let Some((_, kib)) = settings.iter().find(|(name, _)| *name == FILES_KIB_MAX) {
         // The shell becomes the node; a file that grows too large is an error and no signal.
         let limited = format!("trap '' XFSZ; ulimit -f {kib}; exec \"$0\" \"$@\"");

@@ -37,11 +37,12 @@ impl Monitoring {
 
     /// What to tell the leader now beside the heartbeat.
     pub(super) fn news_of_oneself(&mut self) -> Option<Probe> {
-        if !self.deps.view.read(View::level).has(Feature::Probes) {
+        let level = self.deps.view.read(View::level);
+        if !level.has(Feature::Probes) {
             return None;
         }
         let (now_ms, term) = (self.now_ms(), self.deps.guide.term());
-        let probe = self.deps.probing.last.read(Clone::clone)?;
+        let probe = self.deps.probing.last.read(Clone::clone)?.at(level);
         self.herald.tell(now_ms, term, &probe)
     }
 
@@ -70,6 +71,7 @@ impl Handler<Looked> for Monitoring {
 /// A heartbeat as it is sent.
 pub(super) fn request(heartbeat: Heartbeat, probe: Option<Probe>) -> Request {
     match probe {
+        Some(probe) if probe.volatile => Request::MeasuredVolatile(heartbeat, probe),
         Some(probe) => Request::Measured(heartbeat, probe),
         None => Request::Heartbeat(heartbeat),
     }

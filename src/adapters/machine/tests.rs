@@ -10,7 +10,7 @@ fn a_look_at_a_real_machine_tells_its_processors_memory_and_disk() {
     let syncs = Arc::new(Syncs::default());
     let disk: Arc<dyn Disk> =
         Arc::new(TimedDisk::new(Arc::new(RealDisk::new(folder.path()).unwrap()), syncs.clone()));
-    let seen = SystemMachine::new(Arc::clone(&disk), Arc::clone(&syncs)).look();
+    let seen = SystemMachine::new(Arc::clone(&disk), Arc::clone(&syncs), false).look();
     assert!(seen.processors.unwrap() > 0);
     assert!(seen.memory_free_bytes.unwrap() <= seen.memory_total_bytes.unwrap());
     assert!(seen.disk_free_bytes.unwrap() <= seen.disk_total_bytes.unwrap());

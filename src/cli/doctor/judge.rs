@@ -8,6 +8,8 @@ use ipfs_kit_client::Client;
 use ipfs_kit_config::Loaded;
 use ipfs_kit_config::quantity::display_size;
 use ipfs_kit_core::health::NodeHealth;
+use ipfs_kit_core::machine::volatile_warning;
+use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{Dial, NodeStatus, PinSummary, Reach, ReachList};
 use ipfs_kit_engine::EngineError;
 use ipfs_kit_engine::secrets::Exposure;
@@ -204,6 +206,11 @@ pub(super) fn space(free_bytes: u64, reserve_bytes: u64) -> Finding {
 
 pub(super) fn space_unknown(error: &io::Error) -> Finding {
     warn("disk space", format!("unknown: {error}"), "check the file system of the data directory")
+}
+
+pub(super) fn volatile(is_volatile: bool, role: Role) -> Option<Finding> {
+    let warning = volatile_warning(role).filter(|_| is_volatile)?;
+    Some(warn("storage", warning, "move the data directory before starting the node"))
 }
 
 /// `times` in ascending order.

@@ -64,6 +64,8 @@ pub enum Factor {
     Restarts,
     /// How long it has been up.
     Uptime,
+    /// The data directory is lost at a reboot.
+    VolatileStorage,
 }
 
 impl Factor {
@@ -92,6 +94,9 @@ impl fmt::Display for Shortfall {
         let ms = |us: u64| us as f64 / 1_000.0;
         let gib = |bytes: u64| bytes as f64 / GIB as f64;
         match factor {
+            Factor::VolatileStorage => {
+                f.write_str("volatile storage: the data directory is lost at a reboot")
+            }
             Factor::DiskSync => {
                 write!(f, "slow disk: {:.1} ms per sync, maximum {} ms", ms(measured), ms(floor))
             }
@@ -151,7 +156,7 @@ impl Floors {
 
     /// The floors of a role that a node misses, those that hurt others most first.
     pub fn missed(&self, probe: &Probe, role: Role) -> impl Iterator<Item = Shortfall> + use<> {
-        use Factor::{DiskSpace, DiskSync, Memory, Restarts, RoundTrip, Uptime};
+        use Factor::{DiskSpace, DiskSync, Memory, Restarts, RoundTrip, Uptime, VolatileStorage};
         let most = |factor, measured: Option<u32>, floor: u32| {
             let measured = measured.filter(|measured| *measured > floor)?.into();
             Some(Shortfall { factor, measured, floor: floor.into() })
@@ -162,6 +167,7 @@ impl Floors {
         };
         let missed = match role {
             Role::Master => [
+                most(VolatileStorage, Some(u32::from(probe.volatile)), 0),
                 most(DiskSync, probe.sync_us, self.master_sync_us),
                 most(RoundTrip, probe.round_trip_us, self.master_round_trip_us),
                 least(Memory, probe.memory_total_bytes, self.master_memory_bytes),
@@ -171,9 +177,9 @@ impl Floors {
             ],
             Role::Worker => {
                 let disk = least(DiskSpace, probe.disk_free_bytes, self.worker_disk_bytes);
-                [disk, None, None, None, None, None]
+                [disk, None, None, None, None, None, None]
             }
-            Role::Leecher => [None; 6],
+            Role::Leecher => [None; 7],
         };
         missed.into_iter().flatten()
     }

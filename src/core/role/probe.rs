@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::level::{Feature, Level};
 use crate::limits;
 
 #[cfg(test)]
@@ -51,9 +52,19 @@ pub struct Probe {
     pub restarts: u32,
     /// Labels from its configuration, such as `gpu`.
     pub labels: Vec<String>,
+    /// Whether the data directory is lost at a reboot, and the operator has not accepted that.
+    // The encoding is positional and must not change, so the variant of the request carries this.
+    #[serde(skip)]
+    pub volatile: bool,
 }
 
 impl Probe {
+    /// Without what some members of a cluster at this version could not decode.
+    #[must_use]
+    pub fn at(self, level: Level) -> Self {
+        Self { volatile: self.volatile && level.has(Feature::VolatileStorage), ..self }
+    }
+
     /// Whether it is within the bounds that a configuration has too. Whoever sends another one has changed its program.
     #[must_use]
     pub fn is_bounded(&self) -> bool {
@@ -67,7 +78,10 @@ impl Probe {
             let level = |us: Option<u32>| us.map(|us| u64::from(us.max(QUICK_US)));
             has_moved(level(now), level(then))
         };
-        self.labels != before.labels
+        // Repeated in every heartbeat: a leader that has no probe of a worker may promote it.
+        self.volatile
+            || before.volatile
+            || self.labels != before.labels
             || self.restarts != before.restarts
             || self.processors != before.processors
             || self.memory_total_bytes != before.memory_total_bytes

@@ -2,7 +2,6 @@
 
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::member::Role;
 
 use super::*;
 

@@ -17,6 +17,7 @@ const GOOD: Probe = Probe {
     uptime_ms: 3_600_000,
     restarts: 0,
     labels: Vec::new(),
+    volatile: false,
 };
 
 fn limit(probe: &Probe, role: Role) -> Option<Factor> {
@@ -101,4 +102,12 @@ proptest! {
             prop_assert!(floors.suitability(&better, Role::Master).unwrap() >= points);
         }
     }
+}
+
+#[test]
+fn volatile_storage_rules_out_a_master_however_fast_it_syncs() {
+    let volatile = Probe { volatile: true, sync_us: Some(1), ..GOOD };
+    assert_eq!(limit(&volatile, Role::Master), Some(Factor::VolatileStorage));
+    assert!(Floors::default().concern(&volatile, Role::Master).is_some());
+    assert_eq!(limit(&volatile, Role::Worker), None);
 }

@@ -18,6 +18,7 @@ fn probe() -> Probe {
         uptime_ms: 5_000,
         restarts: 0,
         labels: vec!["gpu".into()],
+        volatile: false,
     }
 }
 
@@ -104,4 +105,15 @@ fn more_labels_than_a_configuration_may_have_are_not_believed() {
     let long = Probe { labels: vec!["x".repeat(limits::LABEL_LEN_BYTES_MAX + 1)], ..probe() };
     let many = Probe { labels: vec!["x".into(); limits::LABELS_MAX + 1], ..probe() };
     assert!(!long.is_bounded() && !many.is_bounded());
+}
+
+#[test]
+fn volatile_storage_is_always_reported_but_only_to_clusters_that_know_it() {
+    let volatile = Probe { volatile: true, ..probe() };
+    let seal = |probe: &Probe| crate::codec::seal(crate::codec::Kind::Record, probe);
+    assert_eq!(seal(&volatile), seal(&probe()));
+    assert_eq!(volatile.clone().at(Level::FIRST), probe());
+    assert_eq!(volatile.clone().at(Level::KNOWN), volatile);
+    let mut herald = Herald::default();
+    assert!((0..3).all(|second| herald.tell(second * 1000, 1, &volatile).is_some()));
 }
