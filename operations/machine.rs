@@ -1,6 +1,8 @@
 //! Warnings about protections that this node's machine lacks.
 
+use ipfs_kit_core::follow::View;
 use ipfs_kit_core::machine::volatile_warning;
+use ipfs_kit_core::member::Role;
 
 use super::Operations;
 
@@ -9,6 +11,15 @@ impl Operations {
     pub(super) fn machine_warnings(&self) -> Vec<String> {
         let role = self.role.read(|role| *role);
         let volatile = volatile_warning(role).filter(|_| self.parts.machine.is_volatile());
-        volatile.into_iter().collect()
+        // Masters run jobs only in a cluster without workers.
+        let has_workers =
+            |view: &View| view.members().values().any(|m| m.spec.role == Role::Worker);
+        let runs_jobs = match role {
+            Role::Worker => true,
+            Role::Master => self.parts.view().is_some_and(|view| !view.read(has_workers)),
+            Role::Leecher => false,
+        };
+        let sandbox = self.parts.jobs.sandbox().warning().filter(|_| runs_jobs);
+        volatile.into_iter().chain(sandbox).collect()
     }
 }

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
+use ipfs_kit_core::machine::Sandbox;
 use ipfs_kit_core::task::LeaseId;
 use ipfs_kit_core::task::job::{Confinement, JobFailure, JobLimits};
 use ipfs_kit_core::task::messages::Capacity;
@@ -21,6 +22,9 @@ use crate::supervision::Signal;
 pub trait Jobs: Send + Sync {
     /// What they may use together.
     fn capacity(&self) -> Capacity;
+
+    /// Whether they are confined as the operator asks.
+    fn sandbox(&self) -> Sandbox;
 
     /// The clock of leases, in milliseconds: monotonic, and going on while the process or the machine stands still.
     fn now_ms(&self) -> u64;

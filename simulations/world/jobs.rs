@@ -15,6 +15,7 @@ use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::cid_v1_raw;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::invariant::Violation;
+use ipfs_kit_core::machine::Sandbox;
 use ipfs_kit_core::task::job::{Confinement, FailureClass, JobFailure};
 use ipfs_kit_core::task::messages::{Capacity, Resources};
 use ipfs_kit_core::task::{ItemId, LeaseId};
@@ -75,6 +76,10 @@ impl SimJobs {
 }
 
 impl Jobs for SimJobs {
+    fn sandbox(&self) -> Sandbox {
+        Sandbox::Sufficient
+    }
+
     fn capacity(&self) -> Capacity {
         let resources = Resources { cpu_millis: 4_000, memory_bytes: 1 << 34, disk_bytes: 1 << 40 };
         Capacity { resources, programs: [PROGRAM.to_owned()].into(), ..Capacity::default() }

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use ipfs_kit_actors::ports::Executor;
 use ipfs_kit_actors::ports::jobs::{JobFolder, Jobs};
 use ipfs_kit_config::Settings;
+use ipfs_kit_core::machine::Sandbox;
 use ipfs_kit_core::role::probe::Probe;
 use ipfs_kit_core::task::LeaseId;
-use ipfs_kit_core::task::job::CHILD_VERB;
+use ipfs_kit_core::task::job::{CHILD_VERB, Confinement};
 use ipfs_kit_core::task::messages::{Capacity, Resources, WASM_LABEL};
 use ipfs_kit_core::task::spec::is_name;
 use ipfs_kit_executor::{Pool, lease_clock_ms};
@@ -43,6 +44,7 @@ pub fn pool() -> Pool {
 /// See the module.
 pub struct ChildJobs {
     capacity: Capacity,
+    sandbox: Sandbox,
     place: PathBuf,
     programs: Arc<Programs>,
     executor: Arc<dyn Executor>,
@@ -73,7 +75,18 @@ impl ChildJobs {
         };
         let capacity =
             Capacity { resources, labels, programs: programs.allowed.keys().cloned().collect() };
-        Self { capacity, place, programs: Arc::new(programs), executor }
+        if !capacity.runs_children() {
+            tracing::warn!(
+                "the machine's memory is unknown; set tasks.memory to run jobs in child processes"
+            );
+        }
+        let available = programs.pool.probe().unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot test the job sandbox; it counts as unavailable");
+            Confinement::default()
+        });
+        let sandbox = Sandbox::judge(tasks.sandbox, available);
+        let capacity = sandbox.offer(capacity);
+        Self { capacity, sandbox, place, programs: Arc::new(programs), executor }
     }
 }
 
@@ -92,11 +105,19 @@ impl Jobs for ChildJobs {
         self.capacity.clone()
     }
 
+    fn sandbox(&self) -> Sandbox {
+        self.sandbox
+    }
+
     fn now_ms(&self) -> u64 {
         lease_clock_ms()
     }
 
     fn folder(&self, LeaseId { item, token }: LeaseId) -> io::Result<Arc<dyn JobFolder>> {
+        // The leader may have assigned the job by the capacity of an earlier run.
+        if let Sandbox::Refused(missing) = self.sandbox {
+            return Err(io::Error::other(format!("this worker refuses jobs without {missing}")));
+        }
         let path = self.place.join(format!("{}-{}-{token}", item.task, item.number));
         let folder = Folder {
             path,

@@ -253,6 +253,12 @@ pub static KEYS: &[Key] = &[
         "Directories that those programs may read and devices that they may use, in addition to the system directories.",
     ),
     key(
+        "tasks.sandbox",
+        Form::Choice(&["preferred", "required", "optional"]),
+        "preferred",
+        "Policy if Landlock or seccomp is unavailable: preferred runs jobs with a warning, required refuses them, optional runs them silently.",
+    ),
+    key(
         "cache.max",
         Form::Size(0, TIB),
         "256MiB",

@@ -20,6 +20,7 @@ pub use address::{ApiAddress, GatewayUrl, HostPort};
 pub use edit::with_setting;
 pub use error::{ConfigError, Problem};
 pub use file::yaml_message;
+pub use ipfs_kit_core::machine::SandboxPolicy;
 pub use ipfs_kit_core::member::{HoldChoice, Role};
 pub use load::{Entry, Flag, JOIN_VARIABLE, Loaded, Sources, load};
 pub use log_filter::{LogFilter, LogLevel};
@@ -185,6 +186,8 @@ pub struct TaskSettings {
     pub programs: Vec<PathBuf>,
     /// What those may read beside the system's folders.
     pub readable: Vec<PathBuf>,
+    /// What to do if Landlock or seccomp is unavailable.
+    pub sandbox: SandboxPolicy,
 }
 
 /// Raft's clock.

@@ -101,6 +101,7 @@ fn sample(path: &str, variant: usize) -> &'static str {
         }
         "pins.replicas_min" => ["1", "3", "1"][variant],
         "pins.replicas_max" => ["4", "5", "6"][variant],
+        "tasks.sandbox" => ["required", "optional", "preferred"][variant],
         "pins.masters_hold" => ["always", "never", "auto"][variant],
         "weight" | "tasks.cpus" | "import.hash_threads" => ["1", "2", "auto"][variant],
         "import.profile" => ["unixfs-v0-2015", "unixfs-v1-2025", "unixfs-v0-2015"][variant],

@@ -186,7 +186,9 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
 
 /// Logs the protections that the machine lacks; `status` repeats them.
 fn log_machine_warnings(world: &World, role: Role) {
-    if let Some(warning) = volatile_warning(role).filter(|_| world.machine.is_volatile()) {
+    let volatile = volatile_warning(role).filter(|_| world.machine.is_volatile());
+    let sandbox = world.jobs.sandbox().warning().filter(|_| role != Role::Leecher);
+    for warning in volatile.into_iter().chain(sandbox) {
         tracing::warn!("{warning}");
     }
 }

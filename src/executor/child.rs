@@ -1,6 +1,6 @@
 //! The node's hold on a child and on the process group that it leads.
 
-use std::io::{self, PipeReader, Write};
+use std::io::{self, PipeReader, Read, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -48,6 +48,15 @@ impl Child {
     pub(crate) fn send(&mut self, job: &[u8]) -> io::Result<()> {
         self.control.write_all(job)?;
         self.control.set_nonblocking(true)
+    }
+
+    /// Sends a request, and returns what the child answers before it exits.
+    pub(crate) fn ask(mut self, request: &[u8]) -> io::Result<Vec<u8>> {
+        self.control.set_read_timeout(Some(PATIENCE))?;
+        self.control.write_all(request)?;
+        let mut answer = Vec::new();
+        self.control.read_to_end(&mut answer)?;
+        Ok(answer)
     }
 
     pub(crate) fn group(&self) -> Pid {

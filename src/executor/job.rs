@@ -13,6 +13,9 @@ pub const OUTPUT: &str = "output";
 /// Where in its folder a job keeps temporary files.
 pub const SCRATCH: &str = "scratch";
 
+/// Sent instead of a job, it asks a child for the [`Confinement`] that a job would get.
+pub(crate) const PROBE: &str = "probe\n";
+
 pub(crate) type Outcome = Result<Confinement, JobFailure>;
 
 /// What does a job's work.

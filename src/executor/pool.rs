@@ -1,6 +1,7 @@
 //! Children that are started ahead of time, so that a job need not wait for one.
 
 use std::collections::VecDeque;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -9,7 +10,7 @@ use ipfs_kit_core::task::job::{Confinement, JobFailure};
 use crate::child::Child;
 use crate::failure::{Blame, in_one_line};
 use crate::folder;
-use crate::job::{Job, Program};
+use crate::job::{Job, PROBE, Program};
 use crate::lease::lease_clock_ms;
 use crate::watch::{Watch, cancelled};
 
@@ -27,6 +28,13 @@ impl Pool {
     /// job on, it keeps `spares` of them waiting.
     pub fn new(program: PathBuf, args: Vec<String>, spares: usize) -> Self {
         Self { program, args, spares, idle: Mutex::default() }
+    }
+
+    /// The confinement that jobs get on this system. It blocks while a child tries it: confinement can't be undone,
+    /// and a system call filter may kill the process that tries.
+    pub fn probe(&self) -> io::Result<Confinement> {
+        let answer = Child::start(&self.program, &self.args)?.ask(PROBE.as_bytes())?;
+        Ok(serde_json::from_slice(&answer)?)
     }
 
     /// Runs a job and blocks until none of its processes is left. On success its output is within the limits and holds

@@ -18,7 +18,7 @@ use rustix::process::{
 
 use crate::confine::{calls, files, resources};
 use crate::failure::{Blame, check_status, in_one_line, transient};
-use crate::job::{Job, Outcome, Program, SCRATCH};
+use crate::job::{Job, Outcome, PROBE, Program, SCRATCH};
 use crate::kinds::{analyze, transform};
 use crate::lease;
 
@@ -64,6 +64,10 @@ fn answer<T>(
     let mut line = String::new();
     if io::stdin().read_line(&mut line)? == 0 {
         return Ok(());
+    }
+    if line == PROBE {
+        let available = Confinement { landlock: files::probe(), seccomp: seccomp.unwrap_or(false) };
+        return control.write_all(&serde_json::to_vec(&available)?);
     }
     control.set_read_timeout(Some(lease::LOOK))?;
     let job: Job = serde_json::from_str(&line)?;

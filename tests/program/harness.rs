@@ -23,7 +23,8 @@ pub const FILES_KIB_MAX: &str = "FILES_KIB_MAX";
 /// Among a node's settings: it runs where IPv6 is switched off, and nothing but the loopback is there.
 pub const WITHOUT_IPV6: (&str, &str) = ("WITHOUT_IPV6", "1");
 /// Default settings of nodes, so that tests do not depend on what the machine lacks.
-const ANY_MACHINE: [(&str, &str); 1] = [("IPFS_KIT_STORAGE_ALLOW_VOLATILE", "true")];
+const ANY_MACHINE: [(&str, &str); 2] =
+    [("IPFS_KIT_STORAGE_ALLOW_VOLATILE", "true"), ("IPFS_KIT_TASKS_SANDBOX", "optional")];
 /// Lets the kernel choose.
 const ANY_PORT: &str = "127.0.0.1:0";
 /// Below what Linux and others give to connections, above what services use.

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use nix::libc;
+use seccompiler::{BpfProgram, SeccompAction, SeccompFilter, TargetArch};
 use serde_json::Value;
 
 use super::harness::{Node, Place, kit};
@@ -60,4 +62,62 @@ async fn members_on_tmpfs_warn_and_are_promoted_only_by_an_operator() {
     master.until(&["role", "show", "w"], is_ruled_out).await;
     master.says(&["node", "promote", "w"]).await;
     worker.until(&["status"], |status| status["warnings"].to_string().contains("Raft log")).await;
+}
+
+/// Makes the kernel look like one without Landlock to this thread and the processes that it starts.
+fn hide_landlock() -> bool {
+    let Ok(arch) = TargetArch::try_from(std::env::consts::ARCH) else { return false };
+    let rules = [(libc::SYS_landlock_create_ruleset, Vec::new())];
+    let missing = SeccompAction::Errno(libc::ENOSYS.cast_unsigned());
+    let filter = SeccompFilter::new(rules.into(), SeccompAction::Allow, missing, arch).unwrap();
+    let program: BpfProgram = filter.try_into().unwrap();
+    seccompiler::apply_filter(&program).is_ok()
+}
+
+#[test]
+fn a_worker_without_landlock_warns_and_can_leave_jobs_to_others() {
+    // The filter can't be removed, and the test's own thread may go on to run other tests.
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            if !hide_landlock() {
+                eprintln!("skipped: Landlock can't be hidden without seccomp");
+                return;
+            }
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            runtime.unwrap().block_on(without_landlock());
+        });
+    });
+}
+
+async fn without_landlock() {
+    let settings = |policy: &'static str| {
+        [
+            ("IPFS_KIT_TASKS_SANDBOX", policy),
+            ("IPFS_KIT_TASKS_MEMORY", "4GiB"),
+            ("IPFS_KIT_TASKS_DISK", "16GiB"),
+        ]
+    };
+    let place = Place::new();
+    let master = place.master("m").await;
+    let folder = place.worker("w1", &master).await.stopped().await;
+    let worker = Node::up(&folder, &settings("preferred")).await;
+    assert!(warnings(&worker).await.contains("run without Landlock"));
+    assert_eq!(finding(&folder, "run without Landlock").await["status"], "warn");
+    worker.has_written("run without Landlock").await;
+
+    let worker = Node::up(&worker.stopped().await, &settings("required")).await;
+    assert!(warnings(&worker).await.contains("refuses jobs"));
+    let folder = place.worker("w2", &master).await.stopped().await;
+    let other = Node::up(&folder, &settings("optional")).await;
+    assert!(!warnings(&other).await.contains("Landlock"));
+    let workers = |kinds: &Value, name: &str| {
+        let kind = kinds.as_array()?.iter().find(|kind| kind["kind"] == name)?;
+        kind["workers"].as_u64()
+    };
+    let is_offered =
+        |kinds: &Value| (workers(kinds, "noop"), workers(kinds, "analyze")) == (Some(2), Some(1));
+    master.until(&["task", "kinds"], is_offered).await;
+    let cid = master.says(&["-q", "add", place.file("input", "text").to_str().unwrap()]).await;
+    master.says(&["task", "run", "--watch", "analyze", "-i", cid.trim()]).await;
+    assert!(master.says(&["task", "explain", "1"]).await.contains("was assigned to n3"));
 }

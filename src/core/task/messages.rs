@@ -72,6 +72,13 @@ pub struct Capacity {
     pub programs: BTreeSet<String>,
 }
 
+impl Capacity {
+    /// Whether the worker takes jobs that run in a child process, all of which need memory.
+    pub fn runs_children(&self) -> bool {
+        self.resources.memory_bytes > 0
+    }
+}
+
 /// How a job ended.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize, Debug)]
 pub struct Ending {

@@ -71,6 +71,15 @@ pub(crate) fn restrict(job: &Job) -> Result<bool, JobFailure> {
     Ok(status != RulesetStatus::NotEnforced)
 }
 
+/// Whether the kernel enforces Landlock. If it does, this thread can open no file afterwards.
+pub(crate) fn probe() -> bool {
+    let restrict = || -> Result<RulesetStatus, RulesetError> {
+        let ruleset = Ruleset::default().handle_access(AccessFs::from_all(VERSION))?.create()?;
+        Ok(ruleset.restrict_self()?.ruleset)
+    };
+    restrict().is_ok_and(|status| status != RulesetStatus::NotEnforced)
+}
+
 fn enforce(shared: &[&Path]) -> Result<RulesetStatus, RulesetError> {
     let all = AccessFs::from_all(VERSION);
     let own = all & !(AccessFs::MakeChar | AccessFs::MakeBlock);

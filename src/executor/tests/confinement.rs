@@ -68,3 +68,9 @@ fn the_output_is_fit_to_be_read() {
     let mut case = Case::shell("rmdir output && ln -s .. output");
     assert_eq!(case.run(&pool(0)).unwrap_err().class, User);
 }
+
+#[test]
+fn the_probe_predicts_the_confinement_of_a_job() {
+    let pool = pool(0);
+    assert_eq!(pool.probe().unwrap(), Case::shell("true").run(&pool).unwrap());
+}

@@ -50,6 +50,7 @@ fn current() -> Samples {
         error_code::Reason,
         health::ReasonCode,
         index::facts::TextTable,
+        machine::SandboxPolicy,
         member::Cordon,
         member::HoldChoice,
         member::HoldPolicy,

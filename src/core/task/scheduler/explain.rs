@@ -78,7 +78,7 @@ impl Scheduler {
             let able = all.iter().filter(|capacity| match kind {
                 Kind::Wasm => capacity.labels.contains(WASM_LABEL),
                 Kind::Exec => !capacity.programs.is_empty(),
-                _ => true,
+                _ => !kind.is_child() || capacity.runs_children(),
             });
             let programs = match kind {
                 Kind::Exec => all.iter().flat_map(|one| one.programs.iter().cloned()).collect(),

@@ -15,6 +15,8 @@ use crate::task::{ItemId, LeaseId, TaskId};
 /// Why a worker can't take an item.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub(super) enum Misfit<'a> {
+    #[error("runs no child processes; its status or log says why")]
+    NoChildren,
     #[error("lacks the label {0}")]
     Label(&'a str),
     #[error("does not allow the program {0}")]
@@ -41,6 +43,9 @@ type Load = (u64, u64);
 
 impl Room<'_> {
     pub fn misfit<'n>(&self, needs: &'n Needs) -> Option<Misfit<'n>> {
+        if needs.resources.memory_bytes > 0 && !self.capacity.runs_children() {
+            return Some(Misfit::NoChildren);
+        }
         let Capacity { resources, labels, programs } = self.capacity;
         let label = needs.labels.iter().find(|label| !labels.contains(*label));
         let program = needs.program.as_ref().filter(|name| !programs.contains(*name));

@@ -1,6 +1,7 @@
 //! Who gets what, and in which order.
 
 use super::*;
+use crate::machine::Sandbox;
 use crate::pin::ReplicaState;
 
 #[test]
@@ -79,4 +80,17 @@ fn a_worker_that_is_ahead_gets_fewer_at_a_time_but_never_none() {
         rig.jobs_by_worker()[0]
     });
     assert_eq!(windows, [256, 128, 128]);
+}
+
+#[test]
+fn a_worker_that_refuses_unconfined_jobs_gets_only_those_without_a_child() {
+    let mut rig = Rig::new(2, 100);
+    let capacity = &mut rig.runners.get_mut(&NodeId(2)).unwrap().1;
+    *capacity = Sandbox::Refused("Landlock").offer(capacity.clone());
+    rig.submit(fan_out(4));
+    assert_eq!(rig.jobs_by_worker(), [0, 4]);
+    let why = rig.scheduler.foresee(sight(rig.now_ms, &rig.world), &analyze());
+    assert!(why.workers[0].obstacle.as_ref().unwrap().starts_with("runs no child processes"));
+    rig.submit(TaskSpec::of(Step::of(Kind::Noop, &[])));
+    assert_eq!(rig.jobs_by_worker(), [1, 4]);
 }
