@@ -46,10 +46,14 @@ impl Place {
         Self(tempfile::Builder::new().prefix("ipfs-kit-program-").tempdir().unwrap())
     }
 
-    /// One on tmpfs, if this machine has that at the usual path.
+    /// One on tmpfs, if this machine has one with enough space; a container's is often too small.
     pub fn in_memory() -> Option<Self> {
         const TMPFS_MAGIC: rustix::fs::FsWord = 0x0102_1994;
         rustix::fs::statfs("/dev/shm").ok().filter(|found| found.f_type == TMPFS_MAGIC)?;
+        let space = rustix::fs::statvfs("/dev/shm").ok()?;
+        if space.f_bavail * space.f_frsize < 2 << 30 {
+            return None;
+        }
         tempfile::Builder::new().prefix("ipfs-kit-program-").tempdir_in("/dev/shm").ok().map(Self)
     }
 

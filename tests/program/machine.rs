@@ -41,11 +41,10 @@ async fn doctor_says_when_the_open_file_limit_of_the_node_is_unknown() {
 #[tokio::test]
 async fn members_on_tmpfs_warn_and_are_promoted_only_by_an_operator() {
     let Some(place) = Place::in_memory() else {
-        eprintln!("skipped: /dev/shm is not a writable tmpfs");
+        eprintln!("skipped: /dev/shm is not a writable tmpfs with 2 GiB free");
         return;
     };
-    // A container's /dev/shm is smaller than the default reserve.
-    let strict = [("IPFS_KIT_STORAGE_ALLOW_VOLATILE", "false"), ("IPFS_KIT_STORAGE_RESERVE", "0B")];
+    let strict = [("IPFS_KIT_STORAGE_ALLOW_VOLATILE", "false")];
     let master = place.master("m").await;
     assert!(!warnings(&master).await.contains(VOLATILE), "the harness allows it");
     let folder = master.stopped().await;
@@ -60,7 +59,7 @@ async fn members_on_tmpfs_warn_and_are_promoted_only_by_an_operator() {
     // The policy takes its candidates from the same judgement.
     let is_ruled_out = |seen: &Value| seen["suits"][0]["limit"] == "volatile_storage";
     master.until(&["role", "show", "w"], is_ruled_out).await;
-    master.says(&["node", "promote", "w"]).await;
+    master.says(&["node", "promote", "w", "--yes"]).await;
     worker.until(&["status"], |status| status["warnings"].to_string().contains("Raft log")).await;
 }
 
