@@ -9,7 +9,6 @@ use ipfs_kit_consensus::SnapshotManifest;
 use ipfs_kit_core::command::{Command, Outcome};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::masters_clock::MastersClock;
-use ipfs_kit_core::member::Role;
 use ipfs_kit_core::proto::Response;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::time::{Clocks, Reading, Timekeeper};

@@ -10,7 +10,6 @@ use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::replication::Status as PlannerStatus;
 use ipfs_kit_core::role::probe::Probe;
 use ipfs_kit_core::scrub::Progress;
-use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::sync::Arrivals;
 use ipfs_kit_store::blocks::BlockStore;
 use ipfs_kit_store::raft_log::RaftLog;

@@ -84,7 +84,6 @@ impl Level {
             | Feature::ViewParts => 4,
             Feature::Tasks | Feature::StayingOrigins | Feature::JudgedLearners => 5,
             Feature::Index => 6,
-            Feature::FailureReasons | Feature::PinSummary => 7,
             Feature::FailureReasons
             | Feature::PinSummary
             | Feature::VolatileStorage

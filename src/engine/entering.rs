@@ -8,19 +8,16 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::ports::Entrance;
 use ipfs_kit_adapters::executor::Threads;
-use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::{Incarnation, NodeId, PeerKey};
+use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_store::disk::Disk;
 use tokio::sync::{mpsc, oneshot};
 
-use super::addresses::{check_listen, net_config};
 use super::error::EngineError;
-use super::settings::spec_of;
-use super::{files, joining};
+use super::joining;
 
 /// A user's wish.
 struct Asked {
