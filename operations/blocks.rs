@@ -1,6 +1,6 @@
 //! Single blocks, and the store as a whole.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,20 +12,26 @@ use ipfs_kit_core::ops::{
     self, BlockInfo, BlockRemoved, CidRequest, CollectReport, Handles, Nothing, StoreFigures,
 };
 use ipfs_kit_store::blocks::{BlockStore, Checked, Checker, Key, Place};
+use ipfs_kit_store::disk::DiskError;
 
+use super::completeness::first_missing;
 use super::content::read_failure;
 use super::refusals::stopping;
 use super::{Asker, Operations, busy, failure};
 use ipfs_kit_actors::api::{Failure, VerifyLine};
+use ipfs_kit_actors::content::holdings::Holdings;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::Error;
 use ipfs_kit_actors::content::store::{CollectError, CollectNow, Remove, scrub};
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
+use ipfs_kit_actors::shared::Shared;
 
 /// A collection has no deadline of its own; whoever waits for it decides.
 const COLLECT_DEADLINE: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Bytes that are checked between two words of progress.
 const VERIFY_BYTES: u64 = 64 << 20;
+/// Held roots that one piece of blocking work checks.
+const VERIFY_ROOTS: usize = 4096;
 
 impl Operations {
     /// A block's bytes; see [`ipfs_kit_actors::api::Dag::block`].
@@ -47,6 +53,10 @@ impl Operations {
             executor: self.parts.executor.clone(),
             from: Place::START,
             store: self.parts.blocks.clone(),
+            holdings: self.parts.holdings.clone(),
+            known_incomplete: self.incomplete.clone(),
+            roots: None,
+            incomplete: 0,
             named: BTreeSet::new(),
             blocks: 0,
             bytes: 0,
@@ -79,7 +89,7 @@ impl Handles<ops::StoreStat, Asker> for Operations {
         };
         let looked = work(&*self.parts.executor, WorkLane::Bulk, look).await;
         let (stat, roots, leases) =
-            looked.map_err(|_| stopping())?.map_err(|error: ipfs_kit_store::disk::DiskError| {
+            looked.map_err(|_| stopping())?.map_err(|error: DiskError| {
                 failure(Code::Store, format!("can't measure the block store: {error}"))
             })?;
         Ok(StoreFigures {
@@ -132,12 +142,19 @@ fn collect_failure(error: &CollectError) -> Failure {
     }
 }
 
-/// A check of all blocks under way.
+/// A check under way: first of all stored blocks, then of the DAGs of all held roots.
 struct Check {
     checker: Option<Checker>,
     executor: std::sync::Arc<dyn Executor>,
     from: Place,
     store: BlockStore,
+    holdings: Holdings,
+    /// Where findings are kept for `pin.ls`.
+    known_incomplete: Shared<BTreeMap<Cid, Cid>>,
+    /// The roots that are still to be checked; `None` until all blocks are.
+    roots: Option<Vec<Cid>>,
+    /// Roots that were reported with a missing block.
+    incomplete: u64,
     /// The damaged blocks that were told.
     named: BTreeSet<Key>,
     blocks: u64,
@@ -149,6 +166,13 @@ type Lines = Vec<Result<VerifyLine, Failure>>;
 impl Check {
     /// The next lines, and whether there are more.
     async fn next(&mut self) -> Result<(Lines, bool), Failure> {
+        match self.roots.take() {
+            Some(roots) => self.check_roots(roots).await,
+            None => Ok((self.check_blocks().await?, true)),
+        }
+    }
+
+    async fn check_blocks(&mut self) -> Result<Lines, Failure> {
         let Some(mut checker) = self.checker.take() else { return Err(stopping()) };
         let from = self.from;
         let job = move || {
@@ -166,13 +190,41 @@ impl Check {
             damaged.extend(self.store.damaged());
         }
         let mut lines = self.name(damaged);
-        let (blocks, bytes, bad) = (self.blocks, self.bytes, self.named.len() as u64);
-        lines.push(Ok(match next {
-            Some(_) => VerifyLine::Progress { blocks, bytes },
-            None => VerifyLine::Done { blocks, bytes, bad },
+        if let Some(next) = next {
+            self.from = next;
+            lines.push(Ok(VerifyLine::Progress { blocks: self.blocks, bytes: self.bytes }));
+        } else {
+            let holdings = self.holdings.clone();
+            let roots = work(&*self.executor, WorkLane::Bulk, move || holdings.roots()).await;
+            self.roots = Some(roots.map_err(|_| stopping())?);
+        }
+        Ok(lines)
+    }
+
+    async fn check_roots(&mut self, mut roots: Vec<Cid>) -> Result<(Lines, bool), Failure> {
+        let batch = roots.split_off(roots.len().saturating_sub(VERIFY_ROOTS));
+        let (store, holdings) = (self.store.clone(), self.holdings.clone());
+        let job = move || incomplete_roots(&store, &holdings, batch);
+        let found = work(&*self.executor, WorkLane::Bulk, job).await.map_err(|_| stopping())?;
+        let mut lines = Lines::new();
+        for (root, cid) in found.map_err(|error| failure(Code::Store, error.to_string()))? {
+            self.known_incomplete.write(|known| known.insert(root.clone(), cid.clone()));
+            // A corrupt block has its line already.
+            if !self.named.contains(&Key::from(cid.to_cid())) {
+                self.incomplete += 1;
+                let missing_from = Some(root);
+                lines.push(Ok(VerifyLine::Damaged { cid, segment: 0, offset: 0, missing_from }));
+            }
+        }
+        let (blocks, bytes, incomplete) = (self.blocks, self.bytes, self.incomplete);
+        let (bad, has_more) = (self.named.len() as u64 + incomplete, !roots.is_empty());
+        lines.push(Ok(if has_more {
+            VerifyLine::Progress { blocks, bytes }
+        } else {
+            VerifyLine::Done { blocks, bytes, bad, incomplete }
         }));
-        self.from = next.unwrap_or(from);
-        Ok((lines, next.is_some()))
+        self.roots = Some(roots);
+        Ok((lines, has_more))
     }
 
     fn name(&mut self, bad: Vec<(Key, Place)>) -> Lines {
@@ -181,9 +233,29 @@ impl Check {
     }
 }
 
+/// Those of `roots` that lack a block, each with the first such block.
+fn incomplete_roots(
+    store: &BlockStore,
+    holdings: &Holdings,
+    roots: Vec<Cid>,
+) -> Result<Vec<(Cid, Cid)>, DiskError> {
+    let mut found: Vec<(Cid, Cid)> = Vec::new();
+    for root in roots {
+        if let Some(block) = first_missing(store, root.to_cid(), u64::MAX)? {
+            found.push((root, block.into()));
+        }
+    }
+    if !found.is_empty() {
+        // A root that was released during the check may have been collected.
+        let held: BTreeSet<Cid> = holdings.roots().into_iter().collect();
+        found.retain(|(root, _)| held.contains(root));
+    }
+    Ok(found)
+}
+
 fn damaged(key: &Key, place: Place) -> VerifyLine {
     let cid = raw_cid(key).into();
-    VerifyLine::Damaged { cid, segment: place.segment, offset: place.offset }
+    VerifyLine::Damaged { cid, segment: place.segment, offset: place.offset, missing_from: None }
 }
 
 fn raw_cid(key: &Key) -> cid::Cid {

@@ -30,6 +30,7 @@ mod bringing;
 mod cache;
 mod cars;
 mod committed;
+mod completeness;
 mod content;
 mod dag;
 mod handle;
@@ -94,6 +95,8 @@ pub struct Operations {
     /// Read from computing an expiry until its commit, and written to confirm a clock jump. An expiry that was computed
     /// before the confirmation and committed after it would be early by the whole jump.
     time_base: RwLock<()>,
+    /// Held roots that were found incomplete, each with a block that was missing. Listings cannot afford to search.
+    incomplete: Shared<BTreeMap<Cid, Cid>>,
 }
 
 impl Operations {
@@ -108,6 +111,7 @@ impl Operations {
             tallies,
             lists: Shared::default(),
             time_base: RwLock::default(),
+            incomplete: Shared::new(BTreeMap::new()),
         }
     }
 }

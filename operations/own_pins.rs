@@ -13,6 +13,7 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::pin::ContentKind;
 
+use super::completeness::first_missing;
 use super::refusals::{DISK_FAILED, check_own, check_pinnable, not_pinned, stopping, walk_failure};
 use super::{Operations, failure};
 use ipfs_kit_actors::api::Failure;
@@ -23,6 +24,9 @@ use ipfs_kit_actors::content::holdings::Label;
 use ipfs_kit_actors::node::Parts;
 use ipfs_kit_actors::ports::{WorkLane, work};
 
+/// Bytes that `pin.status` reads in search of a missing block. With raw leaves this covers about a terabyte of files.
+const STATUS_READ_BYTES_MAX: u64 = 64 << 20;
+
 impl Operations {
     pub(super) async fn own_pin_add(&self, request: PinAddRequest) -> Result<PinInfo, Failure> {
         let PinAddRequest { cid, name, metadata, replicas_min, replicas_max, constraint, .. } =
@@ -32,7 +36,8 @@ impl Operations {
         check_pinnable(&cid)?;
         let whole = self.whole(&cid).await?;
         self.hold(whole, name, metadata).await?;
-        self.own_pin_status(CidRequest { cid }).await
+        let label = self.label_of(&cid).await?;
+        Ok(self.own_pin_details(cid, label).await)
     }
 
     pub(super) async fn own_pin_rm(&self, request: PinRmRequest) -> Result<PinRemoved, Failure> {
@@ -48,25 +53,60 @@ impl Operations {
 
     pub(super) async fn own_pin_ls(&self, request: PinLsRequest) -> Result<PinPage, Failure> {
         let limit = request.limit.unwrap_or(limits::PAGE_MAX).clamp(1, limits::PAGE_MAX);
-        // What is held is pinned.
-        if request.status.is_some_and(|status| status != PinStatusKind::Pinned) {
+        let possible = [PinStatusKind::Pinned, PinStatusKind::Failed];
+        if request.status.is_some_and(|status| !possible.contains(&status)) {
             return Ok(PinPage { items: Vec::new(), next: None });
         }
-        let part = request.name.unwrap_or_default();
+        let (part, mut after) = (request.name.unwrap_or_default(), request.after);
         // One more tells whether there is a next page.
-        let own = self.parts.holdings.own(request.after, part, limit + 1).await;
-        let own = own.map_err(|reason| failure(Code::Busy, reason))?;
-        let is_last = own.len() <= limit;
-        let items: Vec<PinInfo> =
-            own.into_iter().take(limit).map(|(cid, label)| kept(cid, label)).collect();
+        let batch = 1 + if request.status.is_some() { limits::PAGE_MAX } else { limit };
+        let mut items: Vec<PinInfo> = Vec::new();
+        while items.len() <= limit {
+            let own = self.parts.holdings.own(after, part.clone(), batch).await;
+            let own = own.map_err(|reason| failure(Code::Busy, reason))?;
+            let is_last = own.len() < batch;
+            after = own.last().map(|(cid, _)| cid.clone());
+            for (cid, label) in own {
+                let pin = self.own_pin_info(cid, label);
+                if request.status.is_none_or(|status| status == pin.status) {
+                    items.push(pin);
+                }
+            }
+            if is_last {
+                break;
+            }
+        }
+        let is_last = items.len() <= limit;
+        items.truncate(limit);
         let next = if is_last { None } else { items.last().map(|pin| pin.cid.clone()) };
         Ok(PinPage { items, next })
     }
 
     pub(super) async fn own_pin_status(&self, request: CidRequest) -> Result<PinInfo, Failure> {
         let label = self.label_of(&request.cid).await?;
-        let (kind, size_bytes) = self.kind_and_size(&request.cid).await;
-        Ok(PinInfo { kind, size_bytes, ..kept(request.cid, label) })
+        let (blocks, root) = (self.parts.blocks.clone(), request.cid.to_cid());
+        let job = move || first_missing(&blocks, root, STATUS_READ_BYTES_MAX);
+        let searched = work(&*self.parts.executor, WorkLane::Bulk, job).await;
+        let missing = searched.map_err(|_| stopping())?;
+        if let Some(block) = missing.map_err(|error| failure(Code::Store, error.to_string()))? {
+            self.incomplete.write(|known| known.insert(request.cid.clone(), block.into()));
+        }
+        Ok(self.own_pin_details(request.cid, label).await)
+    }
+
+    async fn own_pin_details(&self, cid: Cid, label: Label) -> PinInfo {
+        let (kind, size_bytes) = self.kind_and_size(&cid).await;
+        PinInfo { kind, size_bytes, ..self.own_pin_info(cid, label) }
+    }
+
+    /// A pin has failed while its root block, or a block that was found missing below it, is not stored.
+    fn own_pin_info(&self, cid: Cid, label: Label) -> PinInfo {
+        let missing = self.incomplete.read(|known| known.get(&cid).cloned());
+        let is_stored = |block: &Cid| self.parts.blocks.has(block.to_cid());
+        if is_stored(&cid) && missing.as_ref().is_none_or(is_stored) {
+            return kept(cid, label);
+        }
+        PinInfo { status: PinStatusKind::Failed, replicas_live: 0, ..kept(cid, label) }
     }
 
     /// Writes down that a root is kept here until it is unpinned here. A pin that is there already is changed.
@@ -99,6 +139,7 @@ impl Operations {
 
     /// Writes down that a root is not kept for this node's own user any more.
     pub(super) async fn disown(&self, cid: &Cid) -> Result<(), Failure> {
+        self.incomplete.write(|known| known.remove(cid));
         self.parts.holdings.disown(cid).await.map_err(|reason| {
             failure(Code::Store, format!("can't persist the removal of the pin: {reason}"))
         })

@@ -58,6 +58,7 @@ static BAD: &[Column] = &[
     Column::text("FOUND", "/event"),
     Column::text("SEGMENT", "/segment"),
     Column::text("OFFSET", "/offset"),
+    Column::text("MISSING FROM", "/missing_from"),
 ];
 
 /// How far the checks of everything stored are, and what they have found.
@@ -165,8 +166,8 @@ async fn verify<W: Write>(session: &mut Session<W>) -> VerbResult {
                 progress.set(*bytes);
                 all_lines
             }
-            VerifyLine::Done { blocks, bad, .. } => {
-                totals = Some((*blocks, *bad));
+            VerifyLine::Done { blocks, bad, incomplete, .. } => {
+                totals = Some((*blocks, *bad, *incomplete));
                 all_lines
             }
             VerifyLine::Damaged { .. } | VerifyLine::Failed { .. } => true,
@@ -177,11 +178,17 @@ async fn verify<W: Write>(session: &mut Session<W>) -> VerbResult {
     }
     rows.finish()?;
     progress.finish();
-    let Some((blocks, bad)) = totals else {
+    let Some((blocks, bad, incomplete)) = totals else {
         return Err(
             CliError::new(Code::Protocol, "the node's response ended without a result").into()
         );
     };
-    session.say(&format!("{blocks} blocks are intact, {bad} are corrupt"));
+    let corrupt = bad.saturating_sub(incomplete);
+    session.say(&format!("{blocks} blocks are intact, {corrupt} are corrupt"));
+    if incomplete > 0 {
+        session.say(&format!(
+            "pins with missing blocks: {incomplete}; add the content again, or in a cluster run ipfs-kit store gc to fetch it"
+        ));
+    }
     Ok(if bad > 0 { Done::Degraded } else { Done::Fully })
 }

@@ -234,9 +234,12 @@ pub struct Verified {
     pub blocks: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// Blocks that are not.
+    /// Number of findings: corrupt blocks, and held roots with missing blocks.
     pub bad: u64,
-    /// The first of those, as raw CIDv1: the store knows blocks by their hashes alone.
+    /// How many of the findings are roots with missing blocks.
+    #[serde(default)]
+    pub incomplete: u64,
+    /// The blocks of the first findings. Corrupt ones are raw CIDv1: the store knows blocks by their hashes alone.
     pub damaged: Vec<Cid>,
 }
 

@@ -33,6 +33,8 @@ mod gateways;
 #[cfg(test)]
 mod harness;
 #[cfg(test)]
+mod hidden_failures;
+#[cfg(test)]
 mod hostile;
 #[cfg(test)]
 mod index;

@@ -363,7 +363,8 @@ impl Dag for Shared {
     }
 
     fn verify(&self) -> BoxStream<'static, Result<VerifyLine, Failure>> {
-        let damaged = VerifyLine::Damaged { cid: cid("root"), segment: 3, offset: 4096 };
+        let damaged =
+            VerifyLine::Damaged { cid: cid("root"), segment: 3, offset: 4096, missing_from: None };
         stream::iter([Ok(damaged), Err(failure(Code::Store))]).boxed()
     }
 }

@@ -241,8 +241,8 @@ async fn verify(mut call: Call, _: Nothing) -> Result<Verified, Error> {
                 verified.damaged.push(cid);
             }
             VerifyLine::Damaged { .. } => {}
-            VerifyLine::Done { blocks, bytes, bad } => {
-                return Ok(Verified { blocks, bytes, bad, ..verified });
+            VerifyLine::Done { blocks, bytes, bad, incomplete } => {
+                return Ok(Verified { blocks, bytes, bad, incomplete, ..verified });
             }
             VerifyLine::Failed { error } => return Err(error.into()),
         }

@@ -64,14 +64,17 @@ pub enum VerifyLine {
         /// Total size of those blocks, in bytes.
         bytes: u64,
     },
-    /// A block that is corrupt or has been modified on disk.
+    /// A block that is corrupt, has been modified on disk, or is missing below a held root.
     Damaged {
-        /// The block as a raw CIDv1; the store indexes blocks by hash only.
+        /// The block. A corrupt one is given as a raw CIDv1, because the store indexes blocks by hash only.
         cid: Cid,
-        /// The segment file's number.
+        /// The segment file's number; 0 for a missing block.
         segment: u32,
         /// Byte offset of the block's record in the segment file.
         offset: u64,
+        /// For a missing block, the root that needs it. Only the first missing block of each root is reported.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        missing_from: Option<Cid>,
     },
     /// Verification has finished.
     Done {
@@ -79,8 +82,11 @@ pub enum VerifyLine {
         blocks: u64,
         /// Total size of those blocks, in bytes.
         bytes: u64,
-        /// Number of corrupt blocks.
+        /// Number of findings: corrupt blocks, and roots with missing blocks.
         bad: u64,
+        /// How many of the findings are roots with missing blocks.
+        #[serde(default)]
+        incomplete: u64,
     },
     /// Verification was aborted.
     Failed {

@@ -1,0 +1,54 @@
+//! No failure looks like a success or like an empty result.
+
+use ipfs_kit_client::Client;
+use serde_json::{Value, json};
+
+use super::harness::{Node, Place};
+
+async fn add(node: &Node, args: &[&str]) -> String {
+    node.says(&[&["-q", "add"], args].concat()).await.trim().to_owned()
+}
+
+/// Runs a command that has to end with exit status 4; its JSON output.
+async fn degraded(node: &Node, args: &[&str]) -> Value {
+    let ended = node.run(&[&["--output", "json"], args].concat()).await;
+    assert_eq!(ended.status.code(), Some(4), "{ended:?}");
+    serde_json::from_str(&ended.stdout).unwrap()
+}
+
+#[tokio::test]
+async fn a_standalone_pin_fails_when_its_segments_are_deleted() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    std::fs::create_dir(place.path("tree")).unwrap();
+    place.file("tree/file", "content");
+    let root = add(&node, &["tree"]).await;
+    std::fs::write(place.path("root.block"), node_block(&node, &root).await).unwrap();
+    let folder = node.stopped().await;
+    for entry in std::fs::read_dir(folder.join("blocks")).unwrap() {
+        let path = entry.unwrap().path();
+        if path.extension().is_some_and(|extension| extension == "seg") {
+            std::fs::remove_file(path).unwrap();
+        }
+    }
+    let node = Node::up(&folder, &[]).await;
+    assert_eq!(node.json(&["pin", "ls"]).await[0]["status"], "failed");
+
+    // With the root block back, only a walk finds that the file is missing.
+    node.says(&["block", "put", "root.block", "--codec", "dag-pb"]).await;
+    let request = json!({ "cid": root }).to_string();
+    let pin = node.json(&["call", "pin.status", &request]).await;
+    assert_eq!((&pin["status"], &pin["replicas_live"]), (&json!("failed"), &json!(0)));
+    assert_eq!(node.json(&["pin", "ls", "--status", "failed"]).await[0]["cid"], root);
+    assert_eq!(node.json(&["pin", "ls", "--status", "pinned"]).await, json!([]));
+    assert_eq!(degraded(&node, &["store", "verify"]).await[0]["missing_from"], root);
+
+    add(&node, &["tree"]).await;
+    assert_eq!(node.json(&["pin", "ls"]).await[0]["status"], "pinned");
+    assert_eq!(node.json(&["store", "verify"]).await, json!([]));
+}
+
+async fn node_block(node: &Node, cid: &str) -> Vec<u8> {
+    let client = Client::of_folder(&node.folder).unwrap();
+    client.block(&cid.parse().unwrap()).await.unwrap()
+}
