@@ -126,7 +126,7 @@ impl Operations {
             for lease in leases {
                 self.release(lease).await;
             }
-            return Ok(vec![Kept { copies: 1, ..Kept::default() }; count]);
+            return Ok(vec![Kept { copies: 1, needed: 1, ..Kept::default() }; count]);
         };
         let mut pins = Vec::new();
         for wish in wishes {
@@ -146,7 +146,7 @@ impl Operations {
             let index = Some(pin.revision);
             let (pin, shown) = match ack {
                 Ack::Replicated => self.wait_for_true_copies(pin, &claim, events).await?,
-                Ack::Local if pin.durable_copies() == 0 => (pin, Shown::NotAll),
+                Ack::Local if pin.durable_copies() == 0 => (pin, Shown::NotAll(0)),
                 Ack::Local => {
                     let shown = self.holders_show(&pin).await;
                     (pin, shown)
@@ -157,7 +157,14 @@ impl Operations {
                 self.release(lease).await;
             }
             let claims_beside = pin.claim_count.saturating_sub(1);
-            kept.push(Kept { copies: pin.durable_copies(), index, claims_beside });
+            let (copies, (_, needed, _)) = (pin.durable_copies(), claim.stands(&pin));
+            let unverified = match shown {
+                Shown::All => 0,
+                Shown::NotAll(count) => count,
+                // Only with `Ack::Local`, which does not wait for the replacement.
+                Shown::Untrue => 1,
+            };
+            kept.push(Kept { copies, unverified, needed, index, claims_beside });
         }
         Ok(kept)
     }
@@ -344,6 +351,10 @@ impl Awaited {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Kept {
     pub(super) copies: u16,
+    /// How many of `copies` are on holders that did not prove possession.
+    pub(super) unverified: u16,
+    /// The claim's minimum number of replicas.
+    pub(super) needed: u16,
     /// `None` without a cluster.
     pub(super) index: Option<u64>,
     /// Claims of others on the same root.
@@ -359,6 +370,8 @@ fn added(imported: &Imported, kept: &Kept) -> Added {
         bytes: imported.bytes,
         blocks: imported.blocks,
         copies: kept.copies,
+        unverified: kept.unverified,
+        needed: kept.needed,
         index: kept.index,
         claims_beside: kept.claims_beside,
     }

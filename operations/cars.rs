@@ -77,6 +77,7 @@ impl Operations {
         for root in &mut imported.roots {
             if let Some(kept) = kept.get(&root.cid) {
                 (root.pinned, root.copies, root.index) = (true, kept.copies, kept.index);
+                root.unverified = kept.unverified;
             }
         }
         Ok(imported)
@@ -137,7 +138,7 @@ impl Operations {
 }
 
 fn loose(cid: &Cid) -> CarRoot {
-    CarRoot { cid: cid.clone(), pinned: false, copies: 0, index: None }
+    CarRoot { cid: cid.clone(), pinned: false, copies: 0, unverified: 0, index: None }
 }
 
 /// What was in a CAR; every block is durable.

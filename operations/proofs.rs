@@ -38,8 +38,9 @@ struct Questions {
 pub(super) enum Shown {
     /// All of them have.
     All,
-    /// Somebody did not answer, so nobody should rely on it.
-    NotAll,
+    /// A holder gave no valid proof and the leader could not decide. The number is how many of the pin's durable
+    /// replicas that concerns.
+    NotAll(u16),
     /// The leader has found that a copy is not there, and the pin has changed.
     Untrue,
 }
@@ -54,12 +55,14 @@ impl Operations {
         if holders.is_empty() {
             return Shown::All;
         }
-        let Some(questions) = self.questions(pin.cid.to_cid()).await else { return Shown::NotAll };
+        let Some(questions) = self.questions(pin.cid.to_cid()).await else {
+            return unproven(pin, &holders);
+        };
         let asked = holders.iter().map(|node| self.ask_for_proof(*node, &questions));
-        let mut shown = Shown::All;
+        let mut doubted = Vec::new();
         for (node, answer) in holders.iter().zip(futures_util::future::join_all(asked).await) {
             let Some(proof) = answer else {
-                shown = Shown::NotAll;
+                doubted.push(*node);
                 continue;
             };
             let Some(wrong) = (0..questions.answers.len())
@@ -73,14 +76,14 @@ impl Operations {
                 Ok(CopyChecked { whole: Some(false), .. }) => return Shown::Untrue,
                 // It came meanwhile, as after a fetch that the leader's look has overtaken.
                 Ok(CopyChecked { whole: Some(true), .. }) => {}
-                Ok(CopyChecked { whole: None, .. }) => shown = Shown::NotAll,
+                Ok(CopyChecked { whole: None, .. }) => doubted.push(*node),
                 Err(reason) => {
                     tracing::debug!(%node, ?reason, "nobody looks at a copy that seems missing");
-                    shown = Shown::NotAll;
+                    doubted.push(*node);
                 }
             }
         }
-        shown
+        if doubted.is_empty() { Shown::All } else { unproven(pin, &doubted) }
     }
 
     async fn questions(&self, root: ContentCid) -> Option<Questions> {
@@ -138,6 +141,13 @@ impl Handles<ops::PinCheck, Asker> for Operations {
             Finding::Silent => unknown,
         })
     }
+}
+
+/// The result when these holders gave no proof. Replicas on lost members do not count as durable in the first place.
+fn unproven(pin: &PinInfo, holders: &[NodeId]) -> Shown {
+    let mut theirs = pin.clone();
+    theirs.replicas.retain(|replica| holders.contains(&replica.node));
+    Shown::NotAll(theirs.durable_copies())
 }
 
 /// Ways from a root to blocks chosen at random, as far as they are here; the first one is the root alone.

@@ -9,6 +9,7 @@ use ipfs_kit_client::Unsent;
 use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::walk::{Hidden, Preserve, Survey, Walk};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{AddEvent, AddOptions, Added};
 use serde::Serialize;
 use serde_json::json;
@@ -217,7 +218,21 @@ fn finish<W: Write>(
         )),
         (AckArg::Replicated, Some(_)) => {}
     }
-    Ok(Done::Fully)
+    if added.unverified == 0 {
+        return Ok(Done::Fully);
+    }
+    session.say(&unverified(&added.root, added.unverified, added.copies));
+    let is_short = added.copies.saturating_sub(added.unverified) < added.needed;
+    let is_promised = matches!(args.ack, AckArg::Replicated);
+    Ok(if is_short && is_promised { Done::Degraded } else { Done::Fully })
+}
+
+/// The warning for replicas whose holders gave no proof of possession.
+pub(super) fn unverified(root: &Cid, count: u16, copies: u16) -> String {
+    format!(
+        "{count} of {copies} replicas could not be verified, so this node keeps the content for now; \
+         ipfs-kit pin status {root} shows the holders"
+    )
 }
 
 /// Runs file system work where it may block.

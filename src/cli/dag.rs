@@ -108,6 +108,9 @@ async fn import<W: Write>(session: &mut Session<W>, args: DagImportArgs) -> Verb
                 path.display()
             ));
         }
+        for root in imported.roots.iter().filter(|root| root.unverified > 0) {
+            session.say(&super::add::unverified(&root.cid, root.unverified, root.copies));
+        }
         done.push((path, imported));
     }
     let mut rows = session.out.rows(ROOTS);

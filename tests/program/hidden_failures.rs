@@ -35,7 +35,7 @@ async fn a_standalone_pin_fails_when_its_segments_are_deleted() {
     assert_eq!(node.json(&["pin", "ls"]).await[0]["status"], "failed");
 
     // With the root block back, only a walk finds that the file is missing.
-    node.says(&["block", "put", "root.block", "--codec", "dag-pb"]).await;
+    node.says(&["block", "put", "root.block", "--cid-codec", "dag-pb"]).await;
     let request = json!({ "cid": root }).to_string();
     let pin = node.json(&["call", "pin.status", &request]).await;
     assert_eq!((&pin["status"], &pin["replicas_live"]), (&json!("failed"), &json!(0)));
@@ -51,4 +51,18 @@ async fn a_standalone_pin_fails_when_its_segments_are_deleted() {
 async fn node_block(node: &Node, cid: &str) -> Vec<u8> {
     let client = Client::of_folder(&node.folder).unwrap();
     client.block(&cid.parse().unwrap()).await.unwrap()
+}
+
+#[tokio::test]
+async fn a_replica_whose_holder_gives_no_proof_is_not_verified() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let worker = place.worker("w", &master).await;
+    place.file("file", "content");
+    let again = ["add", "file", "--replicas", "2"];
+    assert_eq!(master.json(&again).await["unverified"], 0);
+    worker.kill().await;
+    // The replica counts as durable until its holder is declared lost.
+    let added = degraded(&master, &again).await;
+    assert_eq!([&added["copies"], &added["unverified"], &added["needed"]], [2, 1, 2], "{added}");
 }

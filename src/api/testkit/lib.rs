@@ -337,7 +337,8 @@ impl Dag for Shared {
                 let len_bytes = bytes.len() as u64;
                 node.put("root", Item::File(bytes));
                 let pinned = options.pin_roots;
-                let root = CarRoot { cid: cid("root"), pinned, copies: 2, index: Some(7) };
+                let root =
+                    CarRoot { cid: cid("root"), pinned, copies: 2, unverified: 0, index: Some(7) };
                 Ok(CarImported { roots: vec![root], blocks: 1, bytes: len_bytes, stored_blocks: 1 })
             };
             tokio::task::spawn_blocking(import).await.unwrap()
@@ -398,6 +399,8 @@ impl Importer {
             bytes,
             blocks: 1,
             copies: 2,
+            unverified: 0,
+            needed: 2,
             index: Some(7),
             claims_beside: 0,
         })

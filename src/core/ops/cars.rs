@@ -153,6 +153,9 @@ pub struct CarRoot {
     pub pinned: bool,
     /// Number of durable replicas; 0 if the root is not pinned.
     pub copies: u16,
+    /// How many of `copies` are on holders that did not prove possession, usually because they did not respond.
+    #[serde(default)]
+    pub unverified: u16,
     /// The log index of the pin; `None` on a standalone node.
     pub index: Option<u64>,
 }

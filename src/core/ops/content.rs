@@ -131,6 +131,12 @@ pub struct Added {
     pub blocks: u64,
     /// Number of durable replicas; 0 with `only_hash`.
     pub copies: u16,
+    /// How many of `copies` are on holders that did not prove possession, usually because they did not respond.
+    #[serde(default)]
+    pub unverified: u16,
+    /// Minimum number of replicas; 0 with `only_hash`.
+    #[serde(default)]
+    pub needed: u16,
     /// The log index of the pin; `None` on a standalone node, or with `only_hash`.
     pub index: Option<u64>,
     /// Number of other claims on the same root, made earlier or concurrently.
