@@ -20,7 +20,7 @@ use crate::folder::{self, ApiToken, FolderError};
 use crate::left_out;
 use crate::link::{ConnectError, Link};
 use crate::request::{Answer, Asking, parse};
-use crate::wire::{self, LsLine};
+use crate::wire::{self, ArchiveEnd, LsLine};
 
 mod calls;
 mod dag;
@@ -259,12 +259,34 @@ impl Download {
 
     /// What the node has left out of an archive that has ended.
     pub async fn left_out(&self) -> Result<Vec<String>, Error> {
+        // An older node does not record complete archives, so there the absence of a failure has to do.
+        let is_recorded = self.answer.header(wire::RECORDED_HEADER).is_some();
+        if is_recorded && self.is_complete().await? {
+            return Ok(Vec::new());
+        }
         match self.client.failure(&self.request_id).await {
             Ok(failure) if failure.code == left_out::CODE => {
                 Ok(failure.message.lines().map(str::to_owned).collect())
             }
             Ok(failure) => Err(failure.into()),
-            Err(error) if error.code() == Code::NotFound => Ok(Vec::new()),
+            Err(error) if error.code() == Code::NotFound => {
+                let unknown =
+                    "possibly some entries; the node no longer has a record of this download";
+                Ok(is_recorded.then(|| unknown.to_owned()).into_iter().collect())
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether the node confirms that the archive had all its entries.
+    async fn is_complete(&self) -> Result<bool, Error> {
+        let route = format!("/archives/{}", self.request_id);
+        match self.client.send(Asking::new(Method::GET, &route)).await {
+            Ok(answer) => {
+                let end: ArchiveEnd = answer.json().await?;
+                Ok(end.complete)
+            }
+            Err(error) if error.code() == Code::NotFound => Ok(false),
             Err(error) => Err(error),
         }
     }

@@ -17,6 +17,8 @@ pub const WRITTEN_HEADER: &str = "x-ipfs-kit-written";
 pub const STATS_HEADER: &str = "x-ipfs-kit-stats";
 /// The CID of what is sent.
 pub const CID_HEADER: &str = "x-ipfs-kit-cid";
+/// On an archive: the node will record its [`ArchiveEnd`] at `/archives/` and the name of its request.
+pub const RECORDED_HEADER: &str = "x-ipfs-kit-recorded";
 /// Media type of a stream of JSON lines.
 pub const NDJSON: &str = "application/x-ndjson";
 /// Media type of CARs.
@@ -67,6 +69,13 @@ pub struct HandoverOffer {
     pub socket: String,
     /// What to show there, and to name in the upload.
     pub ticket: String,
+}
+
+/// The outcome of an archive that was sent to its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ArchiveEnd {
+    /// Whether no entry was skipped.
+    pub complete: bool,
 }
 
 /// A line of the answer to an upload. The last one is `Added` or `Failed`.

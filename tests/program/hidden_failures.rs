@@ -66,3 +66,30 @@ async fn a_replica_whose_holder_gives_no_proof_is_not_verified() {
     let added = degraded(&master, &again).await;
     assert_eq!([&added["copies"], &added["unverified"], &added["needed"]], [2, 1, 2], "{added}");
 }
+
+#[tokio::test]
+async fn skipped_entries_are_reported_after_many_later_failures() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    place.file("file", "content");
+    let file = add(&node, &["file"]).await;
+    let link = json!({ "Hash": { "/": file }, "Name": "a/b", "Tsize": 7 });
+    let directory = json!({ "Data": { "/": { "bytes": "CAE" } }, "Links": [link] });
+    place.file("directory", directory.to_string());
+    let root = node.says(&["-q", "dag", "put", "directory", "--store-codec", "dag-pb"]).await;
+    let client = Client::of_folder(&node.folder).unwrap();
+    let get = async |path: &str| {
+        let mut download = client.get(path.trim(), None).await.unwrap();
+        while download.next().await.unwrap().is_some() {}
+        download
+    };
+    let (complete, first) = (get(&file).await, get(&root).await);
+    for _ in 0..70 {
+        assert!(get(&root).await.left_out().await.unwrap()[0].contains("slash"));
+    }
+    assert!(first.left_out().await.unwrap()[0].contains("no longer has their names"));
+    assert!(complete.left_out().await.unwrap().is_empty());
+
+    let _restarted = Node::up(&node.folder_after_kill().await, &[]).await;
+    assert!(first.left_out().await.unwrap()[0].contains("no longer has a record"));
+}

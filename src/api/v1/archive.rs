@@ -8,7 +8,7 @@ use axum::response::IntoResponse;
 use futures_util::StreamExt;
 use ipfs_kit_actors::api::Walked;
 use ipfs_kit_client::pipe::pipe;
-use ipfs_kit_client::wire;
+use ipfs_kit_client::wire::{self, ArchiveEnd};
 use ipfs_kit_content::name;
 use ipfs_kit_http::answers::Answer;
 use ipfs_kit_http::asked::{self, usage};
@@ -63,6 +63,7 @@ pub async fn get(
                 if !left_out.is_empty() {
                     api.remember(&headers, &left_out.to_failure());
                 }
+                api.archives.push(&headers, &ArchiveEnd { complete: left_out.is_empty() });
                 // The client is gone if the end can't be sent.
                 let _ = sender.end().await;
             }
@@ -72,5 +73,6 @@ pub async fn get(
     let tar = HeaderValue::from_static(wire::TAR);
     let cid = HeaderValue::try_from(root).expect("a CID is ASCII");
     let body = Body::from_stream(receiver.into_stream());
-    Ok(([(CONTENT_TYPE.as_str(), tar), (wire::CID_HEADER, cid)], body).into_response())
+    let recorded = (wire::RECORDED_HEADER, HeaderValue::from_static("1"));
+    Ok(([(CONTENT_TYPE.as_str(), tar), (wire::CID_HEADER, cid), recorded], body).into_response())
 }

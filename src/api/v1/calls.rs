@@ -78,11 +78,24 @@ pub async fn call(
 
 /// Why a stream broke off, for the client that saw it end too early.
 pub async fn failure_of(State(api): State<V1>, Path(request): Path<String>) -> Answer {
-    let failure = api
-        .failures
-        .find(&request)
-        .ok_or_else(|| Failure::new(Code::NotFound, "no failure is recorded for this request"))?;
+    let forgotten = || {
+        let end = api.archives.find(&request).filter(|end| !end.complete);
+        end.map(|_| Failure::new(Code::LeftOut, "some entries; the node no longer has their names"))
+    };
+    let failure =
+        api.failures.find(&request).or_else(forgotten).ok_or_else(|| {
+            Failure::new(Code::NotFound, "no failure is recorded for this request")
+        })?;
     Ok(json_response(StatusCode::OK, &failure))
+}
+
+/// Whether an archive had all its entries. Unlike an absent failure, this cannot be mistaken for a forgotten one.
+pub async fn archive_end(State(api): State<V1>, Path(request): Path<String>) -> Answer {
+    let end = api
+        .archives
+        .find(&request)
+        .ok_or_else(|| Failure::new(Code::NotFound, "no archive is recorded for this request"))?;
+    Ok(json_response(StatusCode::OK, &end))
 }
 
 /// The blocks that a `cat` has touched, for the client that asked for them to be counted.

@@ -1,6 +1,6 @@
 //! The routes of `/api/v1`.
 
-use ipfs_kit_client::wire::{AddLine, CAR, HandoverOffer, LsLine, NDJSON, OCTETS, TAR};
+use ipfs_kit_client::wire::{AddLine, ArchiveEnd, CAR, HandoverOffer, LsLine, NDJSON, OCTETS, TAR};
 use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_core::ops::{
     AddOptions, CarImported, CarOptions, CidRequest, Line, PinAddRequest, PinCommitted, PinInfo,
@@ -30,6 +30,12 @@ fn node() -> Vec<Endpoint> {
             "Why the stream with this x-request-id broke off",
         )
         .produces_as::<OperationFailure>(JSON),
+        get(
+            "/archives/{request}",
+            calls::archive_end,
+            "Whether the archive with this x-request-id had all its entries",
+        )
+        .produces_as::<ArchiveEnd>(JSON),
         get(
             "/reads/{request}",
             calls::figures_of,

@@ -10,7 +10,7 @@ use axum::http::HeaderMap;
 use futures_util::{Stream, StreamExt};
 use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_actors::shared::Shared;
-use ipfs_kit_client::wire;
+use ipfs_kit_client::wire::{self, ArchiveEnd};
 use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_http::{Context, Tokens};
 
@@ -18,6 +18,8 @@ use super::handover::Handovers;
 
 /// Failures of broken-off streams, and figures of reads, that are kept for whoever asks.
 const REMEMBERED_MAX: usize = 64;
+/// Archives of which it is remembered whether they skipped entries. Each costs only its request id.
+const ARCHIVES_MAX: usize = 4096;
 
 /// The node's own API; clones share it.
 #[derive(Clone)]
@@ -27,6 +29,7 @@ pub struct V1 {
     pub(crate) body_idle: Duration,
     pub(crate) handovers: Arc<Handovers>,
     pub(crate) failures: Arc<Remembered<Failure>>,
+    pub(crate) archives: Arc<Remembered<ArchiveEnd, ARCHIVES_MAX>>,
     pub(crate) reads: Arc<Remembered<Shared<ReadFigures>>>,
 }
 
@@ -34,7 +37,8 @@ impl V1 {
     /// Large files of clients on this machine are taken through `handovers`.
     pub fn new(context: Context, handovers: Arc<Handovers>) -> Self {
         let Context { node, tokens, body_idle } = context;
-        Self { node, tokens, body_idle, handovers, failures: Arc::default(), reads: Arc::default() }
+        let (failures, archives, reads) = (Arc::default(), Arc::default(), Arc::default());
+        Self { node, tokens, body_idle, handovers, failures, archives, reads }
     }
 
     /// Remembers why the stream of a request breaks off, if the request has a name.
@@ -58,21 +62,21 @@ impl V1 {
 }
 
 /// Something of each of the last requests, by their names.
-pub struct Remembered<T>(Mutex<VecDeque<(String, T)>>);
+pub struct Remembered<T, const MAX: usize = REMEMBERED_MAX>(Mutex<VecDeque<(String, T)>>);
 
-impl<T> Default for Remembered<T> {
+impl<T, const MAX: usize> Default for Remembered<T, MAX> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<T: Clone> Remembered<T> {
+impl<T: Clone, const MAX: usize> Remembered<T, MAX> {
     /// Remembers a value, if the request has a name.
     pub fn push(&self, request: &HeaderMap, value: &T) {
         let id = request.get(wire::REQUEST_ID_HEADER).and_then(|id| id.to_str().ok());
         if let Some(id) = id.filter(|id| id.len() <= wire::REQUEST_ID_LEN_BYTES_MAX) {
             let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            all.truncate(REMEMBERED_MAX - 1);
+            all.truncate(MAX - 1);
             all.push_front((id.to_owned(), value.clone()));
         }
     }
