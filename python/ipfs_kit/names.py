@@ -74,7 +74,7 @@ def add(
     on_bytes: Callable[[int], object] | None = None,
     **options: Any,
 ) -> dict[str, Any]:
-    """Adds a file or folder and pins it."""
+    """Adds a file or folder and pins it. ``skipped`` in the result counts the entries that were not added."""
     path = text(path, "path")
     if not recursive and os.path.isdir(path):
         raise IsADirectoryError(f"{path} is a folder, and recursive is False")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -60,6 +61,14 @@ def test_wrong_types_are_told_at_once(kit: ipfs_kit) -> None:
         ipfs_kit(metadata="worker")  # type: ignore[arg-type]
     with pytest.raises(IPFSConfigurationError, match="no role 'boss'"):
         ipfs_kit(role="boss")
+
+
+def test_an_add_counts_what_it_skipped(kit: ipfs_kit, tmp_path: Path) -> None:
+    (tmp_path / "file").write_text("added")
+    (tmp_path / ".hidden").write_text("skipped")
+    os.mkfifo(tmp_path / "pipe")
+    assert kit.ipfs.add(tmp_path)["skipped"] == {"hidden": 1, "special": 1, "ignored": 0}
+    assert kit.ipfs.add(tmp_path, hidden=True)["skipped"]["hidden"] == 0
 
 
 def test_names_of_old_and_operations_are_one_thing(kit: ipfs_kit, tmp_path: Path) -> None:

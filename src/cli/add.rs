@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ipfs_kit_client::Unsent;
+use ipfs_kit_client::calls::SkippedCounts;
 use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::walk::{Hidden, Preserve, Survey, Walk};
 use ipfs_kit_core::error_code::Code;
@@ -39,7 +40,7 @@ struct Report<'a> {
     #[serde(flatten)]
     added: &'a Added,
     name: &'a str,
-    skipped: serde_json::Value,
+    skipped: SkippedCounts,
 }
 
 /// Runs `add`.
@@ -187,12 +188,7 @@ fn finish<W: Write>(
     name: &str,
     survey: &Survey,
 ) -> VerbResult {
-    let skipped = json!({
-        "hidden": survey.hidden.count,
-        "special": survey.special.count,
-        "ignored": survey.ignored.count,
-    });
-    let report = Report { added, name, skipped };
+    let report = Report { added, name, skipped: survey.into() };
     if session.out.format() == Format::Ndjson {
         let mut last = to_value(&report)?;
         last["event"] = json!("added");

@@ -9,13 +9,16 @@ use std::path::PathBuf;
 
 use data_encoding::BASE64;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{AddOptions, CarOptions, PutOptions, Table, TableFormat, TableQuery};
+use ipfs_kit_core::ops::{
+    AddOptions, Added, CarOptions, PutOptions, Table, TableFormat, TableQuery,
+};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
 use crate::unpack::Unpacked;
+use crate::walk::Survey;
 
 /// Most bytes in a request or an answer.
 pub const CALL_BYTES_MAX: usize = 8 << 20;
@@ -76,6 +79,35 @@ pub struct AddCall {
     /// How to add it. Without a name the pin is called like the path.
     #[serde(flatten)]
     pub options: AddOptions,
+}
+
+/// The result of an add.
+#[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
+pub struct AddReport {
+    /// What the node has imported.
+    #[serde(flatten)]
+    pub added: Added,
+    /// Entries below the path that were not added.
+    #[serde(default)]
+    pub skipped: SkippedCounts,
+}
+
+/// Numbers of local entries that were not added, by reason. A skipped directory counts once.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+pub struct SkippedCounts {
+    /// Entries whose name begins with a dot.
+    pub hidden: u64,
+    /// Sockets, pipes and devices.
+    pub special: u64,
+    /// Entries that match an ignore rule.
+    pub ignored: u64,
+}
+
+impl From<&Survey> for SkippedCounts {
+    fn from(survey: &Survey) -> Self {
+        let Survey { hidden, special, ignored, .. } = survey;
+        Self { hidden: hidden.count, special: special.count, ignored: ignored.count }
+    }
 }
 
 /// `cat`: a file's bytes, or some of them.

@@ -93,3 +93,13 @@ async fn skipped_entries_are_reported_after_many_later_failures() {
     let _restarted = Node::up(&node.folder_after_kill().await, &[]).await;
     assert!(first.left_out().await.unwrap()[0].contains("no longer has a record"));
 }
+
+#[tokio::test]
+async fn a_called_add_counts_what_it_skipped() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    std::fs::create_dir(place.path("tree")).unwrap();
+    place.file("tree/.hidden", "skipped");
+    let added = node.json(&["call", "add", r#"{"path":"tree"}"#]).await;
+    assert_eq!(added["skipped"], json!({ "hidden": 1, "special": 0, "ignored": 0 }));
+}

@@ -7,8 +7,8 @@ use std::pin::pin;
 
 use futures_util::StreamExt;
 use ipfs_kit_core::ops::{
-    self, AddOptions, Added, ByteRange, CarImported, CidRequest, Nothing, PathRequest, Put,
-    PutOptions, Schemas, TableFormat, TableOutput, VerifyLine,
+    self, AddOptions, ByteRange, CarImported, CidRequest, Nothing, PathRequest, Put, PutOptions,
+    Schemas, TableFormat, TableOutput, VerifyLine,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -16,8 +16,8 @@ use serde_json::Value;
 
 use super::{Client, Download};
 use crate::calls::{
-    AddCall, BackupCall, BlockPutCall, CALL_BYTES_MAX, CatCall, Content, DagPutCall, ExportCall,
-    Exported, GetCall, Got, ImportCall, TableCall, Verified, Written,
+    AddCall, AddReport, BackupCall, BlockPutCall, CALL_BYTES_MAX, CatCall, Content, DagPutCall,
+    ExportCall, Exported, GetCall, Got, ImportCall, SkippedCounts, TableCall, Verified, Written,
 };
 use crate::error::{Error, Unsent};
 use crate::pipe::BlockingWriter;
@@ -71,7 +71,7 @@ macro_rules! own_routes {
 }
 
 own_routes! {
-    "add": AddCall => Added = add;
+    "add": AddCall => AddReport = add;
     "block.get": CidRequest => Content = block;
     "block.put": BlockPutCall => Put = put_block;
     "cat": CatCall => Content = cat;
@@ -119,11 +119,14 @@ impl Call {
     }
 }
 
-async fn add(call: Call, request: AddCall) -> Result<Added, Error> {
+async fn add(call: Call, request: AddCall) -> Result<AddReport, Error> {
     let AddCall { path, bytes, hidden, wrap, options } = request;
     match (path, bytes) {
         (Some(path), None) => add_path(call, path, hidden, wrap, options).await,
-        (None, Some(bytes)) => call.client.add_bytes(&options, bytes.0).await,
+        (None, Some(bytes)) => {
+            let added = call.client.add_bytes(&options, bytes.0).await?;
+            Ok(AddReport { added, skipped: SkippedCounts::default() })
+        }
         _ => Err(bad("add", "it takes either a path or bytes")),
     }
 }
@@ -134,7 +137,7 @@ async fn add_path(
     hidden: bool,
     wrap: bool,
     mut options: AddOptions,
-) -> Result<Added, Error> {
+) -> Result<AddReport, Error> {
     let hidden = if hidden { Hidden::Take } else { Hidden::Skip };
     let preserve = Preserve { mode: options.preserve_mode, mtime: options.preserve_mtime };
     let look = move || {
@@ -142,16 +145,17 @@ async fn add_path(
         let walk = if wrap { Walk::wrapped(&paths, hidden) } else { Walk::new(&paths, hidden) }?;
         let walk = walk.preserving(preserve);
         // Says what can't be read before anything is sent.
-        walk.survey()?;
+        let skipped = SkippedCounts::from(&walk.survey()?);
         let name = walk.default_name();
-        Ok::<_, WalkError>((walk, name))
+        Ok::<_, WalkError>((walk, name, skipped))
     };
-    let (walk, name) = apart(look).await??;
+    let (walk, name, skipped) = apart(look).await??;
     if options.name.is_empty() {
         options.name = name;
     }
     let on_bytes = move |bytes| (call.on_bytes)(bytes);
-    Ok(call.client.add_walk(&options, walk, on_bytes, |_| {}).await?.0)
+    let added = call.client.add_walk(&options, walk, on_bytes, |_| {}).await?.0;
+    Ok(AddReport { added, skipped })
 }
 
 async fn block(call: Call, request: CidRequest) -> Result<Content, Error> {
