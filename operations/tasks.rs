@@ -123,7 +123,9 @@ impl Handles<ops::TasksSubmit, Asker> for Operations {
     ) -> Result<TaskSubmitted, Failure> {
         let op = self.submission(request.tasks, asker).await?;
         match self.change_tasks(op, asker).await? {
-            Outcome::Submitted { first, index } => Ok(TaskSubmitted { id: first, index }),
+            Outcome::Submitted { first, index } => {
+                Ok(TaskSubmitted { id: first, index, skipped_symlinks: 0 })
+            }
             other => Err(failure(
                 Code::Protocol,
                 format!("unexpected outcome of the submission: {other:?}"),

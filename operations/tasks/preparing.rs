@@ -26,7 +26,7 @@ const ENTRIES_MAX: u32 = 10_000_000;
 
 impl Handles<ops::TaskRun, Asker> for Operations {
     async fn handle(&self, mut spec: TaskSpec, _: Asker) -> Result<TaskSubmitted, Failure> {
-        let lists = self.prepare(&mut spec).await?;
+        let (lists, skipped_symlinks) = self.prepare(&mut spec).await?;
         if !lists.is_empty() {
             // Nothing is stored for a task that is refused.
             self.ask::<ops::TaskForecast>(spec.clone()).await?;
@@ -45,21 +45,27 @@ impl Handles<ops::TaskRun, Asker> for Operations {
             };
             self.store(Box::new(list), options).await?;
         }
-        self.ask::<ops::TasksSubmit>(TasksSubmitRequest { tasks: vec![spec] }).await
+        let request = TasksSubmitRequest { tasks: vec![spec] };
+        Ok(TaskSubmitted { skipped_symlinks, ..self.ask::<ops::TasksSubmit>(request).await? })
     }
 }
 
 impl Handles<ops::TaskCheck, Asker> for Operations {
     async fn handle(&self, mut spec: TaskSpec, _: Asker) -> Result<Explanation, Failure> {
-        self.prepare(&mut spec).await?;
-        self.ask::<ops::TaskForecast>(spec).await
+        let (_, symlinks) = self.prepare(&mut spec).await?;
+        let mut explanation = self.ask::<ops::TaskForecast>(spec).await?;
+        if symlinks > 0 {
+            explanation.reasons.push(format!("symbolic links that get no item: {symlinks}"));
+        }
+        Ok(explanation)
     }
 }
 
 impl Operations {
-    /// Replaces what is long in a task by CIDs, and returns the files that have to be stored for them.
-    async fn prepare(&self, spec: &mut TaskSpec) -> Result<Vec<OneFile>, Failure> {
-        let mut files = Vec::new();
+    /// Replaces what is long in a task by CIDs, and returns the files that have to be stored for them and the number of
+    /// symbolic links that its patterns match.
+    async fn prepare(&self, spec: &mut TaskSpec) -> Result<(Vec<OneFile>, u64), Failure> {
+        let (mut files, mut symlinks) = (Vec::new(), 0);
         for step in [Some(&mut spec.run), spec.reduce.as_mut()] {
             if let Some(step) = step.filter(|step| step.has_long_args() && step.args_file.is_none())
             {
@@ -69,14 +75,16 @@ impl Operations {
         if !spec.each.is_empty() {
             let (mut paths, mut roots) = (Vec::new(), BTreeSet::new());
             for pattern in mem::take(&mut spec.each) {
-                roots.insert(self.expand(&pattern, &mut paths).await?);
+                let (root, skipped) = self.expand(&pattern, &mut paths).await?;
+                roots.insert(root);
+                symlinks += skipped;
             }
             let roots = roots.into_iter().take(limits::TASK_INPUTS_MAX).collect();
             let count = paths.len() as u32;
             spec.fan_out =
                 Some(FanOut { list: self.listed(paths, &mut files).await?, count, roots });
         }
-        Ok(files)
+        Ok((files, symlinks))
     }
 
     async fn listed(&self, texts: Vec<String>, files: &mut Vec<OneFile>) -> Result<Cid, Failure> {
@@ -89,13 +97,16 @@ impl Operations {
         self.store(Box::new(OneFile { name: "", bytes }), options).await
     }
 
-    /// Adds the paths of the files that a pattern means, in order; returns its root.
-    async fn expand(&self, pattern: &str, paths: &mut Vec<String>) -> Result<Cid, Failure> {
+    /// Adds the paths of the files that a pattern means, in order; returns its root and the number of symbolic
+    /// links that it matches.
+    async fn expand(&self, pattern: &str, paths: &mut Vec<String>) -> Result<(Cid, u64), Failure> {
         let (base, glob) = split_pattern(pattern)?;
         let (mut walk, before) = (self.walk_tree(base).await?, paths.len());
         let text = |path: &[Vec<u8>]| {
             path.iter().map(|part| name::text(part)).collect::<Vec<_>>().join("/")
         };
+        let is_match = |below: &str| glob.as_ref().is_none_or(|glob| glob.is_match(below));
+        let mut symlinks = 0;
         for seen in 0.. {
             let Some(walked) = walk.try_next().await? else { break };
             if seen == ENTRIES_MAX {
@@ -103,6 +114,10 @@ impl Operations {
             }
             let below = match walked {
                 Walked::Entry(WalkEntry { path, kind: WalkKind::File { .. }, .. }) => text(&path),
+                Walked::Entry(WalkEntry { path, kind: WalkKind::Symlink { .. }, .. }) => {
+                    symlinks += u64::from(is_match(&text(&path)));
+                    continue;
+                }
                 Walked::Entry(_) => continue,
                 Walked::LeftOut { path, reason } => {
                     return Err(failure(
@@ -111,7 +126,7 @@ impl Operations {
                     ));
                 }
             };
-            if glob.as_ref().is_none_or(|glob| glob.is_match(&below)) {
+            if is_match(&below) {
                 paths.push(if below.is_empty() {
                     base.to_owned()
                 } else {
@@ -123,12 +138,14 @@ impl Operations {
             }
         }
         if paths.len() == before {
-            return Err(failure(Code::NotFound, format!("no file matches or is below {pattern}"))
+            let links = if symlinks > 0 { "; symbolic links are not followed" } else { "" };
+            let message = format!("no file matches or is below {pattern}{links}");
+            return Err(failure(Code::NotFound, message)
                 .reason(Reason::NoSuchPath)
                 .hint("`ls` lists the entries; **/ matches any number of directories"));
         }
         paths[before..].sort_unstable_by(|one, next| one.split('/').cmp(next.split('/')));
-        Ok(split_path(base)?.0)
+        Ok((split_path(base)?.0, symlinks))
     }
 }
 

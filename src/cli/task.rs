@@ -132,6 +132,9 @@ async fn submit<W: Write>(session: &mut Session<W>, args: TaskRunArgs) -> VerbRe
         return explain(session, &explanation);
     }
     let submitted = session.client.run::<TaskRun>(&spec).await?;
+    if submitted.skipped_symlinks > 0 {
+        session.say(&format!("skipped symbolic links: {}", submitted.skipped_symlinks));
+    }
     if is_watched {
         session.say(&format!(
             "task {} was submitted, and continues if you stop watching",

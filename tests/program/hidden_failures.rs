@@ -5,6 +5,21 @@ use serde_json::{Value, json};
 
 use super::harness::{Node, Place};
 
+/// A node that allows a shell, whatever the size of this machine.
+const RUNS_TASKS: &[(&str, &str)] = &[
+    ("IPFS_KIT_TASKS_PROGRAMS", "/bin/sh"),
+    ("IPFS_KIT_TASKS_CPUS", "2"),
+    ("IPFS_KIT_TASKS_MEMORY", "4GiB"),
+    ("IPFS_KIT_TASKS_DISK", "16GiB"),
+];
+
+/// A cluster of one master, which runs the tasks itself.
+async fn task_runner(place: &Place) -> Node {
+    let master = Node::up(&place.master("m").await.stopped().await, RUNS_TASKS).await;
+    master.until(&["task", "kinds"], |kinds| kinds[0]["workers"] == 1).await;
+    master
+}
+
 async fn add(node: &Node, args: &[&str]) -> String {
     node.says(&[&["-q", "add"], args].concat()).await.trim().to_owned()
 }
@@ -102,4 +117,20 @@ async fn a_called_add_counts_what_it_skipped() {
     place.file("tree/.hidden", "skipped");
     let added = node.json(&["call", "add", r#"{"path":"tree"}"#]).await;
     assert_eq!(added["skipped"], json!({ "hidden": 1, "special": 0, "ignored": 0 }));
+}
+
+#[tokio::test]
+async fn a_fan_out_reports_the_symbolic_links_that_it_skips() {
+    let place = Place::new();
+    let master = task_runner(&place).await;
+    std::fs::create_dir(place.path("tree")).unwrap();
+    place.file("tree/a.csv", "a");
+    for link in ["tree/link.csv", "tree/link.txt"] {
+        std::os::unix::fs::symlink("a.csv", place.path(link)).unwrap();
+    }
+    let tables = format!("{}/*.csv", add(&master, &["tree"]).await);
+    let run = ["task", "run", "noop", "--each", &tables];
+    assert_eq!(master.json(&run).await["skipped_symlinks"], 1);
+    let dry = master.says(&[&run[..], &["--dry-run"]].concat()).await;
+    assert!(dry.contains("symbolic links that get no item: 1"), "{dry}");
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::later;
 use crate::id::{Cid, NodeId};
 use crate::task::TaskId;
 use crate::task::job::{Confinement, JobFailure};
@@ -27,6 +28,10 @@ pub struct TaskSubmitted {
     pub id: TaskId,
     /// The Raft log index of the commit.
     pub index: u64,
+    /// Number of symbolic links that `each` matched; they get no item.
+    #[serde(default, with = "later")]
+    #[schemars(with = "u64")]
+    pub skipped_symlinks: u64,
 }
 
 /// One task.
