@@ -93,7 +93,7 @@ impl Operations {
         {
             let fetch = async {
                 let launch = self.launch(&job.work, step).await.map_err(classed)?;
-                Ok((launch, self.fill_folder(&job.work).await?))
+                Ok((launch, self.fill_folder(job).await?))
             };
             let fetched = stage(job, ("fetching the inputs", spec.timeouts.start_ms), fetch).await;
             let (launch, folder) = fetched?;

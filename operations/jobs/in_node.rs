@@ -21,7 +21,7 @@ impl Operations {
     /// Runs `pin`, `unpin`, `retrieve` or `analyze dag` on each input.
     pub(super) async fn run_in_node(&self, job: &Job, kind: Kind) -> Result<Output, JobFailure> {
         let mut shapes = String::new();
-        for (name, path) in self.inputs(&job.work).await? {
+        for (name, path) in self.inputs(job).await? {
             let cid = self.cid_at(path).await.map_err(classed)?;
             if !job.control.may_run() {
                 return Err(stopped());

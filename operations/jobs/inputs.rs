@@ -7,10 +7,11 @@ use futures_util::TryStreamExt;
 use ipfs_kit_actors::api::{ByteRange, WalkEntry, WalkKind, Walked};
 use ipfs_kit_actors::ports::jobs::{InputPart, JobFolder};
 use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_actors::tasks::runner::Job;
 use ipfs_kit_content::name;
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
-use ipfs_kit_core::task::messages::{TaskResult, Work};
-use ipfs_kit_core::task::spec::{Input, Source};
+use ipfs_kit_core::task::messages::TaskResult;
+use ipfs_kit_core::task::spec::{Input, Kind, Source};
 
 use super::{classed, stopped};
 use crate::Operations;
@@ -48,8 +49,10 @@ struct Filling<'a> {
 }
 
 impl Operations {
-    /// All inputs of a job.
-    pub(super) async fn inputs(&self, work: &Work) -> Result<Vec<Named>, JobFailure> {
+    /// All inputs of a job. A task without a result may be an input only for the order of execution, so it is an error
+    /// only if that leaves a built-in kind with nothing to process.
+    pub(super) async fn inputs(&self, job: &Job) -> Result<Vec<Named>, JobFailure> {
+        let work = &job.work;
         let (spec, item) = (&work.spec, work.lease.item);
         let mut inputs: Vec<Input> = spec.parsed_inputs().collect();
         match &spec.fan_out {
@@ -65,7 +68,7 @@ impl Operations {
             }
             None => {}
         }
-        let mut named = Vec::new();
+        let (mut named, mut without_result) = (Vec::new(), Vec::new());
         for Input { name, source } in inputs {
             match source {
                 Source::Content { path, .. } => named.push((name, path)),
@@ -73,19 +76,32 @@ impl Operations {
                     let found = work.results.iter().find(|(of, _)| *of == task);
                     let (_, result) =
                         found.ok_or_else(|| users(format!("task {task} is not an input")))?;
-                    named.extend(named_results(&name, result));
+                    let results = named_results(&name, result);
+                    if results.is_empty() && task != item.task {
+                        without_result.push(task);
+                    }
+                    named.extend(results);
                 }
             }
+        }
+        let is_program = matches!(spec.step(item.number).kind, Kind::Exec | Kind::Wasm);
+        for task in without_result {
+            let note = format!("the input task:{task} has no result");
+            if named.is_empty() && !is_program {
+                return Err(users(format!("{note}, so there is nothing to process")));
+            }
+            job.control.print(format!("{note}\n").as_bytes());
         }
         Ok(named)
     }
 
     /// A new folder with a job's inputs in it.
-    pub(super) async fn fill_folder(&self, work: &Work) -> Result<Arc<dyn JobFolder>, JobFailure> {
+    pub(super) async fn fill_folder(&self, job: &Job) -> Result<Arc<dyn JobFolder>, JobFailure> {
+        let work = &job.work;
         let (jobs, lease) = (Arc::clone(&self.parts.jobs), work.lease);
         let folder = self.on_disk(move || jobs.folder(lease)).await?;
         let mut filling = Filling { node: self, folder, room_bytes: work.spec.limits.disk_bytes };
-        for (name, path) in self.inputs(work).await? {
+        for (name, path) in self.inputs(job).await? {
             filling.add(&name, &path).await?;
         }
         Ok(filling.folder)

@@ -134,3 +134,18 @@ async fn a_fan_out_reports_the_symbolic_links_that_it_skips() {
     let dry = master.says(&[&run[..], &["--dry-run"]].concat()).await;
     assert!(dry.contains("symbolic links that get no item: 1"), "{dry}");
 }
+
+#[tokio::test]
+async fn a_task_whose_only_input_has_no_result_fails() {
+    let place = Place::new();
+    let master = task_runner(&place).await;
+    master.says(&["task", "run", "noop", "--watch"]).await;
+    let pin = ["-q", "task", "run", "pin", "--name", "kept", "--watch", "--input", "task:1"];
+    master.run(&pin).await.refused(1, "E_TASK", &["task:1 has no result"]);
+
+    // With another input, it only decides the order.
+    place.file("file", "content");
+    let file = add(&master, &["file"]).await;
+    master.says(&[&pin[..], &["--input", file.as_str()]].concat()).await;
+    assert_eq!(master.says(&["task", "logs", "3"]).await, "the input task:1 has no result\n");
+}
