@@ -180,9 +180,15 @@ impl Operations {
         match stored {
             Ok(log) => ending.log = Some(log),
             Err(reason) => {
-                let reason = format!("the log was not stored: {reason}");
+                let reason = format!("{}: {reason}", Ending::LOG_NOT_STORED);
                 tracing::warn!(task = %job.work.lease.item.task, "{reason}");
-                ending.failure.get_or_insert(JobFailure::new(FailureClass::Transient, reason));
+                // An earlier failure keeps its class, but must not hide that the log is gone.
+                ending.failure = Some(match ending.failure.take() {
+                    Some(first) => {
+                        JobFailure::new(first.class, format!("{reason}; {}", first.reason))
+                    }
+                    None => JobFailure::new(FailureClass::Transient, reason),
+                });
             }
         }
     }

@@ -53,7 +53,11 @@ impl Handles<ops::TaskLogs, Asker> for Operations {
         let text = if is_full || running.is_some() { without_cut_end(&bytes) } else { &bytes };
         let offset = offset.saturating_add(text.len() as u64);
         let next = TaskLogsRequest { attempt: item.attempts, offset, ..request };
+        // An attempt that no worker accepted has printed nothing.
+        let last =
+            item.last.as_ref().filter(|last| running.is_none() && last.lease.runner.is_some());
         Ok(LogPart {
+            lost: last.and_then(|last| last.ending.lost_log()).map(str::to_owned),
             text: String::from_utf8_lossy(text).into_owned(),
             has_more: is_full || has_moved,
             next: (is_full || !is_over).then_some(next),

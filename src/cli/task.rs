@@ -212,6 +212,7 @@ async fn logs<W: Write>(
     follow: bool,
 ) -> VerbResult {
     let mut part = session.client.run::<TaskLogs>(&request).await?;
+    let mut was_lost = false;
     loop {
         if request.offset > 0 && part.next.is_some_and(|next| next.attempt != request.attempt) {
             session.say("another attempt has started");
@@ -226,8 +227,12 @@ async fn logs<W: Write>(
             session.print(&part, &[], "/text")?;
         }
         session.out.flush()?;
+        if let Some(reason) = part.lost.as_ref().filter(|_| !was_lost) {
+            session.say(&format!("the log of this attempt is lost: {reason}"));
+        }
+        was_lost = part.lost.is_some();
         let Some(next) = part.next.filter(|_| follow || part.has_more) else {
-            return Ok(Done::Fully);
+            return Ok(if was_lost { Done::Degraded } else { Done::Fully });
         };
         request = next;
         part = watch::patiently::<TaskLogs>(&session.client, &request).await?;

@@ -149,3 +149,21 @@ async fn a_task_whose_only_input_has_no_result_fails() {
     master.says(&[&pin[..], &["--input", file.as_str()]].concat()).await;
     assert_eq!(master.says(&["task", "logs", "3"]).await, "the input task:1 has no result\n");
 }
+
+#[tokio::test]
+async fn a_log_that_was_lost_with_its_worker_is_not_an_empty_one() {
+    let place = Place::new();
+    let master = task_runner(&place).await;
+    let script = "echo started; exec sleep 600";
+    master.says(&["task", "run", "--at-most-once", "exec", "sh", "--", "-c", script]).await;
+    let logs = ["call", "task.logs", r#"{"id":1}"#];
+    master.until(&logs, |part| part["text"] == "started\n").await;
+    let master = Node::up(&master.folder_after_kill().await, RUNS_TASKS).await;
+    master.until(&["task", "show", "1"], |task| task["state"] == "failed").await;
+    let lost = master.run(&["task", "logs", "1"]).await;
+    assert_eq!(lost.status.code(), Some(4), "{lost:?}");
+    assert!(lost.stderr.contains("the log of this attempt is lost"), "{lost:?}");
+
+    master.says(&["task", "run", "--watch", "exec", "sh", "--", "-c", "true"]).await;
+    assert_eq!(master.says(&["task", "logs", "2"]).await, "");
+}

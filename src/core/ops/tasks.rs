@@ -247,6 +247,10 @@ pub struct LogPart {
     pub has_more: bool,
     /// The request for the next chunk; `None` when the log is complete.
     pub next: Option<TaskLogsRequest>,
+    /// Why the attempt's log is not available; `None` if it is, even if it is empty.
+    #[serde(default, with = "later")]
+    #[schemars(with = "Option<String>")]
+    pub lost: Option<String>,
 }
 
 /// Why a task is waiting, or where it was scheduled.

@@ -93,6 +93,17 @@ pub struct Ending {
 }
 
 impl Ending {
+    /// The reason that the leader records when a lease lapses. Stored endings have it, so it must not change.
+    pub const LAPSED: &'static str = "the worker was restarted or fell silent";
+    /// How the reason begins if the worker could not store the log.
+    pub const LOG_NOT_STORED: &'static str = "the log was not stored";
+
+    /// Why the job's output is not available, if it had any or may have had.
+    pub fn lost_log(&self) -> Option<&str> {
+        let reason = self.failure.as_ref().filter(|_| self.log.is_none())?.reason.as_str();
+        (reason == Self::LAPSED || reason.starts_with(Self::LOG_NOT_STORED)).then_some(reason)
+    }
+
     /// That of a job whose lease is over.
     pub fn lost(reason: &str) -> Self {
         Self { failure: Some(JobFailure::new(FailureClass::NodeLost, reason)), ..Self::default() }

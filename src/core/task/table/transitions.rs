@@ -159,7 +159,7 @@ impl Tasks {
             }
         }
         for id in &round.lapsed {
-            self.end_attempt(now, *id, Ending::lost("the worker was restarted or fell silent"));
+            self.end_attempt(now, *id, Ending::lost(Ending::LAPSED));
         }
         for id in &round.woken {
             if self.backing_off.contains(id) {
