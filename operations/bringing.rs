@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
 use ipfs_kit_core::ops::{
     self, CidRequest, Line, PathRequest, PinAddRequest, PinsAddRequest, PinsStatusRequest,
 };
@@ -111,7 +112,9 @@ impl Operations {
         Ok(answers)
     }
 
-    async fn request_of(&self, cluster: &Cluster, cid: Cid, label: Label) -> PinAddRequest {
+    async fn request_of(&self, cluster: &Cluster, cid: Cid, mut label: Label) -> PinAddRequest {
+        // Older versions stored invalid depths and took them for the default. The cluster would refuse the pin for ever.
+        label.metadata.retain(|key, value| key != DEPTH_KEY || is_depth(value));
         // What is no file and no folder can be kept as well.
         let stat = self.content_stat(PathRequest { path: cid.to_string() }).await.ok();
         PinAddRequest {

@@ -27,7 +27,7 @@ use ipfs_kit_core::state::{ClusterState, check_constraint, check_pin};
 use tokio::time::Instant;
 
 use super::reach::ask;
-use super::refusals::{check_pinnable, not_pinned};
+use super::refusals::{check_depth, check_pinnable, not_pinned};
 use super::{Asker, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
@@ -59,6 +59,7 @@ impl Operations {
         now_ms: u64,
     ) -> Result<(PinSpec, Constraint), Failure> {
         check_pinnable(&request.cid)?;
+        check_depth(&request.metadata)?;
         let constraint = request.constraint;
         // Nobody asked for a number: a cluster that is still small does what it can, and says so.
         let may_lower = request.replicas_min.is_none() && request.replicas_max.is_none();

@@ -9,6 +9,7 @@ use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
 use ipfs_kit_core::state::check_texts;
 
 use super::failure;
@@ -35,7 +36,19 @@ pub(super) fn check_own(
     if ends {
         return Err(needs_cluster("a standalone node does not support pin expiry"));
     }
-    check_texts(name, metadata).map_err(|refusal| refusal_failure(&refusal))
+    check_texts(name, metadata).map_err(|refusal| refusal_failure(&refusal))?;
+    check_depth(metadata)
+}
+
+/// Refuses an index depth that would silently count as 0.
+pub(super) fn check_depth(metadata: &BTreeMap<String, String>) -> Result<(), Failure> {
+    match metadata.get(DEPTH_KEY).filter(|value| !is_depth(value)) {
+        None => Ok(()),
+        Some(value) => {
+            let message = format!("the metadata {DEPTH_KEY} has the invalid value {value:?}");
+            Err(failure(Code::Usage, message).hint("use a depth from 0 to 255, all or none"))
+        }
+    }
 }
 
 /// Why a DAG can't be walked to its end.

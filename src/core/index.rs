@@ -80,6 +80,12 @@ pub fn depth(metadata: &BTreeMap<String, String>) -> Option<u8> {
     }
 }
 
+/// Whether a value of [`DEPTH_KEY`] has a meaning. Requests are checked with it; [`depth`] still takes any other value
+/// for 0, because committed claims may have one.
+pub fn is_depth(value: &str) -> bool {
+    [ALL_LEVELS, UNLISTED].contains(&value) || value.parse::<u8>().is_ok()
+}
+
 /// The metadata of a claim that the index leaves out.
 pub fn unlisted() -> BTreeMap<String, String> {
     [(DEPTH_KEY.to_owned(), UNLISTED.to_owned())].into()

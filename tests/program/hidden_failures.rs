@@ -167,3 +167,19 @@ async fn a_log_that_was_lost_with_its_worker_is_not_an_empty_one() {
     master.says(&["task", "run", "--watch", "exec", "sh", "--", "-c", "true"]).await;
     assert_eq!(master.says(&["task", "logs", "2"]).await, "");
 }
+
+#[tokio::test]
+async fn an_invalid_index_depth_is_refused() {
+    let place = Place::new();
+    place.file("file", "content");
+    for node in [place.node("n", &[]).await, place.master("m").await] {
+        let file = add(&node, &["file"]).await;
+        for depth in ["ipfs-kit.index=deep", "ipfs-kit.index=256"] {
+            let pinned = node.run(&["pin", "add", &file, "--meta", depth]).await;
+            pinned.refused(2, "E_USAGE", &["ipfs-kit.index"]);
+            let added = node.run(&["add", "file", "--meta", depth]).await;
+            added.refused(2, "E_USAGE", &["ipfs-kit.index"]);
+        }
+        node.says(&["pin", "add", &file, "--meta", "ipfs-kit.index=all"]).await;
+    }
+}

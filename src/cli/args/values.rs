@@ -6,7 +6,7 @@ use clap::Args;
 use ipfs_kit_config::ImportProfile;
 use ipfs_kit_config::quantity::{parse_duration, parse_size};
 use ipfs_kit_content::profile::Chunker;
-use ipfs_kit_core::index::{ALL_LEVELS, DEPTH_KEY, TAGS_KEY, UNLISTED};
+use ipfs_kit_core::index::{DEPTH_KEY, TAGS_KEY, is_depth};
 
 /// How many copies: `N`, or `MIN-MAX`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,8 +105,9 @@ impl MetadataArgs {
 }
 
 fn depth(text: &str) -> Result<String, String> {
-    let is_known = [ALL_LEVELS, UNLISTED].contains(&text) || text.parse::<u8>().is_ok();
-    is_known.then(|| text.to_owned()).ok_or_else(|| "expected 0 to 255, all or none".to_owned())
+    is_depth(text)
+        .then(|| text.to_owned())
+        .ok_or_else(|| "expected 0 to 255, all or none".to_owned())
 }
 
 /// Whole milliseconds, for requests.
