@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, verify};
-use ipfs_kit_core::fetch::{Config, Facts, Fetch, Given, Kind, Next, Question, TOLD_MS};
+use ipfs_kit_core::fetch::{Asked, Config, Facts, Fetch, Given, Kind, Next, Question, TOLD_MS};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::role::probe::Samples;
@@ -61,12 +61,13 @@ impl Members {
         Fetch::new(config, Some(self.node), holders)
     }
 
-    /// Ends when it is known who is there, or when that takes too long: then those who are known are asked.
-    pub async fn known(&self) {
+    /// Waits until the members are known; `false` if that takes too long. Then only some of them can be asked.
+    pub async fn known(&self) -> bool {
         let told = tokio::time::timeout(Duration::from_millis(TOLD_MS), self.told.wait()).await;
         if told.is_err() {
             tracing::debug!("nobody has told this node who is there");
         }
+        told.is_ok()
     }
 
     /// What a fetch wants next.
@@ -118,6 +119,12 @@ impl Members {
     fn now_ms(&self) -> u64 {
         u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
+}
+
+/// The result of a search that found nothing. Members that this node has not heard of may have the block, so they count
+/// as one that did not answer.
+pub fn with_unknown(asked: Asked, knows_all: bool) -> Asked {
+    Asked { silent: asked.silent.max(u32::from(!knows_all)), ..asked }
 }
 
 fn read(question: &Question, answer: Response) -> Result<Reply, RpcError> {

@@ -12,7 +12,7 @@ use ipfs_kit_core::id::NodeId;
 
 use super::{Purpose, Tiers};
 use crate::content::gateways::Gateways;
-use crate::content::members::{Members, Reply, check};
+use crate::content::members::{Members, Reply, check, with_unknown};
 use crate::ports::{Executor, WorkDropped, WorkLane, work};
 
 /// Files that one job reads, one after the other; a disk is faster with several jobs side by side.
@@ -122,7 +122,7 @@ impl Source for Members {
 
 /// Does what the fetch wants, until the needed block is there or nobody is left.
 async fn ask_members(members: &Members, wanted: Wanted<'_>) -> Found {
-    members.known().await;
+    let knows_all = members.known().await;
     let mut fetch = members.fetch(wanted.config, wanted.holders);
     fetch.want(wanted.cids.to_vec());
     let (mut found, mut under_way) = (Found::default(), FuturesUnordered::new());
@@ -144,7 +144,9 @@ async fn ask_members(members: &Members, wanted: Wanted<'_>) -> Found {
                 }
                 None => break,
             },
-            Next::Nobody { members: asked, .. } => return Found { asked, ..found },
+            Next::Nobody { members: asked, .. } => {
+                return Found { asked: with_unknown(asked, knows_all), ..found };
+            }
             // That is the next tier.
             Next::Outside(_) => break,
         }
