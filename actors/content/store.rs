@@ -24,6 +24,8 @@ use crate::supervision::{Answer, Ctx, supervised};
 
 mod collect;
 pub mod scrub;
+#[cfg(test)]
+mod tests;
 
 pub use collect::CollectError;
 use collect::{Begun, Kept, Outcome};
@@ -129,6 +131,24 @@ fn is_over(verdict: LeaseVerdict, lease: LeaseId, absent: &mut BTreeMap<LeaseId,
     over
 }
 
+/// The current usage, and the number of corrupt blocks. Only the free space comes from the disk; if it cannot be
+/// measured, none is reported, and the other numbers stay current.
+fn measured(blocks: &BlockStore) -> (Usage, usize) {
+    let (stat, max_bytes) = match blocks.stat() {
+        Ok(stat) => {
+            let max_bytes = stat.max_bytes.unwrap_or(stat.used_bytes + stat.free_bytes);
+            (stat, max_bytes)
+        }
+        Err(reason) => {
+            tracing::warn!(%reason, "free disk space can't be measured; reporting none");
+            let stat = blocks.stat_with(0);
+            let max_bytes = stat.used_bytes;
+            (stat, max_bytes)
+        }
+    };
+    (Usage { blocks: stat.blocks, used_bytes: stat.used_bytes, max_bytes }, stat.damaged)
+}
+
 /// Marks, then sweeps: two pieces of work, so that neither keeps others from a thread for the time of both.
 async fn collect_in_steps(deps: Deps, last: Option<Kept>) -> Result<Outcome, String> {
     let executor = Arc::clone(&deps.executor);
@@ -213,16 +233,10 @@ impl StoreActor {
     }
 
     fn measure(&mut self) {
-        match self.deps.blocks.stat() {
-            Ok(stat) => {
-                let max_bytes = stat.max_bytes.unwrap_or(stat.used_bytes + stat.free_bytes);
-                let usage = Usage { blocks: stat.blocks, used_bytes: stat.used_bytes, max_bytes };
-                self.deps.usage.write(|shown| *shown = usage);
-                self.note_damaged(stat.damaged);
-                self.damaged = stat.damaged;
-            }
-            Err(reason) => tracing::warn!(%reason, "what is used can't be measured"),
-        }
+        let (usage, damaged) = measured(&self.deps.blocks);
+        self.deps.usage.write(|shown| *shown = usage);
+        self.note_damaged(damaged);
+        self.damaged = damaged;
     }
 
     fn fetch_again(&self, roots: Vec<Cid>) {

@@ -452,14 +452,19 @@ impl BlockStore {
     /// # Errors
     /// The disk's, when its room can't be measured.
     pub fn stat(&self) -> Result<Stat, DiskError> {
-        let disk_free_bytes = self.inner.disk.space()?.free_bytes;
+        Ok(self.stat_with(self.inner.disk.space()?.free_bytes))
+    }
+
+    /// [`BlockStore::stat`] for a given amount of free disk space. It does not touch the disk.
+    #[must_use]
+    pub fn stat_with(&self, disk_free_bytes: u64) -> Stat {
         let lent = self.inner.neighbour.get().map_or(0, |neighbour| neighbour.held_bytes());
         let unreserved =
             disk_free_bytes.saturating_add(lent).saturating_sub(self.inner.options.reserve_bytes);
         let catalog = read(&self.inner.catalog);
         let max_bytes = self.inner.options.max_bytes;
         let bound_free = max_bytes.map_or(u64::MAX, |max| max.saturating_sub(catalog.used_bytes));
-        Ok(Stat {
+        Stat {
             blocks: catalog.index.len(),
             block_bytes: catalog.block_bytes,
             used_bytes: catalog.used_bytes,
@@ -468,7 +473,7 @@ impl BlockStore {
             max_bytes,
             segments: catalog.segments.len(),
             damaged: catalog.damaged.len(),
-        })
+        }
     }
 
     /// Syncs and seals the growing segment, so that the next opening scans nothing. Dropping the

@@ -1,0 +1,25 @@
+//! The usage that a node reports.
+
+use ipfs_kit_content::cid::{Codec, Version, sha2_256_cid};
+use ipfs_kit_content::hash::matches;
+use ipfs_kit_store::blocks::{BlockStoreOptions, VerifiedBlock};
+use ipfs_kit_store::disk::{Disk, SimDisk, create_dir_durable};
+
+use super::*;
+
+#[test]
+fn a_disk_that_cannot_be_measured_reports_current_blocks_and_no_free_space() {
+    let sim = Arc::new(SimDisk::new(1));
+    let disk: Arc<dyn Disk> = sim.clone();
+    let options = BlockStoreOptions::new([7; 16], matches);
+    let blocks = BlockStore::open(Arc::clone(&disk), "blocks", options).unwrap().0;
+    let cid = sha2_256_cid(Version::V1, Codec::Raw, b"block");
+    blocks.put_verified(&[VerifiedBlock::already_checked(cid, b"block".to_vec().into())]).unwrap();
+    blocks.sync().unwrap();
+
+    sim.stop_after(0);
+    assert!(create_dir_durable(&*disk, "stops").is_err());
+    assert!(blocks.stat().is_err());
+    let (usage, damaged) = measured(&blocks);
+    assert_eq!((usage.blocks, usage.max_bytes, damaged), (1, usage.used_bytes, 0));
+}
