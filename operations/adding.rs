@@ -21,6 +21,7 @@ use tokio::time::Instant;
 
 use super::proofs::Shown;
 use super::refusals::{DISK_FAILED, check_depth, check_own};
+use super::replica_progress::Estimate;
 use super::{Operations, busy, failure};
 use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
 use ipfs_kit_actors::causes::with_causes;
@@ -242,13 +243,14 @@ impl Operations {
         claim: &Awaited,
         events: &mpsc::Sender<AddEvent>,
     ) -> Result<PinInfo, Failure> {
-        let mut told = None;
+        let (mut told, mut estimate) = (None, Estimate::default());
         let mut answered = Instant::now();
         loop {
             let (copies, needed, status) = claim.stands(&pin);
             if told != Some(copies) {
                 told = Some(copies);
-                let _ = events.try_send(AddEvent::Replicated { copies, needed });
+                let event = AddEvent::Replicated { copies, needed, bytes: None, total_bytes: None };
+                let _ = events.try_send(event);
             }
             if copies >= needed {
                 return Ok(pin);
@@ -264,6 +266,7 @@ impl Operations {
                     let message = "the caller stopped waiting for the replicas";
                     return Err(failure(Code::Cancelled, message.into()));
                 }
+                never = self.report_transfer(&pin, (copies, needed), &mut estimate, events) => match never {},
             };
             match changed {
                 Ok(now) => {

@@ -51,6 +51,7 @@ mod proofs;
 mod raft;
 mod reach;
 mod refusals;
+mod replica_progress;
 mod roles;
 mod service;
 mod settings;

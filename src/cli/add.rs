@@ -20,7 +20,6 @@ use super::error::{CliError, Done, Halt, VerbResult};
 use super::ignored;
 use super::output::{Column, Format, Show};
 use super::pin::metadata_of_upload;
-use super::progress::Progress;
 use super::session::{Session, to_value};
 use super::source::Source;
 
@@ -137,8 +136,7 @@ async fn upload<W: Write>(
     let mut printed: Result<(), Halt> = Ok(());
     let out = &mut session.out;
     let on_event = |event: AddEvent| {
-        progress.set(taken_bytes(&event).max(sent_bytes.load(Ordering::Relaxed)));
-        show_stage(&mut progress, &event);
+        progress.follow_add(&event, taken_bytes(&event).max(sent_bytes.load(Ordering::Relaxed)));
         if stream_events && printed.is_ok() {
             printed = to_value(&event)
                 .map_err(Halt::from)
@@ -167,17 +165,6 @@ fn taken_bytes(event: &AddEvent) -> u64 {
     match event {
         AddEvent::Progress { bytes, .. } => *bytes,
         _ => 0,
-    }
-}
-
-fn show_stage(progress: &mut Progress, event: &AddEvent) {
-    match event {
-        AddEvent::Progress { .. } | AddEvent::Blocks { .. } => {}
-        AddEvent::Imported { root, .. } => progress.stage(format!("imported {root}")),
-        AddEvent::Committed { .. } => progress.stage("pinned, waiting for replicas"),
-        AddEvent::Replicated { copies, needed } => {
-            progress.stage(format!("{copies} of {needed} replicas"));
-        }
     }
 }
 

@@ -147,16 +147,8 @@ async fn import_one<W: Write>(
     let produce = move |writer: &mut BlockingWriter| {
         source.copy(writer, &mut |bytes| counter.store(bytes, Ordering::Relaxed))
     };
-    let on_event = |event: AddEvent| {
-        progress.set(sent_bytes.load(Ordering::Relaxed));
-        match event {
-            AddEvent::Committed { .. } => progress.stage("pinned, waiting for replicas"),
-            AddEvent::Replicated { copies, needed } => {
-                progress.stage(format!("{copies} of {needed} replicas"));
-            }
-            AddEvent::Blocks { .. } | AddEvent::Progress { .. } | AddEvent::Imported { .. } => {}
-        }
-    };
+    let on_event =
+        |event: AddEvent| progress.follow_add(&event, sent_bytes.load(Ordering::Relaxed));
     let imported = session.client.import_car(options, produce, on_event).await?;
     progress.finish();
     Ok(imported)

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use ipfs_kit_config::quantity::display_size;
+use ipfs_kit_core::ops::AddEvent;
 
 use super::plain::{printable, say};
 
@@ -22,11 +23,16 @@ pub enum Verbosity {
 /// Bytes between two lines of progress where no terminal is.
 const LINE_EVERY_BYTES: u64 = 256 << 20;
 
+/// A bar with a known total.
+const BYTES_TEMPLATE: &str = "{msg} [{bar:30}] {bytes} of {total_bytes} {bytes_per_sec} {eta}";
+
 /// The progress of one transfer, by bytes.
 pub struct Progress {
     label: String,
     form: Form,
     total_bytes: Option<u64>,
+    /// Whether an add is past its import, so that bytes are those of the replicas.
+    is_replicating: bool,
 }
 
 enum Form {
@@ -49,7 +55,7 @@ impl Progress {
         if let Form::Bar(bar) = &form {
             bar.set_message(label.clone());
         }
-        Self { label, form, total_bytes }
+        Self { label, form, total_bytes, is_replicating: false }
     }
 
     /// Begins one by items, with an estimate of the time that is left. Its stages say how many are done.
@@ -87,6 +93,58 @@ impl Progress {
         }
     }
 
+    /// Follows an add: its import, of which `read_bytes` are done, and then its replication.
+    pub fn follow_add(&mut self, event: &AddEvent, read_bytes: u64) {
+        if !self.is_replicating {
+            self.set(read_bytes);
+        }
+        match event {
+            AddEvent::Progress { .. } | AddEvent::Blocks { .. } => {}
+            AddEvent::Imported { root, .. } => self.after_import(format!("imported {root}")),
+            AddEvent::Committed { .. } => {
+                self.after_import("pinned, waiting for replicas".to_owned());
+            }
+            AddEvent::Replicated { copies, needed, bytes, total_bytes } => {
+                self.after_import(format!("{copies} of {needed} replicas"));
+                if let (Some(bytes), Some(total_bytes)) = (bytes, total_bytes) {
+                    self.replicated(*bytes, *total_bytes);
+                }
+            }
+        }
+    }
+
+    /// The full bar of the import would claim that nothing is left, so a spinner replaces it until bytes are known.
+    fn after_import(&mut self, label: String) {
+        if !std::mem::replace(&mut self.is_replicating, true) {
+            self.total_bytes = None;
+            self.restyle("{msg} {spinner} {elapsed}");
+        }
+        if label != self.label {
+            self.stage(label);
+        }
+    }
+
+    fn replicated(&mut self, bytes: u64, total_bytes: u64) {
+        if self.total_bytes.replace(total_bytes) != Some(total_bytes) {
+            match &mut self.form {
+                Form::Bar(bar) => {
+                    bar.set_length(total_bytes);
+                    bar.reset();
+                }
+                Form::Lines { next_bytes } => *next_bytes = LINE_EVERY_BYTES,
+                Form::Silent => {}
+            }
+            self.restyle(BYTES_TEMPLATE);
+        }
+        self.set(bytes);
+    }
+
+    fn restyle(&self, template: &str) {
+        if let Form::Bar(bar) = &self.form {
+            bar.set_style(bar.style().template(template).expect("the templates are fixed"));
+        }
+    }
+
     /// Takes the bar away. Also happens on drop, so that an error starts on a clean line.
     pub fn finish(self) {}
 }
@@ -101,7 +159,7 @@ impl Drop for Progress {
 
 fn bar(total_bytes: Option<u64>) -> ProgressBar {
     let template = match total_bytes {
-        Some(_) => "{msg} [{bar:30}] {bytes} of {total_bytes} {bytes_per_sec} {eta}",
+        Some(_) => BYTES_TEMPLATE,
         None => "{msg} {spinner} {bytes} {bytes_per_sec}",
     };
     let style = ProgressStyle::with_template(template)

@@ -111,6 +111,12 @@ pub enum AddEvent {
         copies: u16,
         /// Number of replicas required.
         needed: u16,
+        /// Estimated bytes of the required replicas that other members have received; absent if not known.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        bytes: Option<u64>,
+        /// Size of those replicas together; present if `bytes` is.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        total_bytes: Option<u64>,
     },
 }
 
