@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 
 use axum::Router;
@@ -12,9 +13,10 @@ use axum::routing::get;
 use ipfs_kit_content::car::CarReader;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
+use tokio::io::{AsyncBufReadExt, BufReader};
 
 use super::cache::touched;
-use super::harness::{Node, Place, free_address};
+use super::harness::{Node, PATIENCE, Place, free_address};
 
 /// How a gateway treats those who ask.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -312,4 +314,33 @@ async fn a_car_may_name_a_block_by_another_cid_and_is_left_where_it_repeats_what
             (1, single_blocks)
         );
     }
+}
+
+#[tokio::test]
+async fn a_redirect_from_http_to_https_is_followed_if_the_certificate_is_trusted() {
+    let runs = |program: &str, arg: &str| {
+        let output = std::process::Command::new(program).arg(arg).output();
+        output.is_ok_and(|output| output.status.success())
+    };
+    if !runs("python3", "--version") || !runs("openssl", "version") {
+        eprintln!("skipped: the HTTPS gateway needs python3 and openssl");
+        return;
+    }
+    let (place, content) = (Place::new(), "hello world");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/https_redirect.py");
+    let mut server = tokio::process::Command::new("python3");
+    server.args([script, text(&place.path("")), content]).kill_on_drop(true);
+    let mut server = server.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(server.stdout.take().unwrap()).lines();
+    let port = tokio::time::timeout(PATIENCE, lines.next_line()).await.unwrap().unwrap();
+    let url = format!("http://127.0.0.1:{}", port.expect("the server prints its port"));
+    let gateways = ("IPFS_KIT_GATEWAYS", url.as_str());
+    let cid = ipfs_kit_content::cid::cid_v1_raw(content.as_bytes()).to_string();
+
+    let reader = Node::up(&place.node("n", &[]).await.stopped().await, &[gateways]).await;
+    reader.run(&["cat", &cid]).await.refused(1, "E_UNAVAILABLE", &["1 without a valid response"]);
+    let authority = place.path("ca.pem");
+    let settings = [gateways, ("SSL_CERT_FILE", text(&authority))];
+    let reader = Node::up(&reader.stopped().await, &settings).await;
+    assert_eq!(reader.says(&["cat", &cid]).await, content);
 }
