@@ -11,7 +11,7 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::masters_clock::MastersClock;
 use ipfs_kit_core::proto::Response;
 use ipfs_kit_core::state::ClusterState;
-use ipfs_kit_core::time::{Clocks, Reading, Timekeeper};
+use ipfs_kit_core::timekeeper::{Clocks, Reading, Timekeeper};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 

@@ -44,10 +44,10 @@ impl Task {
         self.ticks += 1;
         self.repeat_leadership();
         self.deps.handle.observe_time();
+        if self.may_propose() {
+            self.keep_time()?;
+        }
         if self.ticks.is_multiple_of(LOOK_TICKS) {
-            if self.room_bytes() > 0 {
-                self.keep_time()?;
-            }
             self.reconcile_members();
             self.checkpoint_if_due();
             self.end_suspicion();
@@ -56,10 +56,14 @@ impl Task {
         Ok(())
     }
 
-    /// How much may be proposed now. Nothing before this leader has applied all that others have committed: it
-    /// could not judge it.
+    /// Not before this leader has applied all that others have committed: it could not judge anything.
+    fn may_propose(&self) -> bool {
+        self.core.is_leader() && self.applied_own_term == self.core.term()
+    }
+
+    /// How much may be proposed now.
     pub(super) fn room_bytes(&self) -> usize {
-        let is_ready = self.core.is_leader() && self.applied_own_term == self.core.term();
+        let is_ready = self.may_propose() && !self.timekeeping.is_waiting;
         let most_bytes = self.deps.right_of_way.uncommitted_bytes_max();
         if is_ready { most_bytes.saturating_sub(self.core.uncommitted_bytes()) } else { 0 }
     }

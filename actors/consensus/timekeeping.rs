@@ -7,7 +7,7 @@ use ipfs_kit_consensus as raft;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::{Command, Entry, Op};
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::time::Reading;
+use ipfs_kit_core::timekeeper::Reading;
 use tokio::time::Instant;
 
 use super::{ConsensusError, Task};
@@ -24,6 +24,8 @@ pub(super) struct Timekeeping {
     /// The term in which the doubt began, and when.
     doubted: Option<(u64, Instant)>,
     proposed: Option<Instant>,
+    /// Whether commands wait for the other masters' clocks; each tick looks again.
+    pub(super) is_waiting: bool,
 }
 
 impl Task {
@@ -40,8 +42,10 @@ impl Task {
         if reading.is_doubtful {
             keeping.doubted.take_if(|(began, _)| *began != term);
             let (_, since) = keeping.doubted.get_or_insert_with(|| (term, Instant::now()));
-            return Ok((since.elapsed() >= DOUBT_MAX).then_some(reading.stamp_ms));
+            keeping.is_waiting = since.elapsed() < DOUBT_MAX;
+            return Ok((!keeping.is_waiting).then_some(reading.stamp_ms));
         }
+        keeping.is_waiting = false;
         let may_propose = keeping.proposed.is_none_or(|at| at.elapsed() >= AGAIN_AFTER);
         if may_propose && let Some(op) = self.deps.handle.state.read(|state| reading.due(state)) {
             if let Op::NoteJump { to_ms, .. } = op {

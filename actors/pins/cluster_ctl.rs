@@ -6,7 +6,7 @@ use std::time::Duration;
 use actix::{Actor, AsyncContext, Handler, SpawnHandle};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::replication::{self, Effect, Input, Note, Planner, Status};
-use ipfs_kit_core::time;
+use ipfs_kit_core::timekeeper::STEP_MS_MAX;
 
 use crate::cluster::coordination::{Coordination, Submit};
 use crate::cluster::outlook::Outlook;
@@ -70,7 +70,7 @@ impl ClusterCtlActor {
         let time = self.deps.consensus.time(self.deps.auditor.node, self.deps.clock.wall_ms());
         let planner = &mut self.planner;
         // A confirmed step back leaves all of the planner's deadlines far in the future.
-        let is_set_back = self.now_ms.saturating_sub(time.steady_ms) > time::STEP_MS_MAX / 2;
+        let is_set_back = self.now_ms.saturating_sub(time.steady_ms) > STEP_MS_MAX / 2;
         let input = if is_set_back && self.leading { Input::BecameLeader } else { input };
         let now_ms = if is_set_back { time.steady_ms } else { time.steady_ms.max(self.now_ms) };
         self.now_ms = now_ms;

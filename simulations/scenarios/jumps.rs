@@ -12,6 +12,7 @@ use crate::cluster::Cluster;
 use crate::faults::{Fault, Planned, Shape};
 use crate::rng::Rng;
 use crate::stage::{Broken, Stage};
+use crate::world::HostId;
 use crate::world::net::Outage;
 
 /// Of a thousand runs so many have a jump.
@@ -108,11 +109,15 @@ pub async fn check(stage: &mut Stage, case: Case) -> Result<(), Broken> {
     Ok(())
 }
 
+async fn leader(stage: &mut Stage) -> Result<HostId, Broken> {
+    let host =
+        |cluster: &Cluster| cluster.leader().map(|(host, _)| host).ok_or("nobody leads".into());
+    stage.until("a leader", EFFECT_MS, host).await
+}
+
 /// Confirms a jump through the leader.
 pub async fn confirm(stage: &mut Stage, ahead_ms: i64) -> Result<(), Broken> {
-    let leader = |cluster: &Cluster| cluster.leader().ok_or_else(|| "nobody leads".to_owned());
-    let (at, _) = stage.until("a leader", EFFECT_MS, leader).await?;
-    let cluster = stage.cluster.clone();
+    let (cluster, at) = (stage.cluster.clone(), leader(stage).await?);
     let asked = client::ask(&cluster, at, "confirm the time", |node| async move {
         api::run::<ClusterTimeConfirm>(&*node, TimeConfirmRequest { ahead_ms }).await
     });
@@ -128,7 +133,7 @@ pub async fn pin(stage: &mut Stage, cid: Cid, ttl_ms: u64) -> Result<(), Broken>
         expires_in_ms: Some(ttl_ms),
         ..PinAddRequest::of(cid)
     };
-    let (cluster, at) = (stage.cluster.clone(), stage.cluster.borrow().reader());
+    let (cluster, at) = (stage.cluster.clone(), leader(stage).await?);
     let asked = client::ask(&cluster, at, "pin for a while", |node| async move {
         api::run::<PinAdd>(&*node, request).await
     });

@@ -73,5 +73,6 @@ pub mod table;
 pub mod task;
 pub mod throttle;
 pub mod time;
+pub mod timekeeper;
 pub mod token;
 pub mod whom;
