@@ -17,7 +17,7 @@ use ipfs_kit_store::disk::DiskError;
 use super::completeness::first_missing;
 use super::content::read_failure;
 use super::refusals::stopping;
-use super::{Asker, Operations, busy, failure};
+use super::{Caller, Operations, busy, failure};
 use ipfs_kit_actors::api::{Failure, VerifyLine};
 use ipfs_kit_actors::content::holdings::Holdings;
 use ipfs_kit_actors::content::ipfs::FindError;
@@ -73,15 +73,15 @@ impl Operations {
     }
 }
 
-impl Handles<ops::StoreGc, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<CollectReport, Failure> {
+impl Handles<ops::StoreGc, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<CollectReport, Failure> {
         let collected = self.parts.store.ask_within(CollectNow, COLLECT_DEADLINE).await;
         collected.map_err(|error| busy(&error))?.map_err(|error| collect_failure(&error))
     }
 }
 
-impl Handles<ops::StoreStat, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<StoreFigures, Failure> {
+impl Handles<ops::StoreStat, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<StoreFigures, Failure> {
         let (blocks, holdings) = (self.parts.blocks.clone(), self.parts.holdings.clone());
         let look = move || {
             let stat = blocks.stat()?;
@@ -107,8 +107,8 @@ impl Handles<ops::StoreStat, Asker> for Operations {
     }
 }
 
-impl Handles<ops::BlockRm, Asker> for Operations {
-    async fn handle(&self, request: CidRequest, _: Asker) -> Result<BlockRemoved, Failure> {
+impl Handles<ops::BlockRm, Caller> for Operations {
+    async fn handle(&self, request: CidRequest, _: Caller) -> Result<BlockRemoved, Failure> {
         let remove = Remove { cid: request.cid.to_cid() };
         let removed = self.parts.store.ask_within(remove, COLLECT_DEADLINE).await;
         removed.map_err(|error| busy(&error))?.map_err(|error| collect_failure(&error))?;
@@ -116,8 +116,8 @@ impl Handles<ops::BlockRm, Asker> for Operations {
     }
 }
 
-impl Handles<ops::BlockStat, Asker> for Operations {
-    async fn handle(&self, request: CidRequest, _: Asker) -> Result<BlockInfo, Failure> {
+impl Handles<ops::BlockStat, Caller> for Operations {
+    async fn handle(&self, request: CidRequest, _: Caller) -> Result<BlockInfo, Failure> {
         let size_bytes = match self.parts.blocks.size(request.cid.to_cid()) {
             Some(size_bytes) => size_bytes,
             None => self.block(request.cid.clone()).await?.len() as u64,

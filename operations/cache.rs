@@ -19,7 +19,7 @@ use ipfs_kit_core::ops::{
 
 use super::content::read_failure;
 use super::refusals::{DISK_FAILED, stopping, walk_failure};
-use super::{Asker, Operations, failure};
+use super::{Caller, Operations, failure};
 
 /// Blocks of one step.
 const STEP_BLOCKS: usize = 16;
@@ -37,21 +37,21 @@ impl Operations {
     }
 }
 
-impl Handles<ops::CacheStats, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<CacheFigures, Failure> {
+impl Handles<ops::CacheStats, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<CacheFigures, Failure> {
         Ok(self.parts.tiers.figures())
     }
 }
 
-impl Handles<ops::CacheLs, Asker> for Operations {
-    async fn handle(&self, request: CacheLsRequest, _: Asker) -> Result<CacheList, Failure> {
+impl Handles<ops::CacheLs, Caller> for Operations {
+    async fn handle(&self, request: CacheLsRequest, _: Caller) -> Result<CacheList, Failure> {
         let limit = request.limit.unwrap_or(limits::PAGE_MAX).min(limits::PAGE_MAX);
         self.on_tiers(move |tiers| Ok(tiers.list(request.tier, limit))).await
     }
 }
 
-impl Handles<ops::CacheEvict, Asker> for Operations {
-    async fn handle(&self, request: CacheEvictRequest, _: Asker) -> Result<Amount, Failure> {
+impl Handles<ops::CacheEvict, Caller> for Operations {
+    async fn handle(&self, request: CacheEvictRequest, _: Caller) -> Result<Amount, Failure> {
         if request.all == request.cid.is_some() {
             return Err(failure(
                 Code::Usage,
@@ -63,8 +63,8 @@ impl Handles<ops::CacheEvict, Asker> for Operations {
     }
 }
 
-impl Handles<ops::CacheWarm, Asker> for Operations {
-    async fn handle(&self, request: CachePlaceRequest, _: Asker) -> Result<Amount, Failure> {
+impl Handles<ops::CacheWarm, Caller> for Operations {
+    async fn handle(&self, request: CachePlaceRequest, _: Caller) -> Result<Amount, Failure> {
         let broken = |error| walk_failure(&error);
         let mut walk = DagWalk::new([request.cid.to_cid()], LEAVES).map_err(broken)?;
         let blocks = Blocks { purpose: Purpose::Warm, ..self.blocks_of(request.cid).await };
@@ -96,8 +96,8 @@ impl Handles<ops::CacheWarm, Asker> for Operations {
     }
 }
 
-impl Handles<ops::CacheMove, Asker> for Operations {
-    async fn handle(&self, request: CachePlaceRequest, _: Asker) -> Result<Amount, Failure> {
+impl Handles<ops::CacheMove, Caller> for Operations {
+    async fn handle(&self, request: CachePlaceRequest, _: Caller) -> Result<Amount, Failure> {
         let root = request.cid.clone();
         let mut cached = Vec::from_iter(self.on_tiers(move |tiers| tiers.below(&root)).await?);
         if cached.is_empty() {

@@ -11,7 +11,7 @@ use ipfs_kit_core::state::ClusterState;
 use tokio::time::Instant;
 
 use super::{
-    ASK_WITHIN, Asker, DIRECT_WITHIN, LEADER_PAUSE, Operations, WITHIN, busy, failure, no_cluster,
+    ASK_WITHIN, Caller, DIRECT_WITHIN, LEADER_PAUSE, Operations, WITHIN, busy, failure, no_cluster,
     not_leader,
 };
 
@@ -19,11 +19,11 @@ impl Operations {
     /// Commits one command. Where this node does not lead by itself, or when that failed, coordination goes on for
     /// its own users; other members ask the next leader themselves, so that nothing that they have given up here
     /// takes effect when they have long been answered elsewhere.
-    pub(super) async fn submit(&self, op: Op, asker: Asker) -> Result<Outcome, Failure> {
+    pub(super) async fn submit(&self, op: Op, caller: Caller) -> Result<Outcome, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let begun = Instant::now();
-        let request = asker.request.unwrap_or_else(|| cluster.requests.next());
-        let member = asker.member.unwrap_or(cluster.node);
+        let request = caller.request.unwrap_or_else(|| cluster.requests.next());
+        let member = caller.member.unwrap_or(cluster.node);
         while cluster.consensus.leading() && begun.elapsed() < WITHIN {
             let command = Command { request, op: op.clone() };
             let proposed = cluster.consensus.propose(member, vec![command]);
@@ -46,7 +46,7 @@ impl Operations {
                 Ok(Err(_)) | Err(_) => break,
             }
         }
-        if asker.is_elsewhere {
+        if caller.is_elsewhere {
             return Err(not_leader());
         }
         let within = WITHIN.saturating_sub(begun.elapsed());
@@ -80,9 +80,9 @@ impl Operations {
 
     /// Commits one command, and waits until this master's state has it. What is seen there then shows at least what
     /// the command did, so that no majority has to confirm it.
-    pub(super) async fn submit_to_see(&self, op: Op, asker: Asker) -> Result<(), Failure> {
+    pub(super) async fn submit_to_see(&self, op: Op, caller: Caller) -> Result<(), Failure> {
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
-        let outcome = self.submit(op, asker).await?;
+        let outcome = self.submit(op, caller).await?;
         let Some(index) = outcome.index() else { return Ok(()) };
         // At once, unless the leadership has moved meanwhile. Then whoever leads knows what became of the command.
         match tokio::time::timeout(WITHIN, consensus.reach(index)).await {

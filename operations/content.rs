@@ -18,7 +18,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::pin::{ContentKind, ReplicaState};
 use tokio::time::Instant;
 
-use super::{Asker, Operations, failure};
+use super::{Caller, Operations, failure};
 use ipfs_kit_actors::api::{ByteRange, Failure, OpenFile, Walked};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::cache::Opened;
@@ -168,14 +168,14 @@ impl Operations {
     }
 }
 
-impl Handles<ops::ContentStat, Asker> for Operations {
-    async fn handle(&self, request: PathRequest, _: Asker) -> Result<ContentInfo, Failure> {
+impl Handles<ops::ContentStat, Caller> for Operations {
+    async fn handle(&self, request: PathRequest, _: Caller) -> Result<ContentInfo, Failure> {
         self.content_stat(request).await
     }
 }
 
-impl Handles<ops::ContentLs, Asker> for Operations {
-    async fn handle(&self, request: LsRequest, _: Asker) -> Result<LsPage, Failure> {
+impl Handles<ops::ContentLs, Caller> for Operations {
+    async fn handle(&self, request: LsRequest, _: Caller) -> Result<LsPage, Failure> {
         let limit = request.limit.unwrap_or(limits::PAGE_MAX).clamp(1, limits::PAGE_MAX);
         let skip = request.skip.unwrap_or(0);
         let mut listing = self.listing(&request.path, request.names_only).await?;

@@ -19,7 +19,7 @@ use super::adding::Wish;
 use super::cars::put_failure;
 use super::content::{read_failure, split_path};
 use super::refusals::{stopping, walk_failure};
-use super::{Asker, Operations, failure};
+use super::{Caller, Operations, failure};
 use ipfs_kit_actors::api::{Ack, Failure, Put, PutOptions};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::guard::Look;
@@ -105,8 +105,8 @@ impl Operations {
     }
 }
 
-impl Handles<ops::DagStat, Asker> for Operations {
-    async fn handle(&self, request: CidRequest, _: Asker) -> Result<DagFigures, Failure> {
+impl Handles<ops::DagStat, Caller> for Operations {
+    async fn handle(&self, request: CidRequest, _: Caller) -> Result<DagFigures, Failure> {
         let root = request.cid.to_cid();
         let blocks = self.blocks_of(request.cid.clone()).await;
         let mut walk = DagWalk::new([root], LEAVES).map_err(|error| walk_failure(&error))?;

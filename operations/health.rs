@@ -5,7 +5,7 @@ use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
 use ipfs_kit_core::ops::{self, Handles, Nothing};
 use ipfs_kit_core::restart::Importance;
 
-use super::{Asker, Operations};
+use super::{Caller, Operations};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_supervision::{NodeView, Snapshot, State};
 
@@ -51,8 +51,8 @@ impl Operations {
     }
 }
 
-impl Handles<ops::Health, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<NodeHealth, Failure> {
+impl Handles<ops::Health, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<NodeHealth, Failure> {
         Ok(self.judge_health(&self.parts.tree.snapshot()))
     }
 }

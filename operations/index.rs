@@ -13,7 +13,7 @@ use ipfs_kit_core::rights::Right;
 use ipfs_kit_index::tables::{Source, StateQuery};
 use ipfs_kit_index::{Query, formats};
 
-use super::{Asker, Operations, failure, no_cluster};
+use super::{Caller, Operations, failure, no_cluster};
 
 mod compacting;
 mod export;
@@ -58,12 +58,16 @@ impl Operations {
     }
 }
 
-impl Handles<ops::IndexPageOf, Asker> for Operations {
-    async fn handle(&self, request: TablePageRequest, asker: Asker) -> Result<TablePage, Failure> {
+impl Handles<ops::IndexPageOf, Caller> for Operations {
+    async fn handle(
+        &self,
+        request: TablePageRequest,
+        caller: Caller,
+    ) -> Result<TablePage, Failure> {
         if let Some(query) =
             StateQuery::new(request.table, &request.query).map_err(index_failure)?
         {
-            let (away, (node, role)) = (self.away(), self.standing(asker)?);
+            let (away, (node, role)) = (self.away(), self.standing(caller)?);
             let specs_of = Right::ManageAllTasks.check(role).is_err().then_some(node);
             let state = self.parts.consensus().ok_or_else(no_cluster)?.state.clone();
             self.linearizable(|_| ()).await?;
@@ -86,14 +90,18 @@ impl Handles<ops::IndexPageOf, Asker> for Operations {
     }
 }
 
-impl Handles<ops::IndexFind, Asker> for Operations {
-    async fn handle(&self, query: TableQuery, _: Asker) -> Result<IndexPage, Failure> {
+impl Handles<ops::IndexFind, Caller> for Operations {
+    async fn handle(&self, query: TableQuery, _: Caller) -> Result<IndexPage, Failure> {
         self.find_records(query).await
     }
 }
 
-impl Handles<ops::IndexShow, Asker> for Operations {
-    async fn handle(&self, CidRequest { cid }: CidRequest, _: Asker) -> Result<IndexPage, Failure> {
+impl Handles<ops::IndexShow, Caller> for Operations {
+    async fn handle(
+        &self,
+        CidRequest { cid }: CidRequest,
+        _: Caller,
+    ) -> Result<IndexPage, Failure> {
         let query = TableQuery { filter: format!("cid == {cid}"), ..TableQuery::default() };
         let page = self.find_records(query).await?;
         if page.items.is_empty() {
@@ -105,8 +113,8 @@ impl Handles<ops::IndexShow, Asker> for Operations {
     }
 }
 
-impl Handles<ops::IndexStatsShow, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<IndexStats, Failure> {
+impl Handles<ops::IndexStatsShow, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<IndexStats, Failure> {
         self.linearizable(|_| ()).await?;
         let info = |shard: ShardId| async move {
             let loaded = self.current(shard).await?;

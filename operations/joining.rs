@@ -5,10 +5,10 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{self, Handles, Joined, NodeJoinRequest};
 use ipfs_kit_core::token::JoinToken;
 
-use super::{Asker, Operations, failure};
+use super::{Caller, Operations, failure};
 
-impl Handles<ops::NodeJoin, Asker> for Operations {
-    async fn handle(&self, request: NodeJoinRequest, _: Asker) -> Result<Joined, Failure> {
+impl Handles<ops::NodeJoin, Caller> for Operations {
+    async fn handle(&self, request: NodeJoinRequest, _: Caller) -> Result<Joined, Failure> {
         if let Some(cluster) = &self.parts.cluster {
             let message =
                 format!("this node is already {} of cluster {}", cluster.node, cluster.id);

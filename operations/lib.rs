@@ -23,11 +23,11 @@ use tokio::time::Instant;
 use tallies::Tallies;
 
 mod adding;
-mod askers;
 mod backup;
 mod blocks;
 mod bringing;
 mod cache;
+mod callers;
 mod cars;
 mod committed;
 mod completeness;
@@ -64,7 +64,7 @@ mod tasks;
 mod time;
 mod tokens;
 
-pub use askers::Asker;
+pub use callers::Caller;
 pub use service::over;
 
 /// How long a unary operation may take before it is answered with a timeout.

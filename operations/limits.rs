@@ -10,7 +10,7 @@ use ipfs_kit_core::setting::config::Edit;
 use ipfs_kit_core::setting::{LeecherLimits, Setting};
 use ipfs_kit_core::state::ClusterState;
 
-use super::{Asker, Operations, failure, no_cluster};
+use super::{Caller, Operations, failure, no_cluster};
 
 impl Operations {
     /// Fails while members run programs that know no claims.
@@ -25,35 +25,39 @@ impl Operations {
     }
 }
 
-impl Handles<ops::ClusterLimits, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<LeecherLimits, Failure> {
+impl Handles<ops::ClusterLimits, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<LeecherLimits, Failure> {
         self.linearizable(ClusterState::leecher_limits).await
     }
 }
 
-impl Handles<ops::ClusterLimitsSet, Asker> for Operations {
-    async fn handle(&self, limits: LeecherLimits, asker: Asker) -> Result<LeecherLimits, Failure> {
+impl Handles<ops::ClusterLimitsSet, Caller> for Operations {
+    async fn handle(
+        &self,
+        limits: LeecherLimits,
+        caller: Caller,
+    ) -> Result<LeecherLimits, Failure> {
         self.check_claims()?;
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         let is_configured = consensus.state.read(|state| state.config().is_some());
         let op = match is_configured {
-            true => Op::Configure { by: self.by(asker)?, edit: Edit::of_leechers(limits) },
+            true => Op::Configure { by: self.by(caller)?, edit: Edit::of_leechers(limits) },
             false => Op::Set { setting: Setting::Leechers(limits) },
         };
-        self.submit(op, asker).await?;
+        self.submit(op, caller).await?;
         Ok(limits)
     }
 }
 
-impl Handles<ops::PinAdopt, Asker> for Operations {
-    async fn handle(&self, request: NodeRequest, asker: Asker) -> Result<PinsAdopted, Failure> {
+impl Handles<ops::PinAdopt, Caller> for Operations {
+    async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<PinsAdopted, Failure> {
         self.check_claims()?;
         // One that was taken out is known by its number alone.
         let node = match request.node.parse::<NodeId>() {
             Ok(node) => node,
             Err(_) => self.find_named(&request.node)?,
         };
-        let adopt = || self.submit(Op::Adopt { node }, asker.anew());
+        let adopt = || self.submit(Op::Adopt { node }, caller.anew());
         let mut index = adopt().await?.index().unwrap_or_default();
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         while consensus.state.read(|state| state.has_claims(node)) {

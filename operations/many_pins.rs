@@ -20,7 +20,7 @@ use ipfs_kit_core::state::ClusterState;
 
 use super::pins::{PassedOver, place};
 use super::refusals::not_pinned;
-use super::{Asker, NOT_LEADER, Operations, failure, no_cluster, not_leader};
+use super::{Caller, NOT_LEADER, Operations, failure, no_cluster, not_leader};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 
@@ -37,14 +37,14 @@ impl Operations {
     pub(super) async fn pins_add(
         &self,
         request: PinsAddRequest,
-        asker: Asker,
+        caller: Caller,
     ) -> Result<PinsAdded, Failure> {
         check_count(PinsAdd::NAME, request.pins.len())?;
         let Some(consensus) = self.parts.consensus() else {
             return Ok(self.own_pins_add(request).await);
         };
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
-        let member = asker.member.unwrap_or(cluster.node);
+        let member = caller.member.unwrap_or(cluster.node);
         let _place = cluster.right_of_way.queue(member, request.pins.len()).await;
         let _time_base = self.time_base.read().await;
         let mut items: Vec<Option<Line<PinCommitted>>> = Vec::new();
@@ -71,7 +71,7 @@ impl Operations {
         }
         let submitted = commands.into_iter().filter(|command| !command.claims.is_empty());
         // Where another leader places them, the commands are others: to pin twice is to pin.
-        let submitted = submitted.map(|command| self.submit_many(command, asker.anew()));
+        let submitted = submitted.map(|command| self.submit_many(command, caller.anew()));
         for (at, line) in futures_util::future::join_all(submitted).await.into_iter().flatten() {
             if matches!(&line, Line::Failed { error } if error.code == NOT_LEADER) {
                 return Err(not_leader());
@@ -87,11 +87,11 @@ impl Operations {
     async fn submit_many(
         &self,
         command: Gathered,
-        asker: Asker,
+        caller: Caller,
     ) -> Vec<(usize, Line<PinCommitted>)> {
         let Gathered { places, claims, .. } = command;
         let cids: Vec<_> = claims.iter().map(|claim| claim.placed.spec.cid.clone()).collect();
-        let committed = match self.submit_claims(claims, asker).await {
+        let committed = match self.submit_claims(claims, caller).await {
             Ok(Outcome::Each { index, refused }) => Ok((index, refused)),
             Ok(other) => {
                 Err(failure(Code::Protocol, format!("unexpected outcome of pinning: {other:?}")))
@@ -118,15 +118,15 @@ impl Operations {
     async fn submit_claims(
         &self,
         claims: Vec<PlacedClaim>,
-        asker: Asker,
+        caller: Caller,
     ) -> Result<Outcome, Failure> {
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
-            Op::Claim { owner: self.owner(asker)?, claims }
+            Op::Claim { owner: self.owner(caller)?, claims }
         } else {
             Op::PinMany { pins: claims.into_iter().map(|claim| claim.placed).collect() }
         };
-        self.submit(op, asker).await
+        self.submit(op, caller).await
     }
 
     /// Without a cluster there is nothing to commit: each root is fetched and held in its turn.
@@ -161,15 +161,15 @@ impl Operations {
     }
 }
 
-impl Handles<ops::PinsStatus, Asker> for Operations {
-    async fn handle(&self, request: PinsStatusRequest, _: Asker) -> Result<PinsInfo, Failure> {
+impl Handles<ops::PinsStatus, Caller> for Operations {
+    async fn handle(&self, request: PinsStatusRequest, _: Caller) -> Result<PinsInfo, Failure> {
         self.pins_status(request).await
     }
 }
 
-impl Handles<ops::PinsAdd, Asker> for Operations {
-    async fn handle(&self, request: PinsAddRequest, asker: Asker) -> Result<PinsAdded, Failure> {
-        self.pins_add(request, asker).await
+impl Handles<ops::PinsAdd, Caller> for Operations {
+    async fn handle(&self, request: PinsAddRequest, caller: Caller) -> Result<PinsAdded, Failure> {
+        self.pins_add(request, caller).await
     }
 }
 

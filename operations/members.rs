@@ -15,7 +15,7 @@ use ipfs_kit_core::query;
 use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::state::ClusterState;
 
-use super::{Asker, Operations, failure, no_cluster};
+use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 
 /// How long a master may take to leave Raft before its removal is given up.
@@ -53,8 +53,8 @@ impl Operations {
     }
 
     /// A member by number, name or peer id; nothing means the one whose user asks.
-    pub(super) fn find_member_for(&self, text: &str, asker: Asker) -> Result<NodeId, Failure> {
-        match (text, asker.member) {
+    pub(super) fn find_member_for(&self, text: &str, caller: Caller) -> Result<NodeId, Failure> {
+        match (text, caller.member) {
             ("", Some(member)) => Ok(member),
             _ => self.find_member(text),
         }
@@ -135,8 +135,8 @@ impl Operations {
     }
 }
 
-impl Handles<ops::ClusterPrograms, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<ProgramList, Failure> {
+impl Handles<ops::ClusterPrograms, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<ProgramList, Failure> {
         let state = &self.parts.consensus().ok_or_else(no_cluster)?.state;
         let (level, members) = state.read(|state| {
             (state.level(), state.members().values().cloned().collect::<Vec<Member>>())
@@ -146,16 +146,16 @@ impl Handles<ops::ClusterPrograms, Asker> for Operations {
     }
 }
 
-impl Handles<ops::NodeRm, Asker> for Operations {
-    async fn handle(&self, request: NodeRequest, asker: Asker) -> Result<NodeRemoved, Failure> {
+impl Handles<ops::NodeRm, Caller> for Operations {
+    async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<NodeRemoved, Failure> {
         let node = self.find_named(&request.node)?;
         self.check_last_master(node)?;
         if self.is_in_raft(node)? {
             let draining = Op::SetLiveness { node, liveness: Liveness::Draining };
-            self.submit(draining, asker.anew()).await?;
+            self.submit(draining, caller.anew()).await?;
             self.out_of_raft(node).await?;
         }
-        match self.submit(Op::Remove { node }, asker).await {
+        match self.submit(Op::Remove { node }, caller).await {
             Ok(Outcome::Done { index }) => Ok(NodeRemoved { node, index }),
             Ok(other) => Err(failure(
                 Code::Protocol,
@@ -167,41 +167,41 @@ impl Handles<ops::NodeRm, Asker> for Operations {
     }
 }
 
-impl Handles<ops::NodeLeave, Asker> for Operations {
-    async fn handle(&self, request: NodeRequest, asker: Asker) -> Result<NodeInfo, Failure> {
-        let node = self.find_member_for(&request.node, asker)?;
-        if asker.member != Some(node) {
-            self.check_right(Right::LetOthersLeave, asker)?;
+impl Handles<ops::NodeLeave, Caller> for Operations {
+    async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<NodeInfo, Failure> {
+        let node = self.find_member_for(&request.node, caller)?;
+        if caller.member != Some(node) {
+            self.check_right(Right::LetOthersLeave, caller)?;
         }
         self.check_last_master(node)?;
         let before = self.node_info(node).ok_or_else(|| gone(node))?;
         let draining = Op::SetLiveness { node, liveness: Liveness::Draining };
-        self.submit_to_see(draining, asker).await?;
+        self.submit_to_see(draining, caller).await?;
         // Of whom nothing is asked the planner may have let go already.
         let left = NodeInfo { liveness: Liveness::Draining, ..before };
         Ok(self.node_info(node).unwrap_or(left))
     }
 }
 
-impl Handles<ops::NodeShow, Asker> for Operations {
-    async fn handle(&self, request: NodeRequest, asker: Asker) -> Result<NodeInfo, Failure> {
-        let node = self.find_member_for(&request.node, asker)?;
+impl Handles<ops::NodeShow, Caller> for Operations {
+    async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<NodeInfo, Failure> {
+        let node = self.find_member_for(&request.node, caller)?;
         self.linearizable(|_| ()).await?;
         self.node_info(node).ok_or_else(|| gone(node))
     }
 }
 
-impl Handles<ops::NodeLs, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<NodeList, Failure> {
+impl Handles<ops::NodeLs, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<NodeList, Failure> {
         let ids = self.linearizable(|state| state.members().keys().copied().collect()).await?;
         let ids: Vec<NodeId> = ids;
         Ok(NodeList { items: ids.into_iter().filter_map(|node| self.node_info(node)).collect() })
     }
 }
 
-impl Handles<ops::NodeKnown, Asker> for Operations {
+impl Handles<ops::NodeKnown, Caller> for Operations {
     /// Also where nothing can be decided, and on members that keep no pins but their own.
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<NodeList, Failure> {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<NodeList, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let away = cluster.outlook.away();
         let members: Vec<Member> =

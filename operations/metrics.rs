@@ -16,7 +16,7 @@ use ipfs_kit_core::query;
 use tokio::time::Instant;
 
 use super::tallies::Tallies;
-use super::{Asker, Operations, failure, no_cluster};
+use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::store::scrub;
 use ipfs_kit_actors::node::Cluster;
@@ -46,16 +46,16 @@ impl Operations {
     }
 }
 
-impl Handles<ops::PinSummarize, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<PinSummary, Failure> {
+impl Handles<ops::PinSummarize, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<PinSummary, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let pins = self.tallies(cluster).await.pins;
         pins.ok_or_else(|| failure(Code::NotReady, "this master has no state yet".into()))
     }
 }
 
-impl Handles<ops::Metrics, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<NodeMetrics, Failure> {
+impl Handles<ops::Metrics, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<NodeMetrics, Failure> {
         let parts = &self.parts;
         let tree = parts.tree.snapshot();
         let health = self.judge_health(&tree);

@@ -15,7 +15,7 @@ use ipfs_kit_core::role::forecast::{Unsafe, forecast};
 use ipfs_kit_core::state::ClusterState;
 
 use super::members::gone;
-use super::{Asker, Operations, failure, no_cluster};
+use super::{Caller, Operations, failure, no_cluster};
 
 /// Pins looked at before others have their turn.
 const LOOK_PINS: usize = 4096;
@@ -31,10 +31,10 @@ impl Operations {
     }
 
     /// Whom a word means, where a user may cordon that member.
-    fn find_to_cordon(&self, text: &str, asker: Asker) -> Result<NodeId, Failure> {
-        let node = self.find_member_for(text, asker)?;
-        if asker.member != Some(node) {
-            self.check_right(Right::CordonOthers, asker)?;
+    fn find_to_cordon(&self, text: &str, caller: Caller) -> Result<NodeId, Failure> {
+        let node = self.find_member_for(text, caller)?;
+        if caller.member != Some(node) {
+            self.check_right(Right::CordonOthers, caller)?;
         }
         Ok(node)
     }
@@ -43,16 +43,16 @@ impl Operations {
         &self,
         request: &NodeRequest,
         cordon: Option<Cordon>,
-        asker: Asker,
+        caller: Caller,
     ) -> Result<NodeInfo, Failure> {
-        let node = self.find_to_cordon(&request.node, asker)?;
+        let node = self.find_to_cordon(&request.node, caller)?;
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         if !consensus.state.read(ClusterState::level).has(Feature::Cordons) {
             let message = "not all members support cordoning yet".to_owned();
             return Err(failure(Code::Conflict, message)
                 .hint("upgrade the other members first; `cluster.programs` shows their versions"));
         }
-        self.submit_to_see(Op::Cordon { node, cordon }, asker).await?;
+        self.submit_to_see(Op::Cordon { node, cordon }, caller).await?;
         self.node_info(node).ok_or_else(|| gone(node))
     }
 }
@@ -68,16 +68,16 @@ fn refused(why: &Unsafe) -> Failure {
     })
 }
 
-impl Handles<ops::NodeForecast, Asker> for Operations {
-    async fn handle(&self, request: NodeRoleRequest, _: Asker) -> Result<RoleForecast, Failure> {
+impl Handles<ops::NodeForecast, Caller> for Operations {
+    async fn handle(&self, request: NodeRoleRequest, _: Caller) -> Result<RoleForecast, Failure> {
         let node = self.find_named(&request.node)?;
         self.linearizable(|_| ()).await?;
         self.forecast(node, request.role)
     }
 }
 
-impl Handles<ops::NodeRole, Asker> for Operations {
-    async fn handle(&self, request: NodeRoleRequest, asker: Asker) -> Result<NodeInfo, Failure> {
+impl Handles<ops::NodeRole, Caller> for Operations {
+    async fn handle(&self, request: NodeRoleRequest, caller: Caller) -> Result<NodeInfo, Failure> {
         let node = self.find_named(&request.node)?;
         self.forecast(node, request.role)?;
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
@@ -88,33 +88,33 @@ impl Handles<ops::NodeRole, Asker> for Operations {
         if steps_down {
             self.out_of_raft(node).await?;
         }
-        let change = self.role_change(node, request.role, asker)?;
-        self.submit_to_see(change, asker).await?;
+        let change = self.role_change(node, request.role, caller)?;
+        self.submit_to_see(change, caller).await?;
         self.node_info(node).ok_or_else(|| gone(node))
     }
 }
 
-impl Handles<ops::NodeCordon, Asker> for Operations {
-    async fn handle(&self, request: NodeRequest, asker: Asker) -> Result<NodeInfo, Failure> {
-        self.cordon(&request, Some(Cordon::Closed), asker).await
+impl Handles<ops::NodeCordon, Caller> for Operations {
+    async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<NodeInfo, Failure> {
+        self.cordon(&request, Some(Cordon::Closed), caller).await
     }
 }
 
-impl Handles<ops::NodeDrain, Asker> for Operations {
-    async fn handle(&self, request: NodeRequest, asker: Asker) -> Result<NodeInfo, Failure> {
-        self.cordon(&request, Some(Cordon::Drained), asker).await
+impl Handles<ops::NodeDrain, Caller> for Operations {
+    async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<NodeInfo, Failure> {
+        self.cordon(&request, Some(Cordon::Drained), caller).await
     }
 }
 
-impl Handles<ops::NodeUncordon, Asker> for Operations {
-    async fn handle(&self, request: NodeRequest, asker: Asker) -> Result<NodeInfo, Failure> {
-        self.cordon(&request, None, asker).await
+impl Handles<ops::NodeUncordon, Caller> for Operations {
+    async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<NodeInfo, Failure> {
+        self.cordon(&request, None, caller).await
     }
 }
 
-impl Handles<ops::NodeMoving, Asker> for Operations {
-    async fn handle(&self, request: NodeRequest, asker: Asker) -> Result<Moving, Failure> {
-        let node = self.find_member_for(&request.node, asker)?;
+impl Handles<ops::NodeMoving, Caller> for Operations {
+    async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<Moving, Failure> {
+        let node = self.find_member_for(&request.node, caller)?;
         self.linearizable(|_| ()).await?;
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         let (mut moving, mut after) = (Moving::of(node), None);

@@ -28,7 +28,7 @@ use tokio::time::Instant;
 
 use super::reach::ask;
 use super::refusals::{check_depth, check_pinnable, not_pinned};
-use super::{Asker, Operations, failure, no_cluster};
+use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_actors::node::Cluster;
@@ -239,21 +239,21 @@ impl Operations {
     }
 }
 
-impl Handles<ops::PinHurry, Asker> for Operations {
-    async fn handle(&self, request: CidRequest, asker: Asker) -> Result<Nothing, Failure> {
+impl Handles<ops::PinHurry, Caller> for Operations {
+    async fn handle(&self, request: CidRequest, caller: Caller) -> Result<Nothing, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
-        let by = asker.member.unwrap_or(cluster.node);
+        let by = caller.member.unwrap_or(cluster.node);
         self.hurry_here(cluster, &request.cid, by).await?;
         Ok(Nothing {})
     }
 }
 
-impl Handles<ops::PinAssigned, Asker> for Operations {
+impl Handles<ops::PinAssigned, Caller> for Operations {
     /// What is applied here: a member that asks too early is told by the change itself.
-    async fn handle(&self, request: CidRequest, asker: Asker) -> Result<Assignment, Failure> {
+    async fn handle(&self, request: CidRequest, caller: Caller) -> Result<Assignment, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         cluster.right_of_way.note_waiter();
-        let member = asker.member.unwrap_or(cluster.node);
+        let member = caller.member.unwrap_or(cluster.node);
         let desire = cluster.consensus.state.read(|state| {
             state.pins().get(&request.cid).and_then(|pin| Desire::of(&pin.read(), member))
         });
@@ -266,21 +266,21 @@ fn pin_of(state: &ClusterState, away: &BTreeSet<NodeId>, cid: &Cid) -> Option<Pi
     Some(query::pin_info(state, away, &pin))
 }
 
-impl Handles<ops::PinWait, Asker> for Operations {
-    async fn handle(&self, request: PinWaitRequest, _: Asker) -> Result<PinInfo, Failure> {
+impl Handles<ops::PinWait, Caller> for Operations {
+    async fn handle(&self, request: PinWaitRequest, _: Caller) -> Result<PinInfo, Failure> {
         self.pin_wait(request).await
     }
 }
 
-impl Handles<ops::PinStatus, Asker> for Operations {
-    async fn handle(&self, request: CidRequest, _: Asker) -> Result<PinInfo, Failure> {
+impl Handles<ops::PinStatus, Caller> for Operations {
+    async fn handle(&self, request: CidRequest, _: Caller) -> Result<PinInfo, Failure> {
         self.pin_status(request).await
     }
 }
 
-impl Handles<ops::PinKnown, Asker> for Operations {
+impl Handles<ops::PinKnown, Caller> for Operations {
     /// What this master last knew, also where nothing can be decided.
-    async fn handle(&self, request: PinKnownRequest, _: Asker) -> Result<PinPage, Failure> {
+    async fn handle(&self, request: PinKnownRequest, _: Caller) -> Result<PinPage, Failure> {
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         let away = self.away();
         Ok(consensus.state.read(|state| match &request.cid {
@@ -292,8 +292,8 @@ impl Handles<ops::PinKnown, Asker> for Operations {
     }
 }
 
-impl Handles<ops::PinLs, Asker> for Operations {
-    async fn handle(&self, request: PinLsRequest, _: Asker) -> Result<PinPage, Failure> {
+impl Handles<ops::PinLs, Caller> for Operations {
+    async fn handle(&self, request: PinLsRequest, _: Caller) -> Result<PinPage, Failure> {
         if self.parts.cluster.is_none() {
             return self.own_pin_ls(request).await;
         }
@@ -302,14 +302,14 @@ impl Handles<ops::PinLs, Asker> for Operations {
     }
 }
 
-impl Handles<ops::PinRm, Asker> for Operations {
-    async fn handle(&self, request: PinRmRequest, asker: Asker) -> Result<PinRemoved, Failure> {
+impl Handles<ops::PinRm, Caller> for Operations {
+    async fn handle(&self, request: PinRmRequest, caller: Caller) -> Result<PinRemoved, Failure> {
         let Some(consensus) = self.parts.consensus() else {
             return self.own_pin_rm(request).await;
         };
         let PinRmRequest { cid, name, all } = request;
         if all {
-            self.check_right(Right::EndAllClaims, asker)?;
+            self.check_right(Right::EndAllClaims, caller)?;
         }
         let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
             let which = match name {
@@ -317,11 +317,11 @@ impl Handles<ops::PinRm, Asker> for Operations {
                 Some(name) => Which::Named(name),
                 None => Which::Only,
             };
-            Op::Release { cid: cid.clone(), owner: self.owner(asker)?, which }
+            Op::Release { cid: cid.clone(), owner: self.owner(caller)?, which }
         } else {
             Op::Unpin { cid: cid.clone() }
         };
-        match self.submit(op, asker).await? {
+        match self.submit(op, caller).await? {
             Outcome::Done { index } => {
                 // Where another leads by now, this master may not know yet.
                 let left = |state: &ClusterState| state.claim_count(&cid) as u64;
@@ -335,8 +335,8 @@ impl Handles<ops::PinRm, Asker> for Operations {
     }
 }
 
-impl Handles<ops::PinAdd, Asker> for Operations {
-    async fn handle(&self, request: PinAddRequest, asker: Asker) -> Result<PinInfo, Failure> {
+impl Handles<ops::PinAdd, Caller> for Operations {
+    async fn handle(&self, request: PinAddRequest, caller: Caller) -> Result<PinInfo, Failure> {
         let Some(consensus) = self.parts.consensus() else {
             return self.own_pin_add(request).await;
         };
@@ -354,12 +354,12 @@ impl Handles<ops::PinAdd, Asker> for Operations {
             place(state, &Fleet::of(state), spec, constraint, &avoid)
         })?;
         let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
-            Op::Claim { owner: self.owner(asker)?, claims: vec![claim] }
+            Op::Claim { owner: self.owner(caller)?, claims: vec![claim] }
         } else {
             let Placed { spec, holders } = claim.placed;
             Op::Pin { spec, holders }
         };
-        self.submit_to_see(op, asker).await?;
+        self.submit_to_see(op, caller).await?;
         let away = self.away();
         let pin = consensus.state.read(|state| pin_of(state, &away, &cid));
         // Ended by somebody else meanwhile.

@@ -15,7 +15,7 @@ use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_store::blocks::BlockStore;
 use std::time::Duration;
 
-use super::{Asker, Operations, failure, no_cluster};
+use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::ipfs::prove;
 use ipfs_kit_actors::ports::{Entropy, WorkLane, work};
@@ -118,9 +118,13 @@ impl Operations {
     }
 }
 
-impl Handles<ops::PinCheck, Asker> for Operations {
+impl Handles<ops::PinCheck, Caller> for Operations {
     /// Looks at a copy for a member's user; the leader decides.
-    async fn handle(&self, request: PinCheckRequest, asker: Asker) -> Result<CopyChecked, Failure> {
+    async fn handle(
+        &self,
+        request: PinCheckRequest,
+        caller: Caller,
+    ) -> Result<CopyChecked, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let PinCheckRequest { cid, node, path } = request;
         if path.len() > PATH_MAX {
@@ -128,7 +132,7 @@ impl Handles<ops::PinCheck, Asker> for Operations {
         }
         let unknown = CopyChecked { cid: cid.clone(), node, whole: None, lacks: None };
         let Some(granted) = cluster.auditor.reported(node, &cid) else { return Ok(unknown) };
-        let Some(_place) = cluster.auditor.place_for(asker.member) else {
+        let Some(_place) = cluster.auditor.place_for(caller.member) else {
             return Err(failure(Code::Busy, "other replicas are being audited".into())
                 .hint("try again in a moment"));
         };

@@ -20,7 +20,7 @@ use ipfs_kit_core::ops::{
 };
 
 use super::refusals::stopping;
-use super::{Asker, Operations, failure, no_cluster, not_leader};
+use super::{Caller, Operations, failure, no_cluster, not_leader};
 
 /// How long a planned transfer may take: several elections.
 const TRANSFER_WITHIN: Duration = Duration::from_secs(10);
@@ -69,19 +69,19 @@ impl Operations {
     }
 }
 
-impl Handles<ops::LeaderShow, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<LeaderInfo, Failure> {
+impl Handles<ops::LeaderShow, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<LeaderInfo, Failure> {
         // One that has been replaced without knowing finds out.
         self.linearizable(|_| ()).await?;
         self.leader_info()
     }
 }
 
-impl Handles<ops::LeaderTransfer, Asker> for Operations {
+impl Handles<ops::LeaderTransfer, Caller> for Operations {
     async fn handle(
         &self,
         request: LeaderTransferRequest,
-        _: Asker,
+        _: Caller,
     ) -> Result<LeaderInfo, Failure> {
         let consensus = self.master()?;
         let (voters, term, own) = consensus
@@ -126,8 +126,8 @@ impl Handles<ops::LeaderTransfer, Asker> for Operations {
     }
 }
 
-impl Handles<ops::RaftPeersShow, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<RaftPeers, Failure> {
+impl Handles<ops::RaftPeersShow, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<RaftPeers, Failure> {
         let seen = self.master()?.look().await.map_err(|_| not_leader())?;
         let status = &seen.status;
         if !status.is_leader() {
@@ -164,8 +164,8 @@ impl Handles<ops::RaftPeersShow, Asker> for Operations {
     }
 }
 
-impl Handles<ops::RaftLog, Asker> for Operations {
-    async fn handle(&self, request: RaftLogRequest, _: Asker) -> Result<RaftLogPage, Failure> {
+impl Handles<ops::RaftLog, Caller> for Operations {
+    async fn handle(&self, request: RaftLogRequest, _: Caller) -> Result<RaftLogPage, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let limit = u64::from(request.limit.unwrap_or(ENTRIES)).clamp(1, limits::PAGE_MAX as u64);
         let log = Arc::clone(&cluster.log);
@@ -179,8 +179,8 @@ impl Handles<ops::RaftLog, Asker> for Operations {
     }
 }
 
-impl Handles<ops::RaftSnapshotTake, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<RaftSnapshot, Failure> {
+impl Handles<ops::RaftSnapshotTake, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<RaftSnapshot, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let written = cluster.consensus.checkpoint().await;
         let written = written.map_err(|error: ProposeError| {

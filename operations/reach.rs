@@ -16,7 +16,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::proto::{Request, Response};
 use tokio::time::Instant;
 
-use super::{Asker, Operations, failure, no_cluster};
+use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::dial_back::{DIAL_WITHIN, dial_back};
 use ipfs_kit_actors::cluster::rpc::unexpected;
@@ -83,8 +83,8 @@ impl Operations {
     }
 }
 
-impl Handles<ops::NodeReach, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<ReachList, Failure> {
+impl Handles<ops::NodeReach, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<ReachList, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let mut others: Vec<Member> = cluster.view.read(|view| {
             let others = view.members().values().filter(|member| member.id != cluster.node);
@@ -99,9 +99,9 @@ impl Handles<ops::NodeReach, Asker> for Operations {
     }
 }
 
-impl Handles<ops::NodeProbe, Asker> for Operations {
-    async fn handle(&self, request: ProbeRequest, asker: Asker) -> Result<ProbeAnswer, Failure> {
-        if let Some(from) = asker.member.filter(|_| asker.is_elsewhere) {
+impl Handles<ops::NodeProbe, Caller> for Operations {
+    async fn handle(&self, request: ProbeRequest, caller: Caller) -> Result<ProbeAnswer, Failure> {
+        if let Some(from) = caller.member.filter(|_| caller.is_elsewhere) {
             self.may_have_dialled(from, request.node)?;
         }
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
@@ -119,8 +119,8 @@ impl Handles<ops::NodeProbe, Asker> for Operations {
     }
 }
 
-impl Handles<ops::NodeClock, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<ClockAnswer, Failure> {
+impl Handles<ops::NodeClock, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<ClockAnswer, Failure> {
         Ok(ClockAnswer { wall_ms: self.parts.clock.wall_ms() })
     }
 }

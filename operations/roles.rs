@@ -12,7 +12,7 @@ use ipfs_kit_core::role::policy;
 use ipfs_kit_core::role::probe::Probe;
 use ipfs_kit_core::setting::config::Key;
 
-use super::{Asker, Operations, no_cluster};
+use super::{Caller, Operations, no_cluster};
 
 impl Operations {
     /// What roles need at least.
@@ -54,8 +54,8 @@ impl Operations {
     }
 }
 
-impl Handles<ops::RoleShow, Asker> for Operations {
-    async fn handle(&self, request: RoleShowRequest, _: Asker) -> Result<RoleList, Failure> {
+impl Handles<ops::RoleShow, Caller> for Operations {
+    async fn handle(&self, request: RoleShowRequest, _: Caller) -> Result<RoleList, Failure> {
         let members: Vec<Member> =
             self.linearizable(|state| state.members().values().cloned().collect()).await?;
         let one = request.node.as_deref().map(|node| self.find_named(node)).transpose()?;
@@ -68,8 +68,8 @@ impl Handles<ops::RoleShow, Asker> for Operations {
     }
 }
 
-impl Handles<ops::RoleAdvised, Asker> for Operations {
-    async fn handle(&self, newcomer: NodeSketch, _: Asker) -> Result<RoleAdvice, Failure> {
+impl Handles<ops::RoleAdvised, Caller> for Operations {
+    async fn handle(&self, newcomer: NodeSketch, _: Caller) -> Result<RoleAdvice, Failure> {
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         let (floors, probe) = (self.floors(), newcomer.probe());
         let (role, reason) = consensus.state.read(|state| {

@@ -18,7 +18,7 @@ use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_supervision::ChildSpec;
 
-use super::{Asker, Operations, bringing, handle};
+use super::{Caller, Operations, bringing, handle};
 
 /// The operations of a node, over its shells and the role that they run in now.
 pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
@@ -26,13 +26,13 @@ pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
 }
 
 impl Dispatcher for Operations {
-    type By = Asker;
+    type By = Caller;
 
     fn find(name: &str) -> Option<&'static OpInfo> {
         ops::find(name)
     }
 
-    fn route(name: &str) -> Option<Route<Self, Asker>> {
+    fn route(name: &str) -> Option<Route<Self, Caller>> {
         ops::visit(name, ToRoute)
     }
 
@@ -48,7 +48,7 @@ impl Dispatcher for Operations {
         }
     }
 
-    async fn run(&self, route: &Route<Self, Asker>, request: Erased) -> Result<Erased, Failure> {
+    async fn run(&self, route: &Route<Self, Caller>, request: Erased) -> Result<Erased, Failure> {
         let request = self.protect_local_content(request).await?;
         self.route_request(route, request).await
     }

@@ -15,13 +15,13 @@ use ipfs_kit_core::role::decision::{Decision, Why};
 use ipfs_kit_core::setting::config::{Config, Edit};
 use ipfs_kit_core::state::ClusterState;
 
-use super::{Asker, Operations, failure, no_cluster};
+use super::{Caller, Operations, failure, no_cluster};
 
 impl Operations {
     /// The member whose user asks.
-    pub(super) fn by(&self, asker: Asker) -> Result<NodeId, Failure> {
+    pub(super) fn by(&self, caller: Caller) -> Result<NodeId, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
-        Ok(asker.member.unwrap_or(cluster.node))
+        Ok(caller.member.unwrap_or(cluster.node))
     }
 
     /// A change of a role that a user asks for, remembered as soon as every member knows how.
@@ -29,13 +29,13 @@ impl Operations {
         &self,
         node: NodeId,
         role: Role,
-        asker: Asker,
+        caller: Caller,
     ) -> Result<Op, Failure> {
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         if !consensus.state.read(ClusterState::level).has(Feature::Config) {
             return Ok(Op::SetRole { node, role });
         }
-        let why = Why::Asked { by: self.by(asker)? };
+        let why = Why::Asked { by: self.by(caller)? };
         Ok(Op::Decide { decision: Decision { node, role, why, candidates: Vec::new() } })
     }
 
@@ -52,7 +52,7 @@ impl Operations {
         Some(plan)
     }
 
-    async fn configure(&self, edit: Edit, asker: Asker) -> Result<ConfigInfo, Failure> {
+    async fn configure(&self, edit: Edit, caller: Caller) -> Result<ConfigInfo, Failure> {
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         if !consensus.state.read(|state| state.config().is_some()) {
             let message = "the cluster has no configuration yet".to_owned();
@@ -61,9 +61,9 @@ impl Operations {
                  their versions",
             ));
         }
-        let op = Op::Configure { by: self.by(asker)?, edit };
+        let op = Op::Configure { by: self.by(caller)?, edit };
         let is_its_own = |code| code == Code::Usage || code == Code::Conflict;
-        self.submit_to_see(op, asker).await.map_err(|failure| {
+        self.submit_to_see(op, caller).await.map_err(|failure| {
             match is_its_own(failure.code.clone()) {
                 true => failure.hint(
                     "`cluster.config` shows the current configuration, \
@@ -80,40 +80,44 @@ fn config_info(state: &ClusterState) -> ConfigInfo {
     state.config().map_or_else(|| ConfigInfo::of(&Config::default()), ConfigInfo::of)
 }
 
-impl Handles<ops::ClusterConfig, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<ConfigInfo, Failure> {
+impl Handles<ops::ClusterConfig, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<ConfigInfo, Failure> {
         self.linearizable(config_info).await
     }
 }
 
-impl Handles<ops::ClusterConfigSet, Asker> for Operations {
-    async fn handle(&self, request: ConfigSetRequest, asker: Asker) -> Result<ConfigInfo, Failure> {
+impl Handles<ops::ClusterConfigSet, Caller> for Operations {
+    async fn handle(
+        &self,
+        request: ConfigSetRequest,
+        caller: Caller,
+    ) -> Result<ConfigInfo, Failure> {
         let edit = request.edit().map_err(|reason| {
             failure(Code::Usage, reason).hint("`cluster.config` shows what can be set")
         })?;
-        self.configure(edit, asker).await
+        self.configure(edit, caller).await
     }
 }
 
-impl Handles<ops::ClusterConfigHistory, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<ConfigHistory, Failure> {
+impl Handles<ops::ClusterConfigHistory, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<ConfigHistory, Failure> {
         let history = |state: &ClusterState| state.config().map(ConfigHistory::of);
         Ok(self.linearizable(history).await?.unwrap_or(ConfigHistory { items: Vec::new() }))
     }
 }
 
-impl Handles<ops::ClusterConfigRollback, Asker> for Operations {
+impl Handles<ops::ClusterConfigRollback, Caller> for Operations {
     async fn handle(
         &self,
         request: ConfigRollbackRequest,
-        asker: Asker,
+        caller: Caller,
     ) -> Result<ConfigInfo, Failure> {
-        self.configure(Edit::RollBack(request.revision), asker).await
+        self.configure(Edit::RollBack(request.revision), caller).await
     }
 }
 
-impl Handles<ops::RolesDecided, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<RoleHistory, Failure> {
+impl Handles<ops::RolesDecided, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<RoleHistory, Failure> {
         let history = |state: &ClusterState| {
             RoleHistory::of(state.decisions().map_or(&[], |decisions| decisions.all()))
         };
@@ -121,8 +125,8 @@ impl Handles<ops::RolesDecided, Asker> for Operations {
     }
 }
 
-impl Handles<ops::RolesPlanned, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<RolePlan, Failure> {
+impl Handles<ops::RolesPlanned, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<RolePlan, Failure> {
         self.linearizable(|_| ()).await?;
         self.role_plan().ok_or_else(no_cluster)
     }

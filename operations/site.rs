@@ -19,7 +19,8 @@ use ipfs_kit_supervision::ActorRef;
 use tokio::time::Instant;
 
 use super::{
-    ASK_WITHIN, Asker, LEADER_PAUSE, NOT_LEADER, Operations, WITHIN, busy, no_cluster, nobody_leads,
+    ASK_WITHIN, Caller, LEADER_PAUSE, NOT_LEADER, Operations, WITHIN, busy, no_cluster,
+    nobody_leads,
 };
 
 /// What became of an operation that belongs elsewhere.
@@ -34,7 +35,7 @@ impl Operations {
     /// Runs an operation with its types for this node or a user of it, here or where it belongs.
     pub async fn ask<O: Operation>(&self, request: O::Request) -> Result<O::Response, Failure>
     where
-        Self: Handles<O, Asker>,
+        Self: Handles<O, Caller>,
     {
         let response = self.route_request(&Route::of::<O>(), Box::new(request)).await?;
         response.downcast().map(|response| *response).map_err(|_| ops::undeclared(O::NAME))
@@ -43,11 +44,11 @@ impl Operations {
     /// Runs a request here or forwards it, and retries while the leadership moves.
     pub(super) async fn route_request(
         &self,
-        route: &Route<Self, Asker>,
+        route: &Route<Self, Caller>,
         request: Erased,
     ) -> Result<Erased, Failure> {
         let info = self.admit(route.name)?;
-        let asker = self.own_user();
+        let caller = self.own_user();
         // Packed once, however often it is forwarded.
         let mut packed: Option<Bytes> = None;
         let until = Instant::now() + WITHIN;
@@ -55,7 +56,7 @@ impl Operations {
         loop {
             if self.runs_here(info) {
                 let request = route.clone_request(&*request)?;
-                match route.handle(self, request, asker).await {
+                match route.handle(self, request, caller).await {
                     Err(failure) if failure.code == NOT_LEADER => {
                         if Instant::now() >= until {
                             return Err(nobody_leads(failure.message));
@@ -68,7 +69,7 @@ impl Operations {
                     Some(asked) => asked.clone(),
                     None => packed.insert(route.pack_request(self.packing(), &*request)?).clone(),
                 };
-                match self.pass_on(info, asked, asker, attempt, until - Instant::now()).await? {
+                match self.pass_on(info, asked, caller, attempt, until - Instant::now()).await? {
                     Passed::Answer(result) => return route.unpack_response(&result?),
                     Passed::Nowhere(failure) if Instant::now() >= until => return Err(failure),
                     Passed::Nowhere(_) => {}
@@ -100,10 +101,10 @@ impl Operations {
         cluster.map_or(Level::FIRST, |cluster| cluster.view.read(View::level))
     }
 
-    fn own_user(&self) -> Asker {
+    fn own_user(&self) -> Caller {
         let cluster = self.parts.cluster.as_ref();
         let request = cluster.map(|cluster| cluster.requests.next());
-        Asker { request, member: cluster.map(|cluster| cluster.node), is_elsewhere: false }
+        Caller { request, member: cluster.map(|cluster| cluster.node), is_elsewhere: false }
     }
 
     /// [`Operations::serve`], for a member that asks whoever leads or was asked to pass it on. It is passed on here,
@@ -142,7 +143,7 @@ impl Operations {
         asked: &[u8],
         request: Option<RequestId>,
     ) -> Response {
-        let asker = Asker { request, member: Some(from), is_elsewhere: true };
+        let caller = Caller { request, member: Some(from), is_elsewhere: true };
         let Some(info) = ops::find(name) else {
             return Response::Refused { reason: format!("there is no operation {name:?}") };
         };
@@ -150,7 +151,7 @@ impl Operations {
             let leader = self.parts.consensus().and_then(|consensus| consensus.leader());
             return Response::NotLeader { leader };
         }
-        match self.serve_packed(name, asked, asker).await {
+        match self.serve_packed(name, asked, caller).await {
             Err(failure) if failure.code == NOT_LEADER => {
                 let leader = self.parts.consensus().and_then(|consensus| consensus.leader());
                 Response::NotLeader { leader }
@@ -179,12 +180,12 @@ impl Operations {
         &self,
         info: &OpInfo,
         asked: Bytes,
-        asker: Asker,
+        caller: Caller,
         attempt: u32,
         within: Duration,
     ) -> Result<Passed, Failure> {
         let forward = Forward {
-            request: asker.request.ok_or_else(no_cluster)?,
+            request: caller.request.ok_or_else(no_cluster)?,
             site: info.site,
             name: info.name.into(),
             asked,

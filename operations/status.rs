@@ -11,7 +11,7 @@ use ipfs_kit_core::quantity::format_duration;
 use ipfs_kit_core::restored::{NEXT_WAIT_MS, Restored};
 use ipfs_kit_core::time::Jump;
 
-use super::{Asker, Operations, failure};
+use super::{Caller, Operations, failure};
 use ipfs_kit_actors::api::Failure;
 
 /// Most members that a warning names.
@@ -176,15 +176,15 @@ fn listed(mut names: impl Iterator<Item = String>) -> Option<String> {
     }
 }
 
-impl Handles<ops::Actors, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<serde_json::Value, Failure> {
+impl Handles<ops::Actors, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<serde_json::Value, Failure> {
         serde_json::to_value(self.parts.tree.snapshot())
             .map_err(|error| failure(Code::Protocol, error.to_string()))
     }
 }
 
-impl Handles<ops::Status, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<NodeStatus, Failure> {
+impl Handles<ops::Status, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<NodeStatus, Failure> {
         let (pins, mut warnings) = self.pin_summary().await;
         warnings.extend(self.warnings());
         warnings.extend(self.machine_warnings());

@@ -22,7 +22,7 @@ use ipfs_kit_core::task::spec::TaskSpec;
 use ipfs_kit_core::task::table::{Entry, Tasks};
 use ipfs_kit_core::task::{TaskId, TaskRefusal};
 
-use super::{Asker, Operations, busy, failure, no_cluster, not_leader};
+use super::{Caller, Operations, busy, failure, no_cluster, not_leader};
 
 mod logs;
 mod preparing;
@@ -40,13 +40,13 @@ impl Operations {
         self.linearizable(|state| state.tasks().get(id).map(look)).await?.map_err(refused)
     }
 
-    /// Whether the asker has submitted a task, or may manage everybody's.
-    async fn check_own_task(&self, id: TaskId, asker: Asker) -> Result<(), Failure> {
+    /// Whether the caller has submitted a task, or may manage everybody's.
+    async fn check_own_task(&self, id: TaskId, caller: Caller) -> Result<(), Failure> {
         let by = self.task(id, |entry| entry.task.by).await?;
-        if asker.member == Some(by) {
+        if caller.member == Some(by) {
             Ok(())
         } else {
-            self.check_right(Right::ManageAllTasks, asker)
+            self.check_right(Right::ManageAllTasks, caller)
         }
     }
 
@@ -77,10 +77,14 @@ impl Operations {
             .hint("upgrade the other members first; `cluster.programs` shows their versions"))
     }
 
-    /// The command that submits these for the asker.
-    async fn submission(&self, mut specs: Vec<TaskSpec>, asker: Asker) -> Result<TaskOp, Failure> {
+    /// The command that submits these for the caller.
+    async fn submission(
+        &self,
+        mut specs: Vec<TaskSpec>,
+        caller: Caller,
+    ) -> Result<TaskOp, Failure> {
         self.check_level(Feature::Tasks, "tasks").await?;
-        let (by, role) = self.standing(asker)?;
+        let (by, role) = self.standing(caller)?;
         for spec in &mut specs {
             if let chunker @ Some(_) = spec.results.chunker.clone() {
                 self.plan(&AddOptions { chunker, ..AddOptions::default() })?;
@@ -93,18 +97,23 @@ impl Operations {
         Ok(TaskOp::Submit { by, specs })
     }
 
-    async fn change_tasks(&self, op: TaskOp, asker: Asker) -> Result<Outcome, Failure> {
+    async fn change_tasks(&self, op: TaskOp, caller: Caller) -> Result<Outcome, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
-        let outcome = self.submit(Op::Task(op), asker).await?;
+        let outcome = self.submit(Op::Task(op), caller).await?;
         if let Err(reason) = cluster.scheduler.tell(TasksChanged) {
             tracing::debug!(%reason, "the scheduler finds the change by itself");
         }
         Ok(outcome)
     }
 
-    async fn manage_task(&self, id: TaskId, op: TaskOp, asker: Asker) -> Result<TaskInfo, Failure> {
-        self.check_own_task(id, asker).await?;
-        self.change_tasks(op, asker).await?;
+    async fn manage_task(
+        &self,
+        id: TaskId,
+        op: TaskOp,
+        caller: Caller,
+    ) -> Result<TaskInfo, Failure> {
+        self.check_own_task(id, caller).await?;
+        self.change_tasks(op, caller).await?;
         self.task(id, |entry| TaskInfo::of(id, entry)).await
     }
 
@@ -115,14 +124,14 @@ impl Operations {
     }
 }
 
-impl Handles<ops::TasksSubmit, Asker> for Operations {
+impl Handles<ops::TasksSubmit, Caller> for Operations {
     async fn handle(
         &self,
         request: TasksSubmitRequest,
-        asker: Asker,
+        caller: Caller,
     ) -> Result<TaskSubmitted, Failure> {
-        let op = self.submission(request.tasks, asker).await?;
-        match self.change_tasks(op, asker).await? {
+        let op = self.submission(request.tasks, caller).await?;
+        match self.change_tasks(op, caller).await? {
             Outcome::Submitted { first, index } => {
                 Ok(TaskSubmitted { id: first, index, skipped_symlinks: 0 })
             }
@@ -134,55 +143,59 @@ impl Handles<ops::TasksSubmit, Asker> for Operations {
     }
 }
 
-impl Handles<ops::TaskForecast, Asker> for Operations {
-    async fn handle(&self, spec: TaskSpec, asker: Asker) -> Result<Explanation, Failure> {
-        let op = self.submission(vec![spec.clone()], asker).await?;
+impl Handles<ops::TaskForecast, Caller> for Operations {
+    async fn handle(&self, spec: TaskSpec, caller: Caller) -> Result<Explanation, Failure> {
+        let op = self.submission(vec![spec.clone()], caller).await?;
         self.linearizable(|state| state.judge_task(&op)).await?.map_err(refused)?;
         Ok(self.survey().await?.foresee(&spec))
     }
 }
 
-impl Handles<ops::TaskCancel, Asker> for Operations {
+impl Handles<ops::TaskCancel, Caller> for Operations {
     async fn handle(
         &self,
         TaskRequest { id }: TaskRequest,
-        asker: Asker,
+        caller: Caller,
     ) -> Result<TaskInfo, Failure> {
-        self.manage_task(id, TaskOp::Cancel(id), asker).await
+        self.manage_task(id, TaskOp::Cancel(id), caller).await
     }
 }
 
-impl Handles<ops::TaskRetry, Asker> for Operations {
+impl Handles<ops::TaskRetry, Caller> for Operations {
     async fn handle(
         &self,
         TaskRequest { id }: TaskRequest,
-        asker: Asker,
+        caller: Caller,
     ) -> Result<TaskInfo, Failure> {
         let is_stopping = |entry: &Entry| entry.task.end.is_some() && entry.leased > 0;
         self.until_tasks(WAIT_MS_MAX, |tasks| !tasks.get(id).is_ok_and(is_stopping)).await;
-        self.manage_task(id, TaskOp::Retry(id), asker).await
+        self.manage_task(id, TaskOp::Retry(id), caller).await
     }
 }
 
-impl Handles<ops::TaskShow, Asker> for Operations {
-    async fn handle(&self, TaskRequest { id }: TaskRequest, _: Asker) -> Result<TaskInfo, Failure> {
+impl Handles<ops::TaskShow, Caller> for Operations {
+    async fn handle(
+        &self,
+        TaskRequest { id }: TaskRequest,
+        _: Caller,
+    ) -> Result<TaskInfo, Failure> {
         self.task(id, |entry| TaskInfo::of(id, entry)).await
     }
 }
 
-impl Handles<ops::TaskSpecShow, Asker> for Operations {
+impl Handles<ops::TaskSpecShow, Caller> for Operations {
     async fn handle(
         &self,
         TaskRequest { id }: TaskRequest,
-        asker: Asker,
+        caller: Caller,
     ) -> Result<TaskSpec, Failure> {
-        self.check_own_task(id, asker).await?;
+        self.check_own_task(id, caller).await?;
         self.task(id, |entry| entry.task.spec.clone()).await
     }
 }
 
-impl Handles<ops::TaskWait, Asker> for Operations {
-    async fn handle(&self, request: TaskWaitRequest, _: Asker) -> Result<TaskInfo, Failure> {
+impl Handles<ops::TaskWait, Caller> for Operations {
+    async fn handle(&self, request: TaskWaitRequest, _: Caller) -> Result<TaskInfo, Failure> {
         let TaskWaitRequest { id, after, within_ms } = request;
         let is_same = |Entry { task, .. }: &Entry| {
             task.end.is_none() && after.is_none_or(|after| task.revision <= after)
@@ -192,8 +205,8 @@ impl Handles<ops::TaskWait, Asker> for Operations {
     }
 }
 
-impl Handles<ops::TaskChanges, Asker> for Operations {
-    async fn handle(&self, request: TaskEventsRequest, _: Asker) -> Result<TaskEvents, Failure> {
+impl Handles<ops::TaskChanges, Caller> for Operations {
+    async fn handle(&self, request: TaskEventsRequest, _: Caller) -> Result<TaskEvents, Failure> {
         let known = (request.revision, request.id);
         self.until_tasks(request.within_ms, |tasks| tasks.changed_after(known).next().is_some())
             .await;
@@ -207,8 +220,8 @@ impl Handles<ops::TaskChanges, Asker> for Operations {
     }
 }
 
-impl Handles<ops::TaskLs, Asker> for Operations {
-    async fn handle(&self, request: TaskLsRequest, _: Asker) -> Result<TaskPage, Failure> {
+impl Handles<ops::TaskLs, Caller> for Operations {
+    async fn handle(&self, request: TaskLsRequest, _: Caller) -> Result<TaskPage, Failure> {
         let limit = request.limit.unwrap_or(limits::PAGE_MAX).clamp(1, limits::PAGE_MAX);
         let is_wanted = |(_, entry): &(TaskId, &Entry)| {
             request.state.is_none_or(|state| state == entry.state())
@@ -225,8 +238,8 @@ impl Handles<ops::TaskLs, Asker> for Operations {
     }
 }
 
-impl Handles<ops::TaskItems, Asker> for Operations {
-    async fn handle(&self, request: TaskItemsRequest, _: Asker) -> Result<ItemPage, Failure> {
+impl Handles<ops::TaskItems, Caller> for Operations {
+    async fn handle(&self, request: TaskItemsRequest, _: Caller) -> Result<ItemPage, Failure> {
         self.task(request.id, |Entry { task, .. }| {
             let mut rest = (0..).zip(&task.items).skip(request.from as usize);
             let page = rest.by_ref().take(limits::PAGE_MAX);
@@ -240,19 +253,19 @@ impl Handles<ops::TaskItems, Asker> for Operations {
     }
 }
 
-impl Handles<ops::TaskExplain, Asker> for Operations {
+impl Handles<ops::TaskExplain, Caller> for Operations {
     async fn handle(
         &self,
         TaskRequest { id }: TaskRequest,
-        _: Asker,
+        _: Caller,
     ) -> Result<Explanation, Failure> {
         self.task(id, |_| ()).await?;
         self.survey().await?.explain(id).map_err(refused)
     }
 }
 
-impl Handles<ops::TaskKinds, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<KindList, Failure> {
+impl Handles<ops::TaskKinds, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<KindList, Failure> {
         Ok(KindList { items: self.survey().await?.kinds() })
     }
 }

@@ -4,7 +4,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::ops::{self, Handles, Nothing, TimeConfirmRequest, TimeInfo};
 
-use super::{Asker, Operations};
+use super::{Caller, Operations};
 
 impl Operations {
     async fn time_info(&self) -> Result<TimeInfo, Failure> {
@@ -18,17 +18,21 @@ impl Operations {
     }
 }
 
-impl Handles<ops::ClusterTime, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<TimeInfo, Failure> {
+impl Handles<ops::ClusterTime, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<TimeInfo, Failure> {
         self.time_info().await
     }
 }
 
-impl Handles<ops::ClusterTimeConfirm, Asker> for Operations {
-    async fn handle(&self, request: TimeConfirmRequest, asker: Asker) -> Result<TimeInfo, Failure> {
+impl Handles<ops::ClusterTimeConfirm, Caller> for Operations {
+    async fn handle(
+        &self,
+        request: TimeConfirmRequest,
+        caller: Caller,
+    ) -> Result<TimeInfo, Failure> {
         if request.ahead_ms != 0 {
             let _exclusive = self.time_base.write().await;
-            self.submit_to_see(Op::ConfirmJump { ahead_ms: request.ahead_ms }, asker).await?;
+            self.submit_to_see(Op::ConfirmJump { ahead_ms: request.ahead_ms }, caller).await?;
         }
         self.time_info().await
     }

@@ -12,7 +12,7 @@ use ipfs_kit_core::query;
 use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::token::JoinToken;
 
-use super::{Asker, Operations, failure, no_cluster};
+use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 
 /// How long a token lives that does not say.
@@ -24,30 +24,30 @@ impl Operations {
     }
 }
 
-impl Handles<ops::TokenRevoke, Asker> for Operations {
-    async fn handle(&self, request: TokenRequest, asker: Asker) -> Result<TokenInfo, Failure> {
+impl Handles<ops::TokenRevoke, Caller> for Operations {
+    async fn handle(&self, request: TokenRequest, caller: Caller) -> Result<TokenInfo, Failure> {
         let tokens = self.token_ls().await?;
         let known = tokens.items.into_iter().find(|token| token.id == request.id);
         let known = known
             .ok_or_else(|| failure(Code::NotFound, format!("there is no token {}", request.id)))?;
-        self.submit(Op::RevokeToken { token: request.id }, asker).await?;
+        self.submit(Op::RevokeToken { token: request.id }, caller).await?;
         Ok(known)
     }
 }
 
-impl Handles<ops::TokenLs, Asker> for Operations {
-    async fn handle(&self, _: Nothing, _: Asker) -> Result<TokenList, Failure> {
+impl Handles<ops::TokenLs, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<TokenList, Failure> {
         self.token_ls().await
     }
 }
 
-impl Handles<ops::TokenCreate, Asker> for Operations {
+impl Handles<ops::TokenCreate, Caller> for Operations {
     async fn handle(
         &self,
         request: TokenCreateRequest,
-        asker: Asker,
+        caller: Caller,
     ) -> Result<TokenCreated, Failure> {
-        self.check_right(Right::Admit(request.role), asker)?;
+        self.check_right(Right::Admit(request.role), caller)?;
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         // What this leader says of itself now; the registry may not have it yet.
         let own = self.parts.spec.read(Clone::clone);
@@ -82,7 +82,7 @@ impl Handles<ops::TokenCreate, Asker> for Operations {
         };
         let create = create(&token, expires_ms, request.uses.unwrap_or(1))?;
         // Each try has a secret of its own: a token that nobody was told of expires.
-        self.submit(create, asker.anew()).await?;
+        self.submit(create, caller.anew()).await?;
         Ok(TokenCreated {
             token: token.to_text(),
             id: token.token,

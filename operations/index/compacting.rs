@@ -27,7 +27,7 @@ use super::loading::REBUILD;
 use crate::pins::place;
 use crate::refusals::stopping;
 use crate::small_files::{Folder, unwatched};
-use crate::{Asker, NOT_LEADER, Operations, busy, no_cluster, not_leader, reach};
+use crate::{Caller, NOT_LEADER, Operations, busy, no_cluster, not_leader, reach};
 
 /// How long one step goes on asking holders.
 const DESCRIBE_FOR: Duration = Duration::from_secs(3);
@@ -194,7 +194,7 @@ impl Operations {
         }
         let (root, version) = (manifest.as_ref().map(|it| it.placed.spec.cid.clone()), new.version);
         // Never passed on to another leader, who has a compactor of its own.
-        let fenced = Asker { request: None, member: None, is_elsewhere: true };
+        let fenced = Caller { request: None, member: None, is_elsewhere: true };
         self.submit(Op::Swap(Box::new(Swap { shard, from, manifest, version, pending })), fenced)
             .await?;
         Ok(Head { manifest: root, version, pending })
@@ -221,14 +221,14 @@ impl Operations {
     }
 }
 
-impl Handles<ops::IndexShard, Asker> for Operations {
-    async fn handle(&self, request: ShardRequest, _: Asker) -> Result<ShardInfo, Failure> {
+impl Handles<ops::IndexShard, Caller> for Operations {
+    async fn handle(&self, request: ShardRequest, _: Caller) -> Result<ShardInfo, Failure> {
         self.shard_step(request.shard, request.work).await
     }
 }
 
-impl Handles<ops::IndexDescribe, Asker> for Operations {
-    async fn handle(&self, request: DescribeRequest, _: Asker) -> Result<Descriptions, Failure> {
+impl Handles<ops::IndexDescribe, Caller> for Operations {
+    async fn handle(&self, request: DescribeRequest, _: Caller) -> Result<Descriptions, Failure> {
         let asked = self.parts.index.ask_within(Describe(request.questions), ANSWER_WITHIN).await;
         Ok(Descriptions { items: asked.map_err(|error| busy(&error))?.map_err(|_| stopping())? })
     }

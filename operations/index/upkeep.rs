@@ -9,7 +9,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_index::{Manifest, Shard};
 
 use crate::small_files::Folder;
-use crate::{Asker, NOT_LEADER, Operations};
+use crate::{Caller, NOT_LEADER, Operations};
 
 /// Takes steps for as long as they leave fewer roots to describe.
 async fn finish<F: Future<Output = Result<ShardInfo, Failure>>>(
@@ -56,27 +56,27 @@ impl Operations {
     }
 }
 
-impl Handles<ops::IndexFlush, Asker> for Operations {
-    async fn handle(&self, request: FlushRequest, _: Asker) -> Result<IndexStats, Failure> {
+impl Handles<ops::IndexFlush, Caller> for Operations {
+    async fn handle(&self, request: FlushRequest, _: Caller) -> Result<IndexStats, Failure> {
         let work = if request.compact { ShardWork::Compact } else { ShardWork::Flush };
         self.each_shard(request.shard, work).await
     }
 }
 
-impl Handles<ops::IndexRebuild, Asker> for Operations {
-    async fn handle(&self, request: ShardsRequest, _: Asker) -> Result<IndexStats, Failure> {
+impl Handles<ops::IndexRebuild, Caller> for Operations {
+    async fn handle(&self, request: ShardsRequest, _: Caller) -> Result<IndexStats, Failure> {
         self.each_shard(request.shard, ShardWork::Rebuild).await
     }
 }
 
-impl Handles<ops::IndexVerify, Asker> for Operations {
-    async fn handle(&self, request: ShardsRequest, _: Asker) -> Result<IndexStats, Failure> {
+impl Handles<ops::IndexVerify, Caller> for Operations {
+    async fn handle(&self, request: ShardsRequest, _: Caller) -> Result<IndexStats, Failure> {
         self.each_shard(request.shard, ShardWork::Verify).await
     }
 }
 
-impl Handles<ops::IndexPublish, Asker> for Operations {
-    async fn handle(&self, request: PublishRequest, _: Asker) -> Result<Published, Failure> {
+impl Handles<ops::IndexPublish, Caller> for Operations {
+    async fn handle(&self, request: PublishRequest, _: Caller) -> Result<Published, Failure> {
         let (mut shards, mut records, mut undescribed) = (Vec::new(), 0, 0);
         for shard in ShardId::all() {
             let info = self.one_shard(shard, ShardWork::Compact).await?;

@@ -15,16 +15,16 @@ use ipfs_kit_core::task::table::Entry;
 use ipfs_kit_core::task::{ItemId, LeaseId};
 
 use crate::small_files::bytes_of;
-use crate::{Asker, Operations, busy, failure, no_cluster};
+use crate::{Caller, Operations, busy, failure, no_cluster};
 
 /// How long a worker may take to answer.
 const WITHIN: Duration = Duration::from_secs(5);
 /// How long a request waits for its item to start or to end, in milliseconds.
 const CHANGE_MS: u64 = 1_000;
 
-impl Handles<ops::TaskLogs, Asker> for Operations {
-    async fn handle(&self, request: TaskLogsRequest, asker: Asker) -> Result<LogPart, Failure> {
-        self.check_own_task(request.id, asker).await?;
+impl Handles<ops::TaskLogs, Caller> for Operations {
+    async fn handle(&self, request: TaskLogsRequest, caller: Caller) -> Result<LogPart, Failure> {
+        self.check_own_task(request.id, caller).await?;
         let id = ItemId { task: request.id, number: request.item };
         let (item, has_ended) = self.logged_item(id).await?;
         let offset = if request.attempt == item.attempts { request.offset } else { 0 };

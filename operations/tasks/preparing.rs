@@ -19,13 +19,13 @@ use ipfs_kit_core::task::spec::{FanOut, TaskSpec};
 
 use crate::content::split_path;
 use crate::small_files::OneFile;
-use crate::{Asker, Operations, failure};
+use crate::{Caller, Operations, failure};
 
 /// Entries that one pattern is tried on: a small DAG can name folders without end.
 const ENTRIES_MAX: u32 = 10_000_000;
 
-impl Handles<ops::TaskRun, Asker> for Operations {
-    async fn handle(&self, mut spec: TaskSpec, _: Asker) -> Result<TaskSubmitted, Failure> {
+impl Handles<ops::TaskRun, Caller> for Operations {
+    async fn handle(&self, mut spec: TaskSpec, _: Caller) -> Result<TaskSubmitted, Failure> {
         let (lists, skipped_symlinks) = self.prepare(&mut spec).await?;
         if !lists.is_empty() {
             // Nothing is stored for a task that is refused.
@@ -50,8 +50,8 @@ impl Handles<ops::TaskRun, Asker> for Operations {
     }
 }
 
-impl Handles<ops::TaskCheck, Asker> for Operations {
-    async fn handle(&self, mut spec: TaskSpec, _: Asker) -> Result<Explanation, Failure> {
+impl Handles<ops::TaskCheck, Caller> for Operations {
+    async fn handle(&self, mut spec: TaskSpec, _: Caller) -> Result<Explanation, Failure> {
         let (_, symlinks) = self.prepare(&mut spec).await?;
         let mut explanation = self.ask::<ops::TaskForecast>(spec).await?;
         if symlinks > 0 {

@@ -13,7 +13,7 @@ use super::{Operations, failure, no_cluster};
 
 /// For whom an operation runs.
 #[derive(Clone, Copy, Debug)]
-pub struct Asker {
+pub struct Caller {
     /// The id of the one command that decides; asked for again, it takes effect once. `None`: a new one.
     pub(super) request: Option<RequestId>,
     /// The member whose user it is; none: there is no cluster.
@@ -22,7 +22,7 @@ pub struct Asker {
     pub(super) is_elsewhere: bool,
 }
 
-impl Asker {
+impl Caller {
     /// The same for a command that may be repeated.
     pub(super) fn anew(self) -> Self {
         Self { request: None, ..self }
@@ -30,10 +30,10 @@ impl Asker {
 }
 
 impl Operations {
-    /// The asker's node, and the role that the cluster has given it, whatever it says of itself.
-    pub(super) fn standing(&self, asker: Asker) -> Result<(NodeId, Role), Failure> {
+    /// The caller's node, and the role that the cluster has given it, whatever it says of itself.
+    pub(super) fn standing(&self, caller: Caller) -> Result<(NodeId, Role), Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
-        let node = asker.member.unwrap_or(cluster.node);
+        let node = caller.member.unwrap_or(cluster.node);
         let role_of = |view: &View| view.members().get(&node).map(|member| member.spec.role);
         let role = cluster
             .view
@@ -42,9 +42,9 @@ impl Operations {
         Ok((node, role))
     }
 
-    /// Whether the asker has a right.
-    pub(super) fn check_right(&self, right: Right, asker: Asker) -> Result<(), Failure> {
-        let (_, role) = self.standing(asker)?;
+    /// Whether the caller has a right.
+    pub(super) fn check_right(&self, right: Right, caller: Caller) -> Result<(), Failure> {
+        let (_, role) = self.standing(caller)?;
         right.check(role).map_err(|missing| {
             failure(Code::NotPermitted, missing.to_string())
                 .hint(format!("run it on a {}; `node.ls` shows them", missing.least))
@@ -53,11 +53,11 @@ impl Operations {
 
     /// Whose claims the users of this node make.
     pub(super) fn own_claims(&self) -> Result<Owner, Failure> {
-        self.owner(Asker { request: None, member: None, is_elsewhere: false })
+        self.owner(Caller { request: None, member: None, is_elsewhere: false })
     }
 
-    /// Whose claims the asker makes and ends.
-    pub(super) fn owner(&self, asker: Asker) -> Result<Owner, Failure> {
-        self.standing(asker).map(|(node, role)| rights::owner(node, role))
+    /// Whose claims the caller makes and ends.
+    pub(super) fn owner(&self, caller: Caller) -> Result<Owner, Failure> {
+        self.standing(caller).map(|(node, role)| rights::owner(node, role))
     }
 }
