@@ -1,4 +1,4 @@
-//! The one handle that interfaces hold: operations by name or by type, adding, reading.
+//! The one handle that interfaces hold: unary and streamed operations, by name or by type.
 
 use std::any::Any;
 use std::io::Read;
@@ -10,22 +10,24 @@ pub use ipfs_kit_content::unixfs::{Attributes, Mtime};
 use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::Operation;
 pub use ipfs_kit_core::ops::{
     Ack, AddEvent, AddOptions, Added, ByteRange, CarImported, CarOptions, CarRoot, Put, PutOptions,
     VerifyLine,
 };
-use ipfs_kit_core::ops::{ContentInfo, Operation, TableOutput, TablePageRequest};
 pub use ipfs_kit_core::proto::OperationFailure as Failure;
-use tokio::sync::mpsc;
 
 use crate::shared::Shared;
 
-mod dag;
+mod shortcuts;
+mod streams;
 
-pub use dag::Dag;
+pub use streams::{Input, Io, Items, open};
 
 /// Everything that an interface may ask of a running node. Cheap to clone, usable from any thread.
-pub trait Node: Dag + Send + Sync {
+///
+/// A handle belongs to one caller, for whom all of its operations run.
+pub trait Node: Send + Sync {
     /// Runs a unary operation of the registry by name, on the node where it belongs. Request and answer are JSON.
     fn call(&self, name: String, json: Bytes) -> BoxFuture<'static, Result<Bytes, Failure>>;
 
@@ -36,38 +38,12 @@ pub trait Node: Dag + Send + Sync {
         request: Box<dyn Any + Send>,
     ) -> BoxFuture<'static, Result<Box<dyn Any + Send>, Failure>>;
 
-    /// Imports a tree and, in a cluster, pins it. Progress goes to `events`; when its receiver is dropped
-    /// the import is cancelled and leaves only unreferenced blocks behind.
-    fn add(
+    /// Opens a streamed operation of the registry with its own types, for [`open()`].
+    fn open(
         &self,
-        source: Box<dyn ImportSource>,
-        options: AddOptions,
-        events: mpsc::Sender<AddEvent>,
-    ) -> BoxFuture<'static, Result<Added, Failure>>;
-
-    /// Opens a file for reading. Blocks that are not here are fetched from members that have them.
-    fn cat(&self, path: String, range: ByteRange) -> BoxFuture<'static, Result<OpenFile, Failure>>;
-
-    /// Every entry at and below a path, depth first, parents before children. The root comes first.
-    fn walk(&self, path: String) -> BoxStream<'static, Result<Walked, Failure>>;
-
-    /// The entries of a directory, however many, each read once; of anything else the thing itself. The
-    /// same as all pages of `ls`.
-    fn list(
-        &self,
-        path: String,
-        names_only: bool,
-    ) -> BoxStream<'static, Result<ContentInfo, Failure>>;
-
-    /// All rows of a table that a query asks for.
-    fn table(
-        &self,
-        request: TablePageRequest,
-        output: TableOutput,
-    ) -> BoxStream<'static, Result<Bytes, Failure>>;
-
-    /// A backup of the cluster's state, in the form of `ipfs_kit_core::backup`; masters only.
-    fn backup(&self) -> BoxStream<'static, Result<Bytes, Failure>>;
+        name: &'static str,
+        input: Box<dyn Any + Send>,
+    ) -> BoxFuture<'static, Result<Box<dyn Any + Send>, Failure>>;
 }
 
 /// Runs a unary operation with its types.
@@ -124,7 +100,7 @@ pub struct WalkEntry {
 /// What an entry is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WalkKind {
-    /// A file; what is not here is read with [`Node::cat`] by CID.
+    /// A file; what is not here is read with `cat` by CID.
     File {
         /// How many bytes it has.
         size_bytes: u64,

@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use super::proofs::Shown;
 use super::refusals::{DISK_FAILED, check_depth, check_own};
 use super::replica_progress::Estimate;
-use super::{Operations, busy, failure};
+use super::{Caller, Operations, busy, failure};
 use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::ipfs::{Import, ImportPlan, Imported, ImportedBlocks};
@@ -41,18 +41,19 @@ const JUDGED_AT_ONCE: usize = 16;
 const LOOK_PATIENCE: Duration = Duration::from_secs(60);
 
 impl Operations {
-    /// Imports a tree and, in a cluster, pins it; see [`ipfs_kit_actors::api::Node::add`] for what it promises.
+    /// Imports a tree and, in a cluster, pins it; see `api::Node::add` for what it promises.
     pub async fn add(
         &self,
         source: Box<dyn ImportSource>,
         options: AddOptions,
         events: mpsc::Sender<AddEvent>,
+        caller: Caller,
     ) -> Result<Added, Failure> {
         let (imported, flight) = self.import(source, &options, &events).await?;
         if options.only_hash {
             return Ok(added(&imported, &Kept::default()));
         }
-        self.keep_imported(&imported, flight, &options, &events).await
+        self.keep_imported(&imported, flight, &options, &events, caller).await
     }
 
     /// The first half of an add. Nothing is collected until the flight ends.
@@ -87,6 +88,7 @@ impl Operations {
         flight: Flight,
         options: &AddOptions,
         events: &mpsc::Sender<AddEvent>,
+        caller: Caller,
     ) -> Result<Added, Failure> {
         let wish = Wish {
             cid: imported.root.clone(),
@@ -99,7 +101,7 @@ impl Operations {
             expires_in_ms: options.expires_in_ms,
             constraint: options.constraint.clone(),
         };
-        let kept = self.keep(vec![wish], options.ack, flight, events).await?;
+        let kept = self.keep(vec![wish], options.ack, flight, events, caller).await?;
         let kept = kept.first().cloned().unwrap_or_default();
         Ok(added(imported, &kept))
     }
@@ -113,6 +115,7 @@ impl Operations {
         ack: Ack,
         flight: Flight,
         events: &mpsc::Sender<AddEvent>,
+        caller: Caller,
     ) -> Result<Vec<Kept>, Failure> {
         let mut leases = Vec::new();
         for wish in &wishes {
@@ -134,8 +137,8 @@ impl Operations {
         for wish in wishes {
             // Before the first copies can be there.
             let news = cluster.pin_news.wait_for(&wish.cid);
-            let claim = Awaited { owner: self.own_claims()?, name: wish.name.clone(), news };
-            let pin = self.ask::<ops::PinAdd>(wish.into_request(&cluster)).await?;
+            let claim = Awaited { owner: self.owner(caller)?, name: wish.name.clone(), news };
+            let pin = self.ask_for::<ops::PinAdd>(wish.into_request(&cluster), caller).await?;
             claim.news.knows(pin.revision);
             // A slow listener misses a step, not the result.
             let _ = events.try_send(AddEvent::Committed { index: pin.revision });

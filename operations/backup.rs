@@ -14,7 +14,7 @@ use super::refusals::stopping;
 const CHUNK_LEN_BYTES: usize = 256 * 1024;
 
 impl Operations {
-    /// A backup of everything that was acknowledged before; see [`ipfs_kit_actors::api::Node::backup`].
+    /// A backup of everything that was acknowledged before; see `api::Node::backup`.
     pub(super) async fn backup(
         &self,
     ) -> Result<BoxStream<'static, Result<Bytes, Failure>>, Failure> {

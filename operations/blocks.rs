@@ -34,7 +34,7 @@ const VERIFY_BYTES: u64 = 64 << 20;
 const VERIFY_ROOTS: usize = 4096;
 
 impl Operations {
-    /// A block's bytes; see [`ipfs_kit_actors::api::Dag::block`].
+    /// A block's bytes; see `api::Node::block`.
     pub async fn block(&self, cid: Cid) -> Result<Bytes, Failure> {
         let link = cid.to_cid();
         let blocks = self.blocks_of(cid).await;
@@ -46,7 +46,7 @@ impl Operations {
         })
     }
 
-    /// Checks every block; see [`ipfs_kit_actors::api::Dag::verify`].
+    /// Checks every block; see `api::Node::verify`.
     pub fn verify(&self) -> BoxStream<'static, Result<VerifyLine, Failure>> {
         let check = Check {
             checker: Some(self.parts.blocks.checker()),

@@ -30,6 +30,12 @@ impl Caller {
 }
 
 impl Operations {
+    /// This node itself, or a user of one of its interfaces.
+    pub(super) fn local_caller(&self) -> Caller {
+        let member = self.parts.cluster.as_ref().map(|cluster| cluster.node);
+        Caller { request: None, member, is_elsewhere: false }
+    }
+
     /// The caller's node, and the role that the cluster has given it, whatever it says of itself.
     pub(super) fn standing(&self, caller: Caller) -> Result<(NodeId, Role), Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
@@ -49,11 +55,6 @@ impl Operations {
             failure(Code::NotPermitted, missing.to_string())
                 .hint(format!("run it on a {}; `node.ls` shows them", missing.least))
         })
-    }
-
-    /// Whose claims the users of this node make.
-    pub(super) fn own_claims(&self) -> Result<Owner, Failure> {
-        self.owner(Caller { request: None, member: None, is_elsewhere: false })
     }
 
     /// Whose claims the caller makes and ends.

@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 use super::adding::Wish;
 use super::content::read_failure;
 use super::refusals::{DISK_FAILED, check_own, stopping, walk_failure};
-use super::{Operations, failure};
+use super::{Caller, Operations, failure};
 use ipfs_kit_actors::api::{AddEvent, CarImported, CarOptions, CarRoot, Failure};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::fetched::is_full;
@@ -42,12 +42,13 @@ const ROOTS_MAX: usize = 256;
 const LEAVES: LeafMemory = LeafMemory::First(1_000_000);
 
 impl Operations {
-    /// Takes in a CAR; see [`ipfs_kit_actors::api::Dag::import_car`].
+    /// Takes in a CAR; see `api::Node::import_car`.
     pub async fn import_car(
         &self,
         car: Box<dyn Read + Send>,
         options: CarOptions,
         events: mpsc::Sender<AddEvent>,
+        caller: Caller,
     ) -> Result<CarImported, Failure> {
         if self.parts.cluster.is_none() {
             let copies = options.replicas_max.or(options.replicas_min);
@@ -72,7 +73,7 @@ impl Operations {
         let distinct: BTreeSet<Cid> = taken.roots.iter().cloned().collect();
         let wishes = self.wishes(distinct, &options).await?;
         let roots: Vec<Cid> = wishes.iter().map(|wish| wish.cid.clone()).collect();
-        let kept = self.keep(wishes, options.ack, flight, &events).await?;
+        let kept = self.keep(wishes, options.ack, flight, &events, caller).await?;
         let kept: BTreeMap<Cid, _> = roots.into_iter().zip(kept).collect();
         for root in &mut imported.roots {
             if let Some(kept) = kept.get(&root.cid) {
@@ -119,7 +120,7 @@ impl Operations {
         Ok(wishes)
     }
 
-    /// Gives out a DAG; see [`ipfs_kit_actors::api::Dag::export_car`].
+    /// Gives out a DAG; see `api::Node::export_car`.
     pub async fn export_car(&self, root: Cid) -> BoxStream<'static, Result<Bytes, Failure>> {
         let blocks = self.blocks_of(root.clone()).await;
         match Export::new(root.to_cid(), blocks) {

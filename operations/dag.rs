@@ -33,7 +33,7 @@ const LOOK_AHEAD: usize = 16;
 const LEAVES: LeafMemory = LeafMemory::First(1_000_000);
 
 impl Operations {
-    /// The value at a path; see [`ipfs_kit_actors::api::Dag::value`].
+    /// The value at a path; see `api::Node::value`.
     pub async fn value(&self, path: &str, codec: &str) -> Result<Bytes, Failure> {
         let codec = codec_by_name(codec)?;
         let (root, rest) = split_path(path)?;
@@ -48,8 +48,13 @@ impl Operations {
         ipld::encode(codec, &value).map(Bytes::from).map_err(|error| ipld_failure(&error))
     }
 
-    /// Stores a block; see [`ipfs_kit_actors::api::Dag::put`].
-    pub async fn put(&self, data: Bytes, options: PutOptions) -> Result<Put, Failure> {
+    /// Stores a block; see `api::Node::put`.
+    pub async fn put(
+        &self,
+        data: Bytes,
+        options: PutOptions,
+        caller: Caller,
+    ) -> Result<Put, Failure> {
         let codec = codec_by_name(&options.codec)?;
         let hash = Hash::from_name(&options.hash).ok_or_else(|| {
             failure(Code::Hash, format!("unsupported hash function {:?}", options.hash)).hint(KNOWN)
@@ -99,7 +104,7 @@ impl Operations {
                 constraint: Constraint::default(),
             };
             let (events, _nobody_listens) = mpsc::channel(1);
-            self.keep(vec![wish], Ack::Replicated, flight, &events).await?;
+            self.keep(vec![wish], Ack::Replicated, flight, &events, caller).await?;
         }
         Ok(Put { cid: cid.into(), size_bytes, pinned: options.pin })
     }

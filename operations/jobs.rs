@@ -134,7 +134,7 @@ impl Operations {
                     options.name = item.task.claim_name(&work.spec.name);
                 }
             }
-            self.keep_imported(&imported, flight, &options, &events).await
+            self.keep_imported(&imported, flight, &options, &events, self.local_caller()).await
         })
         .await
         .map(|added| added.root)

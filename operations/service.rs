@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use ipfs_kit_actors::api::{self, Failure};
+use ipfs_kit_actors::api::{self, Failure, Io};
 use ipfs_kit_actors::content::leases::LeaseVerdict;
 use ipfs_kit_actors::node::service::Service;
 use ipfs_kit_actors::node::{Cluster, Parts};
@@ -13,7 +13,9 @@ use ipfs_kit_actors::tasks::runner::Job;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{self, Component, Dispatcher, Erased, OpInfo, Route, ToRoute};
+use ipfs_kit_core::ops::{
+    self, Component, Dispatcher, Erased, OpInfo, Route, StreamRoute, ToRoute,
+};
 use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_supervision::ChildSpec;
@@ -36,6 +38,10 @@ impl Dispatcher for Operations {
         ops::visit(name, ToRoute)
     }
 
+    fn stream_route(name: &str) -> Option<StreamRoute<Self, Caller>> {
+        ops::stream_route::<Io, Caller, Self>(name)
+    }
+
     fn role(&self) -> Role {
         self.role.read(|role| *role)
     }
@@ -48,9 +54,14 @@ impl Dispatcher for Operations {
         }
     }
 
-    async fn run(&self, route: &Route<Self, Caller>, request: Erased) -> Result<Erased, Failure> {
+    async fn run(
+        &self,
+        route: &Route<Self, Caller>,
+        request: Erased,
+        caller: Caller,
+    ) -> Result<Erased, Failure> {
         let request = self.protect_local_content(request).await?;
-        self.route_request(route, request).await
+        self.route_request(route, request, caller).await
     }
 }
 
@@ -60,7 +71,8 @@ impl Service for Operations {
     }
 
     fn handle(self: Arc<Self>) -> Arc<dyn api::Node> {
-        handle::node(self)
+        let caller = self.local_caller();
+        handle::node(self, caller)
     }
 
     fn serve_member(&self, from: NodeId, name: String, asked: Bytes) -> BoxFuture<'_, Response> {

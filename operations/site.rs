@@ -32,12 +32,27 @@ enum Passed {
 }
 
 impl Operations {
-    /// Runs an operation with its types for this node or a user of it, here or where it belongs.
-    pub async fn ask<O: Operation>(&self, request: O::Request) -> Result<O::Response, Failure>
+    /// Runs an operation with its types for this node itself, here or where it belongs.
+    pub fn ask<O: Operation>(
+        &self,
+        request: O::Request,
+    ) -> impl Future<Output = Result<O::Response, Failure>>
     where
         Self: Handles<O, Caller>,
     {
-        let response = self.route_request(&Route::of::<O>(), Box::new(request)).await?;
+        self.ask_for::<O>(request, self.local_caller())
+    }
+
+    /// The same for a user of this node. Another member's user would be forwarded with this node's rights.
+    pub(super) async fn ask_for<O: Operation>(
+        &self,
+        request: O::Request,
+        caller: Caller,
+    ) -> Result<O::Response, Failure>
+    where
+        Self: Handles<O, Caller>,
+    {
+        let response = self.route_request(&Route::of::<O>(), Box::new(request), caller).await?;
         response.downcast().map(|response| *response).map_err(|_| ops::undeclared(O::NAME))
     }
 
@@ -46,9 +61,10 @@ impl Operations {
         &self,
         route: &Route<Self, Caller>,
         request: Erased,
+        caller: Caller,
     ) -> Result<Erased, Failure> {
         let info = self.admit(route.name)?;
-        let caller = self.own_user();
+        let caller = self.with_request_id(caller);
         // Packed once, however often it is forwarded.
         let mut packed: Option<Bytes> = None;
         let until = Instant::now() + WITHIN;
@@ -101,10 +117,10 @@ impl Operations {
         cluster.map_or(Level::FIRST, |cluster| cluster.view.read(View::level))
     }
 
-    fn own_user(&self) -> Caller {
-        let cluster = self.parts.cluster.as_ref();
-        let request = cluster.map(|cluster| cluster.requests.next());
-        Caller { request, member: cluster.map(|cluster| cluster.node), is_elsewhere: false }
+    /// The caller with a new request ID, which all attempts of one request share.
+    fn with_request_id(&self, caller: Caller) -> Caller {
+        let request = self.parts.cluster.as_ref().map(|cluster| cluster.requests.next());
+        Caller { request, ..caller }
     }
 
     /// [`Operations::serve`], for a member that asks whoever leads or was asked to pass it on. It is passed on here,

@@ -77,7 +77,8 @@ impl Operations {
         source: Box<dyn ImportSource>,
         options: AddOptions,
     ) -> Result<Cid, Failure> {
-        Ok(unwatched(|events| self.add(source, options, events)).await?.root)
+        let caller = self.local_caller();
+        Ok(unwatched(|events| self.add(source, options, events, caller)).await?.root)
     }
 
     /// A whole file of at most so many bytes.

@@ -1,118 +1,113 @@
 //! The streamed operations: each is opened as soon as it is admitted.
 
-use std::io::Read;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::stream::BoxStream;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, Opens};
-use tokio::sync::mpsc::Sender;
-
-use super::Operations;
 use ipfs_kit_actors::api::{
-    AddEvent, AddOptions, Added, ByteRange, CarImported, CarOptions, Failure, ImportSource,
-    OpenFile, Put, PutOptions, VerifyLine, Walked,
+    Added, CarImported, Failure, Input, Io, Items, OpenFile, Put, VerifyLine, Walked,
 };
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{self, ContentInfo, Opens};
 
-/// What a stream gives, or why it breaks off.
-type Parts<T> = BoxStream<'static, Result<T, Failure>>;
+use super::{Caller, Operations};
 
-impl Opens<ops::Add> for Operations {
-    type Given = (Box<dyn ImportSource>, AddOptions, Sender<AddEvent>);
-    type Stream = Added;
-
-    async fn open(&self, (source, options, events): Self::Given) -> Result<Added, Failure> {
-        self.add(source, options, events).await
+impl Opens<ops::Add, Io, Caller> for Operations {
+    async fn open(
+        self: Arc<Self>,
+        (source, options, events): Input<ops::Add>,
+        caller: Caller,
+    ) -> Result<Added, Failure> {
+        self.add(source, options, events, caller).await
     }
 }
 
-impl Opens<ops::Cat> for Operations {
-    type Given = (String, ByteRange);
-    type Stream = OpenFile;
-
-    async fn open(&self, (path, range): Self::Given) -> Result<OpenFile, Failure> {
+impl Opens<ops::Cat, Io, Caller> for Operations {
+    async fn open(
+        self: Arc<Self>,
+        (path, range): Input<ops::Cat>,
+        _: Caller,
+    ) -> Result<OpenFile, Failure> {
         self.open_file(&path, range).await
     }
 }
 
-impl Opens<ops::Get> for Operations {
-    type Given = String;
-    type Stream = Parts<Walked>;
-
-    async fn open(&self, path: String) -> Result<Parts<Walked>, Failure> {
+impl Opens<ops::Get, Io, Caller> for Operations {
+    async fn open(self: Arc<Self>, path: String, _: Caller) -> Result<Items<Walked>, Failure> {
         self.walk_tree(&path).await
     }
 }
 
-impl Opens<ops::BlockGet> for Operations {
-    type Given = Cid;
-    type Stream = Bytes;
+impl Opens<ops::ContentLs, Io, Caller> for Operations {
+    async fn open(
+        self: Arc<Self>,
+        (path, names_only): Input<ops::ContentLs>,
+        _: Caller,
+    ) -> Result<Items<ContentInfo>, Failure> {
+        self.list_directory(&path, names_only).await
+    }
+}
 
-    async fn open(&self, cid: Cid) -> Result<Bytes, Failure> {
+impl Opens<ops::BlockGet, Io, Caller> for Operations {
+    async fn open(self: Arc<Self>, cid: Cid, _: Caller) -> Result<Bytes, Failure> {
         self.block(cid).await
     }
 }
 
 /// A block is a value whose codec says nothing of it.
-impl Opens<ops::BlockPut> for Operations {
-    type Given = (Bytes, PutOptions);
-    type Stream = Put;
-
-    async fn open(&self, (data, options): Self::Given) -> Result<Put, Failure> {
-        self.put(data, options).await
+impl Opens<ops::BlockPut, Io, Caller> for Operations {
+    async fn open(
+        self: Arc<Self>,
+        (data, options): Input<ops::BlockPut>,
+        caller: Caller,
+    ) -> Result<Put, Failure> {
+        self.put(data, options, caller).await
     }
 }
 
-impl Opens<ops::DagPut> for Operations {
-    type Given = (Bytes, PutOptions);
-    type Stream = Put;
-
-    async fn open(&self, (data, options): Self::Given) -> Result<Put, Failure> {
-        self.put(data, options).await
+impl Opens<ops::DagPut, Io, Caller> for Operations {
+    async fn open(
+        self: Arc<Self>,
+        (data, options): Input<ops::DagPut>,
+        caller: Caller,
+    ) -> Result<Put, Failure> {
+        self.put(data, options, caller).await
     }
 }
 
-impl Opens<ops::DagGet> for Operations {
-    type Given = (String, String);
-    type Stream = Bytes;
-
-    async fn open(&self, (path, codec): Self::Given) -> Result<Bytes, Failure> {
+impl Opens<ops::DagGet, Io, Caller> for Operations {
+    async fn open(
+        self: Arc<Self>,
+        (path, codec): Input<ops::DagGet>,
+        _: Caller,
+    ) -> Result<Bytes, Failure> {
         self.value(&path, &codec).await
     }
 }
 
-impl Opens<ops::ClusterBackup> for Operations {
-    type Given = ();
-    type Stream = Parts<Bytes>;
-
-    async fn open(&self, (): ()) -> Result<Parts<Bytes>, Failure> {
+impl Opens<ops::ClusterBackup, Io, Caller> for Operations {
+    async fn open(self: Arc<Self>, (): (), _: Caller) -> Result<Items<Bytes>, Failure> {
         self.backup().await
     }
 }
 
-impl Opens<ops::DagExport> for Operations {
-    type Given = Cid;
-    type Stream = Parts<Bytes>;
-
-    async fn open(&self, root: Cid) -> Result<Parts<Bytes>, Failure> {
+impl Opens<ops::DagExport, Io, Caller> for Operations {
+    async fn open(self: Arc<Self>, root: Cid, _: Caller) -> Result<Items<Bytes>, Failure> {
         Ok(self.export_car(root).await)
     }
 }
 
-impl Opens<ops::DagImport> for Operations {
-    type Given = (Box<dyn Read + Send>, CarOptions, Sender<AddEvent>);
-    type Stream = CarImported;
-
-    async fn open(&self, (car, options, events): Self::Given) -> Result<CarImported, Failure> {
-        self.import_car(car, options, events).await
+impl Opens<ops::DagImport, Io, Caller> for Operations {
+    async fn open(
+        self: Arc<Self>,
+        (car, options, events): Input<ops::DagImport>,
+        caller: Caller,
+    ) -> Result<CarImported, Failure> {
+        self.import_car(car, options, events, caller).await
     }
 }
 
-impl Opens<ops::StoreVerify> for Operations {
-    type Given = ();
-    type Stream = Parts<VerifyLine>;
-
-    async fn open(&self, (): ()) -> Result<Parts<VerifyLine>, Failure> {
+impl Opens<ops::StoreVerify, Io, Caller> for Operations {
+    async fn open(self: Arc<Self>, (): (), _: Caller) -> Result<Items<VerifyLine>, Failure> {
         Ok(self.verify())
     }
 }

@@ -3,36 +3,34 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::stream::{self, BoxStream, StreamExt};
-use ipfs_kit_actors::api::Failure;
+use futures_util::stream::{self, StreamExt};
+use ipfs_kit_actors::api::{Failure, Input, Io, Items};
 use ipfs_kit_core::ops::{self, Opens, TableOutput, TablePage, TablePageRequest};
 use ipfs_kit_index::Error;
 use ipfs_kit_index::formats::{self, Writer};
 
-use crate::Operations;
+use crate::{Caller, Operations};
 
 /// What is left of an export.
-pub struct Export {
+struct Export {
     request: TablePageRequest,
     output: TableOutput,
     /// From the first page on, which has the schema.
     writer: Option<Writer>,
 }
 
-impl Opens<ops::IndexExport> for Operations {
-    type Given = (TablePageRequest, TableOutput);
-    type Stream = Export;
-
-    async fn open(&self, (request, output): Self::Given) -> Result<Export, Failure> {
-        Ok(Export { request, output, writer: None })
+impl Opens<ops::IndexExport, Io, Caller> for Operations {
+    async fn open(
+        self: Arc<Self>,
+        (request, output): Input<ops::IndexExport>,
+        _: Caller,
+    ) -> Result<Items<Bytes>, Failure> {
+        Ok(Export { request, output, writer: None }.bytes(self))
     }
 }
 
 impl Export {
-    pub(crate) fn bytes(
-        self,
-        operations: Arc<Operations>,
-    ) -> BoxStream<'static, Result<Bytes, Failure>> {
+    fn bytes(self, operations: Arc<Operations>) -> Items<Bytes> {
         let next = move |export: Option<Self>| {
             let operations = Arc::clone(&operations);
             async move {

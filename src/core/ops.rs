@@ -47,7 +47,7 @@ pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};
 pub use content::{Ack, AddEvent, AddOptions, Added, ByteRange};
 pub use dag::{BlockInfo, BlockRemoved, CollectReport, DagFigures, ScrubFigures, StoreFigures};
 pub use declare::{
-    Declared, Handles, Opens, Operation, Packing, Visitor, pack, pack_request, unpack,
+    Declared, Handles, Opens, Operation, Packing, Streamed, Visitor, pack, pack_request, unpack,
 };
 pub use dispatch::{Dispatcher, not_admitted};
 pub use index::{
@@ -76,7 +76,7 @@ pub use raft::{
 };
 pub use reach::{ClockAnswer, Dial, ProbeAnswer, ProbeRequest, Reach, ReachList};
 pub use roles::{NodeSketch, RoleAdvice, RoleFit, RoleInfo, RoleList, RoleShowRequest};
-pub use route::{Erased, Route, ToRoute, undeclared};
+pub use route::{Erased, Route, StreamRoute, ToRoute, undeclared};
 pub use schema::Schemas;
 pub use settings::{
     ConfigHistory, ConfigInfo, ConfigRevision, ConfigRollbackRequest, ConfigSetRequest,

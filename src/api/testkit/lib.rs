@@ -8,18 +8,18 @@ use std::io::Read;
 use std::sync::{Arc, Mutex};
 
 use axum::body::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{self, BoxFuture};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt};
 use ipfs_kit_actors::api::{
-    AddEvent, AddOptions, Added, Attributes, ByteRange, CarImported, CarOptions, CarRoot, Dag,
-    Failure, ImportError, ImportSink, ImportSource, Node, OpenFile, Put, PutOptions, VerifyLine,
+    AddEvent, AddOptions, Added, Attributes, ByteRange, CarImported, CarOptions, CarRoot, Failure,
+    ImportError, ImportSink, ImportSource, Io, Node, OpenFile, Put, PutOptions, VerifyLine,
     WalkEntry, WalkKind, Walked,
 };
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, ContentInfo, Handles, LsPage, LsRequest, Operation, PathRequest, Visitor,
+    self, ContentInfo, Handles, LsPage, LsRequest, Operation, PathRequest, Streamed, Visitor,
 };
 use ipfs_kit_core::pin::ContentKind;
 use serde_json::Value;
@@ -206,6 +206,53 @@ impl Node for Shared {
         ops::visit(name, Erased(Arc::clone(&self.0), request)).unwrap()
     }
 
+    fn open(
+        &self,
+        name: &'static str,
+        input: Box<dyn Any + Send>,
+    ) -> BoxFuture<'static, Result<Box<dyn Any + Send>, Failure>> {
+        match name {
+            "add" => fake::<ops::Add>(input, |(source, options, events)| {
+                self.add(source, options, events)
+            }),
+            "block.get" => fake::<ops::BlockGet>(input, |cid| self.block(cid)),
+            "cat" => fake::<ops::Cat>(input, |(path, range)| self.cat(path, range)),
+            "cluster.backup" => fake::<ops::ClusterBackup>(input, |()| ready(self.backup())),
+            "dag.export" => fake::<ops::DagExport>(input, |root| ready(self.export_car(root))),
+            "dag.get" => fake::<ops::DagGet>(input, |(path, codec)| self.value(path, codec)),
+            "dag.import" => fake::<ops::DagImport>(input, |(car, options, events)| {
+                self.import_car(car, options, events)
+            }),
+            "block.put" | "dag.put" => {
+                fake::<ops::DagPut>(input, |(data, options)| self.put(data, options))
+            }
+            "get" => fake::<ops::Get>(input, |path| ready(self.walk(path))),
+            "index.export" => fake::<ops::IndexExport>(input, |(request, output)| {
+                ready(self.table(request, output))
+            }),
+            "ls" => fake::<ops::ContentLs>(input, |(path, names_only)| {
+                ready(self.list(path, names_only))
+            }),
+            "store.verify" => fake::<ops::StoreVerify>(input, |()| ready(self.verify())),
+            _ => future::err(failure(Code::UnknownOperation)).boxed(),
+        }
+    }
+}
+
+/// Runs the fake of a streamed operation with that operation's types.
+fn fake<O: Streamed<Io>>(
+    input: Box<dyn Any + Send>,
+    open: impl FnOnce(O::Input) -> BoxFuture<'static, Result<O::Output, Failure>>,
+) -> BoxFuture<'static, Result<Box<dyn Any + Send>, Failure>> {
+    let opening = open(*input.downcast::<O::Input>().unwrap());
+    async move { Ok(Box::new(opening.await?) as Box<dyn Any + Send>) }.boxed()
+}
+
+fn ready<T: Send + 'static>(output: T) -> BoxFuture<'static, Result<T, Failure>> {
+    future::ok(output).boxed()
+}
+
+impl Shared {
     fn add(
         &self,
         source: Box<dyn ImportSource>,
@@ -301,9 +348,7 @@ impl Node for Shared {
             .collect();
         stream::iter(entries).boxed()
     }
-}
 
-impl Dag for Shared {
     fn export_car(&self, root: Cid) -> BoxStream<'static, Result<Bytes, Failure>> {
         let found = self.0.find(&root.to_string());
         let fails_after = *self.0.cat_fails_after.lock().unwrap();
@@ -368,9 +413,7 @@ impl Dag for Shared {
             VerifyLine::Damaged { cid: cid("root"), segment: 3, offset: 4096, missing_from: None };
         stream::iter([Ok(damaged), Err(failure(Code::Store))]).boxed()
     }
-}
 
-impl Shared {
     fn file(&self, path: &str) -> Result<Bytes, Failure> {
         match self.0.find(path)? {
             (_, Item::File(bytes)) => Ok(bytes.into()),

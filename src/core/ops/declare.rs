@@ -1,6 +1,8 @@
 //! How operations are declared: once, with everything that is known of them. What has to carry them out is a trait
 //! for each, so that one without a handler does not compile.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -38,18 +40,25 @@ pub trait Handles<O: Operation, By> {
     ) -> impl Future<Output = Result<O::Response, OperationFailure>> + Send;
 }
 
-/// Carries out a streamed operation.
-pub trait Opens<O: Declared> {
-    /// What it needs: options, and where bytes come from or go to.
-    type Given;
-    /// What it gives.
-    type Stream;
+/// A streamed operation's types.
+///
+/// They include channels and readers, which this crate does not have. The crate that has them implements this trait,
+/// and the orphan rule allows that because `Io` is a marker type of that crate.
+pub trait Streamed<Io>: Declared + 'static {
+    /// Its options, and where bytes come from or go to.
+    type Input: Send + 'static;
+    /// The open stream, or the result of an operation that consumes one.
+    type Output: Send + 'static;
+}
 
-    /// Begins it.
+/// Carries out a streamed operation for a caller of type `By`.
+pub trait Opens<O: Streamed<Io>, Io, By> {
+    /// Opens the stream. It outlives this call, so it may keep the handler.
     fn open(
-        &self,
-        given: Self::Given,
-    ) -> impl Future<Output = Result<Self::Stream, OperationFailure>> + Send;
+        self: Arc<Self>,
+        input: O::Input,
+        by: By,
+    ) -> impl Future<Output = Result<O::Output, OperationFailure>> + Send;
 }
 
 /// Sees an operation that was asked for by name, with its types.
@@ -148,8 +157,10 @@ pub fn by_name(mut operations: Vec<OpInfo>) -> Vec<OpInfo> {
 /// who may run it, what must be running for it, where it runs, and `Internal` if it is not meant for users; then a
 /// request that works, as JSON.
 ///
-/// It makes a type for each operation, `ALL`, `find`, `schemas`, and the traits `HandlesAll` and `OpensAll`: whatever
-/// serves the registry has them as soon as it has a handler for each operation.
+/// `also_streamed` lists unary operations that can be opened as a stream too, under the same name and checks.
+///
+/// It makes a type for each operation, `ALL`, `find`, `schemas`, `visit` and `stream_route`. The last two compile only
+/// for a server that has a handler for each operation.
 #[macro_export]
 macro_rules! operations {
     (
@@ -163,6 +174,7 @@ macro_rules! operations {
             $stream:ident = $stream_name:literal [$stream_roles:ident, $stream_component:ident]:
                 $stream_example:expr;
         )*}
+        $(also_streamed {$($both:ident;)*})?
     ) => {
         $(
             #[doc = $summary]
@@ -247,9 +259,22 @@ macro_rules! operations {
         pub trait HandlesAll<By>: $($crate::ops::Handles<$op, By> +)* {}
         impl<By, H: $($crate::ops::Handles<$op, By> +)*> HandlesAll<By> for H {}
 
-        /// Carries out every streamed operation of this registry.
-        pub trait OpensAll: $($crate::ops::Opens<$stream> +)* {}
-        impl<H: $($crate::ops::Opens<$stream> +)*> OpensAll for H {}
+        /// The route of the streamed operation of a name; `None` if there is none.
+        pub fn stream_route<Io: 'static, By: 'static, H: 'static>(
+            name: &str,
+        ) -> Option<$crate::ops::StreamRoute<H, By>>
+        where
+            $($stream: $crate::ops::Streamed<Io>, H: $crate::ops::Opens<$stream, Io, By>,)*
+            $($($both: $crate::ops::Streamed<Io>, H: $crate::ops::Opens<$both, Io, By>,)*)?
+        {
+            match name {
+                $($stream_name => Some($crate::ops::StreamRoute::<H, By>::of::<$stream, Io>()),)*
+                $($(_ if name == <$both as $crate::ops::Declared>::INFO.name => {
+                    Some($crate::ops::StreamRoute::<H, By>::of::<$both, Io>())
+                })*)?
+                _ => None,
+            }
+        }
 
         /// Shows a visitor the unary operation of a name; `None` if there is none.
         pub fn visit<By, H: HandlesAll<By>, V: $crate::ops::Visitor<H, By>>(

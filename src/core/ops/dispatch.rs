@@ -1,10 +1,12 @@
 //! What every operation passes before its handler runs, in any registry: the three refusals, and the decoding of its
 //! request.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
-use super::declare::{Declared, Opens, Packing};
-use super::route::{Erased, Route, undeclared};
+use super::declare::Packing;
+use super::route::{Erased, Route, StreamRoute, undeclared};
 use super::{Component, OpInfo, Refusal, Shape};
 use crate::error_code::Code;
 use crate::hint::Step;
@@ -22,6 +24,9 @@ pub trait Dispatcher: Send + Sync + Sized + 'static {
     /// The route of a unary operation; `None` if the registry has none with this name.
     fn route(name: &str) -> Option<Route<Self, Self::By>>;
 
+    /// The route of a streamed operation; `None` if the registry has none with this name.
+    fn stream_route(name: &str) -> Option<StreamRoute<Self, Self::By>>;
+
     /// The role of this node now.
     fn role(&self) -> Role;
 
@@ -33,6 +38,7 @@ pub trait Dispatcher: Send + Sync + Sized + 'static {
         &self,
         route: &Route<Self, Self::By>,
         request: Erased,
+        by: Self::By,
     ) -> impl Future<Output = Result<Erased, Failure>> + Send;
 
     /// Refuses what is unknown, not for this node's role, or without what would run it. Nothing was changed.
@@ -42,7 +48,12 @@ pub trait Dispatcher: Send + Sync + Sized + 'static {
     }
 
     /// Runs a unary operation for a user who writes and reads JSON.
-    fn call(&self, name: &str, json: &[u8]) -> impl Future<Output = Result<Bytes, Failure>> + Send {
+    fn call(
+        &self,
+        name: &str,
+        json: &[u8],
+        by: Self::By,
+    ) -> impl Future<Output = Result<Bytes, Failure>> + Send {
         async move {
             let info = self.admit(name)?;
             if info.shape == Shape::Stream {
@@ -51,7 +62,7 @@ pub trait Dispatcher: Send + Sync + Sized + 'static {
                 return Err(Failure::new(Code::Stream, message).hint(hint));
             }
             let route = Self::route(name).ok_or_else(|| undeclared(name))?;
-            let response = self.run(&route, route.request_from_json(json)?).await?;
+            let response = self.run(&route, route.request_from_json(json)?, by).await?;
             route.response_to_json(&*response)
         }
     }
@@ -61,26 +72,26 @@ pub trait Dispatcher: Send + Sync + Sized + 'static {
         &self,
         name: &str,
         request: Erased,
+        by: Self::By,
     ) -> impl Future<Output = Result<Erased, Failure>> + Send {
         async move {
             self.admit(name)?;
             let route = Self::route(name).ok_or_else(|| undeclared(name))?;
-            self.run(&route, request).await
+            self.run(&route, request, by).await
         }
     }
 
-    /// Opens a stream.
-    fn open<O: Declared>(
-        &self,
-        given: <Self as Opens<O>>::Given,
-    ) -> impl Future<Output = Result<<Self as Opens<O>>::Stream, Failure>> + Send
-    where
-        Self: Opens<O>,
-        <Self as Opens<O>>::Given: Send,
-    {
+    /// Opens a stream, whose types are not known where it is asked for.
+    fn open_erased(
+        self: Arc<Self>,
+        name: &'static str,
+        input: Erased,
+        by: Self::By,
+    ) -> impl Future<Output = Result<Erased, Failure>> + Send {
         async move {
-            self.admit(O::INFO.name)?;
-            Opens::<O>::open(self, given).await
+            self.admit(name)?;
+            let route = Self::stream_route(name).ok_or_else(|| undeclared(name))?;
+            route.open(self, input, by).await
         }
     }
 

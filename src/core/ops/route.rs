@@ -5,13 +5,16 @@
 
 use std::any::Any;
 use std::pin::Pin;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::Site;
-use super::declare::{Handles, Operation, Packing, Visitor, pack, pack_request, unpack};
+use super::declare::{
+    Handles, Opens, Operation, Packing, Streamed, Visitor, pack, pack_request, unpack,
+};
 use crate::codec;
 use crate::error_code::Code;
 use crate::hint::Step;
@@ -149,6 +152,36 @@ impl<H, By: 'static> Visitor<H, By> for ToRoute {
         H: Handles<O, By>,
     {
         Route::of::<O>()
+    }
+}
+
+/// One streamed operation of the handler `H`, which serves callers of type `By`. Streams never leave their node, so
+/// there are no encodings.
+pub struct StreamRoute<H, By> {
+    name: &'static str,
+    open: fn(Arc<H>, Erased, By) -> Option<Running<'static>>,
+}
+
+impl<H: 'static, By: 'static> StreamRoute<H, By> {
+    /// The route of `O`.
+    pub fn of<O: Streamed<Io>, Io: 'static>() -> Self
+    where
+        H: Opens<O, Io, By>,
+    {
+        Self {
+            name: O::INFO.name,
+            open: |handler, input, by| {
+                let input = *input.downcast::<O::Input>().ok()?;
+                let opening = <H as Opens<O, Io, By>>::open(handler, input, by);
+                Some(Box::pin(async move { Ok(Box::new(opening.await?) as Erased) }))
+            },
+        }
+    }
+
+    /// Runs the handler.
+    pub fn open(&self, handler: Arc<H>, input: Erased, by: By) -> Running<'static> {
+        (self.open)(handler, input, by)
+            .unwrap_or_else(|| Box::pin(std::future::ready(Err(undeclared(self.name)))))
     }
 }
 

@@ -337,4 +337,7 @@ crate::operations! {
         /// read and verify every block
         StoreVerify = "store.verify" [Everyone, Ipfs]: "{}";
     }
+    also_streamed {
+        ContentLs;
+    }
 }
