@@ -11,7 +11,8 @@ fn lines_of_an_upload_have_one_form() {
         json!({"event": "progress", "files": 1, "bytes": 2}),
         json!({"event": "committed", "index": 7}),
         json!({"event": "added", "root": cid, "files": 1, "directories": 0, "symlinks": 0,
-               "bytes": 2, "blocks": 1, "copies": 2, "index": 7, "claims_beside": 0}),
+               "bytes": 2, "blocks": 1, "copies": 2, "index": 7, "claims_beside": 0,
+               "needed": 2, "unverified": 0}),
         json!({"event": "failed", "error": {"code": "E_FULL", "message": "m", "hint": null,
                "retryable": false}}),
     ];
