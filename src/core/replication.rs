@@ -531,8 +531,9 @@ impl Planner {
 /// The earliest end of a pin or a token.
 fn next_end_ms(state: &ClusterState) -> Option<u64> {
     let tokens = state.tokens().values().map(|token| token.expires_ms);
-    // Each page of a shift is due at once, and differs from the one before.
-    let shift = state.time().shift.as_ref().map(|shift| shift.pages);
+    // A shift needs a stamp from after the confirmation. Each page has a time of its own, so that none is taken for a
+    // repetition of the one before.
+    let shift = state.time().shift.as_ref().map(|shift| shift.landed_ms() + 1 + shift.pages);
     let wait = state.restored().and_then(Restored::due_ms);
     shift.or_else(|| tokens.chain(state.next_expiry_ms()).chain(wait).min())
 }

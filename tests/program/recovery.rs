@@ -153,7 +153,9 @@ async fn one_master_goes_on_and_the_workers_follow_with_what_they_hold() {
     let second = Node::up(&second, &[]).await;
     second.until(&["status"], |status| status["role"] == "worker").await;
     master.says(&["node", "rm", "m1", "--yes"]).await;
-    master.until(&["node", "show", "m2"], |node| node["heard_ms_ago"].is_number()).await;
+    // A member that is lost is not away either.
+    let is_up = |node: &Value| node["heard_ms_ago"].is_number() && node["away"] == false;
+    master.until(&["node", "show", "m2"], is_up).await;
     master.says(&["node", "role", "m2", "master"]).await;
     master.says(&["node", "role", "former", "master"]).await;
     let votes = |list: &Value| {
@@ -233,18 +235,14 @@ async fn workers_rejoin_a_restored_cluster_and_nothing_is_copied() {
     let restored = kit(&folder, &["cluster", "restore", file.to_str().unwrap()], &[]).await;
     assert!(restored.stdout.contains("cluster rejoin --join"), "{restored:?}");
     let master = Node::up(&folder, &[]).await;
-    let token = master.token(&["--uses", "3"]).await;
+    let token_file = |name, token| format!("@{}", place.file(name, token).display());
+    let token = token_file("token", master.token(&["--uses", "3"]).await);
     assert!(master.says(&["status"]).await.contains("have not rejoined"));
-    let foreign = place.master("foreign").await.token(&[]).await;
+    let foreign = token_file("foreign.token", place.master("foreign").await.token(&[]).await);
     let mut rejoined = Vec::new();
     for worker in workers {
         let folder = worker.stopped().await;
-        let refused = kit(
-            &folder,
-            &["cluster", "rejoin", "--join"],
-            &[&format!("@{}", place.file("t", &foreign).display())],
-        )
-        .await;
+        let refused = kit(&folder, &["cluster", "rejoin", "--join", &foreign], &[]).await;
         refused.refused(8, "E_CONFLICT", &["was not restored", "nothing was changed"]);
         kill_at_many_points(&folder, &["cluster", "rejoin", "--join", &token]).await;
         let ended = kit(&folder, &["cluster", "rejoin", "--join", &token], &[]).await;
