@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::io::Read;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -19,9 +20,11 @@ pub use ipfs_kit_core::proto::OperationFailure as Failure;
 
 use crate::shared::Shared;
 
+mod reader;
 mod shortcuts;
 mod streams;
 
+pub use reader::{Reach, Reader};
 pub use streams::{Input, Io, Items, open};
 
 /// Everything that an interface may ask of a running node. Cheap to clone, usable from any thread.
@@ -44,6 +47,11 @@ pub trait Node: Send + Sync {
         name: &'static str,
         input: Box<dyn Any + Send>,
     ) -> BoxFuture<'static, Result<Box<dyn Any + Send>, Failure>>;
+
+    /// Reads blocks like `block.get`, without the cost of an operation for each. Keep it: it has a cache of its own.
+    fn reader(&self) -> Result<Arc<dyn Reader>, Failure> {
+        Err(Failure::new(Code::NotRunning, "this node has no block store"))
+    }
 }
 
 /// Runs a unary operation with its types.

@@ -22,6 +22,7 @@ pub mod journal;
 mod listeners;
 mod member_part;
 pub mod membership;
+pub mod own_records;
 mod parts;
 mod refs;
 mod registry;

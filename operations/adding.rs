@@ -118,6 +118,9 @@ impl Operations {
         caller: Caller,
     ) -> Result<Vec<Kept>, Failure> {
         let mut leases = Vec::new();
+        if self.parts.cluster.is_none() {
+            wishes.iter().try_for_each(|wish| self.check_not_denied(&wish.cid))?;
+        }
         for wish in &wishes {
             leases.push(self.lease(&wish.cid).await?);
         }

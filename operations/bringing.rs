@@ -68,7 +68,9 @@ impl Operations {
         let mut after = None;
         loop {
             let own = self.own_pins_behind(after, BROUGHT_AT_ONCE).await?;
-            let Some((last, _)) = own.last() else { return Ok(refused) };
+            let Some((last, _)) = own.last() else {
+                return Ok(self.bring_records().await.err().or(refused));
+            };
             after = Some(last.clone());
             let own: BTreeMap<Cid, Label> = own.into_iter().collect();
             // Whatever becomes of the pins, and whoever has asked for them first: the blocks stay until there are copies.

@@ -8,6 +8,7 @@ use ipfs_kit_content::hash::KNOWN;
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::name;
 use ipfs_kit_content::read::{ReadError, Resolved, Resolver};
+use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::cache::guess::{Folder, Part, Read};
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::{Cid, NodeId, ParsedCid};
@@ -135,12 +136,18 @@ impl Operations {
         let here = self.parts.blocks.has(root.to_cid());
         let sources = if here { Vec::new() } else { self.sources(root).await };
         let (ipfs, tiers) = (self.parts.ipfs.clone(), self.parts.tiers.clone());
-        Blocks { ipfs, sources, tiers, purpose: Purpose::Read(Shared::default()) }
+        Blocks {
+            ipfs,
+            sources,
+            tiers,
+            purpose: Purpose::Read(Shared::default()),
+            farthest: Tier::Remote,
+        }
     }
 
     /// Whom to ask for what is below a root. What was just read from is asked again: the files of a
     /// folder come from where the folder came.
-    async fn sources(&self, root: Cid) -> Vec<NodeId> {
+    pub(super) async fn sources(&self, root: Cid) -> Vec<NodeId> {
         let recent = self.recent.read(|recent| {
             recent.as_ref().filter(|(at, _)| at.elapsed() < RECENT).map(|(_, nodes)| nodes.clone())
         });

@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{self, Failure};
 use ipfs_kit_core::ops::{Dispatcher, Erased};
 
+use crate::reader::NodeReader;
 use crate::{Caller, Operations};
 
 /// A handle that runs every operation for `caller`, who is a user of this node.
@@ -40,5 +41,9 @@ impl api::Node for Handle {
         input: Erased,
     ) -> BoxFuture<'static, Result<Erased, Failure>> {
         Box::pin(Arc::clone(&self.operations).open_erased(name, input, self.caller))
+    }
+
+    fn reader(&self) -> Result<Arc<dyn api::Reader>, Failure> {
+        Ok(Arc::new(NodeReader::new(Arc::clone(&self.operations))))
     }
 }

@@ -33,6 +33,7 @@ mod committed;
 mod completeness;
 mod content;
 mod dag;
+mod deny;
 mod handle;
 mod health;
 mod here;
@@ -45,11 +46,14 @@ mod many_pins;
 mod members;
 mod metrics;
 mod moves;
+mod names;
 mod own_pins;
 mod pins;
 mod proofs;
 mod raft;
 mod reach;
+mod reader;
+mod records;
 mod refusals;
 mod replica_progress;
 mod roles;
@@ -96,6 +100,8 @@ pub struct Operations {
     /// Read from computing an expiry until its commit, and written to confirm a clock jump. An expiry that was computed
     /// before the confirmation and committed after it would be early by the whole jump.
     time_base: RwLock<()>,
+    /// The denylist as it was last built.
+    denylist: Shared<Option<deny::Built>>,
     /// Held roots that were found incomplete, each with a block that was missing. Listings cannot afford to search.
     incomplete: Shared<BTreeMap<Cid, Cid>>,
 }
@@ -112,6 +118,7 @@ impl Operations {
             tallies,
             lists: Shared::default(),
             time_base: RwLock::default(),
+            denylist: Shared::default(),
             incomplete: Shared::new(BTreeMap::new()),
         }
     }

@@ -52,7 +52,12 @@ impl Operations {
         let mut commands = vec![Gathered::default()];
         let mut requests = request.pins.into_iter().enumerate().peekable();
         while requests.peek().is_some() {
-            let slice: Vec<_> = requests.by_ref().take(PLACED_AT_ONCE).collect();
+            let mut slice: Vec<_> = requests.by_ref().take(PLACED_AT_ONCE).collect();
+            slice.retain(|(at, request)| {
+                items[*at] =
+                    self.check_not_denied(&request.cid).err().map(|error| Line::Failed { error });
+                items[*at].is_none()
+            });
             let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
             let placed = consensus.state.read(|state| {
                 let mut fleet = Fleet::of(state);

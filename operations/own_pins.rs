@@ -34,6 +34,7 @@ impl Operations {
         let ends = request.expires_in_ms.or(request.expires_ms).is_some();
         check_own(&name, &metadata, replicas_max.or(replicas_min), ends, &constraint)?;
         check_pinnable(&cid)?;
+        self.check_not_denied(&cid)?;
         let whole = self.whole(&cid).await?;
         self.hold(whole, name, metadata).await?;
         let label = self.label_of(&cid).await?;

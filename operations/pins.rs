@@ -347,6 +347,7 @@ impl Handles<ops::PinAdd, Caller> for Operations {
             cluster.right_of_way.note_waiter();
         }
         let cid = request.cid.clone();
+        self.check_not_denied(&cid)?;
         let _time_base = self.time_base.read().await;
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
         let claim = consensus.state.read(|state| {

@@ -90,6 +90,11 @@ impl Operations {
         if let Err(why) = cluster.outlook.check_quorum() {
             warnings.push(format!("the cluster can't accept changes: {why}"));
         }
+        if !self.parts.records.is_empty() {
+            let warning = "denylist rules or names from before this node joined apply to this node only, until it \
+                 is a worker or a master";
+            warnings.push(warning.into());
+        }
         if self.parts.holdings.has_own() {
             let warning = "some pins made before this node joined are not yet cluster pins; they \
                  are kept locally, see the log for the reason";

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, Message};
+use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::cache::figures::{LocalTier, Pattern};
 use ipfs_kit_core::cache::guess::{Effect, Folder, Guesser, Read};
 use ipfs_kit_core::id::{Cid, NodeId};
@@ -102,7 +103,13 @@ impl CacheActor {
 
     fn drive(&mut self, effect: Effect, sources: Vec<NodeId>, ctx: &mut Ctx<Self>) {
         let Deps { tiers, ipfs, .. } = self.deps.clone();
-        let blocks = |pattern| Blocks { ipfs, tiers, sources, purpose: Purpose::Prefetch(pattern) };
+        let blocks = |pattern| Blocks {
+            ipfs,
+            tiers,
+            sources,
+            purpose: Purpose::Prefetch(pattern),
+            farthest: Tier::Remote,
+        };
         self.prefetches += 1;
         ctx.task("prefetch", deadlines::MEMBERS, async move {
             match effect {

@@ -111,6 +111,11 @@ impl Tiers {
         self.began.0 + self.began.1.elapsed().as_millis() as u64
     }
 
+    /// Whether a local tier has a block.
+    pub fn is_cached(&self, cid: &ParsedCid) -> bool {
+        self.memory.has(&cid.into()) || self.disk.entry(&cid.into()).is_some()
+    }
+
     /// All of these blocks, if the memory tier has them all.
     pub(crate) fn all_in_memory(
         &self,

@@ -217,7 +217,7 @@ fn save_runs(disk: &dyn Disk, runs: &Runs) {
     }
 }
 
-fn load<T: serde::de::DeserializeOwned>(
+pub(super) fn load<T: serde::de::DeserializeOwned>(
     disk: &dyn Disk,
     path: &'static str,
     magic: [u8; 4],

@@ -33,6 +33,7 @@ use crate::content::store::StoreActor;
 use crate::content::tiers::Tiers;
 use crate::index::IndexActor;
 use crate::index::shards::Shards;
+use crate::node::own_records::OwnRecords;
 use crate::pins::auditor::Auditor;
 use crate::pins::follow::FollowActor;
 use crate::pins::outcomes::Outcomes;
@@ -57,6 +58,8 @@ pub struct Parts {
     pub scrub: Shared<Progress>,
     /// Records of what is held.
     pub holdings: Holdings,
+    /// The key-value tables of a standalone node. A member has only what the cluster has not taken over yet.
+    pub records: OwnRecords,
     /// Imports under way.
     pub flights: Flights,
     /// What is about to be held.

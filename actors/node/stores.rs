@@ -21,6 +21,7 @@ use crate::content::holdings::Holdings;
 use crate::node::history::{identity_of, open_raft};
 use crate::node::journal::{self, Journal};
 use crate::node::membership;
+use crate::node::own_records::OwnRecords;
 use crate::node::settings::{Membership, NodeSettings};
 use crate::node::world::{StartError, World};
 use crate::shared::{Shared, SharedState};
@@ -31,6 +32,7 @@ pub(super) struct Stores {
     pub blocks: BlockStore,
     pub guards: Guards,
     pub holdings: Holdings,
+    pub records: OwnRecords,
     pub log: Option<(Arc<RaftLog>, Arc<Checkpoints>)>,
     pub journal: Journal,
     pub view: Option<View>,
@@ -66,11 +68,24 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
     }
     let guards = Guards::new(blocks.clone());
     let holdings = Holdings::open(Arc::clone(disk), Arc::clone(&world.executor), identity)?;
+    let records = OwnRecords::open(Arc::clone(disk), Arc::clone(&world.executor));
+    let records = records.map_err(StartError::Records)?;
     let journal = Journal::new(Arc::clone(disk), Arc::clone(&world.executor));
     let Some(membership) = &settings.membership else {
         let disk = Arc::clone(disk);
         let (log, view, taken, runs) = (None, None, None, Runs::default());
-        return Ok(Stores { disk, blocks, guards, holdings, log, journal, view, taken, runs });
+        return Ok(Stores {
+            disk,
+            blocks,
+            guards,
+            holdings,
+            records,
+            log,
+            journal,
+            view,
+            taken,
+            runs,
+        });
     };
     let epoch = membership.epoch;
     let (log, checkpoints, damaged) = open_raft(disk, identity, epoch)?;
@@ -112,7 +127,18 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
     let log = Some((log, Arc::new(checkpoints)));
     let disk = Arc::clone(disk);
     let runs = journal::begin_run(&*disk, world.clock.wall_ms());
-    Ok(Stores { disk, blocks, guards, holdings, log, journal, view: Some(view), taken, runs })
+    Ok(Stores {
+        disk,
+        blocks,
+        guards,
+        holdings,
+        records,
+        log,
+        journal,
+        view: Some(view),
+        taken,
+        runs,
+    })
 }
 
 /// Whether a view has every remembered master as one, and where it was remembered.

@@ -82,6 +82,7 @@ pub(super) fn wire(
         store: refs.store.clone(),
         scrub: scrub.shown.clone(),
         holdings: stores.holdings.clone(),
+        records: stores.records.clone(),
         flights: flights.clone(),
         guards: guards.clone(),
         ipfs: refs.ipfs.clone(),
@@ -160,7 +161,9 @@ pub(super) fn wire(
             .child(consensus_spec(role.read(|role| *role), &part.consensus));
     }
     root = root.child(roles::role_spec(role.read(|role| *role), &role_deps));
-    if let Some(part) = part.as_ref().filter(|_| stores.holdings.has_to_offer()) {
+    if let Some(part) =
+        part.as_ref().filter(|_| stores.holdings.has_to_offer() || !stores.records.is_empty())
+    {
         root = root.child(Arc::clone(&service).bringing(&part.cluster));
     }
     let handle = Arc::clone(&service).handle();

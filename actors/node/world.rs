@@ -76,6 +76,9 @@ pub enum StartError {
     /// What is remembered of its role can't be read.
     #[error("this node's previous role can't be read")]
     Role(#[from] JournalError),
+    /// The key-value tables of a standalone node can't be read.
+    #[error("this node's denylist and names can't be read")]
+    Records(#[source] JournalError),
     /// The first state can't be written.
     #[error("the cluster's initial state can't be written")]
     Found(#[from] RecoveryError),

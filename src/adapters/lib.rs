@@ -4,6 +4,7 @@
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 pub mod clock;
+pub mod dns;
 pub mod entropy;
 pub mod executor;
 pub mod gateway;

@@ -187,6 +187,9 @@ fn finish<W: Write>(
         session.say("only hashed: nothing was stored or pinned");
         return Ok(Done::Fully);
     }
+    if let Some(gateway) = session.gateway() {
+        session.say(&format!("{gateway}/ipfs/{}", added.root));
+    }
     if added.claims_beside > 0 {
         session.say(&format!(
             "{} also has other claims; ipfs-kit pin status shows their owners",

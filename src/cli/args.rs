@@ -8,6 +8,7 @@ mod cluster;
 mod configuration;
 mod dag;
 mod files;
+mod gateway;
 mod globals;
 mod index;
 mod local;
@@ -27,6 +28,7 @@ pub use dag::{
     BlockCommand, DagCommand, DagExportArgs, DagGetArgs, DagImportArgs, PutArgs, StoreCommand,
 };
 pub use files::{AckArg, AddArgs, CatArgs, GetArgs, LsArgs};
+pub use gateway::{DenyCommand, NameCommand};
 pub use globals::Globals;
 pub use index::{IndexCommand, IndexExportArgs, QueryArgs};
 pub use local::{ConfigCommand, HelpArgs};
@@ -95,6 +97,12 @@ pub enum ClientCommand {
     /// Read and write single blocks
     #[command(subcommand)]
     Block(BlockCommand),
+    /// Store and list IPNS records
+    #[command(subcommand)]
+    Name(NameCommand),
+    /// Manage the denylist, which blocks content from being served by the gateway or pinned
+    #[command(subcommand)]
+    Deny(DenyCommand),
     /// Inspect, verify and clean up the node's block store
     #[command(subcommand)]
     Store(StoreCommand),

@@ -42,6 +42,12 @@ pub fn engine_error(error: &EngineError) -> CliError {
         EngineError::Listen { address, source } => listen_hint(address, source),
         EngineError::NothingListens(error) => nothing_listens_hint(error),
         EngineError::Api(error) => api_hint(error),
+        EngineError::Gateway(error) => {
+            (api_hint(error).0, Some("set gateway.listen to another address".into()))
+        }
+        EngineError::GatewaySetting { .. } => {
+            (Code::Config, Some("correct the setting; ipfs-kit help config describes it".into()))
+        }
         EngineError::IdentityInUse { .. } => (Code::Identity, Some(COPIED.into())),
         EngineError::OtherCluster { .. } => (
             Code::Mismatch,
@@ -177,6 +183,14 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
             Some(
                 "restore the raft directory (is its disk mounted?), or remove the member (ipfs-kit node rm) and \
                  join again with a new data directory"
+                    .into(),
+            ),
+        ),
+        StartError::Records(_) => (
+            Code::Corrupt,
+            Some(
+                "restore the file named records in the data directory, or delete it and import the denylist and the \
+                 names again"
                     .into(),
             ),
         ),

@@ -36,6 +36,7 @@ mod cluster;
 mod configuration;
 mod dag;
 pub mod demo;
+mod deny;
 mod doctor;
 mod download;
 mod engine_error;
@@ -44,6 +45,7 @@ mod hint;
 mod ignored;
 pub mod index;
 mod init;
+mod ipns;
 mod joining;
 mod local;
 pub mod local_cluster;
@@ -179,6 +181,8 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Ls(args) => read::ls(session, args).await,
         ClientCommand::Dag(command) => dag::run(session, command).await,
         ClientCommand::Block(command) => block::run(session, command).await,
+        ClientCommand::Name(command) => ipns::run(session, command).await,
+        ClientCommand::Deny(command) => deny::run(session, command).await,
         ClientCommand::Store(command) => block::store(session, command).await,
         ClientCommand::Cache(command) => cache::run(session, command).await,
         ClientCommand::Pin(command) => pin::run(session, command).await,

@@ -464,6 +464,11 @@ impl LocalCluster {
                 node.folder.display()
             ));
         }
+        let gateway =
+            self.nodes.last().and_then(|it| ipfs_kit_client::folder::gateway_address(&it.folder));
+        if let Some(address) = gateway {
+            text.push_str(&format!("gateway at {}\n", address.url(false)));
+        }
         text
     }
 

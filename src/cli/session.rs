@@ -2,6 +2,7 @@
 
 use std::io::{BufRead, IsTerminal, Write};
 
+use ipfs_kit_client::folder;
 use ipfs_kit_client::{Client, Error};
 use ipfs_kit_config::{self as config, Loaded};
 use ipfs_kit_core::error_code::Code;
@@ -23,6 +24,7 @@ pub struct Session<W: Write> {
     /// Standard output.
     pub out: Output<W>,
     globals: Globals,
+    settings: config::Settings,
 }
 
 impl<W: Write> Session<W> {
@@ -31,7 +33,15 @@ impl<W: Write> Session<W> {
         let loaded = config::load(&globals.sources(Vec::new()))?;
         warn(globals, &loaded);
         let client = client::find(globals, &loaded)?;
-        Ok(Self { client, out, globals: globals.clone() })
+        Ok(Self { client, out, globals: globals.clone(), settings: loaded.settings })
+    }
+
+    /// The URL of the gateway of the node in the data directory, if that is the node and it has one.
+    pub fn gateway(&self) -> Option<String> {
+        let address = folder::gateway_address(&self.settings.folder)
+            .filter(|_| self.globals.api.is_none())?;
+        let has_tls = !self.settings.gateway.tls_certificate.as_os_str().is_empty();
+        matches!(address, config::ApiAddress::Tcp(_)).then(|| address.url(has_tls))
     }
 
     /// How much to say on standard error.

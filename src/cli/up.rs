@@ -81,6 +81,9 @@ fn addresses(running: &Running) -> String {
 
 fn announce(running: &Running, output: &mut Output<impl Write>) -> Result<(), Halt> {
     output.line(&format!("ready: API at {}", addresses(running)))?;
+    if let Some(url) = &running.gateway {
+        output.line(&format!("gateway at {url}"))?;
+    }
     if !running.addrs.is_empty() {
         output.line(&format!("members reach it at {}", running.addrs.join(", ")))?;
     }
@@ -212,6 +215,7 @@ fn disk_failed(cause: String) -> CliError {
 async fn dev(output: &mut Output<impl Write>) -> Result<Done, Halt> {
     let mut stop = StopSignals::new()?;
     let mut cluster = LocalCluster::new()?;
+    cluster.set_variable("IPFS_KIT_GATEWAY_LISTEN", "127.0.0.1:0");
     let mut tell = |line: String| say(&line);
     let started = tokio::select! {
         biased;

@@ -158,6 +158,20 @@ impl ApiAddress {
     }
 }
 
+impl ApiAddress {
+    /// The URL of a listener at this address, for a client on the same machine.
+    pub fn url(&self, is_tls: bool) -> String {
+        let scheme = if is_tls { "https" } else { "http" };
+        match self {
+            Self::Tcp(address) if address.is_wildcard() => {
+                format!("{scheme}://127.0.0.1:{}", address.port)
+            }
+            Self::Tcp(address) => format!("{scheme}://{address}"),
+            Self::Unix(_) => self.to_string(),
+        }
+    }
+}
+
 impl fmt::Display for ApiAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -14,6 +14,8 @@ pub const TOKEN_FILE: &str = "api.token";
 pub const METRICS_TOKEN_FILE: &str = "metrics.token";
 /// Where a running node serves its API, for its own user.
 pub const SOCKET_FILE: &str = "api.sock";
+/// Where the HTTP gateway listens, while it does.
+pub const GATEWAY_ADDRESS_FILE: &str = "gateway.addr";
 /// Holds the further address on which the running node serves, if it was given one; a node that stopped in order
 /// removes it.
 pub const ADDRESS_FILE: &str = "api.addr";
@@ -162,6 +164,14 @@ pub fn read_address(folder: &Path) -> Result<Option<ApiAddress>, FolderError> {
     };
     let address = text.trim().parse();
     address.map(Some).map_err(|_| FolderError::Malformed { path, expected: "an API address" })
+}
+
+/// Where the gateway of a node that runs listens; `None` if it has none.
+pub fn gateway_address(folder: &Path) -> Option<ApiAddress> {
+    let mut text = String::new();
+    let file = std::fs::File::open(folder.join(GATEWAY_ADDRESS_FILE)).ok()?;
+    std::io::Read::read_to_string(&mut std::io::Read::take(file, 1024), &mut text).ok()?;
+    text.trim().parse().ok()
 }
 
 /// The node stops: nobody should try its address any more.

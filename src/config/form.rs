@@ -37,6 +37,10 @@ pub enum Form {
     Labels,
     /// A list of absolute paths.
     Paths,
+    /// An absolute path, or nothing.
+    File,
+    /// A list of texts, which these words describe.
+    Texts(&'static str),
     /// A level, then `module=level` for modules.
     LogFilter,
     /// A size between two bounds, in bytes.
@@ -81,7 +85,7 @@ impl Form {
                 let value = text.parse::<u64>().map_or_else(|_| Value::from(text), Value::from);
                 self.read(&value)
             }
-            Self::Addresses(_) | Self::Gateways | Self::Labels | Self::Paths => {
+            Self::Addresses(_) | Self::Gateways | Self::Labels | Self::Paths | Self::Texts(_) => {
                 let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
                 self.read(&items.map(Value::from).collect())
             }
@@ -102,7 +106,11 @@ impl Form {
             (Self::Gateways, Value::Array(items)) => read_gateways(items),
             (Self::Labels, Value::Array(items)) => read_labels(items),
             (Self::Paths, Value::Array(items)) => read_paths(items),
-            (Self::Api, Value::String(text)) if text.is_empty() => Ok(value.clone()),
+            (Self::Texts(_), Value::Array(items)) if items.iter().all(Value::is_string) => {
+                Ok(value.clone())
+            }
+            (Self::File, Value::String(text)) if text.starts_with('/') => read_folder(text),
+            (Self::Api | Self::File, Value::String(text)) if text.is_empty() => Ok(value.clone()),
             (Self::Api, Value::String(text)) => {
                 let address: ApiAddress = text.parse().map_err(sentence)?;
                 Ok(Value::from(address.to_string()))
@@ -147,6 +155,8 @@ impl Form {
                 "a list of at most {LABELS_MAX} labels of letters, digits, '.', '_' and '-'"
             ),
             Self::Paths => format!("a list of at most {TASK_PROGRAMS_MAX} absolute paths"),
+            Self::File => "an absolute path".to_owned(),
+            Self::Texts(what) => format!("a list of {what}"),
             Self::Api => "host:port or unix:PATH".to_owned(),
             Self::LogFilter => {
                 "off, error, warn, info, debug or trace, then MODULE=LEVEL with commas, such as \
@@ -188,7 +198,7 @@ impl Form {
             (Self::Name(_), Value::Number(_) | Value::Bool(_)) => " (put it in quotes)",
             (Self::Size(..) | Self::Duration(..), Value::Number(_)) => " (a unit is missing)",
             (
-                Self::Addresses(_) | Self::Gateways | Self::Labels | Self::Paths,
+                Self::Addresses(_) | Self::Gateways | Self::Labels | Self::Paths | Self::Texts(_),
                 Value::String(_),
             ) => " (write it as a list)",
             _ => "",

@@ -20,6 +20,7 @@ pub use address::{ApiAddress, GatewayUrl, HostPort};
 pub use edit::with_setting;
 pub use error::{ConfigError, Problem};
 pub use file::yaml_message;
+pub use gateway::GatewaySettings;
 pub use ipfs_kit_core::machine::SandboxPolicy;
 pub use ipfs_kit_core::member::{HoldChoice, Role};
 pub use load::{Entry, Flag, JOIN_VARIABLE, Loaded, Sources, load};
@@ -32,6 +33,7 @@ mod edit;
 mod error;
 mod file;
 mod form;
+mod gateway;
 pub mod keys;
 mod load;
 mod log_filter;
@@ -62,6 +64,8 @@ pub struct Settings {
     pub advertise: Vec<HostPort>,
     /// The local API.
     pub api: ApiSettings,
+    /// The HTTP gateway.
+    pub gateway: GatewaySettings,
     /// Disk.
     pub storage: StorageSettings,
     /// How fast pins are fetched.

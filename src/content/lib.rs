@@ -8,13 +8,16 @@
 pub mod car;
 pub mod cid;
 pub mod dag_pb;
+pub mod deny;
 mod hamt;
 pub mod hash;
 pub mod import;
 pub mod ipld;
+pub mod ipns;
 pub mod limits;
 pub mod links;
 pub mod name;
+pub mod path;
 pub mod printable;
 pub mod profile;
 mod protobuf;

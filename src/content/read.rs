@@ -19,7 +19,9 @@ mod directory;
 mod file;
 mod inbox;
 mod node;
+mod path;
 mod resolve;
+mod select;
 mod shard;
 
 #[cfg(test)]
@@ -27,7 +29,9 @@ mod tests;
 
 pub use directory::{DirectoryCursor, DirectoryEntry};
 pub use file::FileCursor;
+pub use path::{PathWalk, Terminal};
 pub use resolve::{Resolved, Resolver};
+pub use select::{ByteSpan, Scope, Selection};
 
 /// What a cursor does next.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -184,6 +188,17 @@ pub enum ReadError {
         /// The path below the root, up to the name that does not exist.
         path: String,
     },
+    /// The links of a block can't be read. Retrying does not help.
+    #[error("block {cid} can't be decoded: {reason}")]
+    Undecodable {
+        /// The block.
+        cid: Cid,
+        /// What is wrong with it.
+        reason: String,
+    },
+    /// A selection would have to remember more blocks than it may. Selecting less helps.
+    #[error("the DAG has too many blocks for one request")]
+    TooManyBlocks,
     /// The path has more than [`crate::limits::MAX_RESOLVE_DEPTH`] names. Retrying does not help.
     #[error("path has {depth} names, too many to resolve")]
     PathTooDeep {
@@ -193,6 +208,10 @@ pub enum ReadError {
 }
 
 impl ReadError {
+    fn undecodable(cid: Cid, reason: &dyn std::error::Error) -> Self {
+        Self::Undecodable { cid, reason: reason.to_string() }
+    }
+
     fn link(cid: Cid, source: &UnreadableCid) -> Self {
         Self::Link { cid, source: Box::new(source.clone()) }
     }

@@ -9,6 +9,7 @@ use crate::index::{Head, ShardId};
 use crate::member::{Cordon, Liveness, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport};
 use crate::role::decision::Decision;
+use crate::setting::record::{TableId, Write};
 use crate::setting::{Setting, config};
 use crate::task::messages::TaskOp;
 use crate::task::{TaskId, TaskRefusal};
@@ -225,6 +226,13 @@ pub enum Op {
     ConfirmJump {
         /// The jump that the operator saw; the command is refused if it has changed.
         ahead_ms: i64,
+    },
+    /// Changes rows of a key-value table: all of them, or none.
+    WriteRecords {
+        /// The table.
+        table: TableId,
+        /// In the order in which they take effect.
+        writes: Vec<Write>,
     },
 }
 
@@ -458,4 +466,7 @@ pub enum Refusal {
     /// The command is about a clock jump that has ended or changed.
     #[error("the masters' clocks do not differ from cluster time by that amount any more")]
     StaleJump,
+    /// A row is not as the command expected; read it again.
+    #[error("the entry was changed concurrently")]
+    StaleRecord,
 }

@@ -160,6 +160,7 @@ codes! {
     Conflict: "E_CONFLICT", Conflict, "the request conflicts with the current state";
     Content: "E_CONTENT", Failure, "the content is malformed for its type";
     Corrupt: "E_CORRUPT", Storage, "stored data is corrupt";
+    Denied: "E_DENIED", Conflict, status 410, "the content is on the denylist";
     Destination: "E_DESTINATION", Conflict, "the destination already exists or is not writable";
     Exposed: "E_EXPOSED", Unauthorised, "a secret file, or its directory, is accessible to other users";
     Full: "E_FULL", Failure, status 507, "the node's storage is full";

@@ -11,6 +11,7 @@ use crate::id::{NodeId, PeerKey};
 use crate::level::Level;
 use crate::member::Member;
 use crate::pin::SharedPin;
+use crate::records::Records;
 use crate::restored::Restored;
 use crate::setting::{self, Setting};
 use crate::state::ClusterState;
@@ -269,6 +270,11 @@ impl View {
     /// Former members that may return; `None` unless the cluster was restored from a backup.
     pub fn restored(&self) -> Option<&Restored> {
         setting::restored(&self.settings)
+    }
+
+    /// The key-value tables.
+    pub fn records(&self) -> Records<'_> {
+        Records(&self.settings)
     }
 
     /// The cluster's level.

@@ -63,6 +63,8 @@ pub enum Feature {
     GuardedTime,
     /// Heartbeats say that a member's data directory is on volatile storage.
     VolatileStorage,
+    /// There are key-value tables.
+    Records,
 }
 
 impl Level {
@@ -87,6 +89,7 @@ impl Level {
             Feature::FailureReasons
             | Feature::PinSummary
             | Feature::VolatileStorage
+            | Feature::Records
             | Feature::GuardedTime => 7,
         };
         self.0 >= since

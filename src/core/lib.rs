@@ -57,6 +57,7 @@ pub mod proto;
 pub mod quantity;
 pub mod query;
 pub mod quorum;
+pub mod records;
 pub mod replication;
 pub mod restart;
 pub mod restored;

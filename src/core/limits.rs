@@ -22,6 +22,14 @@ pub const RESPONSE_BYTES_MAX: usize = 16 * MIB;
 pub const FRAME_BYTES_MAX: usize = 8 * MIB;
 /// Largest gossip message, envelope included.
 pub const GOSSIP_BYTES_MAX: usize = 32 * KIB;
+/// Key of a row in a key-value table.
+pub const RECORD_KEY_BYTES_MAX: usize = 2 * KIB;
+/// Its value.
+pub const RECORD_VALUE_BYTES_MAX: usize = 16 * KIB;
+/// All key-value tables together. They travel in the first part of a view.
+pub const RECORDS_BYTES_MAX: usize = 8 * MIB;
+/// Denylist rules in one request.
+pub const DENY_RULES_MAX: usize = 256;
 /// Largest join request or answer.
 pub const JOIN_BYTES_MAX: usize = 16 * KIB;
 /// Largest join token in its binary form.
@@ -171,6 +179,8 @@ const _: () = {
     assert!(FEED_BYTES_MAX + ENTRY_BYTES_MAX < RESPONSE_BYTES_MAX);
     assert!(BLOCKS_ANSWER_BYTES_MAX + BLOCK_BYTES_MAX < RESPONSE_BYTES_MAX);
     assert!(GOSSIP_BYTES_MAX < REQUEST_BYTES_MAX);
+    assert!(FEED_BYTES_MAX + RECORDS_BYTES_MAX < RESPONSE_BYTES_MAX);
+    assert!(DENY_RULES_MAX * (RECORD_KEY_BYTES_MAX + 64) < ENTRY_BYTES_MAX);
     assert!(REPLICAS_MAX as usize <= ALLOCATIONS_MAX);
     const METADATA_BYTES_MAX: usize = PIN_METADATA_MAX * 2 * (PIN_METADATA_LEN_BYTES_MAX + 9);
     const COPIES_BYTES_MAX: usize = ALLOCATIONS_MAX * (REASON_LEN_BYTES_MAX + 4 * 9);

@@ -17,12 +17,14 @@ mod cars;
 mod content;
 mod dag;
 pub mod declare;
+mod deny;
 mod dispatch;
 mod index;
 mod later;
 mod many;
 mod members;
 mod moves;
+mod names;
 mod paths;
 mod pin_add;
 mod pin_check;
@@ -49,6 +51,7 @@ pub use dag::{BlockInfo, BlockRemoved, CollectReport, DagFigures, ScrubFigures, 
 pub use declare::{
     Declared, Handles, Opens, Operation, Packing, Streamed, Visitor, pack, pack_request, unpack,
 };
+pub use deny::{DenyChanged, DenyPage, DenyRequest, DenyRule, KeyPageRequest};
 pub use dispatch::{Dispatcher, not_admitted};
 pub use index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
@@ -61,6 +64,7 @@ pub use members::{
     TokenInfo, TokenList, TokenRequest,
 };
 pub use moves::{Masters, Moving, RoleForecast, RoleStep, StuckPin};
+pub use names::{NameImportRequest, NameInfo, NamePage, NameRequest};
 pub use paths::{ContentInfo, LsPage, LsRequest, PathRequest};
 pub use pin_add::PinAddRequest;
 pub use pin_check::{CopyChecked, PinCheckRequest};

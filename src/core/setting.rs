@@ -1,6 +1,7 @@
 //! What holds for the whole cluster: the replicated table of settings.
 
 pub mod config;
+pub(crate) mod record;
 mod value;
 
 use std::borrow::Cow;
@@ -17,6 +18,7 @@ use crate::role::decision::Decisions;
 use crate::table::{Row, Rows, Scope};
 use crate::time::Time;
 use config::Config;
+use record::{Record, TableHead, TableId};
 
 /// One setting with its value. Further ones are added at the end.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -33,6 +35,10 @@ pub enum Setting {
     Time(Time),
     /// The members of the cluster whose backup this one was restored from.
     Restored(Restored),
+    /// A row of a key-value table.
+    Record(Record),
+    /// The revision and size of a key-value table.
+    TableHead(TableHead),
 }
 
 /// Pin limits for the users of one leecher. An omitted value means no limit.
@@ -51,7 +57,7 @@ pub struct LeecherLimits {
 }
 
 /// Which setting, in the same order.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug)]
 pub enum SettingKey {
     /// [`Setting::Level`].
     Level,
@@ -65,6 +71,10 @@ pub enum SettingKey {
     Time,
     /// [`Setting::Restored`].
     Restored,
+    /// [`Setting::Record`].
+    Record(TableId, String),
+    /// [`Setting::TableHead`].
+    TableHead(TableId),
 }
 
 impl Setting {
@@ -77,6 +87,8 @@ impl Setting {
             Self::Decisions(_) => SettingKey::Decisions,
             Self::Time(_) => SettingKey::Time,
             Self::Restored(_) => SettingKey::Restored,
+            Self::Record(record) => SettingKey::Record(record.table, record.key.clone()),
+            Self::TableHead(head) => SettingKey::TableHead(head.table),
         }
     }
 }

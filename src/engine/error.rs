@@ -87,6 +87,17 @@ pub enum EngineError {
     /// The local API can't listen.
     #[error("the local API can't listen")]
     Api(#[from] BindError),
+    /// The gateway does not listen.
+    #[error("the gateway can't listen")]
+    Gateway(#[source] BindError),
+    /// One of its settings can't be used.
+    #[error("gateway.{key}: {reason}")]
+    GatewaySetting {
+        /// The setting, without its section.
+        key: &'static str,
+        /// What is wrong with it.
+        reason: String,
+    },
     /// The API's files can't be written.
     #[error("the local API's files can't be used")]
     ApiFolder(#[from] api_folder::FolderError),

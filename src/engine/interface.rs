@@ -9,7 +9,7 @@ use ipfs_kit_actors::node::Interface;
 use ipfs_kit_api_v1::V1;
 use ipfs_kit_api_v1::handover::Handovers;
 use ipfs_kit_config::Settings;
-use ipfs_kit_http::{Api, Apis, Context, MetricsAccess, Tokens};
+use ipfs_kit_http::{Api, Apis, Context, ListenerMeter, MetricsAccess, Tokens};
 use ipfs_kit_supervision::{ChildSpec, Fault};
 
 use super::front::Front;
@@ -30,6 +30,7 @@ pub(super) fn api_interface(
     settings: &Settings,
     front: Rc<Front>,
     tokens: Arc<Tokens>,
+    listeners: Vec<ListenerMeter>,
 ) -> Interface {
     let (folder, body_idle) = (settings.folder.clone(), settings.api.body_idle);
     let access = match settings.api.open_metrics {
@@ -38,9 +39,10 @@ pub(super) fn api_interface(
     };
     Box::new(move |handle| {
         let (front, folder, tokens) = (Rc::clone(&front), folder.clone(), Arc::clone(&tokens));
+        let listeners = listeners.clone();
         let apis = move |node: &Arc<dyn Node>, handovers| {
             let (node, tokens) = (Arc::clone(node), Arc::clone(&tokens));
-            let context = Context { node, tokens, body_idle };
+            let context = Context { node, tokens, body_idle, listeners: listeners.clone() };
             Apis::new(&context, access, all_apis(&context, handovers))
         };
         // While the tree starts it can say how far it is.

@@ -36,6 +36,7 @@ mod exposure;
 mod files;
 pub mod former_listener;
 mod front;
+mod gateway;
 pub mod history;
 pub mod init;
 mod interface;
@@ -51,6 +52,7 @@ pub use files::{DiskMaker, real_disk};
 use addresses::{check_listen, net_config};
 use error::{RecoverError, folder_error};
 use front::Front;
+use gateway::Gateway;
 use settings::{node_settings, role_of, spec_of};
 
 /// A node that is being run; holds the folder's lock.
@@ -63,6 +65,8 @@ pub struct Running {
     pub admission: Option<Admission>,
     /// How it becomes a member while it runs, if it is alone.
     pub entering: Option<Entering>,
+    /// The URL of its HTTP gateway, if it has one.
+    pub gateway: Option<String>,
     front: Rc<Front>,
     lock: Folder,
 }
@@ -134,6 +138,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     let runtime = tokio::runtime::Handle::current();
     let executor = Arc::new(Threads::start(runtime.clone()).map_err(EngineError::Threads)?);
     let front = Rc::new(Front::listen(settings, Arc::clone(&tokens)).await?);
+    let (interfaces, gateway) = interfaces(settings, &front, tokens).await?;
 
     let mut membership = journal::load_membership(&*disk)?;
     let joining = files::read_join_token(folder)?;
@@ -176,12 +181,25 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
         gateways: Gateways::new(gateways(&settings.gateways)?),
         entrance,
         service: ipfs_kit_operations::over,
-        interfaces: vec![interface::api_interface(settings, Rc::clone(&front), tokens)],
+        interfaces,
     };
     log_machine_warnings(&world, role);
     let node = node::start(told, world).await?;
     let addrs = node.parts().spec.read(|spec| spec.addrs.clone());
-    Ok(Running { node, front, addrs, admission, entering, lock })
+    Ok(Running { node, front, addrs, admission, entering, gateway, lock })
+}
+
+/// The children that serve HTTP, in the order in which they start, and the gateway's URL.
+async fn interfaces(
+    settings: &Settings,
+    front: &Rc<Front>,
+    tokens: Arc<Tokens>,
+) -> Result<(Vec<node::Interface>, Option<String>), EngineError> {
+    let gateway = Gateway::listen(settings).await?;
+    let url = gateway.as_ref().map(|gateway| gateway.url());
+    let meters = gateway.iter().map(|gateway| gateway.meter.clone()).collect();
+    let api = interface::api_interface(settings, Rc::clone(front), tokens, meters);
+    Ok((gateway.map(Gateway::interface).into_iter().chain([api]).collect(), url))
 }
 
 /// Logs the protections that the machine lacks; `status` repeats them.

@@ -12,6 +12,7 @@ use ipfs_kit_actors::api::{Failure, Node};
 
 use super::access::{Purpose, Tokens};
 use super::answers::failure_response;
+use super::listener_meter::ListenerMeter;
 
 /// An API that the server offers.
 pub trait Api: Send + Sync {
@@ -67,4 +68,6 @@ pub struct Context {
     pub tokens: Arc<Tokens>,
     /// How long no byte may come of a body that is waited for.
     pub body_idle: Duration,
+    /// The metrics of the node's other listeners, for `/metrics`.
+    pub listeners: Vec<ListenerMeter>,
 }

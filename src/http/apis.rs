@@ -30,7 +30,8 @@ struct Served {
 impl Apis {
     /// Of those that own a path the first one answers.
     pub fn new(context: &Context, metrics: MetricsAccess, apis: Vec<Arc<dyn Api>>) -> Arc<Self> {
-        let meter = Meter::default();
+        let mut meter = Meter::default();
+        meter.listeners.clone_from(&context.listeners);
         let watch = Watch::new(Arc::clone(&context.node), meter.clone(), metrics);
         let serve = |api: Arc<dyn Api>| {
             let gate = (Arc::clone(&context.tokens), Arc::clone(&api));

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::Future;
+use std::net::{IpAddr, Ipv4Addr};
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -36,11 +37,14 @@ use super::answers::failure_response;
 use super::held::held;
 use super::listener::Listener;
 use super::probes;
+use super::proxy::Remote;
 
 mod head;
+mod transport;
 mod work;
 
 use head::{Heads, Overheard};
+pub use transport::Transport;
 use work::Work;
 
 /// What the connections of an API may take.
@@ -61,11 +65,24 @@ const BOUNDS: Bounds =
 
 /// Serves until `stop` completes, then lets the requests in flight finish. Dropping the future ends them.
 pub async fn serve(listener: Listener, router: Router, stop: impl Future<Output = ()>) {
-    serve_within(BOUNDS, listener, router, stop).await;
+    serve_within(BOUNDS, Transport::default(), listener, router, stop).await;
+}
+
+/// The same for an API that limits its requests to `requests_max` by itself. The spare connections let it refuse more.
+pub async fn serve_limited(
+    requests_max: usize,
+    transport: Transport,
+    listener: Listener,
+    router: Router,
+    stop: impl Future<Output = ()>,
+) {
+    let bounds = Bounds { connections_max: requests_max + BOUNDS.spare, ..BOUNDS };
+    serve_within(bounds, transport, listener, router, stop).await;
 }
 
 async fn serve_within(
     bounds: Bounds,
+    transport: Transport,
     mut listener: Listener,
     router: Router,
     stop: impl Future<Output = ()>,
@@ -86,7 +103,8 @@ async fn serve_within(
             (accepted, seat) = next => {
                 let router = router.clone();
                 let (work, stopping) = (Arc::clone(&work), stopping.clone());
-                served.spawn(attend(accepted, seat, work, router, bounds.head_wait, stopping));
+                let opening = (transport.clone(), bounds.head_wait);
+                served.spawn(attend(accepted, seat, work, router, opening, stopping));
             }
         }
         while let Some(ended) = served.try_join_next() {
@@ -112,16 +130,25 @@ async fn attend(
     seat: Seat,
     work: Arc<Work>,
     router: Router,
-    head_wait: Duration,
+    (transport, head_wait): (Transport, Duration),
     stopping: CancellationToken,
 ) {
     let sent_away = seat.sent_away.clone();
+    let remote = Remote { address: address_of(&connection), is_tls: transport.tls.is_some() };
+    let connection = tokio::select! {
+        biased;
+        opened = tokio::time::timeout(head_wait, transport.open(connection)) => opened.ok().and_then(Result::ok),
+        () = sent_away.cancelled() => None,
+        () = stopping.cancelled() => None,
+    };
+    let Some(connection) = connection else { return };
     let router = TowerToHyperService::new(router);
     let caller = Arc::new(caller);
     let heads = Heads::new();
     let connection = Overheard { connection, heads: heads.clone() };
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(Arc::clone(&caller));
+        request.extensions_mut().insert(remote);
         let (turn, heads, work) = (seat.turn(), heads.clone(), Arc::clone(&work));
         let is_probe = probes::is_probe(request.uri().path());
         let answer = match heads.refusal(&request) {
@@ -163,6 +190,12 @@ async fn attend(
             }
         }
     }
+}
+
+fn address_of(connection: &Connection) -> Option<IpAddr> {
+    let Connection::Tcp(stream) = connection else { return None };
+    // A socket that has lost its peer must not pass for a unix socket, which is trusted.
+    Some(stream.peer_addr().map_or(Ipv4Addr::UNSPECIFIED.into(), |peer| peer.ip().to_canonical()))
 }
 
 /// The answer to a request that nobody should have passed on. What follows it on the connection is not looked at.

@@ -14,9 +14,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
 use super::api::Api;
-
-/// Upper bounds of the buckets of answer times, in seconds.
-const SECONDS: [f64; 9] = [0.001, 0.005, 0.02, 0.1, 0.5, 2.0, 10.0, 60.0, 600.0];
+use super::listener_meter::{ListenerMeter, SECONDS};
 
 /// What is told apart. Both are bounded: routes by the router and the registry, statuses by HTTP.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -31,6 +29,8 @@ pub struct Meter {
     requests: Family<Labels, Counter>,
     in_flight: Gauge,
     seconds: Histogram,
+    /// Those of the node's other listeners.
+    pub listeners: Vec<ListenerMeter>,
 }
 
 impl Default for Meter {
@@ -39,6 +39,7 @@ impl Default for Meter {
             requests: Family::default(),
             in_flight: Gauge::default(),
             seconds: Histogram::new(SECONDS),
+            listeners: Vec::new(),
         }
     }
 }
@@ -61,6 +62,7 @@ impl Meter {
             "Time until the response started",
             self.seconds.clone(),
         );
+        self.listeners.iter().for_each(|listener| listener.register(registry));
     }
 }
 

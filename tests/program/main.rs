@@ -71,6 +71,7 @@ mod roles;
 #[cfg(test)]
 mod service;
 #[cfg(test)]
+mod serving;
 mod settings;
 #[cfg(test)]
 mod signals;

@@ -27,6 +27,8 @@ pub struct FindBlocks {
     pub sources: Vec<NodeId>,
     /// For whom.
     pub purpose: Purpose,
+    /// The last tier to ask.
+    pub farthest: Tier,
 }
 
 /// A reader could use blocks and can do without them: those that can be had are the answer.
@@ -150,7 +152,7 @@ impl Deps {
 
     /// Looks here, and then elsewhere until the first block is there.
     async fn search(&self, find: FindBlocks, config: Config) -> Result<Search, FindError> {
-        let FindBlocks { cids, sources: holders, purpose } = &find;
+        let FindBlocks { cids, sources: holders, purpose, farthest } = &find;
         let needed = cids.first().copied();
         let cids = cids.iter().copied().filter(|cid| verifiable(cid).is_ok()).collect();
         let (found, mut missing) = self.stored(cids).await?;
@@ -169,7 +171,7 @@ impl Deps {
         for source in &*self.sources {
             let tier = source.tier();
             // What is needed only soon is taken along if it is near, and is not worth a wait for others.
-            if missing.is_empty() || (search.is_over() && tier > Tier::Disk) {
+            if missing.is_empty() || tier > *farthest || (search.is_over() && tier > Tier::Disk) {
                 break;
             }
             let finding = source.find(Wanted { cids: &missing, holders, config, purpose });

@@ -9,6 +9,7 @@ use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::read::{Cursor, FileCursor, ReadError, Step};
+use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::limits;
 use tokio::time::Instant;
@@ -56,6 +57,8 @@ pub struct Blocks {
     pub tiers: Arc<Tiers>,
     /// For whom they are.
     pub purpose: Purpose,
+    /// The last tier to ask.
+    pub farthest: Tier,
 }
 
 impl Blocks {
@@ -71,7 +74,8 @@ impl Blocks {
     }
 
     fn question(&self, cids: Vec<Cid>) -> FindBlocks {
-        FindBlocks { cids, sources: self.sources.clone(), purpose: self.purpose.clone() }
+        let (sources, purpose) = (self.sources.clone(), self.purpose.clone());
+        FindBlocks { cids, sources, purpose, farthest: self.farthest }
     }
 
     /// Those of these blocks that can be had within a time. Others may be had later.

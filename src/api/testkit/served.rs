@@ -74,7 +74,8 @@ pub async fn serve_with(
     let node = Arc::clone(&shared.0);
     let (handovers, listening) = Handovers::listen(folder.path());
     let door = Door::new(Arc::clone(&tokens));
-    let context = Context { node: Arc::new(shared), tokens, body_idle: patience };
+    let context =
+        Context { node: Arc::new(shared), tokens, body_idle: patience, listeners: Vec::new() };
     let apis = Apis::new(&context, access, vec![Arc::new(V1::new(context.clone(), handovers))]);
     door.show(context.node, apis);
     let open = door.open();

@@ -38,7 +38,12 @@ impl Place {
         let door = Door::new(Arc::clone(&tokens));
         tokio::spawn(serve(listener, door.router(), std::future::pending()));
         let handle = Arc::new(Fake::default());
-        let context = Context { node: Arc::clone(&handle) as _, tokens, body_idle: PATIENCE };
+        let context = Context {
+            node: Arc::clone(&handle) as _,
+            tokens,
+            body_idle: PATIENCE,
+            listeners: Vec::new(),
+        };
         let v1 = V1::new(context.clone(), Handovers::none());
         let apis: Vec<Arc<dyn Api>> = vec![Arc::new(Shelf::new(&context)), Arc::new(v1)];
         let apis = Apis::new(&context, MetricsAccess::Token, apis);

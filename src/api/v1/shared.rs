@@ -36,7 +36,7 @@ pub struct V1 {
 impl V1 {
     /// Large files of clients on this machine are taken through `handovers`.
     pub fn new(context: Context, handovers: Arc<Handovers>) -> Self {
-        let Context { node, tokens, body_idle } = context;
+        let Context { node, tokens, body_idle, .. } = context;
         let (failures, archives, reads) = (Arc::default(), Arc::default(), Arc::default());
         Self { node, tokens, body_idle, handovers, failures, archives, reads }
     }

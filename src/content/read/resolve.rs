@@ -3,10 +3,10 @@
 use bytes::Bytes;
 
 use super::inbox::Inbox;
-use super::node::{DagPbNode, Node};
+use super::node::Node;
 use super::shard::{Place, Shard, Target};
 use super::{Cursor, Flaw, ReadError, Step};
-use crate::cid::{Cid, UnreadableCid};
+use crate::cid::Cid;
 use crate::import::EntryKind;
 use crate::limits::MAX_RESOLVE_DEPTH;
 use crate::name;
@@ -85,39 +85,42 @@ impl Resolver {
         let Some(text) = self.names.get(self.followed) else {
             return describe(self.cid, kind, &node, block).map(Some);
         };
-        let name = &*name::parse(text);
-        let next = match &node {
-            Node::DagPb(node)
-                if node.data.data_type == DataType::HamtShard || self.place.is_some() =>
-            {
-                let shard = Shard::decode(self.cid, node, self.place)?;
-                shard.find(name).and_then(|link| match link.target {
-                    Target::Shard(place) => Some((link.cid.clone(), Some(place))),
-                    Target::Entry(found) => (found == name).then(|| (link.cid.clone(), None)),
-                })
-            }
-            Node::DagPb(node) if kind == EntryKind::Directory => {
-                find_plain(node, name).map(|cid| (cid, None))
-            }
-            _ => {
-                let path = self.names[..self.followed].join("/");
-                return Err(ReadError::NotADirectory { path, kind });
-            }
-        };
+        if kind != EntryKind::Directory && self.place.is_none() {
+            let path = self.names[..self.followed].join("/");
+            return Err(ReadError::NotADirectory { path, kind });
+        }
+        let next = look_up(self.cid, &node, self.place, &name::parse(text))?;
         let Some((cid, place)) = next else {
             return Err(ReadError::NotFound { path: self.names[..=self.followed].join("/") });
         };
-        let cid = cid.map_err(|error| ReadError::link(self.cid, &error))?;
         self.followed += usize::from(place.is_none());
         (self.cid, self.place) = (cid, place);
         Ok(None)
     }
 }
 
-/// The first entry with this name, as the specification has it.
-fn find_plain(node: &DagPbNode<'_>, name: &[u8]) -> Option<Result<Cid, UnreadableCid>> {
-    let found = node.links.iter().find(|link| link.name.unwrap_or_default() == name);
-    found.map(|link| link.cid.clone())
+/// Where a name leads from a directory's block: to its entry, or to the next shard with its place.
+pub(super) fn look_up(
+    cid: Cid,
+    node: &Node<'_>,
+    place: Option<Place>,
+    name: &[u8],
+) -> Result<Option<(Cid, Option<Place>)>, ReadError> {
+    let Node::DagPb(node) = node else {
+        return Err(ReadError::Malformed { cid, flaw: Flaw::WrongType });
+    };
+    let found = if node.data.data_type == DataType::HamtShard || place.is_some() {
+        Shard::decode(cid, node, place)?.find(name).and_then(|link| match link.target {
+            Target::Shard(place) => Some((link.cid.clone(), Some(place))),
+            Target::Entry(found) => (found == name).then(|| (link.cid.clone(), None)),
+        })
+    } else {
+        // The first entry with this name, as the specification has it.
+        let link = node.links.iter().find(|link| link.name.unwrap_or_default() == name);
+        link.map(|link| (link.cid.clone(), None))
+    };
+    let Some((next, place)) = found else { return Ok(None) };
+    Ok(Some((next.map_err(|error| ReadError::link(cid, &error))?, place)))
 }
 
 fn describe(

@@ -54,6 +54,9 @@ impl Op {
                 format!("flush index shard {} up to {}", swap.shard.number(), swap.version)
             }
             Self::Task(op) => op.in_words(),
+            Self::WriteRecords { table, writes } => {
+                format!("write {} rows of {table:?}", writes.len())
+            }
             Self::NoteJump { to_ms, .. } => {
                 format!("the clocks are {to_ms} ms ahead of cluster time")
             }

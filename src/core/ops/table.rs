@@ -3,10 +3,12 @@
 use serde_json::Value;
 
 use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
+use super::deny::{DenyChanged, DenyPage, DenyRequest, KeyPageRequest};
 use super::index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
 };
+use super::names::{NameImportRequest, NameInfo, NamePage, NameRequest};
 use super::{
     Assignment, BlockInfo, BlockRemoved, CidRequest, ClockAnswer, CollectReport, ConfigHistory,
     ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo, CopyChecked, DagFigures,
@@ -34,6 +36,8 @@ const GET: &str =
     r#"{"path":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","to":"copy"}"#;
 const EXPORT: &str =
     r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","to":"dag.car"}"#;
+const RULES: &str = r#"{"rules":["/ipns/example.com"]}"#;
+const NAME: &str = r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8"}"#;
 const NODE: &str = r#"{"node":"n2"}"#;
 const TASK: &str = r#"{"id":1}"#;
 const SPEC: &str = r#"{"run":{"kind":"noop"}}"#;
@@ -118,6 +122,15 @@ crate::operations! {
         /// show a DAG's block count and size
         DagStat = "dag.stat" [Everyone, Ipfs, Local]:
             CidRequest => DagFigures, CID;
+        /// add rules to the denylist
+        DenyAdd = "deny.add" [Everyone, Ipfs, Leader]:
+            DenyRequest => DenyChanged, RULES;
+        /// list the rules of the denylist
+        DenyLs = "deny.ls" [Everyone, Ipfs, Master]:
+            KeyPageRequest => DenyPage, "{}";
+        /// remove rules from the denylist
+        DenyRm = "deny.rm" [Everyone, Ipfs, Leader]:
+            DenyRequest => DenyChanged, RULES;
         /// report whether this node is live and ready
         Health = "health" [Everyone, Node, Local]:
             Nothing => NodeHealth, "{}";
@@ -157,6 +170,18 @@ crate::operations! {
         /// show this node's metrics
         Metrics = "metrics" [Everyone, Node, Local]:
             Nothing => NodeMetrics, "{}";
+        /// validate and store a signed IPNS record
+        NameImport = "name.import" [Everyone, Ipfs, Leader]:
+            NameImportRequest => NameInfo, r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8","record":"QgBKAA=="}"#;
+        /// list the stored IPNS records
+        NameLs = "name.ls" [Everyone, Ipfs, Master]:
+            KeyPageRequest => NamePage, "{}";
+        /// remove a stored IPNS record
+        NameRm = "name.rm" [Everyone, Ipfs, Leader]:
+            NameRequest => NameInfo, NAME;
+        /// show an IPNS record as this node has it
+        NameShow = "name.show" [Everyone, Ipfs, Local]:
+            NameRequest => NameInfo, NAME;
         /// read this node's wall clock
         NodeClock = "node.clock" [Everyone, Cluster, Any, Internal]:
             Nothing => ClockAnswer, "{}";

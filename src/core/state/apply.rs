@@ -126,6 +126,7 @@ impl ClusterState {
             Op::Release { cid, owner, which } => self.release(cid, *owner, which, out),
             Op::NoteJump { to_ms, .. } => self.note_jump(*to_ms, out),
             Op::ConfirmJump { .. } => self.confirm_jump(out),
+            Op::WriteRecords { table, writes } => self.write_records(*table, writes, out),
         }
     }
 

@@ -102,6 +102,7 @@ impl ClusterState {
             }
             Op::NoteJump { from_ms, .. } => self.judge_jump(*from_ms),
             Op::ConfirmJump { ahead_ms } => self.judge_confirmation(*ahead_ms),
+            Op::WriteRecords { table, writes } => self.plan_records(*table, writes).map(drop),
             Op::Swap(swap) => self.judge_swap(swap),
             Op::Task(op) => Ok(self.judge_task(op)?),
             Op::Report { .. } | Op::Expire => Ok(()),

@@ -7,6 +7,7 @@ use crate::delta::Change;
 use crate::id::NodeId;
 use crate::level::Feature;
 use crate::member::{Liveness, RaftStanding, Role};
+use crate::records::{Edits, Records, TableId, Write};
 use crate::role::decision::{CANDIDATES_MAX, Decided, Decision, Why};
 use crate::setting::Setting;
 use crate::setting::config::{self, Config, EditError};
@@ -20,6 +21,32 @@ impl ClusterState {
         out.extend(edit.map(Change::Setting));
         if !had_index && self.level().has(Feature::Index) {
             self.versions.reset(self.index);
+        }
+        self.done()
+    }
+
+    /// The key-value tables.
+    pub fn records(&self) -> Records<'_> {
+        Records(&self.settings)
+    }
+
+    pub(super) fn plan_records(&self, table: TableId, writes: &[Write]) -> Result<Edits, Refusal> {
+        if !self.level().has(Feature::Records) {
+            let reason = "not all members support denylists and names yet; upgrade them first";
+            return Err(Refusal::Config { reason: reason.to_owned() });
+        }
+        self.records().plan(table, writes)
+    }
+
+    pub(super) fn write_records(
+        &mut self,
+        table: TableId,
+        writes: &[Write],
+        out: &mut Vec<Change>,
+    ) -> Executed {
+        for (key, row) in self.plan_records(table, writes)? {
+            let edit = table::Edit::make(&mut self.settings, &mut self.hash, key, row);
+            out.extend(edit.map(Change::Setting));
         }
         self.done()
     }

@@ -70,7 +70,13 @@ async fn served(bounds: Bounds) -> String {
     let ApiAddress::Tcp(address) = listener.addresses().next().unwrap().clone() else {
         panic!("it is TCP")
     };
-    tokio::spawn(serve_within(bounds, listener, router, std::future::pending()));
+    tokio::spawn(serve_within(
+        bounds,
+        Transport::default(),
+        listener,
+        router,
+        std::future::pending(),
+    ));
     address.to_string()
 }
 

@@ -14,7 +14,7 @@ async fn a_node_is_in_use_while_somebody_asks_more_than_how_it_is() {
     ApiToken::create(&folder.path().join(TOKEN_FILE)).unwrap();
     let tokens = Tokens::open(folder.path()).unwrap();
     let (door, node) = (Door::new(Arc::clone(&tokens)), Arc::new(Fake::default()));
-    let context = Context { node, tokens, body_idle: PATIENCE };
+    let context = Context { node, tokens, body_idle: PATIENCE, listeners: Vec::new() };
     door.show(context.node.clone(), Apis::new(&context, MetricsAccess::Token, Vec::new()));
     let _open = door.open();
     let user = door.admit("/api/v1/hold");

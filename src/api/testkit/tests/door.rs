@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::{FakeNode, Item, PATIENCE, Shared as Fake};
 
 fn apis_of(node: Arc<dyn Node>, tokens: Arc<Tokens>) -> Arc<Apis> {
-    let context = Context { node, tokens, body_idle: PATIENCE };
+    let context = Context { node, tokens, body_idle: PATIENCE, listeners: Vec::new() };
     Apis::new(
         &context,
         MetricsAccess::Token,

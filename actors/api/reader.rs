@@ -1,0 +1,40 @@
+//! Reading blocks for an interface that follows links by itself.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::deny::Denylist;
+use ipfs_kit_core::proto::OperationFailure as Failure;
+
+/// How far a read may go for a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reach {
+    /// This node's store and cache.
+    Node,
+    /// Also the other members.
+    Cluster,
+    /// Also the sources outside the cluster.
+    Anywhere,
+}
+
+/// Verified blocks, and the rules about serving them. Usable from any thread.
+pub trait Reader: Send + Sync {
+    /// A block that is in memory. It never waits.
+    fn at_hand(&self, cid: &Cid) -> Option<Bytes>;
+
+    /// The first of these blocks below `root`, and those of the others that came along.
+    fn find(
+        &self,
+        root: Cid,
+        cids: Vec<Cid>,
+        reach: Reach,
+    ) -> BoxFuture<'_, Result<Vec<(Cid, Bytes)>, Failure>>;
+
+    /// The denylist as this node has it now.
+    ///
+    /// # Errors
+    /// The node has not received the cluster's state yet.
+    fn denylist(&self) -> Result<Arc<Denylist>, Failure>;
+}

@@ -1,0 +1,164 @@
+//! The denylist: changing it, listing it, and keeping it ready for matching.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_content::deny::{Denylist, Rule};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::limits;
+use ipfs_kit_core::ops::{
+    self, DenyChanged, DenyPage, DenyRequest, DenyRule, Handles, KeyPageRequest,
+};
+use ipfs_kit_core::records::{Record, Records, TableId, Write};
+use ipfs_kit_core::state::ClusterState;
+
+use super::{Caller, Operations, failure};
+
+/// The value of an exception, and its prefix as text. Other rules have an empty value.
+const ALLOWS: &str = "!";
+
+/// The denylist, and the revisions of the cluster's and of this node's own rules that it was built from.
+#[derive(Clone, Default)]
+pub(super) struct Built {
+    revisions: (u64, u64),
+    list: Arc<Denylist>,
+}
+
+fn text_of(record: &Record) -> String {
+    format!("{}{}", if record.value.is_empty() { "" } else { ALLOWS }, record.key)
+}
+
+fn parse(request: &DenyRequest) -> Result<Vec<Rule>, Failure> {
+    if !(1..=limits::DENY_RULES_MAX).contains(&request.rules.len()) {
+        let message = format!("a request takes 1 to {} rules", limits::DENY_RULES_MAX);
+        return Err(failure(Code::Usage, message).hint("send them in several requests"));
+    }
+    let rule = |text: &String| {
+        Rule::parse(text).map_err(|reason| {
+            let shown: String = text.chars().take(100).collect();
+            failure(Code::Usage, format!("{shown:?} is not a denylist rule: {reason}")).hint(
+                "a rule is /ipfs/CID or /ipns/NAME, optionally with /PATH or /PREFIX*, or //HASH",
+            )
+        })
+    };
+    request.rules.iter().map(rule).collect()
+}
+
+fn changed(rules: &[Rule]) -> DenyChanged {
+    DenyChanged { rules: rules.iter().map(Rule::to_string).collect() }
+}
+
+impl Operations {
+    /// See [`ipfs_kit_actors::api::Reader::denylist`].
+    pub(super) fn denylist(&self) -> Result<Arc<Denylist>, Failure> {
+        let revision = |records: Records<'_>| records.head(TableId::DENY).revision;
+        let view = self.parts.view();
+        // Revisions of different epochs are not comparable, but a node restarts when its epoch changes.
+        let of_cluster = view
+            .map_or(Some(0), |it| it.read(|it| (it.index() > 0).then(|| revision(it.records()))));
+        let built = self.denylist.read(Clone::clone);
+        let Some(of_cluster) = of_cluster else {
+            // A view that is being replaced has no index, and the rules that it had are still the best known.
+            return built.map(|built| built.list).ok_or_else(|| {
+                failure(
+                    Code::NotReady,
+                    "this node has not received the cluster's denylist yet".into(),
+                )
+                .hint("try again in a moment")
+            });
+        };
+        let revisions = (of_cluster, self.parts.records.read(revision));
+        if let Some(built) = built.filter(|built| built.revisions == revisions) {
+            return Ok(built.list);
+        }
+        Ok(self.denylist.write(|built| {
+            built.take_if(|built| built.revisions != revisions);
+            Arc::clone(
+                &built.get_or_insert_with(|| Built { revisions, list: self.build_denylist() }).list,
+            )
+        }))
+    }
+
+    fn build_denylist(&self) -> Arc<Denylist> {
+        let rules = |records: Records<'_>| -> Vec<(String, u64)> {
+            records.after(TableId::DENY, "").map(|it| (text_of(it), it.revision)).collect()
+        };
+        let of_cluster = self.parts.view().map(|view| view.read(|view| rules(view.records())));
+        let mut list = Denylist::default();
+        // The cluster's rules override those that this node had before it joined.
+        for (rules, first) in
+            [(self.parts.records.read(rules), 0), (of_cluster.unwrap_or_default(), 1 << 63)]
+        {
+            for (text, revision) in rules {
+                match Rule::parse(&text) {
+                    Ok(rule) => list.add(rule, first + revision),
+                    Err(reason) => {
+                        tracing::error!(%text, %reason, "a denylist rule is not applied")
+                    }
+                }
+            }
+        }
+        Arc::new(list)
+    }
+
+    /// Refuses to pin a root that is on the denylist.
+    pub(super) fn check_not_denied(&self, cid: &Cid) -> Result<(), Failure> {
+        // A new leader has its state before its view, and must not refuse pins meanwhile for a list that is empty.
+        let is_empty = |state: &ClusterState| state.records().head(TableId::DENY).bytes == 0;
+        let is_empty =
+            self.parts.consensus().is_some_and(|consensus| consensus.state.read(is_empty));
+        if !is_empty && self.denylist()?.denies(&cid.to_cid()) {
+            return Err(failure(Code::Denied, format!("{cid} is on the denylist"))
+                .hint("`deny.ls` shows the rules, and `deny.rm` removes one"));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn bring_rules(&self, own: &[Record]) -> Result<(), Failure> {
+        self.ask::<ops::DenyAdd>(DenyRequest { rules: own.iter().map(text_of).collect() })
+            .await
+            .map(drop)
+    }
+}
+
+impl Handles<ops::DenyAdd, Caller> for Operations {
+    async fn handle(&self, request: DenyRequest, caller: Caller) -> Result<DenyChanged, Failure> {
+        let rules = parse(&request)?;
+        let write = |rule: &Rule| {
+            let value = Bytes::from_static(if rule.allows { ALLOWS.as_bytes() } else { b"" });
+            Write { key: rule.pattern.to_string(), value: Some(value), expected: None }
+        };
+        self.write_records(TableId::DENY, rules.iter().map(write).collect(), caller).await?;
+        Ok(changed(&rules))
+    }
+}
+
+impl Handles<ops::DenyRm, Caller> for Operations {
+    async fn handle(&self, request: DenyRequest, caller: Caller) -> Result<DenyChanged, Failure> {
+        let keys: Vec<String> =
+            parse(&request)?.iter().map(|rule| rule.pattern.to_string()).collect();
+        let find = |records: Records<'_>| {
+            let text = |key: &String| {
+                records.get(TableId::DENY, key).map(text_of).ok_or_else(|| key.clone())
+            };
+            keys.iter().map(text).collect::<Result<Vec<String>, String>>()
+        };
+        let rules = self.read_records(find).await?.map_err(|key| {
+            failure(Code::NotFound, format!("the denylist has no rule {key}"))
+                .hint("nothing was removed; `deny.ls` shows the rules")
+        })?;
+        let writes = keys.into_iter().map(|key| Write { key, value: None, expected: None });
+        self.write_records(TableId::DENY, writes.collect(), caller).await?;
+        Ok(DenyChanged { rules })
+    }
+}
+
+impl Handles<ops::DenyLs, Caller> for Operations {
+    async fn handle(&self, request: KeyPageRequest, _: Caller) -> Result<DenyPage, Failure> {
+        let (page, next) = self.page_of(TableId::DENY, &request.after).await?;
+        let rule = |record: &Record| DenyRule { rule: text_of(record), order: record.revision };
+        Ok(DenyPage { items: page.iter().map(rule).collect(), next })
+    }
+}

@@ -1,0 +1,310 @@
+//! From a request to its response, in the order that the gateway specifications give.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use axum::http::header::{CACHE_CONTROL, ETAG};
+use axum::http::request::Parts;
+use axum::response::Response;
+use ipfs_kit_actors::api::{Node, Reach, Reader};
+use ipfs_kit_content::hash::sha2_256;
+use ipfs_kit_content::import::EntryKind;
+use ipfs_kit_content::ipns::Name;
+use ipfs_kit_content::path::{ContentPath, Root};
+use ipfs_kit_content::read::{Resolved, Terminal};
+use ipfs_kit_http::proxy::Client;
+use percent_encoding::percent_decode_str;
+
+use crate::asked::{Asked, Site, cleaned};
+use crate::format::{Format, Negotiated};
+use crate::host::{self, Route, split_root};
+use crate::names::{self, Freshness, Target};
+use crate::options::Options;
+use crate::redirects::{self, Matched, RulesError};
+use crate::refusal::Refusal;
+use crate::reply::{Reply, redirect};
+use crate::source::Source;
+use crate::{archive, block, car, directory, escape, file, ranges};
+
+const INDEX: &str = "index.html";
+
+pub struct Gateway {
+    pub node: Arc<dyn Node>,
+    pub reader: Arc<dyn Reader>,
+    pub options: Options,
+}
+
+/// A request whose name is resolved.
+struct Resolving<'a> {
+    asked: Asked<'a>,
+    /// As it was requested.
+    content_path: Vec<u8>,
+    target: Target,
+    source: Source,
+}
+
+/// Redirects that depend on the URL alone.
+fn tidied(asked: &Asked<'_>) -> Result<Option<Response>, Refusal> {
+    let clean = cleaned(&asked.path);
+    if clean != asked.path {
+        return Ok(Some(redirect(StatusCode::TEMPORARY_REDIRECT, &asked.url_of(&clean))));
+    }
+    // Browsers pass ipfs:// and ipns:// URLs to a protocol handler this way.
+    let Some(uri) = asked.parameter("uri").filter(|uri| !uri.is_empty()) else { return Ok(None) };
+    let Some((scheme @ ("ipfs" | "ipns"), rest)) = uri.split_once("://") else {
+        return Err(Refusal::bad_request("the uri parameter must be an ipfs:// or ipns:// URL"));
+    };
+    let rest = rest.split('#').next().unwrap_or(rest);
+    let (path, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
+    let path = cleaned(&percent_decode_str(path.trim_end_matches('/')).collect::<Vec<u8>>());
+    let query = percent_encoding::utf8_percent_encode(query, percent_encoding::CONTROLS);
+    Ok(Some(redirect(
+        StatusCode::MOVED_PERMANENTLY,
+        &format!("/{scheme}{}{query}", escape::path(&path)),
+    )))
+}
+
+/// Redirects of a path gateway to the usual spelling of a path.
+fn respelt(asked: &Asked<'_>) -> Option<Response> {
+    match split_root(&asked.path)? {
+        ("ipfs", "ipfs" | "ipns", _) => {
+            let inner = &asked.path["/ipfs".len()..];
+            ContentPath::parse(inner)
+                .ok()
+                .map(|_| redirect(StatusCode::MOVED_PERMANENTLY, &asked.url_of(inner)))
+        }
+        ("ipns", root, rest) => {
+            let name = Name::parse(root)?.to_string();
+            (name != root).then(|| {
+                redirect(
+                    StatusCode::FOUND,
+                    &asked.url_of(&[b"/ipns/", name.as_bytes(), rest].concat()),
+                )
+            })
+        }
+        _ => None,
+    }
+}
+
+fn parse(asked: &Asked<'_>, content_path: &[u8]) -> Result<ContentPath, Refusal> {
+    let Some((_, _, rest)) = split_root(content_path) else {
+        return Err(Refusal::new(
+            StatusCode::NOT_FOUND,
+            "this is an IPFS gateway; request /ipfs/CID or /ipns/NAME",
+        ));
+    };
+    // Such a worker would control every root of a path gateway.
+    if rest.is_empty() && asked.header("service-worker") == Some("script") {
+        return Err(Refusal::bad_request("a service worker can't be registered for this scope"));
+    }
+    ContentPath::parse(content_path).map_err(|reason| {
+        Refusal::bad_request(format!(
+            "invalid path {:?}: {reason}",
+            String::from_utf8_lossy(content_path)
+        ))
+    })
+}
+
+impl Gateway {
+    /// Answers a GET or HEAD.
+    pub async fn answer(&self, head: &Parts, client: &Client<'_>) -> Result<Response, Refusal> {
+        let mut asked = Asked::new(head);
+        if let Some(moved) = tidied(&asked)? {
+            return Ok(moved);
+        }
+        let (site, prefix) = match host::route(&self.options.domains, client, &asked)? {
+            Route::Moved(url) => return Ok(redirect(StatusCode::MOVED_PERMANENTLY, &url)),
+            Route::Below(site, prefix) => (site, prefix),
+            Route::Unknown(domain) if names::dnslink(&self.options, &domain).await?.is_some() => {
+                (Site::DnsLink { host: client.host.to_owned() }, format!("/ipns/{domain}"))
+            }
+            Route::Path | Route::Unknown(_) => match respelt(&asked) {
+                Some(moved) => return Ok(moved),
+                None => (Site::Path, String::new()),
+            },
+        };
+        asked.site = site;
+        let content_path = [prefix.as_bytes(), &asked.path].concat();
+        let is_local = asked.items(CACHE_CONTROL).any(|item| item == "only-if-cached");
+        let reach = if is_local { Reach::Node } else { self.options.reach };
+        self.serve(asked, content_path, reach).await.map_err(|refusal| {
+            match refusal.status().as_u16() {
+                404 | 500 if is_local => {
+                    Refusal::new(StatusCode::PRECONDITION_FAILED, refusal.to_string())
+                }
+                _ => refusal,
+            }
+        })
+    }
+
+    async fn serve(
+        &self,
+        asked: Asked<'_>,
+        content_path: Vec<u8>,
+        reach: Reach,
+    ) -> Result<Response, Refusal> {
+        let path = parse(&asked, &content_path)?;
+        let negotiated = Negotiated::of(&asked)?;
+        let mut reply = Reply::new(&content_path, negotiated.location(&asked));
+        let car = match negotiated.format {
+            Some(Format::IpnsRecord) => return self.send_record(&asked, reply, &path).await,
+            Some(Format::Car) => Some(car::Wanted::of(&asked, &negotiated)?),
+            _ => None,
+        };
+        let target =
+            names::resolve(&*self.node, &self.options, &*self.reader.denylist()?, path).await?;
+        reply.freshness = target.freshness;
+        let (reader, timeout) = (Arc::clone(&self.reader), self.options.timeout);
+        let source = Source {
+            reader,
+            reach,
+            timeout,
+            root: target.root,
+            is_excepted: target.is_excepted,
+            last: None,
+        };
+        let mut request = Resolving { asked, content_path, target, source };
+        let has_rules = request.asked.site != Site::Path && negotiated.format.is_none();
+        let end = match request.source.follow(request.target.root, &request.target.names).await {
+            Err(missing) if missing.is_no_such_path && has_rules => {
+                return request.by_rules(reply, missing).await;
+            }
+            end => end?,
+        };
+        reply.roots(&end.roots);
+        match car {
+            Some(wanted) => {
+                car::send(&request.asked, reply, request.source, (&request.target, &end), wanted)
+                    .await
+            }
+            None => request.send(reply, negotiated.format, end).await,
+        }
+    }
+
+    async fn send_record(
+        &self,
+        asked: &Asked<'_>,
+        mut reply: Reply,
+        path: &ContentPath,
+    ) -> Result<Response, Refusal> {
+        let (Root::Key(name), []) = (&path.root, &path.names[..]) else {
+            return Err(Refusal::bad_request(
+                "only /ipns/KEY, without a subpath, has an IPNS record",
+            ));
+        };
+        if self.reader.denylist()?.allows(&path.root, &[]) == Some(false) {
+            return Err(Refusal::denied(&path.root));
+        }
+        let (info, ttl_s) = names::record(&*self.node, name).await?;
+        let record = data_encoding::BASE64.decode(info.record.as_bytes());
+        let record = record.map_err(|error| Refusal::unusable(error.to_string()))?;
+        reply.freshness = Freshness::Mutable(Some(ttl_s));
+        reply
+            .cacheable(format!("\"{}\"", data_encoding::HEXLOWER.encode(&sha2_256(&record)[..16])));
+        block::send(asked, reply, Format::IpnsRecord, &info.name, record.into()).await
+    }
+}
+
+impl Resolving<'_> {
+    /// Sends what the path has led to.
+    async fn send(
+        mut self,
+        mut reply: Reply,
+        format: Option<Format>,
+        end: Terminal,
+    ) -> Result<Response, Refusal> {
+        let asked = &self.asked;
+        match (format, block::format_of(&end.cid)) {
+            (Some(Format::Tar), _) => {
+                return archive::send(asked, reply, self.source, end.cid).await;
+            }
+            (None | Some(Format::Json | Format::Cbor), None) => {}
+            _ => return block::send_typed(asked, reply, format, end).await,
+        }
+        let entry = Resolved::of_block(end.cid, &end.block)?;
+        reply.modified(entry.mtime);
+        let etag = format!("\"{}\"", end.cid);
+        if entry.kind != EntryKind::Directory {
+            reply.cacheable(etag);
+            let name = String::from_utf8_lossy(self.target.names.last().map_or(&[], Vec::as_slice));
+            return file::send(asked, reply, self.source, &entry, &name).await;
+        }
+        // The Go tool asks without the slash and follows no redirect.
+        if let Some(url) = asked.url_with_slash().filter(|_| asked.parameter("go-get") != Some("1"))
+        {
+            return Ok(redirect(StatusCode::MOVED_PERMANENTLY, &url));
+        }
+        let index = match self.source.follow(end.cid, &[INDEX.into()]).await {
+            Err(missing) if missing.is_no_such_path => {
+                return directory::send(asked, reply, self.source, end.cid, &self.content_path)
+                    .await;
+            }
+            index => index.and_then(|index| Ok(Resolved::of_block(index.cid, &index.block)?))?,
+        };
+        self.check_allowed(&[&self.target.names[..], &[INDEX.into()]].concat())?;
+        if index.kind != EntryKind::File {
+            return Err(Refusal::new(
+                StatusCode::UNPROCESSABLE_ENTITY,
+                format!("{INDEX} is not a file"),
+            ));
+        }
+        reply.cacheable(etag);
+        file::send(asked, reply, self.source, &index, INDEX).await
+    }
+
+    /// For a path that the gateway serves in place of the requested one.
+    fn check_allowed(&self, names: &[Vec<u8>]) -> Result<(), Refusal> {
+        match self.source.reader.denylist()?.allows(&Root::Cid(self.target.root), names) {
+            Some(false) => Err(Refusal::denied(&"the path")),
+            _ => Ok(()),
+        }
+    }
+
+    /// The names from the root CID down to the site's own root; a name may point below a CID.
+    fn site_root(&self) -> &[Vec<u8>] {
+        let requested =
+            self.asked.path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).count();
+        &self.target.names[..self.target.names.len().saturating_sub(requested)]
+    }
+
+    async fn find_rule(&mut self) -> Result<Option<Matched>, Refusal> {
+        let names = [self.site_root(), &[redirects::FILE_NAME.into()]].concat();
+        let file = match self.source.follow(self.target.root, &names).await {
+            Err(missing) if missing.is_no_such_path => return Ok(None),
+            file => file?,
+        };
+        let bytes = self.source.start_of(file.cid, redirects::FILE_BYTES_MAX + 1).await?;
+        let found = match bytes.len() as u64 > redirects::FILE_BYTES_MAX {
+            true => Err(RulesError::TooLarge),
+            false => redirects::find(&String::from_utf8_lossy(&bytes), &self.asked.path),
+        };
+        found.map_err(|reason| Refusal::unusable(format!("could not parse _redirects: {reason}")))
+    }
+
+    /// Answers for a path that does not exist, as the site's `_redirects` says.
+    async fn by_rules(mut self, mut reply: Reply, missing: Refusal) -> Result<Response, Refusal> {
+        let Some(rule) = self.find_rule().await? else { return Err(missing) };
+        if rule.status.is_redirection() {
+            return Ok(redirect(rule.status, &rule.location(&self.asked.query)));
+        }
+        let path = rule.to.split(['?', '#']).next().unwrap_or_default();
+        let path = cleaned(&percent_decode_str(path).collect::<Vec<u8>>());
+        let below =
+            path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).map(<[u8]>::to_vec);
+        let names: Vec<Vec<u8>> = self.site_root().iter().cloned().chain(below).collect();
+        self.check_allowed(&names)?;
+        let end = self.source.follow(self.target.root, &names).await?;
+        if rule.status == StatusCode::OK {
+            reply.roots(&end.roots);
+            self.target.names = names;
+            return self.send(reply, None, end).await;
+        }
+        let etag = format!("\"{}\"", end.cid);
+        match reply.freshness {
+            Freshness::Immutable => reply.cacheable(etag),
+            Freshness::Mutable(_) => reply.set(ETAG, &etag),
+        }
+        let content = file::content_of(self.source, &Resolved::of_block(end.cid, &end.block)?);
+        ranges::send(reply, rule.status, (content, "text/html"), &[]).await
+    }
+}

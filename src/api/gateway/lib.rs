@@ -1,0 +1,87 @@
+//! The IPFS HTTP gateway: read-only, without authentication, on a listener of its own.
+//!
+//! A request is routed by its host (`host`), its name is resolved (`names`), its path is followed block by block
+//! (`source`), and `answer` picks the module that writes the response.
+
+// Output goes through the log or the CLI, which escape control characters.
+#![warn(clippy::print_stderr, clippy::print_stdout)]
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::http::Method;
+use axum::http::header::ORIGIN;
+use axum::response::{IntoResponse, Response};
+use ipfs_kit_actors::api::{Failure, Node};
+use ipfs_kit_http::cors::Cors;
+use ipfs_kit_http::limits::Limiter;
+use ipfs_kit_http::proxy;
+
+mod answer;
+mod archive;
+mod asked;
+mod block;
+mod car;
+mod directory;
+mod escape;
+mod file;
+mod format;
+mod host;
+mod media_type;
+mod names;
+mod options;
+mod page;
+mod ranges;
+mod redirects;
+mod refusal;
+mod reply;
+mod source;
+
+pub use options::{Options, OptionsError, TxtLookup, TxtRecords, parse_dnslinks, parse_domains};
+
+use answer::Gateway;
+use refusal::Refusal;
+
+const METHODS: &str = "GET, HEAD, OPTIONS";
+const REQUEST_HEADERS: &str = "Content-Type, Range, User-Agent, X-Requested-With";
+const EXPOSED_HEADERS: &str =
+    "Content-Length, Content-Range, X-Chunked-Output, X-Ipfs-Path, X-Ipfs-Roots, X-Stream-Output";
+
+struct Served {
+    gateway: Gateway,
+    cors: Cors,
+    limiter: Limiter,
+}
+
+/// What answers the gateway's requests.
+///
+/// # Errors
+/// The node can't read blocks for it.
+pub fn router(node: Arc<dyn Node>, options: Options, limiter: Limiter) -> Result<Router, Failure> {
+    let cors = Cors::new(&options.origins, METHODS, REQUEST_HEADERS, EXPOSED_HEADERS);
+    let gateway = Gateway { reader: node.reader()?, node, options };
+    let served = Arc::new(Served { gateway, cors, limiter });
+    Ok(Router::new().fallback(move |request: Request| {
+        let served = Arc::clone(&served);
+        async move { served.respond(request).await }
+    }))
+}
+
+impl Served {
+    async fn respond(&self, request: Request) -> Response {
+        let (head, _) = request.into_parts();
+        let client = proxy::client_of(&head, &self.gateway.options.proxies);
+        let answer = async {
+            let answered = match head.method {
+                Method::GET | Method::HEAD => self.gateway.answer(&head, &client).await,
+                Method::OPTIONS => Ok(().into_response()),
+                _ => Err(Refusal::wrong_method(METHODS)),
+            };
+            answered.unwrap_or_else(Refusal::into_response)
+        };
+        let mut response = self.limiter.run(&head, client.address, answer).await;
+        self.cors.allow(head.headers.get(ORIGIN), response.headers_mut());
+        response
+    }
+}

@@ -1,0 +1,95 @@
+//! The blocks of one request, within its denylist, reach and timeout.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use ipfs_kit_actors::api::{Reach, Reader};
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::read::{Cursor, FileCursor, PathWalk, Step, Terminal};
+
+use crate::refusal::Refusal;
+
+/// Blocks that are requested from another member at once. A slow client keeps them in memory.
+pub const LOOK_AHEAD: usize = 4;
+
+/// See the module.
+#[derive(Clone)]
+pub struct Source {
+    pub reader: Arc<dyn Reader>,
+    pub reach: Reach,
+    pub timeout: Duration,
+    pub root: Cid,
+    /// Whether the root may be read even if it is on the denylist.
+    pub is_excepted: bool,
+    /// The last block of the path, which is not read again.
+    pub last: Option<(Cid, Bytes)>,
+}
+
+impl Source {
+    /// The first of these blocks, and perhaps others of them.
+    pub async fn find(&self, mut cids: Vec<Cid>) -> Result<Vec<(Cid, Bytes)>, Refusal> {
+        // A request that finds everything in memory never waits, and has to let others have its thread.
+        tokio::task::consume_budget().await;
+        let Some(first) = cids.first().copied() else { return Ok(Vec::new()) };
+        if let Some(last) = self.last.as_ref().filter(|(cid, _)| *cid == first) {
+            return Ok(vec![last.clone()]);
+        }
+        // For each block, so that a new rule also ends the responses that are under way.
+        let denylist = self.reader.denylist()?;
+        cids.retain(|cid| (self.is_excepted && *cid == self.root) || !denylist.denies(cid));
+        if cids.first() != Some(&first) {
+            return Err(Refusal::denied(&first));
+        }
+        if let Some(block) = self.reader.at_hand(&first) {
+            return Ok(vec![(first, block)]);
+        }
+        let found =
+            tokio::time::timeout(self.timeout, self.reader.find(self.root, cids, self.reach)).await;
+        let late =
+            |_| Refusal::new(StatusCode::GATEWAY_TIMEOUT, format!("{first} was not found in time"));
+        Ok(found.map_err(late)??)
+    }
+
+    pub async fn block(&self, cid: Cid) -> Result<Bytes, Refusal> {
+        let block = self.find(vec![cid]).await?.into_iter().find(|(found, _)| *found == cid);
+        block
+            .map(|(_, block)| block)
+            .ok_or_else(|| Refusal::unusable(format!("{cid} was not read")))
+    }
+
+    /// Where the names below `root` lead.
+    pub async fn follow(&mut self, root: Cid, names: &[Vec<u8>]) -> Result<Terminal, Refusal> {
+        let mut walk = PathWalk::new(root, names);
+        loop {
+            if let Some(end) = walk.visit(self.block(walk.needed()).await?)? {
+                self.last = Some((end.cid, end.block.clone()));
+                return Ok(end);
+            }
+        }
+    }
+
+    /// The next item of a cursor, or `None` at its end.
+    pub async fn next<C: Cursor>(&self, cursor: &mut C) -> Result<Option<C::Item>, Refusal> {
+        loop {
+            let cids = match cursor.step()? {
+                Step::Data(item) => return Ok(Some(item)),
+                Step::Done => return Ok(None),
+                Step::Need(cids) => cids,
+            };
+            for (cid, block) in self.find(cids).await? {
+                cursor.provide(cid, block)?;
+            }
+        }
+    }
+
+    /// The first bytes of a file.
+    pub async fn start_of(&self, file: Cid, len_bytes: u64) -> Result<Vec<u8>, Refusal> {
+        let (mut cursor, mut bytes) = (FileCursor::new(file, 0..len_bytes), Vec::new());
+        while let Some(piece) = self.next(&mut cursor).await? {
+            bytes.extend_from_slice(&piece);
+        }
+        Ok(bytes)
+    }
+}

@@ -1,0 +1,122 @@
+//! Denylists in the compact format of IPIP-383: reading rules, and matching paths and blocks against them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ::cid::multibase::Base;
+
+use crate::cid::{Cid, Hash};
+use crate::hash;
+use crate::path::Root;
+
+mod rule;
+#[cfg(test)]
+mod tests;
+
+pub use rule::{ListError, MAX_LIST_LEN_BYTES, Pattern, Rule, RuleError, parse_list};
+
+/// What a rule decides. The greatest of those that match counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Decision {
+    order: u64,
+    allows: bool,
+}
+
+/// The rules for one CID or name, by path.
+#[derive(Debug, Default)]
+struct Paths {
+    exact: BTreeMap<Vec<u8>, Decision>,
+    prefixes: Vec<(Vec<u8>, Decision)>,
+}
+
+/// Rules, indexed for matching.
+#[derive(Debug, Default)]
+pub struct Denylist {
+    plain: BTreeMap<Vec<u8>, Paths>,
+    hashed: BTreeMap<Vec<u8>, Decision>,
+    /// The multihash codes in `hashed`.
+    functions: BTreeSet<u64>,
+    legacy: BTreeMap<[u8; 32], Decision>,
+}
+
+/// Equal for all CIDs of one block, and for all spellings of one name.
+fn subject(root: &Root) -> Vec<u8> {
+    match root {
+        Root::Cid(cid) => [&b"c"[..], &cid.hash().to_bytes()].concat(),
+        Root::Key(name) => [&b"k"[..], &name.cid().hash().to_bytes()].concat(),
+        Root::Domain(domain) => [b"d", domain.as_bytes()].concat(),
+    }
+}
+
+fn keep_later<K: Ord>(rules: &mut BTreeMap<K, Decision>, key: K, decision: Decision) {
+    let kept = rules.entry(key).or_insert(decision);
+    *kept = decision.max(*kept);
+}
+
+impl Denylist {
+    /// Adds a rule, which overrides those with a lower `order`.
+    pub fn add(&mut self, rule: Rule, order: u64) {
+        let decision = Decision { order, allows: rule.allows };
+        match rule.pattern {
+            Pattern::Path { root, path, is_prefix } => {
+                let paths = self.plain.entry(subject(&root)).or_default();
+                match is_prefix {
+                    true => paths.prefixes.push((path, decision)),
+                    false => keep_later(&mut paths.exact, path, decision),
+                }
+            }
+            Pattern::Hashed(hash) => {
+                self.functions.insert(hash.code());
+                keep_later(&mut self.hashed, hash.to_bytes(), decision);
+            }
+            Pattern::Legacy(digest) => keep_later(&mut self.legacy, digest, decision),
+        }
+    }
+
+    /// Whether it has no rules.
+    pub fn is_empty(&self) -> bool {
+        self.plain.is_empty() && self.hashed.is_empty() && self.legacy.is_empty()
+    }
+
+    /// Whether a block may not be served or pinned.
+    pub fn denies(&self, cid: &Cid) -> bool {
+        self.allows(&Root::Cid(*cid), &[]) == Some(false)
+    }
+
+    /// What the last rule that matches a path says; `None` if there is none.
+    pub fn allows(&self, root: &Root, names: &[Vec<u8>]) -> Option<bool> {
+        if self.is_empty() {
+            return None;
+        }
+        let path = names.join(&b'/');
+        let plain = self.plain.get(&subject(root)).and_then(|paths| {
+            let prefixes = paths.prefixes.iter().filter(|(prefix, _)| path.starts_with(prefix));
+            prefixes.map(|(_, decision)| decision).chain(paths.exact.get(&path)).max().copied()
+        });
+        let decision = plain.max(self.by_hash(root, &path)).max(self.by_legacy_hash(root, &path));
+        decision.map(|decision| decision.allows)
+    }
+
+    fn by_hash(&self, root: &Root, path: &[u8]) -> Option<Decision> {
+        self.functions.first()?;
+        let base58 = |cid: &Cid| Base::Base58Btc.encode(cid.hash().to_bytes());
+        let root = match root {
+            Root::Cid(cid) => base58(cid),
+            Root::Key(name) => base58(&name.cid()),
+            Root::Domain(_) => root.to_string(),
+        };
+        let slash: &[u8] = if path.is_empty() { b"" } else { b"/" };
+        let text = [root.as_bytes(), slash, path].concat();
+        let functions = self.functions.iter().filter_map(|code| Hash::from_code(*code));
+        functions.filter_map(|it| self.hashed.get(&it.digest(&text).to_bytes())).max().copied()
+    }
+
+    fn by_legacy_hash(&self, root: &Root, path: &[u8]) -> Option<Decision> {
+        self.legacy.first_key_value()?;
+        let root = match root {
+            Root::Cid(cid) => Cid::new_v1(cid.codec(), *cid.hash()).to_string(),
+            Root::Key(name) => name.cid().to_string(),
+            Root::Domain(domain) => domain.clone(),
+        };
+        self.legacy.get(&hash::sha2_256(&[root.as_bytes(), b"/", path].concat())).copied()
+    }
+}

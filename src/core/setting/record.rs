@@ -1,0 +1,51 @@
+//! Rows of the key-value tables, which are replicated among the settings. [`crate::records`] reads and writes them.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+/// A key-value table. Its number is stored, so it never changes and is never given to another table.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug)]
+pub struct TableId(u8);
+
+/// A line here is all that a new table needs: the state treats keys and values as opaque.
+impl TableId {
+    /// Denylist rules by pattern.
+    pub const DENY: Self = Self(1);
+    /// IPNS records by name.
+    pub const NAMES: Self = Self(2);
+}
+
+/// One row.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Record {
+    /// The table that it belongs to.
+    pub table: TableId,
+    /// Unique within the table.
+    pub key: String,
+    /// Meaningful only to the table's operations.
+    pub value: Bytes,
+    /// The table's revision when this was written, so later rows have higher ones.
+    pub revision: u64,
+}
+
+/// What is known of a table as a whole.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct TableHead {
+    /// The table that it describes.
+    pub table: TableId,
+    /// Rises with every write and removal.
+    pub revision: u64,
+    /// What its rows count against [`crate::limits::RECORDS_BYTES_MAX`].
+    pub bytes: u64,
+}
+
+/// A change of one row.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Write {
+    /// The row's key.
+    pub key: String,
+    /// `None` removes the row.
+    pub value: Option<Bytes>,
+    /// The revision that the row must have, with 0 for an absent row; `None` accepts any.
+    pub expected: Option<u64>,
+}

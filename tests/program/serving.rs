@@ -1,0 +1,244 @@
+//! The HTTP gateway that a node serves. `tests/peers/compare.sh` compares its responses with Kubo's.
+
+use std::collections::BTreeMap;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout};
+
+use super::harness::{Node, PATIENCE, Place, free_address, http_get, kit, up_ends};
+
+const LISTEN: (&str, &str) = ("IPFS_KIT_GATEWAY_LISTEN", "127.0.0.1:0");
+
+/// A response as it came over the wire.
+#[derive(Debug)]
+struct Response {
+    status: u16,
+    headers: BTreeMap<String, String>,
+    body: Vec<u8>,
+}
+
+async fn with_gateway(node: Node, settings: &[(&str, &str)]) -> Node {
+    Node::up(&node.stopped().await, &[&[LISTEN], settings].concat()).await
+}
+
+fn address(node: &Node) -> String {
+    std::fs::read_to_string(node.folder.join("gateway.addr")).unwrap().trim().to_owned()
+}
+
+/// Sends a request and reads the head of its response; the body is left in the stream.
+async fn begin(node: &Node, target: &str, headers: &str) -> (Response, TcpStream) {
+    let mut stream = TcpStream::connect(address(node)).await.unwrap();
+    let host = if headers.contains("Host:") { "" } else { "Host: 127.0.0.1\r\n" };
+    let request = format!("GET {target} HTTP/1.1\r\n{host}{headers}Connection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).await.unwrap();
+    let mut head = Vec::new();
+    while !head.ends_with(b"\r\n\r\n") {
+        head.push(timeout(PATIENCE, stream.read_u8()).await.unwrap().unwrap());
+    }
+    let head = String::from_utf8(head).unwrap();
+    let lines = head.lines().filter_map(|line| line.split_once(": "));
+    let headers = lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    (Response { status: head[9..12].parse().unwrap(), headers, body: Vec::new() }, stream)
+}
+
+async fn finish((mut response, mut stream): (Response, TcpStream)) -> Response {
+    // An aborted response may end with a reset.
+    let _ = timeout(PATIENCE, stream.read_to_end(&mut response.body)).await.unwrap();
+    response
+}
+
+async fn get(node: &Node, target: &str) -> Response {
+    finish(begin(node, target, "").await).await
+}
+
+async fn until_status(node: &Node, target: &str, status: u16) {
+    let end = Instant::now() + PATIENCE;
+    while get(node, target).await.status != status {
+        assert!(Instant::now() < end, "{target} never gets {status}: {}", node.log());
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    }
+}
+
+async fn add(node: &Node, place: &Place, content: &[u8], options: &[&str]) -> String {
+    let file = place.file("input", content);
+    let cid = node.says(&[&["-q", "add", file.to_str().unwrap()], options].concat()).await;
+    cid.trim().to_owned()
+}
+
+/// No two blocks of it are equal.
+fn large(mebibytes: u32) -> Vec<u8> {
+    (0..mebibytes << 18).flat_map(u32::to_le_bytes).collect()
+}
+
+#[tokio::test]
+async fn a_site_is_served_by_path_and_from_its_own_origin() {
+    let place = Place::new();
+    let node = with_gateway(place.node("n", &[]).await, &[]).await;
+    std::fs::create_dir_all(place.path("site/files")).unwrap();
+    place.file("site/index.html", "<p>home</p>");
+    place.file("site/_redirects", "/app/* /index.html 200\n");
+    place.file("site/files/\"><script>x", "0123456789");
+    let added = node.run(&["--output", "json", "add", place.path("site").to_str().unwrap()]).await;
+    let root: serde_json::Value = serde_json::from_str(&added.stdout).unwrap();
+    let root = root["root"].as_str().unwrap();
+    assert!(added.stderr.contains(&format!("http://{}/ipfs/{root}", address(&node))), "{added:?}");
+
+    let home = get(&node, &format!("/ipfs/{root}/")).await;
+    assert_eq!((home.body, &*home.headers["content-type"]), (b"<p>home</p>".to_vec(), "text/html"));
+    let listing =
+        String::from_utf8(get(&node, &format!("/ipfs/{root}/files/")).await.body).unwrap();
+    assert!(
+        listing.contains("&quot;&gt;&lt;script&gt;x") && !listing.contains("<script"),
+        "{listing}"
+    );
+    let file = format!("/ipfs/{root}/files/%22%3E%3Cscript%3Ex");
+    let part = finish(begin(&node, &file, "Range: bytes=-3\r\n").await).await;
+    assert_eq!((part.status, &part.body[..]), (206, &b"789"[..]));
+
+    let (moved, _) = begin(&node, &format!("/ipfs/{root}/app/x"), "Host: localhost:80\r\n").await;
+    assert_eq!(moved.headers["location"], format!("http://{root}.ipfs.localhost:80/app/x"));
+    let own =
+        finish(begin(&node, "/app/x", &format!("Host: {root}.ipfs.localhost\r\n")).await).await;
+    assert_eq!((own.status, &own.body[..]), (200, &b"<p>home</p>"[..]));
+    assert_eq!(
+        get(&node, &format!("/ipfs/{root}/app/x")).await.status,
+        404,
+        "rules need an origin of their own"
+    );
+    assert_eq!(get(&node, "/api/v1/call/status").await.status, 404);
+}
+
+#[tokio::test]
+async fn a_rule_reaches_every_member_and_blocks_serving_and_pinning() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let leecher = with_gateway(place.member("l", &master, "leecher").await, &[]).await;
+    let cid = add(&master, &place, b"unwanted", &["--replicas", "1"]).await;
+    let target = format!("/ipfs/{cid}");
+    until_status(&leecher, &target, 200).await;
+    leecher.run(&["deny", "add", &cid]).await.refused(6, "E_NOT_PERMITTED", &["leecher"]);
+    let list = place.file("list.deny", format!("version: 1\n---\n/ipfs/{cid}\n/ipfs/nonsense\n"));
+    master.run(&["deny", "import", list.to_str().unwrap()]).await.refused(
+        2,
+        "E_USAGE",
+        &["line 4"],
+    );
+    assert_eq!(master.json(&["deny", "ls"]).await, serde_json::json!([]));
+
+    master.says(&["deny", "add", &cid]).await;
+    until_status(&leecher, &target, 410).await;
+    assert_eq!(get(&leecher, &format!("{target}?format=car")).await.status, 410);
+    leecher.run(&["pin", "add", &cid]).await.refused(8, "E_DENIED", &[&cid]);
+    master.says(&["deny", "rm", &cid]).await;
+    until_status(&leecher, &target, 200).await;
+    master.run(&["deny", "rm", &cid]).await.refused(3, "E_NOT_FOUND", &["no rule"]);
+}
+
+#[tokio::test]
+async fn the_rules_of_a_standalone_node_outlast_a_kill_and_become_its_clusters() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    let cid = add(&node, &place, b"unwanted", &[]).await;
+    node.says(&["pin", "rm", &cid]).await;
+    node.says(&["deny", "add", &cid]).await;
+    let folder = node.folder_after_kill().await;
+    let node = Node::up(&folder, &[LISTEN]).await;
+    assert_eq!(get(&node, &format!("/ipfs/{cid}")).await.status, 410);
+    node.run(&["add", place.path("input").to_str().unwrap()]).await.refused(8, "E_DENIED", &[&cid]);
+
+    node.stop().await;
+    let listen = free_address();
+    let made = kit(
+        &folder,
+        &["init", "--role", "master", "--listen", &listen, "--advertise", &listen],
+        &[],
+    )
+    .await;
+    assert!(made.status.success(), "{made:?}");
+    let master = Node::up(&folder, &[]).await;
+    master.until(&["deny", "ls"], |rules| rules[0]["rule"] == format!("/ipfs/{cid}")).await;
+}
+
+#[tokio::test]
+async fn a_response_is_cut_off_when_a_block_is_missing_and_holds_its_slot_until_then() {
+    let place = Place::new();
+    let node =
+        with_gateway(place.node("n", &[]).await, &[("IPFS_KIT_GATEWAY_REQUESTS", "1")]).await;
+    let content = large(48);
+    let cid = add(&node, &place, &content, &[]).await;
+    let target = format!("/ipfs/{cid}");
+    let download = begin(&node, &target, "").await;
+    let refused = get(&node, &target).await;
+    assert_eq!((refused.status, &*refused.headers["retry-after"]), (429, "1"));
+    node.says(&["pin", "rm", &cid]).await;
+    node.says(&["store", "gc"]).await;
+    let cut = finish(download).await;
+    assert_eq!(cut.headers["content-length"], content.len().to_string());
+    assert!(cut.body.len() < content.len() && content.starts_with(&cut.body));
+    until_status(&node, &target, 404).await;
+    let token = std::fs::read_to_string(node.folder.join("api.token")).unwrap();
+    let (_, metrics) = http_get(&node, "/metrics", Some(token.trim())).await;
+    for line in ["gateway_aborted_responses_total 1", "gateway_requests_total{status=\"429\"}"] {
+        assert!(metrics.contains(line), "{line} is not in {metrics}");
+    }
+}
+
+#[tokio::test]
+async fn a_download_completes_although_its_holders_are_killed_one_after_the_other() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let mut workers = vec![place.worker("w1", &master).await, place.worker("w2", &master).await];
+    let leecher = place.member("l", &master, "leecher").await;
+    let leecher = with_gateway(leecher, &[("IPFS_KIT_CACHE_PREFETCH", "0B")]).await;
+    let content = large(64);
+    let cid = add(&workers[0], &place, &content, &["--replicas", "2"]).await;
+    let (mut response, mut stream) = begin(&leecher, &format!("/ipfs/{cid}"), "").await;
+    // Whichever holder served the start, it dies before the end.
+    let first = workers.remove(0).folder_after_kill().await;
+    response.body.resize(24 << 20, 0);
+    timeout(PATIENCE, stream.read_exact(&mut response.body)).await.unwrap().unwrap();
+    let first = Node::up(&first, &[]).await;
+    first.until(&["status"], |status| status["view"]["leader"].is_number()).await;
+    workers.remove(0).kill().await;
+    assert!(finish((response, stream)).await.body == content);
+}
+
+#[tokio::test]
+async fn another_node_pins_from_a_gateway_and_its_own_fetches_only_when_told_to() {
+    let place = Place::new();
+    let origin = with_gateway(place.node("origin", &[]).await, &[]).await;
+    let (content, url) = (large(3), format!("http://{}", address(&origin)));
+    let (pinned, served) =
+        (add(&origin, &place, &content, &[]).await, add(&origin, &place, b"far", &[]).await);
+    let outside = ("IPFS_KIT_GATEWAYS", url.as_str());
+    let node = with_gateway(place.node("n", &[]).await, &[outside]).await;
+    assert_eq!(get(&node, &format!("/ipfs/{served}")).await.status, 404);
+    node.says(&["pin", "add", &pinned]).await;
+    assert!(get(&node, &format!("/ipfs/{pinned}")).await.body == content);
+
+    let node = with_gateway(node, &[outside, ("IPFS_KIT_GATEWAY_FETCH", "true")]).await;
+    let (cached, _) =
+        begin(&node, &format!("/ipfs/{served}"), "Cache-Control: only-if-cached\r\n").await;
+    assert_eq!(cached.status, 412);
+    assert_eq!(get(&node, &format!("/ipfs/{served}")).await.body, b"far");
+}
+
+#[tokio::test]
+async fn a_node_does_not_start_with_a_gateway_that_cannot_work() {
+    let place = Place::new();
+    let other = with_gateway(place.node("other", &[]).await, &[]).await;
+    let folder = place.node("n", &[]).await.stopped().await;
+    let taken = up_ends(&folder, &[(LISTEN.0, &address(&other))]).await;
+    assert!(
+        taken.stderr.contains("E_PORT_IN_USE") && taken.stderr.contains("gateway.listen"),
+        "{taken:?}"
+    );
+    let link = up_ends(&folder, &[LISTEN, ("IPFS_KIT_GATEWAY_DNSLINK", "example.com=Qm")]).await;
+    link.refused(2, "E_CONFIG", &["gateway.dnslink", "example.com=Qm"]);
+    let pem = place.file("empty.pem", "");
+    let pem = pem.to_str().unwrap();
+    let tls =
+        [LISTEN, ("IPFS_KIT_GATEWAY_TLS_CERTIFICATE", pem), ("IPFS_KIT_GATEWAY_TLS_KEY", pem)];
+    up_ends(&folder, &tls).await.refused(2, "E_CONFIG", &["empty.pem", "no certificate"]);
+}
