@@ -14,17 +14,11 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::records::{Record, Records, TableId, Write};
 use ipfs_kit_core::state::ClusterState;
 
+use super::denylist::Built;
 use super::{Caller, Operations, failure};
 
 /// The value of an exception, and its prefix as text. Other rules have an empty value.
 const ALLOWS: &str = "!";
-
-/// The denylist, and the revisions of the cluster's and of this node's own rules that it was built from.
-#[derive(Clone, Default)]
-pub(super) struct Built {
-    revisions: (u64, u64),
-    list: Arc<Denylist>,
-}
 
 fn text_of(record: &Record) -> String {
     format!("{}{}", if record.value.is_empty() { "" } else { ALLOWS }, record.key)

@@ -34,6 +34,7 @@ mod completeness;
 mod content;
 mod dag;
 mod deny;
+mod denylist;
 mod handle;
 mod health;
 mod here;
@@ -101,7 +102,7 @@ pub struct Operations {
     /// before the confirmation and committed after it would be early by the whole jump.
     time_base: RwLock<()>,
     /// The denylist as it was last built.
-    denylist: Shared<Option<deny::Built>>,
+    denylist: Shared<Option<denylist::Built>>,
     /// Held roots that were found incomplete, each with a block that was missing. Listings cannot afford to search.
     incomplete: Shared<BTreeMap<Cid, Cid>>,
 }

@@ -69,18 +69,21 @@ impl Operations {
         let min =
             if may_lower { min.min(capacity(state.members(), &constraint).max(1)) } else { min };
         let ends_ms = request.expires_in_ms.map(|life_ms| now_ms.saturating_add(life_ms));
+        // A time by the caller's clock. If cluster time is ahead of the clocks, confirming them moves it back.
+        let behind_ms = state.time().ahead_ms().min(0).unsigned_abs();
+        let fixed_ms = request.expires_ms.map(|end_ms| end_ms.saturating_add(behind_ms));
         let spec = PinSpec {
             cid: request.cid,
             name: request.name,
             metadata: request.metadata,
             replicas_min: min,
             replicas_max: max,
-            expires_ms: ends_ms.or(request.expires_ms),
+            expires_ms: ends_ms.or(fixed_ms),
             size_bytes: request.size_bytes,
             kind: request.kind,
             origin: request.origin,
         };
-        if request.expires_ms.is_some_and(|end_ms| end_ms <= now_ms) {
+        if fixed_ms.is_some_and(|end_ms| end_ms <= now_ms) {
             let message = format!("the requested expiry of {} is in the past", spec.cid);
             return Err(failure(Code::Usage, message)
                 .hint("omit expires_ms, or set a TTL with expires_in_ms"));

@@ -68,6 +68,22 @@ impl Operations {
         }
     }
 
+    /// What this member still has of its time as a standalone node.
+    fn not_taken_over(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if !self.parts.records.is_empty() {
+            let warning = "denylist rules or names from before this node joined apply to this node only, until it \
+                 is a worker or a master";
+            warnings.push(warning.into());
+        }
+        if self.parts.holdings.has_own() {
+            let warning = "some pins made before this node joined are not yet cluster pins; they \
+                 are kept locally, see the log for the reason";
+            warnings.push(warning.into());
+        }
+        warnings
+    }
+
     fn warnings(&self) -> Vec<String> {
         let mut warnings = self.parts.gateways.warnings();
         if let Some(cause) = self.parts.blocks.trouble() {
@@ -90,16 +106,7 @@ impl Operations {
         if let Err(why) = cluster.outlook.check_quorum() {
             warnings.push(format!("the cluster can't accept changes: {why}"));
         }
-        if !self.parts.records.is_empty() {
-            let warning = "denylist rules or names from before this node joined apply to this node only, until it \
-                 is a worker or a master";
-            warnings.push(warning.into());
-        }
-        if self.parts.holdings.has_own() {
-            let warning = "some pins made before this node joined are not yet cluster pins; they \
-                 are kept locally, see the log for the reason";
-            warnings.push(warning.into());
-        }
+        warnings.extend(self.not_taken_over());
         warnings.extend(cluster.view.read(|view| view.time().jump.as_ref().map(Jump::warning)));
         warnings.extend(cluster.view.read(|view| view.restored().and_then(awaited)));
         warnings.extend(cluster.view.read(|view| lost(view.members().values())));

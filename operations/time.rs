@@ -1,12 +1,35 @@
 //! Cluster time, and the confirmation of a jump of the masters' clocks.
 
+use std::time::Duration;
+
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::ops::{self, Handles, Nothing, TimeConfirmRequest, TimeInfo};
+use tokio::time::Instant;
 
-use super::{Caller, Operations};
+use super::{Caller, Operations, no_cluster};
+
+/// How long a new leader may take to learn the masters' clocks, and how often to look.
+const CLOCKS_WITHIN: Duration = Duration::from_secs(3);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 impl Operations {
+    /// What a token's TTL is added to. Unlike a pin's, its expiry must not err late.
+    pub(super) async fn token_time_ms(&self) -> Result<u64, Failure> {
+        let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
+        let begun = Instant::now();
+        loop {
+            let time = cluster.consensus.time(cluster.node, self.parts.clock.wall_ms());
+            if !time.is_guess {
+                return Ok(time.now_ms);
+            }
+            if begun.elapsed() >= CLOCKS_WITHIN {
+                return Ok(time.steady_ms);
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
     async fn time_info(&self) -> Result<TimeInfo, Failure> {
         let jump = self.linearizable(|state| state.time().jump).await?;
         let (now_ms, ahead_ms) = (self.parts.now_committed_ms(), jump.map_or(0, |it| it.ahead_ms));

@@ -67,7 +67,8 @@ impl Handles<ops::TokenCreate, Caller> for Operations {
         self.parts.entropy.fill(&mut id);
         self.parts.entropy.fill(&mut secret);
         let life_ms = request.expires_in_ms.unwrap_or(LIFE_MS);
-        let expires_ms = self.parts.now_committed_ms().saturating_add(life_ms);
+        let _time_base = self.time_base.read().await;
+        let expires_ms = self.token_time_ms().await?.saturating_add(life_ms);
         let ahead_ms = consensus.state.read(|state| state.time().ahead_ms());
         let token = JoinToken {
             cluster,

@@ -140,8 +140,9 @@ pub fn enter(
     membership: &Membership,
 ) -> Result<(), HistoryError> {
     Holdings::leave_history(Arc::clone(disk), identity_of(key)).map_err(StartError::from)?;
-    // A view without an epoch would pass for one of the new history, and bring back the old masters.
-    journal::forget_view(&**disk)?;
+    let is_other_cluster =
+        journal::load_membership(&**disk)?.is_some_and(|it| it.cluster != membership.cluster);
+    journal::forget_history(&**disk, is_other_cluster)?;
     Ok(journal::save_membership(&**disk, membership)?)
 }
 

@@ -135,12 +135,16 @@ pub fn load_view(disk: &dyn Disk) -> Option<View> {
     }
 }
 
-/// Removes the remembered view; durable on return.
-pub(super) fn forget_view(disk: &dyn Disk) -> Result<(), DiskError> {
-    match disk.remove(VIEW_FILE) {
-        Err(error) if error.is_not_found() => Ok(()),
-        removed => removed.and_then(|()| disk.sync_dir("")),
+/// Removes what would mislead the node in another history; durable on return. A view without an epoch would bring back
+/// the old masters. The other files name epochs, which can be compared only within a cluster.
+pub(super) fn forget_history(disk: &dyn Disk, is_other_cluster: bool) -> Result<(), DiskError> {
+    let files: &[&str] =
+        if is_other_cluster { &[VIEW_FILE, ROLE_FILE, NEWER_FILE] } else { &[VIEW_FILE] };
+    for file in files {
+        disk.remove(file)
+            .or_else(|error| if error.is_not_found() { Ok(()) } else { Err(error) })?;
     }
+    disk.sync_dir("")
 }
 
 /// Remembers the membership; durable on return.

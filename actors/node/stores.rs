@@ -45,6 +45,27 @@ pub(super) struct Stores {
 pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stores, StartError> {
     let disk = &world.disk;
     let identity = identity_of(&settings.spec.key);
+    let blocks = open_blocks(settings, disk, identity)?;
+    let guards = Guards::new(blocks.clone());
+    let holdings = Holdings::open(Arc::clone(disk), Arc::clone(&world.executor), identity)?;
+    let records = OwnRecords::open(Arc::clone(disk), Arc::clone(&world.executor));
+    let records = records.map_err(StartError::Records)?;
+    let journal = Journal::new(Arc::clone(disk), Arc::clone(&world.executor));
+    let (log, view, taken, runs) = (None, None, None, Runs::default());
+    let disk = Arc::clone(disk);
+    let mut stores =
+        Stores { disk, blocks, guards, holdings, records, log, journal, view, taken, runs };
+    if let Some(membership) = &settings.membership {
+        open_cluster_stores(&mut stores, membership, settings, world)?;
+    }
+    Ok(stores)
+}
+
+fn open_blocks(
+    settings: &NodeSettings,
+    disk: &Arc<dyn Disk>,
+    identity: [u8; 16],
+) -> Result<BlockStore, StartError> {
     let max_bytes = Some(settings.storage_bytes_max).filter(|max| *max > 0);
     let reserve_bytes = settings.storage_reserve_bytes;
     let options = BlockStoreOptions {
@@ -66,27 +87,17 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
     if let Some(cut) = report.leases_cut {
         tracing::warn!(?cut, "the last change of a lease was interrupted, or it decayed");
     }
-    let guards = Guards::new(blocks.clone());
-    let holdings = Holdings::open(Arc::clone(disk), Arc::clone(&world.executor), identity)?;
-    let records = OwnRecords::open(Arc::clone(disk), Arc::clone(&world.executor));
-    let records = records.map_err(StartError::Records)?;
-    let journal = Journal::new(Arc::clone(disk), Arc::clone(&world.executor));
-    let Some(membership) = &settings.membership else {
-        let disk = Arc::clone(disk);
-        let (log, view, taken, runs) = (None, None, None, Runs::default());
-        return Ok(Stores {
-            disk,
-            blocks,
-            guards,
-            holdings,
-            records,
-            log,
-            journal,
-            view,
-            taken,
-            runs,
-        });
-    };
+    Ok(blocks)
+}
+
+/// Adds what only a member has.
+fn open_cluster_stores(
+    stores: &mut Stores,
+    membership: &Membership,
+    settings: &NodeSettings,
+    world: &World,
+) -> Result<(), StartError> {
+    let (disk, identity) = (&world.disk, identity_of(&settings.spec.key));
     let epoch = membership.epoch;
     let (log, checkpoints, damaged) = open_raft(disk, identity, epoch)?;
     for damaged in damaged {
@@ -114,7 +125,7 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
     let scope = scope_of(membership.node, taken.map_or(settings.spec.role, |taken| taken.role));
     // A view that has lost trust in itself has no epoch, and still knows the members.
     let is_of_use = |view: &View| view.scope() == scope && [0, epoch].contains(&view.epoch());
-    let known = journal.load_view().filter(is_of_use);
+    let known = stores.journal.load_view().filter(is_of_use);
     let view = match known {
         Some(view) if knows(&view, membership) => view,
         // What is remembered of the masters is newer than the view: a snapshot will replace it.
@@ -124,21 +135,10 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
         }
         None => View::seed(scope, membership.members.iter().cloned()),
     };
-    let log = Some((log, Arc::new(checkpoints)));
-    let disk = Arc::clone(disk);
-    let runs = journal::begin_run(&*disk, world.clock.wall_ms());
-    Ok(Stores {
-        disk,
-        blocks,
-        guards,
-        holdings,
-        records,
-        log,
-        journal,
-        view: Some(view),
-        taken,
-        runs,
-    })
+    stores.log = Some((log, Arc::new(checkpoints)));
+    (stores.view, stores.taken) = (Some(view), taken);
+    stores.runs = journal::begin_run(&**disk, world.clock.wall_ms());
+    Ok(())
 }
 
 /// Whether a view has every remembered master as one, and where it was remembered.

@@ -22,7 +22,8 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: Option<TimeCommand
     match command {
         Some(TimeCommand::Confirm) if time.ahead_ms != 0 => {
             let what = format!(
-                "cluster time will move from {} to {} (UTC), and {} claims will expire at once.",
+                "cluster time will move from {} to {} (UTC), and {} claims will expire at once. Pins that were made while \
+                 cluster time was wrong keep their remaining TTL, so their expiry moves too.",
                 display_time(time.now_ms),
                 display_time(time.clocks_ms),
                 time.expiring

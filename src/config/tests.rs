@@ -88,7 +88,19 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "storage.scrub" | "index.flush" => ["0s", "7d", "1h"][variant],
         "gateways" => ["https://a", "http://b:1/c,https://d", "https://e"][variant],
         "labels" => ["gpu", "arm64,gpu", "ssd"][variant],
-        "api.body_idle" => ["1s", "10m", "1h"][variant],
+        "gateway.listen" => ["127.0.0.1:1", "unix:/s", "0.0.0.0:3"][variant],
+        "gateway.domains" | "gateway.dnslink" | "gateway.origins" | "gateway.proxies" => {
+            ["a", "b,c", "d"][variant]
+        }
+        "gateway.fetch" | "gateway.dns" | "gateway.access_log" => {
+            ["true", "false", "true"][variant]
+        }
+        "gateway.tls_certificate" | "gateway.tls_key" => ["/a", "/b", "/c"][variant],
+        "gateway.requests" | "gateway.client_requests" | "gateway.client_rate" => {
+            ["1", "2", "3"][variant]
+        }
+        "gateway.bandwidth" => ["2GiB", "3MiB", "4000000B"][variant],
+        "api.body_idle" | "gateway.timeout" => ["1s", "10m", "1h"][variant],
         "cluster.heartbeat" => ["2s", "3s", "4s"][variant],
         "cluster.lease" => ["11s", "12s", "1m"][variant],
         "cluster.repair_grace" => ["0s", "5m", "1h"][variant],

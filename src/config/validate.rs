@@ -40,13 +40,6 @@ pub(super) fn check(settings: &Settings, origin_of: impl Fn(&str) -> Origin) -> 
             raft.election_ticks, raft.heartbeat_ticks
         ),
     );
-    require(
-        settings.gateway.tls_certificate.as_os_str().is_empty()
-            == settings.gateway.tls_key.as_os_str().is_empty(),
-        "gateway.tls_certificate",
-        "gateway.tls_key",
-        "set both gateway.tls_certificate and gateway.tls_key, or neither".to_owned(),
-    );
     let stays_here = match &settings.api.listen {
         None | Some(ApiAddress::Unix(_)) => true,
         Some(ApiAddress::Tcp(address)) => address.is_loopback(),

@@ -3,6 +3,8 @@
 //! The command line, the HTTP API and Python are renderings of this table. There are exactly
 //! three refusals before an operation runs: it is unknown, the node's role may not run it, or the
 //! component that would run it is not running.
+//!
+//! `declare` and `route` know each other: a route is made from a declaration, and the declaring macro makes the routes.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -58,7 +58,9 @@ impl Time {
 impl Jump {
     /// For `status`.
     pub fn warning(&self) -> String {
-        let by = format_duration(Duration::from_secs(self.ahead_ms.unsigned_abs() / 60_000 * 60));
+        let by_s = self.ahead_ms.unsigned_abs() / 1000;
+        let unit_s = [86_400, 3_600].into_iter().find(|unit_s| by_s >= 2 * unit_s).unwrap_or(60);
+        let by = format_duration(Duration::from_secs((by_s + unit_s / 2) / unit_s * unit_s));
         let (side, effect) = match self.ahead_ms > 0 {
             true => ("ahead of", "pins expire that much later"),
             false => ("behind", "new timestamps are that far ahead of them"),

@@ -38,6 +38,8 @@ pub struct Reading {
     pub steady_ms: u64,
     /// The jump that the state should record; 0 for none.
     pub ahead_ms: i64,
+    /// Whether the other masters' clocks are not known yet, so that `now_ms` may be as wrong as this master's.
+    pub is_guess: bool,
     /// Whether this master's own clock has jumped and the others' are not known yet.
     pub is_doubtful: bool,
 }
@@ -82,6 +84,7 @@ impl Timekeeper {
             now_ms: now_ms.max(state.clock_ms()),
             steady_ms,
             ahead_ms,
+            is_guess: false,
             is_doubtful: false,
         };
         if !state.level().has(Feature::GuardedTime) {
@@ -100,7 +103,7 @@ impl Timekeeper {
             let own = fitting(clocks.own_ms);
             let own_ms = less(clocks.own_ms, own.unwrap_or(recorded_ms));
             let unknown = reading(floor_ms, own_ms.max(steady_ms), recorded_ms);
-            return Reading { is_doubtful: own.is_none(), ..unknown };
+            return Reading { is_guess: true, is_doubtful: own.is_none(), ..unknown };
         };
         let ahead_ms = fitting(median_ms).unwrap_or_else(|| {
             let limit_ms = i128::from(i64::MAX / 2);

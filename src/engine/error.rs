@@ -202,7 +202,7 @@ pub enum RecoverError {
     NothingNewer,
     /// The token's cluster is no successor of this node's.
     #[error(
-        "the token is for cluster {cluster}, which was not restored or recovered after this node joined its own"
+        "the token is for cluster {cluster}, which was not restored or recovered since this node joined its own"
     )]
     NotNewer {
         /// The token's.

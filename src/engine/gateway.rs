@@ -102,6 +102,9 @@ impl Gateway {
         remove_address(&address_file);
         let Some(address) = &settings.listen else { return Ok(None) };
         let has_tls = !settings.tls_certificate.as_os_str().is_empty();
+        if has_tls == settings.tls_key.as_os_str().is_empty() {
+            return Err(wrong("tls_key", &"set both it and gateway.tls_certificate, or neither"));
+        }
         let tls =
             has_tls.then(|| Tls::new(&settings.tls_certificate, &settings.tls_key)).transpose();
         let tls = tls.map_err(|reason| wrong("tls_certificate", &reason))?;

@@ -28,6 +28,8 @@ use super::{joining, secrets};
 
 /// Raft's term in which a cluster from a backup begins.
 const FIRST_TERM: u64 = 1;
+/// The epoch of a cluster that was never recovered or restored.
+const FIRST_EPOCH: u64 = 1;
 
 impl From<JournalError> for RecoverError {
     fn from(error: JournalError) -> Self {
@@ -168,7 +170,9 @@ pub async fn rejoin_with(
     if (before.cluster, before.epoch) == (token.cluster, token.epoch) {
         return Ok(place.membership);
     }
-    if token.epoch <= before.epoch {
+    // Epochs of different clusters are times by different clocks, and only the first one is never a successor's.
+    let least = if token.cluster == before.cluster { before.epoch } else { FIRST_EPOCH };
+    if token.epoch <= least || token.epoch == before.epoch {
         return Err(RecoverError::NotNewer { cluster: token.cluster }.into());
     }
     // A master's log is of no use there, and it is promoted again like any worker.

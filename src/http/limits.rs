@@ -17,6 +17,7 @@ use ipfs_kit_core::throttle::Throttle;
 use tokio::time::{Instant, Sleep};
 
 use super::listener_meter::ListenerMeter;
+use super::proxy::Client;
 
 #[cfg(test)]
 mod tests;
@@ -127,16 +128,20 @@ impl Limiter {
     pub async fn run(
         &self,
         head: &Parts,
-        client: Option<IpAddr>,
+        client: &Client<'_>,
         answer: impl Future<Output = Response>,
     ) -> Response {
-        let admitted = self.0.admit(client.map(network_of));
+        let admitted = self.0.admit(client.address.map(network_of));
         self.0.meter.in_flight.inc();
         let mut visit = Visit {
             shared: Arc::clone(&self.0),
-            client,
+            client: client.address,
             has_slot: admitted.is_ok(),
-            logged: self.0.limits.is_logged.then(|| (head.method.clone(), head.uri.clone())),
+            logged: self
+                .0
+                .limits
+                .is_logged
+                .then(|| (head.method.clone(), client.host.to_owned(), head.uri.clone())),
             begun: Instant::now(),
             status: 0,
             sent_bytes: 0,
@@ -160,7 +165,7 @@ struct Visit {
     shared: Arc<Shared>,
     client: Option<IpAddr>,
     has_slot: bool,
-    logged: Option<(Method, Uri)>,
+    logged: Option<(Method, String, Uri)>,
     begun: Instant,
     /// 0 if the client left before the response began.
     status: u16,
@@ -178,12 +183,12 @@ impl Drop for Visit {
                 client.requests -= 1;
             }
         }
-        if let Some((method, uri)) = &self.logged {
+        if let Some((method, host, uri)) = &self.logged {
             let client =
                 self.client.map_or_else(|| "local".to_owned(), |address| address.to_string());
             let (status, bytes, aborted) = (self.status, self.sent_bytes, self.is_aborted);
             let ms = self.begun.elapsed().as_millis() as u64;
-            tracing::info!(%client, %method, target = ?uri.to_string(), status, bytes, ms, aborted, "request");
+            tracing::info!(%client, %method, ?host, target = ?uri.to_string(), status, bytes, ms, aborted, "request");
         }
     }
 }

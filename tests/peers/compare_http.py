@@ -160,7 +160,7 @@ def tar_members(body):
             data = digest(archive.extractfile(member).read()) if member.isfile() else member.linkname
             # Without an mtime in UnixFS, a gateway uses the current time or none.
             mtime = int(member.mtime) if 0 < member.mtime < time.time() - 3600 else None
-            members.append((member.name, member.type, oct(member.mode), mtime, data))
+            members.append((member.name, member.type, oct(member.mode & 0o7777), mtime, data))
     # The specification leaves the order open, which is why the Etag is weak.
     return sorted(members, key=lambda member: member[0])
 

@@ -118,6 +118,30 @@ ALLOWED = (
         "RFC 9110 9.3.2: HEAD should have the headers of GET. Kubo omits them.",
     ),
     Allowed(
+        r"^directory: .*, HEAD$",
+        CONTENT_HEADERS,
+        lambda x: x.matches_kubo_for(replace(x.request, method="GET"), ignored=("body", "unescaped", "x-ipfs-path")),
+        "RFC 9110 9.3.2: HEAD should have the headers of GET. Kubo omits them for a listing.",
+    ),
+    Allowed(
+        "",
+        ("accept-ranges", "content-length"),
+        lambda x: x.ours.get("content-type") == x.kubo.get("content-type") == "application/vnd.ipfs.ipns-record",
+        "RFC 9110 8.6 and 14.3: a length and ranges are optional. Kubo has neither for a record.",
+    ),
+    Allowed(
+        r"^fixture: subdomain_gateway/fixtures/\?format=car&dag-scope=all$",
+        ("body",),
+        lambda x: [block for block in x.ours["body"] if block in x.kubo["body"]] == x.kubo["body"],
+        "Trustless, dups: blocks are named by CID. Kubo leaves out one whose multihash it sent under another CID.",
+    ),
+    Allowed(
+        r"^fixture: dnslink-.*/(route|200-index)$",
+        ("content-type",),
+        starts_with("content-type", "text/html"),
+        "Path, Content-Type: it follows from the file's name. Kubo ignores the name of a rewrite's target.",
+    ),
+    Allowed(
         r"^directory: query a=b%20c$",
         ("location",),
         lambda x: x.ours.get("location") == x.request.target.replace("?", "/?"),

@@ -21,18 +21,18 @@ const WITHIN_MS: u64 = 30_000;
 
 /// Inline content.
 fn root(last: char) -> Cid {
-    format!("bafkqaal{last}").parse().unwrap()
+    format!("bafkqaal{last}").parse().expect("a CID")
 }
 
 /// A master and a worker, a pin of root `b` for 12 hours, and a token for one.
 async fn begin(stage: &mut Stage) -> Result<(), Broken> {
     story::found(stage).await?;
     story::welcome(stage, WORKER).await?;
-    let master = stage.cluster.borrow().machine(MASTER).handle().unwrap();
+    let master = stage.cluster.borrow().machine(MASTER).handle().expect("it runs");
     stage
         .during(master.operate::<TokenCreate>(TokenCreateRequest::of(Role::Worker)))
         .await?
-        .unwrap();
+        .expect("it succeeds");
     stage.pass(3_000).await?;
     pin(stage, root('b'), 12 * HOUR_MS).await
 }
@@ -55,11 +55,11 @@ async fn restart(stage: &mut Stage, jump_ms: i64, fits: fn(i64) -> bool) -> Resu
 }
 
 fn look<T>(stage: &Stage, look: impl FnOnce(&ClusterState) -> T) -> T {
-    on_leader(&stage.cluster.borrow(), look).unwrap()
+    on_leader(&stage.cluster.borrow(), look).expect("the master leads")
 }
 
 fn remaining_ms(stage: &Stage, cid: &Cid) -> u64 {
-    look(stage, |state| state.pins()[cid].read().spec.expires_ms.unwrap() - state.clock_ms())
+    look(stage, |state| state.pins()[cid].read().spec.expires_ms.expect("a TTL") - state.clock_ms())
 }
 
 async fn time_advances(stage: &mut Stage) -> Result<(), Broken> {
@@ -68,8 +68,8 @@ async fn time_advances(stage: &mut Stage) -> Result<(), Broken> {
 }
 
 async fn warns(stage: &mut Stage, at: HostId) -> Result<bool, Broken> {
-    let node = stage.cluster.borrow().machine(at).handle().unwrap();
-    let status = stage.during(node.operate::<Status>(Nothing {})).await?.unwrap();
+    let node = stage.cluster.borrow().machine(at).handle().expect("it runs");
+    let status = stage.during(node.operate::<Status>(Nothing {})).await?.expect("it succeeds");
     Ok(status.warnings.iter().any(|warning| warning.contains("cluster.time.confirm")))
 }
 

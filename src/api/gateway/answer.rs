@@ -222,10 +222,10 @@ impl Resolving<'_> {
             _ => return block::send_typed(asked, reply, format, end).await,
         }
         let entry = Resolved::of_block(end.cid, &end.block)?;
-        reply.modified(entry.mtime);
         let etag = format!("\"{}\"", end.cid);
         if entry.kind != EntryKind::Directory {
             reply.cacheable(etag);
+            reply.modified(entry.mtime);
             let name = String::from_utf8_lossy(self.target.names.last().map_or(&[], Vec::as_slice));
             return file::send(asked, reply, self.source, &entry, &name).await;
         }
@@ -249,6 +249,7 @@ impl Resolving<'_> {
             ));
         }
         reply.cacheable(etag);
+        reply.modified(entry.mtime);
         file::send(asked, reply, self.source, &index, INDEX).await
     }
 

@@ -2,6 +2,7 @@
 
 use axum::body::Body;
 use axum::http::StatusCode;
+use axum::http::header::X_CONTENT_TYPE_OPTIONS;
 use axum::response::Response;
 use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, Codec};
@@ -95,6 +96,7 @@ fn show(asked: &Asked<'_>, mut reply: Reply, end: &Terminal) -> Result<Response,
         return Ok(redirect(StatusCode::MOVED_PERMANENTLY, &url));
     }
     let cid = end.cid;
+    reply.set(X_CONTENT_TYPE_OPTIONS, "nosniff");
     reply.tag(format!("\"DagIndex-{}_CID-{cid}\"", page::VERSION));
     if reply.is_known(asked)? {
         return Ok(reply.not_modified());

@@ -67,7 +67,6 @@ struct Sections {
     small: Vec<u8>,
     /// A block that follows it, and is too large to be copied.
     large: Option<Bytes>,
-    has_begun: bool,
 }
 
 pub async fn send(
@@ -94,8 +93,7 @@ pub async fn send(
     }
     let small = car::header(&[end.cid]).map_err(|error| Refusal::unusable(error.to_string()))?;
     let selection = Selection::new(end, wanted.scope, wanted.has_duplicates);
-    let sections =
-        Sections { source, selection, ahead: Vec::new(), small, large: None, has_begun: false };
+    let sections = Sections { source, selection, ahead: Vec::new(), small, large: None };
     Ok(reply.send(StatusCode::OK, reply::stream(sections).await?))
 }
 
@@ -120,11 +118,7 @@ impl Pieces for Sections {
         if let Some(large) = self.large.take() {
             return Ok(Some(large));
         }
-        // The header goes out at once: the path exists, whatever is missing below it.
-        while std::mem::replace(&mut self.has_begun, true)
-            && self.small.len() < PIECE_BYTES
-            && self.large.is_none()
-        {
+        while self.small.len() < PIECE_BYTES && self.large.is_none() {
             let Some(cid) = self.selection.upcoming().next() else { break };
             let block = self.block(cid).await?;
             if self.selection.visit(&block)? {

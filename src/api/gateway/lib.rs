@@ -80,7 +80,7 @@ impl Served {
             };
             answered.unwrap_or_else(Refusal::into_response)
         };
-        let mut response = self.limiter.run(&head, client.address, answer).await;
+        let mut response = self.limiter.run(&head, &client, answer).await;
         self.cors.allow(head.headers.get(ORIGIN), response.headers_mut());
         response
     }

@@ -88,7 +88,10 @@ pub async fn resolve(
 ) -> Result<Target, Refusal> {
     let mut freshness = Freshness::Immutable;
     for _ in 0..HOPS_MAX {
-        let allows = denylist.allows(&path.root, &path.names);
+        // A denied name is not resolved at all. A denied CID is refused when its block is read.
+        let of_name =
+            || denylist.allows(&path.root, &[]).filter(|_| !matches!(path.root, Root::Cid(_)));
+        let allows = denylist.allows(&path.root, &path.names).or_else(of_name);
         if allows == Some(false) {
             return Err(Refusal::denied(&"the path"));
         }

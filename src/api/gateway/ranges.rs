@@ -48,7 +48,8 @@ fn parse(header: &str, size_bytes: u64) -> Result<Vec<Range<u64>>, Refusal> {
             false => Err(malformed()),
         };
     let (mut ranges, mut count) = (Vec::new(), 0);
-    let items = header.strip_prefix("bytes=").ok_or_else(malformed)?.split(',');
+    // Other units are ignored.
+    let items = header.strip_prefix("bytes=").unwrap_or_default().split(',');
     for item in items.map(str::trim).filter(|item| !item.is_empty()) {
         let (first, last) = item.split_once('-').ok_or_else(malformed)?;
         let range = match (first.trim(), last.trim()) {

@@ -40,10 +40,15 @@ pub async fn stream(mut pieces: impl Pieces) -> Result<Body, Refusal> {
     Ok(Body::from_stream(stream::try_unfold((first, pieces), |(first, mut pieces)| async move {
         let piece = match first {
             Some(first) => Some(first),
-            None => pieces
-                .next()
-                .await
-                .inspect_err(|reason| tracing::debug!(%reason, "a response is aborted"))?,
+            None => match pieces.next().await {
+                Ok(piece) => piece,
+                Err(reason) => {
+                    tracing::debug!(%reason, "a response is aborted");
+                    // The server drops what it has buffered when a body fails; this lets it send that first.
+                    tokio::task::yield_now().await;
+                    return Err(reason);
+                }
+            },
         };
         Ok::<_, Refusal>(piece.map(|piece| (piece, (None, pieces))))
     })))

@@ -260,10 +260,11 @@ macro_rules! operations {
         impl<By, H: $($crate::ops::Handles<$op, By> +)*> HandlesAll<By> for H {}
 
         /// The route of the streamed operation of a name; `None` if there is none.
-        pub fn stream_route<Io: 'static, By: 'static, H: 'static>(
+        pub fn stream_route<Io: 'static, By: 'static, H>(
             name: &str,
         ) -> Option<$crate::ops::StreamRoute<H, By>>
         where
+            H: 'static,
             $($stream: $crate::ops::Streamed<Io>, H: $crate::ops::Opens<$stream, Io, By>,)*
             $($($both: $crate::ops::Streamed<Io>, H: $crate::ops::Opens<$both, Io, By>,)*)?
         {

@@ -22,12 +22,17 @@ impl ClusterState {
                 && self.holding_count(member.id) > 0
         };
         let members = self.members.values();
-        let restored = Restored {
+        let mut restored = Restored {
             index: self.index,
             former: members.clone().map(|m| (m.spec.key, (m.id, m.spec.name.clone()))).collect(),
             awaited: members.filter(is_awaited).map(|member| member.id).collect(),
             until_ms: self.clock_ms.max(now_ms).saturating_add(FIRST_WAIT_MS),
         };
+        // The backup may be of a restored cluster whose members had not all returned.
+        if let Some(earlier) = self.restored().cloned() {
+            restored.former.extend(earlier.former);
+            restored.awaited.extend(earlier.awaited);
+        }
         self.set(Setting::Restored(restored), &mut Vec::new()).map(drop)
     }
 

@@ -59,10 +59,14 @@ impl ClusterState {
 
     pub(super) fn note_jump(&mut self, ahead_ms: i64, out: &mut Vec<Change>) -> Executed {
         let time = self.time().clone();
+        // What was recorded before a jump must be older than its beginning.
+        self.clock_ms += u64::from(time.jump.is_none());
         let since_ms = time.jump.map_or(self.clock_ms, |jump| jump.since_ms);
         let jump = (ahead_ms != 0).then_some(Jump { since_ms, ahead_ms });
         // The skipped time may really have passed, so it counts against tokens, unlike against pins.
-        let skipped_ms = u64::try_from(ahead_ms.saturating_sub(time.ahead_ms())).unwrap_or(0);
+        // A clock that is less far ahead than before was corrected, and all that remains may be an outage.
+        let counted_ms = if time.ahead_ms() < ahead_ms { time.ahead_ms() } else { 0 };
+        let skipped_ms = u64::try_from(ahead_ms.saturating_sub(counted_ms)).unwrap_or(0);
         if jump.is_some() {
             for token in self.tokens.values_mut() {
                 token.expires_ms = token.expires_ms.saturating_sub(skipped_ms);
@@ -88,6 +92,10 @@ impl ClusterState {
         }
         if let Some(decisions) = self.decisions() {
             self.set(Setting::Decisions(decisions.with_times(right)), out)?;
+        }
+        if let Some(mut restored) = self.restored().cloned() {
+            restored.until_ms = shift.moved(restored.until_ms);
+            self.set(Setting::Restored(restored), out)?;
         }
         let confirmations = confirmations.wrapping_add(1);
         self.set(Setting::Time(Time { jump: None, shift: Some(shift), confirmations }), out)

@@ -168,7 +168,7 @@ fn a_confirmation_expires_what_is_old_and_keeps_the_ttl_of_what_is_new_or_renewe
     many.clone().for_each(|n| leader.pin(n, "", 7 * HOUR));
     assert_eq!(leader.world.state.expiring_by(leader.wall_ms), 2);
     leader.confirm();
-    assert_eq!(leader.world.state.clock_ms(), leader.wall_ms);
+    assert!(leader.world.state.clock_ms().abs_diff(leader.wall_ms) <= 1);
     let left = [1, 2, 3, 4].map(|n| leader.hours_left(n));
     assert_eq!(left, [vec![], vec![4], vec![5], vec![365 * 24 - 1]]);
     assert!(many.into_iter().all(|n| leader.hours_left(n) == [6]));
@@ -212,4 +212,22 @@ fn a_leader_that_knows_only_its_own_clock_stamps_by_monotonic_time_and_errs_late
     let reading = leader.keeper.read(&leader.world.state, clocks);
     assert_eq!((reading.stamp_ms, reading.now_ms), (START + 900, START + YEAR));
     assert!(reading.is_doubtful && reading.due(&leader.world.state).is_none());
+}
+
+#[test]
+fn an_outage_counts_against_tokens_also_if_a_wrong_clock_was_corrected_during_it() {
+    let mut leader = Leader::new();
+    leader.jump(YEAR as i64);
+    leader.token(10);
+    leader.jump(3 * HOUR as i64 - YEAR as i64);
+    assert!(!leader.admits(10));
+}
+
+#[test]
+fn a_pin_of_the_last_millisecond_before_an_outage_counts_as_older() {
+    let mut leader = Leader::new();
+    leader.wall_ms += YEAR;
+    leader.run(Op::Expire);
+    leader.confirm();
+    assert!(leader.hours_left(1).is_empty());
 }

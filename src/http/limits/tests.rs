@@ -13,7 +13,8 @@ fn limiter(limits: Limits) -> Limiter {
 
 async fn get(limiter: &Limiter, client: &str, len_bytes: usize) -> Response {
     let (head, ()) = Request::new(()).into_parts();
-    limiter.run(&head, client.parse().ok(), async { vec![7; len_bytes].into_response() }).await
+    let client = Client { address: client.parse().ok(), host: "", is_https: false };
+    limiter.run(&head, &client, async { vec![7; len_bytes].into_response() }).await
 }
 
 #[tokio::test(start_paused = true)]

@@ -23,5 +23,8 @@ fn ranges_that_cost_more_than_the_whole_get_the_whole() {
 #[test]
 fn other_ranges_are_refused() {
     assert_eq!(["bytes=100-", "bytes=-0"].map(read), [Err(416), Err(416)]);
-    assert_eq!(["bytes=5-2", "items=0-1", "bytes=+1-2"].map(read), [Err(400), Err(400), Err(400)]);
+    assert_eq!(
+        ["bytes=5-2", "bytes=+1-2", "items=0-1"].map(read),
+        [Err(400), Err(400), Ok(vec![])]
+    );
 }

@@ -83,3 +83,17 @@ fn task_numbers_of_a_new_epoch_are_above_all_that_were_given_out() {
     recovered.go_on_with(NodeId(1), now_ms).unwrap();
     assert_eq!(recovered.tasks.last.0, now_ms);
 }
+
+#[test]
+fn a_member_gets_its_number_back_also_after_two_restores() {
+    let mut world = World::with_workers(1);
+    world.pin(1, (1, 1), &[2]);
+    for (epoch, master) in [(4, 50), (5, 51)] {
+        world
+            .state
+            .restore(ClusterId([epoch as u8; 16]), epoch, &spec(master, Role::Master), 0)
+            .unwrap();
+    }
+    assert!(world.state.restored().unwrap().holds_back(&world.state.pins()[&cid(1)].read()));
+    assert_eq!(world.join(spec(2, Role::Worker)), NodeId(2));
+}
