@@ -22,6 +22,7 @@ mod decisions;
 mod failover;
 mod figure;
 mod forward;
+mod gateway;
 mod index;
 mod limits;
 mod load;
@@ -133,6 +134,16 @@ const BENCHES: &[Bench] = &[
         name: "prefetch",
         what: "256 MiB and a folder from another node, in order and at random, beside the same with memory as the only cache",
         run: prefetch::prefetch,
+    },
+    Bench {
+        name: "gateway",
+        what: "a small file, random files of 20,000, a 512 MiB stream and a 1 GiB CAR over HTTP, compared with nginx and Kubo",
+        run: gateway::gateway,
+    },
+    Bench {
+        name: "gateway_load",
+        what: "peak memory with 1,000 slow readers; the slowest status and any election while the leader's gateway is saturated",
+        run: gateway::load::load,
     },
     Bench {
         name: "failover",

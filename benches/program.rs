@@ -299,7 +299,7 @@ pub fn leader_and_other(nodes: &[Node<'_>]) -> Result<(usize, usize)> {
 
 /// An address that nobody listens on, and that stays free while its node is down: the kernel gives its port to
 /// no connection.
-fn free_address() -> Result<String> {
+pub fn free_address() -> Result<String> {
     static TAKEN: AtomicU32 = AtomicU32::new(0);
     let start = std::process::id().wrapping_mul(97);
     let tried = std::iter::repeat_with(|| {
