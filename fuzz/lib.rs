@@ -13,12 +13,16 @@ mod core;
 #[cfg(feature = "program")]
 #[path = "targets/index.rs"]
 mod index;
+#[path = "targets/names.rs"]
+mod names;
 #[cfg(feature = "program")]
 #[path = "targets/net.rs"]
 mod net;
 #[cfg(feature = "program")]
 #[path = "targets/program.rs"]
 mod program;
+#[path = "targets/selection.rs"]
+mod selection;
 #[path = "targets/store.rs"]
 mod store;
 
@@ -53,9 +57,12 @@ pub const TARGETS: &[Target] = &[
     target("config_json", program::config_json, program::config_json_seeds),
     #[cfg(feature = "program")]
     target("config_yaml", program::config_yaml, program::config_yaml_seeds),
+    target("content_path", names::path, names::path_seeds),
     target("dag_cbor", content::dag_cbor, content::dag_cbor_seeds),
     target("dag_json", content::dag_json, content::dag_json_seeds),
     target("dag_pb", content::dag_pb, content::dag_pb_seeds),
+    target("deny_list", names::list, names::list_seeds),
+    target("deny_rule", names::rule, names::rule_seeds),
     #[cfg(feature = "program")]
     target("frames", net::frames, net::frames_seeds),
     #[cfg(feature = "program")]
@@ -66,13 +73,17 @@ pub const TARGETS: &[Target] = &[
     target("index_content", index::content, index::content_seeds),
     #[cfg(feature = "program")]
     target("index_query", index::query, index::query_seeds),
+    target("ipns_name", names::name, names::name_seeds),
+    target("ipns_record", names::record, names::record_seeds),
     #[cfg(feature = "program")]
     target("join_exchange", net::join, net::join_seeds),
     target("join_token", core::token, core::token_seeds),
     #[cfg(feature = "program")]
     target("member_call", net::call, net::call_seeds),
+    target("path_walk", selection::path_walk, selection::seeds),
     target("raft_conf", consensus::conf, consensus::conf_seeds),
     target("raft_message", consensus::message, consensus::message_seeds),
+    target("selection", selection::selection, selection::seeds),
     target("store_blocks", store::blocks, store::blocks_seeds),
     target("store_checkpoint", store::checkpoint, store::checkpoint_seeds),
     target("store_files", store::files, store::files_seeds),
