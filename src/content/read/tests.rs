@@ -3,7 +3,9 @@
 mod directories;
 mod files;
 mod paths;
+mod selections;
 mod trees;
+mod walks;
 
 use super::{Flaw, ReadError};
 use crate::cid::Cid;

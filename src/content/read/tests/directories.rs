@@ -49,7 +49,7 @@ fn shard_of(store: &MemoryStore, links: &[(&[u8], Cid)], buckets: &[usize]) -> C
     store.put_node(dag_pb::encode(&links, Some(&message.encode())))
 }
 
-fn sharded(count: usize) -> (MemoryStore, Cid) {
+pub(super) fn sharded(count: usize) -> (MemoryStore, Cid) {
     let store = MemoryStore::default();
     let params = ImportParams { directory_limit_bytes: 0, ..ImportParams::default() };
     let mut tree = TreeBuilder::new(params, Hashing::Inline, &store).unwrap();

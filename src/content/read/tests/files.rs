@@ -18,13 +18,13 @@ fn read(store: &MemoryStore, root: Cid) -> Result<Vec<u8>, ReadError> {
     pieces.map(|pieces| pieces.concat())
 }
 
-fn import(params: ImportParams, content: &[u8]) -> (MemoryStore, Cid) {
+pub(super) fn import(params: ImportParams, content: &[u8]) -> (MemoryStore, Cid) {
     let store = MemoryStore::default();
     let file = FileImporter::new(params, Hashing::Inline).import(content, &store).unwrap();
     (store, file.cid)
 }
 
-fn tiny(layout: Layout, leaves: LeafFormat) -> ImportParams {
+pub(super) fn tiny(layout: Layout, leaves: LeafFormat) -> ImportParams {
     ImportParams {
         chunk_len_bytes: 10,
         max_links_per_node: 3,
@@ -34,12 +34,12 @@ fn tiny(layout: Layout, leaves: LeafFormat) -> ImportParams {
     }
 }
 
-fn counted(len: usize) -> Vec<u8> {
+pub(super) fn counted(len: usize) -> Vec<u8> {
     (0..len).map(|at| (at % 251) as u8).collect()
 }
 
 /// A file node over `parts` that claims these sizes.
-fn file_node(store: &MemoryStore, parts: &[Cid], sizes: &[u64], filesize: u64) -> Cid {
+pub(super) fn file_node(store: &MemoryStore, parts: &[Cid], sizes: &[u64], filesize: u64) -> Cid {
     let message =
         Data { filesize: Some(filesize), blocksizes: sizes.to_vec(), ..Data::new(DataType::File) };
     let links: Vec<_> = parts.iter().map(|cid| ("", *cid)).collect();
