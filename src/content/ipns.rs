@@ -19,6 +19,8 @@ pub const MAX_RECORD_LEN_BYTES: usize = 10 * 1024;
 /// The multicodec of a name.
 pub const LIBP2P_KEY: u64 = 0x72;
 const NAME_TEXT_LEN_MAX: usize = 128;
+/// A longer key is hashed to make its name.
+const DIGEST_LEN_MAX: usize = 42;
 const SIGNED_PREFIX: &[u8] = b"ipns-signature:";
 
 /// The multihash of a public key.
@@ -71,10 +73,12 @@ impl Name {
             return None;
         }
         if text.starts_with('1') || text.starts_with("Qm") {
-            return Multihash::from_bytes(&Base::Base58Btc.decode(text).ok()?).ok().map(Self);
+            let hash = Multihash::from_bytes(&Base::Base58Btc.decode(text).ok()?).ok()?;
+            return (hash.digest().len() <= DIGEST_LEN_MAX).then_some(Self(hash));
         }
         let cid: Cid = text.parse().ok()?;
-        (cid.codec() == LIBP2P_KEY).then(|| Self::of(&cid))
+        (cid.codec() == LIBP2P_KEY && cid.hash().digest().len() <= DIGEST_LEN_MAX)
+            .then(|| Self::of(&cid))
     }
 
     /// The name with a CID's multihash, whatever its codec.

@@ -102,7 +102,9 @@ impl Rule {
                 Pattern::Path { root, path: names.join(&b'/'), is_prefix: stem.is_some() }
             }
         };
-        Ok(Self { pattern, allows })
+        // It is stored and sent in its canonical form, which may be longer.
+        let rule = Self { pattern, allows };
+        if rule.to_string().len() > MAX_RULE_LEN_BYTES { Err(RuleError::TooLong) } else { Ok(rule) }
     }
 }
 

@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 
-use super::ReadError;
 use super::node::Node;
 use super::resolve::look_up;
 use super::shard::Place;
+use super::{Flaw, ReadError};
 use crate::cid::{Cid, Codec};
 use crate::import::EntryKind;
 use crate::ipld::{self, Found, Ipld};
@@ -57,6 +57,9 @@ impl<'a> PathWalk<'a> {
         let (cid, rest) = (self.cid, &self.names[self.roots.len() - 1..]);
         let Some(name) = rest.first() else { return Ok(Some(self.end(block, false))) };
         let next = match Codec::of(&cid) {
+            codec if self.place.is_some() && codec != Some(Codec::DagPb) => {
+                return Err(ReadError::Malformed { cid, flaw: Flaw::WrongType });
+            }
             Some(Codec::DagPb) => {
                 let node = Node::decode(cid, &block)?;
                 let is_directory = self.place.is_some() || node.kind(cid)? == EntryKind::Directory;

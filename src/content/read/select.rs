@@ -66,6 +66,8 @@ pub struct Selection {
     pending: Vec<(Cid, Below)>,
     /// Blocks that were selected, and those with all that is below them; `None` if duplicates are wanted.
     seen: Option<(BTreeSet<u128>, BTreeSet<u128>)>,
+    /// Each entry has one place, so no shard comes twice. A few that did would unfold without end.
+    shards: BTreeSet<u128>,
 }
 
 fn fingerprint(cid: &Cid) -> u128 {
@@ -83,7 +85,7 @@ impl Selection {
         };
         let passed = path.passed.iter().rev().map(|cid| (*cid, Below::Nothing));
         let pending = [(path.cid, below)].into_iter().chain(passed).collect();
-        Self { pending, seen: (!has_duplicates).then(Default::default) }
+        Self { pending, seen: (!has_duplicates).then(Default::default), shards: BTreeSet::new() }
     }
 
     /// The blocks that come next, as far as they are known. It is empty at the end.
@@ -97,6 +99,9 @@ impl Selection {
     /// What is wrong with the block, or [`ReadError::TooManyBlocks`].
     pub fn visit(&mut self, block: &[u8]) -> Result<bool, ReadError> {
         let Some((cid, below)) = self.pending.pop() else { return Ok(false) };
+        if matches!(below, Below::Shards(_)) && !self.shards.insert(fingerprint(&cid)) {
+            return Err(ReadError::Malformed { cid, flaw: Flaw::ShardPlace });
+        }
         // An inline block is part of the link to it.
         let mut is_selected = cid.hash().code() != IDENTITY;
         if let Some((selected, whole)) = &mut self.seen {
@@ -117,7 +122,7 @@ impl Selection {
     }
 
     fn within(&self, seen: usize, is_selected: bool) -> Result<bool, ReadError> {
-        let fits = seen <= SEEN_MAX && self.pending.len() <= PENDING_MAX;
+        let fits = seen + self.shards.len() <= SEEN_MAX && self.pending.len() <= PENDING_MAX;
         if fits { Ok(is_selected) } else { Err(ReadError::TooManyBlocks) }
     }
 }

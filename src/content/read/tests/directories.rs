@@ -28,7 +28,7 @@ fn width() -> Width {
 }
 
 /// A shard whose links are given by whole name, and whose bitmap marks `buckets`.
-fn shard(store: &MemoryStore, links: &[(&str, Cid)], buckets: &[usize]) -> Cid {
+pub(super) fn shard(store: &MemoryStore, links: &[(&str, Cid)], buckets: &[usize]) -> Cid {
     let links: Vec<_> = links.iter().map(|(name, cid)| (name.as_bytes(), *cid)).collect();
     shard_of(store, &links, buckets)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 
-use super::directories::sharded;
+use super::directories::{shard, sharded};
 use super::files::{counted, file_node, import, tiny};
 use super::flaw;
 use super::walks::{block, folder, inline, map, put, walk};
@@ -221,4 +221,20 @@ proptest! {
             prop_assert_eq!(&first_occurrences(all), &read, "{}:{}", from, to);
         }
     }
+}
+
+#[test]
+fn a_hamt_that_repeats_a_shard_or_has_another_codec_for_one_is_refused() {
+    let store = MemoryStore::default();
+    let below = shard(&store, &[("00a", store.put_raw(b"a"))], &[0]);
+    let root = shard(&store, &[("00", below), ("01", below)], &[0, 1]);
+    let selected = select(&store, &walk(&store, root, "").unwrap(), ENTITY, false);
+    assert!(matches!(selected, Err(ReadError::Malformed { flaw: Flaw::ShardPlace, .. })));
+
+    let (names, buckets): (Vec<String>, Vec<usize>) =
+        (0..256).map(|it| (format!("{it:02X}"), it)).unzip();
+    let raw = store.put_raw(b"no shard");
+    let links: Vec<(&str, Cid)> = names.iter().map(|name| (name.as_str(), raw)).collect();
+    let walked = walk(&store, shard(&store, &links, &buckets), "a");
+    assert!(matches!(walked, Err(ReadError::Malformed { flaw: Flaw::WrongType, .. })));
 }
