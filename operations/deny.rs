@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_content::deny::{Denylist, Rule};
+use ipfs_kit_content::deny::{Denylist, Rule, RuleError};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
@@ -30,7 +30,10 @@ fn parse(request: &DenyRequest) -> Result<Vec<Rule>, Failure> {
         return Err(failure(Code::Usage, message).hint("send them in several requests"));
     }
     let rule = |text: &String| {
-        Rule::parse(text).map_err(|reason| {
+        // Only a file has hints and comments; here they would be the rest of a path.
+        let has_space = text.trim().contains(char::is_whitespace);
+        let rule = if has_space { Err(RuleError::Space) } else { Rule::parse(text) };
+        rule.map_err(|reason| {
             let shown: String = text.chars().take(100).collect();
             failure(Code::Usage, format!("{shown:?} is not a denylist rule: {reason}")).hint(
                 "a rule is /ipfs/CID or /ipns/NAME, optionally with /PATH or /PREFIX*, or //HASH",
@@ -131,19 +134,27 @@ impl Handles<ops::DenyAdd, Caller> for Operations {
 
 impl Handles<ops::DenyRm, Caller> for Operations {
     async fn handle(&self, request: DenyRequest, caller: Caller) -> Result<DenyChanged, Failure> {
-        let keys: Vec<String> =
-            parse(&request)?.iter().map(|rule| rule.pattern.to_string()).collect();
+        let given = parse(&request)?;
         let find = |records: Records<'_>| {
-            let text = |key: &String| {
-                records.get(TableId::DENY, key).map(text_of).ok_or_else(|| key.clone())
+            let text = |rule: &Rule| {
+                let stored = records.get(TableId::DENY, &rule.pattern.to_string());
+                // Removing an exception must never remove a rule that denies.
+                stored
+                    .filter(|it| !rule.allows || !it.value.is_empty())
+                    .map(text_of)
+                    .ok_or_else(|| rule.to_string())
             };
-            keys.iter().map(text).collect::<Result<Vec<String>, String>>()
+            given.iter().map(text).collect::<Result<Vec<String>, String>>()
         };
         let rules = self.read_records(find).await?.map_err(|key| {
             failure(Code::NotFound, format!("the denylist has no rule {key}"))
                 .hint("nothing was removed; `deny.ls` shows the rules")
         })?;
-        let writes = keys.into_iter().map(|key| Write { key, value: None, expected: None });
+        let writes = given.iter().map(|rule| Write {
+            key: rule.pattern.to_string(),
+            value: None,
+            expected: None,
+        });
         self.write_records(TableId::DENY, writes.collect(), caller).await?;
         Ok(DenyChanged { rules })
     }

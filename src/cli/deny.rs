@@ -51,7 +51,9 @@ fn read(file: &Path) -> Result<Vec<Rule>, CliError> {
             .hint("nothing was added; a denylist is UTF-8 text with one rule a line, such as /ipfs/CID or //HASH")
     };
     let text = str::from_utf8(&bytes).map_err(|_| refused(&"it is not UTF-8"))?;
-    parse_list(text).map_err(|reason| refused(&reason))
+    let rules = parse_list(text).map_err(|reason| refused(&reason))?;
+    // A download that failed often leaves an empty file.
+    if rules.is_empty() { Err(refused(&"it has no rules")) } else { Ok(rules) }
 }
 
 async fn import<W: Write>(session: &mut Session<W>, file: &Path) -> VerbResult {

@@ -14,6 +14,9 @@ mod tests;
 
 pub use rule::{ListError, MAX_LIST_LEN_BYTES, Pattern, Rule, RuleError, parse_list};
 
+/// A legacy hash covers the CID's codec, so a block is looked up as raw, dag-pb, dag-cbor and dag-json too.
+const COMMON_CODECS: [u64; 4] = [0x55, 0x70, 0x71, 0x0129];
+
 /// What a rule decides. The greatest of those that match counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Decision {
@@ -84,6 +87,16 @@ impl Denylist {
 
     /// What the last rule that matches a path says; `None` if there is none.
     pub fn allows(&self, root: &Root, names: &[Vec<u8>]) -> Option<bool> {
+        self.decide(root, names).map(|decision| decision.allows)
+    }
+
+    /// The same for a request, which a rule that denies its root matches too.
+    pub fn allows_below(&self, root: &Root, names: &[Vec<u8>]) -> Option<bool> {
+        let of_root = self.decide(root, &[]).filter(|decision| !decision.allows);
+        self.decide(root, names).max(of_root).map(|decision| decision.allows)
+    }
+
+    fn decide(&self, root: &Root, names: &[Vec<u8>]) -> Option<Decision> {
         if self.is_empty() {
             return None;
         }
@@ -92,8 +105,7 @@ impl Denylist {
             let prefixes = paths.prefixes.iter().filter(|(prefix, _)| path.starts_with(prefix));
             prefixes.map(|(_, decision)| decision).chain(paths.exact.get(&path)).max().copied()
         });
-        let decision = plain.max(self.by_hash(root, &path)).max(self.by_legacy_hash(root, &path));
-        decision.map(|decision| decision.allows)
+        plain.max(self.by_hash(root, &path)).max(self.by_legacy_hash(root, &path))
     }
 
     fn by_hash(&self, root: &Root, path: &[u8]) -> Option<Decision> {
@@ -112,11 +124,19 @@ impl Denylist {
 
     fn by_legacy_hash(&self, root: &Root, path: &[u8]) -> Option<Decision> {
         self.legacy.first_key_value()?;
-        let root = match root {
-            Root::Cid(cid) => Cid::new_v1(cid.codec(), *cid.hash()).to_string(),
-            Root::Key(name) => name.cid().to_string(),
-            Root::Domain(domain) => domain.clone(),
+        let find = |root: &str| {
+            self.legacy.get(&hash::sha2_256(&[root.as_bytes(), b"/", path].concat())).copied()
         };
-        self.legacy.get(&hash::sha2_256(&[root.as_bytes(), b"/", path].concat())).copied()
+        match root {
+            Root::Cid(cid) => {
+                let codecs = COMMON_CODECS
+                    .into_iter()
+                    .filter(|codec| *codec != cid.codec())
+                    .chain([cid.codec()]);
+                codecs.filter_map(|codec| find(&Cid::new_v1(codec, *cid.hash()).to_string())).max()
+            }
+            Root::Key(name) => find(&name.cid().to_string()),
+            Root::Domain(domain) => find(domain),
+        }
     }
 }

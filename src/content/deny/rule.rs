@@ -148,8 +148,9 @@ impl fmt::Display for Rule {
 /// # Errors
 /// See [`ListError`].
 pub fn parse_list(text: &str) -> Result<Vec<Rule>, ListError> {
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let lines = || text.trim_start_matches('\u{feff}').lines().map(str::trim);
-    let is_rule = |line: &str| line.starts_with(['/', '!']);
+    let is_rule = |line: &str| line.starts_with(['/', '!']) || Rule::parse(line).is_ok();
     // A header ends before the first rule: a stray separator must not hide the rules above it.
     let separators = lines().take_while(|line| !is_rule(line)).enumerate();
     let header = separators.filter(|(_, line)| *line == "---").last().map_or(0, |(at, _)| at + 1);

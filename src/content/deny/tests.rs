@@ -15,7 +15,7 @@ fn denied(rules: &str, paths: &[String]) -> Vec<bool> {
     }
     let is_denied = |path: &String| {
         let path = ContentPath::parse(path.as_bytes()).unwrap();
-        list.allows(&path.root, &path.names) == Some(false)
+        list.allows_below(&path.root, &path.names) == Some(false)
     };
     paths.iter().map(is_denied).collect()
 }
@@ -26,6 +26,22 @@ fn the_last_rule_that_matches_decides_whatever_the_cid_version() {
     let paths = ["", "a", "ax", "a/y", "a/open", "a/open/z", "a/open/b c"];
     let paths = paths.map(|path| format!("/ipfs/{V1}/{path}"));
     assert_eq!(denied(&rules, &paths), [false, true, true, true, false, false, true]);
+}
+
+#[test]
+fn a_later_rule_for_the_root_overrides_an_exception_below_it() {
+    let (root, open) = (format!("/ipfs/{V1}"), format!("/ipfs/{V1}/open"));
+    let paths = [open.clone(), format!("{root}/other")];
+    assert_eq!(denied(&format!("{root}\n!{open}"), &paths), [false, true]);
+    assert_eq!(denied(&format!("!{open}\n{root}"), &paths), [true, true]);
+}
+
+#[test]
+fn a_legacy_hash_matches_its_block_under_another_codec() {
+    let digest = hash::sha2_256(format!("{V1}/").as_bytes());
+    let raw = Cid::new_v1(0x55, *V1.parse::<Cid>().unwrap().hash());
+    let rule = format!("//{}", data_encoding::HEXLOWER.encode(&digest));
+    assert_eq!(denied(&rule, &[format!("/ipfs/{raw}")]), [true]);
 }
 
 #[test]
@@ -53,6 +69,8 @@ fn a_file_is_read_whole_or_refused_with_the_line() {
         "\u{feff}---\r\nversion: 1\r\nname: x\r\n---\r\n# why\r\n\r\n {V0} reason:test\r\n"
     );
     assert_eq!(parse_list(&saved).unwrap()[0].to_string(), format!("/ipfs/{V1}"));
+    assert_eq!(parse_list(&format!("# why\r{V0}\r{V1}\r")).unwrap().len(), 2);
+    assert!(parse_list(&format!("{V0}\n---\n{V1}")).is_err());
     assert_eq!(parse_list("version: 2\n---\n"), Err(ListError::Version("2".into())));
     for (text, line) in
         [("/ipns/a.b\n---\n/ipns/c.d", 2), ("#\n/ipfs/x", 2), ("/ipns/a.b/c d", 1), ("//12", 1)]
