@@ -38,7 +38,9 @@ pub fn client_of<'a>(head: &'a Parts, proxies: &[IpAddr]) -> Client<'a> {
         head.uri.authority().map(|it| it.as_str()).or_else(|| head.headers.get(HOST)?.to_str().ok())
     };
     Client {
-        address: forwarded("x-forwarded-for").and_then(|text| text.parse().ok()).or(address),
+        address: forwarded("x-forwarded-for")
+            .and_then(|text| Some(text.parse::<IpAddr>().ok()?.to_canonical()))
+            .or(address),
         host: forwarded("x-forwarded-host").or_else(host).unwrap_or_default(),
         is_https: forwarded("x-forwarded-proto").map_or(is_tls, |scheme| scheme == "https"),
     }

@@ -110,6 +110,48 @@ async fn a_site_is_served_by_path_and_from_its_own_origin() {
 }
 
 #[tokio::test]
+async fn a_denied_path_of_a_name_is_not_served_as_an_index_or_by_a_rewrite() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    std::fs::create_dir_all(place.path("all/site")).unwrap();
+    place.file("all/site/index.html", "home");
+    place.file("all/site/_redirects", "/app/* /index.html 200\n");
+    let root = node.says(&["-q", "add", place.path("all").to_str().unwrap()]).await;
+    let link = format!("docs.example=/ipfs/{}/site", root.trim());
+    let node = with_gateway(node, &[("IPFS_KIT_GATEWAY_DNSLINK", &link)]).await;
+    for status in [200, 410] {
+        for target in ["/", "/app/x", "/?uri=https://example.com"] {
+            assert_eq!(
+                begin(&node, target, "Host: docs.example\r\n").await.0.status,
+                status,
+                "{target}"
+            );
+        }
+        node.says(&["deny", "add", "/ipns/docs.example/index.html"]).await;
+    }
+}
+
+#[tokio::test]
+async fn an_archive_is_negotiated_by_weight_and_has_a_length_over_http_1_0() {
+    let place = Place::new();
+    let node = with_gateway(place.node("n", &[]).await, &[]).await;
+    let small = add(&node, &place, b"small", &[]).await;
+    let accept = "Accept: application/x-tar;q=0, application/vnd.ipld.raw;q=0.1, application/vnd.ipld.car\r\n";
+    let (car, _) = begin(&node, &format!("/ipfs/{small}"), accept).await;
+    assert!(car.headers["content-type"].starts_with("application/vnd.ipld.car"), "{car:?}");
+    for (cid, status) in [(small, "200"), (add(&node, &place, &large(2), &[]).await, "505")] {
+        let (mut stream, mut all) = (TcpStream::connect(address(&node)).await.unwrap(), Vec::new());
+        stream
+            .write_all(format!("GET /ipfs/{cid}?format=car HTTP/1.0\r\n\r\n").as_bytes())
+            .await
+            .unwrap();
+        timeout(PATIENCE, stream.read_to_end(&mut all)).await.unwrap().unwrap();
+        let all = String::from_utf8_lossy(&all);
+        assert_eq!((&all[9..12], all.contains("content-length: ")), (status, true));
+    }
+}
+
+#[tokio::test]
 async fn a_rule_reaches_every_member_and_blocks_serving_and_pinning() {
     let place = Place::new();
     let master = place.master("m").await;
@@ -130,6 +172,18 @@ async fn a_rule_reaches_every_member_and_blocks_serving_and_pinning() {
     until_status(&leecher, &target, 410).await;
     assert_eq!(get(&leecher, &format!("{target}?format=car")).await.status, 410);
     leecher.run(&["pin", "add", &cid]).await.refused(8, "E_DENIED", &[&cid]);
+    master.run(&["deny", "rm", &format!("!{cid}")]).await.refused(3, "E_NOT_FOUND", &["no rule"]);
+    master.run(&["deny", "add", &format!("{target}/Track #1")]).await.refused(
+        2,
+        "E_USAGE",
+        &["%20"],
+    );
+    let empty = place.file("empty.deny", "");
+    master.run(&["deny", "import", empty.to_str().unwrap()]).await.refused(
+        2,
+        "E_USAGE",
+        &["no rules"],
+    );
     master.says(&["deny", "rm", &cid]).await;
     until_status(&leecher, &target, 200).await;
     master.run(&["deny", "rm", &cid]).await.refused(3, "E_NOT_FOUND", &["no rule"]);

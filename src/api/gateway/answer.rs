@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::http::StatusCode;
 use axum::http::header::{CACHE_CONTROL, ETAG};
 use axum::http::request::Parts;
+use axum::http::{Method, StatusCode, Version};
 use axum::response::Response;
 use ipfs_kit_actors::api::{Node, Reach, Reader};
 use ipfs_kit_content::hash::sha2_256;
@@ -22,7 +22,7 @@ use crate::names::{self, Freshness, Target};
 use crate::options::Options;
 use crate::redirects::{self, Matched, RulesError};
 use crate::refusal::Refusal;
-use crate::reply::{Reply, redirect};
+use crate::reply::{Reply, redirect, with_length};
 use crate::source::Source;
 use crate::{archive, block, car, directory, escape, file, ranges};
 
@@ -49,8 +49,11 @@ fn tidied(asked: &Asked<'_>) -> Result<Option<Response>, Refusal> {
     if clean != asked.path {
         return Ok(Some(redirect(StatusCode::TEMPORARY_REDIRECT, &asked.url_of(&clean))));
     }
-    // Browsers pass ipfs:// and ipns:// URLs to a protocol handler this way.
-    let Some(uri) = asked.parameter("uri").filter(|uri| !uri.is_empty()) else { return Ok(None) };
+    // Browsers pass ipfs:// and ipns:// URLs to a protocol handler this way. Elsewhere the parameter is a site's.
+    let is_handler = matches!(&clean[..], b"/ipfs" | b"/ipfs/" | b"/ipns" | b"/ipns/");
+    let Some(uri) = asked.parameter("uri").filter(|uri| is_handler && !uri.is_empty()) else {
+        return Ok(None);
+    };
     let Some((scheme @ ("ipfs" | "ipns"), rest)) = uri.split_once("://") else {
         return Err(Refusal::bad_request("the uri parameter must be an ipfs:// or ipns:// URL"));
     };
@@ -127,14 +130,19 @@ impl Gateway {
         let content_path = [prefix.as_bytes(), &asked.path].concat();
         let is_local = asked.items(CACHE_CONTROL).any(|item| item == "only-if-cached");
         let reach = if is_local { Reach::Node } else { self.options.reach };
-        self.serve(asked, content_path, reach).await.map_err(|refusal| {
-            match refusal.status().as_u16() {
-                404 | 500 if is_local => {
-                    Refusal::new(StatusCode::PRECONDITION_FAILED, refusal.to_string())
+        let response =
+            self.serve(asked, content_path, reach).await.map_err(|refusal| {
+                match refusal.status().as_u16() {
+                    404 | 500 if is_local => {
+                        Refusal::new(StatusCode::PRECONDITION_FAILED, refusal.to_string())
+                    }
+                    _ => refusal,
                 }
-                _ => refusal,
-            }
-        })
+            })?;
+        match (head.version, &head.method) {
+            (Version::HTTP_10, &Method::GET) => with_length(response).await,
+            _ => Ok(response),
+        }
     }
 
     async fn serve(
@@ -255,9 +263,13 @@ impl Resolving<'_> {
 
     /// For a path that the gateway serves in place of the requested one.
     fn check_allowed(&self, names: &[Vec<u8>]) -> Result<(), Refusal> {
-        match self.source.reader.denylist()?.allows(&Root::Cid(self.target.root), names) {
-            Some(false) => Err(Refusal::denied(&"the path")),
-            _ => Ok(()),
+        let (denylist, own) = (self.source.reader.denylist()?, (Root::Cid(self.target.root), 0));
+        let is_denied = |(root, start): &(Root, usize)| {
+            denylist.allows(root, names.get(*start..).unwrap_or_default()) == Some(false)
+        };
+        match self.target.via.iter().chain([&own]).any(is_denied) {
+            true => Err(Refusal::denied(&"the path")),
+            false => Ok(()),
         }
     }
 

@@ -39,6 +39,11 @@ impl Format {
     }
 }
 
+/// The weight of an item of `Accept`.
+fn quality(item: &str) -> f32 {
+    item.split(';').find_map(|part| part.trim().strip_prefix("q=")?.parse().ok()).unwrap_or(1.0)
+}
+
 /// A format, and the parameters that `Accept` gives it.
 pub struct Negotiated<'a> {
     pub format: Option<Format>,
@@ -49,7 +54,9 @@ impl<'a> Negotiated<'a> {
     pub fn of(asked: &Asked<'a>) -> Result<Self, Refusal> {
         let by_name = FORMATS.iter().find(|(_, name, _)| asked.parameter("format") == Some(name));
         let by_name = by_name.map(|(format, ..)| *format);
-        for item in asked.items(ACCEPT) {
+        let mut items: Vec<&str> = asked.items(ACCEPT).filter(|item| quality(item) > 0.0).collect();
+        items.sort_by(|first, second| quality(second).total_cmp(&quality(first)));
+        for item in items {
             let mut parts = item.split(';').map(str::trim);
             let media_type = parts.next().unwrap_or_default();
             let known = FORMATS.iter().find(|(.., known)| known.eq_ignore_ascii_case(media_type));

@@ -32,6 +32,8 @@ pub enum Freshness {
 pub struct Target {
     pub root: Cid,
     pub names: Vec<Vec<u8>>,
+    /// The IPNS and DNSLink names on the way, each with the index in `names` where the path below it begins.
+    pub via: Vec<(Root, usize)>,
     pub freshness: Freshness,
     /// An exception on the denylist names this path, so its root may be read although it is denied.
     pub is_excepted: bool,
@@ -86,12 +88,9 @@ pub async fn resolve(
     denylist: &Denylist,
     mut path: ContentPath,
 ) -> Result<Target, Refusal> {
-    let mut freshness = Freshness::Immutable;
+    let (mut freshness, mut via) = (Freshness::Immutable, Vec::new());
     for _ in 0..HOPS_MAX {
-        // A denied name is not resolved at all. A denied CID is refused when its block is read.
-        let of_name =
-            || denylist.allows(&path.root, &[]).filter(|_| !matches!(path.root, Root::Cid(_)));
-        let allows = denylist.allows(&path.root, &path.names).or_else(of_name);
+        let allows = denylist.allows_below(&path.root, &path.names);
         if allows == Some(false) {
             return Err(Refusal::denied(&"the path"));
         }
@@ -100,6 +99,7 @@ pub async fn resolve(
                 return Ok(Target {
                     root: *root,
                     names: path.names,
+                    via,
                     freshness,
                     is_excepted: allows.is_some(),
                 });
@@ -123,6 +123,8 @@ pub async fn resolve(
         };
         let before_s = if let Freshness::Mutable(before_s) = freshness { before_s } else { None };
         freshness = Freshness::Mutable(before_s.into_iter().chain(ttl_s).min());
+        via.push((path.root, 0));
+        via.iter_mut().for_each(|(_, start)| *start += next.names.len());
         next.names.append(&mut path.names);
         if next.names.len() > MAX_RESOLVE_DEPTH {
             break;

@@ -21,6 +21,8 @@ const SPLAT: &str = "splat";
 pub enum RulesError {
     #[error("redirects file size cannot exceed {FILE_BYTES_MAX} bytes")]
     TooLarge,
+    #[error("a rule expands to more than {FILE_BYTES_MAX} bytes")]
+    TooLong,
     #[error("line {0}: {1}")]
     Line(usize, &'static str),
 }
@@ -83,7 +85,7 @@ impl<'a> Rule<'a> {
     }
 
     /// In one pass, so that text from the request is never taken for a placeholder.
-    fn expand(&self, captured: &BTreeMap<&str, String>) -> String {
+    fn expand(&self, captured: &BTreeMap<&str, String>) -> Result<String, RulesError> {
         let mut parts = self.to.split(':');
         let mut to = parts.next().unwrap_or_default().to_owned();
         for part in parts {
@@ -92,8 +94,11 @@ impl<'a> Rule<'a> {
                 Some((name, text)) => to.extend([text, &part[name.len()..]]),
                 None => to.extend([":", part]),
             }
+            if to.len() as u64 > FILE_BYTES_MAX {
+                return Err(RulesError::TooLong);
+            }
         }
-        to
+        Ok(to)
     }
 }
 
@@ -104,9 +109,11 @@ pub fn find(file: &str, path: &[u8]) -> Result<Option<Matched>, RulesError> {
     let rules =
         lines.map(|(number, line)| parse_rule(line).map_err(|why| RulesError::Line(number, why)));
     let rules: Vec<Rule<'_>> = rules.collect::<Result<_, _>>()?;
-    Ok(rules.iter().find_map(|rule| {
-        Some(Matched { to: rule.expand(&rule.capture(path)?), status: rule.status })
-    }))
+    let Some((rule, captured)) = rules.iter().find_map(|rule| Some((rule, rule.capture(path)?)))
+    else {
+        return Ok(None);
+    };
+    Ok(Some(Matched { to: rule.expand(&captured)?, status: rule.status }))
 }
 
 impl Matched {

@@ -4,9 +4,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use axum::body::Body;
 use axum::http::header::{
-    CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_LOCATION, CONTENT_TYPE, ETAG, IF_MATCH,
-    IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_RANGE, IF_UNMODIFIED_SINCE, LAST_MODIFIED, LOCATION, VARY,
-    X_CONTENT_TYPE_OPTIONS,
+    CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_LOCATION, CONTENT_TYPE, ETAG,
+    IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_RANGE, IF_UNMODIFIED_SINCE, LAST_MODIFIED,
+    LOCATION, VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -26,6 +26,8 @@ const X_IPFS_ROOTS: HeaderName = HeaderName::from_static("x-ipfs-roots");
 const DATE_LIMIT_S: u64 = 253_402_300_800;
 /// Small items of a stream are sent together, in pieces of about this size.
 pub const PIECE_BYTES: usize = 32 << 10;
+/// The most that is collected to learn its length.
+const BUFFERED_BYTES_MAX: usize = 1 << 20;
 
 /// A body that is made piece by piece.
 pub trait Pieces: Send + 'static {
@@ -52,6 +54,21 @@ pub async fn stream(mut pieces: impl Pieces) -> Result<Body, Refusal> {
         };
         Ok::<_, Refusal>(piece.map(|piece| (piece, (None, pieces))))
     })))
+}
+
+/// HTTP/1.0 ends a body without a length by closing the connection, so an aborted one would look complete.
+pub async fn with_length(response: Response) -> Result<Response, Refusal> {
+    if response.headers().contains_key(CONTENT_LENGTH) {
+        return Ok(response);
+    }
+    let (head, body) = response.into_parts();
+    let body = axum::body::to_bytes(body, BUFFERED_BYTES_MAX).await.map_err(|_| {
+        Refusal::new(
+            StatusCode::HTTP_VERSION_NOT_SUPPORTED,
+            "this response is too long for HTTP/1.0, or lacks a block; use HTTP/1.1",
+        )
+    })?;
+    Ok(Response::from_parts(head, body.into()))
 }
 
 pub fn redirect(status: StatusCode, location: &str) -> Response {
@@ -165,8 +182,10 @@ impl Reply {
 
     /// Whether a range may be sent: the client's other parts are of the same content.
     pub fn allows_range(&self, asked: &Asked<'_>) -> bool {
-        let is_same_time =
-            |date| httpdate::parse_http_date(date).is_ok_and(|it| Some(it) == self.modified);
+        let is_same_time = |date| {
+            self.freshness == Freshness::Immutable
+                && httpdate::parse_http_date(date).is_ok_and(|it| Some(it) == self.modified)
+        };
         asked.header(IF_RANGE).is_none_or(|known| self.is_strongly(known) || is_same_time(known))
     }
 

@@ -33,3 +33,9 @@ fn a_wrong_line_is_named_even_behind_a_rule_that_matches() {
         );
     }
 }
+
+#[test]
+fn a_rule_that_repeats_the_path_is_not_expanded_without_limit() {
+    let (file, path) = (format!("/:a /{}", ":a".repeat(1000)), format!("/{}", "x".repeat(1000)));
+    assert_eq!(find(&file, path.as_bytes()), Err(RulesError::TooLong));
+}
