@@ -189,7 +189,8 @@ fn a_jump_that_an_earlier_version_committed_is_undone() {
     leader.world.run_at(in_flight_ms + 5, Op::Expire);
     (0..3).for_each(|_| leader.pass(1));
     let state = &leader.world.state;
-    assert_eq!((state.clock_ms(), state.time().shift.is_some()), (leader.wall_ms, false));
+    // Recording the jump took a millisecond of cluster time.
+    assert_eq!((state.clock_ms(), state.time().shift.is_some()), (leader.wall_ms + 1, false));
     assert!(state.members()[&NodeId(2)].since_ms <= state.clock_ms());
     assert_eq!([leader.hours_left(1), leader.hours_left(2)], [[2 * 365 * 24 - 1], [4]]);
     leader.pass(HOUR);
