@@ -58,6 +58,10 @@ pub struct Ledger {
     crowd: BTreeSet<Cid>,
     /// Tasks that were acknowledged, with the log index and the name.
     pub tasks: BTreeMap<TaskId, (u64, String)>,
+    /// Tasks that ended before an outage that was longer than their retention. They may be gone.
+    pub old_tasks: BTreeSet<TaskId>,
+    /// Likewise the roots that were pinned before it.
+    pub old_roots: BTreeSet<Cid>,
     /// Reads that gave other bytes than were added, or missed what was acknowledged.
     violations: Vec<Violation>,
     /// Requests whose answer is known.

@@ -18,7 +18,7 @@ pub(super) fn check(state: &ClusterState, ledger: &Ledger, jobs: &JobRecord) -> 
     // TASK-3: an acknowledged task is there, and no task is there twice.
     for (id, (index, name)) in &ledger.tasks {
         let is_there = state.tasks().get(*id).is_ok_and(|entry| entry.task.spec.name == *name);
-        if *index <= state.index() && !is_there {
+        if *index <= state.index() && !is_there && !ledger.old_tasks.contains(id) {
             found.push(Violation { id: "TASK-3", detail: format!("task {id} is lost") });
         }
     }
@@ -29,7 +29,7 @@ pub(super) fn check(state: &ClusterState, ledger: &Ledger, jobs: &JobRecord) -> 
             found.push(Violation { id: "TASK-3", detail: format!("{name} is there twice") });
         }
         if entry.task.spec.run.kind == Kind::Exec {
-            check_items(state, (id, &entry.task), jobs, &mut found);
+            check_items(state, (id, &entry.task), ledger, jobs, &mut found);
         }
     }
     found
@@ -38,6 +38,7 @@ pub(super) fn check(state: &ClusterState, ledger: &Ledger, jobs: &JobRecord) -> 
 fn check_items(
     state: &ClusterState,
     (id, task): (TaskId, &Task),
+    ledger: &Ledger,
     jobs: &JobRecord,
     found: &mut Vec<Violation>,
 ) {
@@ -46,7 +47,8 @@ fn check_items(
         let starts = jobs.starts.get(&id).map_or(&[][..], Vec::as_slice);
         // TASK-4: a result is that of the last job that was started, and it is pinned.
         let last = || starts.last().map(|token| result_of(LeaseId { item: id, token: *token }));
-        let is_right = |cid| Some(cid) == last().as_ref() && state.pins().contains_key(cid);
+        let is_kept = |cid| state.pins().contains_key(cid) || ledger.old_roots.contains(cid);
+        let is_right = |cid| Some(cid) == last().as_ref() && is_kept(cid);
         if item.stage == Stage::Succeeded && !item.result().is_some_and(is_right) {
             let detail = format!("{id:?} was started under {starts:?}, and has {:?}", item.last);
             found.push(Violation { id: "TASK-4", detail });

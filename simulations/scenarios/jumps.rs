@@ -1,10 +1,13 @@
 //! Jumps of the masters' clocks during the churn: clocks that are wrong for a while, or a month in which the masters are
 //! off. Neither may expire a pin early or stop cluster time, and only the month has to be confirmed.
 
+use std::collections::BTreeSet;
+
 use ipfs_kit_actors::api;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{ClusterTimeConfirm, PinAdd, PinAddRequest, TimeConfirmRequest};
 use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_core::task::TaskId;
 
 use super::{client, convergence};
 use crate::checkers::at_rest;
@@ -101,12 +104,29 @@ pub async fn check(stage: &mut Stage, case: Case) -> Result<(), Broken> {
         return Err(Broken::new("TIME-2", detail));
     }
     if case == Case::LongOutage {
+        let (tasks, roots) = stage
+            .until("a leader", EFFECT_MS, |cluster| on_leader(cluster, older_than_jump))
+            .await?;
+        stage.ledger.borrow_mut().old_tasks = tasks;
+        stage.ledger.borrow_mut().old_roots = roots;
         confirm(stage, ahead_ms).await?;
         let expired = |cluster: &Cluster| is_gone(cluster, &watched());
         stage.until("a pin expires after the confirmation", EFFECT_MS, expired).await?;
     }
     stage.until("rest after the jump", convergence::REST_MS, at_rest).await?;
     Ok(())
+}
+
+/// The tasks that ended before the jump, and the roots that were pinned before it.
+fn older_than_jump(state: &ClusterState) -> (BTreeSet<TaskId>, BTreeSet<Cid>) {
+    let since_ms = state.time().jump.map_or(0, |jump| jump.since_ms);
+    let tasks = state.tasks().after(TaskId::default());
+    let tasks =
+        tasks.filter(|(_, entry)| entry.task.end.as_ref().is_some_and(|end| end.at_ms < since_ms));
+    let roots = state.pins().keys();
+    let roots =
+        roots.filter(|cid| state.claims(cid).iter().all(|claim| claim.created_ms < since_ms));
+    (tasks.map(|(id, _)| id).collect(), roots.collect())
 }
 
 async fn leader(stage: &mut Stage) -> Result<HostId, Broken> {
