@@ -193,10 +193,17 @@ fn a_file_whose_sizes_disagree_has_no_entity() {
     assert!(matches!(error, ReadError::SizeMismatch { declared_bytes: 9, actual_bytes: 8, .. }));
 }
 
+/// A cursor skips it, but other readers of the CAR follow every link.
+#[test]
+fn the_empty_leaf_of_an_empty_file_is_selected() {
+    let (store, root) = import(tiny(Layout::Trickle, LeafFormat::Raw), b"");
+    assert_eq!(distinct(&store, root, "", ENTITY), [root, store.put_raw(b"")]);
+}
+
 proptest! {
     #[test]
     fn a_span_selects_the_blocks_that_a_cursor_reads(
-        len in 0_usize..400,
+        len in 1_usize..400,
         period in prop::sample::select(vec![1_usize, 20, 30, 251]),
         layout in prop::sample::select(vec![Layout::Balanced, Layout::Trickle]),
         format in prop::sample::select(vec![LeafFormat::Raw, LeafFormat::DagPb]),
