@@ -17,6 +17,7 @@ mod index;
 mod key;
 mod lease;
 mod open;
+mod ranges;
 mod reading;
 mod recent;
 mod scan;
@@ -51,6 +52,7 @@ pub use gc::{GcError, GcSession, SweepControl, SweepProgress, SweepReport};
 pub use key::{Key, Matches, Multihash, VerifiedBlock};
 pub use lease::{Lease, LeaseError, LeaseId, MAX_LEASE_REASON_BYTES, MAX_LEASED_ROOTS, MAX_LEASES};
 pub use open::{Finding, OpenReport};
+pub use recent::CHUNK_BYTES;
 
 /// Where a record stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

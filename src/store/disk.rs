@@ -185,6 +185,10 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
         bytes.truncate(read);
         Ok(bytes.into())
     }
+    /// Exactly `len` bytes from `offset`, if the page cache has them. It never waits for the disk.
+    fn read_cached(&self, _offset: u64, _len: usize) -> Option<Bytes> {
+        None
+    }
     /// Differs after every change of the file, whoever makes it, except one past the file system. `None`: not known.
     fn version(&self) -> Option<FileVersion> {
         None

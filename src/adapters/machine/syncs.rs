@@ -142,6 +142,10 @@ impl DiskFile for TimedFile {
         self.file.read_again(offset, len)
     }
 
+    fn read_cached(&self, offset: u64, len: usize) -> Option<Bytes> {
+        self.file.read_cached(offset, len)
+    }
+
     fn version(&self) -> Option<FileVersion> {
         self.file.version()
     }

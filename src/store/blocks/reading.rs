@@ -7,10 +7,10 @@ use bytes::Bytes;
 use super::format::{self, RecordHeader};
 use super::index::Slot;
 use super::key::Key;
-use super::recent::Seen;
+use super::recent::{CHUNK_BYTES, Chunks, Seen};
 use super::writer::position;
 use super::{GetError, Inner, lock, read, write};
-use crate::disk::DiskError;
+use crate::disk::{DiskError, DiskFile, FileVersion};
 
 /// Blocks from this length on are read past the disk's cache the first time.
 const LARGE_BYTES: usize = 256 << 10;
@@ -63,7 +63,7 @@ impl Inner {
         slot: &Slot,
         proof: Proof,
     ) -> Result<Option<Bytes>, DiskError> {
-        if position(slot.segment, slot.offset()) >= self.written_to.load(Ordering::Acquire) {
+        if !self.is_written(slot) {
             let writer = lock(&self.writer);
             if let Some(record) = writer.find(slot) {
                 return Ok(RecordHeader::parse(record).and_then(|header| {
@@ -90,29 +90,55 @@ impl Inner {
     ) -> Result<Option<Bytes>, DiskError> {
         let file = self.handles.get(&*self.disk, slot.segment, &self.segment_path(slot.segment))?;
         let (len, offset) = (record_len(key, slot), slot.offset());
-        if len < LARGE_BYTES {
-            let mut record = vec![0; len];
-            let read = file.read_at(offset, &mut record)?;
-            record.truncate(read);
-            return Ok(self.data_of(record.into(), key, slot, proof));
+        let is_large = len >= LARGE_BYTES;
+        if !is_large && (proof == Proof::Checksum || slot.len as usize <= CHUNK_BYTES) {
+            return Ok(self.data_of(read_small(&*file, offset, len)?, key, slot, proof));
         }
         let seen = lock(&self.recent).see(slot.place());
         let before = file.version();
         let (record, hashed) = match seen {
+            _ if !is_large => (read_small(&*file, offset, len)?, None),
             Seen::First => (file.read_once(offset, len)?, None),
             Seen::Again(hashed) => (file.read_again(offset, len)?, hashed),
         };
-        let written = lock(&self.untouched).version(slot.segment, offset);
-        let is_known = |now| hashed == Some(now) || written == Some(now);
-        // Looked at after the reading: a change before it would show.
-        if proof == Proof::Checksum || file.version().is_some_and(is_known) {
+        if proof == Proof::Checksum {
             return Ok(self.data_of(record, key, slot, Proof::Checksum));
         }
-        let data = self.data_of(record, key, slot, Proof::Hash);
-        if let (Some(_), Some(version)) = (&data, before) {
+        let is_known = is_large && self.is_unchanged(&*file, slot, hashed);
+        let data = self.data_of(record, key, slot, if is_known { Proof::Checksum } else { proof });
+        let Some(data) = data else { return Ok(None) };
+        if let Some(version) = before.filter(|_| !is_known) {
             lock(&self.recent).hashed(slot.place(), version);
         }
-        Ok(data)
+        if seen != Seen::First {
+            self.remember_chunks(key, slot, &data);
+        }
+        Ok(Some(data))
+    }
+
+    fn remember_chunks(&self, key: &Key, slot: &Slot, data: &[u8]) {
+        let is_known = lock(&self.recent).chunks(slot.place(), key).is_some();
+        if !is_known {
+            let checksums = data.chunks(CHUNK_BYTES).map(crc32c::crc32c).collect();
+            lock(&self.recent).set_chunks(slot.place(), Chunks { key: *key, checksums });
+        }
+    }
+
+    /// Whether a block has left the writer's memory.
+    pub(super) fn is_written(&self, slot: &Slot) -> bool {
+        position(slot.segment, slot.offset()) < self.written_to.load(Ordering::Acquire)
+    }
+
+    /// Whether nobody else has written to a block's file since it was hashed. Call it after the read, so that an earlier
+    /// change shows.
+    pub(super) fn is_unchanged(
+        &self,
+        file: &dyn DiskFile,
+        slot: &Slot,
+        hashed: Option<FileVersion>,
+    ) -> bool {
+        let written = lock(&self.untouched).version(slot.segment, slot.offset());
+        file.version().is_some_and(|now| hashed == Some(now) || written == Some(now))
     }
 
     /// The bytes in a record, or `None` where it is not this block's or is damaged.
@@ -137,6 +163,13 @@ impl Inner {
         };
         is_fine.then_some(data)
     }
+}
+
+fn read_small(file: &dyn DiskFile, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+    let mut record = vec![0; len];
+    let read = file.read_at(offset, &mut record)?;
+    record.truncate(read);
+    Ok(record.into())
 }
 
 /// Length of a block's record, without padding.

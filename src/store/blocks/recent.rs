@@ -8,18 +8,34 @@
 //! has written to its file.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
-use super::Place;
+use super::{Key, Place};
 use crate::disk::FileVersion;
 
+/// Ranges of a block are read in whole chunks of this size, counted from its start.
+pub const CHUNK_BYTES: usize = 16 << 10;
 /// Reads that are remembered: 16 GiB of blocks of 1 MiB.
 const MAX_PLACES: usize = 16_384;
 
 #[derive(Debug, Default)]
 pub(super) struct Recent {
-    /// With the version of the file in which the block had its hash.
-    places: BTreeMap<Place, Option<FileVersion>>,
+    places: BTreeMap<Place, Known>,
     order: VecDeque<Place>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    /// The version of the file in which the block had its hash.
+    hashed: Option<FileVersion>,
+    chunks: Option<Arc<Chunks>>,
+}
+
+/// The checksum of each chunk of a verified block.
+#[derive(Debug)]
+pub(super) struct Chunks {
+    pub(super) key: Key,
+    pub(super) checksums: Box<[u32]>,
 }
 
 /// What is remembered of a block.
@@ -34,10 +50,10 @@ pub(super) enum Seen {
 impl Recent {
     /// Remembers that the block at this place is read.
     pub(super) fn see(&mut self, place: Place) -> Seen {
-        if let Some(hashed) = self.places.get(&place) {
-            return Seen::Again(*hashed);
+        if let Some(known) = self.places.get(&place) {
+            return Seen::Again(known.hashed);
         }
-        self.places.insert(place, None);
+        self.places.insert(place, Known::default());
         self.order.push_back(place);
         if self.order.len() > MAX_PLACES
             && let Some(oldest) = self.order.pop_front()
@@ -49,8 +65,25 @@ impl Recent {
 
     /// The block had its hash, in a file that had this version before it was read.
     pub(super) fn hashed(&mut self, place: Place, version: FileVersion) {
-        if let Some(hashed) = self.places.get_mut(&place) {
-            *hashed = Some(version);
+        if let Some(known) = self.places.get_mut(&place) {
+            known.hashed = Some(version);
+        }
+    }
+
+    /// The checksums of the block with this key, and the version of the file in which it had its hash.
+    pub(super) fn chunks(
+        &self,
+        place: Place,
+        key: &Key,
+    ) -> Option<(Arc<Chunks>, Option<FileVersion>)> {
+        let known = self.places.get(&place)?;
+        let chunks = known.chunks.as_ref().filter(|chunks| chunks.key == *key)?;
+        Some((Arc::clone(chunks), known.hashed))
+    }
+
+    pub(super) fn set_chunks(&mut self, place: Place, chunks: Chunks) {
+        if let Some(known) = self.places.get_mut(&place) {
+            known.chunks = Some(Arc::new(chunks));
         }
     }
 }

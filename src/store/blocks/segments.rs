@@ -147,20 +147,23 @@ impl Handles {
         }
     }
 
+    pub(super) fn already_open(&self, segment: u32) -> Option<Arc<dyn DiskFile>> {
+        let mut open = lock(&self.open);
+        open.clock += 1;
+        let now = open.clock;
+        let (file, used) = open.files.get_mut(&segment)?;
+        *used = now;
+        Some(Arc::clone(file))
+    }
+
     pub(super) fn get(
         &self,
         disk: &dyn Disk,
         segment: u32,
         path: &str,
     ) -> Result<Arc<dyn DiskFile>, DiskError> {
-        {
-            let mut open = lock(&self.open);
-            open.clock += 1;
-            let now = open.clock;
-            if let Some((file, used)) = open.files.get_mut(&segment) {
-                *used = now;
-                return Ok(Arc::clone(file));
-            }
+        if let Some(file) = self.already_open(segment) {
+            return Ok(file);
         }
         let file = disk.open(path, Open::Read, Io::Direct)?;
         self.insert(segment, Arc::clone(&file));

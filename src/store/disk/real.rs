@@ -5,7 +5,7 @@ mod spares;
 mod tests;
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, Read};
+use std::io::{self, IoSliceMut, Read};
 use std::num::NonZero;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::PathBuf;
@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use rustix::fs::{Advice, FallocateFlags, FlockOperation, OFlags};
+use rustix::io::{ReadWriteFlags, preadv2};
 
 use super::{
     ALIGN_BYTES, AlignedBuf, Disk, DiskError, DiskErrorKind, DiskFile, DiskLock, FileVersion, Io,
@@ -25,6 +26,8 @@ const FILE_MODE: u32 = 0o600;
 const DIR_MODE: u32 = 0o700;
 /// Enough for a process id; what a stranger left in a lock file is not read further.
 const MAX_LOCK_NOTE_BYTES: u64 = 32;
+/// Shorter reads get a buffer of their exact size, which is cheap to clear.
+const SPARE_BYTES_MIN: usize = 32 << 10;
 
 /// Files under a folder of this machine.
 #[derive(Debug)]
@@ -283,6 +286,20 @@ impl DiskFile for RealFile {
         let mut buffer = Spares::take(&self.spares, len);
         let read = self.read_at(offset, &mut buffer.as_mut_slice()[..len])?;
         Ok(Bytes::from_owner(buffer).slice(..read))
+    }
+
+    /// Errors are left to the ordinary read that follows. Some file systems refuse the flag.
+    fn read_cached(&self, offset: u64, len: usize) -> Option<Bytes> {
+        let fill = |buffer: &mut [u8]| {
+            let buffers = &mut [IoSliceMut::new(buffer)];
+            preadv2(&self.file, buffers, offset, ReadWriteFlags::NOWAIT) == Ok(len)
+        };
+        if len < SPARE_BYTES_MIN {
+            let mut buffer = vec![0; len];
+            return fill(&mut buffer).then(|| buffer.into());
+        }
+        let mut buffer = Spares::take(&self.spares, len);
+        fill(&mut buffer.as_mut_slice()[..len]).then(|| Bytes::from_owner(buffer).slice(..len))
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
