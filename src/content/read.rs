@@ -28,7 +28,7 @@ mod shard;
 mod tests;
 
 pub use directory::{DirectoryCursor, DirectoryEntry};
-pub use file::FileCursor;
+pub use file::{BlockRange, FileCursor};
 pub use path::{PathWalk, Terminal};
 pub use resolve::{Resolved, Resolver};
 pub use select::{ByteSpan, Scope, Selection};

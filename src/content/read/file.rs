@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::inbox::{DEFAULT_LOOK_AHEAD, Inbox};
 use super::node::{DagPbNode, Node};
 use super::{Cursor, Flaw, ReadError, Step};
-use crate::cid::Cid;
+use crate::cid::{Cid, Codec};
 use crate::import::EntryKind;
 use crate::limits::{MAX_BLOCK_LEN_BYTES, MAX_FILE_DEPTH, MAX_PENDING_FILE_NODES};
 
@@ -24,6 +24,16 @@ pub struct FileCursor {
     /// What is still to come, the next one last.
     pending: Vec<Part>,
     size_bytes: Option<u64>,
+    origin: BlockRange,
+}
+
+/// Where bytes of a file lie in one of its blocks.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BlockRange {
+    /// The block.
+    pub cid: Cid,
+    /// Offsets in the encoded block.
+    pub range: Range<usize>,
 }
 
 /// A part of the file that reaches into the range.
@@ -60,7 +70,31 @@ impl FileCursor {
     pub fn with_look_ahead(root: Cid, range: Range<u64>, look_ahead: usize) -> Self {
         let part = Part { cid: root, offset: 0, len_bytes: None, depth: 0 };
         let inbox = Inbox::new(look_ahead);
-        Self { root, range, look_ahead, inbox, pending: vec![part], size_bytes: None }
+        let origin = BlockRange { cid: root, range: 0..0 };
+        Self { root, range, look_ahead, inbox, pending: vec![part], size_bytes: None, origin }
+    }
+
+    /// Where the last item came from, for a caller that drops it and reads it again later.
+    pub fn origin(&self) -> BlockRange {
+        self.origin.clone()
+    }
+
+    /// Drops the last item's block if the cursor has kept it because it comes again.
+    pub fn forget_origin(&mut self) {
+        self.inbox.forget(&self.origin.cid);
+    }
+
+    /// Skips the next block if it is a raw leaf that the caller reads by itself, and says which bytes of it come next.
+    /// `has` gets the length that the leaf must have, and must check it.
+    pub fn take_leaf_if(&mut self, has: impl FnOnce(&Cid, u64) -> bool) -> Option<BlockRange> {
+        let Part { cid, offset, len_bytes, .. } = *self.pending.last()?;
+        let len_bytes = len_bytes.filter(|len| *len <= MAX_BLOCK_LEN_BYTES as u64)?;
+        if Codec::of(&cid) != Some(Codec::Raw) || !has(&cid, len_bytes) {
+            return None;
+        }
+        self.pending.pop();
+        self.inbox.forget(&cid);
+        Some(BlockRange { cid, range: self.overlap(offset, len_bytes) })
     }
 
     /// Bytes of the whole file; known once the root block was read.
@@ -146,11 +180,14 @@ impl FileCursor {
 
     /// The part of `content`, which starts at `offset` of the file, that lies in the range.
     fn clip(&self, offset: u64, content: &Bytes) -> Option<Bytes> {
-        let len_bytes = content.len() as u64;
-        let start = self.range.start.saturating_sub(offset).min(len_bytes);
-        let end = self.range.end.saturating_sub(offset).min(len_bytes);
-        // Both are at most the length of a block in memory.
-        (start < end).then(|| content.slice(start as usize..end as usize))
+        let range = self.overlap(offset, content.len() as u64);
+        (!range.is_empty()).then(|| content.slice(range))
+    }
+
+    fn overlap(&self, offset: u64, len_bytes: u64) -> Range<usize> {
+        // At most the length of a block in memory.
+        let within = |at: u64| at.saturating_sub(offset).min(len_bytes) as usize;
+        within(self.range.start)..within(self.range.end)
     }
 }
 
@@ -166,6 +203,11 @@ impl Cursor for FileCursor {
             };
             self.pending.pop();
             let content = self.read(part, &block)?;
+            if let Some(content) = &content {
+                // It is a slice of the block.
+                let start = content.as_ptr().addr() - block.as_ptr().addr();
+                self.origin = BlockRange { cid: part.cid, range: start..start + content.len() };
+            }
             // Runs of equal blocks, as in sparse files, are read once.
             if self.pending.last().is_some_and(|next| next.cid == part.cid) {
                 self.inbox.put_back(part.cid, block);

@@ -33,6 +33,12 @@ impl Inbox {
         self.ready.insert(cid, block);
     }
 
+    /// The block is no longer needed.
+    pub(super) fn forget(&mut self, cid: &Cid) {
+        self.wanted.remove(cid);
+        self.ready.remove(cid);
+    }
+
     /// What to ask for, given what is needed from now on. The first is always among it; the blocks
     /// asked for and those here stay within the look-ahead otherwise.
     pub(super) fn want(&mut self, upcoming: impl Iterator<Item = Cid>) -> Vec<Cid> {

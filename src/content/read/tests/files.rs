@@ -10,7 +10,7 @@ use crate::import::tests::MemoryStore;
 use crate::import::{EntryKind, FileImporter, Hashing};
 use crate::limits::MAX_FILE_DEPTH;
 use crate::profile::{ImportParams, Layout, LeafFormat};
-use crate::read::{Cursor, FileCursor, Flaw, ReadError, Step, file};
+use crate::read::{BlockRange, BlockSource, Cursor, FileCursor, Flaw, ReadError, Step, file};
 use crate::unixfs::{Data, DataType};
 
 fn read(store: &MemoryStore, root: Cid) -> Result<Vec<u8>, ReadError> {
@@ -289,4 +289,39 @@ fn inner_nodes_far_ahead_do_not_take_the_places_of_leaves() {
         cursor.provide(cid, block).unwrap();
     }
     assert_eq!(cursor.step().unwrap(), Step::Need(leaves[..4].to_vec()));
+}
+
+proptest! {
+    #[test]
+    fn skipped_leaves_and_origins_name_the_bytes_of_the_range(
+        leaves in prop_oneof![Just(LeafFormat::Raw), Just(LeafFormat::DagPb)],
+        layout in prop_oneof![Just(Layout::Balanced), Just(Layout::Trickle)],
+        (start, end) in (0..320_usize, 0..320_usize),
+        mut skips: u64,
+    ) {
+        // With runs of equal blocks, which the cursor reads once.
+        let content = [counted(200), vec![0; 100]].concat();
+        let (store, root) = import(tiny(layout, leaves), &content);
+        let block = |cid: &Cid| BlockSource::get(&store, cid).unwrap().unwrap();
+        let bytes_at = |at: BlockRange| block(&at.cid).slice(at.range);
+        let (mut cursor, mut read) = (FileCursor::new(root, start as u64..end as u64), Vec::new());
+        loop {
+            match cursor.step().unwrap() {
+                Step::Done => break,
+                Step::Data(piece) => {
+                    prop_assert_eq!(bytes_at(cursor.origin()), &piece);
+                    read.extend_from_slice(&piece);
+                }
+                Step::Need(cids) => {
+                    skips = skips.rotate_left(1);
+                    let has = |cid: &Cid, len| skips % 2 == 1 && block(cid).len() as u64 == len;
+                    match cursor.take_leaf_if(has) {
+                        Some(leaf) => read.extend_from_slice(&bytes_at(leaf)),
+                        None => cursor.provide(cids[0], block(&cids[0])).unwrap(),
+                    }
+                }
+            }
+        }
+        prop_assert_eq!(&read[..], content.get(start..end.min(300)).unwrap_or_default());
+    }
 }
