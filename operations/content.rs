@@ -24,16 +24,18 @@ use ipfs_kit_actors::api::{ByteRange, Failure, OpenFile, Walked};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::cache::Opened;
 use ipfs_kit_actors::content::ipfs::FindError;
-use ipfs_kit_actors::content::ipfs::read::{Blocks, Error, FileReader};
+use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::shared::Shared;
 
 mod listing;
 mod size;
 mod walk;
+mod warm;
 
 use listing::{Listing, info};
 use walk::Walking;
+use warm::FileBytes;
 
 /// How long what was read from is asked first.
 const RECENT: Duration = Duration::from_secs(2);
@@ -77,9 +79,15 @@ impl Operations {
         let (begun, figures) = (Instant::now(), Shared::default());
         let purpose = Purpose::Read(figures.clone());
         let blocks = Blocks { purpose, ..self.blocks_of(root.clone()).await };
-        let mut last = None;
-        let resolved =
-            follow(&blocks, &root, rest, |cid, block| last = Some((cid, block.clone()))).await?;
+        let (resolved, last) = match warm::follow(&self.parts.blocks, &blocks, root.to_cid(), rest)
+        {
+            Some(found) => found,
+            None => {
+                let mut last = None;
+                let see = |cid, block: &Bytes| last = Some((cid, block.clone()));
+                (follow(&blocks, &root, rest, see).await?, last)
+            }
+        };
         blocks.tiers.stalled(begun.elapsed(), &blocks.purpose);
         if resolved.kind != EntryKind::File {
             let kind = kind_name(resolved.kind);
@@ -99,17 +107,10 @@ impl Operations {
                 tracing::debug!(%reason, "nothing is prefetched after this read");
             }
         }
-        let mut reader = FileReader::new(resolved.cid, range, blocks);
-        if let Some((cid, block)) = last {
-            reader.offer_root(cid, block).map_err(|error| read_failure(&error))?;
-        }
-        let bytes = stream::unfold(Some(reader), |reader| async move {
-            let mut reader = reader?;
-            match reader.next().await {
-                Ok(Some(bytes)) => Some((Ok::<Bytes, Failure>(bytes), Some(reader))),
-                Ok(None) => None,
-                Err(error) => Some((Err(read_failure(&error)), None)),
-            }
+        let reading = FileBytes::new(self.parts.blocks.clone(), blocks, resolved.cid, range, last);
+        let bytes = stream::try_unfold(Box::new(reading), |mut reading| async move {
+            let piece = reading.next().await.map_err(|error| read_failure(&error))?;
+            Ok(piece.map(|piece| (piece, reading)))
         });
         Ok(OpenFile { cid: Cid::from(&resolved.cid), size_bytes, bytes: bytes.boxed(), figures })
     }
