@@ -1,7 +1,7 @@
-//! A minimal HTTP client. It speaks HTTP/1.0, so a body is never chunked and ends with the connection.
+//! A minimal HTTP client. It sends one request on each connection.
 
 use std::fmt;
-use std::io::{self, BufRead, BufReader, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
@@ -35,7 +35,10 @@ impl Url {
         let mut stream = TcpStream::connect(&self.address)?;
         stream.set_read_timeout(Some(READ_TIMEOUT))?;
         let header = self.header.as_ref().map(|header| format!("{header}\r\n")).unwrap_or_default();
-        let head = format!("GET {} HTTP/1.0\r\nHost: {}\r\n{header}\r\n", self.path, self.address);
+        let head = format!(
+            "GET {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{header}\r\n",
+            self.path, self.address
+        );
         stream.write_all(head.as_bytes())?;
         Ok(stream)
     }
@@ -43,8 +46,11 @@ impl Url {
     /// Copies the body of a 200 response, and returns its length in bytes.
     pub fn copy_to(&self, out: &mut dyn Write) -> Result<u64> {
         let mut response = BufReader::with_capacity(BUFFER_BYTES, self.request()?);
-        read_head(&mut response, "200").with_context(|| self.to_string())?;
-        io::copy(&mut response, out).with_context(|| self.to_string())
+        let copied = match read_head(&mut response, "200").with_context(|| self.to_string())? {
+            Framing::Chunked => copy_chunks(&mut response, out),
+            Framing::UntilClosed => Ok(io::copy(&mut response, out)?),
+        };
+        copied.with_context(|| self.to_string())
     }
 
     /// Discards a body of at least `len_bytes`, and returns the rate in bytes per second.
@@ -62,14 +68,37 @@ impl fmt::Display for Url {
     }
 }
 
+/// How a body ends.
+pub enum Framing {
+    Chunked,
+    UntilClosed,
+}
+
 /// Reads up to the body of a response, which must have this status.
-pub fn read_head(response: &mut impl BufRead, status: &str) -> Result<()> {
-    let mut line = String::new();
+pub fn read_head(response: &mut impl BufRead, status: &str) -> Result<Framing> {
+    let (mut line, mut framing) = (String::new(), Framing::UntilClosed);
     response.read_line(&mut line)?;
     ensure!(line.split(' ').nth(1) == Some(status), "expected {status}, got {:?}", line.trim());
     while line != "\r\n" {
         line.clear();
         ensure!(response.read_line(&mut line)? > 0, "the response ends in its headers");
+        if line.trim().eq_ignore_ascii_case("transfer-encoding: chunked") {
+            framing = Framing::Chunked;
+        }
     }
-    Ok(())
+    Ok(framing)
+}
+
+fn copy_chunks(body: &mut impl BufRead, out: &mut dyn Write) -> Result<u64> {
+    let mut copied_bytes = 0;
+    loop {
+        let mut line = String::new();
+        body.read_line(&mut line)?;
+        let len_bytes = u64::from_str_radix(line.trim(), 16).context("the body broke off")?;
+        if len_bytes == 0 {
+            return Ok(copied_bytes);
+        }
+        copied_bytes += io::copy(&mut body.take(len_bytes), out)?;
+        body.read_line(&mut line)?;
+    }
 }
