@@ -46,7 +46,7 @@ impl SimClock {
         self.errors.jump_ms.store(jump_ms, Ordering::Relaxed);
     }
 
-    /// Lets time pass that is not simulated, for good.
+    /// Lets time pass that is not simulated, permanently.
     pub fn skip_ms(&self, skipped_ms: i64) {
         self.errors.skipped_ms.fetch_add(skipped_ms, Ordering::Relaxed);
     }
