@@ -24,7 +24,7 @@ mod reader;
 mod shortcuts;
 mod streams;
 
-pub use reader::{Reach, Reader};
+pub use reader::{CHUNK_BYTES, Reach, Reader};
 pub use streams::{Input, Io, Items, open};
 
 /// Everything that an interface may ask of a running node. Cheap to clone, usable from any thread.

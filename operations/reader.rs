@@ -1,12 +1,13 @@
 //! Blocks for the gateway. What this node has is read without an actor's mailbox and without asking a master.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{Failure, Reach, Reader};
 use ipfs_kit_actors::content::ipfs::read::Blocks;
-use ipfs_kit_actors::content::ipfs::stored;
+use ipfs_kit_actors::content::ipfs::stored_range;
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::content::tiers::memory::MemoryTier;
 use ipfs_kit_actors::ports::{WorkLane, work};
@@ -16,38 +17,51 @@ use ipfs_kit_content::deny::Denylist;
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::cache::heat::Heat;
 use ipfs_kit_core::cache::memory::Reason;
+use tokio::sync::Semaphore;
 
 use super::Operations;
 use super::content::read_failure;
 use super::refusals::stopping;
 
 /// Memory for stored blocks that were verified a moment ago.
-const HOT_BYTES: u64 = 64 << 20;
+const HOT_BYTES: u64 = 32 << 20;
 /// Larger blocks are read from the store each time, which does not hash them again.
 const HOT_BLOCK_BYTES_MAX: usize = 256 << 10;
+/// Reads that wait for the disk at once. Each may hold a thread and a whole block.
+const DISK_READS_MAX: usize = 6;
+const WHOLE: Range<usize> = 0..usize::MAX;
 
 pub(super) struct NodeReader {
     operations: Arc<Operations>,
     hot: MemoryTier,
+    disk_reads: Semaphore,
 }
 
 impl NodeReader {
     pub(super) fn new(operations: Arc<Operations>) -> Self {
-        Self { operations, hot: MemoryTier::new(HOT_BYTES) }
+        let (hot, disk_reads) = (MemoryTier::new(HOT_BYTES), Semaphore::new(DISK_READS_MAX));
+        Self { operations, hot, disk_reads }
     }
 
-    async fn read_stored(&self, cid: Cid) -> Result<Option<Bytes>, Failure> {
+    async fn read_disk(&self, cid: Cid, range: Range<usize>) -> Result<Option<Bytes>, Failure> {
         let parts = &self.operations.parts;
-        if !parts.blocks.has(cid) {
-            return Ok(None);
-        }
+        let Some(len) = self.stored_len(&cid) else { return Ok(None) };
+        let _permit = self.disk_reads.acquire().await.map_err(|_| stopping())?;
         let blocks = parts.blocks.clone();
-        let read = work(&*parts.executor, WorkLane::Bulk, move || stored(&blocks, cid)).await;
-        let block = read.map_err(|_| stopping())?.map_err(|error| read_failure(&error.into()))?;
-        if let Some(block) = block.as_ref().filter(|block| block.len() <= HOT_BLOCK_BYTES_MAX) {
-            self.hot.put(0, cid.into(), block.clone(), Heat::first(0), Reason::Read);
+        let detach = move |bytes: Bytes| {
+            if bytes.len() < len { Bytes::copy_from_slice(&bytes) } else { bytes }
+        };
+        let read = move || stored_range(&blocks, cid, range).map(|bytes| bytes.map(detach));
+        let read = work(&*parts.executor, WorkLane::Bulk, read).await;
+        read.map_err(|_| stopping())?.map_err(|error| read_failure(&error.into()))
+    }
+
+    fn keep_hot(&self, cid: &Cid, block: &Bytes) {
+        if block.len() <= HOT_BLOCK_BYTES_MAX {
+            // The store's buffer may be larger than the block.
+            let block = Bytes::copy_from_slice(block);
+            self.hot.put(0, cid.into(), block, Heat::first(0), Reason::Read);
         }
-        Ok(block)
     }
 
     async fn search(
@@ -73,9 +87,28 @@ impl NodeReader {
 
 impl Reader for NodeReader {
     fn at_hand(&self, cid: &Cid) -> Option<Bytes> {
+        let store = &self.operations.parts.blocks;
         // A block that was collected is not served from memory either.
-        let hot = || self.hot.get(0, &cid.into()).filter(|_| self.operations.parts.blocks.has(cid));
-        identity_data(cid).or_else(hot)
+        let hot = || self.hot.get(0, &cid.into()).filter(|_| store.has(cid));
+        let cached = || store.get_cached(cid, WHOLE).inspect(|block| self.keep_hot(cid, block));
+        identity_data(cid).or_else(hot).or_else(cached)
+    }
+
+    fn stored_len(&self, cid: &Cid) -> Option<usize> {
+        self.operations.parts.blocks.size(cid).map(|len| len as usize)
+    }
+
+    fn stored_range(
+        &self,
+        cid: Cid,
+        range: Range<usize>,
+    ) -> BoxFuture<'_, Result<Option<Bytes>, Failure>> {
+        Box::pin(async move {
+            match self.operations.parts.blocks.get_cached(cid, range.clone()) {
+                Some(bytes) => Ok(Some(bytes)),
+                None => self.read_disk(cid, range).await,
+            }
+        })
     }
 
     fn find(
@@ -86,8 +119,11 @@ impl Reader for NodeReader {
     ) -> BoxFuture<'_, Result<Vec<(Cid, Bytes)>, Failure>> {
         Box::pin(async move {
             let Some(first) = cids.first().copied() else { return Ok(Vec::new()) };
-            match self.read_stored(first).await? {
-                Some(block) => Ok(vec![(first, block)]),
+            match self.read_disk(first, WHOLE).await? {
+                Some(block) => {
+                    self.keep_hot(&first, &block);
+                    Ok(vec![(first, block)])
+                }
                 None => self.search(root, cids, reach).await,
             }
         })

@@ -1,5 +1,6 @@
 //! Reading blocks for an interface that follows links by itself.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,10 +20,22 @@ pub enum Reach {
     Anywhere,
 }
 
+pub use ipfs_kit_store::blocks::CHUNK_BYTES;
+
 /// Verified blocks, and the rules about serving them. Usable from any thread.
 pub trait Reader: Send + Sync {
-    /// A block that is in memory. It never waits.
+    /// A block that is in memory or in the page cache. It never waits.
     fn at_hand(&self, cid: &Cid) -> Option<Bytes>;
+
+    /// The length of a block in this node's store.
+    fn stored_len(&self, cid: &Cid) -> Option<usize>;
+
+    /// Bytes of a stored block, which do not keep the rest of it in memory. `None`: it is no longer stored.
+    fn stored_range(
+        &self,
+        cid: Cid,
+        range: Range<usize>,
+    ) -> BoxFuture<'_, Result<Option<Bytes>, Failure>>;
 
     /// The first of these blocks below `root`, and those of the others that came along.
     fn find(

@@ -19,7 +19,7 @@ mod import;
 pub mod read;
 mod serve;
 
-pub use find::{FindBlocks, FindError, FindSome, stored};
+pub use find::{FindBlocks, FindError, FindSome, stored, stored_range};
 pub use import::{ImportPlan, Imported, ImportedBlocks};
 pub use serve::{ServeBlocks, ServeHave, ServeProof, prove};
 

@@ -45,7 +45,7 @@ pub fn engine_error(error: &EngineError) -> CliError {
         EngineError::Gateway(error) => {
             (api_hint(error).0, Some("set gateway.listen to another address".into()))
         }
-        EngineError::GatewaySetting { .. } => {
+        EngineError::ListenerSetting { .. } => {
             (Code::Config, Some("correct the setting; ipfs-kit help config describes it".into()))
         }
         EngineError::IdentityInUse { .. } => (Code::Identity, Some(COPIED.into())),

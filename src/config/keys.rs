@@ -111,6 +111,25 @@ pub static KEYS: &[Key] = &[
         "false",
         "Whether api.listen serves /metrics without a token.",
     ),
+    key(
+        "api.tls_certificate",
+        Form::File,
+        "",
+        "Certificate chain in PEM format; api.listen then speaks only HTTPS. It is reloaded when it changes.",
+    ),
+    key("api.tls_key", Form::File, "", "Private key of api.tls_certificate, in PEM format."),
+    key(
+        "api.origins",
+        Form::Texts("origins"),
+        "",
+        "Origins whose scripts may call api.listen with a token; * means all.",
+    ),
+    key(
+        "api.requests",
+        Form::Count(1, 1 << 16),
+        "256",
+        "Requests in progress on api.listen; api.sock has a separate limit.",
+    ),
     key("api.body_idle", Form::Duration(SECOND_MS, DAY_MS), "5m", "Idle timeout of uploads."),
     key(
         "gateway.listen",

@@ -120,10 +120,18 @@ pub struct ApiSettings {
     pub listen: Option<ApiAddress>,
     /// Name or number of the group whose members may use the node's sockets as its own user may. Empty: nobody.
     pub group: String,
-    /// Whether it may be reached from other machines. There is no encryption on it.
+    /// Whether it may be reached from other machines.
     pub expose: bool,
     /// Whether `/metrics` may be read without the token.
     pub open_metrics: bool,
+    /// For `listen`; empty without TLS.
+    pub tls_certificate: PathBuf,
+    /// Empty without TLS.
+    pub tls_key: PathBuf,
+    /// For CORS on `listen`.
+    pub origins: Vec<String>,
+    /// In progress on `listen`.
+    pub requests: usize,
     /// Idle timeout of request bodies.
     #[serde(with = "quantity::duration")]
     pub body_idle: Duration,

@@ -89,14 +89,15 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "gateways" => ["https://a", "http://b:1/c,https://d", "https://e"][variant],
         "labels" => ["gpu", "arm64,gpu", "ssd"][variant],
         "gateway.listen" => ["127.0.0.1:1", "unix:/s", "0.0.0.0:3"][variant],
-        "gateway.domains" | "gateway.dnslink" | "gateway.origins" | "gateway.proxies" => {
-            ["a", "b,c", "d"][variant]
-        }
+        "api.origins" | "gateway.domains" | "gateway.dnslink" | "gateway.origins"
+        | "gateway.proxies" => ["a", "b,c", "d"][variant],
         "gateway.fetch" | "gateway.dns" | "gateway.access_log" => {
             ["true", "false", "true"][variant]
         }
-        "gateway.tls_certificate" | "gateway.tls_key" => ["/a", "/b", "/c"][variant],
-        "gateway.requests" | "gateway.client_requests" | "gateway.client_rate" => {
+        "api.tls_certificate" | "api.tls_key" | "gateway.tls_certificate" | "gateway.tls_key" => {
+            ["/a", "/b", "/c"][variant]
+        }
+        "api.requests" | "gateway.requests" | "gateway.client_requests" | "gateway.client_rate" => {
             ["1", "2", "3"][variant]
         }
         "gateway.bandwidth" => ["2GiB", "3MiB", "4000000B"][variant],

@@ -90,9 +90,11 @@ pub enum EngineError {
     /// The gateway does not listen.
     #[error("the gateway can't listen")]
     Gateway(#[source] BindError),
-    /// One of its settings can't be used.
-    #[error("gateway.{key}: {reason}")]
-    GatewaySetting {
+    /// A setting of a listener can't be used.
+    #[error("{section}.{key}: {reason}")]
+    ListenerSetting {
+        /// The listener's section of the settings.
+        section: &'static str,
         /// The setting, without its section.
         key: &'static str,
         /// What is wrong with it.

@@ -9,18 +9,25 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use ipfs_kit_adapters::groups;
 use ipfs_kit_client::folder as api_folder;
 use ipfs_kit_config::{self as config, ApiAddress, Settings};
-use ipfs_kit_http::{self as http, BindError, Door, Exposure, Listener, Tokens, give_to};
+use ipfs_kit_http::cors::Cors;
+use ipfs_kit_http::{
+    self as http, BindError, Door, Exposure, Listener, Tokens, Transport, give_to,
+};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::error::{EngineError, file_error};
-use super::former_listener;
+use super::{former_listener, tls};
 
 /// How long answers that are under way at the very end may take; those that matter are over by then.
 const LEAVE_WITHIN: Duration = Duration::from_secs(1);
+const CORS_METHODS: &str = "GET, HEAD, POST, PUT, DELETE";
+const CORS_REQUEST_HEADERS: &str =
+    "Authorization, Content-Type, Range, X-Ipfs-Kit-Stats, X-Request-Id";
 
 /// The API's addresses while this process runs.
 pub(super) struct Front {
@@ -38,6 +45,10 @@ struct Place {
     is_optional: bool,
     exposure: Exposure,
     group: Option<u32>,
+    /// This and the next two apply to `further` alone.
+    transport: Transport,
+    origins: Vec<String>,
+    requests: usize,
 }
 
 struct Serving {
@@ -66,7 +77,11 @@ impl Front {
             Some(address) => former_listener::is_kept(&folder, address)?,
             None => false,
         };
-        let place = Place { folder, further, is_optional, exposure, group };
+        let tls = tls::load("api", &settings.api.tls_certificate, &settings.api.tls_key)?;
+        let transport = Transport { tls, ..Transport::default() };
+        let (origins, requests) = (settings.api.origins.clone(), settings.api.requests);
+        let place =
+            Place { folder, further, is_optional, exposure, group, transport, origins, requests };
         let serving = RefCell::new(place.serve(&door).await?);
         Ok(Self { door, place, serving })
     }
@@ -113,33 +128,47 @@ impl Drop for Front {
 
 impl Place {
     async fn serve(&self, door: &Door) -> Result<Serving, EngineError> {
-        let listener = self.bind().await?;
-        let addresses: Vec<_> = listener.addresses().cloned().collect();
+        let (own, further) = self.bind().await?;
+        let listeners = std::iter::once(&own).chain(&further);
+        let addresses: Vec<_> = listeners.map(Listener::address).cloned().collect();
         match addresses.get(1) {
             Some(further) => api_folder::write_address(&self.folder, further)?,
             // What a run with another configuration may have left.
             None => api_folder::remove_address(&self.folder)?,
         }
         let (stop, ended) = (CancellationToken::new(), CancellationToken::new());
-        let serving = http::serve(listener, door.router(), stop.clone().cancelled_owned());
+        let own = http::serve(own, door.router(), stop.clone());
+        // With slots of its own, so that remote clients can't lock out the operator.
+        let further = further.map(|listener| {
+            let cors = Cors::new(&self.origins, CORS_METHODS, CORS_REQUEST_HEADERS, "*");
+            let router =
+                if self.origins.is_empty() { door.router() } else { cors.around(door.router()) };
+            http::serve_queued(
+                self.requests,
+                self.transport.clone(),
+                listener,
+                router,
+                stop.clone(),
+            )
+        });
         let guard = ended.clone().drop_guard();
         let task = tokio::spawn(async move {
             let _guard = guard;
-            serving.await;
+            tokio::join!(own, OptionFuture::from(further));
         });
         Ok(Serving { addresses, stop, ended, task })
     }
 
-    async fn bind(&self) -> Result<Listener, BindError> {
+    async fn bind(&self) -> Result<(Listener, Option<Listener>), BindError> {
         let own = ApiAddress::Unix(self.folder.join(api_folder::SOCKET_FILE));
         let own = Listener::bind(&own, self.exposure, self.group).await?;
-        let Some(further) = &self.further else { return Ok(own) };
+        let Some(further) = &self.further else { return Ok((own, None)) };
         match Listener::bind(further, self.exposure, self.group).await {
             Err(error @ BindError::InUse { .. }) if self.is_optional => {
                 tracing::warn!("{error}; the API is served on its socket only");
-                Ok(own)
+                Ok((own, None))
             }
-            further => Ok(own.and(further?)),
+            further => Ok((own, Some(further?))),
         }
     }
 }

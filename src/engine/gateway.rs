@@ -11,20 +11,24 @@ use futures_util::FutureExt;
 use ipfs_kit_actors::api::Reach;
 use ipfs_kit_actors::node::Interface;
 use ipfs_kit_adapters::dns::Dns;
-use ipfs_kit_api_gateway::{Options, TxtLookup, parse_dnslinks, parse_domains, router};
+use ipfs_kit_api_gateway::{Options, TxtLookup, handler, parse_dnslinks, parse_domains};
 use ipfs_kit_client::folder::GATEWAY_ADDRESS_FILE;
 use ipfs_kit_config::{ApiAddress, GatewaySettings, Settings};
 use ipfs_kit_http::limits::{Limiter, Limits};
-use ipfs_kit_http::{Exposure, Listener, ListenerMeter, Tls, Transport, serve_limited};
+use ipfs_kit_http::{Exposure, Listener, ListenerMeter, Transport, serve_limited};
 use ipfs_kit_supervision::{ChildSpec, Fault};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::error::{EngineError, file_error};
+use super::tls;
 
 /// How long responses may go on when the node stops.
 const DRAIN: Duration = Duration::from_secs(2);
+/// Enough for the head of a request. A slow client holds no more than this of small pieces.
+const BUFFER_BYTES: usize = 16 << 10;
+const UNSENT_BYTES: u32 = 256 << 10;
 
 /// A gateway that has its address, and begins to serve with the tree.
 pub(super) struct Gateway {
@@ -52,7 +56,7 @@ impl Drop for Threads {
 }
 
 fn wrong(key: &'static str, reason: &dyn std::fmt::Display) -> EngineError {
-    EngineError::GatewaySetting { key, reason: reason.to_string() }
+    EngineError::ListenerSetting { section: "gateway", key, reason: reason.to_string() }
 }
 
 fn options_of(settings: &GatewaySettings) -> Result<Options, EngineError> {
@@ -101,26 +105,26 @@ impl Gateway {
         let (settings, address_file) = (&node.gateway, node.folder.join(GATEWAY_ADDRESS_FILE));
         remove_address(&address_file);
         let Some(address) = &settings.listen else { return Ok(None) };
-        let has_tls = !settings.tls_certificate.as_os_str().is_empty();
-        if has_tls == settings.tls_key.as_os_str().is_empty() {
-            return Err(wrong("tls_key", &"set both it and gateway.tls_certificate, or neither"));
-        }
-        let tls =
-            has_tls.then(|| Tls::new(&settings.tls_certificate, &settings.tls_key)).transpose();
-        let tls = tls.map_err(|reason| wrong("tls_certificate", &reason))?;
+        let tls = tls::load("gateway", &settings.tls_certificate, &settings.tls_key)?;
         let options = options_of(settings)?;
         let runtime = Builder::new_multi_thread().thread_name("gateway").enable_all().build();
         let runtime = runtime.map_err(EngineError::Threads)?;
         let handle = runtime.handle().clone();
         let threads = Threads(Some(runtime), handle);
         let listener = bind(&threads.1, address).await?;
-        let address = listener.addresses().next().unwrap_or(address).clone();
+        let address = listener.address().clone();
         let GatewaySettings { requests, client_requests, client_rate, bandwidth, .. } = *settings;
         Ok(Some(Rc::new(Self {
             address,
             listener: RefCell::new(Some(listener)),
             options,
-            transport: Transport { tls, write_idle: Some(settings.timeout), accepts_connect: true },
+            transport: Transport {
+                tls,
+                write_idle: Some(settings.timeout),
+                accepts_connect: true,
+                buffer_bytes: Some(BUFFER_BYTES),
+                unsent_bytes: Some(UNSENT_BYTES),
+            },
             limits: Limits {
                 requests,
                 client_requests,
@@ -155,19 +159,19 @@ impl Gateway {
                 let (gateway, node) = (Rc::clone(&gateway), Arc::clone(&node));
                 async move {
                     let limiter = Limiter::new(gateway.limits, gateway.meter.clone());
-                    let router = router(node, gateway.options.clone(), limiter)
+                    let handler = handler(node, gateway.options.clone(), limiter)
                         .map_err(|failure| Fault::new("gateway", failure.message))?;
                     let listener = match gateway.listener.take() {
                         Some(listener) => listener,
                         None => bind(&gateway.threads.1, &gateway.address).await?,
                     };
                     let (stop, transport) = (CancellationToken::new(), gateway.transport.clone());
-                    let stopped = stop.clone().cancelled_owned();
+                    let stopped = stop.clone();
                     let serving = serve_limited(
                         gateway.limits.requests,
                         transport,
                         listener,
-                        router,
+                        handler,
                         stopped,
                     );
                     let mut serving = AbortOnDropHandle::new(gateway.threads.1.spawn(serving));

@@ -43,6 +43,7 @@ mod interface;
 mod joining;
 pub mod secrets;
 mod settings;
+mod tls;
 
 pub use addresses::advertised;
 pub use entering::Entering;

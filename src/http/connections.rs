@@ -16,10 +16,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::Request;
 use axum::http::HeaderValue;
 use axum::http::header::CONNECTION;
 use axum::response::Response;
+use futures_util::future::{BoxFuture, FutureExt};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
@@ -63,28 +65,53 @@ pub const CONNECTIONS_MAX: usize = 256;
 const BOUNDS: Bounds =
     Bounds { connections_max: CONNECTIONS_MAX, spare: 32, head_wait: Duration::from_secs(30) };
 
-/// Serves until `stop` completes, then lets the requests in flight finish. Dropping the future ends them.
-pub async fn serve(listener: Listener, router: Router, stop: impl Future<Output = ()>) {
-    serve_within(BOUNDS, Transport::default(), listener, router, stop).await;
+/// Answers the requests of a listener.
+pub type Handler = Arc<dyn Fn(Request) -> BoxFuture<'static, Response> + Send + Sync>;
+
+type Serving = BoxFuture<'static, ()>;
+
+/// Serves until `stop` is cancelled, then lets the requests in flight finish. Dropping the future ends them.
+pub fn serve(listener: Listener, router: Router, stop: CancellationToken) -> Serving {
+    serve_queued(CONNECTIONS_MAX, Transport::default(), listener, router, stop)
 }
 
-/// The same for an API that limits its requests to `requests_max` by itself. The spare connections let it refuse more.
-pub async fn serve_limited(
+/// The same with `requests_max` requests at a time. A few more wait for their turn.
+// Boxed and never inlined: otherwise the whole server is compiled into the caller's crate, which is not optimized.
+#[inline(never)]
+pub fn serve_queued(
     requests_max: usize,
     transport: Transport,
     listener: Listener,
     router: Router,
-    stop: impl Future<Output = ()>,
-) {
+    stop: CancellationToken,
+) -> Serving {
+    let bounds = Bounds { connections_max: requests_max, ..BOUNDS };
+    Box::pin(serve_within(bounds, transport, listener, handler_of(router), stop.cancelled_owned()))
+}
+
+fn handler_of(router: Router) -> Handler {
+    let service = TowerToHyperService::new(router);
+    Arc::new(move |request| Box::pin(service.call(request).map(|Ok(response)| response)))
+}
+
+/// The same for an API that limits its requests to `requests_max` by itself. The spare connections let it refuse more.
+#[inline(never)]
+pub fn serve_limited(
+    requests_max: usize,
+    transport: Transport,
+    listener: Listener,
+    handler: Handler,
+    stop: CancellationToken,
+) -> Serving {
     let bounds = Bounds { connections_max: requests_max + BOUNDS.spare, ..BOUNDS };
-    serve_within(bounds, transport, listener, router, stop).await;
+    Box::pin(serve_within(bounds, transport, listener, handler, stop.cancelled_owned()))
 }
 
 async fn serve_within(
     bounds: Bounds,
     transport: Transport,
     mut listener: Listener,
-    router: Router,
+    handler: Handler,
     stop: impl Future<Output = ()>,
 ) {
     let seats = Arc::new(Seats::new(bounds.connections_max + bounds.spare));
@@ -101,10 +128,10 @@ async fn serve_within(
             biased;
             () = &mut stop => break,
             (accepted, seat) = next => {
-                let router = router.clone();
+                let handler = Arc::clone(&handler);
                 let (work, stopping) = (Arc::clone(&work), stopping.clone());
                 let opening = (transport.clone(), bounds.head_wait);
-                served.spawn(attend(accepted, seat, work, router, opening, stopping));
+                served.spawn(attend(accepted, seat, work, handler, opening, stopping));
             }
         }
         while let Some(ended) = served.try_join_next() {
@@ -129,12 +156,13 @@ async fn attend(
     (connection, caller): (Connection, Caller),
     seat: Seat,
     work: Arc<Work>,
-    router: Router,
+    handler: Handler,
     (transport, head_wait): (Transport, Duration),
     stopping: CancellationToken,
 ) {
     let sent_away = seat.sent_away.clone();
     let remote = Remote { address: address_of(&connection), is_tls: transport.tls.is_some() };
+    transport.tune(&connection);
     let connection = tokio::select! {
         biased;
         opened = tokio::time::timeout(head_wait, transport.open(connection)) => opened.ok().and_then(Result::ok),
@@ -142,7 +170,6 @@ async fn attend(
         () = stopping.cancelled() => None,
     };
     let Some(connection) = connection else { return };
-    let router = TowerToHyperService::new(router);
     let caller = Arc::new(caller);
     let heads = Heads::new();
     let connection = Overheard { connection, heads: heads.clone() };
@@ -153,22 +180,26 @@ async fn attend(
         let is_probe = probes::is_probe(request.uri().path());
         let answer = match heads.refusal(&request) {
             Some(reason) => Err(refused(reason)),
-            None => Ok(router.call(request)),
+            None => Ok(handler(request.map(Body::new))),
         };
         async move {
             let (place, response): (_, Response) = match answer {
                 Err(refusal) => (None, refusal),
-                Ok(answer) if is_probe => (None, answer.await?),
+                Ok(answer) if is_probe => (None, answer.await),
                 Ok(answer) => match work.begin().await {
-                    Some(place) => (Some(place), answer.await?),
-                    None => (None, work::busy()),
+                    Some(place) => (Some(place), answer.await),
+                    None => (None, work.busy()),
                 },
             };
             let answered = Answered { heads, _turn: turn, _place: place };
             Ok::<_, Infallible>(response.map(|body| held(body, answered)))
         }
     });
-    let serving = http1::Builder::new()
+    let mut builder = http1::Builder::new();
+    if let Some(buffer_bytes) = transport.buffer_bytes {
+        builder.max_buf_size(buffer_bytes);
+    }
+    let serving = builder
         .timer(TokioTimer::new())
         .header_read_timeout(head_wait)
         .serve_connection(TokioIo::new(connection), service);

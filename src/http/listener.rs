@@ -52,12 +52,8 @@ pub enum BindError {
     },
 }
 
-/// What the API listens on.
+/// One address that an API listens on.
 pub struct Listener {
-    sockets: Vec<Socket>,
-}
-
-struct Socket {
     kind: Kind,
     address: ApiAddress,
 }
@@ -94,18 +90,12 @@ impl Listener {
                 ApiAddress::Tcp(HostPort { host: Host::Ip(bound.ip()), port: bound.port() })
             }
         };
-        Ok(Self { sockets: vec![Socket { kind, address }] })
+        Ok(Self { kind, address })
     }
 
-    /// Listens on what the other one listens on too.
-    pub fn and(mut self, other: Self) -> Self {
-        self.sockets.extend(other.sockets);
-        self
-    }
-
-    /// Where it listens, with the ports that the kernel chose.
-    pub fn addresses(&self) -> impl Iterator<Item = &ApiAddress> {
-        self.sockets.iter().map(|socket| &socket.address)
+    /// Where it listens, with the port that the kernel chose.
+    pub fn address(&self) -> &ApiAddress {
+        &self.address
     }
 
     /// The next connection, and who is at its other end. Failures are waited out: they are about others, or about a
@@ -123,27 +113,21 @@ impl Listener {
     }
 
     fn poll_accept(&self, context: &mut Context<'_>) -> Poll<io::Result<(Connection, Caller)>> {
-        for socket in &self.sockets {
-            let accepted = match &socket.kind {
-                Kind::Tcp(listener) => listener.poll_accept(context).map_ok(|(stream, _)| {
-                    // Answers are small and written at once; waiting for more only delays them.
-                    let _ = stream.set_nodelay(true);
-                    (Connection::Tcp(stream), Caller::default())
-                }),
-                Kind::Unix { listener, .. } => listener
-                    .poll_accept(context)
-                    .map_ok(|(stream, _)| (Connection::Unix(stream), Caller::known())),
-            };
-            if accepted.is_ready() {
-                return accepted;
-            }
+        match &self.kind {
+            Kind::Tcp(listener) => listener.poll_accept(context).map_ok(|(stream, _)| {
+                // Answers are small and written at once; waiting for more only delays them.
+                let _ = stream.set_nodelay(true);
+                (Connection::Tcp(stream), Caller::default())
+            }),
+            Kind::Unix { listener, .. } => listener
+                .poll_accept(context)
+                .map_ok(|(stream, _)| (Connection::Unix(stream), Caller::known())),
         }
-        Poll::Pending
     }
 }
 
 /// A socket file whose listener is gone would look like a running node.
-impl Drop for Socket {
+impl Drop for Listener {
     fn drop(&mut self) {
         if let Kind::Unix { path, .. } = &self.kind {
             // It may have been removed with its folder already; a stale one is replaced at the next bind.

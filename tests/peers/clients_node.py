@@ -12,10 +12,11 @@ from compare_nodes import IpfsKit, wait_for
 
 
 class Gateway(IpfsKit):
-    def up(self, **settings):
-        """Starts the node. The keywords are `gateway.*` settings."""
+    def up(self, api=None, **settings):
+        """Starts the node. `api` has `api.*` settings, and the other keywords are `gateway.*` settings."""
         settings |= {"listen": "127.0.0.1:0", "access_log": "true"}
         environment = {f"IPFS_KIT_GATEWAY_{key.upper()}": str(value) for key, value in settings.items()}
+        environment |= {f"IPFS_KIT_API_{key.upper()}": str(value) for key, value in (api or {}).items()}
         self.port = self.start(["up"], environment | {"IPFS_KIT_LOG_FORMAT": "json"}, self.find_port)
         wait_for("the API answers", lambda: self.run("status", check=False))
 

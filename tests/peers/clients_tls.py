@@ -33,12 +33,13 @@ def main(program):
     with workspace(program) as (work, node):
         (old, _), (new, new_key) = generate(work, "old"), generate(work, "new")
         certificate, key = work / "old.crt", work / "old.key"
-        node.up(tls_certificate=certificate, tls_key=key)
+        files = {"tls_certificate": certificate, "tls_key": key}
+        node.up(api=files | {"listen": "127.0.0.1:0"}, **files)
         cid = node.add({"file": CONTENT})
         context = ssl.create_default_context(cadata=old + new)
 
-        def connect():
-            connection = http.client.HTTPSConnection("127.0.0.1", node.port, context=context, timeout=30)
+        def connect(port=node.port):
+            connection = http.client.HTTPSConnection("127.0.0.1", port, context=context, timeout=30)
             connection.connect()
             return closing(connection)
 
@@ -67,6 +68,13 @@ def main(program):
             connection.request("GET", f"/ipfs/{cid}/", headers={"Host": "localhost"})
             location = connection.getresponse().getheader("Location")
         expect("the redirect to a subdomain keeps HTTPS", location, f"https://{cid}.ipfs.localhost/")
+
+        address, token = ((node.directory / name).read_text().strip() for name in ("api.addr", "api.token"))
+        with connect(int(address.rpartition(":")[2])) as connection:
+            name = connection.sock.getpeercert()["subject"][0][0][1]
+            connection.request("GET", f"/api/v1/cat/{cid}/file", headers={"Authorization": f"Bearer {token}"})
+            intact = connection.getresponse().read() == CONTENT
+        expect("the native API serves HTTPS with the new certificate", (name, intact), ("new", True))
 
 
 if __name__ == "__main__":

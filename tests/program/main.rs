@@ -9,6 +9,8 @@ mod alone;
 #[cfg(test)]
 mod api;
 #[cfg(test)]
+mod api_listener;
+#[cfg(test)]
 mod attributes;
 #[cfg(test)]
 mod bad_files;

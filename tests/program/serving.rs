@@ -239,6 +239,61 @@ async fn a_response_is_cut_off_when_a_block_is_missing_and_holds_its_slot_until_
 }
 
 #[tokio::test]
+async fn files_are_intact_while_stalled_clients_hold_the_memory_for_large_pieces() {
+    let place = Place::new();
+    let node = with_gateway(place.node("n", &[]).await, &[]).await;
+    let content = large(34);
+    let raw = add(&node, &place, &content, &[]).await;
+    let wrapped = add(&node, &place, &content[..3 << 20], &["--profile", "unixfs-v0-2015"]).await;
+    let single = add(&node, &place, &content[..1 << 20], &[]).await;
+    let car = finish(begin(&node, &format!("/ipfs/{wrapped}?format=car"), "").await).await;
+    let mut stalled = Vec::new();
+    for _ in 0..128 {
+        stalled.push(begin(&node, &format!("/ipfs/{raw}"), "").await);
+    }
+    // The first range crosses from one cursor to the next.
+    let ranges =
+        [(&raw, (31 << 20) + 5..(33 << 20) + 7), (&wrapped, 9..3 << 20), (&single, 1..999_999)];
+    for (cid, range) in ranges {
+        let header = format!("Range: bytes={}-{}\r\n", range.start, range.end - 1);
+        let part = finish(begin(&node, &format!("/ipfs/{cid}"), &header).await).await;
+        assert!(part.status == 206 && part.body == content[range], "{header}");
+    }
+    let again = finish(begin(&node, &format!("/ipfs/{wrapped}?format=car"), "").await).await;
+    assert!(unchunked(&again.body) == unchunked(&car.body));
+    assert!(finish(stalled.swap_remove(0)).await.body == content);
+}
+
+fn unchunked(mut body: &[u8]) -> Vec<u8> {
+    let mut whole = Vec::new();
+    loop {
+        let start = body.iter().position(|byte| *byte == b'\n').unwrap() + 1;
+        let len =
+            usize::from_str_radix(str::from_utf8(&body[..start]).unwrap().trim(), 16).unwrap();
+        if len == 0 {
+            return whole;
+        }
+        whole.extend_from_slice(&body[start..start + len]);
+        body = &body[start + len + 2..];
+    }
+}
+
+#[tokio::test]
+async fn cat_gives_the_same_bytes_when_a_file_is_cold_partly_warm_and_warm() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    let content: String = (0..400_000).map(|number| format!("{number:07}\n")).collect();
+    let cid = add(&node, &place, content.as_bytes(), &[]).await;
+    for length in [1_500_000, content.len() - 3] {
+        for _ in 0..3 {
+            let read =
+                node.says(&["cat", &cid, "--offset", "3", "--length", &length.to_string()]).await;
+            assert!(read == content[3..3 + length], "{length} bytes");
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_download_completes_although_its_holders_are_killed_one_after_the_other() {
     let place = Place::new();
     let master = place.master("m").await;

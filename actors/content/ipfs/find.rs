@@ -91,7 +91,20 @@ fn nobody_of(members: Asked, gateways: Asked) -> String {
 
 /// The verified bytes of a block that is stored here. One that has decayed counts as absent: another copy is used.
 pub fn stored(blocks: &BlockStore, cid: Cid) -> Result<Option<Bytes>, FindError> {
-    match blocks.get(cid) {
+    absent_if_corrupt(blocks.get(cid))
+}
+
+/// As [`stored`], for a range of the block.
+pub fn stored_range(
+    blocks: &BlockStore,
+    cid: Cid,
+    range: std::ops::Range<usize>,
+) -> Result<Option<Bytes>, FindError> {
+    absent_if_corrupt(blocks.get_range(cid, range))
+}
+
+fn absent_if_corrupt(read: Result<Option<Bytes>, GetError>) -> Result<Option<Bytes>, FindError> {
+    match read {
         Ok(block) => Ok(block),
         Err(error @ GetError::Corrupt { .. }) => {
             tracing::error!(%error, "a stored block has decayed; another copy is used");

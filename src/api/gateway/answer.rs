@@ -1,4 +1,6 @@
 //! From a request to its response, in the order that the gateway specifications give.
+//!
+//! All but the usual case, a file, is boxed: a future is as large as its largest branch, and each request copies it.
 
 use std::sync::Arc;
 
@@ -16,10 +18,13 @@ use ipfs_kit_http::proxy::Client;
 use percent_encoding::percent_decode_str;
 
 use crate::asked::{Asked, Site, cleaned};
+use crate::buffers::Buffers;
 use crate::format::{Format, Negotiated};
 use crate::host::{self, Route, split_root};
+use crate::media_type::Sniffed;
 use crate::names::{self, Freshness, Target};
 use crate::options::Options;
+use crate::ranges::Content;
 use crate::redirects::{self, Matched, RulesError};
 use crate::refusal::Refusal;
 use crate::reply::{Reply, redirect, with_length};
@@ -32,6 +37,8 @@ pub struct Gateway {
     pub node: Arc<dyn Node>,
     pub reader: Arc<dyn Reader>,
     pub options: Options,
+    pub buffers: Buffers,
+    pub sniffed: Arc<Sniffed>,
 }
 
 /// A request whose name is resolved.
@@ -155,7 +162,9 @@ impl Gateway {
         let negotiated = Negotiated::of(&asked)?;
         let mut reply = Reply::new(&content_path, negotiated.location(&asked));
         let car = match negotiated.format {
-            Some(Format::IpnsRecord) => return self.send_record(&asked, reply, &path).await,
+            Some(Format::IpnsRecord) => {
+                return Box::pin(self.send_record(&asked, reply, &path)).await;
+            }
             Some(Format::Car) => Some(car::Wanted::of(&asked, &negotiated)?),
             _ => None,
         };
@@ -165,6 +174,8 @@ impl Gateway {
         let (reader, timeout) = (Arc::clone(&self.reader), self.options.timeout);
         let source = Source {
             reader,
+            buffers: self.buffers.clone(),
+            sniffed: Arc::clone(&self.sniffed),
             reach,
             timeout,
             root: target.root,
@@ -175,15 +186,21 @@ impl Gateway {
         let has_rules = request.asked.site != Site::Path && negotiated.format.is_none();
         let end = match request.source.follow(request.target.root, &request.target.names).await {
             Err(missing) if missing.is_no_such_path && has_rules => {
-                return request.by_rules(reply, missing).await;
+                return Box::pin(request.by_rules(reply, missing)).await;
             }
             end => end?,
         };
         reply.roots(&end.roots);
         match car {
             Some(wanted) => {
-                car::send(&request.asked, reply, request.source, (&request.target, &end), wanted)
-                    .await
+                Box::pin(car::send(
+                    &request.asked,
+                    reply,
+                    request.source,
+                    (&request.target, &end),
+                    wanted,
+                ))
+                .await
             }
             None => request.send(reply, negotiated.format, end).await,
         }
@@ -209,14 +226,15 @@ impl Gateway {
         reply.freshness = Freshness::Mutable(Some(ttl_s));
         reply
             .cacheable(format!("\"{}\"", data_encoding::HEXLOWER.encode(&sha2_256(&record)[..16])));
-        block::send(asked, reply, Format::IpnsRecord, &info.name, record.into()).await
+        block::send(asked, reply, Format::IpnsRecord, &info.name, Content::Bytes(record.into()))
+            .await
     }
 }
 
 impl Resolving<'_> {
     /// Sends what the path has led to.
     async fn send(
-        mut self,
+        self,
         mut reply: Reply,
         format: Option<Format>,
         end: Terminal,
@@ -224,10 +242,10 @@ impl Resolving<'_> {
         let asked = &self.asked;
         match (format, block::format_of(&end.cid)) {
             (Some(Format::Tar), _) => {
-                return archive::send(asked, reply, self.source, end.cid).await;
+                return Box::pin(archive::send(asked, reply, self.source, end.cid)).await;
             }
             (None | Some(Format::Json | Format::Cbor), None) => {}
-            _ => return block::send_typed(asked, reply, format, end).await,
+            _ => return Box::pin(block::send_typed(asked, reply, self.source, format, end)).await,
         }
         let entry = Resolved::of_block(end.cid, &end.block)?;
         let etag = format!("\"{}\"", end.cid);
@@ -237,6 +255,17 @@ impl Resolving<'_> {
             let name = String::from_utf8_lossy(self.target.names.last().map_or(&[], Vec::as_slice));
             return file::send(asked, reply, self.source, &entry, &name).await;
         }
+        Box::pin(self.send_directory(reply, &end, &entry, etag)).await
+    }
+
+    async fn send_directory(
+        mut self,
+        mut reply: Reply,
+        end: &Terminal,
+        entry: &Resolved,
+        etag: String,
+    ) -> Result<Response, Refusal> {
+        let asked = &self.asked;
         // The Go tool asks without the slash and follows no redirect.
         if let Some(url) = asked.url_with_slash().filter(|_| asked.parameter("go-get") != Some("1"))
         {

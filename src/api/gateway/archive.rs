@@ -7,14 +7,15 @@ use ipfs_kit_client::tarball::{self, EntryKind as Kind};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::name;
-use ipfs_kit_content::read::{DirectoryCursor, DirectoryEntry, FileCursor, Resolved};
+use ipfs_kit_content::read::{DirectoryCursor, DirectoryEntry, Resolved};
 use ipfs_kit_core::limits::TREE_DEPTH_MAX;
 
 use crate::asked::Asked;
 use crate::format::Format;
 use crate::refusal::Refusal;
 use crate::reply::{self, PIECE_BYTES, Pieces, Reply};
-use crate::source::{LOOK_AHEAD, Source};
+use crate::source::Source;
+use crate::spans::FileBytes;
 
 /// Names from the top of the archive down.
 type Path = Vec<Vec<u8>>;
@@ -24,9 +25,11 @@ struct Archive {
     /// The directories that are being read, the innermost last.
     open: Vec<(Path, DirectoryCursor)>,
     /// The file that is being read, with its size.
-    file: Option<(FileCursor, u64)>,
+    file: Option<(FileBytes, u64)>,
     /// What is written and not sent yet.
     written: Vec<u8>,
+    /// A piece of a file that follows it, and is too large to be copied.
+    large: Option<Bytes>,
     has_ended: bool,
 }
 
@@ -41,8 +44,14 @@ pub async fn send(
     if reply.is_known(asked)? {
         return Ok(reply.not_modified());
     }
-    let mut archive =
-        Archive { source, open: Vec::new(), file: None, written: Vec::new(), has_ended: false };
+    let mut archive = Archive {
+        source,
+        open: Vec::new(),
+        file: None,
+        written: Vec::new(),
+        large: None,
+        has_ended: false,
+    };
     archive.add(vec![root.to_string().into()], root).await?;
     Ok(reply.send(StatusCode::OK, reply::stream(archive).await?))
 }
@@ -78,10 +87,7 @@ impl Archive {
         self.written.extend(tarball::entry_header_with(&path, &kind, entry.attributes()));
         match entry.kind {
             EntryKind::File => {
-                self.file = Some((
-                    FileCursor::with_look_ahead(cid, 0..entry.size_bytes, LOOK_AHEAD),
-                    entry.size_bytes,
-                ));
+                self.file = Some((FileBytes::new(cid, 0..entry.size_bytes), entry.size_bytes));
             }
             EntryKind::Directory if self.open.len().max(path.len()) > TREE_DEPTH_MAX => {
                 return Err(Refusal::unusable(format!(
@@ -96,8 +102,9 @@ impl Archive {
 
     /// Writes a little more.
     async fn advance(&mut self) -> Result<(), Refusal> {
-        if let Some((cursor, size_bytes)) = &mut self.file {
-            match self.source.next(cursor).await? {
+        if let Some((bytes, size_bytes)) = &mut self.file {
+            match bytes.next(&mut self.source).await? {
+                Some(piece) if piece.len() >= PIECE_BYTES => self.large = Some(piece),
                 Some(piece) => self.written.extend_from_slice(&piece),
                 None => {
                     self.written.extend_from_slice(tarball::padding(*size_bytes));
@@ -126,9 +133,12 @@ impl Archive {
 
 impl Pieces for Archive {
     async fn next(&mut self) -> Result<Option<Bytes>, Refusal> {
-        while self.written.len() < PIECE_BYTES && !self.has_ended {
+        while self.written.len() < PIECE_BYTES && self.large.is_none() && !self.has_ended {
             self.advance().await?;
         }
-        Ok((!self.written.is_empty()).then(|| std::mem::take(&mut self.written).into()))
+        Ok(match self.written.is_empty() {
+            true => self.large.take(),
+            false => Some(std::mem::take(&mut self.written).into()),
+        })
     }
 }

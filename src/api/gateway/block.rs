@@ -4,7 +4,6 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use axum::http::header::X_CONTENT_TYPE_OPTIONS;
 use axum::response::Response;
-use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::ipld;
 use ipfs_kit_content::read::Terminal;
@@ -16,6 +15,7 @@ use crate::page;
 use crate::ranges::{self, Content};
 use crate::refusal::Refusal;
 use crate::reply::{Reply, redirect};
+use crate::source::Source;
 
 const JSON: u64 = 0x0200;
 const CBOR: u64 = 0x51;
@@ -37,7 +37,7 @@ pub async fn send(
     mut reply: Reply,
     format: Format,
     stem: &str,
-    bytes: Bytes,
+    content: Content,
 ) -> Result<Response, Refusal> {
     let extension = match format {
         Format::Json | Format::DagJson => "json",
@@ -50,14 +50,15 @@ pub async fn send(
     if reply.is_known(asked)? {
         return Ok(reply.not_modified());
     }
-    let ranges = ranges::wanted(asked, &reply, bytes.len() as u64)?;
-    ranges::send(reply, StatusCode::OK, (Content::Block(bytes), format.media_type()), &ranges).await
+    let ranges = ranges::wanted(asked, &reply, content.size_bytes())?;
+    ranges::send(reply, StatusCode::OK, (content, format.media_type()), &ranges).await
 }
 
 /// Sends the last block of a path in the wanted format, or in its own.
 pub async fn send_typed(
     asked: &Asked<'_>,
     mut reply: Reply,
+    source: Source,
     wanted: Option<Format>,
     end: Terminal,
 ) -> Result<Response, Refusal> {
@@ -87,7 +88,8 @@ pub async fn send_typed(
         }
     };
     reply.cacheable(format!("\"{cid}.{}\"", format.name()));
-    send(asked, reply, format, &cid.to_string(), end.block).await
+    let content = Content::Block { source: Box::new(source), cid, block: end.block };
+    send(asked, reply, format, &cid.to_string(), content).await
 }
 
 /// A page for a person who opens a dag-json or dag-cbor block in a browser.

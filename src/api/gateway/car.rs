@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ipfs_kit_content::car;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::hash::sha2_256;
-use ipfs_kit_content::read::{ByteSpan, Scope, Selection, Terminal};
+use ipfs_kit_content::read::{BlockRange, ByteSpan, Scope, Selection, Terminal};
 
 use crate::asked::Asked;
 use crate::format::{Format, Negotiated};
@@ -15,6 +15,7 @@ use crate::names::Target;
 use crate::refusal::Refusal;
 use crate::reply::{self, PIECE_BYTES, Pieces, Reply};
 use crate::source::{LOOK_AHEAD, Source};
+use crate::spans::Span;
 
 /// What a request wants in its CAR.
 #[derive(Clone, Copy, Debug)]
@@ -66,7 +67,7 @@ struct Sections {
     /// What is written and not sent yet.
     small: Vec<u8>,
     /// A block that follows it, and is too large to be copied.
-    large: Option<Bytes>,
+    large: Span,
 }
 
 pub async fn send(
@@ -93,7 +94,7 @@ pub async fn send(
     }
     let small = car::header(&[end.cid]).map_err(|error| Refusal::unusable(error.to_string()))?;
     let selection = Selection::new(end, wanted.scope, wanted.has_duplicates);
-    let sections = Sections { source, selection, ahead: Vec::new(), small, large: None };
+    let sections = Sections { source, selection, ahead: Vec::new(), small, large: Span::EMPTY };
     Ok(reply.send(StatusCode::OK, reply::stream(sections).await?))
 }
 
@@ -111,24 +112,36 @@ impl Sections {
             .ok_or_else(|| Refusal::unusable(format!("{cid} was not read")))?;
         Ok(self.ahead.remove(at).1)
     }
+
+    /// Writes the next block of the selection, unless it is a duplicate.
+    async fn write(&mut self, cid: Cid) -> Result<(), Refusal> {
+        let whole = |len| BlockRange { cid, range: 0..len };
+        let leaf = self.source.large_leaf(&cid);
+        // A leaf has no links, so the selection does not need its bytes.
+        let block = if leaf.is_some() { Bytes::new() } else { self.block(cid).await? };
+        if self.selection.visit(&block)? {
+            let len = leaf.unwrap_or(block.len());
+            self.small.extend(car::section_head(&cid, len));
+            match leaf {
+                Some(_) => self.large = Span::Stored(whole(len)),
+                None if len < PIECE_BYTES => self.small.extend_from_slice(&block),
+                None => self.large = Span::of(&self.source, whole(len), block),
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Pieces for Sections {
     async fn next(&mut self) -> Result<Option<Bytes>, Refusal> {
-        if let Some(large) = self.large.take() {
-            return Ok(Some(large));
+        if let Some(piece) = self.large.next(&self.source).await? {
+            return Ok(Some(piece));
         }
-        while self.small.len() < PIECE_BYTES && self.large.is_none() {
+        while self.small.len() < PIECE_BYTES && self.large.len() == 0 {
             let Some(cid) = self.selection.upcoming().next() else { break };
-            let block = self.block(cid).await?;
-            if self.selection.visit(&block)? {
-                self.small.extend(car::section_head(&cid, block.len()));
-                match block.len() < PIECE_BYTES {
-                    true => self.small.extend_from_slice(&block),
-                    false => self.large = Some(block),
-                }
-            }
+            self.write(cid).await?;
         }
+        self.source.last = None;
         Ok((!self.small.is_empty()).then(|| std::mem::take(&mut self.small).into()))
     }
 }

@@ -18,9 +18,9 @@ use crate::source::Source;
 /// The bytes of what a source's path has led to.
 pub fn content_of(source: Source, file: &Resolved) -> Content {
     match (&file.symlink_target, &source.last) {
-        (Some(target), _) => Content::Block(target.clone()),
+        (Some(target), _) => Content::Bytes(target.clone()),
         (None, Some((_, block))) if Codec::of(&file.cid) == Some(Codec::Raw) => {
-            Content::Block(block.clone())
+            Content::Block { block: block.clone(), source: Box::new(source), cid: file.cid }
         }
         _ => Content::File { source: Box::new(source), cid: file.cid, size_bytes: file.size_bytes },
     }
@@ -56,10 +56,17 @@ pub async fn send(
 
 /// A range never fails for blocks outside of it, and waits for none.
 async fn sniff(source: &Source, file: &Resolved, is_start_wanted: bool) -> &'static str {
+    if let Some(known) = source.sniffed.get(&file.cid) {
+        return known;
+    }
     let source = Source {
         reach: if is_start_wanted { source.reach } else { Reach::Node },
         ..source.clone()
     };
-    let start = source.start_of(file.cid, SNIFFED_BYTES).await;
-    start.map_or(UNKNOWN, |start| media_type::by_content(&start, file.size_bytes <= SNIFFED_BYTES))
+    let Ok(start) = Box::pin(source.start_of(file.cid, SNIFFED_BYTES)).await else {
+        return UNKNOWN;
+    };
+    let found = media_type::by_content(&start, file.size_bytes <= SNIFFED_BYTES);
+    source.sniffed.put(file.cid, found);
+    found
 }

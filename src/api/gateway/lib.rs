@@ -6,9 +6,9 @@
 // Output goes through the log or the CLI, which escape control characters.
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
+use std::pin::pin;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::Request;
 use axum::http::Method;
 use axum::http::header::ORIGIN;
@@ -16,12 +16,13 @@ use axum::response::{IntoResponse, Response};
 use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_http::cors::Cors;
 use ipfs_kit_http::limits::Limiter;
-use ipfs_kit_http::proxy;
+use ipfs_kit_http::{Handler, proxy};
 
 mod answer;
 mod archive;
 mod asked;
 mod block;
+mod buffers;
 mod car;
 mod directory;
 mod escape;
@@ -37,10 +38,12 @@ mod redirects;
 mod refusal;
 mod reply;
 mod source;
+mod spans;
 
 pub use options::{Options, OptionsError, TxtLookup, TxtRecords, parse_dnslinks, parse_domains};
 
 use answer::Gateway;
+use buffers::Buffers;
 use refusal::Refusal;
 
 const METHODS: &str = "GET, HEAD, OPTIONS";
@@ -58,18 +61,25 @@ struct Served {
 ///
 /// # Errors
 /// The node can't read blocks for it.
-pub fn router(node: Arc<dyn Node>, options: Options, limiter: Limiter) -> Result<Router, Failure> {
+pub fn handler(
+    node: Arc<dyn Node>,
+    options: Options,
+    limiter: Limiter,
+) -> Result<Handler, Failure> {
     let cors = Cors::new(&options.origins, METHODS, REQUEST_HEADERS, EXPOSED_HEADERS);
-    let gateway = Gateway { reader: node.reader()?, node, options };
+    let gateway = Gateway {
+        reader: node.reader()?,
+        node,
+        options,
+        buffers: Buffers::default(),
+        sniffed: Arc::default(),
+    };
     let served = Arc::new(Served { gateway, cors, limiter });
-    Ok(Router::new().fallback(move |request: Request| {
-        let served = Arc::clone(&served);
-        async move { served.respond(request).await }
-    }))
+    Ok(Arc::new(move |request| Box::pin(Arc::clone(&served).respond(request))))
 }
 
 impl Served {
-    async fn respond(&self, request: Request) -> Response {
+    async fn respond(self: Arc<Self>, request: Request) -> Response {
         let (head, _) = request.into_parts();
         let client = proxy::client_of(&head, &self.gateway.options.proxies);
         let answer = async {
@@ -80,7 +90,7 @@ impl Served {
             };
             answered.unwrap_or_else(Refusal::into_response)
         };
-        let mut response = self.limiter.run(&head, &client, answer).await;
+        let mut response = self.limiter.run(&head, &client, pin!(answer)).await;
         self.cors.allow(head.headers.get(ORIGIN), response.headers_mut());
         response
     }

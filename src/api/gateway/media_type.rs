@@ -1,5 +1,9 @@
 //! The content type of a file: by its name, or else by its first bytes.
 
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use ipfs_kit_content::cid::Cid;
+
 #[cfg(test)]
 mod tests;
 
@@ -36,6 +40,30 @@ const HTML_TAGS: [&str; 16] = [
     "br",
     "p",
 ];
+
+/// The types that were last found by content. Finding one reads a block, and takes longer than sending a small file.
+pub struct Sniffed([Mutex<Option<(Cid, &'static str)>>; 256]);
+
+impl Default for Sniffed {
+    fn default() -> Self {
+        Self(std::array::from_fn(|_| Mutex::default()))
+    }
+}
+
+impl Sniffed {
+    pub fn get(&self, file: &Cid) -> Option<&'static str> {
+        self.slot(file).filter(|(known, _)| known == file).map(|(_, media_type)| media_type)
+    }
+
+    pub fn put(&self, file: Cid, media_type: &'static str) {
+        *self.slot(&file) = Some((file, media_type));
+    }
+
+    fn slot(&self, file: &Cid) -> MutexGuard<'_, Option<(Cid, &'static str)>> {
+        let at = file.hash().digest().last().map_or(0, |byte| usize::from(*byte));
+        self.0[at].lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 pub fn by_name(name: &str) -> Option<String> {
     let extension = name.rsplit_once('.')?.1.to_ascii_lowercase();

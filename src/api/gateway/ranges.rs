@@ -11,12 +11,13 @@ use axum::response::Response;
 use bytes::Bytes;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::hash::sha2_256;
-use ipfs_kit_content::read::FileCursor;
+use ipfs_kit_content::read::BlockRange;
 
 use crate::asked::Asked;
 use crate::refusal::Refusal;
 use crate::reply::{self, Pieces, Reply};
-use crate::source::{LOOK_AHEAD, Source};
+use crate::source::Source;
+use crate::spans::{FileBytes, Span};
 
 #[cfg(test)]
 mod tests;
@@ -26,16 +27,57 @@ const RANGES_MAX: usize = 64;
 
 /// The bytes of a response.
 pub enum Content {
-    Block(Bytes),
-    File { source: Box<Source>, cid: Cid, size_bytes: u64 },
+    /// Few bytes that are no block.
+    Bytes(Bytes),
+    Block {
+        source: Box<Source>,
+        cid: Cid,
+        block: Bytes,
+    },
+    File {
+        source: Box<Source>,
+        cid: Cid,
+        size_bytes: u64,
+    },
 }
 
 impl Content {
-    fn size_bytes(&self) -> u64 {
+    pub fn size_bytes(&self) -> u64 {
         match self {
-            Self::Block(block) => block.len() as u64,
+            Self::Bytes(bytes) | Self::Block { block: bytes, .. } => bytes.len() as u64,
             Self::File { size_bytes, .. } => *size_bytes,
         }
+    }
+
+    fn part(&self, range: &Range<u64>) -> Part {
+        let in_block = range.start as usize..range.end as usize;
+        match self {
+            Self::Bytes(bytes) => Part::Span(Span::Held(bytes.slice(in_block))),
+            Self::Block { source, cid, block } => {
+                let bytes = block.slice(in_block.clone());
+                Part::Span(Span::of(source, BlockRange { cid: *cid, range: in_block }, bytes))
+            }
+            Self::File { cid, .. } => Part::File(*cid, range.clone()),
+        }
+    }
+
+    /// A body of these parts, which does not keep the rest of the content in memory.
+    async fn body(self, mut parts: VecDeque<Part>) -> Result<Body, Refusal> {
+        if let [Part::Span(Span::Held(bytes))] = parts.make_contiguous() {
+            return Ok(Body::from(std::mem::take(bytes)));
+        }
+        let source = match self {
+            Self::Bytes(_) => {
+                let held = parts.iter().filter_map(|part| match part {
+                    Part::Span(Span::Held(bytes)) => Some(&bytes[..]),
+                    _ => None,
+                });
+                return Ok(Body::from(held.collect::<Vec<_>>().concat()));
+            }
+            Self::Block { source, .. } => Source { last: None, ..*source },
+            Self::File { source, .. } => *source,
+        };
+        Box::pin(reply::stream(Parts { source, parts, reading: None })).await
     }
 }
 
@@ -93,13 +135,13 @@ pub async fn send(
         |range: &Range<u64>| format!("bytes {}-{}/{size_bytes}", range.start, range.end - 1);
     reply.set(CONTENT_TYPE, media_type);
     if status == StatusCode::OK {
-        reply.set(ACCEPT_RANGES, "bytes");
+        reply.set_static(ACCEPT_RANGES, "bytes");
     }
     let parts: VecDeque<Part> = match ranges {
-        [] => [Part::Range(0..size_bytes)].into(),
+        [] => [content.part(&(0..size_bytes))].into(),
         [range] => {
             reply.set(CONTENT_RANGE, &described(range));
-            [Part::Range(range.clone())].into()
+            [content.part(range)].into()
         }
         several => {
             let boundary = boundary_of(&content);
@@ -109,74 +151,68 @@ pub async fn send(
                 let mut head = if parts.is_empty() { String::new() } else { "\r\n".to_owned() };
                 let _ = write!(head, "--{boundary}\r\nContent-Range: {}\r\n", described(range));
                 let _ = write!(head, "Content-Type: {media_type}\r\n\r\n");
-                parts.extend([Part::Text(head), Part::Range(range.clone())]);
+                parts.extend([Part::text(head), content.part(range)]);
             }
-            parts.push_back(Part::Text(format!("\r\n--{boundary}--\r\n")));
+            parts.push_back(Part::text(format!("\r\n--{boundary}--\r\n")));
             parts
         }
     };
     let len_bytes = parts.iter().fold(0, |sum: u64, part| sum.saturating_add(part.len_bytes()));
     reply.set(CONTENT_LENGTH, &len_bytes.to_string());
-    let body = match (&content, &parts[0]) {
-        (Content::Block(block), Part::Range(range)) => Body::from(slice(block, range)),
-        _ => reply::stream(Parts { content, parts, reading: None }).await?,
-    };
+    let body = content.body(parts).await?;
     Ok(reply.send(if ranges.is_empty() { status } else { StatusCode::PARTIAL_CONTENT }, body))
 }
 
 /// Content can't contain its own hash.
 fn boundary_of(content: &Content) -> String {
     let digest = match content {
-        Content::Block(block) => sha2_256(block),
-        Content::File { cid, .. } => sha2_256(&cid.to_bytes()),
+        Content::Bytes(bytes) => sha2_256(bytes),
+        Content::Block { cid, .. } | Content::File { cid, .. } => sha2_256(&cid.to_bytes()),
     };
     data_encoding::HEXLOWER.encode(&digest[..24])
 }
 
-fn slice(block: &Bytes, range: &Range<u64>) -> Bytes {
-    block.slice(range.start as usize..range.end as usize)
-}
-
 enum Part {
-    Text(String),
-    Range(Range<u64>),
+    Span(Span),
+    File(Cid, Range<u64>),
 }
 
 impl Part {
+    fn text(text: String) -> Self {
+        Self::Span(Span::Held(text.into()))
+    }
+
     fn len_bytes(&self) -> u64 {
         match self {
-            Self::Text(text) => text.len() as u64,
-            Self::Range(range) => range.end - range.start,
+            Self::Span(span) => span.len() as u64,
+            Self::File(_, range) => range.end - range.start,
         }
     }
 }
 
 struct Parts {
-    content: Content,
+    source: Source,
     parts: VecDeque<Part>,
-    reading: Option<FileCursor>,
+    /// The first part, if it is a file's and has begun.
+    reading: Option<FileBytes>,
 }
 
 impl Pieces for Parts {
     async fn next(&mut self) -> Result<Option<Bytes>, Refusal> {
-        loop {
-            if let (Content::File { source, .. }, Some(cursor)) = (&self.content, &mut self.reading)
-            {
-                match source.next(cursor).await? {
-                    Some(piece) => return Ok(Some(piece)),
-                    None => self.reading = None,
+        while let Some(part) = self.parts.front_mut() {
+            let piece = match part {
+                Part::Span(span) => span.next(&self.source).await?,
+                Part::File(cid, range) => {
+                    let begin = || FileBytes::new(*cid, range.clone());
+                    self.reading.get_or_insert_with(begin).next(&mut self.source).await?
                 }
+            };
+            if piece.is_some() {
+                return Ok(piece);
             }
-            match (self.parts.pop_front(), &self.content) {
-                (None, _) => return Ok(None),
-                (Some(Part::Text(text)), _) => return Ok(Some(text.into())),
-                (Some(Part::Range(range)), Content::Block(block)) => {
-                    return Ok(Some(slice(block, &range)));
-                }
-                (Some(Part::Range(range)), Content::File { cid, .. }) => {
-                    self.reading = Some(FileCursor::with_look_ahead(*cid, range, LOOK_AHEAD));
-                }
-            }
+            self.parts.pop_front();
+            self.reading = None;
         }
+        Ok(None)
     }
 }

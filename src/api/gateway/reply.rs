@@ -1,5 +1,6 @@
 //! Headers that all responses share, conditional requests, and streamed bodies.
 
+use std::future::ready;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use axum::body::Body;
@@ -11,9 +12,11 @@ use axum::http::header::{
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use futures_util::stream;
+use futures_util::{TryStreamExt, stream};
+use ipfs_kit_actors::api::CHUNK_BYTES;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::unixfs::Mtime;
+use tokio::sync::oneshot;
 
 use crate::asked::Asked;
 use crate::escape;
@@ -36,24 +39,58 @@ pub trait Pieces: Send + 'static {
 }
 
 /// Makes the first piece now, so that an early failure still gets its status. A later one breaks the connection, and the
-/// response never looks complete.
+/// response never looks complete. Whoever reads the body must drop each piece before asking for the next.
 pub async fn stream(mut pieces: impl Pieces) -> Result<Body, Refusal> {
     let first = pieces.next().await?;
-    Ok(Body::from_stream(stream::try_unfold((first, pieces), |(first, mut pieces)| async move {
-        let piece = match first {
-            Some(first) => Some(first),
-            None => match pieces.next().await {
-                Ok(piece) => piece,
-                Err(reason) => {
-                    tracing::debug!(%reason, "a response is aborted");
-                    // The server drops what it has buffered when a body fails; this lets it send that first.
-                    tokio::task::yield_now().await;
-                    return Err(reason);
-                }
-            },
-        };
-        Ok::<_, Refusal>(piece.map(|piece| (piece, (None, pieces))))
+    let sending = Box::new(Sending { pieces, first, sent: None });
+    Ok(Body::from_stream(stream::try_unfold(sending, |mut sending| async move {
+        Ok::<_, Refusal>(sending.next().await?.map(|piece| (piece, sending)))
     })))
+}
+
+struct Sending<P> {
+    pieces: P,
+    first: Option<Bytes>,
+    /// Completes when the server has dropped the last piece.
+    sent: Option<oneshot::Receiver<()>>,
+}
+
+struct Watched {
+    piece: Bytes,
+    _sent: oneshot::Sender<()>,
+}
+
+impl AsRef<[u8]> for Watched {
+    fn as_ref(&self) -> &[u8] {
+        &self.piece
+    }
+}
+
+impl<P: Pieces> Sending<P> {
+    async fn next(&mut self) -> Result<Option<Bytes>, Refusal> {
+        // The server asks before it has written the last piece, and a slow client would then hold two.
+        if let Some(sent) = self.sent.take() {
+            let _dropped = sent.await;
+        }
+        let made = match self.first.take() {
+            Some(first) => Ok(Some(first)),
+            None => self.pieces.next().await,
+        };
+        match made {
+            Ok(Some(piece)) if piece.len() >= CHUNK_BYTES => {
+                let (sender, sent) = oneshot::channel();
+                self.sent = Some(sent);
+                Ok(Some(Bytes::from_owner(Watched { piece, _sent: sender })))
+            }
+            Ok(piece) => Ok(piece),
+            Err(reason) => {
+                tracing::debug!(%reason, "a response is aborted");
+                // The server drops what it has buffered when a body fails; this lets it send that first.
+                tokio::task::yield_now().await;
+                Err(reason)
+            }
+        }
+    }
 }
 
 /// HTTP/1.0 ends a body without a length by closing the connection, so an aborted one would look complete.
@@ -62,12 +99,17 @@ pub async fn with_length(response: Response) -> Result<Response, Refusal> {
         return Ok(response);
     }
     let (head, body) = response.into_parts();
-    let body = axum::body::to_bytes(body, BUFFERED_BYTES_MAX).await.map_err(|_| {
-        Refusal::new(
-            StatusCode::HTTP_VERSION_NOT_SUPPORTED,
-            "this response is too long for HTTP/1.0, or lacks a block; use HTTP/1.1",
-        )
-    })?;
+    let append = |mut whole: Vec<u8>, piece: Bytes| {
+        whole.extend_from_slice(&piece);
+        ready(if whole.len() <= BUFFERED_BYTES_MAX { Ok(whole) } else { Err(()) })
+    };
+    let body =
+        body.into_data_stream().map_err(drop).try_fold(Vec::new(), append).await.map_err(|()| {
+            Refusal::new(
+                StatusCode::HTTP_VERSION_NOT_SUPPORTED,
+                "this response is too long for HTTP/1.0, or lacks a block; use HTTP/1.1",
+            )
+        })?;
     Ok(Response::from_parts(head, body.into()))
 }
 
@@ -102,7 +144,7 @@ impl Reply {
             reply.set(CONTENT_LOCATION, &location);
         }
         // The same URL gives a page, a block or a CAR.
-        reply.set(VARY, "Accept");
+        reply.set_static(VARY, "Accept");
         reply
     }
 
@@ -111,6 +153,10 @@ impl Reply {
             Ok(value) => drop(self.headers.insert(name, value)),
             Err(_) => tracing::error!(%name, "a header was not escaped and is left out"),
         }
+    }
+
+    pub fn set_static(&mut self, name: HeaderName, value: &'static str) {
+        self.headers.insert(name, HeaderValue::from_static(value));
     }
 
     pub fn roots(&mut self, roots: &[Cid]) {
@@ -127,7 +173,9 @@ impl Reply {
     pub fn cacheable(&mut self, etag: String) {
         self.tag(etag);
         match self.freshness {
-            Freshness::Immutable => self.set(CACHE_CONTROL, "public, max-age=29030400, immutable"),
+            Freshness::Immutable => {
+                self.set_static(CACHE_CONTROL, "public, max-age=29030400, immutable")
+            }
             Freshness::Mutable(Some(ttl_s @ 1..)) => {
                 self.set(CACHE_CONTROL, &format!("public, max-age={ttl_s}"))
             }

@@ -1,14 +1,18 @@
 //! The blocks of one request, within its denylist, reach and timeout.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
-use ipfs_kit_actors::api::{Reach, Reader};
-use ipfs_kit_content::cid::Cid;
+use ipfs_kit_actors::api::{CHUNK_BYTES, Failure, Reach, Reader};
+use ipfs_kit_content::cid::{Cid, Codec};
+use ipfs_kit_content::deny::Denylist;
 use ipfs_kit_content::read::{Cursor, FileCursor, PathWalk, Step, Terminal};
 
+use crate::buffers::Buffers;
+use crate::media_type::Sniffed;
 use crate::refusal::Refusal;
 
 /// Blocks that are requested from another member at once. A slow client keeps them in memory.
@@ -18,6 +22,8 @@ pub const LOOK_AHEAD: usize = 4;
 #[derive(Clone)]
 pub struct Source {
     pub reader: Arc<dyn Reader>,
+    pub buffers: Buffers,
+    pub sniffed: Arc<Sniffed>,
     pub reach: Reach,
     pub timeout: Duration,
     pub root: Cid,
@@ -38,18 +44,47 @@ impl Source {
         }
         // For each block, so that a new rule also ends the responses that are under way.
         let denylist = self.reader.denylist()?;
-        cids.retain(|cid| (self.is_excepted && *cid == self.root) || !denylist.denies(cid));
+        cids.retain(|cid| self.allows(&denylist, cid));
         if cids.first() != Some(&first) {
             return Err(Refusal::denied(&first));
         }
         if let Some(block) = self.reader.at_hand(&first) {
             return Ok(vec![(first, block)]);
         }
-        let found =
-            tokio::time::timeout(self.timeout, self.reader.find(self.root, cids, self.reach)).await;
+        self.in_time(first, self.reader.find(self.root, cids, self.reach)).await
+    }
+
+    fn allows(&self, denylist: &Denylist, cid: &Cid) -> bool {
+        (self.is_excepted && *cid == self.root) || !denylist.denies(cid)
+    }
+
+    async fn in_time<T>(
+        &self,
+        cid: Cid,
+        read: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Refusal> {
         let late =
-            |_| Refusal::new(StatusCode::GATEWAY_TIMEOUT, format!("{first} was not found in time"));
-        Ok(found.map_err(late)??)
+            |_| Refusal::new(StatusCode::GATEWAY_TIMEOUT, format!("{cid} was not found in time"));
+        Ok(tokio::time::timeout(self.timeout, read).await.map_err(late)??)
+    }
+
+    /// The length of a stored block that may be served, has no links and is worth reading in pieces.
+    pub fn large_leaf(&self, cid: &Cid) -> Option<usize> {
+        let is_raw = Codec::of(cid) == Some(Codec::Raw);
+        let len = is_raw.then(|| self.reader.stored_len(cid))?.filter(|len| *len > CHUNK_BYTES)?;
+        self.allows(&*self.reader.denylist().ok()?, cid).then_some(len)
+    }
+
+    /// Bytes of a block, if it is still stored.
+    pub async fn stored_range(
+        &self,
+        cid: Cid,
+        range: Range<usize>,
+    ) -> Result<Option<Bytes>, Refusal> {
+        if !self.allows(&*self.reader.denylist()?, &cid) {
+            return Err(Refusal::denied(&cid));
+        }
+        self.in_time(cid, self.reader.stored_range(cid, range)).await
     }
 
     pub async fn block(&self, cid: Cid) -> Result<Bytes, Refusal> {
@@ -61,9 +96,15 @@ impl Source {
 
     /// Where the names below `root` lead.
     pub async fn follow(&mut self, root: Cid, names: &[Vec<u8>]) -> Result<Terminal, Refusal> {
-        let mut walk = PathWalk::new(root, names);
+        let (mut walk, denylist) = (PathWalk::new(root, names), self.reader.denylist()?);
         loop {
-            if let Some(end) = walk.visit(self.block(walk.needed()).await?)? {
+            tokio::task::consume_budget().await;
+            let cid = walk.needed();
+            let block = match self.allows(&denylist, &cid).then(|| self.reader.at_hand(&cid)) {
+                Some(Some(block)) => block,
+                _ => Box::pin(self.block(cid)).await?,
+            };
+            if let Some(end) = walk.visit(block)? {
                 self.last = Some((end.cid, end.block.clone()));
                 return Ok(end);
             }

@@ -66,7 +66,7 @@ pub async fn serve_with(
     let folder = tempfile::tempdir().unwrap();
     let address = make_address(folder.path()).parse().unwrap();
     let listener = Listener::bind(&address, Exposure::Local, None).await.unwrap();
-    let address = listener.addresses().next().unwrap().clone();
+    let address = listener.address().clone();
     ApiToken::create(&folder.path().join(TOKEN_FILE)).unwrap();
     let tokens = Tokens::open(folder.path()).unwrap();
     folder::write_address(folder.path(), &address).unwrap();
@@ -79,7 +79,7 @@ pub async fn serve_with(
     let apis = Apis::new(&context, access, vec![Arc::new(V1::new(context.clone(), handovers))]);
     door.show(context.node, apis);
     let open = door.open();
-    tokio::spawn(http::serve(listener, door.router(), std::future::pending()));
+    tokio::spawn(http::serve(listener, door.router(), Default::default()));
     Served { node, folder, address, _guards: Box::new((listening, open)) }
 }
 

@@ -34,9 +34,9 @@ impl Place {
         let tokens = Tokens::open(folder.path()).unwrap();
         let any_port = "127.0.0.1:0".parse().unwrap();
         let listener = Listener::bind(&any_port, Exposure::Local, None).await.unwrap();
-        let address = listener.addresses().next().unwrap().clone();
+        let address = listener.address().clone();
         let door = Door::new(Arc::clone(&tokens));
-        tokio::spawn(serve(listener, door.router(), std::future::pending()));
+        tokio::spawn(serve(listener, door.router(), Default::default()));
         let handle = Arc::new(Fake::default());
         let context = Context {
             node: Arc::clone(&handle) as _,

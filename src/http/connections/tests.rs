@@ -67,14 +67,12 @@ async fn served(bounds: Bounds) -> String {
         .route("/hold", get(hold));
     let address = "127.0.0.1:0".parse().unwrap();
     let listener = Listener::bind(&address, Exposure::Local, None).await.unwrap();
-    let ApiAddress::Tcp(address) = listener.addresses().next().unwrap().clone() else {
-        panic!("it is TCP")
-    };
+    let ApiAddress::Tcp(address) = listener.address().clone() else { panic!("it is TCP") };
     tokio::spawn(serve_within(
         bounds,
         Transport::default(),
         listener,
-        router,
+        handler_of(router),
         std::future::pending(),
     ));
     address.to_string()

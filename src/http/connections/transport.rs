@@ -5,6 +5,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use ipfs_kit_client::connection::Connection;
+use socket2::SockRef;
 use tokio::io::{
     AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, ReadBuf,
 };
@@ -29,9 +31,22 @@ pub struct Transport {
     pub write_idle: Option<Duration>,
     /// Accepts `CONNECT` as the first request, and then serves the tunnel itself. Nothing is dialled.
     pub accepts_connect: bool,
+    /// Limits the head of a request, and how much of a response is queued before its next piece is made.
+    pub buffer_bytes: Option<usize>,
+    /// Limits what the kernel queues for a TCP client beyond the bytes in flight. By default that grows to megabytes, and
+    /// a few hundred slow clients use up the machine's TCP memory.
+    pub unsent_bytes: Option<u32>,
 }
 
 impl Transport {
+    pub(super) fn tune(&self, connection: &Connection) {
+        if let (Connection::Tcp(stream), Some(unsent_bytes)) = (connection, self.unsent_bytes)
+            && let Err(error) = SockRef::from(stream).set_tcp_notsent_lowat(unsent_bytes)
+        {
+            tracing::debug!(%error, "a connection's send queue is not limited");
+        }
+    }
+
     pub(super) async fn open(&self, socket: impl Io + 'static) -> io::Result<Box<dyn Io>> {
         let mut io: Box<dyn Io> = match self.write_idle {
             Some(limit) => Box::new(Impatient { socket, limit, stalled: None }),

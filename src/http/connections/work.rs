@@ -8,19 +8,21 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::error_code::Code;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{Bounds, CONNECTIONS_MAX};
+use super::Bounds;
 use crate::answers::failure_response;
 
 /// See the module.
 pub(super) struct Work {
     places: Arc<Semaphore>,
     queue: Semaphore,
+    places_max: usize,
 }
 
 impl Work {
     pub(super) fn new(bounds: Bounds) -> Self {
         let queue = Semaphore::new(bounds.spare / 4 * 3);
-        Self { places: Arc::new(Semaphore::new(bounds.connections_max)), queue }
+        let places_max = bounds.connections_max;
+        Self { places: Arc::new(Semaphore::new(places_max)), queue, places_max }
     }
 
     /// Waits for its turn; none: too many do already.
@@ -31,9 +33,9 @@ impl Work {
         let _waits = self.queue.try_acquire().ok()?;
         Arc::clone(&self.places).acquire_owned().await.ok()
     }
-}
 
-pub(super) fn busy() -> Response {
-    let message = format!("{CONNECTIONS_MAX} requests are in progress, and more are queued");
-    failure_response(&Failure::new(Code::Busy, message).hint("try again in a moment"))
+    pub(super) fn busy(&self) -> Response {
+        let message = format!("{} requests are in progress, and more are queued", self.places_max);
+        failure_response(&Failure::new(Code::Busy, message).hint("try again in a moment"))
+    }
 }

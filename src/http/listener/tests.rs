@@ -22,7 +22,7 @@ async fn an_address_that_leads_out_needs_to_be_told() {
 #[tokio::test]
 async fn the_kernels_port_is_known_and_taken_once() {
     let first = bind("127.0.0.1:0", Exposure::Local).await.unwrap();
-    let ApiAddress::Tcp(address) = first.addresses().next().unwrap() else { panic!("it is TCP") };
+    let ApiAddress::Tcp(address) = first.address() else { panic!("it is TCP") };
     assert_ne!(address.port, 0);
     let again = bind(&address.to_string(), Exposure::Local).await;
     assert!(matches!(again, Err(BindError::InUse { .. })));

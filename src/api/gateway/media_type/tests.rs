@@ -31,3 +31,12 @@ fn content_is_text_unless_it_says_otherwise() {
         ["image/png", UNKNOWN]
     );
 }
+
+#[test]
+fn a_remembered_type_is_never_given_for_another_file() {
+    let file =
+        |digest| Cid::new_v1(0x55, ipfs_kit_content::cid::Multihash::wrap(0, digest).unwrap());
+    let (sniffed, first, same_slot) = (Sniffed::default(), file(b"a1"), file(b"b1"));
+    sniffed.put(first, "text/html");
+    assert_eq!((sniffed.get(&first), sniffed.get(&same_slot)), (Some("text/html"), None));
+}

@@ -41,10 +41,10 @@ impl Street {
         let token = ApiToken::create(&folder.path().join(TOKEN_FILE)).unwrap();
         let any_port = "127.0.0.1:0".parse().unwrap();
         let listener = Listener::bind(&any_port, Exposure::Local, None).await.unwrap();
-        let address = listener.addresses().next().unwrap().clone();
+        let address = listener.address().clone();
         let tokens = Tokens::open(folder.path()).unwrap();
         let (door, fake) = (Door::new(Arc::clone(&tokens)), Fake::default());
-        tokio::spawn(serve(listener, door.router(), std::future::pending()));
+        tokio::spawn(serve(listener, door.router(), Default::default()));
         let node = Arc::clone(&fake.0);
         let client = crate::http_client().build().unwrap();
         Self { door, address, node, handle: Arc::new(fake), token, tokens, client }
