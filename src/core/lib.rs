@@ -16,13 +16,18 @@
 //! [`replication`] what has to be repaired, [`drain`] what a member can't get rid of, [`failure`] who is there, [`connections`] who stays connected, [`quorum`] whether anything can be decided,
 //! [`history`] who goes over to a cluster that was recovered, [`backup`] what outlives all masters,
 //! [`pin_tracker`] what a holder does, [`role`] what a node runs, [`restart`] what a
-//! supervisor does, [`cache`] what is cached, [`scrub`] when what is stored is read again. [`index`] and [`query`] answer questions, [`health`]
+//! supervisor does, [`cache`] what is cached, [`providing`] when keys are announced to the DHT,
+//! [`scrub`] when what is stored is read again. [`index`] and [`query`] answer questions, [`health`]
 //! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens.
+//! supervisor does, [`cache`] what is cached, [`scrub`] when what is stored is read again. [`index`] and [`query`] answer questions, [`health`]
+//! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens. [`bitswap`] schedules the
+//! exchange of blocks with IPFS peers.
 
 mod address;
 pub mod announced;
 pub mod audit;
 pub mod backup;
+pub mod bitswap;
 pub mod cache;
 pub mod claim;
 pub mod codec;
@@ -54,6 +59,7 @@ pub mod pin;
 pub mod pin_tracker;
 pub mod placement;
 pub mod proto;
+pub mod providing;
 pub mod quantity;
 pub mod query;
 pub mod quorum;
