@@ -1,5 +1,5 @@
 //! Blocks: [`store`] keeps them in order, [`ipfs`] imports, finds and serves them, [`transfer`] brings whole DAGs from
-//! members, [`gateways`] from elsewhere, [`tiers`] keep what was fetched, tended by [`cache`].
+//! members, [`outside`] from elsewhere, [`tiers`] keep what was fetched, tended by [`cache`].
 //! Whoever lacks blocks asks [`members`] for them.
 
 pub mod cache;
@@ -10,6 +10,7 @@ pub mod holdings;
 pub mod ipfs;
 pub mod leases;
 pub mod members;
+pub mod outside;
 pub mod pace;
 pub mod store;
 pub mod tiers;

@@ -19,6 +19,7 @@ use crate::supervision::{Fence, as_caller};
 
 pub mod jobs;
 pub mod network;
+pub mod swarm;
 
 pub use network::{
     CallError, FrameSink, Inbound, JoinError, Keep, Network, NetworkError, NetworkRun, PeerEntry,

@@ -4,6 +4,9 @@
 //! was decoded is encoded and decoded again the same. Its seeds are valid encodings; what was once found
 //! lies in `regressions/` and is tried for ever.
 
+#[cfg(feature = "program")]
+#[path = "targets/bitswap.rs"]
+mod bitswap;
 #[path = "targets/consensus.rs"]
 mod consensus;
 #[path = "targets/content.rs"]
@@ -43,6 +46,8 @@ const fn target(name: &'static str, run: fn(&[u8]), seeds: fn() -> Vec<Vec<u8>>)
 
 /// Every target, by name.
 pub const TARGETS: &[Target] = &[
+    #[cfg(feature = "program")]
+    target("bitswap", bitswap::message, bitswap::message_seeds),
     target("car", content::car, content::car_seeds),
     target("cid", content::cid, content::cid_seeds),
     target("cluster_backup", core::backup, core::backup_seeds),

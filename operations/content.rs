@@ -264,15 +264,18 @@ fn kind_name(kind: EntryKind) -> &'static str {
 pub(super) fn read_failure(error: &Error) -> Failure {
     let text = with_causes(error);
     match error {
-        Error::Find(FindError::NotFound { members, gateways, .. })
-            if members.silent + gateways.silent > 0 =>
+        Error::Find(FindError::NotFound { members, outside, .. })
+            if members.silent > 0 || outside.is_uncertain() =>
         {
             failure(Code::Unavailable, text)
                 .hint("try again: a node that may have it could not be reached")
         }
-        Error::Find(FindError::NotFound { .. }) => failure(Code::NotFound, text)
-            .reason(Reason::MissingBlock)
-            .hint("the members that hold it may be down (see `node.ls`), or no member has it"),
+        Error::Find(FindError::NotFound { .. }) => {
+            failure(Code::NotFound, text).reason(Reason::MissingBlock).hint(
+                "the members that hold it may be down (see `node.ls`), or no member has it; \
+                 to fetch it from IPFS peers, set ipfs.network to local or public",
+            )
+        }
         Error::Find(FindError::Unverifiable(_)) => failure(Code::Hash, text).hint(KNOWN),
         Error::Find(FindError::Store { .. }) => failure(Code::Store, text),
         Error::Find(FindError::Stopping) | Error::Busy(_) => failure(Code::Busy, text),

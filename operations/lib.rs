@@ -64,6 +64,7 @@ mod site;
 mod small_files;
 mod status;
 mod streams;
+mod swarm;
 mod tallies;
 mod tasks;
 mod time;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::{Code, Reason};
-use ipfs_kit_core::fetch::Asked;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
@@ -21,6 +20,7 @@ use ipfs_kit_actors::content::fetched::TransferError;
 use ipfs_kit_actors::content::gateways::Destination;
 use ipfs_kit_actors::content::guard::{Look, LookError, Whole};
 use ipfs_kit_actors::content::holdings::Label;
+use ipfs_kit_actors::content::outside::Missed;
 use ipfs_kit_actors::node::Parts;
 use ipfs_kit_actors::ports::{WorkLane, work};
 
@@ -151,14 +151,14 @@ impl Operations {
         label.map_err(|reason| failure(Code::Busy, reason))?.ok_or_else(|| not_pinned(cid))
     }
 
-    /// Every block below a root is here, and durable; what is missing comes from gateways if they have it.
+    /// Every block below a root is here, and durable; what is missing comes from outside if it can.
     async fn whole(&self, root: &Cid) -> Result<Whole, Failure> {
-        // Guards what the gateways bring, too.
+        // Guards what is fetched, too.
         let _guard = self.parts.guards.guard(root.to_cid());
         let mut look = self.look(root).await?;
-        let mut asked = Asked::default();
-        if matches!(look, Look::Absent(_)) && !self.parts.gateways.is_empty() {
-            asked = self.bring(root).await?;
+        let mut missed = Missed::default();
+        if matches!(look, Look::Absent(_)) && !self.parts.outside.is_empty() {
+            missed = self.bring(root).await?;
             look = self.look(root).await?;
         }
         let absent = match look {
@@ -166,15 +166,18 @@ impl Operations {
             Look::Absent(absent) => absent,
         };
         let message = format!("{absent}, a block of {root}, is not stored locally");
-        if asked.silent > 0 {
-            let message = format!("{message}; gateways without a valid response: {}", asked.silent);
+        if missed.is_uncertain() {
+            let message = match missed.gateways.silent {
+                0 => message,
+                silent => format!("{message}; gateways without a valid response: {silent}"),
+            } + &missed.network_text();
             return Err(
                 failure(Code::Unavailable, message).hint("try again; the log has the cause")
             );
         }
         Err(failure(Code::NotFound, message).reason(Reason::MissingBlock).hint(
             "a standalone node can pin only content it can get: add the files here, \
-             configure gateways that have them, or join a cluster",
+             configure gateways that have them, set ipfs.network to local or public, or join a cluster",
         ))
     }
 
@@ -189,17 +192,19 @@ impl Operations {
         })
     }
 
-    /// Fetches what is missing below a root from gateways; says who was asked for a block that did not come.
-    async fn bring(&self, root: &Cid) -> Result<Asked, Failure> {
-        let Parts { blocks, executor, gateways, .. } = &self.parts;
+    /// Fetches what is missing below a root from outside; says who was asked for a block that did not come.
+    async fn bring(&self, root: &Cid) -> Result<Missed, Failure> {
+        let Parts { blocks, executor, outside, .. } = &self.parts;
         let to = Destination { blocks, executor: &**executor };
-        let (_, asked) = gateways.bring(&root.to_cid(), to).await.map_err(|error| match error {
+        let root = root.to_cid();
+        let (_, missed) = outside.bring(&root, &root, to).await.map_err(|error| match error {
             TransferError::Store { full: true, reason } => failure(Code::Full, reason),
             TransferError::Store { reason, .. } => failure(Code::Store, reason).hint(DISK_FAILED),
             TransferError::Stopping => failure(Code::Busy, error.to_string()),
+            TransferError::NotFound { .. } => failure(Code::Unavailable, error.to_string()),
             other => failure(Code::Content, other.to_string()),
         })?;
-        Ok(asked)
+        Ok(missed)
     }
 }
 

@@ -98,6 +98,11 @@ impl Reader for NodeReader {
         self.operations.parts.blocks.size(cid).map(|len| len as usize)
     }
 
+    fn stored_for_peer(&self, cid: &Cid) -> Option<Bytes> {
+        let read = self.operations.parts.blocks.get_unverified(cid);
+        read.inspect_err(|error| tracing::error!(%error, "a block can't be served")).ok()?
+    }
+
     fn stored_range(
         &self,
         cid: Cid,

@@ -85,7 +85,7 @@ impl Operations {
     }
 
     fn warnings(&self) -> Vec<String> {
-        let mut warnings = self.parts.gateways.warnings();
+        let mut warnings = self.parts.outside.warnings();
         if let Some(cause) = self.parts.blocks.trouble() {
             warnings.push(format!(
                 "block writes to the disk are failing; pending blocks are held in \
@@ -200,6 +200,7 @@ impl Handles<ops::Status, Caller> for Operations {
         let (pins, mut warnings) = self.pin_summary().await;
         warnings.extend(self.warnings());
         warnings.extend(self.machine_warnings());
+        let ipfs = self.swarm_status(&mut warnings).await;
         let parts = &self.parts;
         let spec = parts.spec.read(Clone::clone);
         let cluster = parts.cluster.as_ref();
@@ -217,6 +218,7 @@ impl Handles<ops::Status, Caller> for Operations {
             pins,
             warnings,
             notes: self.role_notes(),
+            ipfs,
         })
     }
 }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ipfs_kit_actors::cluster::monitoring::Expelled;
-use ipfs_kit_actors::content::gateways::Gateways;
+use ipfs_kit_actors::content::outside::Outside;
 use ipfs_kit_actors::content::tiers::Bounds;
 use ipfs_kit_actors::node as actors_node;
 use ipfs_kit_actors::node::journal;
@@ -363,7 +363,7 @@ impl Cluster {
         place.jobs.start_clock();
         let entropy = SimEntropy::new(self.world.seed, host, machine.runs);
         let world = actors_node::World {
-            gateways: Gateways::default(),
+            outside: Outside::default(),
             entrance: None,
             network: Some((place.network(), place.peers())),
             clock: place.clock(),

@@ -30,6 +30,9 @@ pub trait Reader: Send + Sync {
     /// The length of a block in this node's store.
     fn stored_len(&self, cid: &Cid) -> Option<usize>;
 
+    /// A stored block for a peer, which verifies it; only its checksum is checked. It blocks the thread.
+    fn stored_for_peer(&self, cid: &Cid) -> Option<Bytes>;
+
     /// Bytes of a stored block, which do not keep the rest of it in memory. `None`: it is no longer stored.
     fn stored_range(
         &self,

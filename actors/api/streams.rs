@@ -106,6 +106,12 @@ impl Streamed<Io> for ops::IndexExport {
     type Output = Items<Bytes>;
 }
 
+impl Streamed<Io> for ops::PubsubSub {
+    /// The topic.
+    type Input = String;
+    type Output = Items<ops::TopicMessage>;
+}
+
 impl Streamed<Io> for ops::StoreVerify {
     type Input = ();
     type Output = Items<VerifyLine>;

@@ -32,6 +32,7 @@ pub struct Gateways {
 }
 
 /// Where whole DAGs go.
+#[derive(Clone, Copy)]
 pub struct Destination<'a> {
     /// The block store.
     pub blocks: &'a BlockStore,

@@ -16,9 +16,10 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 
 use crate::content::fetched::{LEAVES, TransferError, Transferred, invalid, put, walk_present};
-use crate::content::gateways::{Destination, Gateways};
+use crate::content::gateways::Destination;
 use crate::content::guard::{Guards, Whole};
 use crate::content::members::{Members, Reply, check};
+use crate::content::outside::Outside;
 use crate::content::pace::{Pace, Purpose};
 use crate::ports::{Executor, WorkLane, work};
 
@@ -41,7 +42,7 @@ pub struct Transfer {
     /// Runs the blocking parts.
     pub executor: Arc<dyn Executor>,
     /// Who is asked for what no member has.
-    pub gateways: Gateways,
+    pub outside: Outside,
     /// How fast members are asked.
     pub pace: Pace,
 }
@@ -57,9 +58,12 @@ impl Transfer {
     ) -> Result<(Transferred, Whole), TransferError> {
         let guard = self.guards.guard(*root);
         let mut run = Run::new(self, root, sources, purpose)?;
-        while let Some(outside) = run.complete().await? {
+        while let Some(first) = run.complete().await? {
             let to = Destination { blocks: &self.blocks, executor: &*self.executor };
-            let (came, _) = self.gateways.bring(&outside, to).await?;
+            let (came, missed) = self.outside.bring(root, &first, to).await?;
+            if missed.network.is_some() {
+                run.last = format!("{NOBODY_ELSE}{}", missed.network_text());
+            }
             run.done += came;
             run.fetch.asked_outside(came.blocks > 0);
             if came.blocks > 0 {
@@ -148,7 +152,7 @@ impl<'a> Run<'a> {
 
     /// Brings all that members have; a block that has to come from outside before it can go on.
     async fn complete(&mut self) -> Result<Option<Cid>, TransferError> {
-        let Transfer { members, gateways, pace, .. } = self.transfer;
+        let Transfer { members, outside, pace, .. } = self.transfer;
         let mut under_way = FuturesUnordered::new();
         loop {
             let room = self.fetch.room();
@@ -156,7 +160,7 @@ impl<'a> Run<'a> {
                 self.look_ahead(room).await?;
             }
             while pace.wait(self.purpose).is_none() {
-                match members.next(&mut self.fetch, !gateways.is_empty()) {
+                match members.next(&mut self.fetch, !outside.is_empty()) {
                     Next::Ask(questions) => {
                         let ask = |question| self.transfer.ask(self.purpose, question);
                         under_way.extend(questions.into_iter().map(ask));

@@ -222,7 +222,7 @@ impl ClusterPart {
             blocks: stores.blocks.clone(),
             guards: stores.guards.clone(),
             executor: Arc::clone(&world.executor),
-            gateways: world.gateways.clone(),
+            outside: world.outside.clone(),
             pace: Pace::new(settings.transfer_bytes_s, settings.repair_bytes_s),
         };
         let follow = follow::Deps {

@@ -24,11 +24,11 @@ use crate::cluster::request_ids::RequestIds;
 use crate::cluster::rpc::Rpc;
 use crate::consensus::ConsensusHandle;
 use crate::content::cache::CacheActor;
-use crate::content::gateways::Gateways;
 use crate::content::guard::Guards;
 use crate::content::holdings::Holdings;
 use crate::content::ipfs::IpfsActor;
 use crate::content::leases::Flights;
+use crate::content::outside::Outside;
 use crate::content::store::StoreActor;
 use crate::content::tiers::Tiers;
 use crate::index::IndexActor;
@@ -71,7 +71,7 @@ pub struct Parts {
     /// Prefetches into it.
     pub cache: ActorRef<CacheActor>,
     /// Who is asked for what no member has.
-    pub gateways: Gateways,
+    pub outside: Outside,
     /// How the node joins a cluster while it runs, if it is alone.
     pub entrance: Option<Arc<dyn Entrance>>,
     /// What the node runs on.

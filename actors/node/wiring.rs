@@ -88,7 +88,7 @@ pub(super) fn wire(
         ipfs: refs.ipfs.clone(),
         tiers: Arc::clone(&tiers),
         cache: refs.cache.clone(),
-        gateways: world.gateways.clone(),
+        outside: world.outside.clone(),
         entrance: world.entrance.clone(),
         machine: Arc::clone(&world.machine),
         jobs: Arc::clone(&world.jobs),
@@ -132,8 +132,7 @@ pub(super) fn wire(
         damaged: on_damaged(&refs),
     };
     let members = part.as_ref().map(|part| part.members.clone());
-    let sources =
-        sources::all(&tiers, Arc::clone(&world.executor), members, world.gateways.clone());
+    let sources = sources::all(&tiers, Arc::clone(&world.executor), members, world.outside.clone());
     let ipfs_deps = ipfs::Deps {
         blocks: stores.blocks,
         executor: Arc::clone(&world.executor),

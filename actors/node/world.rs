@@ -12,7 +12,7 @@ use ipfs_kit_store::wal::WalError;
 
 use crate::api;
 use crate::consensus::RecoveryError;
-use crate::content::gateways::Gateways;
+use crate::content::outside::Outside;
 use crate::node::journal::JournalError;
 use crate::node::service::MakeService;
 use crate::ports::jobs::Jobs;
@@ -35,8 +35,8 @@ pub struct World {
     pub disk: Arc<dyn Disk>,
     /// Secrets.
     pub entropy: Arc<dyn Entropy>,
-    /// Servers outside the cluster to ask for what no member has, best first.
-    pub gateways: Gateways,
+    /// Who is asked for what no member has.
+    pub outside: Outside,
     /// How the node joins a cluster while it runs, if it is alone.
     pub entrance: Option<Arc<dyn Entrance>>,
     /// Makes what users and other members ask of the node.

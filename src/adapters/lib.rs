@@ -16,3 +16,4 @@ pub mod network;
 pub mod process;
 pub mod rival;
 pub mod service_manager;
+pub mod swarm;

@@ -17,6 +17,7 @@ mod pins;
 mod raft;
 mod recovery;
 mod roles;
+mod swarm;
 mod tasks;
 mod values;
 
@@ -37,6 +38,7 @@ pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, WaitArgs, WaitFor};
 pub use raft::{LeaderCommand, RaftCommand};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
+pub use swarm::{BitswapCommand, PubsubCommand, RoutingCommand, SwarmCommand};
 pub use tasks::{TaskCommand, TaskRunArgs};
 pub use values::millis;
 pub use values::{PlaceArgs, Replicas};
@@ -103,6 +105,20 @@ pub enum ClientCommand {
     /// Manage the denylist, which blocks content from being served by the gateway or pinned
     #[command(subcommand)]
     Deny(DenyCommand),
+    /// Show this node's identity and addresses on the IPFS network
+    Id,
+    /// Connect to IPFS peers, and list them
+    #[command(subcommand)]
+    Swarm(SwarmCommand),
+    /// Find and announce content on the IPFS network
+    #[command(subcommand)]
+    Routing(RoutingCommand),
+    /// Inspect the exchange of blocks with IPFS peers
+    #[command(subcommand)]
+    Bitswap(BitswapCommand),
+    /// Publish and receive messages on the IPFS network
+    #[command(subcommand)]
+    Pubsub(PubsubCommand),
     /// Inspect, verify and clean up the node's block store
     #[command(subcommand)]
     Store(StoreCommand),

@@ -68,6 +68,7 @@ pub mod signals;
 mod source;
 mod status;
 mod stop;
+mod swarm;
 pub mod task;
 mod time;
 pub mod up;
@@ -183,6 +184,11 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Block(command) => block::run(session, command).await,
         ClientCommand::Name(command) => ipns::run(session, command).await,
         ClientCommand::Deny(command) => deny::run(session, command).await,
+        ClientCommand::Id => swarm::id(session).await,
+        ClientCommand::Swarm(command) => swarm::peers(session, command).await,
+        ClientCommand::Routing(command) => swarm::routing(session, command).await,
+        ClientCommand::Bitswap(command) => swarm::bitswap(session, command).await,
+        ClientCommand::Pubsub(command) => swarm::pubsub(session, command).await,
         ClientCommand::Store(command) => block::store(session, command).await,
         ClientCommand::Cache(command) => cache::run(session, command).await,
         ClientCommand::Pin(command) => pin::run(session, command).await,

@@ -11,8 +11,12 @@ use tracing_subscriber::{Layer, Registry, fmt};
 use super::plain::{LogLines, say};
 
 /// libp2p is chatty; what an operator needs of it is told by the network's own events.
-const QUIET: [(&str, LogLevel); 3] =
-    [("libp2p", LogLevel::Warn), ("libp2p_gossipsub", LogLevel::Error), ("yamux", LogLevel::Warn)];
+const QUIET: [(&str, LogLevel); 4] = [
+    ("libp2p", LogLevel::Warn),
+    ("libp2p_gossipsub", LogLevel::Error),
+    ("libp2p_kad", LogLevel::Error),
+    ("yamux", LogLevel::Warn),
+];
 
 /// Sets the log of this process up, once.
 pub fn init(settings: &LogSettings) {

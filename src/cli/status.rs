@@ -27,6 +27,7 @@ static STATUS: &[Column] = &[
     Column::shown("PINS", "/view/pins", Show::Custom(pins)),
     Column::shown("STATE", "/view", Show::Custom(state)),
     Column::shown("NEWS", "/view", Show::Custom(news)),
+    Column::shown("IPFS", "/ipfs", Show::Custom(ipfs)),
     Column::shown("WARNINGS", "/warnings", Show::Custom(warnings)),
     Column::text("NOTES", "/notes"),
 ];
@@ -35,6 +36,16 @@ fn stored(row: &Value) -> String {
     let number = |name: &str| row["usage"][name].as_u64().unwrap_or(0);
     let (used, max) = (display_size(number("used_bytes")), display_size(number("max_bytes")));
     format!("{used} of {max} in {} blocks", number("blocks"))
+}
+
+fn ipfs(row: &Value) -> String {
+    let ipfs = &row["ipfs"];
+    let (Some(network), Some(reachability)) =
+        (ipfs["network"].as_str(), ipfs["reachability"].as_str())
+    else {
+        return "-".to_owned();
+    };
+    format!("{network}, {} peers, reachability {reachability}", ipfs["peers"])
 }
 
 fn cluster(row: &Value) -> String {

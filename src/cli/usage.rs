@@ -13,14 +13,13 @@ use super::output::Format;
 use super::plain::printable;
 
 /// What users of Kubo, ipfs-cluster and other tools type, and the command that does it here.
-const EQUIVALENTS: [(&str, &str); 28] = [
+const EQUIVALENTS: [(&str, &str); 26] = [
     ("daemon", "up"),
     ("start", "up"),
     ("run", "up"),
     ("serve", "up"),
     ("shutdown", "stop"),
     ("down", "stop"),
-    ("id", "status"),
     ("info", "status"),
     ("health", "doctor"),
     ("unpin", "pin rm"),
@@ -29,7 +28,6 @@ const EQUIVALENTS: [(&str, &str); 28] = [
     ("peers", "node ls"),
     ("nodes", "node ls"),
     ("members", "node ls"),
-    ("swarm peers", "node ls"),
     ("join", "node join"),
     ("gc", "store gc"),
     ("repo gc", "store gc"),

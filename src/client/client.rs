@@ -26,6 +26,7 @@ mod calls;
 mod dag;
 mod getting;
 mod handing;
+mod pubsub;
 mod upload;
 
 pub use calls::schemas;

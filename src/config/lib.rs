@@ -21,6 +21,7 @@ pub use edit::with_setting;
 pub use error::{ConfigError, Problem};
 pub use file::yaml_message;
 pub use gateway::GatewaySettings;
+pub use ipfs::IpfsSettings;
 pub use ipfs_kit_core::machine::SandboxPolicy;
 pub use ipfs_kit_core::member::{HoldChoice, Role};
 pub use load::{Entry, Flag, JOIN_VARIABLE, Loaded, Sources, load};
@@ -34,6 +35,7 @@ mod error;
 mod file;
 mod form;
 mod gateway;
+mod ipfs;
 pub mod keys;
 mod load;
 mod log_filter;
@@ -66,6 +68,8 @@ pub struct Settings {
     pub api: ApiSettings,
     /// The HTTP gateway.
     pub gateway: GatewaySettings,
+    /// The IPFS swarm.
+    pub ipfs: IpfsSettings,
     /// Disk.
     pub storage: StorageSettings,
     /// How fast pins are fetched.

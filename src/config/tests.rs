@@ -102,6 +102,16 @@ fn sample(path: &str, variant: usize) -> &'static str {
         }
         "gateway.bandwidth" => ["2GiB", "3MiB", "4000000B"][variant],
         "api.body_idle" | "gateway.timeout" => ["1s", "10m", "1h"][variant],
+        "ipfs.network" => ["local", "public", "local"][variant],
+        "ipfs.listen" | "ipfs.advertise" | "ipfs.bootstrap" | "ipfs.peering" => {
+            ["a", "b,c", "d"][variant]
+        }
+        "ipfs.serve" => ["false", "true", "false"][variant],
+        "ipfs.mdns" | "ipfs.loopback_dht" => ["true", "false", "true"][variant],
+        "ipfs.bandwidth" => ["2GiB", "3MiB", "4000000B"][variant],
+        "ipfs.peers" => ["5", "6", "7"][variant],
+        "ipfs.timeout" => ["1s", "2s", "3s"][variant],
+        "ipfs.swarm_key" => ["/a", "/b", "/c"][variant],
         "cluster.heartbeat" => ["2s", "3s", "4s"][variant],
         "cluster.lease" => ["11s", "12s", "1m"][variant],
         "cluster.repair_grace" => ["0s", "5m", "1h"][variant],

@@ -20,7 +20,7 @@ pub mod name;
 pub mod path;
 pub mod printable;
 pub mod profile;
-mod protobuf;
+pub mod protobuf;
 pub mod read;
 pub mod unixfs;
 pub mod walk;

@@ -1,4 +1,4 @@
-//! The protobuf wire format, as far as dag-pb and UnixFS use it: strict, bounded, without copies.
+//! The protobuf wire format, as far as dag-pb, UnixFS and the IPFS protocols use it: strict, bounded, without copies.
 
 use unsigned_varint::{decode, encode};
 
@@ -34,25 +34,31 @@ pub enum WireError {
 
 /// The value of one field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Value<'a> {
+pub enum Value<'a> {
+    /// An integer, a boolean or an enum.
     Varint(u64),
+    /// Eight bytes, which are skipped because no format here uses them.
     Fixed64,
+    /// Bytes, a string or a nested message.
     Bytes(&'a [u8]),
+    /// Four bytes, little-endian.
     Fixed32(u32),
 }
 
 /// Walks the fields of a message.
-pub(crate) struct Fields<'a> {
+pub struct Fields<'a> {
     rest: &'a [u8],
 }
 
 impl<'a> Fields<'a> {
-    pub(crate) const fn new(message: &'a [u8]) -> Self {
+    /// Starts at the first field of `message`.
+    pub const fn new(message: &'a [u8]) -> Self {
         Self { rest: message }
     }
 
     /// The next field's number and value; `None` at the end.
-    pub(crate) fn next(&mut self) -> Result<Option<(u64, Value<'a>)>, WireError> {
+    #[expect(clippy::should_implement_trait, reason = "callers stop at the first error with `?`")]
+    pub fn next(&mut self) -> Result<Option<(u64, Value<'a>)>, WireError> {
         if self.rest.is_empty() {
             return Ok(None);
         }
@@ -78,7 +84,7 @@ impl<'a> Fields<'a> {
     }
 
     /// A bare number, as in a packed list.
-    pub(crate) fn varint(&mut self) -> Result<u64, WireError> {
+    pub fn varint(&mut self) -> Result<u64, WireError> {
         // Tags and most lengths have one byte.
         if let [first, rest @ ..] = self.rest
             && *first < 0x80
@@ -111,29 +117,31 @@ pub(crate) const fn varint_len(value: u64) -> usize {
     bits.div_ceil(7)
 }
 
-pub(crate) fn put_varint(out: &mut Vec<u8>, value: u64) {
+/// Appends a bare number.
+pub fn put_varint(out: &mut Vec<u8>, value: u64) {
     out.extend_from_slice(encode::u64(value, &mut encode::u64_buffer()));
 }
 
 /// Appends a number field. All field numbers here are below 16, so a tag is one byte.
-pub(crate) fn put_number(out: &mut Vec<u8>, field: u8, value: u64) {
+pub fn put_number(out: &mut Vec<u8>, field: u8, value: u64) {
     out.push(field << 3);
     put_varint(out, value);
 }
 
 /// Appends the head of a field of bytes; `len_bytes` bytes must follow.
-pub(crate) fn put_bytes_head(out: &mut Vec<u8>, field: u8, len_bytes: usize) {
+pub fn put_bytes_head(out: &mut Vec<u8>, field: u8, len_bytes: usize) {
     out.push(field << 3 | 2);
     put_varint(out, len_bytes as u64);
 }
 
-pub(crate) fn put_bytes(out: &mut Vec<u8>, field: u8, bytes: &[u8]) {
+/// Appends a field of bytes.
+pub fn put_bytes(out: &mut Vec<u8>, field: u8, bytes: &[u8]) {
     put_bytes_head(out, field, bytes.len());
     out.extend_from_slice(bytes);
 }
 
 /// Bytes that a field of `len_bytes` bytes takes with its head.
-pub(crate) const fn bytes_field_len(len_bytes: usize) -> usize {
+pub const fn bytes_field_len(len_bytes: usize) -> usize {
     1 + varint_len(len_bytes as u64) + len_bytes
 }
 

@@ -40,6 +40,7 @@ mod route;
 mod schema;
 mod settings;
 mod status;
+mod swarm;
 mod table;
 mod tasks;
 #[cfg(test)]
@@ -89,6 +90,11 @@ pub use settings::{
     ConfigValue, DEFAULT, RoleDecision, RoleHistory, RolePlan,
 };
 pub use status::{ClusterStatus, NodeStatus, PinSummary};
+pub use swarm::{
+    Announced, BitswapStats, NetworkMode, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest,
+    Reachability, SwarmInfo, SwarmPeer, SwarmPeerList, TopicLine, TopicList, TopicMessage,
+    TopicPeers, TopicPublishRequest, TopicRequest,
+};
 pub use table::*;
 pub use tasks::{
     Explanation, ItemInfo, ItemPage, KindInfo, KindList, LogPart, TaskEvents, TaskEventsRequest,

@@ -18,6 +18,8 @@ use super::error::{EngineError, file_error};
 
 /// The node's secret key: 64 hexadecimal digits, readable by its owner only.
 pub const KEY_FILE: &str = "identity.key";
+/// Its key on the IPFS network, in the same format; absent until that network is first turned on.
+pub const IPFS_KEY_FILE: &str = "ipfs.key";
 /// The join token between `init --join` and the first `up`.
 pub const JOIN_TOKEN_FILE: &str = "join.token";
 const INCARNATION_FILE: &str = "incarnation";
@@ -40,7 +42,7 @@ pub(super) fn open_disk(folder: &Path, disk: DiskMaker) -> Result<Arc<dyn Disk>,
     })
 }
 
-fn read_text(path: &Path) -> Result<Option<String>, EngineError> {
+pub(super) fn read_text(path: &Path) -> Result<Option<String>, EngineError> {
     match std::fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(source) => return Err(file_error(path.to_owned(), source)),

@@ -17,11 +17,12 @@ use ipfs_kit_config::{ApiAddress, GatewaySettings, Settings};
 use ipfs_kit_http::limits::{Limiter, Limits};
 use ipfs_kit_http::{Exposure, Listener, ListenerMeter, Transport, serve_limited};
 use ipfs_kit_supervision::{ChildSpec, Fault};
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::error::{EngineError, file_error};
+use super::own_runtime::OwnRuntime;
 use super::tls;
 
 /// How long responses may go on when the node stops.
@@ -40,19 +41,8 @@ pub(super) struct Gateway {
     transport: Transport,
     limits: Limits,
     pub(super) meter: ListenerMeter,
-    threads: Threads,
+    threads: OwnRuntime,
     address_file: PathBuf,
-}
-
-/// A runtime that can be dropped from asynchronous code.
-struct Threads(Option<Runtime>, Handle);
-
-impl Drop for Threads {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
-        }
-    }
 }
 
 fn wrong(key: &'static str, reason: &dyn std::fmt::Display) -> EngineError {
@@ -107,11 +97,8 @@ impl Gateway {
         let Some(address) = &settings.listen else { return Ok(None) };
         let tls = tls::load("gateway", &settings.tls_certificate, &settings.tls_key)?;
         let options = options_of(settings)?;
-        let runtime = Builder::new_multi_thread().thread_name("gateway").enable_all().build();
-        let runtime = runtime.map_err(EngineError::Threads)?;
-        let handle = runtime.handle().clone();
-        let threads = Threads(Some(runtime), handle);
-        let listener = bind(&threads.1, address).await?;
+        let threads = OwnRuntime::start("gateway")?;
+        let listener = bind(&threads.handle, address).await?;
         let address = listener.address().clone();
         let GatewaySettings { requests, client_requests, client_rate, bandwidth, .. } = *settings;
         Ok(Some(Rc::new(Self {
@@ -163,7 +150,7 @@ impl Gateway {
                         .map_err(|failure| Fault::new("gateway", failure.message))?;
                     let listener = match gateway.listener.take() {
                         Some(listener) => listener,
-                        None => bind(&gateway.threads.1, &gateway.address).await?,
+                        None => bind(&gateway.threads.handle, &gateway.address).await?,
                     };
                     let (stop, transport) = (CancellationToken::new(), gateway.transport.clone());
                     let stopped = stop.clone();
@@ -174,7 +161,7 @@ impl Gateway {
                         handler,
                         stopped,
                     );
-                    let mut serving = AbortOnDropHandle::new(gateway.threads.1.spawn(serving));
+                    let mut serving = AbortOnDropHandle::new(gateway.threads.handle.spawn(serving));
                     gateway.write_address()?;
                     ctx.ready();
                     tokio::select! {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_actors::content::gateways::Gateways;
+use ipfs_kit_actors::content::outside::Outside;
 use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::node::membership::Admission;
 use ipfs_kit_actors::node::settings::{Membership, Newer};
@@ -41,8 +42,10 @@ pub mod history;
 pub mod init;
 mod interface;
 mod joining;
+mod own_runtime;
 pub mod secrets;
 mod settings;
+mod swarm;
 mod tls;
 
 pub use addresses::advertised;
@@ -55,6 +58,7 @@ use error::{RecoverError, folder_error};
 use front::Front;
 use gateway::Gateway;
 use settings::{node_settings, role_of, spec_of};
+use swarm::Swarm;
 
 /// A node that is being run; holds the folder's lock.
 pub struct Running {
@@ -139,7 +143,8 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     let runtime = tokio::runtime::Handle::current();
     let executor = Arc::new(Threads::start(runtime.clone()).map_err(EngineError::Threads)?);
     let front = Rc::new(Front::listen(settings, Arc::clone(&tokens)).await?);
-    let (interfaces, gateway) = interfaces(settings, &front, tokens).await?;
+    let (mut interfaces, gateway) = interfaces(settings, &front, tokens).await?;
+    let outside = outside(settings, &disk, &mut interfaces).await?;
 
     let mut membership = journal::load_membership(&*disk)?;
     let joining = files::read_join_token(folder)?;
@@ -179,7 +184,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
         machine,
         disk,
         entropy: Arc::new(SystemEntropy),
-        gateways: Gateways::new(gateways(&settings.gateways)?),
+        outside,
         entrance,
         service: ipfs_kit_operations::over,
         interfaces,
@@ -201,6 +206,19 @@ async fn interfaces(
     let meters = gateway.iter().map(|gateway| gateway.meter.clone()).collect();
     let api = interface::api_interface(settings, Rc::clone(front), tokens, meters);
     Ok((gateway.map(Gateway::interface).into_iter().chain([api]).collect(), url))
+}
+
+/// The sources outside the cluster. The IPFS swarm also becomes the first of the interfaces.
+async fn outside(
+    settings: &Settings,
+    disk: &Arc<dyn Disk>,
+    interfaces: &mut Vec<node::Interface>,
+) -> Result<Outside, EngineError> {
+    let outside = Outside::new(Gateways::new(gateways(&settings.gateways)?));
+    let Some(swarm) = Swarm::listen(settings, disk).await? else { return Ok(outside) };
+    let outside = outside.with_swarm(swarm.port.clone(), settings.ipfs.timeout);
+    interfaces.insert(0, swarm.interface());
+    Ok(outside)
 }
 
 /// Logs the protections that the machine lacks; `status` repeats them.

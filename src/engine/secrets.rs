@@ -10,10 +10,10 @@ use ipfs_kit_client::users::trusted_users;
 
 use super::error::{EngineError, file_error};
 pub use super::exposure::Exposure;
-use super::files::KEY_FILE;
+use super::files::{IPFS_KEY_FILE, KEY_FILE};
 
 /// Files of a node's folder whose secrets last. The join token is none: it works once, at the next start.
-pub const SECRET_FILES: [&str; 3] = [KEY_FILE, TOKEN_FILE, METRICS_TOKEN_FILE];
+pub const SECRET_FILES: [&str; 4] = [KEY_FILE, IPFS_KEY_FILE, TOKEN_FILE, METRICS_TOKEN_FILE];
 /// Bits that let anybody but the owner in.
 const OTHERS: u32 = 0o077;
 /// Bits that let others write to a folder.

@@ -80,6 +80,8 @@ mod signals;
 #[cfg(test)]
 mod streams;
 #[cfg(test)]
+mod swarm;
+#[cfg(test)]
 mod tasks;
 #[cfg(test)]
 mod three_machines;

@@ -69,6 +69,20 @@ const BANNED: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "src/ipfs/Cargo.toml",
+        &[
+            "actix",
+            "raft",
+            "axum",
+            "ipfs-kit-actors",
+            "ipfs-kit-consensus",
+            "ipfs-kit-net",
+            "ipfs-kit-operations",
+            "ipfs-kit-store",
+            "ipfs-kit-supervision",
+        ],
+    ),
+    (
         "src/client/Cargo.toml",
         &[
             "actix",

@@ -12,6 +12,7 @@ use ipfs_kit_store::blocks::{BlockStore, GetError};
 
 use super::{Deps, IpfsActor};
 use crate::causes::with_causes;
+use crate::content::outside::Missed;
 use crate::content::tiers::Purpose;
 use crate::content::tiers::sources::{Found, Wanted};
 use crate::ports::{WorkLane, work};
@@ -40,14 +41,14 @@ pub struct FindSome(pub FindBlocks);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FindError {
     /// Neither this node nor any member that could be asked has it.
-    #[error("{cid} is not stored locally, and {}", nobody_of(*.members, *.gateways))]
+    #[error("{cid} is not stored locally, and {}", nobody_of(*.members, *.outside))]
     NotFound {
         /// The block.
         cid: Cid,
         /// Other members that were asked.
         members: Asked,
-        /// Gateways that were asked.
-        gateways: Asked,
+        /// Sources outside the cluster that were asked.
+        outside: Missed,
     },
     /// There is nothing to look for: whatever came could not be checked. Asking again does not help.
     #[error("{}", with_causes(.0))]
@@ -66,11 +67,11 @@ pub enum FindError {
 impl FindError {
     /// It is not here, and nobody else was asked.
     pub fn not_here(cid: Cid) -> Self {
-        Self::NotFound { cid, members: Asked::default(), gateways: Asked::default() }
+        Self::NotFound { cid, members: Asked::default(), outside: Missed::default() }
     }
 }
 
-fn nobody_of(members: Asked, gateways: Asked) -> String {
+fn nobody_of(members: Asked, outside: Missed) -> String {
     let mut text = match members {
         Asked { without: 0, silent: 0 } => "there is no other member to ask".to_owned(),
         Asked { without: 0, .. } => "no member could be reached".to_owned(),
@@ -82,11 +83,11 @@ fn nobody_of(members: Asked, gateways: Asked) -> String {
     if members.silent > 0 {
         text += &format!("; {} did not answer", members.silent);
     }
-    if gateways.total() > 0 {
-        let Asked { without, silent } = gateways;
+    if outside.gateways.total() > 0 {
+        let Asked { without, silent } = outside.gateways;
         text += &format!("; gateways: {without} without it, {silent} without a valid response");
     }
-    text
+    text + &outside.network_text()
 }
 
 /// The verified bytes of a block that is stored here. One that has decayed counts as absent: another copy is used.
@@ -142,7 +143,7 @@ struct Search {
     found: Vec<(Cid, Bytes)>,
     /// What became of the question for the needed block.
     members: Asked,
-    gateways: Asked,
+    outside: Missed,
 }
 
 impl Search {
@@ -159,8 +160,8 @@ impl Deps {
         if search.is_over() {
             return Ok(search.found);
         }
-        let Search { members, gateways, .. } = search;
-        Err(FindError::NotFound { cid, members, gateways })
+        let Search { members, outside, .. } = search;
+        Err(FindError::NotFound { cid, members, outside })
     }
 
     /// Looks here, and then elsewhere until the first block is there.
@@ -173,8 +174,8 @@ impl Deps {
             let sizes = found.iter().map(|(_, bytes)| bytes.len() as u64);
             figures.write(|figures| sizes.for_each(|size| figures.store.add(size)));
         }
-        let (members, gateways) = (Asked::default(), Asked::default());
-        let mut search = Search { needed, found, members, gateways };
+        let (members, outside) = (Asked::default(), Missed::default());
+        let mut search = Search { needed, found, members, outside };
         if missing.is_empty() {
             return Ok(search);
         }
@@ -188,10 +189,10 @@ impl Deps {
                 break;
             }
             let finding = source.find(Wanted { cids: &missing, holders, config, purpose });
-            let Found { blocks, asked } = finding.await.map_err(|_| FindError::Stopping)?;
+            let Found { blocks, asked, missed } = finding.await.map_err(|_| FindError::Stopping)?;
             match tier {
                 Tier::Members => search.members = asked,
-                Tier::Remote => search.gateways = asked,
+                Tier::Remote => search.outside = missed,
                 Tier::Memory | Tier::Disk => {}
             }
             self.tiers.came(tier, &blocks, purpose);

@@ -11,8 +11,8 @@ use ipfs_kit_core::fetch::{Asked, Config, Next};
 use ipfs_kit_core::id::NodeId;
 
 use super::{Purpose, Tiers};
-use crate::content::gateways::Gateways;
 use crate::content::members::{Members, Reply, check, with_unknown};
+use crate::content::outside::{Missed, Outside};
 use crate::ports::{Executor, WorkDropped, WorkLane, work};
 
 /// Files that one job reads, one after the other; a disk is faster with several jobs side by side.
@@ -36,8 +36,10 @@ pub struct Wanted<'a> {
 pub struct Found {
     /// Each checked against its CID.
     pub blocks: Vec<(Cid, Bytes)>,
-    /// Who was asked in vain for the first one.
+    /// The members that were asked in vain for the first one.
     pub asked: Asked,
+    /// The same for the sources outside the cluster.
+    pub missed: Missed,
 }
 
 /// The answer of a tier. One that is out of order has nothing; an error means that the node is stopping.
@@ -56,15 +58,15 @@ pub fn all(
     tiers: &Arc<Tiers>,
     executor: Arc<dyn Executor>,
     members: Option<Members>,
-    gateways: Gateways,
+    outside: Outside,
 ) -> Vec<Box<dyn Source>> {
     let disk = OnDisk { tiers: Arc::clone(tiers), executor };
     let mut all: Vec<Box<dyn Source>> = vec![Box::new(InMemory(Arc::clone(tiers))), Box::new(disk)];
     if let Some(members) = members {
         all.push(Box::new(members));
     }
-    if !gateways.is_empty() {
-        all.push(Box::new(gateways));
+    if !outside.is_empty() {
+        all.push(Box::new(outside));
     }
     all
 }
@@ -154,13 +156,15 @@ async fn ask_members(members: &Members, wanted: Wanted<'_>) -> Found {
     found
 }
 
-impl Source for Gateways {
+impl Source for Outside {
     fn tier(&self) -> Tier {
         Tier::Remote
     }
 
     fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
         let cids = &wanted.cids[..wanted.cids.len().min(wanted.config.outside_max)];
-        self.blocks(cids).map(|(blocks, asked)| Ok(Found { blocks, asked })).boxed_local()
+        self.blocks(cids)
+            .map(|(blocks, missed)| Ok(Found { blocks, missed, ..Found::default() }))
+            .boxed_local()
     }
 }

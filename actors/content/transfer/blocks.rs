@@ -107,7 +107,7 @@ impl Transfer {
             }
         }
         self.sync().await?;
-        if !self.gateways.is_empty() {
+        if !self.outside.is_empty() {
             // They are asked for one DAG at a time.
             came.nowhere.clear();
         }

@@ -18,6 +18,7 @@ mod endpoint;
 pub mod handover;
 pub mod openapi;
 mod pins;
+mod pubsub;
 mod routes;
 mod shared;
 mod streams;

@@ -4,12 +4,12 @@ use ipfs_kit_client::wire::{AddLine, ArchiveEnd, CAR, HandoverOffer, LsLine, NDJ
 use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_core::ops::{
     AddOptions, CarImported, CarOptions, CidRequest, Line, PinAddRequest, PinCommitted, PinInfo,
-    Put, PutOptions, TableFormat, VerifyLine,
+    Put, PutOptions, TableFormat, TopicLine, TopicRequest, VerifyLine,
 };
 use ipfs_kit_core::proto::OperationFailure;
 
 use super::endpoint::{Endpoint, get, post, put};
-use super::{archive, calls, dag, pins, streams, tables};
+use super::{archive, calls, dag, pins, pubsub, streams, tables};
 
 pub const JSON: &str = "application/json";
 /// The OpenAPI document has one route for each operation in its place.
@@ -128,6 +128,9 @@ fn state() -> Vec<Endpoint> {
         )
         .consumes_as::<CidRequest>(NDJSON)
         .produces_as::<Line<PinInfo>>(NDJSON),
+        get("/pubsub/sub", pubsub::subscribe, "Receive the messages of a pubsub topic")
+            .query::<TopicRequest>()
+            .produces_as::<TopicLine>(NDJSON),
         get("/cluster/backup", streams::backup, "Download the cluster's state, without content")
             .produces(OCTETS),
         media_types.fold(table.query::<tables::Parameters>(), Endpoint::produces),

@@ -11,7 +11,7 @@ fn answer(line: &str) -> Option<String> {
 fn commands_of_other_tools_are_answered_with_ours() {
     for (line, own) in [
         ("daemon --init", "ipfs-kit up"),
-        ("--folder x id", "ipfs-kit status"),
+        ("--folder x info", "ipfs-kit status"),
         ("unpin x", "ipfs-kit pin rm"),
         ("peers ls", "ipfs-kit node ls"),
         ("repo gc", "ipfs-kit store gc"),

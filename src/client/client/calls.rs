@@ -8,7 +8,7 @@ use std::pin::pin;
 use futures_util::StreamExt;
 use ipfs_kit_core::ops::{
     self, AddOptions, ByteRange, CarImported, CidRequest, Nothing, PathRequest, Put, PutOptions,
-    Schemas, TableFormat, TableOutput, VerifyLine,
+    Schemas, TableFormat, TableOutput, TopicMessage, TopicRequest, VerifyLine,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -82,6 +82,7 @@ own_routes! {
     "dag.put": DagPutCall => Put = put_value;
     "get": GetCall => Got = get;
     "index.export": TableCall => Written = export_table;
+    "pubsub.sub": TopicRequest => TopicMessage = next_message;
     "store.verify": Nothing => Verified = verify;
 }
 
@@ -252,6 +253,10 @@ async fn verify(mut call: Call, _: Nothing) -> Result<Verified, Error> {
         }
     }
     Err(Error::NoResult)
+}
+
+async fn next_message(call: Call, request: TopicRequest) -> Result<TopicMessage, Error> {
+    pin!(call.client.subscribe(&request).await?).next().await.unwrap_or(Err(Error::NoResult))
 }
 
 /// What has room in an answer.

@@ -39,6 +39,9 @@ pub struct NodeStatus {
     /// Advisory notes: members below the minimum requirements of their role.
     #[serde(default)]
     pub notes: Vec<String>,
+    /// Its place on the IPFS network; `None` if that is off.
+    #[serde(default)]
+    pub ipfs: Option<super::SwarmInfo>,
 }
 
 /// All pins of a cluster by state, as one master last counted them.

@@ -9,6 +9,10 @@ use super::index::{
     ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
 };
 use super::names::{NameImportRequest, NameInfo, NamePage, NameRequest};
+use super::swarm::{
+    Announced, BitswapStats, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest, SwarmInfo,
+    SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
+};
 use super::{
     Assignment, BlockInfo, BlockRemoved, CidRequest, ClockAnswer, CollectReport, ConfigHistory,
     ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo, CopyChecked, DagFigures,
@@ -39,6 +43,8 @@ const EXPORT: &str =
 const RULES: &str = r#"{"rules":["/ipns/example.com"]}"#;
 const NAME: &str = r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8"}"#;
 const NODE: &str = r#"{"node":"n2"}"#;
+const PEER: &str = r#"{"peer":"12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"}"#;
+const TOPIC: &str = r#"{"topic":"news"}"#;
 const TASK: &str = r#"{"id":1}"#;
 const SPEC: &str = r#"{"run":{"kind":"noop"}}"#;
 
@@ -47,6 +53,9 @@ crate::operations! {
         /// show the live supervision tree
         Actors = "actors" [Everyone, Node, Local]:
             Nothing => Value, "{}";
+        /// show the blocks exchanged with IPFS peers
+        BitswapStat = "bitswap.stat" [Everyone, Ipfs, Local]:
+            Nothing => BitswapStats, "{}";
         /// delete an unreferenced block from this node
         BlockRm = "block.rm" [Everyone, Ipfs, Local]:
             CidRequest => BlockRemoved, CID;
@@ -134,6 +143,9 @@ crate::operations! {
         /// report whether this node is live and ready
         Health = "health" [Everyone, Node, Local]:
             Nothing => NodeHealth, "{}";
+        /// show this node's identity and addresses on the IPFS network
+        Id = "id" [Everyone, Ipfs, Local]:
+            Nothing => SwarmInfo, "{}";
         /// extract index metadata from roots that a member holds
         IndexDescribe = "index.describe" [Members, Index, Any, Internal]:
             DescribeRequest => Descriptions, r#"{"questions":[]}"#;
@@ -266,12 +278,30 @@ crate::operations! {
         /// show many pins and their replicas
         PinsStatus = "pins.status" [Everyone, Ipfs, Leader]:
             PinsStatusRequest => PinsInfo, r#"{"pins":[{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e"}]}"#;
+        /// list the pubsub topics that this node subscribes to
+        PubsubLs = "pubsub.ls" [Everyone, Ipfs, Local]:
+            Nothing => TopicList, "{}";
+        /// list the connected IPFS peers that subscribe to a topic
+        PubsubPeers = "pubsub.peers" [Everyone, Ipfs, Local]:
+            TopicRequest => TopicPeers, TOPIC;
+        /// publish a message to a pubsub topic
+        PubsubPub = "pubsub.pub" [Everyone, Ipfs, Local]:
+            TopicPublishRequest => TopicPeers, r#"{"topic":"news","data":"aGVsbG8="}"#;
         /// recommend a role for a machine that is about to join
         RoleAdvised = "role.advise" [Everyone, Cluster, Leader]:
             NodeSketch => RoleAdvice, r#"{"memory_bytes":8589934592,"disk_bytes":1000000000000}"#;
         /// show members' resources and the roles they are eligible for
         RoleShow = "role.show" [Everyone, Cluster, Leader]:
             RoleShowRequest => RoleList, r#"{"node":"n2"}"#;
+        /// look up an IPFS peer's addresses
+        RoutingFindPeer = "routing.findpeer" [Everyone, Ipfs, Local]:
+            PeerRequest => PeerAddrs, PEER;
+        /// find the IPFS peers that announce a block
+        RoutingFindProviders = "routing.findprovs" [Everyone, Ipfs, Local]:
+            ProvidersRequest => ProviderList, CID;
+        /// announce a stored block on the IPFS network, once
+        RoutingProvide = "routing.provide" [Everyone, Ipfs, Local]:
+            CidRequest => Announced, CID;
         /// show the type and size of a path
         ContentStat = "stat" [Everyone, Ipfs, Local]:
             PathRequest => ContentInfo, PATH;
@@ -290,6 +320,15 @@ crate::operations! {
         /// show block store statistics
         StoreStat = "store.stat" [Everyone, Ipfs, Local]:
             Nothing => StoreFigures, "{}";
+        /// connect to an IPFS peer
+        SwarmConnect = "swarm.connect" [Everyone, Ipfs, Local]:
+            PeerRequest => PeerAddrs, PEER;
+        /// close the connections to an IPFS peer
+        SwarmDisconnect = "swarm.disconnect" [Everyone, Ipfs, Local]:
+            PeerRequest => PeerAddrs, PEER;
+        /// list the connected IPFS peers
+        SwarmPeers = "swarm.peers" [Everyone, Ipfs, Local]:
+            Nothing => SwarmPeerList, "{}";
         /// cancel a task and stop its jobs
         TaskCancel = "task.cancel" [Everyone, Cluster, Leader]:
             TaskRequest => TaskInfo, TASK;
@@ -359,6 +398,8 @@ crate::operations! {
         Get = "get" [Everyone, Ipfs]: GET;
         /// export the index or another table as Arrow, Parquet, CSV or JSON lines
         IndexExport = "index.export" [Everyone, Ipfs]: r#"{"format":"parquet","to":"content.parquet"}"#;
+        /// receive the messages of a pubsub topic
+        PubsubSub = "pubsub.sub" [Everyone, Ipfs]: TOPIC;
         /// read and verify every block
         StoreVerify = "store.verify" [Everyone, Ipfs]: "{}";
     }

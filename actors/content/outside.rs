@@ -1,0 +1,111 @@
+//! The sources outside the cluster, for reads and pins alike: the configured gateways, and then the IPFS network.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_core::fetch::Asked;
+use tokio::time::Instant;
+
+use crate::content::fetched::{TransferError, Transferred};
+use crate::content::gateways::{Destination, Gateways};
+use crate::ports::swarm::Swarm;
+
+mod bitswap;
+
+use bitswap::Bitswap;
+
+/// See the module. The default has no source.
+#[derive(Clone, Default)]
+pub struct Outside {
+    gateways: Gateways,
+    bitswap: Option<Bitswap>,
+}
+
+/// Who was asked in vain for a block.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Missed {
+    /// The gateways.
+    pub gateways: Asked,
+    /// How long the IPFS network was waited for; `None` if it was not asked.
+    pub network: Option<Duration>,
+}
+
+impl Missed {
+    /// Whether a source that may have the block did not say so. The IPFS network never says that nobody has it.
+    pub fn is_uncertain(&self) -> bool {
+        self.gateways.silent > 0 || self.network.is_some()
+    }
+
+    /// The end of a sentence about the block, beginning with a semicolon; empty if the network was not asked.
+    pub fn network_text(&self) -> String {
+        let text = |waited: Duration| format!("; no IPFS peer sent it in {} s", waited.as_secs());
+        self.network.map(text).unwrap_or_default()
+    }
+}
+
+impl Outside {
+    /// These gateways alone.
+    pub fn new(gateways: Gateways) -> Self {
+        Self { gateways, bitswap: None }
+    }
+
+    /// Also the IPFS network, which is given up when no block has come for `timeout`.
+    #[must_use]
+    pub fn with_swarm(self, swarm: Arc<dyn Swarm>, timeout: Duration) -> Self {
+        Self { bitswap: Some(Bitswap::new(swarm, timeout)), ..self }
+    }
+
+    /// The IPFS network, if it is on.
+    pub fn swarm(&self) -> Option<&Arc<dyn Swarm>> {
+        self.bitswap.as_ref().map(|bitswap| &bitswap.swarm)
+    }
+
+    /// Whether there is no source.
+    pub fn is_empty(&self) -> bool {
+        self.gateways.is_empty() && self.bitswap.is_none()
+    }
+
+    /// A sentence for each gateway that is not being asked now.
+    pub fn warnings(&self) -> Vec<String> {
+        self.gateways.warnings()
+    }
+
+    /// Those of these blocks that can be had, verified and in any order, and who lacked the first one.
+    pub async fn blocks(&self, cids: &[Cid]) -> (Vec<(Cid, Bytes)>, Missed) {
+        let (mut found, gateways) = self.gateways.blocks(cids).await;
+        let mut missed = Missed { gateways, network: None };
+        let is_found = |cid: &Cid| found.iter().any(|(found, _)| found == cid);
+        if let Some(bitswap) = self.bitswap.as_ref().filter(|_| !cids.first().is_none_or(is_found))
+        {
+            let rest = cids.iter().copied().filter(|cid| !is_found(cid)).collect();
+            let begun = Instant::now();
+            found.extend(bitswap.blocks(rest).await);
+            missed.network = Some(begun.elapsed().min(bitswap.timeout));
+        }
+        (found, missed)
+    }
+
+    /// Stores what the sources have of the DAG under `root`, durably, beginning with the missing block `first`. Dropping
+    /// the future cancels it; what came is kept.
+    ///
+    /// # Errors
+    /// The store can't take it, the content is not valid, or the node is stopping.
+    pub async fn bring(
+        &self,
+        root: &Cid,
+        first: &Cid,
+        to: Destination<'_>,
+    ) -> Result<(Transferred, Missed), TransferError> {
+        let (mut came, gateways) = self.gateways.bring(first, to).await?;
+        let mut missed = Missed { gateways, network: None };
+        let has_failed = self.gateways.is_empty() || gateways.total() > 0;
+        if let Some(bitswap) = self.bitswap.as_ref().filter(|_| has_failed) {
+            // From the root, because one session for all that is missing is much faster than one for each block.
+            came += bitswap.bring(root, to).await?;
+            missed.network = Some(bitswap.timeout);
+        }
+        Ok((came, missed))
+    }
+}

@@ -1,0 +1,161 @@
+//! Blocks and whole DAGs from the IPFS network.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::walk::DagWalk;
+use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
+use tokio::time::timeout;
+
+use crate::api::Failure;
+use crate::content::fetched::{
+    LEAVES, TransferError, Transferred, invalid, is_full, put, walk_present,
+};
+use crate::content::gateways::Destination;
+use crate::ports::swarm::{Session, Swarm};
+use crate::ports::{WorkLane, work};
+use crate::shared::Shared;
+
+/// Sessions that are kept between reads, because they know which peers to ask.
+const IDLE_SESSIONS_MAX: usize = 8;
+/// How long a read waits for each further block once it has the one that it needs.
+const GRACE: Duration = Duration::from_millis(250);
+/// The range of the number of blocks that a DAG's transfer wants at once.
+const WINDOW_MIN: usize = 16;
+const WINDOW_MAX: usize = 1024;
+/// What those blocks should take, judged by the last ones.
+const WINDOW_BYTES: usize = 32 << 20;
+/// Bytes that are stored together.
+const BATCH_BYTES: usize = 4 << 20;
+
+#[derive(Clone)]
+pub(super) struct Bitswap {
+    pub(super) swarm: Arc<dyn Swarm>,
+    pub(super) timeout: Duration,
+    idle: Shared<Vec<Box<dyn Session>>>,
+}
+
+impl Bitswap {
+    pub(super) fn new(swarm: Arc<dyn Swarm>, timeout: Duration) -> Self {
+        Self { swarm, timeout, idle: Shared::default() }
+    }
+
+    /// The first of these blocks if it comes in time, and those of the others that come along.
+    pub(super) async fn blocks(&self, cids: Vec<Cid>) -> Vec<(Cid, Bytes)> {
+        let mut found = Vec::new();
+        if let Err(failure) = self.read(cids, &mut found).await {
+            tracing::warn!(reason = failure.message, "the IPFS network can't be asked");
+        }
+        found
+    }
+
+    async fn read(&self, cids: Vec<Cid>, found: &mut Vec<(Cid, Bytes)>) -> Result<(), Failure> {
+        let needed = cids.first().copied();
+        let mut session = self.session_for(cids).await?;
+        let mut patience = self.timeout;
+        while session.outstanding() > 0 {
+            let Ok(block) = timeout(patience, session.next()).await else { return Ok(()) };
+            let (cid, bytes) = block?;
+            if Some(cid) == needed {
+                patience = GRACE;
+            }
+            // The cache must not hold the swarm's receive memory.
+            found.push((cid, Bytes::copy_from_slice(&bytes)));
+        }
+        self.idle.write(|idle| idle.extend((idle.len() < IDLE_SESSIONS_MAX).then_some(session)));
+        Ok(())
+    }
+
+    async fn session_for(&self, cids: Vec<Cid>) -> Result<Box<dyn Session>, Failure> {
+        // One from before a restart of the swarm fails.
+        if let Some(mut session) = self.idle.write(Vec::pop)
+            && session.want(cids.clone()).await.is_ok()
+        {
+            return Ok(session);
+        }
+        let mut session = self.swarm.session().await?;
+        session.want(cids).await?;
+        Ok(session)
+    }
+
+    /// Stores what peers have of a DAG, durably. It ends when the DAG is whole, or no block has come for the timeout.
+    pub(super) async fn bring(
+        &self,
+        root: &Cid,
+        to: Destination<'_>,
+    ) -> Result<Transferred, TransferError> {
+        let unavailable =
+            |failure: Failure| TransferError::NotFound { cid: *root, last: failure.message };
+        let walk = DagWalk::new([*root], LEAVES).map_err(invalid)?;
+        let (blocks, came) = (to.blocks.clone(), Transferred::default());
+        let mut dag = Incoming { walk, blocks, missing: VecDeque::new(), came };
+        let mut session = self.swarm.session().await.map_err(unavailable)?;
+        let (mut window, mut batch) = (WINDOW_MIN, Vec::new());
+        loop {
+            let job = move || dag.take(batch).map(|()| dag);
+            dag = work(to.executor, WorkLane::Bulk, job)
+                .await
+                .map_err(|_| TransferError::Stopping)??;
+            let more = window.saturating_sub(session.outstanding()).min(dag.missing.len());
+            session.want(dag.missing.drain(..more).collect()).await.map_err(unavailable)?;
+            batch = self.next_batch(&mut *session).await.map_err(unavailable)?;
+            let Some(largest) = batch.iter().map(|(_, bytes)| bytes.len().max(1)).max() else {
+                break;
+            };
+            window =
+                (window + batch.len()).min(WINDOW_BYTES / largest).clamp(WINDOW_MIN, WINDOW_MAX);
+        }
+        let blocks = to.blocks.clone();
+        let synced = work(to.executor, WorkLane::Bulk, move || blocks.sync()).await;
+        synced.map_err(|_| TransferError::Stopping)?.map_err(|error| TransferError::Store {
+            full: is_full(&error),
+            reason: error.to_string(),
+        })?;
+        Ok(dag.came)
+    }
+
+    /// The blocks that have arrived; none if nothing is wanted, or nothing has come in time.
+    async fn next_batch(&self, session: &mut dyn Session) -> Result<Vec<(Cid, Bytes)>, Failure> {
+        let (mut batch, mut batch_bytes) = (Vec::new(), 0);
+        while session.outstanding() > 0 && batch_bytes < BATCH_BYTES {
+            let next = match batch.is_empty() {
+                true => timeout(self.timeout, session.next()).await.ok(),
+                false => session.next().now_or_never(),
+            };
+            let Some(block) = next.transpose()? else { break };
+            batch_bytes += block.1.len();
+            batch.push(block);
+        }
+        Ok(batch)
+    }
+}
+
+/// A DAG on its way in.
+struct Incoming {
+    walk: DagWalk,
+    blocks: BlockStore,
+    /// Blocks that are not stored and not wanted yet, in the order of the walk.
+    missing: VecDeque<Cid>,
+    came: Transferred,
+}
+
+impl Incoming {
+    /// Stores verified blocks, and walks on over what is stored.
+    fn take(&mut self, batch: Vec<(Cid, Bytes)>) -> Result<(), TransferError> {
+        let mut verified = Vec::new();
+        for (cid, bytes) in batch {
+            self.walk.visited(&cid, Some(&bytes)).map_err(invalid)?;
+            self.came += Transferred { blocks: 1, bytes: bytes.len() as u64 };
+            verified.push(VerifiedBlock::already_checked(cid, bytes));
+        }
+        put(&self.blocks, &verified)?;
+        let (room, mut missing) = (WINDOW_MAX.saturating_sub(self.missing.len()), Vec::new());
+        walk_present(&mut self.walk, &self.blocks, room, &mut missing)?;
+        self.missing.extend(missing);
+        Ok(())
+    }
+}

@@ -1,0 +1,52 @@
+//! The IPFS network. Peers are named by text, which the adapter parses.
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_core::ops::{Announced, BitswapStats, PeerAddrs, SwarmInfo, SwarmPeer, TopicMessage};
+
+use crate::api::Failure;
+
+/// The swarm's answer. Dropping it cancels the request.
+pub type Answer<'a, T> = BoxFuture<'a, Result<T, Failure>>;
+
+/// This node's connection to IPFS peers.
+pub trait Swarm: Send + Sync {
+    /// Its identity, addresses and reachability.
+    fn info(&self) -> Answer<'_, SwarmInfo>;
+    /// Connects to a peer, unless it is connected.
+    fn connect(&self, peer: String) -> Answer<'_, PeerAddrs>;
+    /// Closes the connections to a peer; an error if there are none.
+    fn disconnect(&self, peer: String) -> Answer<'_, PeerAddrs>;
+    /// The connected peers.
+    fn peers(&self) -> Answer<'_, Vec<SwarmPeer>>;
+    /// Up to `limit` peers that announce a block; an error if there is nobody to ask.
+    fn find_providers(&self, cid: Cid, limit: usize) -> Answer<'_, Vec<PeerAddrs>>;
+    /// The addresses of a peer; an error if it is not found.
+    fn find_peer(&self, peer: String) -> Answer<'_, PeerAddrs>;
+    /// Announces a block; an error if no peer got that.
+    fn provide(&self, cid: Cid) -> Answer<'_, Announced>;
+    /// What bitswap has exchanged.
+    fn bitswap_stats(&self) -> Answer<'_, BitswapStats>;
+    /// Starts to fetch related blocks.
+    fn session(&self) -> Answer<'_, Box<dyn Session>>;
+    /// Sends a message to a topic's subscribers.
+    fn publish(&self, topic: String, data: Bytes) -> Answer<'_, ()>;
+    /// A topic's messages from now on. The stream ends when the swarm stops.
+    fn subscribe(&self, topic: String) -> Answer<'_, BoxStream<'static, TopicMessage>>;
+    /// The topics that have a subscriber here.
+    fn topics(&self) -> Answer<'_, Vec<String>>;
+    /// The connected peers that subscribe to a topic.
+    fn topic_peers(&self, topic: String) -> Answer<'_, Vec<String>>;
+}
+
+/// Fetches blocks from the peers that turn out to have them. Dropping it cancels its wants.
+pub trait Session: Send + Sync {
+    /// Asks for blocks, the most urgent first. Until they are taken and dropped, they hold up other transfers.
+    fn want(&mut self, cids: Vec<Cid>) -> Answer<'_, ()>;
+    /// Blocks that are wanted and not yet taken.
+    fn outstanding(&self) -> usize;
+    /// The next block to arrive, verified. It has no timeout, and dropping the future loses no block.
+    fn next(&mut self) -> Answer<'_, (Cid, Bytes)>;
+}

@@ -1,0 +1,142 @@
+//! Operations on the IPFS network: peers, routing, bitswap and pubsub.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use data_encoding::BASE64;
+use futures_util::{StreamExt, stream};
+use ipfs_kit_actors::api::{Failure, Io, Items};
+use ipfs_kit_actors::ports::swarm::Swarm;
+use ipfs_kit_core::error_code::{Code, Reason};
+use ipfs_kit_core::ops::{
+    self, Announced, BitswapStats, CidRequest, Handles, Nothing, Opens, PeerAddrs, PeerRequest,
+    ProviderList, ProvidersRequest, SwarmInfo, SwarmPeerList, TopicList, TopicMessage, TopicPeers,
+    TopicPublishRequest, TopicRequest,
+};
+
+use super::{Caller, Operations, failure};
+
+const PROVIDERS: usize = 20;
+const PROVIDERS_MAX: usize = 100;
+/// How long `status` waits for a swarm that is busy.
+const STATUS_WITHIN: Duration = Duration::from_secs(1);
+
+impl Operations {
+    fn swarm(&self) -> Result<&Arc<dyn Swarm>, Failure> {
+        self.parts.outside.swarm().ok_or_else(|| {
+            failure(Code::NotRunning, "this node is not on the IPFS network".into())
+                .hint("set ipfs.network to local or public, and restart the node; `status` shows its ID in the cluster")
+        })
+    }
+
+    /// What `status` shows of the IPFS network.
+    pub(super) async fn swarm_status(&self, warnings: &mut Vec<String>) -> Option<SwarmInfo> {
+        let asked = tokio::time::timeout(STATUS_WITHIN, self.parts.outside.swarm()?.info()).await;
+        let info = asked.ok().and_then(Result::ok);
+        let silent = Some("the IPFS swarm does not respond; `actors` shows its last error");
+        warnings.extend(info.as_ref().map_or(silent, SwarmInfo::warning).map(str::to_owned));
+        info
+    }
+}
+
+impl Handles<ops::Id, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<SwarmInfo, Failure> {
+        self.swarm()?.info().await
+    }
+}
+
+impl Handles<ops::SwarmConnect, Caller> for Operations {
+    async fn handle(&self, request: PeerRequest, _: Caller) -> Result<PeerAddrs, Failure> {
+        self.swarm()?.connect(request.peer).await
+    }
+}
+
+impl Handles<ops::SwarmDisconnect, Caller> for Operations {
+    async fn handle(&self, request: PeerRequest, _: Caller) -> Result<PeerAddrs, Failure> {
+        self.swarm()?.disconnect(request.peer).await
+    }
+}
+
+impl Handles<ops::SwarmPeers, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<SwarmPeerList, Failure> {
+        Ok(SwarmPeerList { items: self.swarm()?.peers().await? })
+    }
+}
+
+impl Handles<ops::RoutingFindPeer, Caller> for Operations {
+    async fn handle(&self, request: PeerRequest, _: Caller) -> Result<PeerAddrs, Failure> {
+        self.swarm()?.find_peer(request.peer).await
+    }
+}
+
+impl Handles<ops::RoutingFindProviders, Caller> for Operations {
+    async fn handle(&self, request: ProvidersRequest, _: Caller) -> Result<ProviderList, Failure> {
+        let limit = request.limit.unwrap_or(PROVIDERS);
+        if !(1..=PROVIDERS_MAX).contains(&limit) {
+            return Err(failure(Code::Usage, format!("the limit must be 1 to {PROVIDERS_MAX}")));
+        }
+        Ok(ProviderList { items: self.swarm()?.find_providers(request.cid.to_cid(), limit).await? })
+    }
+}
+
+impl Handles<ops::RoutingProvide, Caller> for Operations {
+    async fn handle(&self, request: CidRequest, _: Caller) -> Result<Announced, Failure> {
+        let (swarm, cid) = (self.swarm()?, request.cid);
+        if !swarm.info().await?.serves {
+            return Err(failure(
+                Code::NotPermitted,
+                "this node serves no blocks to IPFS peers".into(),
+            )
+            .hint("set ipfs.serve to true, and restart the node"));
+        }
+        self.check_not_denied(&cid)?;
+        if !self.parts.blocks.has(cid.to_cid()) {
+            return Err(failure(Code::NotFound, format!("{cid} is not stored on this node"))
+                .reason(Reason::MissingBlock)
+                .hint("run it on a member that holds the pin; `pin.status` shows them"));
+        }
+        swarm.provide(cid.to_cid()).await
+    }
+}
+
+impl Handles<ops::BitswapStat, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<BitswapStats, Failure> {
+        self.swarm()?.bitswap_stats().await
+    }
+}
+
+impl Handles<ops::PubsubLs, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<TopicList, Failure> {
+        Ok(TopicList { items: self.swarm()?.topics().await? })
+    }
+}
+
+impl Handles<ops::PubsubPeers, Caller> for Operations {
+    async fn handle(&self, request: TopicRequest, _: Caller) -> Result<TopicPeers, Failure> {
+        Ok(TopicPeers { items: self.swarm()?.topic_peers(request.topic).await? })
+    }
+}
+
+/// The response names the subscribers among the connected peers, so that a message to nobody does not look delivered.
+impl Handles<ops::PubsubPub, Caller> for Operations {
+    async fn handle(&self, request: TopicPublishRequest, _: Caller) -> Result<TopicPeers, Failure> {
+        let data = BASE64.decode(request.data.as_bytes());
+        let data = data.map_err(|_| failure(Code::Usage, "the data is not base64".into()))?;
+        let items = self.swarm()?.topic_peers(request.topic.clone()).await?;
+        self.swarm()?.publish(request.topic, data.into()).await?;
+        Ok(TopicPeers { items })
+    }
+}
+
+impl Opens<ops::PubsubSub, Io, Caller> for Operations {
+    async fn open(
+        self: Arc<Self>,
+        topic: String,
+        _: Caller,
+    ) -> Result<Items<TopicMessage>, Failure> {
+        let messages = self.swarm()?.subscribe(topic).await?;
+        let stopped = failure(Code::NotReady, "the IPFS swarm has stopped".into())
+            .hint("subscribe again; messages in between are lost");
+        Ok(messages.map(Ok).chain(stream::iter([Err(stopped)])).boxed())
+    }
+}

@@ -1,0 +1,273 @@
+//! The IPFS swarm behind its port.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use data_encoding::BASE64;
+use futures_util::stream::{self, BoxStream, StreamExt};
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::ports::swarm::{Answer, Session, Swarm};
+use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::ops::{
+    Announced, BitswapStats, NetworkMode, PeerAddrs, Reachability, SwarmInfo, SwarmPeer,
+    TopicMessage,
+};
+use ipfs_kit_ipfs::{self as ipfs, AddrError, Error, Handle, Message, PeerAddr, PeerInfo};
+
+mod records;
+mod served;
+
+pub use records::RecordValidator;
+pub use served::ServedBlocks;
+
+/// The longest text that is parsed as a peer's address.
+const PEER_LEN_BYTES_MAX: usize = 1024;
+
+/// The swarm of a node, across its restarts.
+pub struct Libp2pSwarm {
+    network: NetworkMode,
+    serves: bool,
+    handle: Shared<Option<Handle>>,
+}
+
+fn failure(error: Error) -> Failure {
+    let (code, hint) = match &error {
+        Error::Stopped | Error::ListenerClosed(_) => {
+            (Code::NotReady, "try again; `actors` shows its last error")
+        }
+        Error::Disabled(_) => (Code::NotRunning, "see the ipfs settings"),
+        Error::Dial { .. } => (Code::Unavailable, "check the address, and that the peer is up"),
+        Error::InvalidRecord(_) | Error::OutdatedRecord => (Code::Content, "nothing was changed"),
+        Error::Limit { .. } => (Code::TooLarge, "nothing was changed"),
+        Error::Pubsub(_) => (Code::Busy, "try again in a moment"),
+    };
+    Failure::new(code, error.to_string()).hint(hint)
+}
+
+fn parse(peer: &str) -> Result<PeerAddr, Failure> {
+    let parsed = match peer.len() <= PEER_LEN_BYTES_MAX {
+        true => peer.trim().parse().map_err(|error: AddrError| error.to_string()),
+        false => Err(format!("a peer's address has at most {PEER_LEN_BYTES_MAX} bytes")),
+    };
+    parsed.map_err(|reason| {
+        Failure::new(Code::Usage, reason).hint("`id` on the other node prints its addresses")
+    })
+}
+
+fn described(peer: &PeerAddr) -> PeerAddrs {
+    PeerAddrs {
+        peer: peer.peer.to_string(),
+        addrs: peer.addrs.iter().map(ToString::to_string).collect(),
+    }
+}
+
+fn connected(info: PeerInfo) -> SwarmPeer {
+    SwarmPeer {
+        peer: info.peer.to_string(),
+        addr: info.addr.to_string(),
+        inbound: info.is_inbound,
+        agent: info.agent,
+        latency_ms: info.latency.map(|latency| latency.as_millis() as u64),
+        received_bytes: info.received_bytes,
+        sent_bytes: info.sent_bytes,
+    }
+}
+
+fn no_dht_peer(what: &str) -> Failure {
+    Failure::new(Code::Unavailable, format!("{what}: no DHT peer could be reached"))
+        .hint("connect to one with `swarm.connect`, or list some in ipfs.bootstrap")
+}
+
+impl Libp2pSwarm {
+    /// Every request fails until it has a handle.
+    pub fn new(network: NetworkMode, serves: bool) -> Arc<Self> {
+        Arc::new(Self { network, serves, handle: Shared::default() })
+    }
+
+    /// Directs requests to this run of the swarm.
+    pub fn attach(&self, handle: Handle) {
+        self.handle.write(|attached| *attached = Some(handle));
+    }
+
+    fn ask<T, F>(&self, request: impl FnOnce(Handle) -> F) -> Answer<'_, T>
+    where
+        F: Future<Output = Result<T, Failure>> + Send + 'static,
+    {
+        let asking = self.handle.read(Clone::clone).map(request);
+        Box::pin(async move { asking.ok_or_else(|| failure(Error::Stopped))?.await })
+    }
+
+    /// An empty result of a search means nothing if nobody was asked.
+    async fn check_dht(&self, what: &str) -> Result<(), Failure> {
+        let info = self.info().await?;
+        if info.public_dht_peers + info.lan_dht_peers == 0 {
+            Err(no_dht_peer(what))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl Swarm for Libp2pSwarm {
+    fn info(&self) -> Answer<'_, SwarmInfo> {
+        let (network, serves) = (self.network, self.serves);
+        self.ask(|handle| async move {
+            let status = handle.status().await.map_err(failure)?;
+            let id = status.id;
+            Ok(SwarmInfo {
+                id: id.to_string(),
+                addrs: status.addrs.iter().map(|addr| format!("{addr}/p2p/{id}")).collect(),
+                network,
+                serves,
+                reachability: match status.reachability {
+                    ipfs::Reachability::Unknown => Reachability::Unknown,
+                    ipfs::Reachability::Public => Reachability::Public,
+                    ipfs::Reachability::Private => Reachability::Private,
+                },
+                peers: status.peers,
+                bootstrap_answered: status.bootstrap_answered,
+                public_dht_peers: status.public_dht.map_or(0, |dht| dht.peers),
+                lan_dht_peers: status.lan_dht.map_or(0, |dht| dht.peers),
+            })
+        })
+    }
+
+    fn connect(&self, peer: String) -> Answer<'_, PeerAddrs> {
+        self.ask(|handle| async move {
+            let peer = parse(&peer)?;
+            handle.connect(peer.clone()).await.map_err(failure)?;
+            Ok(described(&peer))
+        })
+    }
+
+    fn disconnect(&self, peer: String) -> Answer<'_, PeerAddrs> {
+        self.ask(|handle| async move {
+            let peer = parse(&peer)?;
+            match handle.disconnect(peer.peer).await.map_err(failure)? {
+                true => Ok(described(&peer)),
+                false => {
+                    Err(Failure::new(Code::NotFound, format!("{} is not connected", peer.peer))
+                        .hint("`swarm.peers` lists the connected peers"))
+                }
+            }
+        })
+    }
+
+    fn peers(&self) -> Answer<'_, Vec<SwarmPeer>> {
+        self.ask(|handle| async move {
+            Ok(handle.peers().await.map_err(failure)?.into_iter().map(connected).collect())
+        })
+    }
+
+    fn find_providers(&self, cid: Cid, limit: usize) -> Answer<'_, Vec<PeerAddrs>> {
+        let search = self
+            .ask(|handle| async move { handle.find_providers(cid, limit).await.map_err(failure) });
+        Box::pin(async move {
+            let found = search.await?;
+            if found.is_empty() {
+                self.check_dht("providers can't be looked up").await?;
+            }
+            Ok(found.iter().map(described).collect())
+        })
+    }
+
+    fn find_peer(&self, peer: String) -> Answer<'_, PeerAddrs> {
+        Box::pin(async move {
+            let peer = parse(&peer)?.peer;
+            let search =
+                self.ask(|handle| async move { handle.find_peer(peer).await.map_err(failure) });
+            if let Some(found) = search.await? {
+                return Ok(described(&found));
+            }
+            self.check_dht("the peer can't be looked up").await?;
+            Err(Failure::new(Code::NotFound, format!("the DHT has no address of {peer}"))
+                .hint("the peer may be down, or not on this network"))
+        })
+    }
+
+    fn provide(&self, cid: Cid) -> Answer<'_, Announced> {
+        self.ask(|handle| async move {
+            let provided = handle.provide(vec![cid]).await.map_err(failure)?;
+            let (public_dht, lan_dht) = (provided.public > 0, provided.lan > 0);
+            match (provided.keys, public_dht || lan_dht) {
+                (0, _) => Err(Failure::new(Code::Usage, format!("the DHT can't store {cid}"))
+                    .hint("its hash is inline or too long, so it needs no announcement")),
+                (_, false) => Err(no_dht_peer("nothing was announced")),
+                (_, true) => Ok(Announced { cid: cid.into(), public_dht, lan_dht }),
+            }
+        })
+    }
+
+    fn bitswap_stats(&self) -> Answer<'_, BitswapStats> {
+        self.ask(|handle| async move {
+            let stat = handle.bitswap_stat().await.map_err(failure)?;
+            Ok(BitswapStats {
+                blocks_received: stat.blocks_received,
+                bytes_received: stat.bytes_received,
+                duplicate_blocks: stat.duplicate_blocks,
+                wrong_blocks: stat.wrong_blocks,
+                timeouts: stat.timeouts,
+                blocks_sent: stat.blocks_sent,
+                bytes_sent: stat.bytes_sent,
+                wants: stat.wants,
+                queued_wants: stat.queued_wants,
+                dropped_wants: stat.dropped_wants,
+                peers: stat.peers.len(),
+            })
+        })
+    }
+
+    fn session(&self) -> Answer<'_, Box<dyn Session>> {
+        self.ask(|handle| async move {
+            let session = handle.session(Vec::new()).await.map_err(failure)?;
+            Ok(Box::new(BitswapSession(session)) as Box<dyn Session>)
+        })
+    }
+
+    fn publish(&self, topic: String, data: Bytes) -> Answer<'_, ()> {
+        self.ask(|handle| async move { handle.publish(topic, data).await.map_err(failure) })
+    }
+
+    fn subscribe(&self, topic: String) -> Answer<'_, BoxStream<'static, TopicMessage>> {
+        self.ask(|handle| async move {
+            let subscription = handle.subscribe(topic).await.map_err(failure)?;
+            let messages = stream::unfold(subscription, |mut subscription| async move {
+                let Message { from, topic, data, .. } = subscription.next().await?;
+                let (from, data) = (from.to_string(), BASE64.encode(&data));
+                Some((TopicMessage { from, topic, data }, subscription))
+            });
+            Ok(messages.boxed())
+        })
+    }
+
+    fn topics(&self) -> Answer<'_, Vec<String>> {
+        self.ask(|handle| async move { handle.topics().await.map_err(failure) })
+    }
+
+    fn topic_peers(&self, topic: String) -> Answer<'_, Vec<String>> {
+        self.ask(|handle| async move {
+            let peers = handle.topic_peers(Some(topic)).await.map_err(failure)?;
+            Ok(peers.iter().map(ToString::to_string).collect())
+        })
+    }
+}
+
+struct BitswapSession(ipfs::Session);
+
+impl Session for BitswapSession {
+    fn want(&mut self, cids: Vec<Cid>) -> Answer<'_, ()> {
+        Box::pin(async move { self.0.want(cids).await.map_err(failure) })
+    }
+
+    fn outstanding(&self) -> usize {
+        self.0.outstanding()
+    }
+
+    fn next(&mut self) -> Answer<'_, (Cid, Bytes)> {
+        Box::pin(async move {
+            self.0.next().await.map(|block| (block.cid, block.data)).map_err(failure)
+        })
+    }
+}

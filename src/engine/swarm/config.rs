@@ -1,0 +1,69 @@
+//! From the `ipfs` settings to the swarm's configuration.
+
+use std::fmt::Display;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use ipfs_kit_adapters::swarm::{RecordValidator, ServedBlocks};
+use ipfs_kit_config::IpfsSettings;
+use ipfs_kit_core::ops::NetworkMode;
+use ipfs_kit_ipfs::bitswap::{self, BlockSource};
+use ipfs_kit_ipfs::{Config, Keypair, Limits, Mode, PreSharedKey};
+
+use crate::error::EngineError;
+use crate::files::read_text;
+
+/// Connections that may be open for each peer that is kept.
+const CONNECTIONS_PER_PEER: usize = 5;
+
+pub(super) fn wrong(key: &'static str, reason: &dyn Display) -> EngineError {
+    EngineError::ListenerSetting { section: "ipfs", key, reason: reason.to_string() }
+}
+
+fn parse_all<T: FromStr<Err: Display>>(
+    key: &'static str,
+    texts: &[String],
+) -> Result<Vec<T>, EngineError> {
+    let parse =
+        |text: &String| text.parse().map_err(|error| wrong(key, &format!("{text:?}: {error}")));
+    texts.iter().map(parse).collect()
+}
+
+fn swarm_key(settings: &IpfsSettings) -> Result<Option<PreSharedKey>, EngineError> {
+    let path = &settings.swarm_key;
+    if path.as_os_str().is_empty() {
+        return Ok(None);
+    }
+    let unusable = |why| wrong("swarm_key", &format!("{} {why}", path.display()));
+    let text = read_text(path)?.ok_or_else(|| unusable("does not exist"))?;
+    // The parser indexes by byte, and its errors may quote the key.
+    let key = Some(text.trim_start_matches('\u{feff}')).filter(|text| text.is_ascii());
+    let key = key.and_then(|text| text.parse().ok());
+    key.map(Some).ok_or_else(|| unusable("is not a swarm key in base16 format"))
+}
+
+pub(super) fn of(
+    settings: &IpfsSettings,
+    key: Keypair,
+    served: &Arc<ServedBlocks>,
+) -> Result<Config, EngineError> {
+    let mode = if settings.network == NetworkMode::Public { Mode::Public } else { Mode::Local };
+    let source = settings.serve.then(|| Arc::clone(served) as Arc<dyn BlockSource>);
+    let bitswap = bitswap::Config { source, bandwidth_bytes_per_s: settings.bandwidth };
+    Ok(Config {
+        listen: parse_all("listen", &settings.listen)?,
+        announce: parse_all("advertise", &settings.advertise)?,
+        bootstrap: parse_all("bootstrap", &settings.bootstrap)?,
+        peering: parse_all("peering", &settings.peering)?,
+        limits: Limits {
+            low_water: settings.peers / 3,
+            high_water: settings.peers,
+            connections: (CONNECTIONS_PER_PEER * settings.peers) as u32,
+            ..Limits::default()
+        },
+        swarm_key: swarm_key(settings)?,
+        mdns: settings.mdns,
+        loopback_on_lan: settings.loopback_dht,
+        ..Config::new(mode, key, bitswap, Arc::new(RecordValidator))
+    })
+}

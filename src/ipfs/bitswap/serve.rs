@@ -1,0 +1,61 @@
+//! Turns a batch of the server's answers into a message, reading the store on the blocking pool.
+
+use std::sync::Arc;
+
+use ipfs_kit_core::bitswap::Presence;
+use ipfs_kit_core::bitswap::server::{Batch, Receipt};
+use libp2p::PeerId;
+use tokio::sync::{Semaphore, oneshot};
+
+use super::BlockSource;
+use super::wire::{Message, Payload};
+
+/// Batches that are read concurrently, so that peers cannot occupy the blocking pool.
+pub(super) const READERS: usize = 8;
+
+/// A finished step of sending a batch.
+pub(super) enum Progress {
+    /// The receipt assumes that the message will be written.
+    Read(Receipt<PeerId>, Message),
+    Sent(Receipt<PeerId>),
+}
+
+pub(super) async fn read(
+    batch: Batch<PeerId>,
+    source: Option<Arc<dyn BlockSource>>,
+    readers: Arc<Semaphore>,
+) -> Progress {
+    let (peer, reserved_bytes) = (batch.peer, batch.reserved_bytes);
+    let message = match source {
+        Some(source) if !batch.blocks.is_empty() => {
+            let _permit = readers.acquire_owned().await;
+            let job = tokio::task::spawn_blocking(move || assemble(batch, source.as_ref()));
+            job.await.unwrap_or_default()
+        }
+        _ => Message { presences: batch.presences, ..Message::default() },
+    };
+    let blocks = message.blocks.len() as u64;
+    let bytes = message.blocks.iter().map(|block| block.data.len() as u64).sum();
+    Progress::Read(Receipt { peer, reserved_bytes, blocks, bytes }, message)
+}
+
+fn assemble(batch: Batch<PeerId>, source: &dyn BlockSource) -> Message {
+    let mut message = Message { presences: batch.presences, ..Message::default() };
+    for (cid, send_dont_have) in batch.blocks {
+        match source.read(&cid) {
+            Some(data) => message.blocks.push(Payload::new(&cid, data)),
+            // It was collected or denied after the want was queued.
+            None if send_dont_have => message.presences.push(Presence { cid, has: false }),
+            None => {}
+        }
+    }
+    message
+}
+
+/// Ends in every case, because a message that is lost with its connection drops the sender.
+pub(super) async fn confirm(receipt: Receipt<PeerId>, written: oneshot::Receiver<()>) -> Progress {
+    Progress::Sent(match written.await {
+        Ok(()) => receipt,
+        Err(_) => Receipt { blocks: 0, bytes: 0, ..receipt },
+    })
+}

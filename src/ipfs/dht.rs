@@ -1,0 +1,351 @@
+//! One Kademlia DHT, public or LAN: libp2p-kad with Kubo's address filters, and queries that report to a channel.
+//!
+//! libp2p-kad has no address filter and drops the addresses of providers. This wrapper therefore inspects each
+//! response on its way from the connection handler to the behaviour.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
+use std::num::NonZeroUsize;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use libp2p::core::Endpoint;
+use libp2p::core::transport::PortUse;
+use libp2p::kad::store::RecordStore;
+use libp2p::kad::{self, KadPeer, QueryId, QueryResult, RecordKey};
+use libp2p::swarm::{
+    ConnectionDenied, ConnectionHandler, ConnectionId, FromSwarm, NetworkBehaviour, NotifyHandler,
+    THandler, THandlerInEvent, THandlerOutEvent, ToSwarm,
+};
+use libp2p::{Multiaddr, PeerId, StreamProtocol, identify};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use self::query::{Progress, Query, Request, progress_of};
+use self::store::Store;
+use crate::addr::{Filter, PeerAddr, Scope, is_relayed, normalized};
+use crate::config::{Config, DhtMode};
+
+pub(crate) mod query;
+pub(crate) mod store;
+
+/// The specification's alpha.
+const PARALLELISM: NonZeroUsize = NonZeroUsize::new(10).unwrap();
+/// Responses on the public DHT exceed the default of 16 KiB.
+const MAX_MESSAGE_BYTES: usize = 256 << 10;
+const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
+/// Peers that are taken from one response.
+const MAX_RESPONSE_PEERS: usize = 64;
+/// Entries of the public routing table from one network, which makes the table expensive to take over.
+const MAX_PEERS_PER_IP_GROUP: usize = 3;
+
+type Kademlia = kad::Behaviour<Store>;
+// libp2p-kad does not export these two enums by name.
+type FromHandler = THandlerOutEvent<Kademlia>;
+type ToHandler = THandlerInEvent<Kademlia>;
+
+pub(crate) fn protocol(scope: Scope) -> StreamProtocol {
+    StreamProtocol::new(match scope {
+        Scope::Public => "/ipfs/kad/1.0.0",
+        Scope::Lan => "/ipfs/lan/kad/1.0.0",
+    })
+}
+
+pub(crate) struct Dht {
+    kad: Kademlia,
+    pub(crate) filter: Filter,
+    queries: Vec<Query>,
+    /// The addresses of connected peers. DHT clients are in no routing table, and are found only through these.
+    connected: BTreeMap<PeerId, Vec<Multiaddr>>,
+    responses: VecDeque<ToSwarm<kad::Event, ToHandler>>,
+}
+
+impl Dht {
+    /// `None` if the DHT is off.
+    pub(crate) fn new(scope: Scope, config: &Config) -> Option<Self> {
+        let mode = match (config.dht, scope) {
+            (DhtMode::Off, _) => return None,
+            (DhtMode::Client, _) | (DhtMode::Auto, Scope::Public) => kad::Mode::Client,
+            (DhtMode::Server, _) | (DhtMode::Auto, Scope::Lan) => kad::Mode::Server,
+        };
+        let mut settings = kad::Config::new(protocol(scope));
+        // As in Kubo, only a record's publisher renews it. The store applies the TTL.
+        settings
+            .set_parallelism(PARALLELISM)
+            .set_max_packet_size(MAX_MESSAGE_BYTES)
+            .set_query_timeout(QUERY_TIMEOUT)
+            .set_kbucket_inserts(kad::BucketInserts::Manual)
+            .set_caching(kad::Caching::Disabled)
+            .set_record_ttl(None)
+            .set_replication_interval(None)
+            .set_publication_interval(None)
+            .set_provider_publication_interval(None)
+            // libp2p-kad's own timer logs a warning for each refresh of an empty table.
+            .set_periodic_bootstrap_interval(None);
+        let filter = Filter { scope, loopback_on_lan: config.loopback_on_lan };
+        let store = Store::new(filter, config.limits, config.validator.clone());
+        let mut kad = Kademlia::with_config(config.key.public().to_peer_id(), store, settings);
+        kad.set_mode(Some(mode));
+        let (queries, connected, responses) = (Vec::new(), BTreeMap::new(), VecDeque::new());
+        Some(Self { kad, filter, queries, connected, responses })
+    }
+
+    pub(crate) fn is_server(&self) -> bool {
+        self.kad.mode() == kad::Mode::Server
+    }
+
+    pub(crate) fn set_server(&mut self, is_server: bool) {
+        self.kad.set_mode(Some(if is_server { kad::Mode::Server } else { kad::Mode::Client }));
+    }
+
+    /// The routing table.
+    pub(crate) fn peers(&mut self) -> Vec<PeerAddr> {
+        let mut peers = Vec::new();
+        for bucket in self.kad.kbuckets() {
+            for entry in bucket.iter() {
+                let addrs = normalized(entry.node.value.iter());
+                peers.push(PeerAddr { peer: *entry.node.key.preimage(), addrs });
+            }
+        }
+        peers
+    }
+
+    /// Updates the routing table for a peer that is connected through `remote`.
+    pub(crate) fn identified(&mut self, peer: PeerId, remote: &Multiaddr, info: &identify::Info) {
+        let mut addrs = self.filter.apply(&info.listen_addrs);
+        self.connected.insert(peer, addrs.clone());
+        if !self.filter.admits(remote) {
+            return;
+        }
+        // Replacing the entry drops stale addresses, and peers that have become clients.
+        self.kad.remove_peer(&peer);
+        if info.protocols.contains(&protocol(self.filter.scope)) && !self.is_crowded(remote) {
+            addrs.retain(|addr| !is_relayed(addr));
+            for addr in addrs {
+                self.kad.add_address(&peer, addr);
+            }
+        }
+    }
+
+    fn is_crowded(&mut self, remote: &Multiaddr) -> bool {
+        let Some(group) = ip_group(remote).filter(|_| self.filter.scope == Scope::Public) else {
+            return false;
+        };
+        let is_in_group =
+            |entry: &&PeerAddr| entry.addrs.iter().any(|addr| ip_group(addr) == Some(group));
+        self.peers().iter().filter(is_in_group).count() >= MAX_PEERS_PER_IP_GROUP
+    }
+
+    /// Records in the local store that `provider` has these keys, as far as the store's limits allow.
+    pub(crate) fn add_provider(&mut self, provider: &PeerAddr, keys: Vec<Vec<u8>>) {
+        for key in keys {
+            let (key, addresses) = (RecordKey::from(key), provider.addrs.clone());
+            let record =
+                kad::ProviderRecord { key, provider: provider.peer, expires: None, addresses };
+            let _ = self.kad.store_mut().add_provider(record);
+        }
+    }
+
+    pub(crate) fn start(&mut self, request: Request, results: mpsc::Sender<Progress>) {
+        let id = match request.clone() {
+            Request::Closest(key) => self.kad.get_closest_peers(key),
+            Request::Peer(peer) => self.kad.get_closest_peers(peer),
+            Request::Providers(key) => {
+                let key = RecordKey::from(key);
+                for record in self.kad.store_mut().providers(&key) {
+                    let provider = PeerAddr { peer: record.provider, addrs: record.addresses };
+                    let _ = results.try_send(Progress::Peer(provider));
+                }
+                self.kad.get_providers(key)
+            }
+            Request::GetRecord(key) => self.kad.get_record(RecordKey::from(key)),
+            Request::PutRecord(key, value) => {
+                let Ok(id) = self.kad.put_record(kad::Record::new(key, value), kad::Quorum::All)
+                else {
+                    let _ = results.try_send(Progress::Outdated);
+                    return;
+                };
+                id
+            }
+        };
+        self.queries.push(Query { id, request, results });
+    }
+
+    /// Ends the queries whose callers are gone.
+    pub(crate) fn cancel_abandoned(&mut self) {
+        for query in self.queries.extract_if(.., |query| query.results.is_closed()) {
+            if let Some(mut running) = self.kad.query_mut(&query.id) {
+                running.finish();
+            }
+        }
+    }
+
+    pub(crate) fn running_queries(&self) -> usize {
+        self.queries.len()
+    }
+
+    /// Frees expired records and refreshes the routing table.
+    pub(crate) fn maintain(&mut self, now: Instant) {
+        self.kad.store_mut().expire(now);
+        // It fails only if the table is empty.
+        let _ = self.kad.bootstrap();
+    }
+
+    fn progressed(&mut self, id: QueryId, result: QueryResult, is_last: bool) {
+        let Some(at) = self.queries.iter().position(|query| query.id == id) else { return };
+        if let Some(progress) = progress_of(result) {
+            self.queries[at].report(progress);
+        }
+        if is_last {
+            self.queries.swap_remove(at);
+        }
+    }
+
+    /// Filters the peers of a response, and reports those that the query seeks.
+    fn inspect(&self, id: QueryId, closer: &mut Vec<KadPeer>, providers: Vec<KadPeer>) {
+        closer.truncate(MAX_RESPONSE_PEERS);
+        closer.retain_mut(|peer| {
+            peer.multiaddrs = self.filter.apply(&peer.multiaddrs);
+            !peer.multiaddrs.is_empty()
+        });
+        let Some(query) = self.queries.iter().find(|query| query.id == id) else { return };
+        let sought = closer
+            .iter()
+            .filter(|found| matches!(query.request, Request::Peer(peer) if peer == found.node_id));
+        for found in providers.iter().take(MAX_RESPONSE_PEERS).chain(sought) {
+            let addrs = self.filter.apply(&found.multiaddrs);
+            query.report(Progress::Peer(PeerAddr { peer: found.node_id, addrs }));
+        }
+    }
+
+    /// The response to `FIND_NODE`, if the key is the ID of a connected peer.
+    fn find_connected(&mut self, key: &[u8], source: PeerId) -> Option<Vec<KadPeer>> {
+        let node_id = PeerId::from_bytes(key).ok().filter(|target| *target != source)?;
+        let multiaddrs = self.connected.get(&node_id)?.clone();
+        let connection_ty = kad::ConnectionType::Connected;
+        let mut peers = vec![KadPeer { node_id, multiaddrs, connection_ty }];
+        let key = kad::KBucketKey::from(node_id);
+        let closest = self.kad.find_closest_local_peers(&key, &source);
+        peers.extend(closest.filter(|peer| peer.node_id != node_id));
+        Some(peers)
+    }
+
+    /// The LAN DHT reveals private addresses, so it is served only to peers on the LAN.
+    fn restrict(&self, mut handler: THandler<Kademlia>, remote: &Multiaddr) -> THandler<Kademlia> {
+        if self.filter.scope == Scope::Lan && !self.filter.admits(remote) {
+            handler.on_behaviour_event(ToHandler::ReconfigureMode { new_mode: kad::Mode::Client });
+        }
+        handler
+    }
+}
+
+/// The /16 of an IPv4 address, or the /32 of an IPv6 address.
+fn ip_group(addr: &Multiaddr) -> Option<(bool, u128)> {
+    Some(match addr.ip_addr()? {
+        IpAddr::V4(ip) => (false, u128::from(ip.to_bits() >> 16)),
+        IpAddr::V6(ip) => (true, ip.to_bits() >> 96),
+    })
+}
+
+impl NetworkBehaviour for Dht {
+    type ConnectionHandler = THandler<Kademlia>;
+    type ToSwarm = kad::Event;
+
+    fn handle_established_inbound_connection(
+        &mut self,
+        id: ConnectionId,
+        peer: PeerId,
+        local: &Multiaddr,
+        remote: &Multiaddr,
+    ) -> Result<THandler<Self>, ConnectionDenied> {
+        let handler = self.kad.handle_established_inbound_connection(id, peer, local, remote)?;
+        Ok(self.restrict(handler, remote))
+    }
+
+    fn handle_pending_outbound_connection(
+        &mut self,
+        id: ConnectionId,
+        peer: Option<PeerId>,
+        addrs: &[Multiaddr],
+        role: Endpoint,
+    ) -> Result<Vec<Multiaddr>, ConnectionDenied> {
+        self.kad.handle_pending_outbound_connection(id, peer, addrs, role)
+    }
+
+    fn handle_established_outbound_connection(
+        &mut self,
+        id: ConnectionId,
+        peer: PeerId,
+        remote: &Multiaddr,
+        role: Endpoint,
+        port_use: PortUse,
+    ) -> Result<THandler<Self>, ConnectionDenied> {
+        let handler =
+            self.kad.handle_established_outbound_connection(id, peer, remote, role, port_use)?;
+        Ok(self.restrict(handler, remote))
+    }
+
+    fn on_swarm_event(&mut self, event: FromSwarm) {
+        match event {
+            FromSwarm::ConnectionClosed(closed) if closed.remaining_established == 0 => {
+                self.connected.remove(&closed.peer_id);
+            }
+            // libp2p-kad would use these unfiltered in our provider records, and to refresh an empty table.
+            FromSwarm::NewListenAddr(_) | FromSwarm::ExternalAddrConfirmed(_) => return,
+            _ => {}
+        }
+        self.kad.on_swarm_event(event);
+    }
+
+    fn on_connection_handler_event(
+        &mut self,
+        source: PeerId,
+        connection: ConnectionId,
+        mut event: THandlerOutEvent<Self>,
+    ) {
+        match &mut event {
+            // These would add the connection's address to the routing table.
+            FromHandler::ProtocolConfirmed { endpoint }
+            | FromHandler::ProtocolNotSupported { endpoint }
+                if !self.filter.admits(endpoint.get_remote_address()) =>
+            {
+                return;
+            }
+            FromHandler::FindNodeRes { closer_peers, query_id }
+            | FromHandler::GetRecordRes { closer_peers, query_id, .. } => {
+                self.inspect(*query_id, closer_peers, Vec::new());
+            }
+            FromHandler::GetProvidersRes { closer_peers, provider_peers, query_id } => {
+                // Taken out, because libp2p-kad would query the providers as if they were DHT servers.
+                self.inspect(*query_id, closer_peers, std::mem::take(provider_peers));
+            }
+            FromHandler::FindNodeReq { key, request_id } => {
+                if let Some(closer_peers) = self.find_connected(key, source) {
+                    let event = ToHandler::FindNodeRes { closer_peers, request_id: *request_id };
+                    let (peer_id, handler) = (source, NotifyHandler::One(connection));
+                    self.responses.push_back(ToSwarm::NotifyHandler { peer_id, handler, event });
+                    return;
+                }
+            }
+            _ => {}
+        }
+        self.kad.on_connection_handler_event(source, connection, event);
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<ToSwarm<kad::Event, THandlerInEvent<Self>>> {
+        if let Some(response) = self.responses.pop_front() {
+            return Poll::Ready(response);
+        }
+        loop {
+            match std::task::ready!(self.kad.poll(cx)) {
+                ToSwarm::GenerateEvent(kad::Event::OutboundQueryProgressed {
+                    id,
+                    result,
+                    step,
+                    ..
+                }) => self.progressed(id, result, step.last),
+                other => return Poll::Ready(other),
+            }
+        }
+    }
+}

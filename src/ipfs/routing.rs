@@ -1,0 +1,125 @@
+//! Finding peers, providers and records. This runs on the caller's task, with queries on both DHTs at once.
+
+use std::time::Duration;
+
+use futures_util::stream::{self, BoxStream};
+use futures_util::{FutureExt, StreamExt};
+use ipfs_kit_content::cid::Cid;
+use libp2p::PeerId;
+
+use crate::addr::{PeerAddr, merged, normalized};
+use crate::client::Client;
+use crate::config::Mode;
+use crate::dht::query::{Progress, Request};
+use crate::dht::store::validate;
+use crate::error::Error;
+use crate::state::Source;
+
+const ROUTER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Dials a peer. In public mode, one without addresses is looked up first.
+pub(crate) async fn connect(
+    client: &Client,
+    target: PeerAddr,
+    source: Source,
+) -> Result<(), Error> {
+    let (peer, may_look_up) = (target.peer, target.addrs.is_empty() && client.mode == Mode::Public);
+    let dialled = client.dial(target, source).await;
+    if dialled.is_ok() || !may_look_up {
+        return dialled;
+    }
+    match find_peer(client, peer).await? {
+        Some(found) => client.dial(found, Source::Discovered).await,
+        None => dialled,
+    }
+}
+
+pub(crate) async fn find_peer(client: &Client, peer: PeerId) -> Result<Option<PeerAddr>, Error> {
+    if let Some(connected) = client.ask(move |state| state.peers.find(peer)).await? {
+        return Ok(Some(connected));
+    }
+    let mut results = client.query(None, Request::Peer(peer)).await?;
+    while let Some(progress) = results.next().await {
+        if let Progress::Peer(found) = progress {
+            return Ok(Some(found));
+        }
+    }
+    // The lookup may have reached the peer through the routing table, without any other peer naming it.
+    client.ask(move |state| state.peers.find(peer)).await
+}
+
+/// Providers from the DHTs and the router as they arrive, with repetitions.
+pub(crate) async fn providers(
+    client: &Client,
+    cid: Cid,
+) -> Result<BoxStream<'static, PeerAddr>, Error> {
+    let results = client.query(None, Request::Providers(cid.hash().to_bytes())).await?;
+    let from_dht = stream::unfold(results, |mut results| async move {
+        loop {
+            if let Progress::Peer(provider) = results.next().await? {
+                return Some((provider, results));
+            }
+        }
+    });
+    let Some(router) = &client.router else { return Ok(from_dht.boxed()) };
+    let from_router = tokio::time::timeout(ROUTER_TIMEOUT, router.find_providers(cid))
+        .map(|found| stream::iter(found.unwrap_or_default()))
+        .flatten_stream()
+        .map(|found: PeerAddr| PeerAddr { peer: found.peer, addrs: normalized(&found.addrs) });
+    Ok(stream::select(from_dht, from_router).boxed())
+}
+
+pub(crate) async fn find_providers(
+    client: &Client,
+    cid: Cid,
+    limit: usize,
+) -> Result<Vec<PeerAddr>, Error> {
+    let mut arriving = providers(client, cid).await?;
+    let mut found: Vec<PeerAddr> = Vec::new();
+    while found.len() < limit {
+        let Some(provider) = arriving.next().await else { break };
+        found.push(provider);
+        found = merged(found);
+    }
+    client.check_running().map(|()| found)
+}
+
+pub(crate) async fn get_records(
+    client: &Client,
+    key: Vec<u8>,
+    quorum: usize,
+) -> Result<Vec<Vec<u8>>, Error> {
+    let mut results = client.query(None, Request::GetRecord(key.clone())).await?;
+    let mut values: Vec<Vec<u8>> = Vec::new();
+    let mut valid = 0;
+    while valid < quorum {
+        let Some(progress) = results.next().await else { break };
+        let Progress::Record(value) = progress else { continue };
+        if validate(&*client.validator, &key, &value).is_ok() {
+            valid += 1;
+            if !values.contains(&value) {
+                values.push(value);
+            }
+        }
+    }
+    values.sort_by(|a, b| client.validator.compare(&key, b, a));
+    client.check_running().map(|()| values)
+}
+
+pub(crate) async fn put_record(
+    client: &Client,
+    key: Vec<u8>,
+    value: Vec<u8>,
+) -> Result<usize, Error> {
+    validate(&*client.validator, &key, &value).map_err(Error::InvalidRecord)?;
+    let mut results = client.query(None, Request::PutRecord(key, value)).await?;
+    let mut stored = 0;
+    while let Some(progress) = results.next().await {
+        match progress {
+            Progress::Stored(peers) => stored += peers,
+            Progress::Outdated => return Err(Error::OutdatedRecord),
+            _ => {}
+        }
+    }
+    client.check_running().map(|()| stored)
+}

@@ -1,0 +1,91 @@
+//! Providers, peers and records on the LAN DHT.
+
+use super::*;
+use crate::{DhtMode, Error};
+
+fn dht_client(mode: Mode) -> Config {
+    Config { dht: DhtMode::Client, ..config(mode) }
+}
+
+#[tokio::test]
+async fn a_batch_is_provided_with_one_lookup() {
+    let server = Node::start(config(Mode::Public)).await;
+    let provider = Node::join(&server, dht_client(Mode::Public)).await;
+    let cids: Vec<Cid> = (0..1000).map(|number| block(number).cid).collect();
+    // Spawning proves that the future is `Send`.
+    let (handle, batch) = (provider.handle.clone(), cids.clone());
+    let provided = tokio::spawn(async move { handle.provide(batch).await }).await.unwrap().unwrap();
+    assert_eq!(
+        (provided.keys, provided.lan, provided.public, provided.lookups),
+        (1000, 1000, 0, 1)
+    );
+    let seeker = Node::join(&server, dht_client(Mode::Public)).await;
+    let expected = Ok(vec![provider.addr.clone()]);
+    for cid in cids.into_iter().step_by(100) {
+        until(async || seeker.handle.find_providers(cid, 5).await == expected).await;
+    }
+    assert_eq!(seeker.handle.find_providers(block(1000).cid, 5).await, Ok(Vec::new()));
+}
+
+#[tokio::test]
+async fn a_dht_client_is_found_through_the_server_it_is_connected_to() {
+    let server = Node::start(config(Mode::Public)).await;
+    let target = Node::join(&server, dht_client(Mode::Public)).await;
+    let seeker = Node::join(&server, dht_client(Mode::Public)).await;
+    let bare = PeerAddr { peer: target.addr.peer, addrs: Vec::new() };
+    until(async || seeker.handle.connect(bare.clone()).await.is_ok()).await;
+    assert_eq!(seeker.handle.find_peer(crate::PeerId::random()).await, Ok(None));
+}
+
+#[tokio::test]
+async fn local_mode_dials_no_discovered_or_bootstrap_peer() {
+    let hub = Node::start(config(Mode::Local)).await;
+    let other = Node::start(config(Mode::Local)).await;
+    other.handle.connect(hub.addr.clone()).await.unwrap();
+    until(async || hub.dht_peers().await == 1).await;
+    let (bootstrap, known_peers) = (vec![other.addr.clone()], vec![other.addr.clone()]);
+    let node = Node::start(Config { bootstrap, known_peers, ..config(Mode::Local) }).await;
+    node.handle.connect(hub.addr.clone()).await.unwrap();
+    until(async || node.dht_peers().await == 1).await;
+    assert_eq!(node.handle.find_peer(other.addr.peer).await, Ok(Some(other.addr.clone())));
+    // This lookup runs to its end, so it has tried every peer that the hub named.
+    assert_eq!(node.handle.find_providers(block(0).cid, 1).await, Ok(Vec::new()));
+    assert!(!node.is_connected_to(&other).await);
+}
+
+#[tokio::test]
+async fn the_best_valid_record_wins() {
+    let server = Node::start(config(Mode::Public)).await;
+    let writer = Node::join(&server, dht_client(Mode::Public)).await;
+    let reader = Node::join(&server, dht_client(Mode::Public)).await;
+    let key = || b"/ipns/name".to_vec();
+    assert_eq!(reader.handle.put_record(key(), vec![1]).await, Ok(1));
+    assert_eq!(writer.handle.put_record(key(), vec![3]).await, Ok(1));
+    assert_eq!(writer.handle.put_record(key(), vec![2]).await, Err(Error::OutdatedRecord));
+    assert_eq!(reader.handle.put_record(key(), vec![2]).await, Ok(0));
+    assert_eq!(reader.handle.get_records(key(), 16).await, Ok(vec![vec![3], vec![2]]));
+    let invalid = writer.handle.put_record(key(), Vec::new()).await;
+    assert!(matches!(invalid, Err(Error::InvalidRecord(_))));
+}
+
+#[tokio::test]
+async fn dropping_a_future_cancels_its_query() {
+    let (handle, mut driver) = crate::start(config(Mode::Public)).await.unwrap();
+    let join = async {
+        let addr = PeerAddr { peer: handle.id(), addrs: handle.status().await.unwrap().addrs };
+        Node::join(&Node { handle: handle.clone(), addr }, dht_client(Mode::Public)).await
+    };
+    let node = tokio::select! {
+        biased;
+        ended = &mut driver => panic!("{ended:?}"),
+        node = join => node,
+    };
+    // The server's driver is no longer polled, so it answers no query.
+    let queries = async || node.handle.status().await.unwrap().lan_dht.unwrap().queries;
+    tokio::select! {
+        biased;
+        found = node.handle.find_providers(block(0).cid, 1) => panic!("{found:?}"),
+        () = until(async || queries().await == 1) => {}
+    }
+    assert_eq!(queries().await, 0);
+}

@@ -1,0 +1,78 @@
+//! The transport stack: relayed connections, and QUIC and TCP behind DNS.
+//!
+//! QUIC and the Yamux adapter are our own. libp2p-quic requires aws-lc, and libp2p-yamux fixes the frame size at 16 KiB.
+
+use std::time::Duration;
+
+use libp2p::core::muxing::{StreamMuxerBox, SubstreamBox};
+use libp2p::core::transport::Boxed;
+use libp2p::core::transport::timeout::TransportTimeout;
+use libp2p::core::upgrade::Version;
+use libp2p::pnet::PnetConfig;
+use libp2p::{PeerId, Transport, dns, noise, relay, tcp};
+
+use self::multiplex::Yamux;
+use self::quic::Quic;
+use self::traffic::Traffic;
+use crate::config::Config;
+use crate::error::StartError;
+
+mod certificate;
+mod multiplex;
+mod quic;
+mod quic_connection;
+mod tls;
+pub(crate) mod traffic;
+
+/// For name resolution, connecting and the handshakes together.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+
+type Connections = Boxed<(PeerId, StreamMuxerBox)>;
+
+pub(crate) fn build(
+    config: &Config,
+    relay: relay::client::Transport,
+    traffic: Traffic,
+) -> Result<Connections, StartError> {
+    let relay = relay.map(|socket, _| SubstreamBox::new(socket)).boxed();
+    let named = match dns::tokio::Transport::system(direct(config)?) {
+        Ok(named) => named,
+        Err(error) => {
+            tracing::warn!(%error, "no DNS configuration, names resolve by the hosts file only");
+            let no_servers = dns::ResolverConfig::from_parts(None, Vec::new(), Vec::new());
+            dns::tokio::Transport::custom(direct(config)?, no_servers, dns::ResolverOpts::default())
+        }
+    };
+    // The DNS transport accepts every address, so it comes last.
+    let all = either(upgraded(relay, config)?, named.boxed());
+    Ok(TransportTimeout::new(all, CONNECT_TIMEOUT)
+        .map(move |(peer, muxer), _| (peer, traffic.meter(peer, muxer)))
+        .boxed())
+}
+
+fn direct(config: &Config) -> Result<Connections, StartError> {
+    let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true));
+    let tcp = upgraded(tcp.map(|socket, _| SubstreamBox::new(socket)).boxed(), config)?;
+    if config.swarm_key.is_some() {
+        return Ok(tcp);
+    }
+    Ok(either(Quic::new(&config.key)?.boxed(), tcp))
+}
+
+fn either(first: Connections, second: Connections) -> Connections {
+    first.or_transport(second).map(|output, _| output.into_inner()).boxed()
+}
+
+/// Adds the private network's cipher, Noise and Yamux to a byte stream.
+fn upgraded(sockets: Boxed<SubstreamBox>, config: &Config) -> Result<Connections, StartError> {
+    let noise =
+        noise::Config::new(&config.key).map_err(|error| StartError::setup("Noise", error))?;
+    let sockets = match config.swarm_key {
+        None => sockets,
+        Some(key) => sockets
+            .and_then(move |socket, _| PnetConfig::new(key).handshake(socket))
+            .map(|socket, _| SubstreamBox::new(socket))
+            .boxed(),
+    };
+    Ok(sockets.upgrade(Version::V1Lazy).authenticate(noise).multiplex(Yamux).boxed())
+}
