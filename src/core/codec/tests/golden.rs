@@ -95,7 +95,8 @@ fn current() -> Samples {
 }
 
 /// Enums that only exist as JSON, where variants are names.
-const JSON_ONLY: [&str; 4] = ["AddEvent", "Form", "Plain", "VerifyLine"];
+const JSON_ONLY: [&str; 7] =
+    ["AddEvent", "Form", "NetworkMode", "Plain", "Reachability", "TopicLine", "VerifyLine"];
 
 fn crate_directory() -> PathBuf {
     std::env::var_os("CARGO_MANIFEST_DIR").unwrap().into()
