@@ -66,6 +66,18 @@ async fn a_pin_from_a_peer_and_the_identity_outlast_a_kill() {
 }
 
 #[tokio::test]
+async fn a_swarm_key_is_the_same_however_an_editor_has_saved_it() {
+    let place = Place::new();
+    let key = format!("/key/swarm/psk/1.0.0/\n/base16/\n{}\n", "ab".repeat(32));
+    let edited = place.file("edited.key", format!("\u{feff}{}", key.replace('\n', " \r\n")));
+    let plain = place.file("plain.key", key);
+    let first = peer(&place, "a", &[("IPFS_KIT_IPFS_SWARM_KEY", plain.to_str().unwrap())]).await;
+    let second = peer(&place, "b", &[("IPFS_KIT_IPFS_SWARM_KEY", edited.to_str().unwrap())]).await;
+    second.says(&["swarm", "connect", &address(&first).await]).await;
+    assert_eq!(second.json(&["id"]).await["peers"], 1);
+}
+
+#[tokio::test]
 async fn a_node_does_not_start_with_a_swarm_that_cannot_work() {
     let place = Place::new();
     let running = peer(&place, "a", &[]).await;

@@ -38,7 +38,8 @@ fn swarm_key(settings: &IpfsSettings) -> Result<Option<PreSharedKey>, EngineErro
     let text = read_text(path)?.ok_or_else(|| unusable("does not exist"))?;
     // The parser indexes by byte, and its errors may quote the key.
     let key = Some(text.trim_start_matches('\u{feff}')).filter(|text| text.is_ascii());
-    let key = key.and_then(|text| text.parse().ok());
+    let key =
+        key.and_then(|text| text.split_whitespace().collect::<Vec<_>>().join("\n").parse().ok());
     key.map(Some).ok_or_else(|| unusable("is not a swarm key in base16 format"))
 }
 
