@@ -187,7 +187,7 @@ impl FileCursor {
     fn overlap(&self, offset: u64, len_bytes: u64) -> Range<usize> {
         // At most the length of a block in memory.
         let within = |at: u64| at.saturating_sub(offset).min(len_bytes) as usize;
-        within(self.range.start)..within(self.range.end)
+        within(self.range.start.min(self.range.end))..within(self.range.end)
     }
 }
 
