@@ -288,7 +288,7 @@ impl<P: Copy + Ord> Client<P> {
     fn add_source(&mut self, session: SessionId, peer: P, may_replace: bool) {
         if self.peers.contains_key(&peer)
             && let Some(session) = self.sessions.get_mut(&session)
-            && session.add_source(peer, may_replace)
+            && session.add_source(peer, may_replace, &self.peers)
         {
             session.place_all(&self.wants);
         }

@@ -108,15 +108,25 @@ impl<P: Copy + Ord> Session<P> {
         self.providers.insert(peer);
     }
 
-    /// Returns whether the sources changed. A full set changes only if it lacks some block.
-    pub(super) fn add_source(&mut self, peer: P, may_replace: bool) -> bool {
+    /// Returns whether the sources changed. A full set changes only if it lacks some block, or has a stalled peer: peers
+    /// that say HAVE and send nothing would otherwise keep out one that has the content.
+    pub(super) fn add_source(
+        &mut self,
+        peer: P,
+        may_replace: bool,
+        peers: &BTreeMap<P, Peer>,
+    ) -> bool {
         if self.sources.contains_key(&peer) {
             return false;
         }
         if self.sources.len() == SOURCES_MAX {
-            let worst = self.sources.iter().max_by_key(|(_, source)| source.misses);
-            let worst = worst.map(|(peer, _)| *peer);
-            let Some(worst) = worst.filter(|_| may_replace && !self.orphans.is_empty()) else {
+            let is_stalled = |id: &P| peers.get(id).is_some_and(|peer| peer.is_stalled);
+            let worst =
+                self.sources.iter().max_by_key(|(id, source)| (is_stalled(id), source.misses));
+            let is_needed =
+                |worst: &P| !self.orphans.is_empty() || (is_stalled(worst) && !is_stalled(&peer));
+            let Some(worst) = worst.map(|(id, _)| *id).filter(|id| may_replace && is_needed(id))
+            else {
                 return false;
             };
             self.sources.remove(&worst);

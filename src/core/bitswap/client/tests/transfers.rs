@@ -240,6 +240,16 @@ fn wants_that_a_source_lacks_do_not_overflow_its_wantlist() {
     assert!(network.remotes.iter().all(|remote| remote.wantlist.is_empty()));
 }
 
+#[test]
+fn peers_that_say_have_and_send_nothing_do_not_keep_out_a_good_one() {
+    let mut kinds = vec![Kind::Boaster; SOURCES_MAX + 2];
+    (kinds[4], kinds[6]) = (Kind::Partial(2), Kind::Partial(2));
+    kinds.push(Kind::Full(1_000));
+    let mut network = Network::new(&kinds, 4_096);
+    network.push(0, want(A, 0..20));
+    assert!(network.run() < 30_000);
+}
+
 fn kind() -> impl Strategy<Value = Kind> {
     prop_oneof![
         (100..3_000_000_u64).prop_map(Kind::Full),
