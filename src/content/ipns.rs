@@ -11,6 +11,8 @@ use crate::hash::{self, IDENTITY, SHA2_256};
 use crate::ipld::{self, Ipld};
 use crate::protobuf::{Fields, Value};
 
+pub mod key;
+pub mod resolution;
 #[cfg(test)]
 mod tests;
 
