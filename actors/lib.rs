@@ -22,6 +22,7 @@ pub mod content;
 mod deadlines;
 pub mod events;
 pub mod index;
+pub mod names;
 mod news;
 pub mod node;
 pub mod pins;

@@ -4,6 +4,7 @@
 //! virtual time and a seeded network. One contract suite of the network runs against both.
 
 use std::io::Read;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
@@ -51,6 +52,13 @@ pub struct GatewayError {
     pub fault: ipfs_kit_core::fetch::gateways::Fault,
     /// What happened.
     pub reason: String,
+}
+
+/// The name servers.
+pub trait Dns: Send + Sync {
+    /// The TXT records of a name, and their shortest TTL. A name that does not exist has none; an error says why there
+    /// is no answer.
+    fn txt(&self, name: String) -> BoxFuture<'_, Result<(Vec<String>, Duration), String>>;
 }
 
 /// The way of a node without a cluster into one, while it runs.

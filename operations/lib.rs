@@ -41,6 +41,7 @@ mod here;
 mod index;
 mod jobs;
 mod joining;
+mod keys;
 mod limits;
 mod machine;
 mod many_pins;

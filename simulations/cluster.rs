@@ -12,6 +12,7 @@ use std::sync::Arc;
 use ipfs_kit_actors::cluster::monitoring::Expelled;
 use ipfs_kit_actors::content::outside::Outside;
 use ipfs_kit_actors::content::tiers::Bounds;
+use ipfs_kit_actors::names::Naming;
 use ipfs_kit_actors::node as actors_node;
 use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::node::membership;
@@ -364,6 +365,7 @@ impl Cluster {
         let entropy = SimEntropy::new(self.world.seed, host, machine.runs);
         let world = actors_node::World {
             outside: Outside::default(),
+            naming: Naming::default(),
             entrance: None,
             network: Some((place.network(), place.peers())),
             clock: place.clock(),

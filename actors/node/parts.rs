@@ -33,6 +33,7 @@ use crate::content::store::StoreActor;
 use crate::content::tiers::Tiers;
 use crate::index::IndexActor;
 use crate::index::shards::Shards;
+use crate::names::Naming;
 use crate::node::own_records::OwnRecords;
 use crate::pins::auditor::Auditor;
 use crate::pins::follow::FollowActor;
@@ -72,6 +73,8 @@ pub struct Parts {
     pub cache: ActorRef<CacheActor>,
     /// Who is asked for what no member has.
     pub outside: Outside,
+    /// IPNS keys and DNSLink.
+    pub naming: Naming,
     /// How the node joins a cluster while it runs, if it is alone.
     pub entrance: Option<Arc<dyn Entrance>>,
     /// What the node runs on.

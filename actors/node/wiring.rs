@@ -89,6 +89,7 @@ pub(super) fn wire(
         tiers: Arc::clone(&tiers),
         cache: refs.cache.clone(),
         outside: world.outside.clone(),
+        naming: world.naming.clone(),
         entrance: world.entrance.clone(),
         machine: Arc::clone(&world.machine),
         jobs: Arc::clone(&world.jobs),

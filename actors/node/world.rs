@@ -13,6 +13,7 @@ use ipfs_kit_store::wal::WalError;
 use crate::api;
 use crate::consensus::RecoveryError;
 use crate::content::outside::Outside;
+use crate::names::Naming;
 use crate::node::journal::JournalError;
 use crate::node::service::MakeService;
 use crate::ports::jobs::Jobs;
@@ -37,6 +38,8 @@ pub struct World {
     pub entropy: Arc<dyn Entropy>,
     /// Who is asked for what no member has.
     pub outside: Outside,
+    /// IPNS keys and DNSLink.
+    pub naming: Naming,
     /// How the node joins a cluster while it runs, if it is alone.
     pub entrance: Option<Arc<dyn Entrance>>,
     /// Makes what users and other members ask of the node.

@@ -1,9 +1,12 @@
 //! TXT records from the system's name servers.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::proto::rr::RData;
+use ipfs_kit_actors::ports;
 
 /// A resolver with a cache; clones share it.
 #[derive(Clone)]
@@ -36,5 +39,24 @@ impl Dns {
         });
         let ttl_s = lookup.answers().iter().map(|record| record.ttl).min().unwrap_or(0);
         Ok((texts.collect(), Duration::from_secs(ttl_s.into())))
+    }
+}
+
+/// A resolver that is set up at the first lookup, so that a node starts on a machine without name servers.
+#[derive(Default)]
+pub struct LazyDns(OnceLock<Dns>);
+
+impl ports::Dns for LazyDns {
+    fn txt(&self, name: String) -> BoxFuture<'_, Result<(Vec<String>, Duration), String>> {
+        Box::pin(async move {
+            let dns = match self.0.get() {
+                Some(dns) => dns,
+                None => {
+                    let dns = Dns::of_system()?;
+                    self.0.get_or_init(|| dns)
+                }
+            };
+            dns.txt(name).await
+        })
     }
 }

@@ -11,6 +11,7 @@ mod files;
 mod gateway;
 mod globals;
 mod index;
+mod keys;
 mod local;
 mod nodes;
 mod pins;
@@ -32,6 +33,7 @@ pub use files::{AckArg, AddArgs, CatArgs, GetArgs, LsArgs};
 pub use gateway::{DenyCommand, NameCommand};
 pub use globals::Globals;
 pub use index::{IndexCommand, IndexExportArgs, QueryArgs};
+pub use keys::{KeyCommand, KeyFormatArg};
 pub use local::{ConfigCommand, HelpArgs};
 pub use nodes::{DemoArgs, InitArgs, UpArgs};
 pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, WaitArgs, WaitFor};
@@ -102,6 +104,9 @@ pub enum ClientCommand {
     /// Store and list IPNS records
     #[command(subcommand)]
     Name(NameCommand),
+    /// Manage the keys that sign IPNS records
+    #[command(subcommand)]
+    Key(KeyCommand),
     /// Manage the denylist, which blocks content from being served by the gateway or pinned
     #[command(subcommand)]
     Deny(DenyCommand),

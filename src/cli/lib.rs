@@ -47,6 +47,7 @@ pub mod index;
 mod init;
 mod ipns;
 mod joining;
+mod keys;
 mod local;
 pub mod local_cluster;
 mod log;
@@ -183,6 +184,7 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Dag(command) => dag::run(session, command).await,
         ClientCommand::Block(command) => block::run(session, command).await,
         ClientCommand::Name(command) => ipns::run(session, command).await,
+        ClientCommand::Key(command) => keys::run(session, command).await,
         ClientCommand::Deny(command) => deny::run(session, command).await,
         ClientCommand::Id => swarm::id(session).await,
         ClientCommand::Swarm(command) => swarm::peers(session, command).await,

@@ -22,6 +22,7 @@ pub mod declare;
 mod deny;
 mod dispatch;
 mod index;
+mod keys;
 mod later;
 mod many;
 mod members;
@@ -60,6 +61,9 @@ pub use index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardWork, ShardsRequest, Table, TableFormat, TableOutput, TablePage,
     TablePageRequest, TableQuery,
+};
+pub use keys::{
+    KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyInfo, KeyList, KeyRequest,
 };
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{

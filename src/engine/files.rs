@@ -64,6 +64,16 @@ pub(super) fn read_key(path: &Path) -> Result<net::Keypair, EngineError> {
     Ok(net::Keypair::from_seed(seed))
 }
 
+/// The seed of the IPFS swarm's key; `None` until that network is first turned on.
+pub(super) fn read_ipfs_seed(folder: &Path) -> Result<Option<[u8; 32]>, EngineError> {
+    let path = folder.join(IPFS_KEY_FILE);
+    let Some(text) = read_text(&path)? else { return Ok(None) };
+    let mut seed = [0; 32];
+    hex::decode_to_slice(text.trim(), &mut seed)
+        .map_err(|_| EngineError::Malformed { path, expected: "a node's secret key" })?;
+    Ok(Some(seed))
+}
+
 /// The token with which the node joins at its next start. The role that it asks for may stand in a second line;
 /// otherwise it is in the settings.
 pub(super) fn read_join_token(

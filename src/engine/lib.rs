@@ -42,6 +42,7 @@ pub mod history;
 pub mod init;
 mod interface;
 mod joining;
+mod naming;
 mod own_runtime;
 pub mod secrets;
 mod settings;
@@ -179,6 +180,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     let world = World {
         network: network.map(|n| (Arc::clone(&n) as Arc<dyn Network>, n as Arc<dyn Peers>)),
         clock: Arc::new(SystemClock),
+        naming: naming::open(settings, &disk, executor.clone())?,
         jobs: Arc::new(ChildJobs::new(settings, &machine.size(), executor.clone())),
         executor,
         machine,

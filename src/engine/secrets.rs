@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use ipfs_kit_actors::names::keystore::KEYS_DIR;
 use ipfs_kit_client::folder::{METRICS_TOKEN_FILE, TOKEN_FILE};
 use ipfs_kit_client::users::trusted_users;
 
@@ -105,8 +106,10 @@ pub fn exposed(folder: &Path) -> Result<Option<(PathBuf, Exposure)>, EngineError
     }
     let owner = fs::metadata(folder).map_err(|error| file_error(folder.to_owned(), error))?.uid();
     let trusted = [0, owner, rustix::process::geteuid().as_raw()];
-    for name in SECRET_FILES {
-        let path = folder.join(name);
+    // The keystore reports a directory that can't be read.
+    let keys = fs::read_dir(folder.join(KEYS_DIR)).into_iter().flatten().flatten();
+    for path in SECRET_FILES.iter().map(|name| folder.join(name)).chain(keys.map(|key| key.path()))
+    {
         let metadata = match fs::metadata(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             Err(error) => return Err(file_error(path, error)),

@@ -8,6 +8,7 @@ use super::index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
 };
+use super::keys::{KeyExportRequest, KeyExported, KeyImportRequest, KeyInfo, KeyList, KeyRequest};
 use super::names::{NameImportRequest, NameInfo, NamePage, NameRequest};
 use super::swarm::{
     Announced, BitswapStats, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest, SwarmInfo,
@@ -41,6 +42,7 @@ const GET: &str =
 const EXPORT: &str =
     r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","to":"dag.car"}"#;
 const RULES: &str = r#"{"rules":["/ipns/example.com"]}"#;
+const KEY: &str = r#"{"name":"site"}"#;
 const NAME: &str = r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8"}"#;
 const NODE: &str = r#"{"node":"n2"}"#;
 const PEER: &str = r#"{"peer":"12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"}"#;
@@ -176,6 +178,21 @@ crate::operations! {
         /// verify every index segment against the claims
         IndexVerify = "index.verify" [Members, Cluster, Local]:
             ShardsRequest => IndexStats, "{}";
+        /// export a private IPNS key, unencrypted
+        KeyExport = "key.export" [Everyone, Ipfs, Local]:
+            KeyExportRequest => KeyExported, KEY;
+        /// generate an Ed25519 key for an IPNS name
+        KeyGen = "key.gen" [Everyone, Ipfs, Local]:
+            KeyRequest => KeyInfo, KEY;
+        /// import a private IPNS key
+        KeyImport = "key.import" [Everyone, Ipfs, Local]:
+            KeyImportRequest => KeyInfo, r#"{"name":"site","key":"CAESQA=="}"#;
+        /// list this node's IPNS keys
+        KeyLs = "key.ls" [Everyone, Ipfs, Local]:
+            Nothing => KeyList, "{}";
+        /// delete an IPNS key
+        KeyRm = "key.rm" [Everyone, Ipfs, Local]:
+            KeyRequest => KeyInfo, KEY;
         /// list a directory's entries
         ContentLs = "ls" [Everyone, Ipfs, Local]:
             LsRequest => LsPage, PATH;

@@ -9,7 +9,7 @@ use ipfs_kit_store::disk::{Disk, DiskError};
 use ipfs_kit_store::files::{read_bounded, write_atomic};
 
 use crate::error::EngineError;
-use crate::files::{IPFS_KEY_FILE, read_text};
+use crate::files::{IPFS_KEY_FILE, read_ipfs_seed};
 
 /// One multiaddr on each line.
 const PEERS_FILE: &str = "ipfs.peers";
@@ -21,8 +21,8 @@ pub(super) fn key(folder: &Path, disk: &dyn Disk) -> Result<Keypair, EngineError
     let malformed =
         || EngineError::Malformed { path: path.clone(), expected: "a node's secret key" };
     let mut seed = [0; 32];
-    if let Some(text) = read_text(&path)? {
-        hex::decode_to_slice(text.trim(), &mut seed).map_err(|_| malformed())?;
+    if let Some(stored) = read_ipfs_seed(folder)? {
+        seed = stored;
     } else {
         SystemEntropy.fill(&mut seed);
         let written =

@@ -1,0 +1,95 @@
+//! This node's IPNS keys. The operations run locally, so a private key never reaches another member.
+
+use data_encoding::BASE64;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::names::keystore::{Keystore, KeystoreError, SELF};
+use ipfs_kit_content::ipns::key::{KeyError, MAX_KEY_LEN_BYTES, PrivateKey};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::ops::{
+    self, Handles, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyInfo, KeyList,
+    KeyRequest, Nothing,
+};
+
+use super::refusals::stopping;
+use super::{Caller, Operations, failure};
+
+pub(super) fn keystore_failure(error: KeystoreError) -> Failure {
+    let (code, hint) = match &error {
+        KeystoreError::Label | KeystoreError::Reserved => (Code::Usage, "use another name"),
+        KeystoreError::Unknown(label) if label == SELF => (
+            Code::NotFound,
+            "it is generated when ipfs.network is first turned on; `key.gen` creates another key",
+        ),
+        KeystoreError::Unknown(_) => (Code::NotFound, "`key.ls` lists this node's keys"),
+        KeystoreError::Exists(_) => (Code::Conflict, "nothing was changed; `key.ls` shows it"),
+        KeystoreError::TooMany => (Code::TooLarge, "`key.rm` removes one"),
+        KeystoreError::SequenceExhausted => (Code::Conflict, "publish with another key"),
+        KeystoreError::Record(_) => (Code::TooLarge, "nothing was published; use a shorter path"),
+        KeystoreError::Disk(error) if error.is_full() => (Code::Full, "free some disk space"),
+        KeystoreError::Disk(_) => (Code::Store, "check the disk of the data directory"),
+        KeystoreError::Stopping(_) => return stopping(),
+    };
+    failure(code, error.to_string()).hint(hint)
+}
+
+fn unusable(reason: KeyError) -> Failure {
+    failure(Code::Usage, format!("the key can't be used: {reason}"))
+        .hint("import an Ed25519 key that `key.export` or Kubo has exported")
+}
+
+impl Operations {
+    pub(super) fn keystore(&self) -> Result<&Keystore, Failure> {
+        let keystore = self.parts.naming.keystore.as_ref();
+        keystore.ok_or_else(|| failure(Code::NotRunning, "this node has no keystore".into()))
+    }
+
+    async fn add_key(&self, name: String, key: PrivateKey) -> Result<KeyInfo, Failure> {
+        let id = key.name().to_string();
+        self.keystore()?.add(name.clone(), key).await.map_err(keystore_failure)?;
+        Ok(KeyInfo { name, id })
+    }
+}
+
+impl Handles<ops::KeyGen, Caller> for Operations {
+    async fn handle(&self, request: KeyRequest, _: Caller) -> Result<KeyInfo, Failure> {
+        let mut seed = [0; 32];
+        self.parts.entropy.fill(&mut seed);
+        self.add_key(request.name, PrivateKey::from_seed(seed).map_err(unusable)?).await
+    }
+}
+
+impl Handles<ops::KeyImport, Caller> for Operations {
+    async fn handle(&self, request: KeyImportRequest, _: Caller) -> Result<KeyInfo, Failure> {
+        if request.key.len() > BASE64.encode_len(MAX_KEY_LEN_BYTES) {
+            return Err(unusable(KeyError::Malformed));
+        }
+        let file = BASE64.decode(request.key.as_bytes());
+        let file = file.map_err(|_| failure(Code::Usage, "the key is not base64".into()))?;
+        self.add_key(request.name, PrivateKey::decode(&file).map_err(unusable)?).await
+    }
+}
+
+impl Handles<ops::KeyExport, Caller> for Operations {
+    async fn handle(&self, request: KeyExportRequest, _: Caller) -> Result<KeyExported, Failure> {
+        let key = self.keystore()?.exportable(&request.name).map_err(keystore_failure)?;
+        let file = match request.format {
+            KeyFormat::Protobuf => key.to_protobuf(),
+            KeyFormat::Pem => key.to_pem().into_bytes(),
+        };
+        Ok(KeyExported { key: BASE64.encode(&file) })
+    }
+}
+
+impl Handles<ops::KeyLs, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<KeyList, Failure> {
+        let keys = self.keystore()?.list().into_iter();
+        Ok(KeyList { items: keys.map(|(name, id)| KeyInfo { name, id: id.to_string() }).collect() })
+    }
+}
+
+impl Handles<ops::KeyRm, Caller> for Operations {
+    async fn handle(&self, request: KeyRequest, _: Caller) -> Result<KeyInfo, Failure> {
+        let id = self.keystore()?.remove(request.name.clone()).await.map_err(keystore_failure)?;
+        Ok(KeyInfo { name: request.name, id: id.to_string() })
+    }
+}

@@ -1,0 +1,68 @@
+//! IPNS keys. The types that carry a private key do not implement `Debug`, so that they can't be logged by accident.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// One of this node's keys.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct KeyRequest {
+    /// The key's name on this node: up to 64 letters, digits, dots, hyphens and underscores.
+    pub name: String,
+}
+
+/// A private key to store.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct KeyImportRequest {
+    /// The name to store it under.
+    pub name: String,
+    /// The key file, in base64. Its format is detected.
+    pub key: String,
+}
+
+/// The format of a key file, named as in Kubo.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub enum KeyFormat {
+    /// libp2p's binary encoding.
+    #[default]
+    #[serde(rename = "libp2p-protobuf-cleartext")]
+    Protobuf,
+    /// PKCS #8 in PEM, as OpenSSL writes it.
+    #[serde(rename = "pem-pkcs8-cleartext")]
+    Pem,
+}
+
+/// A private key to export.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct KeyExportRequest {
+    /// The key's name on this node; not `self`.
+    pub name: String,
+    /// The format of the key file.
+    #[serde(default)]
+    pub format: KeyFormat,
+}
+
+/// An unencrypted private key.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+pub struct KeyExported {
+    /// The key file, in base64.
+    pub key: String,
+}
+
+/// The public side of a key.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct KeyInfo {
+    /// The key's name on this node.
+    pub name: String,
+    /// The IPNS name that it signs for, in base36.
+    pub id: String,
+}
+
+/// This node's keys.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct KeyList {
+    /// Sorted by name. `self` exists once the IPFS network has been turned on.
+    pub items: Vec<KeyInfo>,
+}

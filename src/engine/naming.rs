@@ -1,0 +1,33 @@
+//! The keystore and the sources of DNSLink names.
+
+use std::sync::Arc;
+
+use ipfs_kit_actors::names::Naming;
+use ipfs_kit_actors::names::keystore::Keystore;
+use ipfs_kit_actors::ports::Executor;
+use ipfs_kit_adapters::dns::LazyDns;
+use ipfs_kit_api_gateway::parse_dnslinks;
+use ipfs_kit_config::Settings;
+use ipfs_kit_content::ipns::key::PrivateKey;
+use ipfs_kit_store::disk::Disk;
+
+use super::error::EngineError;
+use super::files::read_ipfs_seed;
+
+/// Call it after the swarm has generated its key.
+pub(super) fn open(
+    settings: &Settings,
+    disk: &Arc<dyn Disk>,
+    executor: Arc<dyn Executor>,
+) -> Result<Naming, EngineError> {
+    let own = read_ipfs_seed(&settings.folder)?.and_then(|seed| PrivateKey::from_seed(seed).ok());
+    // A gateway rejects an invalid list. A node without one has to start with it.
+    let dnslinks = parse_dnslinks(&settings.gateway.dnslink)
+        .inspect_err(|reason| tracing::warn!(%reason, "gateway.dnslink is ignored"))
+        .unwrap_or_default();
+    Ok(Naming {
+        keystore: Some(Keystore::open(Arc::clone(disk), executor, own)?),
+        dnslinks,
+        dns: Some(Arc::new(LazyDns::default())),
+    })
+}
