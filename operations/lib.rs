@@ -17,7 +17,7 @@ use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_supervision::AskError;
-use tokio::sync::{OnceCell, RwLock};
+use tokio::sync::{Notify, OnceCell, RwLock};
 use tokio::time::Instant;
 
 use tallies::Tallies;
@@ -107,6 +107,10 @@ pub struct Operations {
     denylist: Shared<Option<denylist::Built>>,
     /// Held roots that were found incomplete, each with a block that was missing. Listings cannot afford to search.
     incomplete: Shared<BTreeMap<Cid, Cid>>,
+    /// IPNS records from the DHT.
+    name_cache: Shared<names::cache::Cache>,
+    /// Wakes the republisher.
+    name_published: Notify,
 }
 
 impl Operations {
@@ -123,6 +127,8 @@ impl Operations {
             time_base: RwLock::default(),
             denylist: Shared::default(),
             incomplete: Shared::new(BTreeMap::new()),
+            name_cache: Shared::default(),
+            name_published: Notify::new(),
         }
     }
 }

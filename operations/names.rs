@@ -1,4 +1,5 @@
-//! IPNS records: validated when they are imported, and stored for every member to serve.
+//! IPNS records: validated when they are imported, and stored for every member to serve. The submodules publish
+//! and resolve them.
 
 use bytes::Bytes;
 use data_encoding::BASE64;
@@ -12,6 +13,11 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::records::{Record, Records, TableId, Write};
 
 use super::{Caller, Operations, failure};
+
+pub(crate) mod cache;
+pub(crate) mod publish;
+mod resolve;
+mod schedule;
 
 fn name_of(text: &str) -> Result<Name, Failure> {
     Name::parse(text.strip_prefix("/ipns/").unwrap_or(text)).ok_or_else(|| {
@@ -43,6 +49,14 @@ impl Operations {
             valid_ms: record.expires_ms.saturating_sub(self.parts.clock.wall_ms()),
             record: BASE64.encode(encoded),
         })
+    }
+
+    /// The stored record as this node has it, without asking a master.
+    fn visible_name(&self, name: &str) -> Option<Bytes> {
+        let find =
+            |records: Records<'_>| records.get(TableId::NAMES, name).map(|it| it.value.clone());
+        let of_cluster = self.parts.view().and_then(|view| view.read(|view| find(view.records())));
+        of_cluster.or_else(|| self.parts.records.read(find))
     }
 
     async fn stored_name(&self, name: &str) -> Result<Option<Record>, Failure> {
@@ -104,11 +118,7 @@ impl Handles<ops::NameImport, Caller> for Operations {
 impl Handles<ops::NameShow, Caller> for Operations {
     async fn handle(&self, request: NameRequest, _: Caller) -> Result<NameInfo, Failure> {
         let key = name_of(&request.name)?.to_string();
-        let find =
-            |records: Records<'_>| records.get(TableId::NAMES, &key).map(|it| it.value.clone());
-        let of_cluster = self.parts.view().and_then(|view| view.read(|view| find(view.records())));
-        let encoded =
-            of_cluster.or_else(|| self.parts.records.read(find)).ok_or_else(|| unknown(&key))?;
+        let encoded = self.visible_name(&key).ok_or_else(|| unknown(&key))?;
         self.name_info(&key, &encoded)
     }
 }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{self, Failure, Io};
 use ipfs_kit_actors::content::leases::LeaseVerdict;
+use ipfs_kit_actors::names::keystore::Keystore;
 use ipfs_kit_actors::node::service::Service;
 use ipfs_kit_actors::node::{Cluster, Parts};
 use ipfs_kit_actors::shared::Shared;
@@ -20,7 +21,7 @@ use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_supervision::ChildSpec;
 
-use super::{Caller, Operations, bringing, handle};
+use super::{Caller, Operations, bringing, handle, names};
 
 /// The operations of a node, over its shells and the role that they run in now.
 pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
@@ -97,5 +98,9 @@ impl Service for Operations {
 
     fn bringing(self: Arc<Self>, cluster: &Cluster) -> ChildSpec {
         bringing::bringing(self, cluster.clone())
+    }
+
+    fn republishing(self: Arc<Self>, keystore: Keystore) -> ChildSpec {
+        names::publish::republishing(self, keystore)
     }
 }

@@ -12,6 +12,7 @@ use ipfs_kit_core::task::messages::Ending;
 
 use crate::api;
 use crate::content::leases::LeaseVerdict;
+use crate::names::keystore::Keystore;
 use crate::node::parts::{Cluster, Parts};
 use crate::shared::Shared;
 use crate::supervision::ChildSpec;
@@ -46,4 +47,7 @@ pub trait Service: Send + Sync {
 
     /// The part of a member that brings its cluster what was pinned here before; it ends when that is done.
     fn bringing(self: Arc<Self>, cluster: &Cluster) -> ChildSpec;
+
+    /// The task that renews and republishes the IPNS names of these keys.
+    fn republishing(self: Arc<Self>, keystore: Keystore) -> ChildSpec;
 }

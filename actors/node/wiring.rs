@@ -166,6 +166,9 @@ pub(super) fn wire(
     {
         root = root.child(Arc::clone(&service).bringing(&part.cluster));
     }
+    if let Some(keystore) = &world.naming.keystore {
+        root = root.child(Arc::clone(&service).republishing(keystore.clone()));
+    }
     let handle = Arc::clone(&service).handle();
     for interface in &world.interfaces {
         root = root.child(interface(Arc::clone(&handle)));

@@ -1,9 +1,12 @@
 //! The IPFS network. Peers are named by text, which the adapter parses.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::ipns::Name;
 use ipfs_kit_core::ops::{Announced, BitswapStats, PeerAddrs, SwarmInfo, SwarmPeer, TopicMessage};
 
 use crate::api::Failure;
@@ -27,6 +30,10 @@ pub trait Swarm: Send + Sync {
     fn find_peer(&self, peer: String) -> Answer<'_, PeerAddrs>;
     /// Announces a block; an error if no peer got that.
     fn provide(&self, cid: Cid) -> Answer<'_, Announced>;
+    /// The best valid IPNS record that the DHT yields in time; an error if there is none and nobody to ask.
+    fn get_name(&self, name: Name, within: Duration) -> Answer<'_, Option<Bytes>>;
+    /// Stores an IPNS record in the DHT, and returns how many peers took it; an error if none did.
+    fn put_name(&self, name: Name, record: Bytes) -> Answer<'_, usize>;
     /// What bitswap has exchanged.
     fn bitswap_stats(&self) -> Answer<'_, BitswapStats>;
     /// Starts to fetch related blocks.

@@ -1,6 +1,7 @@
 //! The IPFS swarm behind its port.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use data_encoding::BASE64;
@@ -9,6 +10,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::swarm::{Answer, Session, Swarm};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::ipns::Name;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{
     Announced, BitswapStats, NetworkMode, PeerAddrs, Reachability, SwarmInfo, SwarmPeer,
@@ -24,6 +26,8 @@ pub use served::ServedBlocks;
 
 /// The longest text that is parsed as a peer's address.
 const PEER_LEN_BYTES_MAX: usize = 1024;
+/// Responses that end the lookup of a name, as in Kubo.
+const NAME_QUORUM: usize = 16;
 
 /// The swarm of a node, across its restarts.
 pub struct Libp2pSwarm {
@@ -78,6 +82,10 @@ fn connected(info: PeerInfo) -> SwarmPeer {
 fn no_dht_peer(what: &str) -> Failure {
     Failure::new(Code::Unavailable, format!("{what}: no DHT peer could be reached"))
         .hint("connect to one with `swarm.connect`, or list some in ipfs.bootstrap")
+}
+
+fn dht_key(name: &Name) -> Vec<u8> {
+    [b"/ipns/".as_slice(), name.cid().hash().to_bytes().as_slice()].concat()
 }
 
 impl Libp2pSwarm {
@@ -196,6 +204,28 @@ impl Swarm for Libp2pSwarm {
                     .hint("its hash is inline or too long, so it needs no announcement")),
                 (_, false) => Err(no_dht_peer("nothing was announced")),
                 (_, true) => Ok(Announced { cid: cid.into(), public_dht, lan_dht }),
+            }
+        })
+    }
+
+    fn get_name(&self, name: Name, within: Duration) -> Answer<'_, Option<Bytes>> {
+        let search = self.ask(|handle| async move {
+            handle.get_records(dht_key(&name), NAME_QUORUM, within).await.map_err(failure)
+        });
+        Box::pin(async move {
+            let best = search.await?.into_iter().next();
+            if best.is_none() {
+                self.check_dht("the name can't be looked up").await?;
+            }
+            Ok(best.map(Bytes::from))
+        })
+    }
+
+    fn put_name(&self, name: Name, record: Bytes) -> Answer<'_, usize> {
+        self.ask(|handle| async move {
+            match handle.put_record(dht_key(&name), record.to_vec()).await.map_err(failure)? {
+                0 => Err(Failure::new(Code::Unavailable, "no DHT peer took the record")),
+                peers => Ok(peers),
             }
         })
     }

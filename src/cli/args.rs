@@ -101,7 +101,7 @@ pub enum ClientCommand {
     /// Read and write single blocks
     #[command(subcommand)]
     Block(BlockCommand),
-    /// Store and list IPNS records
+    /// Publish, resolve and store IPNS names
     #[command(subcommand)]
     Name(NameCommand),
     /// Manage the keys that sign IPNS records

@@ -1,14 +1,15 @@
-//! `name import`, `show`, `ls` and `rm`.
+//! `name publish`, `resolve`, `import`, `show`, `ls` and `rm`.
 
 use std::io::Write;
 
 use data_encoding::BASE64;
 use ipfs_kit_content::ipns::MAX_RECORD_LEN_BYTES;
 use ipfs_kit_core::ops::{
-    KeyPageRequest, NameImport, NameImportRequest, NameLs, NameRequest, NameRm, NameShow,
+    KeyPageRequest, NameImport, NameImportRequest, NameLs, NamePublish, NamePublishRequest,
+    NameRequest, NameResolve, NameResolveRequest, NameRm, NameShow,
 };
 
-use super::args::NameCommand;
+use super::args::{NameCommand, millis};
 use super::error::{Done, VerbResult};
 use super::output::{Column, Show};
 use super::session::Session;
@@ -22,10 +23,31 @@ static NAME: &[Column] = &[
     Column::shown("EXPIRES", "/expires_ms", Show::Time),
 ];
 
+static PUBLISHED: &[Column] = &[
+    Column::text("NAME", "/name"),
+    Column::text("VALUE", "/value"),
+    Column::text("SEQUENCE", "/sequence"),
+    Column::shown("TTL", "/ttl_ms", Show::Millis),
+    Column::shown("EXPIRES", "/expires_ms", Show::Time),
+    Column::text("STORED", "/stored"),
+    Column::text("DHT PEERS", "/dht_peers"),
+];
+static RESOLVED: &[Column] =
+    &[Column::text("PATH", "/path"), Column::shown("TTL", "/ttl_ms", Show::Millis)];
+
 /// Runs the command.
 pub async fn run<W: Write>(session: &mut Session<W>, command: NameCommand) -> VerbResult {
     let client = &session.client;
     let info = match command {
+        NameCommand::Publish { path, key, lifetime, ttl } => {
+            let (lifetime_ms, ttl_ms) = (lifetime.map(millis), ttl.map(millis));
+            return publish(session, NamePublishRequest { path, key, lifetime_ms, ttl_ms }).await;
+        }
+        NameCommand::Resolve { name, nocache } => {
+            let resolved = client.run::<NameResolve>(&NameResolveRequest { name, nocache }).await?;
+            session.print(&resolved, RESOLVED, "/path")?;
+            return Ok(Done::Fully);
+        }
         NameCommand::Import { name, file } => {
             let record =
                 Source::open(&file)?.read_bounded(MAX_RECORD_LEN_BYTES as u64, "an IPNS record")?;
@@ -47,5 +69,20 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: NameCommand) -> Ve
         }
     };
     session.print(&info, NAME, "/value")?;
+    Ok(Done::Fully)
+}
+
+async fn publish<W: Write>(session: &mut Session<W>, request: NamePublishRequest) -> VerbResult {
+    let published = session.client.run::<NamePublish>(&request).await?;
+    session.print(&published, PUBLISHED, "/name")?;
+    for warning in &published.warnings {
+        session.say(&format!("warning: {warning}"));
+    }
+    if !published.warnings.is_empty() {
+        return Ok(Done::Degraded);
+    }
+    if published.dht_peers.is_none() {
+        session.say("ipfs.network is off, so IPFS peers can't resolve the name");
+    }
     Ok(Done::Fully)
 }

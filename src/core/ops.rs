@@ -71,7 +71,10 @@ pub use members::{
     TokenInfo, TokenList, TokenRequest,
 };
 pub use moves::{Masters, Moving, RoleForecast, RoleStep, StuckPin};
-pub use names::{NameImportRequest, NameInfo, NamePage, NameRequest};
+pub use names::{
+    NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
+    NameResolveRequest, NameResolved,
+};
 pub use paths::{ContentInfo, LsPage, LsRequest, PathRequest};
 pub use pin_add::PinAddRequest;
 pub use pin_check::{CopyChecked, PinCheckRequest};

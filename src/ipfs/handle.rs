@@ -1,6 +1,7 @@
 //! The caller's interface to a running swarm.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_content::cid::Cid;
@@ -92,9 +93,14 @@ impl Handle {
     }
 
     /// The distinct valid records of `key`, best first. The search stops after `quorum` valid responses, of which the
-    /// node's own stores may give two. Kubo uses 16.
-    pub async fn get_records(&self, key: Vec<u8>, quorum: usize) -> Result<Vec<Vec<u8>>, Error> {
-        routing::get_records(self.dht()?, key, quorum).await
+    /// node's own stores may give two. Kubo uses 16. After `within`, it returns what has arrived.
+    pub async fn get_records(
+        &self,
+        key: Vec<u8>,
+        quorum: usize,
+        within: Duration,
+    ) -> Result<Vec<Vec<u8>>, Error> {
+        routing::get_records(self.dht()?, key, quorum, within).await
     }
 
     /// Validates a record and stores it locally and on the closest peers. Returns how many peers accepted it.

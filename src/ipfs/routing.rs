@@ -6,6 +6,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt};
 use ipfs_kit_content::cid::Cid;
 use libp2p::PeerId;
+use tokio::time::{Instant, timeout_at};
 
 use crate::addr::{PeerAddr, merged, normalized};
 use crate::client::Client;
@@ -88,12 +89,14 @@ pub(crate) async fn get_records(
     client: &Client,
     key: Vec<u8>,
     quorum: usize,
+    within: Duration,
 ) -> Result<Vec<Vec<u8>>, Error> {
+    let deadline = Instant::now() + within;
     let mut results = client.query(None, Request::GetRecord(key.clone())).await?;
     let mut values: Vec<Vec<u8>> = Vec::new();
     let mut valid = 0;
     while valid < quorum {
-        let Some(progress) = results.next().await else { break };
+        let Ok(Some(progress)) = timeout_at(deadline, results.next()).await else { break };
         let Progress::Record(value) = progress else { continue };
         if validate(&*client.validator, &key, &value).is_ok() {
             valid += 1;

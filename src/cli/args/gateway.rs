@@ -1,8 +1,11 @@
 //! What the gateway serves: the denylist and IPNS names.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Subcommand;
+
+use super::values::duration;
 
 /// `deny …`
 #[derive(Debug, Subcommand)]
@@ -34,6 +37,30 @@ pub enum DenyCommand {
 /// `name …`
 #[derive(Debug, Subcommand)]
 pub enum NameCommand {
+    /// Point an IPNS name to a path; the node keeps republishing it
+    ///
+    /// Exits with status 4 if the record is signed and saved, but no DHT peer took it or the cluster did not store it.
+    Publish {
+        /// CID, /ipfs/CID/PATH or /ipns/NAME/PATH
+        path: String,
+        /// Key to sign with [default: self]
+        #[arg(long, value_name = "NAME")]
+        key: Option<String>,
+        /// How long the record stays valid if this node stops renewing it [default: 48h]
+        #[arg(long, value_name = "DURATION", value_parser = duration)]
+        lifetime: Option<Duration>,
+        /// How long resolvers may cache the record [default: 5m]
+        #[arg(long, value_name = "DURATION", value_parser = duration)]
+        ttl: Option<Duration>,
+    },
+    /// Print the path that an IPNS name or a DNSLink domain points to
+    Resolve {
+        /// The name or domain, optionally followed by a path below it
+        name: String,
+        /// Ask the DHT even if a record is cached
+        #[arg(long)]
+        nocache: bool,
+    },
     /// Validate a signed IPNS record and store it for the gateways to serve
     Import {
         /// The IPNS name, such as k51… or 12D3Koo…

@@ -9,7 +9,10 @@ use super::index::{
     ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
 };
 use super::keys::{KeyExportRequest, KeyExported, KeyImportRequest, KeyInfo, KeyList, KeyRequest};
-use super::names::{NameImportRequest, NameInfo, NamePage, NameRequest};
+use super::names::{
+    NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
+    NameResolveRequest, NameResolved,
+};
 use super::swarm::{
     Announced, BitswapStats, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest, SwarmInfo,
     SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
@@ -202,9 +205,18 @@ crate::operations! {
         /// validate and store a signed IPNS record
         NameImport = "name.import" [Everyone, Ipfs, Leader]:
             NameImportRequest => NameInfo, r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8","record":"QgBKAA=="}"#;
+        /// find the newest IPNS record of a name, also in the DHT
+        NameLookup = "name.lookup" [Everyone, Ipfs, Local, Internal]:
+            NameRequest => NameInfo, NAME;
         /// list the stored IPNS records
         NameLs = "name.ls" [Everyone, Ipfs, Master]:
             KeyPageRequest => NamePage, "{}";
+        /// point an IPNS name to a path, and keep republishing it
+        NamePublish = "name.publish" [Everyone, Ipfs, Local]:
+            NamePublishRequest => NamePublished, PATH;
+        /// resolve an IPNS name or a DNSLink domain to a path
+        NameResolve = "name.resolve" [Everyone, Ipfs, Local]:
+            NameResolveRequest => NameResolved, NAME;
         /// remove a stored IPNS record
         NameRm = "name.rm" [Everyone, Ipfs, Leader]:
             NameRequest => NameInfo, NAME;

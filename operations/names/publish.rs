@@ -1,0 +1,254 @@
+//! Publishing IPNS records, and the task that renews and republishes them.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use data_encoding::BASE64;
+use futures_util::{StreamExt, stream};
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::names::keystore::{Keystore, Published, SELF};
+use ipfs_kit_content::ipns::{Name, Record};
+use ipfs_kit_content::name;
+use ipfs_kit_content::path::ContentPath;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::member::Role;
+use ipfs_kit_core::ops::{self, Handles, NameImportRequest, NamePublishRequest, NamePublished};
+use ipfs_kit_core::restart::Importance;
+use ipfs_kit_supervision::ChildSpec;
+
+use super::resolve::{below_ipns, split_name};
+use super::schedule::Schedule;
+use crate::content::split_path;
+use crate::keys::keystore_failure;
+use crate::{Caller, Operations, failure};
+
+const HOUR_MS: u64 = 3_600_000;
+/// The defaults are Kubo's.
+const LIFETIME_MS: u64 = 48 * HOUR_MS;
+const TTL_MS: u64 = 300_000;
+/// Each renewal is a Raft entry, hence the minimum.
+const LIFETIMES_MS: RangeInclusive<u64> = 10_000..=3650 * 24 * HOUR_MS;
+const STORE_ATTEMPTS: u32 = 4;
+const REPUBLISHED_AT_ONCE: usize = 8;
+/// The schedule is in wall-clock time, which may jump while the task sleeps.
+const SLEEP_MS_MAX: u64 = 60_000;
+
+/// Where a record has arrived, besides the keystore.
+#[derive(Default)]
+struct Distributed {
+    stored: bool,
+    dht_peers: Option<usize>,
+    /// The steps that failed.
+    warnings: Vec<String>,
+}
+
+/// A user's path as the value of a record.
+fn value_of(path: &str) -> Result<Vec<u8>, Failure> {
+    let (root, rest) = match below_ipns(path) {
+        Some(named) => split_name(named).map(|(root, rest)| (root.to_string(), rest))?,
+        None => split_path(path).map(|(cid, rest)| (format!("/ipfs/{cid}"), rest))?,
+    };
+    let mut value = root.into_bytes();
+    for text in rest.split('/').filter(|text| !text.is_empty()) {
+        let entry = name::parse(text);
+        if let Some(reason) = name::impossible(&entry) {
+            return Err(failure(Code::Usage, format!("{text:?} can't be in a record: {reason}"))
+                .hint("publish the entry's own CID; `ls` shows it"));
+        }
+        value.push(b'/');
+        value.extend(entry);
+    }
+    ContentPath::parse(&value)
+        .map_err(|reason| failure(Code::Usage, format!("the path is not valid: {reason}")))?;
+    Ok(value)
+}
+
+/// The lifetime and the TTL, in milliseconds.
+fn durations_of(request: &NamePublishRequest) -> Result<(u64, u64), Failure> {
+    let lifetime_ms = request.lifetime_ms.unwrap_or(LIFETIME_MS);
+    let ttl_ms = request.ttl_ms.unwrap_or(TTL_MS.min(lifetime_ms));
+    let message = if !LIFETIMES_MS.contains(&lifetime_ms) {
+        "the lifetime must be from 10 seconds to 3650 days"
+    } else if ttl_ms > lifetime_ms {
+        "the TTL must not exceed the lifetime"
+    } else {
+        return Ok((lifetime_ms, ttl_ms));
+    };
+    Err(failure(Code::Usage, message.into())
+        .hint("the defaults are a lifetime of 48h and a TTL of 5m"))
+}
+
+impl Handles<ops::NamePublish, Caller> for Operations {
+    async fn handle(
+        &self,
+        request: NamePublishRequest,
+        caller: Caller,
+    ) -> Result<NamePublished, Failure> {
+        let value = value_of(&request.path)?;
+        let (lifetime_ms, ttl_ms) = durations_of(&request)?;
+        let keystore = self.keystore()?;
+        let key = keystore.key(request.key.as_deref().unwrap_or(SELF)).map_err(keystore_failure)?;
+        let name = key.name();
+        let seen = self.newest_elsewhere(name).await.map(|record| record.sequence);
+        let expires_ms = self.parts.clock.wall_ms().saturating_add(lifetime_ms);
+        let record = Record { value, sequence: 0, ttl_ms, expires_ms };
+        let published = keystore.publish(key, record, lifetime_ms, seen).await;
+        // The task finishes the job if this request is cancelled, or a step below fails.
+        self.name_published.notify_one();
+        let published = published.map_err(keystore_failure)?;
+        let Distributed { stored, dht_peers, mut warnings } =
+            self.distribute(name, &published, caller).await;
+        if !stored && dht_peers.is_none() && warnings.is_empty() {
+            warnings.push(
+                "only this node can resolve the name: it is a leecher, and ipfs.network is off"
+                    .into(),
+            );
+        }
+        let Record { value, sequence, .. } = published.record;
+        Ok(NamePublished {
+            name: name.to_string(),
+            value: String::from_utf8_lossy(&value).into_owned(),
+            sequence,
+            ttl_ms,
+            expires_ms,
+            stored,
+            dht_peers,
+            warnings,
+        })
+    }
+}
+
+/// The child that keeps this node's names alive.
+pub(crate) fn republishing(operations: Arc<Operations>, keystore: Keystore) -> ChildSpec {
+    let task = ChildSpec::task("republisher", move |ctx| {
+        let (operations, keystore) = (Arc::clone(&operations), keystore.clone());
+        async move {
+            ctx.ready();
+            tokio::select! {
+                biased;
+                () = ctx.stopped() => {}
+                () = operations.republish_forever(&keystore) => {}
+            }
+            Ok(())
+        }
+    });
+    task.importance(Importance::Optional)
+}
+
+impl Operations {
+    /// The newest record in the names table and the DHT, because the key may be in use on another node too.
+    async fn newest_elsewhere(&self, name: Name) -> Option<Record> {
+        // An unreachable DHT is reported when the record is sent.
+        let of_dht = self.dht_record(name).await.ok().flatten();
+        let records = of_dht.into_iter().chain(self.visible_name(&name.to_string()));
+        records.filter_map(|encoded| Record::decode(&encoded).ok()).max_by_key(Record::rank)
+    }
+
+    /// Sends a record to the names table and the DHT. A failure of one does not prevent the other.
+    async fn distribute(&self, name: Name, published: &Published, caller: Caller) -> Distributed {
+        let (key, encoded) = (name.to_string(), &published.encoded);
+        let mut done = Distributed::default();
+        let is_leecher =
+            self.parts.cluster.is_some() && self.role.read(|role| *role == Role::Leecher);
+        if self.visible_name(&key).as_ref() == Some(encoded) {
+            done.stored = true;
+        } else if !is_leecher {
+            let request = NameImportRequest { name: key, record: BASE64.encode(encoded) };
+            match self.store_name(request, caller).await {
+                Ok(()) => done.stored = true,
+                Err(error) => {
+                    done.warnings.push(format!("the record was not stored: {}", error.message));
+                }
+            }
+        }
+        if let Some(swarm) = self.parts.outside.swarm() {
+            let sent = swarm.put_name(name, encoded.clone()).await;
+            done.dht_peers = Some(sent.as_ref().map_or(0, |peers| *peers));
+            done.warnings.extend(sent.err().map(|error| error.message));
+        }
+        done
+    }
+
+    /// Retries the compare-and-swap, which the republisher or another request may have won.
+    async fn store_name(&self, request: NameImportRequest, caller: Caller) -> Result<(), Failure> {
+        let mut attempts = 1;
+        loop {
+            match self.ask_for::<ops::NameImport>(request.clone(), caller).await {
+                Err(error) if error.code == Code::Conflict && attempts < STORE_ATTEMPTS => {
+                    attempts += 1
+                }
+                stored => return stored.map(drop),
+            }
+        }
+    }
+
+    async fn republish_forever(&self, keystore: &Keystore) {
+        let mut schedules: BTreeMap<String, Schedule> = BTreeMap::new();
+        loop {
+            let now_ms = self.parts.clock.wall_ms();
+            let (mut due, mut waiting) = (Vec::new(), BTreeMap::new());
+            for (label, name) in keystore.list() {
+                let Some(published) = keystore.published(&name) else { continue };
+                let schedule = schedules.remove(&label).filter(|it| it.is_for(&published.encoded));
+                let schedule = schedule.unwrap_or_else(|| Schedule::first(&published, now_ms));
+                if schedule.due_ms > now_ms {
+                    waiting.insert(label, schedule);
+                } else {
+                    due.push((label, published, schedule.failures));
+                }
+            }
+            let done: Vec<(String, Schedule)> = stream::iter(due)
+                .map(|(label, last, failures)| self.republish(keystore, label, last, failures))
+                .buffer_unordered(REPUBLISHED_AT_ONCE)
+                .collect()
+                .await;
+            schedules = waiting;
+            schedules.extend(done);
+            let now_ms = self.parts.clock.wall_ms();
+            let next_ms = schedules.values().map(|it| it.due_ms.saturating_sub(now_ms)).min();
+            let pause = Duration::from_millis(next_ms.unwrap_or(SLEEP_MS_MAX).min(SLEEP_MS_MAX));
+            let _elapsed = tokio::time::timeout(pause, self.name_published.notified()).await;
+        }
+    }
+
+    /// Renews a record if that is due, sends it out again, and returns when to do so next.
+    async fn republish(
+        &self,
+        keystore: &Keystore,
+        label: String,
+        last: Published,
+        failures: u32,
+    ) -> (String, Schedule) {
+        let (published, warnings) = match self.renew_and_send(keystore, &label).await {
+            Ok(Some(sent)) => sent,
+            Ok(None) => (last, Vec::new()),
+            Err(error) => (last, vec![error.message]),
+        };
+        if failures == 0 && !warnings.is_empty() {
+            let reason = warnings.join("; ");
+            tracing::warn!(key = %label, %reason, "an IPNS name was not republished; retrying");
+        }
+        let failures = if warnings.is_empty() { 0 } else { failures.saturating_add(1) };
+        (label, Schedule::after(&published, failures, self.parts.clock.wall_ms()))
+    }
+
+    /// `None` if the key was removed meanwhile.
+    async fn renew_and_send(
+        &self,
+        keystore: &Keystore,
+        label: &str,
+    ) -> Result<Option<(Published, Vec<String>)>, Failure> {
+        let Ok(key) = keystore.key(label) else { return Ok(None) };
+        let name = key.name();
+        let seen = self.newest_elsewhere(name).await;
+        let renewed = keystore.renew(key, seen, self.parts.clock.wall_ms()).await;
+        let renewed = renewed.map_err(keystore_failure)?;
+        let Some(published) = renewed.and_then(|_| keystore.published(&name)) else {
+            return Ok(None);
+        };
+        let done = self.distribute(name, &published, self.local_caller()).await;
+        Ok(Some((published, done.warnings)))
+    }
+}
