@@ -75,7 +75,8 @@ impl Operations {
 
     /// Opens a file for reading.
     pub async fn open_file(&self, path: &str, range: ByteRange) -> Result<OpenFile, Failure> {
-        let (root, rest) = split_path(path)?;
+        let immutable = self.immutable_path(path).await?;
+        let (root, rest) = split_path(&immutable)?;
         let (begun, figures) = (Instant::now(), Shared::default());
         let purpose = Purpose::Read(figures.clone());
         let blocks = Blocks { purpose, ..self.blocks_of(root.clone()).await };
@@ -126,7 +127,8 @@ impl Operations {
     }
 
     async fn resolve(&self, path: &str) -> Result<(Blocks, Resolved), Failure> {
-        let (root, rest) = split_path(path)?;
+        let path = self.immutable_path(path).await?;
+        let (root, rest) = split_path(&path)?;
         let blocks = self.blocks_of(root.clone()).await;
         let resolved = follow(&blocks, &root, rest, |_, _| {}).await?;
         Ok((blocks, resolved))

@@ -36,7 +36,8 @@ impl Operations {
     /// The value at a path; see `api::Node::value`.
     pub async fn value(&self, path: &str, codec: &str) -> Result<Bytes, Failure> {
         let codec = codec_by_name(codec)?;
-        let (root, rest) = split_path(path)?;
+        let path = self.immutable_path(path).await?;
+        let (root, rest) = split_path(&path)?;
         let names: Vec<String> =
             rest.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect();
         if names.len() > MAX_RESOLVE_DEPTH {

@@ -43,7 +43,7 @@ pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
 pub use swarm::{BitswapCommand, PubsubCommand, RoutingCommand, SwarmCommand};
 pub use tasks::{TaskCommand, TaskRunArgs};
 pub use values::millis;
-pub use values::{PlaceArgs, Replicas};
+pub use values::{PlaceArgs, Replicas, RootArg};
 
 /// Run an IPFS cluster on your own machines
 #[derive(Debug, Parser)]

@@ -51,6 +51,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: DagCommand) -> Ver
             block::put(session, &args.put.path, options).await
         }
         DagCommand::Stat { cid } => {
+            let cid = super::names::root(&session.client, cid).await?;
             let figures = session.client.run::<DagStat>(&CidRequest { cid }).await?;
             session.print(&figures, FIGURES, "/size_bytes")?;
             Ok(Done::Fully)
@@ -74,15 +75,16 @@ async fn get<W: Write>(session: &mut Session<W>, args: DagGetArgs) -> VerbResult
 }
 
 async fn export<W: Write>(session: &mut Session<W>, args: DagExportArgs) -> VerbResult {
+    let cid = super::names::root(&session.client, args.cid).await?;
     let Some(dest) = args.dest else {
-        refuse_terminal(&format!("ipfs-kit dag export {} > FILE.car", args.cid))?;
-        let car = session.client.export_car(&args.cid).await?;
+        refuse_terminal(&format!("ipfs-kit dag export {cid} > FILE.car"))?;
+        let car = session.client.export_car(&cid).await?;
         return download::print(session, car).await;
     };
     refuse_existing(&dest)?;
-    let mut car = session.client.export_car(&args.cid).await?;
-    let bytes = download::keep(session, &mut car, &dest, format!("exporting {}", args.cid)).await?;
-    let report = json!({ "cid": args.cid, "file": dest.to_string_lossy(), "bytes": bytes });
+    let mut car = session.client.export_car(&cid).await?;
+    let bytes = download::keep(session, &mut car, &dest, format!("exporting {cid}")).await?;
+    let report = json!({ "cid": cid, "file": dest.to_string_lossy(), "bytes": bytes });
     let fields = &[Column::text("FILE", "/file"), Column::shown("SIZE", "/bytes", Show::Size)];
     session.print(&report, fields, "/file")?;
     Ok(Done::Fully)

@@ -1,17 +1,37 @@
-//! Pins and members by the names that people have given them.
+//! Pins, members and content by the names that people have given them.
 
 use ipfs_kit_client::Client;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::PAGE_MAX;
-use ipfs_kit_core::ops::{NodeRequest, NodeShow, PinInfo, PinLs, PinLsRequest};
+use ipfs_kit_core::ops::{
+    ContentStat, NameResolve, NameResolveRequest, NodeRequest, NodeShow, PathRequest, PinInfo,
+    PinLs, PinLsRequest,
+};
 
-use super::args::PlaceArgs;
+use super::args::{PlaceArgs, RootArg};
 use super::error::CliError;
 
 /// How many CIDs the error about an ambiguous name lists.
 const LISTED_MAX: usize = 5;
+
+/// The CID that an argument stands for now.
+pub async fn root(client: &Client, root: RootArg) -> Result<Cid, CliError> {
+    let name = match root {
+        RootArg::Cid(cid) => return Ok(cid),
+        RootArg::Named(name) => name,
+    };
+    let path = client.run::<NameResolve>(&NameResolveRequest { name, nocache: false }).await?.path;
+    // A bare CID needs no block, and may be of any codec.
+    if let Some(text) = path.strip_prefix("/ipfs/").filter(|text| !text.contains('/'))
+        && let Ok(cid) = text.parse::<Cid>()
+    {
+        return Ok(cid);
+    }
+    let found = client.run::<ContentStat>(&PathRequest { path: path.clone() }).await?;
+    found.cid.ok_or_else(|| CliError::new(Code::Content, format!("{path} has no valid CID")))
+}
 
 /// The pin that a word means, and the name of its claim if the word is not a CID.
 pub async fn pin(client: &Client, word: &str) -> Result<(Cid, Option<String>), CliError> {

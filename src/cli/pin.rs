@@ -189,6 +189,7 @@ pub(super) fn metadata_of_upload(
 }
 
 async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult {
+    let cid = super::names::root(&session.client, args.cid).await?;
     let request = PinAddRequest {
         name: args.name,
         replicas_min: args.replicas.map(|replicas| replicas.min),
@@ -196,7 +197,7 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
         expires_in_ms: args.expire.map(super::args::millis),
         metadata: metadata(args.metadata.pairs())?,
         constraint: super::names::constraint(&session.client, &args.place).await?,
-        ..PinAddRequest::of(args.cid)
+        ..PinAddRequest::of(cid)
     };
     let info = session.client.run::<PinAdd>(&request).await?;
     settle(session, info, args.wait).await

@@ -163,13 +163,14 @@ impl Gateway {
         let mut reply = Reply::new(&content_path, negotiated.location(&asked));
         let car = match negotiated.format {
             Some(Format::IpnsRecord) => {
-                return Box::pin(self.send_record(&asked, reply, &path)).await;
+                return Box::pin(self.send_record(&asked, reply, &path, reach)).await;
             }
             Some(Format::Car) => Some(car::Wanted::of(&asked, &negotiated)?),
             _ => None,
         };
         let target =
-            names::resolve(&*self.node, &self.options, &*self.reader.denylist()?, path).await?;
+            names::resolve(&*self.node, &self.options, reach, &*self.reader.denylist()?, path)
+                .await?;
         reply.freshness = target.freshness;
         let (reader, timeout) = (Arc::clone(&self.reader), self.options.timeout);
         let source = Source {
@@ -211,6 +212,7 @@ impl Gateway {
         asked: &Asked<'_>,
         mut reply: Reply,
         path: &ContentPath,
+        reach: Reach,
     ) -> Result<Response, Refusal> {
         let (Root::Key(name), []) = (&path.root, &path.names[..]) else {
             return Err(Refusal::bad_request(
@@ -220,7 +222,7 @@ impl Gateway {
         if self.reader.denylist()?.allows(&path.root, &[]) == Some(false) {
             return Err(Refusal::denied(&path.root));
         }
-        let (info, ttl_s) = names::record(&*self.node, name).await?;
+        let (info, ttl_s) = names::record(&*self.node, reach, name).await?;
         let record = data_encoding::BASE64.decode(info.record.as_bytes());
         let record = record.map_err(|error| Refusal::unusable(error.to_string()))?;
         reply.freshness = Freshness::Mutable(Some(ttl_s));

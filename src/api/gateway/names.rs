@@ -1,22 +1,19 @@
-//! From `/ipns` paths to `/ipfs` paths: stored IPNS records, and DNSLink.
+//! From `/ipns` paths to `/ipfs` paths: IPNS records and DNSLink, within what the gateway may look up.
 
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use ipfs_kit_actors::api::{self, Node};
+use ipfs_kit_actors::api::{self, Node, Reach};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::deny::Denylist;
 use ipfs_kit_content::ipns::Name;
-use ipfs_kit_content::limits::MAX_RESOLVE_DEPTH;
+use ipfs_kit_content::ipns::resolution::{Resolution, dnslink_host, dnslink_of};
 use ipfs_kit_content::path::{ContentPath, Root};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{NameInfo, NameRequest, NameShow};
+use ipfs_kit_core::ops::{NameInfo, NameLookup, NameRequest, NameShow};
 
 use crate::options::Options;
 use crate::refusal::Refusal;
-
-/// Names that may point to each other in a row.
-const HOPS_MAX: usize = 32;
 
 /// How long a response may be cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,9 +36,18 @@ pub struct Target {
     pub is_excepted: bool,
 }
 
-/// A name's stored record, and for how many seconds it may be cached.
-pub async fn record(node: &dyn Node, name: &Name) -> Result<(NameInfo, u64), Refusal> {
-    match api::run::<NameShow>(node, NameRequest { name: name.to_string() }).await {
+/// A name's record, and for how many seconds it may be cached. Only a gateway that fetches content asks the DHT.
+pub async fn record(
+    node: &dyn Node,
+    reach: Reach,
+    name: &Name,
+) -> Result<(NameInfo, u64), Refusal> {
+    let request = NameRequest { name: name.to_string() };
+    let found = match reach {
+        Reach::Anywhere => api::run::<NameLookup>(node, request).await,
+        Reach::Node | Reach::Cluster => api::run::<NameShow>(node, request).await,
+    };
+    match found {
         Ok(info) if info.valid_ms == 0 => {
             Err(Refusal::unusable(format!("the IPNS record for {name} has expired")))
         }
@@ -65,71 +71,51 @@ pub async fn dnslink(
         return Ok(Some((path.clone(), None)));
     }
     let Some(lookup) = &options.dns else { return Ok(None) };
-    let found = tokio::time::timeout(options.timeout, lookup(format!("_dnslink.{domain}."))).await;
-    let (mut records, ttl) =
-        found.unwrap_or_else(|late| Err(late.to_string())).map_err(|reason| {
-            tracing::debug!(domain, reason, "a DNS lookup failed");
-            Refusal::new(
-                StatusCode::BAD_GATEWAY,
-                format!("the DNSLink of {domain} can't be looked up"),
-            )
-        })?;
-    records.sort();
-    let path = |record: &String| {
-        ContentPath::parse(record.strip_prefix("dnslink=")?.trim().as_bytes()).ok()
-    };
-    Ok(records.iter().find_map(path).map(|path| (path, Some(ttl))))
+    let found = tokio::time::timeout(options.timeout, lookup(dnslink_host(domain))).await;
+    let (records, ttl) = found.unwrap_or_else(|late| Err(late.to_string())).map_err(|reason| {
+        tracing::debug!(domain, reason, "a DNS lookup failed");
+        Refusal::new(StatusCode::BAD_GATEWAY, format!("the DNSLink of {domain} can't be looked up"))
+    })?;
+    Ok(dnslink_of(records).map(|path| (path, Some(ttl))))
 }
 
 /// Follows names until the path begins with a CID. Every path on the way has to pass the denylist.
 pub async fn resolve(
     node: &dyn Node,
     options: &Options,
+    reach: Reach,
     denylist: &Denylist,
-    mut path: ContentPath,
+    path: ContentPath,
 ) -> Result<Target, Refusal> {
-    let (mut freshness, mut via) = (Freshness::Immutable, Vec::new());
-    for _ in 0..HOPS_MAX {
-        let allows = denylist.allows_below(&path.root, &path.names);
+    let mut resolution = Resolution::new(path);
+    loop {
+        let allows = denylist.allows_below(&resolution.path.root, &resolution.path.names);
         if allows == Some(false) {
             return Err(Refusal::denied(&"the path"));
         }
-        let (mut next, ttl_s) = match &path.root {
+        let (next, ttl) = match &resolution.path.root {
             Root::Cid(root) => {
-                return Ok(Target {
-                    root: *root,
-                    names: path.names,
-                    via,
-                    freshness,
-                    is_excepted: allows.is_some(),
-                });
+                let root = *root;
+                let Resolution { path, via, ttl } = resolution;
+                let freshness = match via.is_empty() {
+                    true => Freshness::Immutable,
+                    false => Freshness::Mutable(ttl.map(|ttl| ttl.as_secs())),
+                };
+                let is_excepted = allows.is_some();
+                return Ok(Target { root, names: path.names, via, freshness, is_excepted });
             }
             Root::Key(name) => {
-                let (info, ttl_s) = record(node, name).await?;
-                let next = ContentPath::parse(info.value.as_bytes());
-                (
-                    next.map_err(|_| {
-                        Refusal::unusable(format!("{name} points to no content path"))
-                    })?,
-                    Some(ttl_s),
-                )
+                let (info, ttl_s) = record(node, reach, name).await?;
+                let next = ContentPath::parse(info.value.as_bytes())
+                    .map_err(|_| Refusal::unusable(format!("{name} points to no content path")))?;
+                (next, Some(Duration::from_secs(ttl_s)))
             }
             Root::Domain(domain) => {
                 let unknown =
                     || Refusal::unusable(format!("this gateway knows no DNSLink for {domain}"));
-                let (next, ttl) = dnslink(options, domain).await?.ok_or_else(unknown)?;
-                (next, ttl.map(|ttl| ttl.as_secs()))
+                dnslink(options, domain).await?.ok_or_else(unknown)?
             }
         };
-        let before_s = if let Freshness::Mutable(before_s) = freshness { before_s } else { None };
-        freshness = Freshness::Mutable(before_s.into_iter().chain(ttl_s).min());
-        via.push((path.root, 0));
-        via.iter_mut().for_each(|(_, start)| *start += next.names.len());
-        next.names.append(&mut path.names);
-        if next.names.len() > MAX_RESOLVE_DEPTH {
-            break;
-        }
-        path = next;
+        resolution.follow(next, ttl).map_err(|error| Refusal::unusable(error.to_string()))?;
     }
-    Err(Refusal::unusable("the name leads through too many names"))
 }

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use ipfs_kit_core::id::Cid;
 
 use super::files::AckArg;
-use super::values::{MetadataArgs, PlaceArgs, Replicas, duration};
+use super::values::{MetadataArgs, PlaceArgs, Replicas, RootArg, duration};
 
 /// `dag …`
 #[derive(Debug, Subcommand)]
@@ -22,8 +22,8 @@ pub enum DagCommand {
     Put(DagPutArgs),
     /// Count the blocks and bytes of a DAG
     Stat {
-        /// CID of the root
-        cid: Cid,
+        /// CID of the root, or /ipns/NAME/PATH
+        cid: RootArg,
     },
 }
 
@@ -114,9 +114,9 @@ pub enum StoreCommand {
 /// Arguments of `dag export`.
 #[derive(Clone, Debug, Args)]
 pub struct DagExportArgs {
-    /// CID of the root
+    /// CID of the root, or /ipns/NAME/PATH
     #[arg(value_name = "CID")]
-    pub cid: Cid,
+    pub cid: RootArg,
     /// Destination file, which must not exist yet [default: standard output]
     #[arg(short = 'o', long = "to", value_name = "FILE")]
     pub dest: Option<PathBuf>,

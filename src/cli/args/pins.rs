@@ -6,7 +6,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::PinStatusKind;
 
-use super::values::{MetadataArgs, PlaceArgs, Replicas, duration};
+use super::values::{MetadataArgs, PlaceArgs, Replicas, RootArg, duration};
 
 /// `pin …`
 #[derive(Debug, Subcommand)]
@@ -29,8 +29,8 @@ pub enum PinCommand {
 /// Arguments of `pin add`.
 #[derive(Clone, Debug, Args)]
 pub struct PinAddArgs {
-    /// CID to pin
-    pub cid: Cid,
+    /// CID to pin, or /ipns/NAME/PATH to pin what it points to now
+    pub cid: RootArg,
     /// Name of the pin; the same name updates the existing claim, a different name adds another claim on the CID
     #[arg(long, default_value = "")]
     pub name: String,

@@ -6,7 +6,28 @@ use clap::Args;
 use ipfs_kit_config::ImportProfile;
 use ipfs_kit_config::quantity::{parse_duration, parse_size};
 use ipfs_kit_content::profile::Chunker;
+use ipfs_kit_core::id::{Cid, ParseError};
 use ipfs_kit_core::index::{DEPTH_KEY, TAGS_KEY, is_depth};
+
+/// A CID, or an IPNS path that leads to one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RootArg {
+    /// Needs no lookup.
+    Cid(Cid),
+    /// `/ipns/NAME`, optionally with a path below it.
+    Named(String),
+}
+
+impl std::str::FromStr for RootArg {
+    type Err = ParseError;
+
+    fn from_str(text: &str) -> Result<Self, ParseError> {
+        if text.starts_with("/ipns/") || text.starts_with("ipns://") {
+            return Ok(Self::Named(text.to_owned()));
+        }
+        text.parse().map(Self::Cid)
+    }
+}
 
 /// How many copies: `N`, or `MIN-MAX`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

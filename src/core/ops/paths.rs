@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 use crate::id::Cid;
 use crate::pin::ContentKind;
 
-/// A path: a CID, optionally with names below it, optionally after `/ipfs/`.
+/// A path: a CID, optionally with names below it, optionally after `/ipfs/`; or an IPNS path.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PathRequest {
-    /// `CID`, `CID/name/…` or `/ipfs/CID/name/…`.
+    /// `CID`, `CID/name/…`, `/ipfs/CID/name/…` or `/ipns/NAME/name/…`.
     pub path: String,
 }
 
@@ -18,7 +18,7 @@ pub struct PathRequest {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LsRequest {
-    /// `CID`, `CID/name/…` or `/ipfs/CID/name/…`.
+    /// `CID`, `CID/name/…`, `/ipfs/CID/name/…` or `/ipns/NAME/name/…`.
     pub path: String,
     /// Number of entries to skip.
     #[serde(default)]
