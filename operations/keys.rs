@@ -6,7 +6,7 @@ use ipfs_kit_actors::names::keystore::{Keystore, KeystoreError, SELF};
 use ipfs_kit_content::ipns::key::{KeyError, MAX_KEY_LEN_BYTES, PrivateKey};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{
-    self, Handles, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyInfo, KeyList,
+    self, Handles, IpnsKey, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyList,
     KeyRequest, Nothing,
 };
 
@@ -43,15 +43,15 @@ impl Operations {
         keystore.ok_or_else(|| failure(Code::NotRunning, "this node has no keystore".into()))
     }
 
-    async fn add_key(&self, name: String, key: PrivateKey) -> Result<KeyInfo, Failure> {
+    async fn add_key(&self, name: String, key: PrivateKey) -> Result<IpnsKey, Failure> {
         let id = key.name().to_string();
         self.keystore()?.add(name.clone(), key).await.map_err(keystore_failure)?;
-        Ok(KeyInfo { name, id })
+        Ok(IpnsKey { name, id })
     }
 }
 
 impl Handles<ops::KeyGen, Caller> for Operations {
-    async fn handle(&self, request: KeyRequest, _: Caller) -> Result<KeyInfo, Failure> {
+    async fn handle(&self, request: KeyRequest, _: Caller) -> Result<IpnsKey, Failure> {
         let mut seed = [0; 32];
         self.parts.entropy.fill(&mut seed);
         self.add_key(request.name, PrivateKey::from_seed(seed).map_err(unusable)?).await
@@ -59,7 +59,7 @@ impl Handles<ops::KeyGen, Caller> for Operations {
 }
 
 impl Handles<ops::KeyImport, Caller> for Operations {
-    async fn handle(&self, request: KeyImportRequest, _: Caller) -> Result<KeyInfo, Failure> {
+    async fn handle(&self, request: KeyImportRequest, _: Caller) -> Result<IpnsKey, Failure> {
         if request.key.len() > BASE64.encode_len(MAX_KEY_LEN_BYTES) {
             return Err(unusable(KeyError::Malformed));
         }
@@ -83,13 +83,13 @@ impl Handles<ops::KeyExport, Caller> for Operations {
 impl Handles<ops::KeyLs, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<KeyList, Failure> {
         let keys = self.keystore()?.list().into_iter();
-        Ok(KeyList { items: keys.map(|(name, id)| KeyInfo { name, id: id.to_string() }).collect() })
+        Ok(KeyList { items: keys.map(|(name, id)| IpnsKey { name, id: id.to_string() }).collect() })
     }
 }
 
 impl Handles<ops::KeyRm, Caller> for Operations {
-    async fn handle(&self, request: KeyRequest, _: Caller) -> Result<KeyInfo, Failure> {
+    async fn handle(&self, request: KeyRequest, _: Caller) -> Result<IpnsKey, Failure> {
         let id = self.keystore()?.remove(request.name.clone()).await.map_err(keystore_failure)?;
-        Ok(KeyInfo { name: request.name, id: id.to_string() })
+        Ok(IpnsKey { name: request.name, id: id.to_string() })
     }
 }

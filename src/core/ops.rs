@@ -63,7 +63,7 @@ pub use index::{
     TablePageRequest, TableQuery,
 };
 pub use keys::{
-    KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyInfo, KeyList, KeyRequest,
+    IpnsKey, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyList, KeyRequest,
 };
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{

@@ -53,7 +53,7 @@ pub struct KeyExported {
 
 /// The public side of a key.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
-pub struct KeyInfo {
+pub struct IpnsKey {
     /// The key's name on this node.
     pub name: String,
     /// The IPNS name that it signs for, in base36.
@@ -64,5 +64,5 @@ pub struct KeyInfo {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct KeyList {
     /// Sorted by name. `self` exists once the IPFS network has been turned on.
-    pub items: Vec<KeyInfo>,
+    pub items: Vec<IpnsKey>,
 }

@@ -8,7 +8,7 @@ use super::index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
 };
-use super::keys::{KeyExportRequest, KeyExported, KeyImportRequest, KeyInfo, KeyList, KeyRequest};
+use super::keys::{IpnsKey, KeyExportRequest, KeyExported, KeyImportRequest, KeyList, KeyRequest};
 use super::names::{
     NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
     NameResolveRequest, NameResolved,
@@ -186,16 +186,16 @@ crate::operations! {
             KeyExportRequest => KeyExported, KEY;
         /// generate an Ed25519 key for an IPNS name
         KeyGen = "key.gen" [Everyone, Ipfs, Local]:
-            KeyRequest => KeyInfo, KEY;
+            KeyRequest => IpnsKey, KEY;
         /// import a private IPNS key
         KeyImport = "key.import" [Everyone, Ipfs, Local]:
-            KeyImportRequest => KeyInfo, r#"{"name":"site","key":"CAESQA=="}"#;
+            KeyImportRequest => IpnsKey, r#"{"name":"site","key":"CAESQA=="}"#;
         /// list this node's IPNS keys
         KeyLs = "key.ls" [Everyone, Ipfs, Local]:
             Nothing => KeyList, "{}";
         /// delete an IPNS key
         KeyRm = "key.rm" [Everyone, Ipfs, Local]:
-            KeyRequest => KeyInfo, KEY;
+            KeyRequest => IpnsKey, KEY;
         /// list a directory's entries
         ContentLs = "ls" [Everyone, Ipfs, Local]:
             LsRequest => LsPage, PATH;
