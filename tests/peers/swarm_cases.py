@@ -186,6 +186,37 @@ def cluster_pin(network):
     assert reader.run("cat", cid) == file.read_bytes()
 
 
+def ipns_both_directions(network):
+    """IPNS publish and resolve, both directions."""
+    own, kubo = network.own(), network.kubo()
+    own.connect(kubo)
+    own.wait_for_dht(1)
+    wait_for("Kubo's DHT has a peer", lambda: own.id in kubo.text("stats", "dht", "lan"))
+    for publisher, resolver in [(own, kubo), (kubo, own)]:
+        name = publisher.generate_key("site")
+        for _ in range(2):
+            file = network.file(100)
+            path = f"/ipfs/{publisher.add(file)}"
+            publisher.run("name", "publish", "--key", "site", "--ttl", "0s", path)
+            assert resolver.resolve(name) == path
+            assert resolver.run("cat", f"/ipns/{name}") == file.read_bytes()
+
+    # A key that moves to the other program continues the name's sequence.
+    for source, receiver, key_format in [(own, kubo, "pem-pkcs8-cleartext"), (kubo, own, "libp2p-protobuf-cleartext")]:
+        key = network.path()
+        source.run("key", "export", "site", "--format", key_format, "-o", key)
+        name = receiver.import_key("moved", key, key_format)
+        path = f"/ipfs/{receiver.add(network.file(100))}"
+        receiver.run("name", "publish", "--key", "moved", "--ttl", "0s", path)
+        assert source.resolve(name) == path
+
+    # Kubo has stored the record, and does not merely ask this node for it.
+    published = own.json("name", "publish", path)
+    assert published["dht_peers"] == 1, published
+    own.stop()
+    assert kubo.resolve(own.id) == path
+
+
 CASES = [
     blocks_over_tcp,
     blocks_over_quic,
@@ -195,6 +226,7 @@ CASES = [
     private_network,
     dht_of_six,
     cluster_pin,
+    ipns_both_directions,
 ]
 
 

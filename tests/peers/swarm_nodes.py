@@ -65,6 +65,15 @@ class KuboPeer(Peer, Kubo):
     def subscribers(self, topic):
         return self.text("pubsub", "peers", topic).split()
 
+    def generate_key(self, label):
+        return self.text("key", "gen", label)
+
+    def import_key(self, label, path, key_format):
+        return self.text("key", "import", "--format", key_format, label, path)
+
+    def resolve(self, name):
+        return self.text("name", "resolve", "--nocache", name)
+
 
 class OwnPeer(Peer, IpfsKit):
     def __init__(self, binary, directory, *init):
@@ -91,6 +100,15 @@ class OwnPeer(Peer, IpfsKit):
 
     def subscribers(self, topic):
         return [found["peer"] for found in self.json("pubsub", "peers", topic)]
+
+    def generate_key(self, label):
+        return self.text("-q", "key", "gen", label)
+
+    def import_key(self, label, path, _key_format):
+        return self.text("-q", "key", "import", label, path)
+
+    def resolve(self, name):
+        return self.text("-q", "name", "resolve", "--nocache", name)
 
     def wait_for_dht(self, peers):
         wait_for(f"{peers} DHT peers", lambda: self.json("id")["lan_dht_peers"] >= peers)

@@ -57,6 +57,8 @@ mod masters;
 #[cfg(test)]
 mod missing;
 #[cfg(test)]
+mod names;
+#[cfg(test)]
 mod one_identity;
 #[cfg(test)]
 mod paths;
