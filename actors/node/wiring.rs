@@ -89,6 +89,7 @@ pub(super) fn wire(
         tiers: Arc::clone(&tiers),
         cache: refs.cache.clone(),
         outside: world.outside.clone(),
+        naming: world.naming.clone(),
         entrance: world.entrance.clone(),
         machine: Arc::clone(&world.machine),
         jobs: Arc::clone(&world.jobs),
@@ -164,6 +165,9 @@ pub(super) fn wire(
         part.as_ref().filter(|_| stores.holdings.has_to_offer() || !stores.records.is_empty())
     {
         root = root.child(Arc::clone(&service).bringing(&part.cluster));
+    }
+    if let Some(keystore) = &world.naming.keystore {
+        root = root.child(Arc::clone(&service).republishing(keystore.clone()));
     }
     let handle = Arc::clone(&service).handle();
     for interface in &world.interfaces {

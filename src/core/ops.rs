@@ -22,6 +22,7 @@ pub mod declare;
 mod deny;
 mod dispatch;
 mod index;
+mod keys;
 mod later;
 mod many;
 mod members;
@@ -61,13 +62,19 @@ pub use index::{
     ShardInfo, ShardRequest, ShardWork, ShardsRequest, Table, TableFormat, TableOutput, TablePage,
     TablePageRequest, TableQuery,
 };
+pub use keys::{
+    IpnsKey, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyList, KeyRequest,
+};
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{
     Joined, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, TokenCreateRequest, TokenCreated,
     TokenInfo, TokenList, TokenRequest,
 };
 pub use moves::{Masters, Moving, RoleForecast, RoleStep, StuckPin};
-pub use names::{NameImportRequest, NameInfo, NamePage, NameRequest};
+pub use names::{
+    NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
+    NameResolveRequest, NameResolved,
+};
 pub use paths::{ContentInfo, LsPage, LsRequest, PathRequest};
 pub use pin_add::PinAddRequest;
 pub use pin_check::{CopyChecked, PinCheckRequest};

@@ -8,7 +8,11 @@ use super::index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
 };
-use super::names::{NameImportRequest, NameInfo, NamePage, NameRequest};
+use super::keys::{IpnsKey, KeyExportRequest, KeyExported, KeyImportRequest, KeyList, KeyRequest};
+use super::names::{
+    NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
+    NameResolveRequest, NameResolved,
+};
 use super::swarm::{
     Announced, BitswapStats, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest, SwarmInfo,
     SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
@@ -41,6 +45,7 @@ const GET: &str =
 const EXPORT: &str =
     r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","to":"dag.car"}"#;
 const RULES: &str = r#"{"rules":["/ipns/example.com"]}"#;
+const KEY: &str = r#"{"name":"site"}"#;
 const NAME: &str = r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8"}"#;
 const NODE: &str = r#"{"node":"n2"}"#;
 const PEER: &str = r#"{"peer":"12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"}"#;
@@ -176,6 +181,21 @@ crate::operations! {
         /// verify every index segment against the claims
         IndexVerify = "index.verify" [Members, Cluster, Local]:
             ShardsRequest => IndexStats, "{}";
+        /// export a private IPNS key, unencrypted
+        KeyExport = "key.export" [Everyone, Ipfs, Local]:
+            KeyExportRequest => KeyExported, KEY;
+        /// generate an Ed25519 key for an IPNS name
+        KeyGen = "key.gen" [Everyone, Ipfs, Local]:
+            KeyRequest => IpnsKey, KEY;
+        /// import a private IPNS key
+        KeyImport = "key.import" [Everyone, Ipfs, Local]:
+            KeyImportRequest => IpnsKey, r#"{"name":"site","key":"CAESQA=="}"#;
+        /// list this node's IPNS keys
+        KeyLs = "key.ls" [Everyone, Ipfs, Local]:
+            Nothing => KeyList, "{}";
+        /// delete an IPNS key
+        KeyRm = "key.rm" [Everyone, Ipfs, Local]:
+            KeyRequest => IpnsKey, KEY;
         /// list a directory's entries
         ContentLs = "ls" [Everyone, Ipfs, Local]:
             LsRequest => LsPage, PATH;
@@ -185,9 +205,18 @@ crate::operations! {
         /// validate and store a signed IPNS record
         NameImport = "name.import" [Everyone, Ipfs, Leader]:
             NameImportRequest => NameInfo, r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8","record":"QgBKAA=="}"#;
+        /// find the newest IPNS record of a name, also in the DHT
+        NameLookup = "name.lookup" [Everyone, Ipfs, Local, Internal]:
+            NameRequest => NameInfo, NAME;
         /// list the stored IPNS records
         NameLs = "name.ls" [Everyone, Ipfs, Master]:
             KeyPageRequest => NamePage, "{}";
+        /// point an IPNS name to a path, and keep republishing it
+        NamePublish = "name.publish" [Everyone, Ipfs, Local]:
+            NamePublishRequest => NamePublished, PATH;
+        /// resolve an IPNS name or a DNSLink domain to a path
+        NameResolve = "name.resolve" [Everyone, Ipfs, Local]:
+            NameResolveRequest => NameResolved, NAME;
         /// remove a stored IPNS record
         NameRm = "name.rm" [Everyone, Ipfs, Leader]:
             NameRequest => NameInfo, NAME;
