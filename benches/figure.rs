@@ -7,7 +7,7 @@ use std::fmt;
 pub enum Goal {
     /// This part of the limit at least.
     Ratio(f64),
-    /// This part of the limit at most, where the limit is a time that something else takes.
+    /// This part of the limit at most, where the limit is the time or memory that something else takes.
     RatioAtMost(f64),
     /// This value at least.
     AtLeast(f64),

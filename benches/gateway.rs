@@ -16,7 +16,6 @@ mod peers;
 mod wrk;
 
 use http::Url;
-use peers::Server;
 use wrk::Wrk;
 
 const SMALL_BYTES: u64 = 64 << 10;
@@ -66,8 +65,8 @@ pub fn gateway(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let Roots { site, dag, many } = add_samples(&node, &www, stream_bytes, files)?;
     let ours = gateway_address(&node)?;
     let cars = [&site, &dag, &many].map(|root| Url::new(&ours, format!("/ipfs/{root}?format=car")));
-    let nginx = Server::nginx(&place.path().join("nginx"), &www)?;
-    let kubo = Server::kubo(&place.path().join("kubo"), &cars)?;
+    let nginx = peers::nginx(&place.path().join("nginx"), &www)?;
+    let kubo = peers::kubo(&place.path().join("kubo"), &cars)?;
     // Otherwise Kubo's import is written back during a measurement.
     rustix::fs::sync();
 

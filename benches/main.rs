@@ -14,6 +14,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use clap::Parser;
 
+mod bitswap;
 mod cache;
 mod commit;
 mod content;
@@ -24,6 +25,7 @@ mod figure;
 mod forward;
 mod gateway;
 mod index;
+mod kubo;
 mod limits;
 mod load;
 mod memory;
@@ -31,6 +33,7 @@ mod prefetch;
 mod program;
 mod sample;
 mod scheduling;
+mod server;
 mod smallest;
 mod supervision;
 mod tasks;
@@ -144,6 +147,11 @@ const BENCHES: &[Bench] = &[
         name: "gateway_load",
         what: "peak memory with 1,000 slow readers; the slowest status and any election while the leader's gateway is saturated",
         run: gateway::load::load,
+    },
+    Bench {
+        name: "bitswap",
+        what: "1 GiB and 50,000 small files from Kubo and to Kubo, and memory while fetching and with 50 idle peers, compared with Kubo",
+        run: bitswap::bitswap,
     },
     Bench {
         name: "failover",

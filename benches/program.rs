@@ -209,6 +209,19 @@ impl Node<'_> {
         Ok(String::from_utf8(output.stdout)?)
     }
 
+    /// Runs a client command, copies its output to `out`, and returns the output's length in bytes.
+    pub fn run_into(&self, args: &[&str], out: &mut dyn Write) -> Result<u64> {
+        let mut command = self.program.command(&self.folder);
+        let mut child = command.args(args).stdout(Stdio::piped()).spawn()?;
+        let mut output = child.stdout.take().context("the client has no output")?;
+        let copied = std::io::copy(&mut output, out);
+        drop(output);
+        let status = child.wait()?;
+        let copied_bytes = copied?;
+        ensure!(status.success(), "ipfs-kit {}: {status}", args.join(" "));
+        Ok(copied_bytes)
+    }
+
     /// A value that a command prints as JSON.
     pub fn json(&self, args: &[&str]) -> Result<Value> {
         self.program.json(&self.folder, args)
@@ -231,12 +244,12 @@ impl Node<'_> {
 
     /// Its resident memory, in bytes.
     pub fn resident_bytes(&self) -> Result<u64> {
-        self.status_bytes("VmRSS:")
+        status_bytes(&self.child, "VmRSS:")
     }
 
     /// The most that its resident memory ever was, in bytes.
     pub fn peak_bytes(&self) -> Result<u64> {
-        self.status_bytes("VmHWM:")
+        status_bytes(&self.child, "VmHWM:")
     }
 
     /// Seconds for which its threads have run.
@@ -249,13 +262,6 @@ impl Node<'_> {
         ensure!(ticks.len() == 2, "the kernel does not tell how long the node has run");
         Ok(ticks.iter().sum::<f64>() / 100.0)
     }
-
-    fn status_bytes(&self, field: &str) -> Result<u64> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
-        let line = status.lines().find_map(|line| line.strip_prefix(field));
-        let kib = line.and_then(|line| line.trim().strip_suffix(" kB")?.parse::<u64>().ok());
-        Ok(kib.context("the kernel does not tell the resident memory")? * 1024)
-    }
 }
 
 impl Drop for Node<'_> {
@@ -265,6 +271,14 @@ impl Drop for Node<'_> {
             eprintln!("a node can't be killed: {error}");
         }
     }
+}
+
+/// A memory field of a process, such as `VmRSS:`, in bytes.
+pub fn status_bytes(child: &Child, field: &str) -> Result<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", child.id()))?;
+    let line = status.lines().find_map(|line| line.strip_prefix(field));
+    let kib = line.and_then(|line| line.trim().strip_suffix(" kB")?.parse::<u64>().ok());
+    Ok(kib.context("the kernel does not tell the resident memory")? * 1024)
 }
 
 /// Waits until something holds.

@@ -1,0 +1,87 @@
+//! Kubo repositories whose daemons stay on loopback, without bootstrap peers or telemetry.
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::{Context, Result, ensure};
+
+use crate::program::free_address;
+use crate::server::Server;
+
+const INSTALLER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/peers/install.sh");
+/// The installer's exit code for a peer that it can't install.
+const UNAVAILABLE: i32 = 77;
+
+/// An installed Kubo.
+pub struct Kubo {
+    binary: PathBuf,
+}
+
+/// An initialized repository.
+pub struct Repo {
+    binary: PathBuf,
+    pub directory: PathBuf,
+}
+
+impl Kubo {
+    /// `None`, reported as skipped, if Kubo can't be installed.
+    pub fn install() -> Result<Option<Self>> {
+        if Path::new(INSTALLER).is_file() {
+            let output = Command::new(INSTALLER).arg("kubo").stderr(Stdio::inherit()).output()?;
+            if output.status.code() != Some(UNAVAILABLE) {
+                ensure!(output.status.success(), "installing Kubo: {}", output.status);
+                return Ok(Some(Self { binary: String::from_utf8(output.stdout)?.trim().into() }));
+            }
+        }
+        eprintln!("SKIPPED: the comparison with Kubo, which can't be installed");
+        Ok(None)
+    }
+
+    pub fn init(&self, directory: &Path) -> Result<Repo> {
+        let repo = Repo { binary: self.binary.clone(), directory: directory.to_path_buf() };
+        // The test profile listens on loopback only, and turns off bootstrap peers, mDNS and AutoConf.
+        repo.run(&["init", "--profile=test"])?;
+        repo.run(&["config", "--json", "Bootstrap", "[]"])?;
+        repo.run(&["config", "--json", "Gateway.NoDNSLink", "true"])?;
+        Ok(repo)
+    }
+}
+
+impl Repo {
+    fn command(&self, args: &[&str]) -> Command {
+        let mut command = Command::new(&self.binary);
+        command.env("IPFS_PATH", &self.directory).env("IPFS_TELEMETRY", "off");
+        command.args(args).stdin(Stdio::null()).stdout(Stdio::null());
+        command
+    }
+
+    /// Runs a command and returns what it printed.
+    pub fn run(&self, args: &[&str]) -> Result<String> {
+        let output = self.command(args).stdout(Stdio::piped()).output()?;
+        let errors = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "ipfs {}: {errors}", args.join(" "));
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
+    /// Imports the CAR that `feed` writes, so that Kubo has the same blocks as the node it is compared with.
+    pub fn import(&self, feed: impl FnOnce(&mut dyn Write) -> Result<u64>) -> Result<()> {
+        let mut command = self.command(&["dag", "import", "--offline", "--pin-roots=false"]);
+        let mut child = command.stdin(Stdio::piped()).spawn()?;
+        let mut input = child.stdin.take().context("Kubo has no standard input")?;
+        let fed = feed(&mut input);
+        drop(input);
+        let status = child.wait()?;
+        fed?;
+        ensure!(status.success(), "ipfs dag import: {status}");
+        Ok(())
+    }
+
+    /// Starts the daemon. The server's address is that of `listener`, a setting such as `Addresses.API`.
+    pub fn daemon(&self, listener: &str, flags: &[&str]) -> Result<Server> {
+        let address = free_address()?;
+        self.run(&["config", listener, &format!("/ip4/{}", address.replace(':', "/tcp/"))])?;
+        let mut command = self.command(&["daemon"]);
+        Server::start(command.args(flags), &self.directory, address).context("Kubo")
+    }
+}
