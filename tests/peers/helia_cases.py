@@ -1,0 +1,176 @@
+"""The cases of helia.sh. Each runs twice, with ipfs-kit and Helia in opposite roles."""
+
+import argparse
+import hashlib
+import json
+import os
+import select
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from compare_nodes import TIMEOUT_SECONDS, SetupError, wait_for
+from swarm_nodes import OwnPeer
+from swarm_runner import run
+
+# The last fields of a HAMT shard's block: the hash function murmur3, and a fanout of 256.
+HAMT_SUFFIX = b"\x28\x22\x30\x80\x02"
+
+
+class Helia:
+    """A helia_peer.mjs process, with the methods of `OwnPeer` that the cases need."""
+
+    def __init__(self, modules, directory, dht):
+        # Node.js resolves imports from the script's own directory, and ignores NODE_PATH for them.
+        directory.mkdir()
+        (directory / "node_modules").symlink_to(modules)
+        script = shutil.copy(Path(__file__).with_name("helia_peer.mjs"), directory)
+        command = ["node", script, *(["--dht"] if dht else [])]
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def up(self):
+        identity = self.call("id")
+        self.id, self.addresses = identity["id"], identity["addresses"]
+        return self
+
+    def stop(self):
+        if not self.process.stdout.closed:
+            self.process.kill()
+            self.process.communicate()
+
+    def call(self, command, *arguments):
+        self.process.stdin.write(json.dumps([command, *arguments], default=str).encode() + b"\n")
+        self.process.stdin.flush()
+        if not select.select([self.process.stdout], [], [], TIMEOUT_SECONDS)[0]:
+            raise SetupError(f"Helia did not finish {command} within {TIMEOUT_SECONDS} s")
+        answer = json.loads(self.process.stdout.readline() or '{"error": "the process exited"}')
+        if "error" in answer:
+            raise SetupError(f"Helia's {command}: {answer['error']}")
+        return answer["result"]
+
+    def address(self, transport="/tcp/"):
+        return next(address for address in self.addresses if transport in address)
+
+    def connect(self, other):
+        self.call("connect", other.address())
+
+    def add(self, path):
+        return self.call("addFile", path) if path.is_file() else self.call("addDirectory", path, names_in(path))
+
+    def providers(self, cid):
+        return self.call("providers", cid)
+
+
+def start_helia(network, dht=False):
+    """The DHT is off by default, because Helia starts a provider lookup for every block that it wants."""
+    return network.keep(Helia(network.options.modules, network.path(), dht)).up()
+
+
+def names_in(directory):
+    return sorted(str(path.relative_to(directory)) for path in directory.rglob("*") if path.is_file())
+
+
+def samples(path):
+    """Some files at or below `path`, by their path in the DAG."""
+    return {"": path} if path.is_file() else {name: path / name for name in names_in(path)[::499]}
+
+
+def copy_from_helia(network, path):
+    own, helia = network.own(), start_helia(network)
+    own.connect(helia)
+    cid = helia.add(path)
+    own.run("pin", "add", cid)
+    helia.stop()
+    assert own.json("bitswap", "stat")["wrong_blocks"] == 0
+    # It fails if a block is missing.
+    own.run("dag", "export", cid)
+    for name, file in samples(path).items():
+        assert own.run("cat", f"{cid}/{name}" if name else cid) == file.read_bytes(), file
+    return own.run("block", "get", cid)
+
+
+def copy_to_helia(network, path):
+    own, helia = network.own(), start_helia(network)
+    helia.connect(own)
+    cid = own.add(path)
+    helia.call("fetch", cid)
+    for name, file in samples(path).items():
+        assert helia.call("digest", cid, name) == hashlib.sha256(file.read_bytes()).hexdigest(), file
+    return own.run("block", "get", cid)
+
+
+def copy_both_ways(network, path):
+    """Returns the root block that each program made."""
+    return [copy_from_helia(network, path), copy_to_helia(network, path)]
+
+
+def connect(network):
+    def check(inbound):
+        own, helia = network.own(), start_helia(network)
+        dialler, listener = (helia, own) if inbound else (own, helia)
+        dialler.connect(listener)
+        (peer,) = wait_for("identify", lambda: [peer for peer in own.json("swarm", "peers") if peer["agent"]])
+        assert (peer["peer"], peer["inbound"]) == (helia.id, inbound) and "helia" in peer["agent"], peer
+        wait_for("Helia lists the node", lambda: helia.call("peers") == [own.id])
+        helia.call("ping", own.address())
+
+    check(inbound=False)
+    check(inbound=True)
+
+
+def one_block(network):
+    copy_both_ways(network, network.file(10))
+
+
+def large_file(network):
+    copy_both_ways(network, network.file(100_000_000))
+
+
+def hamt_directory(network):
+    path = network.path()
+    path.mkdir()
+    # The names alone exceed the 256 KiB at which both programs shard a directory.
+    for number in range(1500):
+        (path / f"{number:0200}").write_bytes(os.urandom(100))
+    for root in copy_both_ways(network, path):
+        assert root.endswith(HAMT_SUFFIX), "the directory is not sharded"
+
+
+def small_blocks(network):
+    path = network.path()
+    for directory in [path / str(number) for number in range(100)]:
+        directory.mkdir(parents=True)
+        for number in range(100):
+            (directory / str(number)).write_bytes(os.urandom(100))
+    copy_both_ways(network, path)
+
+
+def provide_and_find(network):
+    def check(provider, server, finder):
+        cid = provider.add(network.file(10))
+        provider.connect(server)
+        if isinstance(provider, OwnPeer):
+            provider.wait_for_dht(1)
+            provider.run("routing", "provide", cid)
+        else:
+            provider.call("provide", cid)
+        finder.connect(server)
+        for node in (server, finder):
+            if isinstance(node, OwnPeer):
+                node.wait_for_dht(1 if node is finder else 2)
+        # Otherwise the provider would answer the lookups itself.
+        provider.stop()
+        wait_for("the server has the record", lambda: provider.id in server.providers(cid))
+        wait_for("the server passes the record on", lambda: provider.id in finder.providers(cid))
+
+    check(network.own(), start_helia(network, dht=True), network.own())
+    check(start_helia(network, dht=True), network.own(), start_helia(network, dht=True))
+
+
+CASES = [connect, one_block, large_file, hamt_directory, small_blocks, provide_and_find]
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(prog="helia.sh")
+    parser.add_argument("--modules", required=True, type=Path, help=argparse.SUPPRESS)
+    sys.exit(run(parser, CASES))
