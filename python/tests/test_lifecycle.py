@@ -6,6 +6,7 @@ import fcntl
 import multiprocessing
 import os
 import pickle
+import select
 import signal
 import subprocess
 import sys
@@ -104,18 +105,23 @@ def test_children_use_the_same_node_and_do_not_end_it(home: Path, way: str) -> N
     kit.stop()
 
 
+def _kill_node(folder: Path) -> None:
+    """Waits for the exit, because the listener may close before the connections do."""
+    node = node_at(folder)
+    assert node is not None
+    with open(os.pidfd_open(node), "rb", buffering=0) as process:
+        os.kill(node, signal.SIGKILL)
+        assert select.select([process], [], [], PATIENCE)[0]
+
+
 def test_a_node_that_was_killed_is_there_again_for_the_next_request(home: Path) -> None:
     kit = ipfs_kit()
     cid = kit.ipfs_add_bytes(b"kept")["cid"]
-    first = node_at(kit.settings.folder)
-    assert first is not None
-    os.kill(first, signal.SIGKILL)
-    daemon.wait_until(lambda: node_at(kit.settings.folder) is None, PATIENCE, "it lives")
+    _kill_node(kit.settings.folder)
     assert kit.ipfs_cat(cid)["data"] == b"kept"
     assert pickle.loads(pickle.dumps(kit)).ipfs_cat(cid)["data"] == b"kept"
     bare = ipfs_kit(auto_start_daemons=False)
-    os.kill(node_at(kit.settings.folder) or 0, signal.SIGKILL)
-    daemon.wait_until(lambda: node_at(kit.settings.folder) is None, PATIENCE, "it lives")
+    _kill_node(kit.settings.folder)
     with pytest.raises(IPFSConnectionError, match="ipfs-kit up --folder"):
         bare.ask("status")
 

@@ -18,7 +18,6 @@ use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::{Request, Response, StatusCode, Uri};
 use hyper_util::client::legacy;
-use hyper_util::client::legacy::connect::{Connected, Connection as Pooled};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::proto::OperationFailure as Failure;
@@ -33,6 +32,10 @@ use crate::folder::ApiToken;
 use crate::proof::{Challenges, End, Nonce};
 use crate::socket;
 use crate::wire::{self, Challenge, Countered, Proof};
+
+mod pooled;
+
+use pooled::Pooled;
 
 /// How long a connection may take until both ends know each other; a node on a busy machine takes its time.
 const CONNECT_MAX: Duration = Duration::from_secs(30);
@@ -134,7 +137,7 @@ struct Connector {
 }
 
 impl Service<Uri> for Connector {
-    type Response = TokioIo<Connection>;
+    type Response = TokioIo<Pooled>;
     type Error = ConnectError;
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Self::Error>> + Send>>;
 
@@ -151,14 +154,10 @@ impl Service<Uri> for Connector {
                     ApiAddress::Tcp(address) => connect_tcp(address, token.as_ref()).await,
                 }
             };
-            tokio::time::timeout(CONNECT_MAX, connected).await.unwrap_or(Err(ConnectError::Silent))
+            let connected = tokio::time::timeout(CONNECT_MAX, connected).await;
+            let connection = connected.unwrap_or(Err(ConnectError::Silent))?.into_inner();
+            Ok(TokioIo::new(Pooled::new(connection)))
         })
-    }
-}
-
-impl Pooled for Connection {
-    fn connected(&self) -> Connected {
-        Connected::new()
     }
 }
 
