@@ -73,6 +73,7 @@ pub async fn run<W: Write>(globals: &Globals, out: &mut Output<W>) -> Result<Don
             findings.splice(..0, status.pins.iter().flat_map(judge::pins));
             findings.extend(judge::health(health));
             findings.extend(judge::warnings(&status.warnings, status.pins));
+            findings.extend(status.ipfs.as_ref().map(judge::ipfs));
             if status.cluster.is_some() {
                 findings.extend(look_at_members(client).await);
             }

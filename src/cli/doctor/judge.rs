@@ -10,7 +10,9 @@ use ipfs_kit_config::quantity::display_size;
 use ipfs_kit_core::health::NodeHealth;
 use ipfs_kit_core::machine::volatile_warning;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{Dial, NodeStatus, PinSummary, Reach, ReachList};
+use ipfs_kit_core::ops::{
+    Dial, NetworkMode, NodeStatus, PinSummary, Reach, ReachList, Reachability, SwarmInfo,
+};
 use ipfs_kit_engine::EngineError;
 use ipfs_kit_engine::secrets::Exposure;
 use serde::Serialize;
@@ -168,6 +170,27 @@ pub(super) fn warnings(warnings: &[String], pins: Option<PinSummary>) -> Vec<Fin
     let of_pins = pins.unwrap_or_default().warnings();
     let others = warnings.iter().filter(|warning| !of_pins.contains(warning));
     others.map(|warning| warn("warning", with_commands(warning), hint)).collect()
+}
+
+/// Whether IPFS peers can reach the node. Missing bootstrap peers are among its warnings.
+pub(super) fn ipfs(swarm: &SwarmInfo) -> Finding {
+    let found = |text: &str| format!("{text}; connected peers: {}", swarm.peers);
+    match (swarm.network, swarm.reachability) {
+        (NetworkMode::Public, Reachability::Public) => {
+            pass("ipfs", found("reachable from the internet"))
+        }
+        (NetworkMode::Public, Reachability::Private) => warn(
+            "ipfs",
+            found("not reachable from the internet, so peers need a relay"),
+            "open or forward the TCP and UDP ports in ipfs.listen, and set ipfs.advertise",
+        ),
+        (NetworkMode::Public, Reachability::Unknown) => warn(
+            "ipfs",
+            found("no peer has tested its reachability yet"),
+            "run doctor again in a minute; the test needs a peer with a public address",
+        ),
+        _ => pass("ipfs", found("local mode")),
+    }
 }
 
 pub(super) fn files(limit: Option<u64>) -> Finding {
