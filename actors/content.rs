@@ -12,6 +12,7 @@ pub mod leases;
 pub mod members;
 pub mod outside;
 pub mod pace;
+pub mod progress;
 pub mod store;
 pub mod tiers;
 pub mod transfer;

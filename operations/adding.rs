@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::proofs::Shown;
-use super::refusals::{DISK_FAILED, check_depth, check_own};
+use super::refusals::{DISK_FAILED, check_own, check_reserved};
 use super::replica_progress::Estimate;
 use super::{Caller, Operations, busy, failure};
 use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
@@ -71,7 +71,7 @@ impl Operations {
         }
         if !options.only_hash {
             // Before anything is read and stored for nothing.
-            check_depth(&options.metadata)?;
+            check_reserved(&options.metadata)?;
             self.check_quorum()?;
         }
         let flight = self.parts.flights.begin();

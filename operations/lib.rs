@@ -16,6 +16,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Role;
+use ipfs_kit_core::ops::Announcing;
 use ipfs_kit_supervision::AskError;
 use tokio::sync::{Notify, OnceCell, RwLock};
 use tokio::time::Instant;
@@ -23,6 +24,7 @@ use tokio::time::Instant;
 use tallies::Tallies;
 
 mod adding;
+mod announcing;
 mod backup;
 mod blocks;
 mod bringing;
@@ -50,6 +52,7 @@ mod metrics;
 mod moves;
 mod names;
 mod own_pins;
+mod pin_progress;
 mod pins;
 mod proofs;
 mod raft;
@@ -103,6 +106,8 @@ pub struct Operations {
     /// Read from computing an expiry until its commit, and written to confirm a clock jump. An expiry that was computed
     /// before the confirmation and committed after it would be early by the whole jump.
     time_base: RwLock<()>,
+    /// What the announcer last reported.
+    announcing: Shared<Option<Announcing>>,
     /// The denylist as it was last built.
     denylist: Shared<Option<denylist::Built>>,
     /// Held roots that were found incomplete, each with a block that was missing. Listings cannot afford to search.
@@ -125,6 +130,7 @@ impl Operations {
             tallies,
             lists: Shared::default(),
             time_base: RwLock::default(),
+            announcing: Shared::default(),
             denylist: Shared::default(),
             incomplete: Shared::new(BTreeMap::new()),
             name_cache: Shared::default(),

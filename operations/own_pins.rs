@@ -7,10 +7,10 @@ use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
-    CidRequest, PinAddRequest, PinInfo, PinLsRequest, PinPage, PinRemoved, PinRmRequest,
-    PinStatusKind,
+    CidRequest, FetchSource, PinAddRequest, PinInfo, PinLsRequest, PinPage, PinRemoved,
+    PinRmRequest, PinStatusKind,
 };
-use ipfs_kit_core::pin::ContentKind;
+use ipfs_kit_core::pin::{ContentKind, network};
 
 use super::completeness::first_missing;
 use super::refusals::{DISK_FAILED, check_own, check_pinnable, not_pinned, stopping, walk_failure};
@@ -35,7 +35,7 @@ impl Operations {
         check_own(&name, &metadata, replicas_max.or(replicas_min), ends, &constraint)?;
         check_pinnable(&cid)?;
         self.check_not_denied(&cid)?;
-        let whole = self.whole(&cid).await?;
+        let whole = self.whole(&cid, network::origins(&metadata)).await?;
         self.hold(whole, name, metadata).await?;
         let label = self.label_of(&cid).await?;
         Ok(self.own_pin_details(cid, label).await)
@@ -152,17 +152,20 @@ impl Operations {
     }
 
     /// Every block below a root is here, and durable; what is missing comes from outside if it can.
-    async fn whole(&self, root: &Cid) -> Result<Whole, Failure> {
+    async fn whole(&self, root: &Cid, origins: Vec<String>) -> Result<Whole, Failure> {
         // Guards what is fetched, too.
         let _guard = self.parts.guards.guard(root.to_cid());
         let mut look = self.look(root).await?;
         let mut missed = Missed::default();
         if matches!(look, Look::Absent(_)) && !self.parts.outside.is_empty() {
-            missed = self.bring(root).await?;
+            missed = self.bring(root, origins).await?;
             look = self.look(root).await?;
         }
         let absent = match look {
-            Look::Whole(whole) => return Ok(whole),
+            Look::Whole(whole) => {
+                self.parts.outside.fetches.finish(whole.root());
+                return Ok(whole);
+            }
             Look::Absent(absent) => absent,
         };
         let message = format!("{absent}, a block of {root}, is not stored locally");
@@ -193,17 +196,21 @@ impl Operations {
     }
 
     /// Fetches what is missing below a root from outside; says who was asked for a block that did not come.
-    async fn bring(&self, root: &Cid) -> Result<Missed, Failure> {
+    async fn bring(&self, root: &Cid, origins: Vec<String>) -> Result<Missed, Failure> {
         let Parts { blocks, executor, outside, .. } = &self.parts;
-        let to = Destination { blocks, executor: &**executor };
         let root = root.to_cid();
-        let (_, missed) = outside.bring(&root, &root, to).await.map_err(|error| match error {
-            TransferError::Store { full: true, reason } => failure(Code::Full, reason),
-            TransferError::Store { reason, .. } => failure(Code::Store, reason).hint(DISK_FAILED),
-            TransferError::Stopping => failure(Code::Busy, error.to_string()),
-            TransferError::NotFound { .. } => failure(Code::Unavailable, error.to_string()),
-            other => failure(Code::Content, other.to_string()),
-        })?;
+        let progress = &outside.fetches.start(root, FetchSource::Outside);
+        let to = Destination { blocks, executor: &**executor, progress };
+        let (_, missed) =
+            outside.bring(&root, &root, origins, to).await.map_err(|error| match error {
+                TransferError::Store { full: true, reason } => failure(Code::Full, reason),
+                TransferError::Store { reason, .. } => {
+                    failure(Code::Store, reason).hint(DISK_FAILED)
+                }
+                TransferError::Stopping => failure(Code::Busy, error.to_string()),
+                TransferError::NotFound { .. } => failure(Code::Unavailable, error.to_string()),
+                other => failure(Code::Content, other.to_string()),
+            })?;
         Ok(missed)
     }
 }

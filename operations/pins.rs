@@ -17,6 +17,7 @@ use ipfs_kit_core::ops::{
     self, Assignment, CidRequest, Handles, Nothing, PinAddRequest, PinInfo, PinKnownRequest,
     PinLsRequest, PinPage, PinRemoved, PinRmRequest, PinStatusKind, PinWaitRequest,
 };
+use ipfs_kit_core::pin::network::PUBLIC_KEY;
 use ipfs_kit_core::pin::{PinSpec, ReplicaState};
 use ipfs_kit_core::pin_tracker::Desire;
 use ipfs_kit_core::placement::{Fleet, Wish, capacity};
@@ -27,7 +28,7 @@ use ipfs_kit_core::state::{ClusterState, check_constraint, check_pin};
 use tokio::time::Instant;
 
 use super::reach::ask;
-use super::refusals::{check_depth, check_pinnable, not_pinned};
+use super::refusals::{check_pinnable, check_reserved, not_pinned};
 use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
@@ -59,7 +60,7 @@ impl Operations {
         now_ms: u64,
     ) -> Result<(PinSpec, Constraint), Failure> {
         check_pinnable(&request.cid)?;
-        check_depth(&request.metadata)?;
+        check_reserved(&request.metadata)?;
         let constraint = request.constraint;
         // Nobody asked for a number: a cluster that is still small does what it can, and says so.
         let may_lower = request.replicas_min.is_none() && request.replicas_max.is_none();
@@ -353,6 +354,8 @@ impl Handles<ops::PinAdd, Caller> for Operations {
         self.check_not_denied(&cid)?;
         let _time_base = self.time_base.read().await;
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
+        let is_marked_later = request.metadata.contains_key(PUBLIC_KEY)
+            && consensus.state.read(|state| state.pins().contains_key(&cid));
         let claim = consensus.state.read(|state| {
             let (spec, constraint) = self.wanted(request, state, now_ms)?;
             place(state, &Fleet::of(state), spec, constraint, &avoid)
@@ -367,7 +370,11 @@ impl Handles<ops::PinAdd, Caller> for Operations {
         let away = self.away();
         let pin = consensus.state.read(|state| pin_of(state, &away, &cid));
         // Ended by somebody else meanwhile.
-        pin.ok_or_else(|| not_pinned(&cid))
+        let pin = pin.ok_or_else(|| not_pinned(&cid))?;
+        if is_marked_later {
+            self.tell_holders(&pin).await;
+        }
+        Ok(pin)
     }
 }
 

@@ -5,21 +5,18 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::follow::View;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::ops::{
-    self, ClockAnswer, Dial, Handles, NodeClock, NodeProbe, Nothing, Operation, Packing,
-    ProbeAnswer, ProbeRequest, Reach, ReachList,
+    self, ClockAnswer, Dial, Handles, NodeClock, NodeProbe, Nothing, Operation, ProbeAnswer,
+    ProbeRequest, Reach, ReachList,
 };
-use ipfs_kit_core::proto::{Request, Response};
 use tokio::time::Instant;
 
 use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::dial_back::{DIAL_WITHIN, dial_back};
-use ipfs_kit_actors::cluster::rpc::unexpected;
 use ipfs_kit_actors::node::Cluster;
 
 /// Members looked at together.
@@ -146,18 +143,5 @@ pub(super) async fn ask<O: Operation>(
     request: &O::Request,
     within: Duration,
 ) -> Result<O::Response, String> {
-    let packing = Packing::at(cluster.view.read(View::level));
-    let asked = ops::pack_request(packing, request).map_err(|failure| failure.message)?;
-    let request = Request::Operation { name: O::NAME.to_owned(), asked };
-    match cluster.rpc.call(node, &request, within).await {
-        Ok(Response::Operation { result: Ok(answer) }) => {
-            ops::unpack(&answer).map_err(|error| error.to_string())
-        }
-        Ok(
-            Response::Operation { result: Err(failure) }
-            | Response::OperationFailed { failure, .. },
-        ) => Err(failure.message),
-        Ok(other) => Err(unexpected(node, &other).to_string()),
-        Err(error) => Err(error.to_string()),
-    }
+    cluster.rpc.run::<O>(&cluster.view, node, request, within).await
 }

@@ -10,6 +10,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
+use ipfs_kit_core::pin::network;
 use ipfs_kit_core::state::check_texts;
 
 use super::failure;
@@ -37,11 +38,12 @@ pub(super) fn check_own(
         return Err(needs_cluster("a standalone node does not support pin expiry"));
     }
     check_texts(name, metadata).map_err(|refusal| refusal_failure(&refusal))?;
-    check_depth(metadata)
+    check_reserved(metadata)
 }
 
-/// Refuses an index depth that would silently count as 0.
-pub(super) fn check_depth(metadata: &BTreeMap<String, String>) -> Result<(), Failure> {
+/// Refuses values of the reserved keys that would silently be ignored.
+pub(super) fn check_reserved(metadata: &BTreeMap<String, String>) -> Result<(), Failure> {
+    network::check(metadata).map_err(|error| failure(Code::Usage, error.to_string()))?;
     match metadata.get(DEPTH_KEY).filter(|value| !is_depth(value)) {
         None => Ok(()),
         Some(value) => {

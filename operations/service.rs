@@ -17,11 +17,13 @@ use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     self, Component, Dispatcher, Erased, OpInfo, Route, StreamRoute, ToRoute,
 };
+use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
+use ipfs_kit_store::disk::Disk;
 use ipfs_kit_supervision::ChildSpec;
 
-use super::{Caller, Operations, bringing, handle, names};
+use super::{Caller, Operations, announcing, bringing, handle, names};
 
 /// The operations of a node, over its shells and the role that they run in now.
 pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
@@ -94,6 +96,10 @@ impl Service for Operations {
 
     fn flush_index(self: Arc<Self>, shard: ShardId) -> BoxFuture<'static, Result<(), Failure>> {
         Box::pin(async move { self.flush_as_leader(shard).await })
+    }
+
+    fn announcing(self: Arc<Self>, announce: Announce, disk: Arc<dyn Disk>) -> ChildSpec {
+        announcing::task(self, announce, disk)
     }
 
     fn bringing(self: Arc<Self>, cluster: &Cluster) -> ChildSpec {

@@ -32,16 +32,20 @@ impl Operations {
     /// What `status` shows of the IPFS network.
     pub(super) async fn swarm_status(&self, warnings: &mut Vec<String>) -> Option<SwarmInfo> {
         let asked = tokio::time::timeout(STATUS_WITHIN, self.parts.outside.swarm()?.info()).await;
-        let info = asked.ok().and_then(Result::ok);
+        let info = asked.ok().and_then(Result::ok).map(|info| self.with_announcing(info));
         let silent = Some("the IPFS swarm does not respond; `actors` shows its last error");
         warnings.extend(info.as_ref().map_or(silent, SwarmInfo::warning).map(str::to_owned));
         info
+    }
+
+    fn with_announcing(&self, info: SwarmInfo) -> SwarmInfo {
+        SwarmInfo { announcing: self.announcing.read(|it| *it), ..info }
     }
 }
 
 impl Handles<ops::Id, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<SwarmInfo, Failure> {
-        self.swarm()?.info().await
+        Ok(self.with_announcing(self.swarm()?.info().await?))
     }
 }
 

@@ -21,6 +21,7 @@ use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::id::{ClusterId, Incarnation, NodeId};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
+use ipfs_kit_core::pin::network::Announce;
 
 pub use self::joining::{JoinSite, join};
 pub use self::machine::{Machine, Part};
@@ -365,6 +366,7 @@ impl Cluster {
         let entropy = SimEntropy::new(self.world.seed, host, machine.runs);
         let world = actors_node::World {
             outside: Outside::default(),
+            announce: Announce::None,
             naming: Naming::default(),
             entrance: None,
             network: Some((place.network(), place.peers())),

@@ -12,6 +12,8 @@ use ipfs_kit_core::proto::{Gossip, Request, Response, Topic};
 use crate::ports::{CallError, Executor, Peers, PublishError, WorkLane, work};
 use crate::shared::Shared;
 
+mod operation;
+
 /// How long an answer is waited for before a sign of life is asked for, and between two of them.
 const PULSE: Duration = Duration::from_millis(250);
 /// How long a sign of life may take at first; doubles each time that none came, since a slow cluster must be served too.

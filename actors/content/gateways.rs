@@ -14,6 +14,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
 use crate::content::fetched::{TransferError, Transferred};
+use crate::content::progress::Progress;
 use crate::ports::{Executor, Gateway};
 use crate::shared::Shared;
 
@@ -38,6 +39,8 @@ pub struct Destination<'a> {
     pub blocks: &'a BlockStore,
     /// Runs the blocking parts.
     pub executor: &'a dyn Executor,
+    /// Counts what arrives.
+    pub progress: &'a Progress,
 }
 
 impl Default for Gateways {

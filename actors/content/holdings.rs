@@ -5,6 +5,7 @@
 //! together into the next. When most of the log is history, what is held is said anew and the front is
 //! let go.
 
+mod changes;
 mod records;
 #[cfg(test)]
 mod tests;
@@ -20,6 +21,7 @@ use tokio::sync::oneshot;
 
 use crate::content::guard::Whole;
 use crate::ports::{Executor, WorkLane};
+pub use changes::Changes;
 pub use records::Label;
 use records::{Entry, Table};
 
@@ -49,6 +51,8 @@ pub struct Holdings {
     waiting: Arc<Mutex<Waiting>>,
     /// Why nothing can be written down any more.
     failure: Arc<OnceLock<String>>,
+    /// The roots that were held, changed or released.
+    pub changes: Changes,
 }
 
 struct Inner {
@@ -100,7 +104,8 @@ impl Holdings {
         identity: [u8; 16],
     ) -> Result<Self, WalError> {
         let inner = Arc::new(Mutex::new(Inner::open(bounds, disk, identity)?));
-        Ok(Self { executor, inner, waiting: Arc::default(), failure: Arc::default() })
+        let (waiting, failure, changes) = Default::default();
+        Ok(Self { executor, inner, waiting, failure, changes })
     }
 
     /// Marks every assignment in a stopped node's folder as one of an earlier history; durable on return.
@@ -147,6 +152,17 @@ impl Holdings {
     pub fn label(&self, cid: &Cid) -> impl Future<Output = Result<Option<Label>, String>> + use<> {
         let cid = cid.clone();
         self.look(move |table| table.label(&cid))
+    }
+
+    /// Those of these roots that are held, each with its label if it is an own pin.
+    pub fn held_of(
+        &self,
+        roots: Vec<Cid>,
+    ) -> impl Future<Output = Result<Vec<(Cid, Option<Label>)>, String>> + use<> {
+        self.look(move |table| {
+            let held = roots.into_iter().filter(|root| table.granted(root).is_some());
+            held.map(|root| (root.clone(), table.label(&root))).collect()
+        })
     }
 
     fn look<R: Send + 'static, F: FnOnce(&Table) -> R + Send + 'static>(
@@ -211,7 +227,10 @@ impl Holdings {
         whole: Option<Whole>,
     ) -> impl Future<Output = Result<(), String>> + use<> {
         let (written, heard) = oneshot::channel();
+        let root = entry.cid().clone();
         self.queue(Turn::Write { entry, whole, written });
+        // Afterwards, so that the watcher's look is queued behind the write.
+        self.changes.mark(&root);
         async move { heard.await.unwrap_or_else(|_| Err(stopping())) }
     }
 

@@ -22,9 +22,9 @@ const RATED_BYTES_MIN: usize = 1 << 20;
 /// See the module; clones share what they know of who answers.
 #[derive(Clone)]
 pub struct Members {
-    node: NodeId,
-    rpc: Rpc,
-    view: SharedView,
+    pub(super) node: NodeId,
+    pub(super) rpc: Rpc,
+    pub(super) view: SharedView,
     /// Whether this node was ever told who is there. One that has just joined knows those who let it in.
     told: Signal,
     silences: Shared<Silences>,

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use crate::content::fetched::{TransferError, Transferred};
 use crate::content::gateways::{Destination, Gateways};
+use crate::content::progress::Fetches;
 use crate::ports::swarm::Swarm;
 
 mod bitswap;
@@ -21,6 +22,8 @@ use bitswap::Bitswap;
 pub struct Outside {
     gateways: Gateways,
     bitswap: Option<Bitswap>,
+    /// The DAGs on their way in, from here or from members.
+    pub fetches: Fetches,
 }
 
 /// Who was asked in vain for a block.
@@ -48,7 +51,7 @@ impl Missed {
 impl Outside {
     /// These gateways alone.
     pub fn new(gateways: Gateways) -> Self {
-        Self { gateways, bitswap: None }
+        Self { gateways, ..Self::default() }
     }
 
     /// Also the IPFS network, which is given up when no block has come for `timeout`.
@@ -87,8 +90,8 @@ impl Outside {
         (found, missed)
     }
 
-    /// Stores what the sources have of the DAG under `root`, durably, beginning with the missing block `first`. Dropping
-    /// the future cancels it; what came is kept.
+    /// Stores what the sources have of the DAG under `root`, durably, beginning with the missing block `first`.
+    /// `origins` are IPFS peers to dial. Dropping the future cancels it; what came is kept.
     ///
     /// # Errors
     /// The store can't take it, the content is not valid, or the node is stopping.
@@ -96,6 +99,7 @@ impl Outside {
         &self,
         root: &Cid,
         first: &Cid,
+        origins: Vec<String>,
         to: Destination<'_>,
     ) -> Result<(Transferred, Missed), TransferError> {
         let (mut came, gateways) = self.gateways.bring(first, to).await?;
@@ -103,7 +107,7 @@ impl Outside {
         let has_failed = self.gateways.is_empty() || gateways.total() > 0;
         if let Some(bitswap) = self.bitswap.as_ref().filter(|_| has_failed) {
             // From the root, because one session for all that is missing is much faster than one for each block.
-            came += bitswap.bring(root, to).await?;
+            came += bitswap.bring(root, origins, to).await?;
             missed.network = Some(bitswap.timeout);
         }
         Ok((came, missed))

@@ -13,6 +13,7 @@ use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::walk::DagWalk;
 use ipfs_kit_core::fetch::{Config, Fetch, Given, Kind, Next, Question};
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::ops::FetchSource;
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 
 use crate::content::fetched::{LEAVES, TransferError, Transferred, invalid, put, walk_present};
@@ -21,11 +22,14 @@ use crate::content::guard::{Guards, Whole};
 use crate::content::members::{Members, Reply, check};
 use crate::content::outside::Outside;
 use crate::content::pace::{Pace, Purpose};
+use crate::content::progress::Progress;
 use crate::ports::{Executor, WorkLane, work};
 
 mod blocks;
+mod holders;
 
 pub use blocks::Came;
+use holders::OtherHolders;
 
 /// Why a block is not to be had where nobody was asked for it.
 const NOBODY_ELSE: &str = "no other member has it";
@@ -58,9 +62,18 @@ impl Transfer {
     ) -> Result<(Transferred, Whole), TransferError> {
         let guard = self.guards.guard(*root);
         let mut run = Run::new(self, root, sources, purpose)?;
+        let mut others = OtherHolders::new(&self.members, root);
         while let Some(first) = run.complete().await? {
-            let to = Destination { blocks: &self.blocks, executor: &*self.executor };
-            let (came, missed) = self.outside.bring(root, &first, to).await?;
+            if others.has_fetched().await {
+                run.fetch.asked_outside(true);
+                run.walk = Some(walk(root)?);
+                continue;
+            }
+            let progress = &run.progress;
+            let to = Destination { blocks: &self.blocks, executor: &*self.executor, progress };
+            progress.set_source(FetchSource::Outside);
+            let (came, missed) = self.outside.bring(root, &first, others.origins(), to).await?;
+            progress.set_source(FetchSource::Members);
             if missed.network.is_some() {
                 run.last = format!("{NOBODY_ELSE}{}", missed.network_text());
             }
@@ -71,6 +84,7 @@ impl Transfer {
                 run.walk = Some(walk(root)?);
             }
         }
+        self.outside.fetches.finish(root);
         // Every block was looked at by `walk_present`, or put, under the guard.
         Ok((run.done, guard.whole()))
     }
@@ -128,6 +142,7 @@ struct Run<'a> {
     walk: Option<DagWalk>,
     fetch: Fetch,
     done: Transferred,
+    progress: Progress,
     purpose: Purpose,
     /// Why the last question brought nothing, for people.
     last: String,
@@ -145,6 +160,7 @@ impl<'a> Run<'a> {
             walk: Some(walk(root)?),
             fetch: transfer.members.fetch(Config::COPY, sources),
             done: Transferred::default(),
+            progress: transfer.outside.fetches.start(*root, FetchSource::Members),
             purpose,
             last: NOBODY_ELSE.to_owned(),
         })
@@ -209,6 +225,7 @@ impl<'a> Run<'a> {
             Answer::Blocks { node, brought } => {
                 let Brought { stored, bytes, given } = brought?;
                 self.done += Transferred { blocks: stored.len() as u64, bytes };
+                self.progress.add(bytes);
                 if let Some(reason) = shortcoming(node, &given) {
                     self.last = reason;
                 }

@@ -7,8 +7,10 @@ use futures_util::future::BoxFuture;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::member::Role;
+use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
+use ipfs_kit_store::disk::Disk;
 
 use crate::api;
 use crate::content::leases::LeaseVerdict;
@@ -50,4 +52,7 @@ pub trait Service: Send + Sync {
 
     /// The task that renews and republishes the IPNS names of these keys.
     fn republishing(self: Arc<Self>, keystore: Keystore) -> ChildSpec;
+
+    /// The task that announces pins to the IPFS network, and keeps its position on this disk.
+    fn announcing(self: Arc<Self>, announce: Announce, disk: Arc<dyn Disk>) -> ChildSpec;
 }

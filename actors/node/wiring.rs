@@ -1,5 +1,6 @@
 //! The tree of a node, declared from top to bottom.
 
+use ipfs_kit_core::pin::network::Announce;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -172,6 +173,9 @@ pub(super) fn wire(
     let handle = Arc::clone(&service).handle();
     for interface in &world.interfaces {
         root = root.child(interface(Arc::clone(&handle)));
+    }
+    if world.announce != Announce::None {
+        root = root.child(Arc::clone(&service).announcing(world.announce, Arc::clone(&world.disk)));
     }
     let farewell = part.map(|part| Farewell {
         node: part.cluster.node,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ipfs_kit_core::command::Refusal;
+use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_store::blocks::OpenError;
 use ipfs_kit_store::checkpoint::CheckpointError;
 use ipfs_kit_store::disk::Disk;
@@ -38,6 +39,8 @@ pub struct World {
     pub entropy: Arc<dyn Entropy>,
     /// Who is asked for what no member has.
     pub outside: Outside,
+    /// Which pins are announced to the IPFS network.
+    pub announce: Announce,
     /// IPNS keys and DNSLink.
     pub naming: Naming,
     /// How the node joins a cluster while it runs, if it is alone.

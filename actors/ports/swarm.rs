@@ -30,14 +30,18 @@ pub trait Swarm: Send + Sync {
     fn find_peer(&self, peer: String) -> Answer<'_, PeerAddrs>;
     /// Announces a block; an error if no peer got that.
     fn provide(&self, cid: Cid) -> Answer<'_, Announced>;
+    /// Announces many blocks with few lookups; an error if no peer got any. Returns whether the public DHT got some.
+    fn provide_all(&self, cids: Vec<Cid>) -> Answer<'_, bool>;
+    /// Where a block lies in the DHT's key space.
+    fn position(&self, cid: &Cid) -> u64;
     /// The best valid IPNS record that the DHT yields in time; an error if there is none and nobody to ask.
     fn get_name(&self, name: Name, within: Duration) -> Answer<'_, Option<Bytes>>;
     /// Stores an IPNS record in the DHT, and returns how many peers took it; an error if none did.
     fn put_name(&self, name: Name, record: Bytes) -> Answer<'_, usize>;
     /// What bitswap has exchanged.
     fn bitswap_stats(&self) -> Answer<'_, BitswapStats>;
-    /// Starts to fetch related blocks.
-    fn session(&self) -> Answer<'_, Box<dyn Session>>;
+    /// Starts to fetch related blocks, and dials `origins` for them.
+    fn session(&self, origins: Vec<String>) -> Answer<'_, Box<dyn Session>>;
     /// Sends a message to a topic's subscribers.
     fn publish(&self, topic: String, data: Bytes) -> Answer<'_, ()>;
     /// A topic's messages from now on. The stream ends when the swarm stops.

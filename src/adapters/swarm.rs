@@ -60,6 +60,11 @@ fn parse(peer: &str) -> Result<PeerAddr, Failure> {
     })
 }
 
+/// Checks the address of an IPFS peer.
+pub fn check_peer(peer: &str) -> Result<(), Failure> {
+    parse(peer).map(drop)
+}
+
 fn described(peer: &PeerAddr) -> PeerAddrs {
     PeerAddrs {
         peer: peer.peer.to_string(),
@@ -138,6 +143,7 @@ impl Swarm for Libp2pSwarm {
                 bootstrap_answered: status.bootstrap_answered,
                 public_dht_peers: status.public_dht.map_or(0, |dht| dht.peers),
                 lan_dht_peers: status.lan_dht.map_or(0, |dht| dht.peers),
+                announcing: None,
             })
         })
     }
@@ -208,6 +214,20 @@ impl Swarm for Libp2pSwarm {
         })
     }
 
+    fn provide_all(&self, cids: Vec<Cid>) -> Answer<'_, bool> {
+        self.ask(|handle| async move {
+            let provided = handle.provide(cids).await.map_err(failure)?;
+            match provided.keys > 0 && provided.public + provided.lan == 0 {
+                true => Err(no_dht_peer("nothing was announced")),
+                false => Ok(provided.public > 0),
+            }
+        })
+    }
+
+    fn position(&self, cid: &Cid) -> u64 {
+        ipfs::position(cid)
+    }
+
     fn get_name(&self, name: Name, within: Duration) -> Answer<'_, Option<Bytes>> {
         let search = self.ask(|handle| async move {
             handle.get_records(dht_key(&name), NAME_QUORUM, within).await.map_err(failure)
@@ -249,9 +269,15 @@ impl Swarm for Libp2pSwarm {
         })
     }
 
-    fn session(&self) -> Answer<'_, Box<dyn Session>> {
+    fn session(&self, origins: Vec<String>) -> Answer<'_, Box<dyn Session>> {
+        let parsed = |origin: &String| {
+            parse(origin)
+                .inspect_err(|error| tracing::warn!(?origin, error.message, "an origin is ignored"))
+                .ok()
+        };
+        let origins = origins.iter().filter_map(parsed).collect();
         self.ask(|handle| async move {
-            let session = handle.session(Vec::new()).await.map_err(failure)?;
+            let session = handle.session(origins).await.map_err(failure)?;
             Ok(Box::new(BitswapSession(session)) as Box<dyn Session>)
         })
     }

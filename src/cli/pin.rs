@@ -13,6 +13,7 @@ use ipfs_kit_core::ops::{
     PinLs, PinLsRequest, PinPage, PinRm, PinRmRequest, PinStatus, PinStatusKind, PinWait,
     PinWaitRequest,
 };
+use ipfs_kit_core::pin::network::ORIGINS_KEY;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -20,6 +21,8 @@ use super::args::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, WaitArgs, WaitFo
 use super::error::{CliError, Done, VerbResult, ended};
 use super::output::{Column, Show, display_time, text};
 use super::session::{Session, to_value};
+
+mod progress;
 
 /// Pause after a look at a pin that nobody answered.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
@@ -82,7 +85,7 @@ fn holders(row: &Value) -> String {
                 .iter()
                 .map(|(state, details)| format!("{state}: {}", text(&details["reason"])))
                 .collect(),
-            state => text(state),
+            state => text(state) + &progress::fetched(&replica["fetch"]),
         };
         match replica["liveness"].as_str() {
             Some("alive") if replica["away"] == Value::Bool(true) => {
@@ -154,7 +157,11 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: PinCommand) -> Ver
                 session.print(&info, FIELDS, "/status")?;
                 return ended(undecided);
             }
-            settle(session, info, args.wait).await
+            if args.wait.wait.is_some() {
+                return settle(session, info, args.wait).await;
+            }
+            session.print(&progress::added_to(&session.client, &info).await?, FIELDS, "/status")?;
+            Ok(Done::Fully)
         }
     }
 }
@@ -190,16 +197,18 @@ pub(super) fn metadata_of_upload(
 
 async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult {
     let cid = super::names::root(&session.client, args.cid).await?;
+    let origins = (!args.origin.is_empty()).then(|| (ORIGINS_KEY.into(), args.origin.join(" ")));
     let request = PinAddRequest {
         name: args.name,
         replicas_min: args.replicas.map(|replicas| replicas.min),
         replicas_max: args.replicas.map(|replicas| replicas.max),
         expires_in_ms: args.expire.map(super::args::millis),
-        metadata: metadata(args.metadata.pairs())?,
+        metadata: metadata(args.metadata.pairs().into_iter().chain(origins).collect())?,
         constraint: super::names::constraint(&session.client, &args.place).await?,
         ..PinAddRequest::of(cid)
     };
-    let info = session.client.run::<PinAdd>(&request).await?;
+    let info =
+        progress::shown(session, &request.cid, session.client.run::<PinAdd>(&request)).await?;
     settle(session, info, args.wait).await
 }
 
@@ -311,7 +320,8 @@ async fn wait_for<W: Write>(
         if info.status == PinStatusKind::Failed {
             return Ok((info, Done::Degraded));
         }
-        info = next_change(session, info).await?;
+        let (cid, change) = (info.cid.clone(), next_change(session, info));
+        info = progress::during(&session.client, &cid, |bytes| progress.set(bytes), change).await?;
         if info.replicas_live != shown {
             shown = info.replicas_live;
             progress.stage(waiting(&info));

@@ -28,6 +28,8 @@ static ID: &[Column] = &[
     Column::text("PEERS", "/peers"),
     Column::text("PUBLIC DHT PEERS", "/public_dht_peers"),
     Column::text("LAN DHT PEERS", "/lan_dht_peers"),
+    Column::text("ANNOUNCED PINS", "/announcing/roots"),
+    Column::text("ANNOUNCED KEYS", "/announcing/keys"),
 ];
 static ADDRS: &[Column] = &[Column::text("PEER", "/peer"), Column::text("ADDRESSES", "/addrs")];
 static PEERS: &[Column] = &[

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ipfs_kit_core::ops::NetworkMode;
+use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::quantity;
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +24,8 @@ pub struct IpfsSettings {
     pub peering: Vec<String>,
     /// Whether stored blocks are given to peers.
     pub serve: bool,
+    /// Which pins are announced.
+    pub announce: Announce,
     /// Bytes a second; 0 means no limit.
     #[serde(with = "quantity::size")]
     pub bandwidth: u64,
@@ -37,4 +40,11 @@ pub struct IpfsSettings {
     pub loopback_dht: bool,
     /// Empty without a private network.
     pub swarm_key: PathBuf,
+}
+
+impl IpfsSettings {
+    /// What is announced in effect: nothing that peers could not fetch.
+    pub fn announced(&self) -> Announce {
+        if self.network != NetworkMode::Off && self.serve { self.announce } else { Announce::None }
+    }
 }

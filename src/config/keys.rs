@@ -253,6 +253,12 @@ pub static KEYS: &[Key] = &[
         "Whether any IPFS peer that knows a CID can fetch it from this node's store.",
     ),
     key(
+        "ipfs.announce",
+        Form::Choice(&["none", "public", "all"]),
+        "public",
+        "Which of the pins that this node holds are announced to the DHT: those marked --public, or all that users have made.",
+    ),
+    key(
         "ipfs.bandwidth",
         Form::Size(0, TIB),
         "0B",

@@ -106,6 +106,7 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "ipfs.listen" | "ipfs.advertise" | "ipfs.bootstrap" | "ipfs.peering" => {
             ["a", "b,c", "d"][variant]
         }
+        "ipfs.announce" => ["all", "none", "all"][variant],
         "ipfs.serve" => ["false", "true", "false"][variant],
         "ipfs.mdns" | "ipfs.loopback_dht" => ["true", "false", "true"][variant],
         "ipfs.bandwidth" => ["2GiB", "3MiB", "4000000B"][variant],

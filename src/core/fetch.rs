@@ -22,6 +22,7 @@ use crate::id::{NodeId, ParsedCid};
 use crate::member::{Member, Role};
 
 pub mod gateways;
+pub mod holders;
 mod messages;
 #[cfg(test)]
 mod tests;

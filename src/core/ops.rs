@@ -31,6 +31,7 @@ mod names;
 mod paths;
 mod pin_add;
 mod pin_check;
+mod pin_network;
 mod pin_wait;
 mod pins;
 mod programs;
@@ -78,6 +79,9 @@ pub use names::{
 pub use paths::{ContentInfo, LsPage, LsRequest, PathRequest};
 pub use pin_add::PinAddRequest;
 pub use pin_check::{CopyChecked, PinCheckRequest};
+pub use pin_network::{
+    AnnouncedRequest, AnnouncedRoots, FetchSource, HolderFetch, ProgressList, ReplicaProgress,
+};
 pub use pin_wait::PinWaitRequest;
 pub use pins::{
     Assignment, ClaimInfo, PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved,
@@ -98,9 +102,9 @@ pub use settings::{
 };
 pub use status::{ClusterStatus, NodeStatus, PinSummary};
 pub use swarm::{
-    Announced, BitswapStats, NetworkMode, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest,
-    Reachability, SwarmInfo, SwarmPeer, SwarmPeerList, TopicLine, TopicList, TopicMessage,
-    TopicPeers, TopicPublishRequest, TopicRequest,
+    Announced, Announcing, BitswapStats, NetworkMode, PeerAddrs, PeerRequest, ProviderList,
+    ProvidersRequest, Reachability, SwarmInfo, SwarmPeer, SwarmPeerList, TopicLine, TopicList,
+    TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest,
 };
 pub use table::*;
 pub use tasks::{

@@ -5,13 +5,14 @@
 //! the number of lookups depends on the size of the network and not on the number of keys ([`keyspace`]). New keys are
 //! announced at once, concurrently with the sweep.
 //!
-//! The caller owns the set of keys, and lists those of a slice when it is due. New keys that are still queued at a
-//! restart are announced with their slice.
+//! The caller owns the set of keys, and lists those of a slice when it is due. Queued keys are not saved, so the caller
+//! asks for a full sweep if it stopped before the schedule had settled.
 
 use serde::{Deserialize, Serialize};
 
 use self::keyspace::Region;
 
+pub mod keys;
 pub mod keyspace;
 #[cfg(test)]
 mod tests;
@@ -129,6 +130,18 @@ impl<K: Clone> Providing<K> {
     #[must_use]
     pub fn pending(&self) -> usize {
         self.queued.len() + self.announcing.len()
+    }
+
+    /// Whether a slice is being announced, or waits for another attempt.
+    #[must_use]
+    pub fn is_sweeping(&self) -> bool {
+        self.is_sweeping || self.sweep_retry.delay_ms > 0
+    }
+
+    /// Whether every key that was added is announced, or covered by the cursor.
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        self.pending() == 0 && !self.is_full_sweep_wanted
     }
 
     /// Applies an input and appends the resulting effects.

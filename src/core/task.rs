@@ -42,6 +42,11 @@ pub fn shared_claim_name(what: &str, life_ms: u64, copies: Option<u16>) -> Strin
     format!("task {what} for {life_ms} ms{copies}")
 }
 
+/// Whether a claim has a name of the kind that tasks give to their results, logs and arguments.
+pub fn is_task_claim(name: &str) -> bool {
+    name.starts_with("task ")
+}
+
 impl fmt::Display for TaskId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)

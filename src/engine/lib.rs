@@ -180,6 +180,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     let world = World {
         network: network.map(|n| (Arc::clone(&n) as Arc<dyn Network>, n as Arc<dyn Peers>)),
         clock: Arc::new(SystemClock),
+        announce: settings.ipfs.announced(),
         naming: naming::open(settings, &disk, executor.clone())?,
         jobs: Arc::new(ChildJobs::new(settings, &machine.size(), executor.clone())),
         executor,

@@ -7,6 +7,8 @@
 #[cfg(test)]
 mod alone;
 #[cfg(test)]
+mod announcing;
+#[cfg(test)]
 mod api;
 #[cfg(test)]
 mod api_listener;
@@ -32,7 +34,6 @@ mod foreign;
 mod forged;
 #[cfg(test)]
 mod gateways;
-#[cfg(test)]
 mod harness;
 #[cfg(test)]
 mod hidden_failures;

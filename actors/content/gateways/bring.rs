@@ -16,6 +16,7 @@ use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 
 use super::{Destination, Gateways, REQUESTS_MAX, fault_of};
 use crate::content::fetched::{LEAVES, TransferError, Transferred, invalid, put, walk_present};
+use crate::content::progress::Progress;
 use crate::ports::{WorkLane, work};
 
 /// Blocks named by the walk and not here, at most.
@@ -44,9 +45,9 @@ pub(super) async fn bring(
     to: &Destination<'_>,
 ) -> Result<(Transferred, Asked), TransferError> {
     let walk = DagWalk::new([*root], LEAVES).map_err(invalid)?;
-    let blocks = to.blocks.clone();
-    let mut incoming =
-        Incoming { walk, wanted: BTreeMap::new(), blocks, came: Transferred::default() };
+    let (blocks, progress) = (to.blocks.clone(), to.progress.clone());
+    let (wanted, came) = (BTreeMap::new(), Transferred::default());
+    let mut incoming = Incoming { walk, wanted, blocks, came, progress };
     incoming = on_bulk(to, incoming, Incoming::look_ahead).await?;
     if Codec::of(root) != Some(Codec::Raw) {
         incoming = as_cars(gateways, root, to, incoming).await?;
@@ -127,6 +128,7 @@ struct Incoming {
     wanted: BTreeMap<Multihash, Vec<Cid>>,
     blocks: BlockStore,
     came: Transferred,
+    progress: Progress,
 }
 
 impl Incoming {
@@ -156,6 +158,7 @@ impl Incoming {
         for named in self.wanted.remove(cid.hash()).unwrap_or_default() {
             self.walk.visited(&named, Some(bytes)).map_err(invalid)?;
         }
+        self.progress.add(bytes.len() as u64);
         self.came.blocks += 1;
         self.came.bytes += bytes.len() as u64;
         Ok(())

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::pin::network::RECOVERED;
 use ipfs_kit_core::pin_tracker::Held;
 use ipfs_kit_store::wal::Replayed;
 use serde::{Deserialize, Serialize};
@@ -21,9 +22,6 @@ const LABEL_BYTES_MAX: usize = 256 * 1024;
 /// The assignment of a root that this node's own user has pinned: without a cluster nobody assigns anything, and a
 /// cluster's first assignment is a later log index.
 const OWN: u64 = 0;
-
-/// The name of what was held for an earlier history of the cluster and is unknown to the present one.
-const RECOVERED: &str = "recovered";
 
 /// What is remembered of a node's own pin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -77,7 +77,7 @@ impl Bitswap {
         {
             return Ok(session);
         }
-        let mut session = self.swarm.session().await?;
+        let mut session = self.swarm.session(Vec::new()).await?;
         session.want(cids).await?;
         Ok(session)
     }
@@ -86,6 +86,7 @@ impl Bitswap {
     pub(super) async fn bring(
         &self,
         root: &Cid,
+        origins: Vec<String>,
         to: Destination<'_>,
     ) -> Result<Transferred, TransferError> {
         let unavailable =
@@ -93,7 +94,7 @@ impl Bitswap {
         let walk = DagWalk::new([*root], LEAVES).map_err(invalid)?;
         let (blocks, came) = (to.blocks.clone(), Transferred::default());
         let mut dag = Incoming { walk, blocks, missing: VecDeque::new(), came };
-        let mut session = self.swarm.session().await.map_err(unavailable)?;
+        let mut session = self.swarm.session(origins).await.map_err(unavailable)?;
         let (mut window, mut batch) = (WINDOW_MIN, Vec::new());
         loop {
             let job = move || dag.take(batch).map(|()| dag);
@@ -103,6 +104,7 @@ impl Bitswap {
             let more = window.saturating_sub(session.outstanding()).min(dag.missing.len());
             session.want(dag.missing.drain(..more).collect()).await.map_err(unavailable)?;
             batch = self.next_batch(&mut *session).await.map_err(unavailable)?;
+            to.progress.add(batch.iter().map(|(_, bytes)| bytes.len() as u64).sum());
             let Some(largest) = batch.iter().map(|(_, bytes)| bytes.len().max(1)).max() else {
                 break;
             };

@@ -37,6 +37,9 @@ pub struct InitArgs {
     /// Default number of replicas of a pin: N, or MIN-MAX
     #[arg(long, value_name = "N|MIN-MAX")]
     pub replicas: Option<Replicas>,
+    /// Join the public IPFS network and announce every pin; anyone can then find and fetch the pinned content
+    #[arg(long)]
+    pub public: bool,
 }
 
 impl InitArgs {
@@ -52,6 +55,8 @@ impl InitArgs {
             ("zone", "--zone", self.zone.clone()),
             ("pins.replicas_min", "--replicas", replicas(|r| r.min)),
             ("pins.replicas_max", "--replicas", replicas(|r| r.max)),
+            ("ipfs.network", "--public", self.public.then(|| "public".into())),
+            ("ipfs.announce", "--public", self.public.then(|| "all".into())),
         ];
         let flags = given.into_iter();
         flags.filter_map(|(path, name, value)| Some(Flag { path, name, value: value? })).collect()

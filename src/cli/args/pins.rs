@@ -6,7 +6,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::PinStatusKind;
 
-use super::values::{MetadataArgs, PlaceArgs, Replicas, RootArg, duration};
+use super::values::{MetadataArgs, PlaceArgs, Replicas, RootArg, duration, peer};
 
 /// `pin …`
 #[derive(Debug, Subcommand)]
@@ -37,6 +37,9 @@ pub struct PinAddArgs {
     /// Number of replicas: N, or MIN-MAX [default: set by the cluster]
     #[arg(long, value_name = "N|MIN-MAX")]
     pub replicas: Option<Replicas>,
+    /// IPFS peer that has the content, to be dialled; can be repeated
+    #[arg(long, value_name = "MULTIADDR", value_parser = peer)]
+    pub origin: Vec<String>,
     /// Placement constraints
     #[command(flatten)]
     pub place: PlaceArgs,

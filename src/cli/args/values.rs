@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use clap::Args;
+use ipfs_kit_adapters::swarm::check_peer;
 use ipfs_kit_config::ImportProfile;
 use ipfs_kit_config::quantity::{parse_duration, parse_size};
 use ipfs_kit_content::profile::Chunker;
 use ipfs_kit_core::id::{Cid, ParseError};
 use ipfs_kit_core::index::{DEPTH_KEY, TAGS_KEY, is_depth};
+use ipfs_kit_core::pin::network::PUBLIC_KEY;
 
 /// A CID, or an IPNS path that leads to one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,6 +116,9 @@ pub struct MetadataArgs {
     /// Directory depth to index: a number, or all; none also excludes the pin itself from the index [default: 0]
     #[arg(long, value_name = "DEPTH", value_parser = depth)]
     index: Option<String>,
+    /// Announce the pin to the IPFS network from the holders that are on it, so that anyone can find and fetch it
+    #[arg(long)]
+    public: bool,
 }
 
 impl MetadataArgs {
@@ -121,8 +126,14 @@ impl MetadataArgs {
     pub fn pairs(&self) -> Vec<(String, String)> {
         let tags = (!self.tag.is_empty()).then(|| (TAGS_KEY.into(), self.tag.join(",")));
         let depth = self.index.clone().map(|depth| (DEPTH_KEY.into(), depth));
-        self.meta.iter().cloned().chain(tags).chain(depth).collect()
+        let public = self.public.then(|| (PUBLIC_KEY.into(), true.to_string()));
+        self.meta.iter().cloned().chain(tags).chain(depth).chain(public).collect()
     }
+}
+
+/// The address of an IPFS peer.
+pub fn peer(text: &str) -> Result<String, String> {
+    check_peer(text).map(|()| text.trim().to_owned()).map_err(|failure| failure.message)
 }
 
 fn depth(text: &str) -> Result<String, String> {

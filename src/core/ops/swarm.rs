@@ -50,6 +50,21 @@ pub struct SwarmInfo {
     pub public_dht_peers: usize,
     /// Peers in the routing table of the LAN DHT.
     pub lan_dht_peers: usize,
+    /// What it announces; `None` if nothing is, or while it lists its pins after a start.
+    pub announcing: Option<Announcing>,
+}
+
+/// The content that a node announces.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct Announcing {
+    /// Pins.
+    pub roots: usize,
+    /// Their roots, files and directories.
+    pub keys: usize,
+    /// New keys that are queued.
+    pub queued: usize,
+    /// Whether part of the key space is due and not yet announced.
+    pub is_sweeping: bool,
 }
 
 impl SwarmInfo {

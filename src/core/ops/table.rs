@@ -13,6 +13,7 @@ use super::names::{
     NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
     NameResolveRequest, NameResolved,
 };
+use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
 use super::swarm::{
     Announced, BitswapStats, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest, SwarmInfo,
     SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
@@ -274,12 +275,18 @@ crate::operations! {
         /// transfer the claims of a leecher's users to the cluster
         PinAdopt = "pin.adopt" [Masters, Cluster, Leader]:
             NodeRequest => PinsAdopted, NODE;
+        /// select the roots that a holder should announce to the IPFS network
+        PinAnnounced = "pin.announced" [Everyone, Cluster, Master, Internal]:
+            AnnouncedRequest => AnnouncedRoots, r#"{"cids":[],"announce":"public"}"#;
         /// get the calling member's assignment for a root from the leader
         PinAssigned = "pin.assigned" [Everyone, Cluster, Leader, Internal]:
             CidRequest => Assignment, CID;
         /// verify that a holder has the replica it reports
         PinCheck = "pin.check" [Everyone, Cluster, Leader, Internal]:
             PinCheckRequest => CopyChecked, r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","node":2}"#;
+        /// show how far a member is with fetching a root
+        PinFetching = "pin.fetching" [Everyone, Cluster, Any, Internal]:
+            CidRequest => HolderFetch, CID;
         /// make a member prioritise a replica that a caller is waiting for
         PinHurry = "pin.hurry" [Everyone, Cluster, Any, Internal]:
             CidRequest => Nothing, CID;
@@ -289,6 +296,12 @@ crate::operations! {
         /// list pins (paginated)
         PinLs = "pin.ls" [Everyone, Ipfs, Master]:
             PinLsRequest => PinPage, r#"{"limit":100}"#;
+        /// show the bytes that the incomplete replicas of a pin have fetched
+        PinProgress = "pin.progress" [Everyone, Ipfs, Local]:
+            CidRequest => ProgressList, CID;
+        /// make a holder check again whether it should announce a root
+        PinRecheck = "pin.recheck" [Everyone, Cluster, Any, Internal]:
+            CidRequest => Nothing, CID;
         /// remove a claim on a root; it stays pinned while other claims exist
         PinRm = "pin.rm" [Everyone, Ipfs, Leader]:
             PinRmRequest => PinRemoved, CID;

@@ -1,0 +1,84 @@
+//! What a pin's metadata says about the IPFS network, and which pins are announced there.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::claim::{Claim, Owner};
+use crate::task::is_task_claim;
+
+#[cfg(test)]
+mod tests;
+
+/// The metadata key that marks a pin as public with `true`.
+pub const PUBLIC_KEY: &str = "ipfs-kit.public";
+/// The metadata key with the multiaddrs of IPFS peers that have the content, separated by spaces.
+pub const ORIGINS_KEY: &str = "ipfs-kit.origins";
+/// Origins of one pin.
+pub const ORIGINS_MAX: usize = 8;
+/// The name of a pin that was held for an earlier epoch and is unknown to the present one. Its owner is not known.
+pub const RECOVERED: &str = "recovered";
+
+type Metadata = BTreeMap<String, String>;
+
+/// Which pins a node announces to the IPFS network.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Announce {
+    /// None.
+    None,
+    /// Those that are marked public.
+    Public,
+    /// All that users have made.
+    All,
+}
+
+impl Announce {
+    /// Whether a pin with this name and metadata is announced.
+    pub fn covers(self, name: &str, metadata: &Metadata) -> bool {
+        match (self, metadata.get(PUBLIC_KEY).map(String::as_str)) {
+            (Self::None, _) | (Self::Public, None) => false,
+            (_, Some(mark)) => mark == "true",
+            (Self::All, None) => !is_task_claim(name) && name != RECOVERED,
+        }
+    }
+
+    /// Whether a root is announced because of this claim.
+    pub fn covers_claim(self, claim: &Claim) -> bool {
+        claim.owner != Owner::Index && self.covers(&claim.name, &claim.metadata)
+    }
+}
+
+/// The addresses to dial for a pin's content.
+pub fn origins(metadata: &Metadata) -> Vec<String> {
+    let listed = metadata.get(ORIGINS_KEY).map_or("", String::as_str);
+    listed.split_whitespace().take(ORIGINS_MAX).map(str::to_owned).collect()
+}
+
+/// Why a value of one of this module's keys would be ignored.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum MetadataError {
+    /// Neither `true` nor `false`.
+    #[error("the metadata {PUBLIC_KEY} has the invalid value {0:?}; expected true or false")]
+    Public(String),
+    /// Not a peer's address.
+    #[error("the origin {0:?} is not a multiaddr that ends in /p2p/PEER_ID")]
+    Origin(String),
+    /// Too many.
+    #[error("a pin can have at most {ORIGINS_MAX} origins")]
+    Origins,
+}
+
+/// Checks the form of the values. The swarm parses the addresses when it dials them.
+pub fn check(metadata: &Metadata) -> Result<(), MetadataError> {
+    if let Some(mark) = metadata.get(PUBLIC_KEY).filter(|it| *it != "true" && *it != "false") {
+        return Err(MetadataError::Public(mark.clone()));
+    }
+    let listed = metadata.get(ORIGINS_KEY).map_or("", String::as_str).split_whitespace();
+    if listed.clone().count() > ORIGINS_MAX {
+        return Err(MetadataError::Origins);
+    }
+    let mut invalid = listed.filter(|origin| !origin.starts_with('/') || !origin.contains("/p2p/"));
+    invalid.next().map_or(Ok(()), |origin| Err(MetadataError::Origin(origin.to_owned())))
+}
