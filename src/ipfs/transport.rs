@@ -17,6 +17,7 @@ use self::traffic::Traffic;
 use crate::config::Config;
 use crate::error::StartError;
 
+mod buffers;
 mod certificate;
 mod multiplex;
 mod quic;
@@ -34,25 +35,30 @@ pub(crate) fn build(
     relay: relay::client::Transport,
     traffic: Traffic,
 ) -> Result<Connections, StartError> {
+    let yamux = Yamux::default();
     let relay = relay.map(|socket, _| SubstreamBox::new(socket)).boxed();
-    let named = match dns::tokio::Transport::system(direct(config)?) {
+    let named = match dns::tokio::Transport::system(direct(config, &yamux)?) {
         Ok(named) => named,
         Err(error) => {
             tracing::warn!(%error, "no DNS configuration, names resolve by the hosts file only");
             let no_servers = dns::ResolverConfig::from_parts(None, Vec::new(), Vec::new());
-            dns::tokio::Transport::custom(direct(config)?, no_servers, dns::ResolverOpts::default())
+            dns::tokio::Transport::custom(
+                direct(config, &yamux)?,
+                no_servers,
+                dns::ResolverOpts::default(),
+            )
         }
     };
     // The DNS transport accepts every address, so it comes last.
-    let all = either(upgraded(relay, config)?, named.boxed());
+    let all = either(upgraded(relay, config, &yamux)?, named.boxed());
     Ok(TransportTimeout::new(all, CONNECT_TIMEOUT)
         .map(move |(peer, muxer), _| (peer, traffic.meter(peer, muxer)))
         .boxed())
 }
 
-fn direct(config: &Config) -> Result<Connections, StartError> {
+fn direct(config: &Config, yamux: &Yamux) -> Result<Connections, StartError> {
     let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true));
-    let tcp = upgraded(tcp.map(|socket, _| SubstreamBox::new(socket)).boxed(), config)?;
+    let tcp = upgraded(tcp.map(|socket, _| SubstreamBox::new(socket)).boxed(), config, yamux)?;
     if config.swarm_key.is_some() {
         return Ok(tcp);
     }
@@ -64,7 +70,11 @@ fn either(first: Connections, second: Connections) -> Connections {
 }
 
 /// Adds the private network's cipher, Noise and Yamux to a byte stream.
-fn upgraded(sockets: Boxed<SubstreamBox>, config: &Config) -> Result<Connections, StartError> {
+fn upgraded(
+    sockets: Boxed<SubstreamBox>,
+    config: &Config,
+    yamux: &Yamux,
+) -> Result<Connections, StartError> {
     let noise =
         noise::Config::new(&config.key).map_err(|error| StartError::setup("Noise", error))?;
     let sockets = match config.swarm_key {
@@ -74,5 +84,5 @@ fn upgraded(sockets: Boxed<SubstreamBox>, config: &Config) -> Result<Connections
             .map(|socket, _| SubstreamBox::new(socket))
             .boxed(),
     };
-    Ok(sockets.upgrade(Version::V1Lazy).authenticate(noise).multiplex(Yamux).boxed())
+    Ok(sockets.upgrade(Version::V1Lazy).authenticate(noise).multiplex(yamux.clone()).boxed())
 }

@@ -9,18 +9,22 @@ use std::task::{Context, Poll};
 use futures_util::{AsyncRead, AsyncWrite};
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
 use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade, UpgradeInfo};
-use yamux::{Connection, ConnectionError, Mode, Stream};
+use yamux::{Connection, ConnectionError, Mode};
+
+use super::buffers::{Account, MAX_STREAMS, Socket, Stream, Total};
+
+#[cfg(test)]
+mod tests;
 
 /// Each frame costs a Noise message and a system call, so the default of 16 KiB limits throughput.
 const FRAME_BYTES: usize = 128 << 10;
-/// Exceeding it closes the connection, and Kubo opens a stream for each bitswap response.
-const MAX_STREAMS: usize = 512;
-/// Every stream has a window of 256 KiB. Busy streams share the remaining 32 MiB.
-const RECEIVE_WINDOW_BYTES: usize = MAX_STREAMS * (256 << 10) + (32 << 20);
+/// Every stream has a window of 256 KiB. Busy streams share the remaining 16 MiB, which is what bitswap requests
+/// from one peer, and too little for one stream to pause its connection. [`Socket`] limits how much of this is in use.
+const RECEIVE_WINDOW_BYTES: usize = MAX_STREAMS * (256 << 10) + (16 << 20);
 
-/// The connection upgrade.
-#[derive(Clone, Copy)]
-pub(super) struct Yamux;
+/// The connection upgrade. Its clones share one limit on buffered data.
+#[derive(Clone, Default)]
+pub(super) struct Yamux(Total);
 
 impl UpgradeInfo for Yamux {
     type Info = &'static str;
@@ -37,7 +41,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> InboundConnectionUpgrade<C> for Yamux {
     type Future = Ready<Result<Muxer<C>, Infallible>>;
 
     fn upgrade_inbound(self, socket: C, _: Self::Info) -> Self::Future {
-        ready(Ok(Muxer::new(socket, Mode::Server)))
+        ready(Ok(Muxer::new(socket, Mode::Server, self.0)))
     }
 }
 
@@ -47,29 +51,37 @@ impl<C: AsyncRead + AsyncWrite + Unpin> OutboundConnectionUpgrade<C> for Yamux {
     type Future = Ready<Result<Muxer<C>, Infallible>>;
 
     fn upgrade_outbound(self, socket: C, _: Self::Info) -> Self::Future {
-        ready(Ok(Muxer::new(socket, Mode::Client)))
+        ready(Ok(Muxer::new(socket, Mode::Client, self.0)))
     }
 }
 
 pub(super) struct Muxer<C> {
-    connection: Connection<C>,
+    connection: Connection<Socket<C>>,
+    account: Account,
     /// Streams that the swarm has not taken yet. The connection's task polls for them after each [`StreamMuxer::poll`].
     inbound: VecDeque<Stream>,
 }
 
 impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
-    fn new(socket: C, mode: Mode) -> Self {
+    fn new(socket: C, mode: Mode, total: Total) -> Self {
         let mut config = yamux::Config::default();
         config
             .set_max_num_streams(MAX_STREAMS)
             .set_max_connection_receive_window(Some(RECEIVE_WINDOW_BYTES))
             .set_split_send_size(FRAME_BYTES);
-        Self { connection: Connection::new(socket, config, mode), inbound: VecDeque::new() }
+        let account = Account::new(total);
+        let connection = Connection::new(account.socket(socket), config, mode);
+        Self { connection, account, inbound: VecDeque::new() }
     }
 
     /// Yamux does all of its I/O while it is polled for inbound streams.
     fn drive(&mut self, cx: &mut Context<'_>) -> Poll<Result<Stream, ConnectionError>> {
-        self.connection.poll_next_inbound(cx).map(|next| next.ok_or(ConnectionError::Closed)?)
+        let Poll::Ready(next) = self.connection.poll_next_inbound(cx) else {
+            self.account.settle();
+            return Poll::Pending;
+        };
+        let stream = next.unwrap_or(Err(ConnectionError::Closed));
+        Poll::Ready(stream.map(|stream| self.account.stream(stream)))
     }
 }
 
@@ -92,7 +104,8 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Result<Stream, ConnectionError>> {
-        self.get_mut().connection.poll_new_outbound(cx)
+        let this = self.get_mut();
+        this.connection.poll_new_outbound(cx).map_ok(|stream| this.account.stream(stream))
     }
 
     fn poll_close(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
