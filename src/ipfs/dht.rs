@@ -3,7 +3,7 @@
 //! libp2p-kad has no address filter and drops the addresses of providers. This wrapper therefore inspects each
 //! response on its way from the connection handler to the behaviour.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::num::NonZeroUsize;
 use std::task::{Context, Poll};
@@ -38,7 +38,11 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_RESPONSE_PEERS: usize = 64;
 /// Entries of the public routing table from one network, which makes the table expensive to take over.
 const MAX_PEERS_PER_IP_GROUP: usize = 3;
+/// A peer that waits for a slot in a full bucket counts as an entry for this long. libp2p-kad decides after a minute.
+const PENDING_ENTRY_TTL: Duration = Duration::from_secs(90);
 
+/// Whether it is IPv6, and the prefix.
+type IpGroup = (bool, u128);
 type Kademlia = kad::Behaviour<Store>;
 // libp2p-kad does not export these two enums by name.
 type FromHandler = THandlerOutEvent<Kademlia>;
@@ -57,6 +61,9 @@ pub(crate) struct Dht {
     queries: Vec<Query>,
     /// The addresses of connected peers. DHT clients are in no routing table, and are found only through these.
     connected: BTreeMap<PeerId, Vec<Multiaddr>>,
+    /// The network from which each entry of the public table connected, since a peer can list any addresses. For a
+    /// pending entry, also until when it may enter the table.
+    groups: BTreeMap<PeerId, (IpGroup, Option<Instant>)>,
     responses: VecDeque<ToSwarm<kad::Event, ToHandler>>,
 }
 
@@ -87,7 +94,7 @@ impl Dht {
         let mut kad = Kademlia::with_config(config.key.public().to_peer_id(), store, settings);
         kad.set_mode(Some(mode));
         let (queries, connected, responses) = (Vec::new(), BTreeMap::new(), VecDeque::new());
-        Some(Self { kad, filter, queries, connected, responses })
+        Some(Self { kad, filter, queries, connected, groups: BTreeMap::new(), responses })
     }
 
     pub(crate) fn is_server(&self) -> bool {
@@ -119,21 +126,32 @@ impl Dht {
         }
         // Replacing the entry drops stale addresses, and peers that have become clients.
         self.kad.remove_peer(&peer);
-        if info.protocols.contains(&protocol(self.filter.scope)) && !self.is_crowded(remote) {
-            addrs.retain(|addr| !is_relayed(addr));
-            for addr in addrs {
-                self.kad.add_address(&peer, addr);
-            }
+        self.groups.remove(&peer);
+        let group = ip_group(remote).filter(|_| self.filter.scope == Scope::Public);
+        if !info.protocols.contains(&protocol(self.filter.scope))
+            || group.is_some_and(|group| self.is_crowded(group))
+        {
+            return;
+        }
+        addrs.retain(|addr| !is_relayed(addr));
+        for addr in addrs {
+            let pending_until = match self.kad.add_address(&peer, addr) {
+                kad::RoutingUpdate::Success => None,
+                kad::RoutingUpdate::Pending => Some(Instant::now() + PENDING_ENTRY_TTL),
+                kad::RoutingUpdate::Failed => continue,
+            };
+            self.groups.extend(group.map(|group| (peer, (group, pending_until))));
         }
     }
 
-    fn is_crowded(&mut self, remote: &Multiaddr) -> bool {
-        let Some(group) = ip_group(remote).filter(|_| self.filter.scope == Scope::Public) else {
-            return false;
-        };
-        let is_in_group =
-            |entry: &&PeerAddr| entry.addrs.iter().any(|addr| ip_group(addr) == Some(group));
-        self.peers().iter().filter(is_in_group).count() >= MAX_PEERS_PER_IP_GROUP
+    /// Also forgets the peers that have left the table.
+    fn is_crowded(&mut self, group: IpGroup) -> bool {
+        let table: BTreeSet<PeerId> = self.peers().into_iter().map(|entry| entry.peer).collect();
+        let now = Instant::now();
+        self.groups.retain(|peer, (_, pending_until)| {
+            table.contains(peer) || pending_until.is_some_and(|until| until > now)
+        });
+        self.groups.values().filter(|(of, _)| *of == group).count() >= MAX_PEERS_PER_IP_GROUP
     }
 
     /// Records in the local store that `provider` has these keys, as far as the store's limits allow.
@@ -240,7 +258,7 @@ impl Dht {
 }
 
 /// The /16 of an IPv4 address, or the /32 of an IPv6 address.
-fn ip_group(addr: &Multiaddr) -> Option<(bool, u128)> {
+fn ip_group(addr: &Multiaddr) -> Option<IpGroup> {
     Some(match addr.ip_addr()? {
         IpAddr::V4(ip) => (false, u128::from(ip.to_bits() >> 16)),
         IpAddr::V6(ip) => (true, ip.to_bits() >> 96),

@@ -1,7 +1,9 @@
 //! Providers, peers and records on the LAN DHT.
 
 use super::*;
-use crate::{DhtMode, Error};
+use crate::addr::Scope;
+use crate::dht::{Dht, protocol};
+use crate::{DhtMode, Error, Multiaddr};
 
 fn dht_client(mode: Mode) -> Config {
     Config { dht: DhtMode::Client, ..config(mode) }
@@ -89,4 +91,30 @@ async fn dropping_a_future_cancels_its_query() {
         () = until(async || queries().await == 1) => {}
     }
     assert_eq!(queries().await, 0);
+}
+
+/// The table is not part of a swarm, so none of these addresses is dialled.
+#[tokio::test]
+async fn the_public_table_limits_a_network_by_the_address_of_the_connection() {
+    let mut dht = Dht::new(Scope::Public, &config(Mode::Public)).unwrap();
+    let addr = |network: u8| format!("/ip4/11.{network}.0.1/tcp/1").parse::<Multiaddr>().unwrap();
+    let mut admits = |key: u8, observed: u8, listed: u8| {
+        let public_key = Keypair::ed25519_from_bytes([key; 32]).unwrap().public();
+        let peer = public_key.to_peer_id();
+        let info = libp2p::identify::Info {
+            public_key,
+            protocol_version: String::new(),
+            agent_version: String::new(),
+            listen_addrs: vec![addr(listed)],
+            protocols: vec![protocol(Scope::Public)],
+            observed_addr: Multiaddr::empty(),
+            signed_peer_record: None,
+        };
+        dht.identified(peer, &addr(observed), &info);
+        dht.peers().iter().any(|entry| entry.peer == peer)
+    };
+    assert_eq!([1, 2, 3, 4].map(|key| admits(key, 1, 2)), [true, true, true, false]);
+    assert!(admits(1, 1, 2), "an entry does not count against itself");
+    assert!(admits(5, 2, 2), "listing a network does not use up its entries");
+    assert!(admits(1, 3, 3) && admits(4, 1, 1), "a peer that moves frees its entry");
 }
