@@ -24,6 +24,7 @@ use tokio::time::{Instant, Sleep};
 mod effects;
 mod handler;
 mod inbound;
+mod missing;
 mod outbound;
 mod peers;
 mod protocol;
@@ -125,6 +126,8 @@ pub struct Behaviour {
     server_needs_tick: bool,
     source: Option<Arc<dyn BlockSource>>,
     peers: BTreeMap<PeerId, peers::Peer>,
+    /// The peer with which the next recheck of missing blocks starts; `None` is the first.
+    recheck_from: Option<PeerId>,
     actions: VecDeque<ToSwarm<Event, (handler::Channel, outbound::Outgoing)>>,
     /// The server's batches in flight.
     batches: FuturesUnordered<BoxFuture<'static, serve::Progress>>,
@@ -146,6 +149,7 @@ impl Behaviour {
             server_needs_tick: false,
             source: config.source,
             peers: BTreeMap::new(),
+            recheck_from: None,
             actions: VecDeque::new(),
             batches: FuturesUnordered::new(),
             readers: Arc::new(Semaphore::new(serve::READERS)),

@@ -136,7 +136,7 @@ impl Handle {
         self.client.ask(|state| state.swarm.behaviour().bitswap.stat()).await
     }
 
-    /// Tells bitswap that these blocks are now available, so that it serves peers that wait for them.
+    /// Tells bitswap that these blocks are now available, so that it serves waiting peers before its next recheck.
     pub async fn stored(&self, cids: Vec<Cid>) -> Result<(), Error> {
         self.client.tell(move |state| state.swarm.behaviour_mut().bitswap.stored(cids)).await
     }

@@ -215,6 +215,7 @@ impl State {
     pub(crate) fn tick(&mut self, now: Instant) {
         // This covers requests that were dropped before the driver received them.
         self.remove_abandoned();
+        self.swarm.behaviour_mut().bitswap.recheck_missing();
         for target in self.redial.due(now, self.peers.count(), |peer| self.swarm.is_connected(peer))
         {
             self.dial(target, Source::Named, None);

@@ -14,6 +14,7 @@ use libp2p::swarm::{
 
 use super::handler::{Channel, Handler, Report};
 use super::inbound::Received;
+use super::missing::Missing;
 use super::outbound::Outgoing;
 use super::wire::Message;
 use super::{Behaviour, Event};
@@ -36,6 +37,7 @@ pub(super) struct Peer {
     status: Status,
     /// Whether it has been sent a wantlist since the client last forgot it.
     has_wantlist: bool,
+    pub(super) missing: Missing,
 }
 
 impl Peer {
@@ -115,7 +117,12 @@ impl Behaviour {
                 }
                 if full || !entries.is_empty() {
                     let sized = |entry: Entry| (entry, self.size(&entry.cid));
-                    let entries = entries.into_iter().map(sized).collect();
+                    let entries: Vec<_> = entries.into_iter().map(sized).collect();
+                    if self.source.is_some()
+                        && let Some(sender) = self.peers.get_mut(&peer)
+                    {
+                        sender.missing.update(full, &entries);
+                    }
                     self.step_server(server::Input::Wantlist { peer, full, entries });
                 }
             }

@@ -86,6 +86,16 @@ impl Pair {
         tokio::time::timeout(Duration::from_secs(30), next).await.expect("an event in time")
     }
 
+    /// Runs only the server, so the client cannot ask again.
+    async fn serve_until(&mut self, condition: impl Fn(&Stat) -> bool) {
+        let serving = async {
+            while !condition(&self.server.behaviour().stat()) {
+                let _ = tokio::time::timeout(Duration::from_millis(10), self.server.next()).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), serving).await.expect("the state in time");
+    }
+
     async fn event(&mut self) -> Event {
         loop {
             if let SwarmEvent::Behaviour(event) = self.next().await {
@@ -118,8 +128,12 @@ async fn a_missing_block_starts_a_search_and_arrives_once_it_is_stored() {
     let cid = cid_v1_raw(&[7; 5_000]);
     pair.client.behaviour_mut().want(SESSION, vec![cid]);
     assert_eq!(pair.event().await, Event::FindProviders { session: SESSION, cid });
+    pair.serve_until(|stat| stat.queued_wants == 1).await;
+    pair.server.behaviour_mut().recheck_missing();
     pair.store.add(vec![7; 5_000]);
-    pair.server.behaviour_mut().stored(vec![cid]);
+    pair.server.behaviour_mut().recheck_missing();
+    // The server's answer is a HAVE, and it ends the want.
+    pair.serve_until(|stat| stat.queued_wants == 0).await;
     while !matches!(pair.event().await, Event::Block { .. }) {}
 }
 
