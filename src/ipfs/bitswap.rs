@@ -40,8 +40,12 @@ const STAT_WANTS_MAX: usize = 1_024;
 
 /// The blocks that this node serves. The implementation applies the denylist.
 pub trait BlockSource: Send + Sync + 'static {
-    /// The size of a block that is served. It is called on the swarm's task and must not wait.
+    /// The size of a stored block, which may be a denied one. It is called on the swarm's task and must not wait.
     fn size(&self, cid: &Cid) -> Option<u64>;
+    /// Whether peers may be told that a stored block is here. It may block the thread.
+    fn allows(&self, _cid: &Cid) -> bool {
+        true
+    }
     /// The bytes of a block that is served. It may block the thread.
     fn read(&self, cid: &Cid) -> Option<Bytes>;
 }
@@ -187,7 +191,6 @@ impl Behaviour {
     /// Answers the peers that wait for these blocks, which the source now serves.
     pub fn stored(&mut self, cids: Vec<Cid>) {
         for cid in cids {
-            // The denylist applies to the CID that the peer asked for, which may differ from the stored one.
             for (want, wanted) in self.server.waiting_for(&cid) {
                 if let Some(size) = self.size(&wanted) {
                     self.step_server(server::Input::Available(want, size));

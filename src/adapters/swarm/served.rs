@@ -8,7 +8,7 @@ use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_ipfs::bitswap::BlockSource;
 
-/// It has no block without a reader, or while the node does not know the denylist.
+/// It serves no block without a reader, or while the node does not know the denylist.
 #[derive(Default)]
 pub struct ServedBlocks(Shared<Option<Arc<dyn Reader>>>);
 
@@ -18,20 +18,22 @@ impl ServedBlocks {
         self.0.write(|attached| *attached = Some(reader));
     }
 
-    fn served(&self, cid: &Cid) -> Option<(Arc<dyn Reader>, usize)> {
-        let reader = self.0.read(Clone::clone)?;
-        // First, because it costs less than hashed rules, and peers mostly ask for blocks that are not here.
-        let len = reader.stored_len(cid)?;
-        (!reader.denylist().ok()?.denies(cid)).then_some((reader, len))
+    fn reader(&self) -> Option<Arc<dyn Reader>> {
+        self.0.read(Clone::clone)
     }
 }
 
 impl BlockSource for ServedBlocks {
+    /// Ignores the denylist: after a change, getting it means parsing every rule, or waiting for a thread that does.
     fn size(&self, cid: &Cid) -> Option<u64> {
-        self.served(cid).map(|(_, len)| len as u64)
+        self.reader()?.stored_len(cid).map(|len| len as u64)
+    }
+
+    fn allows(&self, cid: &Cid) -> bool {
+        self.reader().is_some_and(|reader| reader.denylist().is_ok_and(|list| !list.denies(cid)))
     }
 
     fn read(&self, cid: &Cid) -> Option<Bytes> {
-        self.served(cid)?.0.stored_for_peer(cid)
+        self.reader().filter(|_| self.allows(cid))?.stored_for_peer(cid)
     }
 }

@@ -1,4 +1,4 @@
-//! Turns a batch of the server's answers into a message, reading the store on the blocking pool.
+//! Turns a batch of the server's answers into a message, reading the store and the denylist on the blocking pool.
 
 use std::sync::Arc;
 
@@ -26,8 +26,9 @@ pub(super) async fn read(
     readers: Arc<Semaphore>,
 ) -> Progress {
     let (peer, reserved_bytes) = (batch.peer, batch.reserved_bytes);
+    let needs_source = !batch.blocks.is_empty() || batch.presences.iter().any(|it| it.has);
     let message = match source {
-        Some(source) if !batch.blocks.is_empty() => {
+        Some(source) if needs_source => {
             let _permit = readers.acquire_owned().await;
             let job = tokio::task::spawn_blocking(move || assemble(batch, source.as_ref()));
             job.await.unwrap_or_default()
@@ -41,10 +42,13 @@ pub(super) async fn read(
 
 fn assemble(batch: Batch<PeerId>, source: &dyn BlockSource) -> Message {
     let mut message = Message { presences: batch.presences, ..Message::default() };
+    for presence in &mut message.presences {
+        presence.has = presence.has && source.allows(&presence.cid);
+    }
     for (cid, send_dont_have) in batch.blocks {
         match source.read(&cid) {
             Some(data) => message.blocks.push(Payload::new(&cid, data)),
-            // It was collected or denied after the want was queued.
+            // It is denied, or was collected after the want was queued.
             None if send_dont_have => message.presences.push(Presence { cid, has: false }),
             None => {}
         }

@@ -152,3 +152,32 @@ async fn a_wrong_block_names_and_disconnects_its_sender() {
     while !matches!(pair.next().await, SwarmEvent::ConnectionClosed { .. }) {}
     assert_eq!(pair.client.behaviour().stat().wantlist, [cid]);
 }
+
+/// Stores every block, and denies them all.
+struct Denying;
+
+impl BlockSource for Denying {
+    fn size(&self, _: &Cid) -> Option<u64> {
+        Some(5_000)
+    }
+
+    fn allows(&self, _: &Cid) -> bool {
+        false
+    }
+
+    fn read(&self, _: &Cid) -> Option<Bytes> {
+        None
+    }
+}
+
+#[tokio::test]
+async fn a_denied_block_is_reported_as_absent() {
+    let cid = cid_v1_raw(b"denied");
+    let presences = vec![ipfs_kit_core::bitswap::Presence { cid, has: true }];
+    let batch =
+        server::Batch { peer: PeerId::random(), blocks: Vec::new(), presences, reserved_bytes: 0 };
+    let source: Arc<dyn BlockSource> = Arc::new(Denying);
+    let progress = serve::read(batch, Some(source), Arc::new(Semaphore::new(1))).await;
+    let serve::Progress::Read(_, message) = progress else { panic!("the batch was not read") };
+    assert_eq!(message.presences.iter().map(|it| it.has).collect::<Vec<_>>(), [false]);
+}
