@@ -7,6 +7,9 @@
 #[cfg(feature = "program")]
 #[path = "targets/bitswap.rs"]
 mod bitswap;
+#[cfg(feature = "program")]
+#[path = "targets/certificate.rs"]
+mod certificate;
 #[path = "targets/consensus.rs"]
 mod consensus;
 #[path = "targets/content.rs"]
@@ -78,6 +81,7 @@ pub const TARGETS: &[Target] = &[
     target("index_content", index::content, index::content_seeds),
     #[cfg(feature = "program")]
     target("index_query", index::query, index::query_seeds),
+    target("ipns_key", names::key, names::key_seeds),
     target("ipns_name", names::name, names::name_seeds),
     target("ipns_record", names::record, names::record_seeds),
     #[cfg(feature = "program")]
@@ -100,6 +104,8 @@ pub const TARGETS: &[Target] = &[
     target("task_spec", program::task_spec, program::task_spec_seeds),
     #[cfg(feature = "program")]
     target("texts", program::texts, program::texts_seeds),
+    #[cfg(feature = "program")]
+    target("tls_certificate", certificate::certificate, certificate::certificate_seeds),
     target("unixfs", content::unixfs, content::unixfs_seeds),
     target("unixfs_tree", content::tree, content::tree_seeds),
 ];

@@ -1,9 +1,10 @@
-//! What names content: IPNS names and records, content paths, and denylist rules and files.
+//! What names content: IPNS names, keys and records, content paths, and denylist rules and files.
 
 use ipfs_kit_content::cid::{Cid, Codec, Hash, Multihash, Version, sha2_256_cid};
 use ipfs_kit_content::deny::{Denylist, Pattern, Rule, parse_list};
 use ipfs_kit_content::hash::{IDENTITY, SHA2_256};
 use ipfs_kit_content::ipld::{self, Ipld};
+use ipfs_kit_content::ipns::key::PrivateKey;
 use ipfs_kit_content::ipns::{LIBP2P_KEY, Name, Record};
 use ipfs_kit_content::limits::MAX_RESOLVE_DEPTH;
 use ipfs_kit_content::path::{ContentPath, Root};
@@ -54,6 +55,18 @@ pub fn name_seeds() -> Vec<Vec<u8>> {
     let spellings = |name: Name| [name.to_string(), name.cid().to_string()];
     let names = sample_names().into_iter().flat_map(spellings);
     names.chain(peers).chain([sample_cid().to_string()]).map(String::into_bytes).collect()
+}
+
+pub fn key(bytes: &[u8]) {
+    let Ok(key) = PrivateKey::decode(bytes) else { return };
+    for encoded in [key.to_protobuf(), key.to_pem().into_bytes()] {
+        assert_eq!(PrivateKey::decode(&encoded).map(|again| again.name()), Ok(key.name()));
+    }
+}
+
+pub fn key_seeds() -> Vec<Vec<u8>> {
+    let key = PrivateKey::from_seed([7; 32]).expect("every seed is a key");
+    vec![key.to_protobuf(), key.to_pem().into_bytes()]
 }
 
 /// The input is a key's length in one byte, the key, and a record. The names are derived from the key, so that a

@@ -56,3 +56,4 @@ pub use provide::{Provided, position};
 pub use pubsub::{MAX_MESSAGE_BYTES, Message};
 pub use session::{MAX_WANTS, Session};
 pub use status::{DhtStatus, PeerInfo, Reachability, Status};
+pub use transport::certificate;

@@ -18,7 +18,7 @@ use crate::config::Config;
 use crate::error::StartError;
 
 mod buffers;
-mod certificate;
+pub mod certificate;
 mod multiplex;
 mod quic;
 mod quic_connection;

@@ -35,7 +35,7 @@ const P256: &[u8] = b"\x2a\x86\x48\xce\x3d\x03\x01\x07";
 const SIGNATURE_PREFIX: &[u8] = b"libp2p-tls-handshake:";
 
 /// A certificate for `identity` and its private key in PKCS #8. `None` if the system has no entropy.
-pub(super) fn generate(identity: &Keypair) -> Option<(Vec<u8>, Vec<u8>)> {
+pub fn generate(identity: &Keypair) -> Option<(Vec<u8>, Vec<u8>)> {
     let (random, algorithm) = (SystemRandom::new(), &ECDSA_P256_SHA256_ASN1_SIGNING);
     let pkcs8 = EcdsaKeyPair::generate_pkcs8(algorithm, &random).ok()?;
     let key = EcdsaKeyPair::from_pkcs8(algorithm, pkcs8.as_ref(), &random).ok()?;
@@ -129,7 +129,7 @@ impl<'a> Reader<'a> {
 }
 
 /// A parsed certificate. Nothing in it is verified yet.
-pub(super) struct Certificate<'a> {
+pub struct Certificate<'a> {
     /// The encoded SubjectPublicKeyInfo of the temporary key.
     pub(super) key_info: &'a [u8],
     body: &'a [u8],
@@ -141,7 +141,8 @@ pub(super) struct Certificate<'a> {
 }
 
 impl<'a> Certificate<'a> {
-    pub(super) fn parse(encoded: &'a [u8]) -> Option<Self> {
+    /// `None` if the DER is malformed or lacks the libp2p extension.
+    pub fn parse(encoded: &'a [u8]) -> Option<Self> {
         let mut outer = Reader(encoded).nested(SEQUENCE)?;
         let (body, fields) = outer.value(SEQUENCE)?;
         let (signature_type, signature) = (outer.content(SEQUENCE)?, outer.bits()?);
@@ -167,21 +168,20 @@ impl<'a> Certificate<'a> {
     }
 
     /// The peer that vouches for the temporary key, if its signature is valid.
-    pub(super) fn peer(&self) -> Option<PeerId> {
+    pub fn peer(&self) -> Option<PeerId> {
         let mut fields = Reader(self.signed_key).nested(SEQUENCE)?;
         let identity = PublicKey::try_decode_protobuf(fields.content(OCTET_STRING)?).ok()?;
         let message = [SIGNATURE_PREFIX, self.key_info].concat();
         identity.verify(&message, fields.content(OCTET_STRING)?).then(|| identity.to_peer_id())
     }
 
-    pub(super) fn is_valid_at(&self, now_s: u64) -> bool {
+    /// Whether a time, in seconds since 1970, is within the validity period.
+    pub fn is_valid_at(&self, now_s: u64) -> bool {
         i64::try_from(now_s).is_ok_and(|now| (self.not_before_s..=self.not_after_s).contains(&now))
     }
 
-    pub(super) fn is_self_signed(
-        &self,
-        algorithms: &[&dyn SignatureVerificationAlgorithm],
-    ) -> bool {
+    /// Whether the temporary key has signed the certificate with one of these algorithms.
+    pub fn is_self_signed(&self, algorithms: &[&dyn SignatureVerificationAlgorithm]) -> bool {
         let Some(mut info) = Reader(self.key_info).nested(SEQUENCE) else { return false };
         let (Some(key_type), Some(key)) = (info.content(SEQUENCE), info.bits()) else {
             return false;
