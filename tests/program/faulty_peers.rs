@@ -15,7 +15,7 @@ mod mock;
 const SETTINGS: [(&str, &str); 3] = [
     ("IPFS_KIT_IPFS_NETWORK", "local"),
     ("IPFS_KIT_IPFS_LISTEN", "/ip4/127.0.0.1/tcp/0"),
-    ("IPFS_KIT_IPFS_TIMEOUT", "80s"),
+    ("IPFS_KIT_IPFS_TIMEOUT", "50s"),
 ];
 const MASTERS: [&str; 3] = ["m1", "m2", "m3"];
 /// The flood runs until so many wants were dropped: at least 4 seconds, which outlasts an election timeout.
@@ -87,7 +87,7 @@ async fn faulty_peers_stall_no_transfer_and_cause_no_election() {
     let content: String = (0..400_000).map(|number| format!("{number:07}\n")).collect();
     let cid = source.says(&["-q", "add", place.file("f", &content).to_str().unwrap()]).await;
     let cid = cid.trim();
-    let block = place.file("block", "x".repeat(200_000));
+    let block = place.file("block", "x".repeat(50_000));
     let block = masters[0].says(&["-q", "add", "--replicas", "3", block.to_str().unwrap()]).await;
     let block: Cid = block.trim().parse().unwrap();
     let before = masters[0].json(&["cluster", "leader", "show"]).await;
@@ -112,7 +112,7 @@ async fn faulty_peers_stall_no_transfer_and_cause_no_election() {
             master.says(&["swarm", "connect", &address]).await;
         }
     };
-    let pin = ["pin", "add", "--replicas", "3", cid];
+    let pin = ["pin", "add", "--replicas", "3", "--wait", cid];
     tokio::join!(leader.says(&pin), connect_source);
 
     // The reader knows only the leader, which serves nothing but its own replica.
