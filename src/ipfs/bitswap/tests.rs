@@ -86,6 +86,16 @@ impl Pair {
         tokio::time::timeout(Duration::from_secs(30), next).await.expect("an event in time")
     }
 
+    /// Runs only the server, so the client cannot ask again.
+    async fn serve_until(&mut self, condition: impl Fn(&Stat) -> bool) {
+        let serving = async {
+            while !condition(&self.server.behaviour().stat()) {
+                let _ = tokio::time::timeout(Duration::from_millis(10), self.server.next()).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), serving).await.expect("the state in time");
+    }
+
     async fn event(&mut self) -> Event {
         loop {
             if let SwarmEvent::Behaviour(event) = self.next().await {
@@ -118,8 +128,12 @@ async fn a_missing_block_starts_a_search_and_arrives_once_it_is_stored() {
     let cid = cid_v1_raw(&[7; 5_000]);
     pair.client.behaviour_mut().want(SESSION, vec![cid]);
     assert_eq!(pair.event().await, Event::FindProviders { session: SESSION, cid });
+    pair.serve_until(|stat| stat.queued_wants == 1).await;
+    pair.server.behaviour_mut().recheck_missing();
     pair.store.add(vec![7; 5_000]);
-    pair.server.behaviour_mut().stored(vec![cid]);
+    pair.server.behaviour_mut().recheck_missing();
+    // The server's answer is a HAVE, and it ends the want.
+    pair.serve_until(|stat| stat.queued_wants == 0).await;
     while !matches!(pair.event().await, Event::Block { .. }) {}
 }
 
@@ -137,4 +151,33 @@ async fn a_wrong_block_names_and_disconnects_its_sender() {
     assert!(reason.contains(&cid_v1_raw(b"wrong").to_string()), "{reason}");
     while !matches!(pair.next().await, SwarmEvent::ConnectionClosed { .. }) {}
     assert_eq!(pair.client.behaviour().stat().wantlist, [cid]);
+}
+
+/// Stores every block, and denies them all.
+struct Denying;
+
+impl BlockSource for Denying {
+    fn size(&self, _: &Cid) -> Option<u64> {
+        Some(5_000)
+    }
+
+    fn allows(&self, _: &Cid) -> bool {
+        false
+    }
+
+    fn read(&self, _: &Cid) -> Option<Bytes> {
+        None
+    }
+}
+
+#[tokio::test]
+async fn a_denied_block_is_reported_as_absent() {
+    let cid = cid_v1_raw(b"denied");
+    let presences = vec![ipfs_kit_core::bitswap::Presence { cid, has: true }];
+    let batch =
+        server::Batch { peer: PeerId::random(), blocks: Vec::new(), presences, reserved_bytes: 0 };
+    let source: Arc<dyn BlockSource> = Arc::new(Denying);
+    let progress = serve::read(batch, Some(source), Arc::new(Semaphore::new(1))).await;
+    let serve::Progress::Read(_, message) = progress else { panic!("the batch was not read") };
+    assert_eq!(message.presences.iter().map(|it| it.has).collect::<Vec<_>>(), [false]);
 }
