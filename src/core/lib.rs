@@ -21,7 +21,7 @@
 //! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens.
 //! supervisor does, [`cache`] what is cached, [`scrub`] when what is stored is read again. [`index`] and [`query`] answer questions, [`health`]
 //! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens. [`bitswap`] schedules the
-//! exchange of blocks with IPFS peers.
+//! exchange of blocks with IPFS peers, and [`following`] the pins that follow a name.
 
 mod address;
 pub mod announced;
@@ -42,6 +42,7 @@ pub mod fetch;
 #[cfg(test)]
 mod fixture;
 pub mod follow;
+pub mod following;
 pub mod health;
 pub mod hint;
 pub mod history;

@@ -21,6 +21,7 @@ mod dag;
 pub mod declare;
 mod deny;
 mod dispatch;
+mod follows;
 mod index;
 mod keys;
 mod later;
@@ -57,6 +58,10 @@ pub use declare::{
 };
 pub use deny::{DenyChanged, DenyPage, DenyRequest, DenyRule, KeyPageRequest};
 pub use dispatch::{Dispatcher, not_admitted};
+pub use follows::{
+    FollowImportRequest, FollowInfo, FollowPage, FollowResolveRequest, FollowResolved,
+    FollowStartRequest, PinFollowRequest, PinUnfollowRequest, PinUnfollowed,
+};
 pub use index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardWork, ShardsRequest, Table, TableFormat, TableOutput, TablePage,

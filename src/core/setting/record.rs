@@ -13,6 +13,8 @@ impl TableId {
     pub const DENY: Self = Self(1);
     /// IPNS records by name.
     pub const NAMES: Self = Self(2);
+    /// Pins that follow a name, by path.
+    pub const FOLLOWS: Self = Self(3);
 }
 
 /// One row.
