@@ -17,7 +17,7 @@ use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_supervision::AskError;
-use tokio::sync::{Notify, OnceCell, RwLock};
+use tokio::sync::{Mutex, Notify, OnceCell, RwLock};
 use tokio::time::Instant;
 
 use tallies::Tallies;
@@ -35,6 +35,7 @@ mod content;
 mod dag;
 mod deny;
 mod denylist;
+mod follows;
 mod handle;
 mod health;
 mod here;
@@ -111,6 +112,10 @@ pub struct Operations {
     name_cache: Shared<names::cache::Cache>,
     /// Wakes the republisher.
     name_published: Notify,
+    /// Held from reading a follow's row until its claims and the row are changed.
+    follow_lock: Mutex<()>,
+    /// Wakes the task that drives the follows.
+    follows_changed: Notify,
 }
 
 impl Operations {
@@ -129,6 +134,8 @@ impl Operations {
             incomplete: Shared::new(BTreeMap::new()),
             name_cache: Shared::default(),
             name_published: Notify::new(),
+            follow_lock: Mutex::new(()),
+            follows_changed: Notify::new(),
         }
     }
 }

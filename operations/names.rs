@@ -16,7 +16,7 @@ use super::{Caller, Operations, failure};
 
 pub(crate) mod cache;
 pub(crate) mod publish;
-mod resolve;
+pub(crate) mod resolve;
 mod schedule;
 
 fn name_of(text: &str) -> Result<Name, Failure> {

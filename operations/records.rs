@@ -84,13 +84,14 @@ impl Operations {
 
     /// Offers the cluster what this node had as a standalone node. What it refuses stays in force here.
     pub(super) async fn bring_records(&self) -> Result<(), Failure> {
-        for table in [TableId::DENY, TableId::NAMES] {
+        for table in [TableId::DENY, TableId::NAMES, TableId::FOLLOWS] {
             let mut own: Vec<Record> =
                 self.parts.records.read(|it| it.after(table, "").cloned().collect());
             own.sort_by_key(|record| record.revision);
             for some in own.chunks(limits::DENY_RULES_MAX) {
                 match table {
                     TableId::DENY => self.bring_rules(some).await?,
+                    TableId::FOLLOWS => self.bring_follows(some).await?,
                     _ => self.bring_names(some).await?,
                 }
                 let removal =

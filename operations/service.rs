@@ -21,7 +21,7 @@ use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_supervision::ChildSpec;
 
-use super::{Caller, Operations, bringing, handle, names};
+use super::{Caller, Operations, bringing, follows, handle, names};
 
 /// The operations of a node, over its shells and the role that they run in now.
 pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
@@ -102,5 +102,9 @@ impl Service for Operations {
 
     fn republishing(self: Arc<Self>, keystore: Keystore) -> ChildSpec {
         names::publish::republishing(self, keystore)
+    }
+
+    fn following(self: Arc<Self>) -> ChildSpec {
+        follows::driver::following(self)
     }
 }

@@ -50,4 +50,7 @@ pub trait Service: Send + Sync {
 
     /// The task that renews and republishes the IPNS names of these keys.
     fn republishing(self: Arc<Self>, keystore: Keystore) -> ChildSpec;
+
+    /// The task that updates the pins that follow a name, while this node leads or is standalone.
+    fn following(self: Arc<Self>) -> ChildSpec;
 }

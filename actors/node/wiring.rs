@@ -168,6 +168,7 @@ pub(super) fn wire(
     }
     if let Some(keystore) = &world.naming.keystore {
         root = root.child(Arc::clone(&service).republishing(keystore.clone()));
+        root = root.child(Arc::clone(&service).following());
     }
     let handle = Arc::clone(&service).handle();
     for interface in &world.interfaces {

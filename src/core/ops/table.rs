@@ -4,6 +4,10 @@ use serde_json::Value;
 
 use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
 use super::deny::{DenyChanged, DenyPage, DenyRequest, KeyPageRequest};
+use super::follows::{
+    FollowImportRequest, FollowPage, FollowResolveRequest, FollowResolved, FollowStartRequest,
+    PinFollowRequest, PinUnfollowRequest, PinUnfollowed,
+};
 use super::index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
@@ -47,6 +51,7 @@ const EXPORT: &str =
 const RULES: &str = r#"{"rules":["/ipns/example.com"]}"#;
 const KEY: &str = r#"{"name":"site"}"#;
 const NAME: &str = r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8"}"#;
+const FOLLOWED: &str = r#"{"path":"/ipns/example.com"}"#;
 const NODE: &str = r#"{"node":"n2"}"#;
 const PEER: &str = r#"{"peer":"12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"}"#;
 const TOPIC: &str = r#"{"topic":"news"}"#;
@@ -280,6 +285,21 @@ crate::operations! {
         /// verify that a holder has the replica it reports
         PinCheck = "pin.check" [Everyone, Cluster, Leader, Internal]:
             PinCheckRequest => CopyChecked, r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","node":2}"#;
+        /// pin what an IPNS path points to, and each later version in its place
+        PinFollow = "pin.follow" [Everyone, Ipfs, Local]:
+            PinFollowRequest => PinInfo, FOLLOWED;
+        /// take over a follow from a standalone node that has joined
+        PinFollowImport = "pin.follow.import" [Everyone, Cluster, Leader, Internal]:
+            FollowImportRequest => Nothing, r#"{"path":"/ipns/example.com","row":"{}"}"#;
+        /// resolve a followed path on a member
+        PinFollowResolve = "pin.follow.resolve" [Members, Cluster, Any, Internal]:
+            FollowResolveRequest => FollowResolved, FOLLOWED;
+        /// store a follow and pin its first version
+        PinFollowStart = "pin.follow.start" [Everyone, Ipfs, Leader, Internal]:
+            FollowStartRequest => PinInfo, r#"{"follow":{"path":"/ipns/example.com"},"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e"}"#;
+        /// list the followed paths and their versions
+        PinFollows = "pin.follows" [Everyone, Ipfs, Master]:
+            KeyPageRequest => FollowPage, "{}";
         /// make a member prioritise a replica that a caller is waiting for
         PinHurry = "pin.hurry" [Everyone, Cluster, Any, Internal]:
             CidRequest => Nothing, CID;
@@ -298,6 +318,9 @@ crate::operations! {
         /// count all pins by state
         PinSummarize = "pin.summary" [Everyone, Cluster, AnyMaster, Internal]:
             Nothing => PinSummary, "{}";
+        /// stop following a path, and remove its claims or keep the current version
+        PinUnfollow = "pin.unfollow" [Everyone, Ipfs, Leader]:
+            PinUnfollowRequest => PinUnfollowed, FOLLOWED;
         /// wait for a pin or its replicas to change
         PinWait = "pin.wait" [Everyone, Ipfs, Local]:
             PinWaitRequest => PinInfo, r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","status":"pinning","within_ms":1000}"#;

@@ -1,0 +1,108 @@
+//! The pins of follows on a standalone node, which has one pin for each root.
+//!
+//! A pin belongs to the follow whose claim name it has. A follow relies on any other pin of its root without changing
+//! it, and a user who pins the root again takes the pin over.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::fetched::TransferError;
+use ipfs_kit_actors::content::gateways::Destination;
+use ipfs_kit_actors::content::guard::{Look, Whole};
+use ipfs_kit_actors::node::Parts;
+use ipfs_kit_core::error_code::{Code, Reason};
+use ipfs_kit_core::following::row::Follow;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::PinAddRequest;
+use ipfs_kit_core::records::TableId;
+
+use crate::{Operations, failure};
+
+fn transfer_failure(error: TransferError) -> Failure {
+    let code = match &error {
+        TransferError::Store { full: true, .. } => Code::Full,
+        TransferError::Store { .. } => Code::Store,
+        TransferError::Stopping => Code::Busy,
+        TransferError::NotFound { .. } => Code::Unavailable,
+        _ => Code::Content,
+    };
+    failure(code, error.to_string())
+}
+
+impl Operations {
+    /// The name of this node's own pin of a root, if there is one.
+    pub(super) async fn own_pin_name(&self, cid: &Cid) -> Result<Option<String>, Failure> {
+        let label = self.parts.holdings.label(cid).await;
+        Ok(label.map_err(|reason| failure(Code::Busy, reason))?.map(|label| label.name))
+    }
+
+    fn own_follows(&self) -> Vec<Follow> {
+        self.parts.records.read(|records| {
+            let rows = records.after(TableId::FOLLOWS, "");
+            rows.filter_map(|row| Follow::decode(&row.value).ok()).collect()
+        })
+    }
+
+    /// Fetches the missing blocks of a root without pinning it, which would replace a pin that was made meanwhile.
+    pub(super) async fn fetch_whole(&self, cid: &Cid) -> Result<Whole, Failure> {
+        let Parts { blocks, executor, outside, guards, .. } = &self.parts;
+        let root = cid.to_cid();
+        let _guard = guards.guard(cid.to_cid());
+        let mut look = self.look(cid).await?;
+        let mut is_uncertain = false;
+        if matches!(look, Look::Absent(_)) && !outside.is_empty() {
+            let to = Destination { blocks, executor: &**executor };
+            let (_, missed) = outside.bring(&root, &root, to).await.map_err(transfer_failure)?;
+            is_uncertain = missed.is_uncertain();
+            look = self.look(cid).await?;
+        }
+        let message = match look {
+            Look::Whole(whole) => return Ok(whole),
+            Look::Absent(absent) => format!("{absent}, a block of {cid}, is not stored locally"),
+        };
+        if is_uncertain {
+            return Err(failure(Code::Unavailable, message + ", and no source sent it")
+                .hint("try again; the log has the cause"));
+        }
+        Err(failure(Code::NotFound, message).reason(Reason::MissingBlock).hint(
+            "add the content here, configure gateways that have it, or set ipfs.network to local or public",
+        ))
+    }
+
+    /// Pins a root, unless it has a pin with another name.
+    pub(super) async fn hold_unless_pinned(
+        &self,
+        pin: PinAddRequest,
+        whole: Whole,
+    ) -> Result<(), Failure> {
+        if self.own_pin_name(&pin.cid).await?.is_some_and(|name| name != pin.name) {
+            return Ok(());
+        }
+        self.hold(whole, pin.name, pin.metadata).await
+    }
+
+    /// Gives a root a pin that no follow releases, unless a user has made one.
+    pub(super) async fn keep_own(&self, pin: PinAddRequest, whole: Whole) -> Result<(), Failure> {
+        let name = self.own_pin_name(&pin.cid).await?;
+        if name.is_some_and(|name| self.own_follows().iter().all(|it| it.claim_name() != name)) {
+            return Ok(());
+        }
+        self.hold(whole, pin.name, pin.metadata).await
+    }
+
+    /// Removes a follow's pin of a root, or passes it to another follow that needs the root.
+    pub(super) async fn release_own(&self, follow: &Follow, cid: &Cid) -> Result<(), Failure> {
+        let other = self.own_follows().into_iter().find(|it| it.versions.needs(cid));
+        // Before the name is checked, because this may take long.
+        let look = match other {
+            Some(other) => Some((other.pin(cid.clone()), self.look(cid).await?)),
+            None => None,
+        };
+        if self.own_pin_name(cid).await? != Some(follow.claim_name()) {
+            return Ok(());
+        }
+        match look {
+            Some((pin, Look::Whole(whole))) => self.hold(whole, pin.name, pin.metadata).await,
+            // The other follow fetches what is missing when it finds the root unpinned.
+            Some((_, Look::Absent(_))) | None => self.disown(cid).await,
+        }
+    }
+}
