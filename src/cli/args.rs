@@ -8,6 +8,7 @@ mod cluster;
 mod configuration;
 mod dag;
 mod files;
+mod follows;
 mod gateway;
 mod globals;
 mod index;
@@ -30,6 +31,7 @@ pub use dag::{
     BlockCommand, DagCommand, DagExportArgs, DagGetArgs, DagImportArgs, PutArgs, StoreCommand,
 };
 pub use files::{AckArg, AddArgs, CatArgs, GetArgs, LsArgs};
+pub use follows::{FollowArgs, UnfollowArgs};
 pub use gateway::{DenyCommand, NameCommand};
 pub use globals::Globals;
 pub use index::{IndexCommand, IndexExportArgs, QueryArgs};

@@ -41,6 +41,7 @@ mod doctor;
 mod download;
 mod engine_error;
 pub mod error;
+mod follows;
 mod hint;
 mod ignored;
 pub mod index;

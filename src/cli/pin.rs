@@ -9,9 +9,8 @@ use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    CidRequest, NodeRequest, PinAdd, PinAddRequest, PinAdopt, PinInfo, PinKnown, PinKnownRequest,
-    PinLs, PinLsRequest, PinPage, PinRm, PinRmRequest, PinStatus, PinStatusKind, PinWait,
-    PinWaitRequest,
+    CidRequest, NodeRequest, PinAddRequest, PinAdopt, PinInfo, PinKnown, PinKnownRequest, PinLs,
+    PinLsRequest, PinPage, PinRm, PinRmRequest, PinStatus, PinStatusKind, PinWait, PinWaitRequest,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -143,6 +142,8 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: PinCommand) -> Ver
             session.print(&adopted, ADOPTED, "/index")?;
             Ok(Done::Fully)
         }
+        PinCommand::Follows => super::follows::list(session).await,
+        PinCommand::Unfollow(args) => super::follows::unfollow(session, args).await,
         PinCommand::Ls(args) => ls(session, args).await,
         PinCommand::Status(args) => {
             let (cid, _) = super::names::pin(&session.client, &args.cid).await?;
@@ -189,7 +190,7 @@ pub(super) fn metadata_of_upload(
 }
 
 async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult {
-    let cid = super::names::root(&session.client, args.cid).await?;
+    let cid = super::names::root(&session.client, args.cid.clone()).await?;
     let request = PinAddRequest {
         name: args.name,
         replicas_min: args.replicas.map(|replicas| replicas.min),
@@ -199,7 +200,7 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
         constraint: super::names::constraint(&session.client, &args.place).await?,
         ..PinAddRequest::of(cid)
     };
-    let info = session.client.run::<PinAdd>(&request).await?;
+    let info = super::follows::pin(&session.client, args.cid, args.follow, request).await?;
     settle(session, info, args.wait).await
 }
 

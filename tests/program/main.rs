@@ -27,6 +27,8 @@ mod disk;
 #[cfg(test)]
 mod floods;
 #[cfg(test)]
+mod follows;
+#[cfg(test)]
 mod foreign;
 #[cfg(test)]
 mod forged;

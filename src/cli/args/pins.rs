@@ -6,6 +6,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::PinStatusKind;
 
+use super::follows::{FollowArgs, UnfollowArgs};
 use super::values::{MetadataArgs, PlaceArgs, Replicas, RootArg, duration};
 
 /// `pin …`
@@ -24,6 +25,10 @@ pub enum PinCommand {
     Ls(PinLsArgs),
     /// Show a pin and its replicas
     Status(PinStatusArgs),
+    /// List the paths that pins follow, with their versions and last errors
+    Follows,
+    /// Stop following a path, and remove its pins
+    Unfollow(UnfollowArgs),
 }
 
 /// Arguments of `pin add`.
@@ -31,6 +36,9 @@ pub enum PinCommand {
 pub struct PinAddArgs {
     /// CID to pin, or /ipns/NAME/PATH to pin what it points to now
     pub cid: RootArg,
+    /// Following a name
+    #[command(flatten)]
+    pub follow: FollowArgs,
     /// Name of the pin; the same name updates the existing claim, a different name adds another claim on the CID
     #[arg(long, default_value = "")]
     pub name: String,
