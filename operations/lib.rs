@@ -18,7 +18,7 @@ use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::Announcing;
 use ipfs_kit_supervision::AskError;
-use tokio::sync::{Notify, OnceCell, RwLock};
+use tokio::sync::{Mutex, Notify, OnceCell, RwLock};
 use tokio::time::Instant;
 
 use tallies::Tallies;
@@ -37,6 +37,7 @@ mod content;
 mod dag;
 mod deny;
 mod denylist;
+mod follows;
 mod handle;
 mod health;
 mod here;
@@ -106,6 +107,8 @@ pub struct Operations {
     /// Read from computing an expiry until its commit, and written to confirm a clock jump. An expiry that was computed
     /// before the confirmation and committed after it would be early by the whole jump.
     time_base: RwLock<()>,
+    /// Read while a user changes an own pin, and written while a follow checks whose it is and changes it.
+    own_labels: RwLock<()>,
     /// What the announcer last reported.
     announcing: Shared<Option<Announcing>>,
     /// The denylist as it was last built.
@@ -116,6 +119,10 @@ pub struct Operations {
     name_cache: Shared<names::cache::Cache>,
     /// Wakes the republisher.
     name_published: Notify,
+    /// Held from reading a follow's row until its claims and the row are changed.
+    follow_lock: Mutex<()>,
+    /// Wakes the task that drives the follows.
+    follows_changed: Notify,
 }
 
 impl Operations {
@@ -130,11 +137,14 @@ impl Operations {
             tallies,
             lists: Shared::default(),
             time_base: RwLock::default(),
+            own_labels: RwLock::default(),
             announcing: Shared::default(),
             denylist: Shared::default(),
             incomplete: Shared::new(BTreeMap::new()),
             name_cache: Shared::default(),
             name_published: Notify::new(),
+            follow_lock: Mutex::new(()),
+            follows_changed: Notify::new(),
         }
     }
 }

@@ -35,7 +35,7 @@ impl Operations {
         check_own(&name, &metadata, replicas_max.or(replicas_min), ends, &constraint)?;
         check_pinnable(&cid)?;
         self.check_not_denied(&cid)?;
-        let whole = self.whole(&cid, network::origins(&metadata)).await?;
+        let whole = self.fetch_whole(&cid, &metadata).await?;
         self.hold(whole, name, metadata).await?;
         let label = self.label_of(&cid).await?;
         Ok(self.own_pin_details(cid, label).await)
@@ -117,6 +117,17 @@ impl Operations {
         name: String,
         metadata: BTreeMap<String, String>,
     ) -> Result<(), Failure> {
+        let _shared = self.own_labels.read().await;
+        self.write_own_pin(whole, name, metadata).await
+    }
+
+    /// [`Operations::hold`], for a caller that has locked `own_labels`.
+    pub(super) async fn write_own_pin(
+        &self,
+        whole: Whole,
+        name: String,
+        metadata: BTreeMap<String, String>,
+    ) -> Result<(), Failure> {
         let holdings = &self.parts.holdings;
         let before = holdings.label(&whole.root().into()).await;
         let before = before.map_err(|reason| failure(Code::Busy, reason))?;
@@ -152,13 +163,17 @@ impl Operations {
     }
 
     /// Every block below a root is here, and durable; what is missing comes from outside if it can.
-    async fn whole(&self, root: &Cid, origins: Vec<String>) -> Result<Whole, Failure> {
+    pub(super) async fn fetch_whole(
+        &self,
+        root: &Cid,
+        metadata: &BTreeMap<String, String>,
+    ) -> Result<Whole, Failure> {
         // Guards what is fetched, too.
         let _guard = self.parts.guards.guard(root.to_cid());
         let mut look = self.look(root).await?;
         let mut missed = Missed::default();
         if matches!(look, Look::Absent(_)) && !self.parts.outside.is_empty() {
-            missed = self.bring(root, origins).await?;
+            missed = self.bring(root, network::origins(metadata)).await?;
             look = self.look(root).await?;
         }
         let absent = match look {

@@ -189,7 +189,7 @@ impl Behaviour {
     }
 
     /// Answers the peers that wait for these blocks, which the source now serves.
-    pub fn stored(&mut self, cids: Vec<Cid>) {
+    fn stored(&mut self, cids: Vec<Cid>) {
         for cid in cids {
             for (want, wanted) in self.server.waiting_for(&cid) {
                 if let Some(size) = self.size(&wanted) {

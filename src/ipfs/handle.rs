@@ -136,11 +136,6 @@ impl Handle {
         self.client.ask(|state| state.swarm.behaviour().bitswap.stat()).await
     }
 
-    /// Tells bitswap that these blocks are now available, so that it serves waiting peers before its next recheck.
-    pub async fn stored(&self, cids: Vec<Cid>) -> Result<(), Error> {
-        self.client.tell(move |state| state.swarm.behaviour_mut().bitswap.stored(cids)).await
-    }
-
     /// Opens a bitswap session. `origins` are dialled in the background, and again while blocks are missing.
     pub async fn session(&self, origins: Vec<PeerAddr>) -> Result<Session, Error> {
         Session::open(self.client.clone(), origins).await

@@ -27,7 +27,11 @@ mod dag;
 #[cfg(test)]
 mod disk;
 #[cfg(test)]
+mod faulty_peers;
+#[cfg(test)]
 mod floods;
+#[cfg(test)]
+mod follows;
 #[cfg(test)]
 mod foreign;
 #[cfg(test)]
