@@ -19,6 +19,8 @@ pub struct GatewaySettings {
     pub domains: Vec<String>,
     /// Whether blocks may come from outside the cluster.
     pub fetch: bool,
+    /// Whether `/routing/v1` is served.
+    pub routing: bool,
     /// Whether DNSLink names are looked up.
     pub dns: bool,
     /// `DOMAIN=PATH` entries.

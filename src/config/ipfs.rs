@@ -7,6 +7,8 @@ use ipfs_kit_core::ops::NetworkMode;
 use ipfs_kit_core::quantity;
 use serde::{Deserialize, Serialize};
 
+use super::address::GatewayUrl;
+
 /// This node on the IPFS network. `keys` describes each setting.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -21,6 +23,8 @@ pub struct IpfsSettings {
     pub bootstrap: Vec<String>,
     /// Multiaddrs that end in a peer ID.
     pub peering: Vec<String>,
+    /// Base URLs of delegated routers.
+    pub routers: Vec<GatewayUrl>,
     /// Whether stored blocks are given to peers.
     pub serve: bool,
     /// Bytes a second; 0 means no limit.

@@ -150,6 +150,12 @@ pub static KEYS: &[Key] = &[
         "Whether the gateway also serves content that it has to fetch from outside the cluster.",
     ),
     key(
+        "gateway.routing",
+        Form::Switch,
+        "false",
+        "Whether the gateway answers delegated routing requests at /routing/v1.",
+    ),
+    key(
         "gateway.dns",
         Form::Switch,
         "false",
@@ -245,6 +251,12 @@ pub static KEYS: &[Key] = &[
         Form::Texts("multiaddrs"),
         "",
         "IPFS peers to stay connected to; each ends in /p2p/PEER_ID.",
+    ),
+    key(
+        "ipfs.routers",
+        Form::Gateways,
+        "",
+        "Delegated routers (/routing/v1) that are asked for providers and IPNS records, in addition to the DHT.",
     ),
     key(
         "ipfs.serve",

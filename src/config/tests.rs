@@ -86,12 +86,14 @@ fn sample(path: &str, variant: usize) -> &'static str {
         | "transfer.repair_max" => ["2GiB", "3MiB", "4000000B"][variant],
         "index.memory" => ["0B", "1GiB", "64MiB"][variant],
         "storage.scrub" | "index.flush" => ["0s", "7d", "1h"][variant],
-        "gateways" => ["https://a", "http://b:1/c,https://d", "https://e"][variant],
+        "gateways" | "ipfs.routers" => {
+            ["https://a", "http://b:1/c,https://d", "https://e"][variant]
+        }
         "labels" => ["gpu", "arm64,gpu", "ssd"][variant],
         "gateway.listen" => ["127.0.0.1:1", "unix:/s", "0.0.0.0:3"][variant],
         "api.origins" | "gateway.domains" | "gateway.dnslink" | "gateway.origins"
         | "gateway.proxies" => ["a", "b,c", "d"][variant],
-        "gateway.fetch" | "gateway.dns" | "gateway.access_log" => {
+        "gateway.fetch" | "gateway.routing" | "gateway.dns" | "gateway.access_log" => {
             ["true", "false", "true"][variant]
         }
         "api.tls_certificate" | "api.tls_key" | "gateway.tls_certificate" | "gateway.tls_key" => {

@@ -92,6 +92,11 @@ impl Name {
     pub fn cid(&self) -> Cid {
         Cid::new_v1(LIBP2P_KEY, self.0)
     }
+
+    /// The name as a peer ID, in base58.
+    pub fn peer_id(&self) -> String {
+        Base::Base58Btc.encode(self.0.to_bytes())
+    }
 }
 
 /// In base36, which fits a DNS label.
