@@ -4,10 +4,12 @@
 //! virtual time and a seeded network. One contract suite of the network runs against both.
 
 use std::io::Read;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
+use futures_util::stream::BoxStream;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::Role;
@@ -42,6 +44,13 @@ pub trait Gateway: Send + Sync {
         &self,
         root: Cid,
     ) -> BoxFuture<'static, Result<Option<Box<dyn Read + Send>>, GatewayError>>;
+}
+
+/// Delegated routers, as a source of gateways.
+pub trait HttpProviders: Send + Sync {
+    /// The gateways that are said to have a block and may be contacted, as they arrive and with repetitions. The stream
+    /// is limited in length and time. Failures are logged.
+    fn gateways_for(&self, cid: Cid) -> BoxStream<'static, Arc<dyn Gateway>>;
 }
 
 /// Why a gateway gave no answer; another one, or the same one later, may.

@@ -13,14 +13,17 @@ use crate::content::gateways::{Destination, Gateways};
 use crate::ports::swarm::Swarm;
 
 mod bitswap;
+mod providers;
 
 use bitswap::Bitswap;
+pub use providers::Providers;
 
 /// See the module. The default has no source.
 #[derive(Clone, Default)]
 pub struct Outside {
     gateways: Gateways,
     bitswap: Option<Bitswap>,
+    providers: Providers,
 }
 
 /// Who was asked in vain for a block.
@@ -48,13 +51,19 @@ impl Missed {
 impl Outside {
     /// These gateways alone.
     pub fn new(gateways: Gateways) -> Self {
-        Self { gateways, bitswap: None }
+        Self { gateways, ..Self::default() }
     }
 
     /// Also the IPFS network, which is given up when no block has come for `timeout`.
     #[must_use]
     pub fn with_swarm(self, swarm: Arc<dyn Swarm>, timeout: Duration) -> Self {
         Self { bitswap: Some(Bitswap::new(swarm, timeout)), ..self }
+    }
+
+    /// Also HTTP providers, which are asked concurrently with the IPFS network.
+    #[must_use]
+    pub fn with_providers(self, providers: Providers) -> Self {
+        Self { providers, ..self }
     }
 
     /// The IPFS network, if it is on.
@@ -81,7 +90,7 @@ impl Outside {
         {
             let rest = cids.iter().copied().filter(|cid| !is_found(cid)).collect();
             let begun = Instant::now();
-            found.extend(bitswap.blocks(rest).await);
+            found.extend(self.providers.blocks(rest, |rest| bitswap.blocks(rest)).await);
             missed.network = Some(begun.elapsed().min(bitswap.timeout));
         }
         (found, missed)
@@ -103,7 +112,7 @@ impl Outside {
         let has_failed = self.gateways.is_empty() || gateways.total() > 0;
         if let Some(bitswap) = self.bitswap.as_ref().filter(|_| has_failed) {
             // From the root, because one session for all that is missing is much faster than one for each block.
-            came += bitswap.bring(root, to).await?;
+            came += self.providers.bring(root, to, bitswap.bring(root, to)).await?;
             missed.network = Some(bitswap.timeout);
         }
         Ok((came, missed))

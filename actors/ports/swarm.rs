@@ -30,9 +30,9 @@ pub trait Swarm: Send + Sync {
     fn find_peer(&self, peer: String) -> Answer<'_, PeerAddrs>;
     /// Announces a block; an error if no peer got that.
     fn provide(&self, cid: Cid) -> Answer<'_, Announced>;
-    /// The best valid IPNS record that the DHT yields in time; an error if there is none and nobody to ask.
+    /// The best valid IPNS record that the DHT and the routers yield in time; an error if there is none and nobody to ask.
     fn get_name(&self, name: Name, within: Duration) -> Answer<'_, Option<Bytes>>;
-    /// Stores an IPNS record in the DHT, and returns how many peers took it; an error if none did.
+    /// Stores an IPNS record in the DHT and the routers, and returns how many DHT peers took it; an error if nobody did.
     fn put_name(&self, name: Name, record: Bytes) -> Answer<'_, usize>;
     /// What bitswap has exchanged.
     fn bitswap_stats(&self) -> Answer<'_, BitswapStats>;

@@ -22,13 +22,15 @@ use reqwest::{Client, Response, StatusCode, redirect};
 use super::http_client;
 
 /// How long a connection may take.
-const CONNECT_MAX: Duration = Duration::from_secs(5);
+pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(5);
 /// How long nothing may come: public gateways look for a block themselves first.
-const QUIET_MAX: Duration = Duration::from_secs(20);
+pub(crate) const QUIET_MAX: Duration = Duration::from_secs(20);
 /// How long one block may take.
 const BLOCK_MAX: Duration = Duration::from_secs(30);
 /// Gateways that give each CID an origin of its own redirect to it.
 const REDIRECTS_MAX: usize = 4;
+/// The slowest CAR that is taken from a provider, in bytes a second. Otherwise one could hold a pin and a thread forever.
+const PROVIDER_RATE_MIN: u32 = 32 << 10;
 
 const RAW: (&str, &str) = ("format=raw", "application/vnd.ipld.raw");
 /// Depth first, so that a block's parent is known when it comes, and each block once.
@@ -43,6 +45,13 @@ pub struct HttpGateway {
     name: String,
     url: GatewayUrl,
     http: Client,
+    /// Bytes a second below which a CAR is given up.
+    rate_min: Option<u32>,
+}
+
+/// A gateway that a router has named. The client decides which addresses it may have.
+pub(crate) fn provider(url: GatewayUrl, http: Client) -> Arc<dyn Gateway> {
+    Arc::new(HttpGateway { name: url.to_string(), url, http, rate_min: Some(PROVIDER_RATE_MIN) })
 }
 
 /// The gateways at these URLs; they share connections.
@@ -57,7 +66,7 @@ pub fn gateways(urls: &[GatewayUrl]) -> Result<Vec<Arc<dyn Gateway>>, GatewayErr
     let http = http.map_err(trouble)?;
     let gateway = |url: &GatewayUrl| {
         let (name, url, http) = (url.to_string(), url.clone(), http.clone());
-        Arc::new(HttpGateway { name, url, http }) as Arc<dyn Gateway>
+        Arc::new(HttpGateway { name, url, http, rate_min: None }) as Arc<dyn Gateway>
     };
     Ok(urls.iter().map(gateway).collect())
 }
@@ -92,13 +101,13 @@ impl Gateway for HttpGateway {
         &self,
         root: Cid,
     ) -> BoxFuture<'static, Result<Option<Box<dyn Read + Send>>, GatewayError>> {
-        let asked = self.ask(root, CAR);
+        let (asked, rate_min) = (self.ask(root, CAR), self.rate_min);
         Box::pin(async move {
             // A server that makes no CARs may still give single blocks.
             let response = asked.await?.filter(|response| check_type(response, CAR.1).is_ok());
             let Some(response) = response else { return Ok(None) };
             let (sender, receiver) = pipe();
-            tokio::spawn(pump(response, sender));
+            tokio::spawn(pump(response, sender, rate_min));
             Ok(Some(Box::new(receiver.into_blocking()) as Box<dyn Read + Send>))
         })
     }
@@ -169,10 +178,21 @@ async fn bounded(mut response: Response) -> Result<Bytes, GatewayError> {
 
 /// Hands an answer on until it ends or nobody reads it. An answer that breaks off leaves the pipe without
 /// its end, and the reader notices.
-async fn pump(mut response: Response, sender: PipeSender) {
+async fn pump(mut response: Response, sender: PipeSender, rate_min: Option<u32>) {
+    // Only the time spent waiting for the server counts, not that for the reader.
+    let (mut waited, mut allowed) = (Duration::ZERO, QUIET_MAX);
     loop {
+        let begun = tokio::time::Instant::now();
         match response.chunk().await {
             Ok(Some(chunk)) => {
+                if let Some(rate_min) = rate_min {
+                    waited += begun.elapsed();
+                    allowed += Duration::from_secs(chunk.len() as u64) / rate_min;
+                    if waited > allowed {
+                        tracing::debug!("a provider's response was too slow");
+                        return;
+                    }
+                }
                 if sender.send(chunk).await.is_err() {
                     return;
                 }

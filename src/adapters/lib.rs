@@ -15,5 +15,6 @@ pub mod machine;
 pub mod network;
 pub mod process;
 pub mod rival;
+pub mod routing;
 pub mod service_manager;
 pub mod swarm;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use data_encoding::BASE64;
+use futures_util::future::join;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::swarm::{Answer, Session, Swarm};
@@ -16,7 +17,11 @@ use ipfs_kit_core::ops::{
     Announced, BitswapStats, NetworkMode, PeerAddrs, Reachability, SwarmInfo, SwarmPeer,
     TopicMessage,
 };
-use ipfs_kit_ipfs::{self as ipfs, AddrError, Error, Handle, Message, PeerAddr, PeerInfo};
+use ipfs_kit_ipfs::{
+    self as ipfs, AddrError, Error, Handle, Message, PeerAddr, PeerInfo, Validator,
+};
+
+use crate::routing::Routers;
 
 mod records;
 mod served;
@@ -33,6 +38,7 @@ const NAME_QUORUM: usize = 16;
 pub struct Libp2pSwarm {
     network: NetworkMode,
     serves: bool,
+    routers: Option<Routers>,
     handle: Shared<Option<Handle>>,
 }
 
@@ -90,8 +96,8 @@ fn dht_key(name: &Name) -> Vec<u8> {
 
 impl Libp2pSwarm {
     /// Every request fails until it has a handle.
-    pub fn new(network: NetworkMode, serves: bool) -> Arc<Self> {
-        Arc::new(Self { network, serves, handle: Shared::default() })
+    pub fn new(network: NetworkMode, serves: bool, routers: Option<Routers>) -> Arc<Self> {
+        Arc::new(Self { network, serves, routers, handle: Shared::default() })
     }
 
     /// Directs requests to this run of the swarm.
@@ -114,6 +120,18 @@ impl Libp2pSwarm {
             Err(no_dht_peer(what))
         } else {
             Ok(())
+        }
+    }
+
+    /// The same for a search that the routers take part in, if there are any.
+    async fn check_routing(&self, what: &str, has_router_answered: bool) -> Result<(), Failure> {
+        match (&self.routers, has_router_answered) {
+            (_, true) => Ok(()),
+            (None, _) => self.check_dht(what).await,
+            (Some(_), _) => self.check_dht(what).await.map_err(|mut failure| {
+                failure.message.push_str(", and every router failed");
+                failure.hint("check ipfs.routers; the node's log has each router's error")
+            }),
         }
     }
 }
@@ -175,7 +193,8 @@ impl Swarm for Libp2pSwarm {
         Box::pin(async move {
             let found = search.await?;
             if found.is_empty() {
-                self.check_dht("providers can't be looked up").await?;
+                let has_answered = self.routers.as_ref().is_some_and(|it| it.has_answered(&cid));
+                self.check_routing("providers can't be looked up", has_answered).await?;
             }
             Ok(found.iter().map(described).collect())
         })
@@ -213,19 +232,39 @@ impl Swarm for Libp2pSwarm {
             handle.get_records(dht_key(&name), NAME_QUORUM, within).await.map_err(failure)
         });
         Box::pin(async move {
-            let best = search.await?.into_iter().next();
+            let routed = async {
+                match &self.routers {
+                    Some(routers) => routers.get_name(name, within).await,
+                    None => None,
+                }
+            };
+            let (of_dht, of_routers) = join(search, routed).await;
+            let has_answered = of_routers.is_some();
+            let records = of_dht?.into_iter().chain(of_routers.unwrap_or_default());
+            let best = records.max_by(|a, b| RecordValidator.compare(&dht_key(&name), a, b));
             if best.is_none() {
-                self.check_dht("the name can't be looked up").await?;
+                self.check_routing("the name can't be looked up", has_answered).await?;
             }
             Ok(best.map(Bytes::from))
         })
     }
 
     fn put_name(&self, name: Name, record: Bytes) -> Answer<'_, usize> {
+        let routers = self.routers.clone();
         self.ask(|handle| async move {
-            match handle.put_record(dht_key(&name), record.to_vec()).await.map_err(failure)? {
-                0 => Err(Failure::new(Code::Unavailable, "no DHT peer took the record")),
-                peers => Ok(peers),
+            let routed = async {
+                match &routers {
+                    Some(routers) => Some(routers.put_name(name, record.clone()).await),
+                    None => None,
+                }
+            };
+            let (peers, routed) =
+                join(handle.put_record(dht_key(&name), record.to_vec()), routed).await;
+            let nobody = |message: &str| Failure::new(Code::Unavailable, message.to_owned());
+            match (peers.map_err(failure)?, routed) {
+                (0, None) => Err(nobody("no DHT peer took the record")),
+                (0, Some(0)) => Err(nobody("no DHT peer and no router took the record")),
+                (peers, _) => Ok(peers),
             }
         })
     }

@@ -219,6 +219,7 @@ async fn outside(
     let outside = Outside::new(Gateways::new(gateways(&settings.gateways)?));
     let Some(swarm) = Swarm::listen(settings, disk).await? else { return Ok(outside) };
     let outside = outside.with_swarm(swarm.port.clone(), settings.ipfs.timeout);
+    let outside = outside.with_providers(swarm.providers());
     interfaces.insert(0, swarm.interface());
     Ok(outside)
 }

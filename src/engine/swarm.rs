@@ -5,7 +5,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ipfs_kit_actors::content::outside::Providers;
 use ipfs_kit_actors::node::Interface;
+use ipfs_kit_adapters::routing::Routers;
 use ipfs_kit_adapters::swarm::{Libp2pSwarm, ServedBlocks};
 use ipfs_kit_config::{IpfsSettings, Settings};
 use ipfs_kit_core::ops::NetworkMode;
@@ -28,6 +30,7 @@ const SAVE_PEERS_WITHIN: Duration = Duration::from_secs(2);
 pub(super) struct Swarm {
     pub(super) port: Arc<Libp2pSwarm>,
     settings: IpfsSettings,
+    routers: Option<Routers>,
     key: Keypair,
     served: Arc<ServedBlocks>,
     disk: Arc<dyn Disk>,
@@ -46,8 +49,11 @@ impl Swarm {
         if settings.network == NetworkMode::Off {
             return Ok(None);
         }
+        let routers =
+            Routers::new(&settings.routers).map_err(|error| config::wrong("routers", &error))?;
         let swarm = Self {
-            port: Libp2pSwarm::new(settings.network, settings.serve),
+            port: Libp2pSwarm::new(settings.network, settings.serve, routers.clone()),
+            routers,
             settings,
             key: stored::key(&node.folder, &**disk)?,
             served: Arc::default(),
@@ -60,8 +66,19 @@ impl Swarm {
         Ok(Some(Rc::new(swarm)))
     }
 
+    /// The HTTP providers that the routers name. In local mode the node contacts nobody that it has discovered.
+    pub(super) fn providers(&self) -> Providers {
+        match (&self.routers, self.settings.network) {
+            (Some(routers), NetworkMode::Public) => {
+                Providers::new(Arc::new(routers.clone()), self.settings.timeout)
+            }
+            _ => Providers::default(),
+        }
+    }
+
     async fn open(&self) -> Result<(Handle, Driver), EngineError> {
         let mut config = config::of(&self.settings, self.key.clone(), &self.served)?;
+        config.router = self.routers.clone().map(|it| Arc::new(it) as Arc<dyn ipfs::Router>);
         config.known_peers = stored::known_peers(&*self.disk);
         let started = self.threads.handle.spawn(ipfs::start(config)).await;
         let started = started.map_err(|error| EngineError::Threads(error.into()))?;
