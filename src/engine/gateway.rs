@@ -66,6 +66,7 @@ fn options_of(settings: &GatewaySettings) -> Result<Options, EngineError> {
         dnslinks: parse_dnslinks(&settings.dnslink).map_err(|reason| wrong("dnslink", &reason))?,
         dns: dns.map(lookup),
         reach: if settings.fetch { Reach::Anywhere } else { Reach::Cluster },
+        routing: settings.routing,
         timeout: settings.timeout,
         origins: settings.origins.clone(),
         proxies: settings.proxies.iter().map(proxy).collect::<Result<_, _>>()?,

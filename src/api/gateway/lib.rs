@@ -37,6 +37,7 @@ mod ranges;
 mod redirects;
 mod refusal;
 mod reply;
+mod routing;
 mod source;
 mod spans;
 
@@ -45,6 +46,7 @@ pub use options::{Options, OptionsError, TxtLookup, TxtRecords, parse_dnslinks, 
 use answer::Gateway;
 use buffers::Buffers;
 use refusal::Refusal;
+use routing::Routing;
 
 const METHODS: &str = "GET, HEAD, OPTIONS";
 const REQUEST_HEADERS: &str = "Content-Type, Range, User-Agent, X-Requested-With";
@@ -53,6 +55,7 @@ const EXPOSED_HEADERS: &str =
 
 struct Served {
     gateway: Gateway,
+    routing: Routing,
     cors: Cors,
     limiter: Limiter,
 }
@@ -74,7 +77,7 @@ pub fn handler(
         buffers: Buffers::default(),
         sniffed: Arc::default(),
     };
-    let served = Arc::new(Served { gateway, cors, limiter });
+    let served = Arc::new(Served { gateway, routing: Routing::default(), cors, limiter });
     Ok(Arc::new(move |request| Box::pin(Arc::clone(&served).respond(request))))
 }
 
@@ -83,6 +86,12 @@ impl Served {
         let (head, _) = request.into_parts();
         let client = proxy::client_of(&head, &self.gateway.options.proxies);
         let answer = async {
+            if self.gateway.options.routing && head.uri.path().starts_with(routing::PREFIX) {
+                let routed = Box::pin(self.routing.answer(&self.gateway, &head, &client)).await;
+                if let Some(routed) = routed.transpose() {
+                    return routed.unwrap_or_else(Refusal::into_response);
+                }
+            }
             let answered = match head.method {
                 Method::GET | Method::HEAD => self.gateway.answer(&head, &client).await,
                 Method::OPTIONS => Ok(().into_response()),

@@ -27,6 +27,8 @@ pub struct Options {
     pub dns: Option<TxtLookup>,
     /// Where blocks may come from.
     pub reach: Reach,
+    /// Whether `/routing/v1` is served.
+    pub routing: bool,
     /// How long one block may take.
     pub timeout: Duration,
     /// Origins whose scripts may read responses; `*` means all.
