@@ -27,6 +27,9 @@ mod net;
 #[cfg(feature = "program")]
 #[path = "targets/program.rs"]
 mod program;
+#[cfg(feature = "program")]
+#[path = "targets/routing.rs"]
+mod routing;
 #[path = "targets/selection.rs"]
 mod selection;
 #[path = "targets/store.rs"]
@@ -92,6 +95,8 @@ pub const TARGETS: &[Target] = &[
     target("path_walk", selection::path_walk, selection::seeds),
     target("raft_conf", consensus::conf, consensus::conf_seeds),
     target("raft_message", consensus::message, consensus::message_seeds),
+    #[cfg(feature = "program")]
+    target("router_response", routing::providers, routing::providers_seeds),
     target("selection", selection::selection, selection::seeds),
     target("store_blocks", store::blocks, store::blocks_seeds),
     target("store_checkpoint", store::checkpoint, store::checkpoint_seeds),

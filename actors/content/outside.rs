@@ -14,8 +14,10 @@ use crate::content::progress::Fetches;
 use crate::ports::swarm::Swarm;
 
 mod bitswap;
+mod providers;
 
 use bitswap::Bitswap;
+pub use providers::Providers;
 
 /// See the module. The default has no source.
 #[derive(Clone, Default)]
@@ -24,6 +26,7 @@ pub struct Outside {
     bitswap: Option<Bitswap>,
     /// The DAGs on their way in, from here or from members.
     pub fetches: Fetches,
+    providers: Providers,
 }
 
 /// Who was asked in vain for a block.
@@ -60,6 +63,12 @@ impl Outside {
         Self { bitswap: Some(Bitswap::new(swarm, timeout)), ..self }
     }
 
+    /// Also HTTP providers, which are asked concurrently with the IPFS network.
+    #[must_use]
+    pub fn with_providers(self, providers: Providers) -> Self {
+        Self { providers, ..self }
+    }
+
     /// The IPFS network, if it is on.
     pub fn swarm(&self) -> Option<&Arc<dyn Swarm>> {
         self.bitswap.as_ref().map(|bitswap| &bitswap.swarm)
@@ -84,7 +93,7 @@ impl Outside {
         {
             let rest = cids.iter().copied().filter(|cid| !is_found(cid)).collect();
             let begun = Instant::now();
-            found.extend(bitswap.blocks(rest).await);
+            found.extend(self.providers.blocks(rest, |rest| bitswap.blocks(rest)).await);
             missed.network = Some(begun.elapsed().min(bitswap.timeout));
         }
         (found, missed)
@@ -107,7 +116,7 @@ impl Outside {
         let has_failed = self.gateways.is_empty() || gateways.total() > 0;
         if let Some(bitswap) = self.bitswap.as_ref().filter(|_| has_failed) {
             // From the root, because one session for all that is missing is much faster than one for each block.
-            came += bitswap.bring(root, origins, to).await?;
+            came += self.providers.bring(root, to, bitswap.bring(root, origins, to)).await?;
             missed.network = Some(bitswap.timeout);
         }
         Ok((came, missed))

@@ -19,7 +19,7 @@ struct Counters {
 }
 
 /// The counters of one root. It is being fetched as long as one of these exists.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Progress(Arc<Counters>);
 
 impl Progress {

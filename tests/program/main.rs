@@ -38,6 +38,7 @@ mod foreign;
 mod forged;
 #[cfg(test)]
 mod gateways;
+#[cfg(test)]
 mod harness;
 #[cfg(test)]
 mod hidden_failures;
@@ -77,6 +78,8 @@ mod releases;
 mod removed;
 #[cfg(test)]
 mod roles;
+#[cfg(test)]
+mod routing;
 #[cfg(test)]
 mod service;
 #[cfg(test)]

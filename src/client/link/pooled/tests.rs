@@ -8,6 +8,7 @@ use crate::address::ApiAddress;
 use crate::link::{ConnectError, Link, whole};
 
 #[tokio::test]
+#[expect(clippy::disallowed_methods, reason = "the node must run while the runtime is blocked")]
 async fn a_request_is_not_sent_to_a_node_that_has_exited_unnoticed() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("api.sock");
