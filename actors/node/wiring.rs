@@ -171,12 +171,12 @@ pub(super) fn wire(
         root = root.child(Arc::clone(&service).republishing(keystore.clone()));
         root = root.child(Arc::clone(&service).following());
     }
+    if world.announce != Announce::None {
+        root = root.child(Arc::clone(&service).announcing(world.announce, Arc::clone(&world.disk)));
+    }
     let handle = Arc::clone(&service).handle();
     for interface in &world.interfaces {
         root = root.child(interface(Arc::clone(&handle)));
-    }
-    if world.announce != Announce::None {
-        root = root.child(Arc::clone(&service).announcing(world.announce, Arc::clone(&world.disk)));
     }
     let farewell = part.map(|part| Farewell {
         node: part.cluster.node,
