@@ -146,8 +146,18 @@ impl Operations {
                 }
             }
             let row = String::from_utf8_lossy(value).into_owned();
-            self.ask::<ops::PinFollowImport>(FollowImportRequest { path: key.clone(), row })
-                .await?;
+            match self
+                .ask::<ops::PinFollowImport>(FollowImportRequest { path: key.clone(), row })
+                .await
+            {
+                Err(refused) if refused.code == Code::NotPermitted => {
+                    tracing::warn!(
+                        path = key,
+                        "a leecher can't follow a path; its pin stays as it is"
+                    );
+                }
+                imported => imported.map(drop)?,
+            }
         }
         Ok(())
     }
@@ -156,9 +166,10 @@ impl Operations {
 impl Handles<ops::PinFollow, Caller> for Operations {
     async fn handle(&self, follow: PinFollowRequest, caller: Caller) -> Result<PinInfo, Failure> {
         let (path, _) = requested(follow.clone(), caller)?;
-        let cid = self.root_of_path(&path, false).await?;
+        let (cid, record) = self.root_of_path(&path, false).await?;
         self.protect_root(cid.to_cid()).await?;
-        self.ask_for::<ops::PinFollowStart>(FollowStartRequest { follow, cid }, caller).await
+        self.ask_for::<ops::PinFollowStart>(FollowStartRequest { follow, cid, record }, caller)
+            .await
     }
 }
 
@@ -168,8 +179,9 @@ impl Handles<ops::PinFollowStart, Caller> for Operations {
         request: FollowStartRequest,
         caller: Caller,
     ) -> Result<PinInfo, Failure> {
-        let FollowStartRequest { follow, cid } = request;
+        let FollowStartRequest { follow, cid, record } = request;
         let (path, mut follow) = requested(follow, caller)?;
+        follow.record = record;
         // Before the row is written, so that a pin that is refused leaves no follow behind.
         self.check_followed_pin(follow.pin(cid.clone()))?;
         let whole = self.fetch_version(&follow, &cid).await?;

@@ -258,6 +258,9 @@ impl Keystore {
             if newer.is_none() && now_ms < last.renew_at_ms() {
                 return Ok(Some(last));
             }
+            if newer.as_ref().is_some_and(|newer| newer.value != last.record.value) {
+                tracing::warn!(name = %key.name(), "a newer record from elsewhere replaces this node's value");
+            }
             let mut record = newer.unwrap_or(last.record);
             record.expires_ms = now_ms.saturating_add(last.lifetime_ms).max(record.expires_ms + 1);
             store.save(&key, record, last.lifetime_ms).map(Some)

@@ -17,6 +17,7 @@ use ipfs_kit_supervision::ChildSpec;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use super::resolve::Target;
 use super::steps::POLL;
 use crate::Operations;
 
@@ -164,12 +165,12 @@ impl Operations {
                     let permit = resolutions.acquire().await;
                     let resolved = self.resolve_followed(path, follow.resolver, is_due).await;
                     drop(permit);
-                    let recorded = self.record_resolution(path, &follow, &resolved).await;
+                    let recorded = self.record_resolution(path, &follow, resolved).await;
                     failures = failures.saturating_add(1);
-                    match (recorded, resolved) {
-                        (Ok(true), Ok(cid)) => (seen.1, failures) = (Some(cid), 0),
-                        (Ok(_), _) => {}
-                        (Err(error), _) => {
+                    match recorded {
+                        Ok(Some(cid)) => (seen.1, failures) = (Some(cid), 0),
+                        Ok(None) => {}
+                        Err(error) => {
                             tracing::debug!(%path, reason = %error.message, "a follow was not updated");
                         }
                     }
@@ -180,21 +181,22 @@ impl Operations {
         }
     }
 
-    /// Returns false if the result was discarded, because a command has changed the follow since `before`.
+    /// Returns the root; `None` if there is none, or a command has changed the follow since `before`.
     async fn record_resolution(
         &self,
         path: &str,
         before: &Follow,
-        resolved: &Result<Cid, String>,
-    ) -> Result<bool, Failure> {
+        resolved: Result<Target, String>,
+    ) -> Result<Option<Cid>, Failure> {
         let _lock = self.follow_lock.lock().await;
-        let Some((old, revision)) = self.stored_follow(path).await? else { return Ok(false) };
+        let Some((old, revision)) = self.stored_follow(path).await? else { return Ok(None) };
         if old.versions.newest() != before.versions.newest() {
-            return Ok(false);
+            return Ok(None);
         }
         let mut follow = old.clone();
+        let resolved = resolved.and_then(|(cid, record)| follow.take_record(record).map(|()| cid));
         follow.resolve_error = resolved.as_ref().err().map(|message| error_text(message));
-        if let Ok(cid) = resolved {
+        if let Ok(cid) = &resolved {
             let pending = self.replication(&old, old.versions.pending()).await?;
             follow.versions.resolved(cid.clone(), pending);
         }
@@ -207,6 +209,6 @@ impl Operations {
             }
             self.save_follow(path, &follow, revision, self.follow_caller()).await?;
         }
-        Ok(true)
+        Ok(resolved.ok())
     }
 }

@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_content::path::ContentPath;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
-    self, FollowResolveRequest, FollowResolved, Handles, NameResolveRequest, PathRequest,
+    self, FollowResolveRequest, FollowResolved, Handles, NameResolveRequest, NameResolved,
+    PathRequest, RecordUsed,
 };
 use ipfs_kit_core::records::{Records, TableId};
 use tokio::time::Instant;
@@ -23,6 +25,9 @@ const NAMES_POLL: Duration = Duration::from_millis(50);
 /// A resolution is given up after this many members have failed.
 const FAILURES_MAX: usize = 3;
 
+/// A root, and the first IPNS record on the way to it.
+pub(super) type Target = (Cid, Option<RecordUsed>);
+
 impl Operations {
     /// The revision of the stored IPNS records that this node resolves names with.
     pub(super) fn names_revision(&self) -> u64 {
@@ -34,16 +39,30 @@ impl Operations {
     }
 
     /// Resolves an IPNS path on this node.
-    pub(super) async fn root_of_path(&self, path: &str, nocache: bool) -> Result<Cid, Failure> {
+    pub(super) async fn root_of_path(&self, path: &str, nocache: bool) -> Result<Target, Failure> {
         let request = NameResolveRequest { name: path.to_owned(), nocache };
-        let path = self.ask::<ops::NameResolve>(request).await?.path;
+        self.check_path_not_denied(path)?;
+        let NameResolved { path, record, .. } = self.ask::<ops::NameResolve>(request).await?;
+        self.check_path_not_denied(&path)?;
         // A bare CID needs no block, and may be of any codec.
         let bare = path.strip_prefix("/ipfs/").filter(|text| !text.contains('/'));
         if let Some(cid) = bare.and_then(|text| text.parse::<Cid>().ok()) {
-            return Ok(cid);
+            return Ok((cid, record));
         }
         let found = self.content_stat(PathRequest { path: path.clone() }).await?;
-        found.cid.ok_or_else(|| failure(Code::Content, format!("{path} has no valid CID")))
+        let invalid = || failure(Code::Content, format!("{path} has no valid CID"));
+        Ok((found.cid.ok_or_else(invalid)?, record))
+    }
+
+    fn check_path_not_denied(&self, path: &str) -> Result<(), Failure> {
+        let Ok(ContentPath { root, names }) = ContentPath::parse(path.as_bytes()) else {
+            return Ok(());
+        };
+        if self.denylist()?.allows_below(&root, &names) == Some(false) {
+            return Err(failure(Code::Denied, format!("{path} is on the denylist"))
+                .hint("`deny.ls` shows the rules, and `deny.rm` removes one"));
+        }
+        Ok(())
     }
 
     /// Resolves a followed path on a member that has the IPFS network on, if any has. The error is a message.
@@ -52,7 +71,7 @@ impl Operations {
         path: &str,
         preferred: Option<NodeId>,
         nocache: bool,
-    ) -> Result<Cid, String> {
+    ) -> Result<Target, String> {
         let (path, names_revision) = (path.to_owned(), self.names_revision());
         let mut request =
             FollowResolveRequest { path, nocache, needs_network: true, names_revision };
@@ -60,7 +79,7 @@ impl Operations {
         let mut errors = Vec::new();
         for member in &members {
             match self.resolve_on(Some(*member), &request).await {
-                Ok(Some(cid)) => return Ok(cid),
+                Ok(Some(target)) => return Ok(target),
                 Ok(None) => {}
                 Err(error) => errors.push(error),
             }
@@ -73,8 +92,8 @@ impl Operations {
             return Err(error);
         }
         request.needs_network = false;
-        let cid = self.resolve_on(members.first().copied(), &request).await?;
-        cid.ok_or_else(|| "no member resolved the path".to_owned())
+        let target = self.resolve_on(members.first().copied(), &request).await?;
+        target.ok_or_else(|| "no member resolved the path".to_owned())
     }
 
     /// The preferred member, this one, and then the others. Leechers do not decide what the cluster pins.
@@ -95,12 +114,14 @@ impl Operations {
         &self,
         member: Option<NodeId>,
         request: &FollowResolveRequest,
-    ) -> Result<Option<Cid>, String> {
+    ) -> Result<Option<Target>, String> {
         if let (Some(cluster), Some(node)) = (&self.parts.cluster, member)
             && node != cluster.node
         {
             let asked = ask::<ops::PinFollowResolve>(cluster, node, request, RESOLVE_WITHIN).await;
-            return asked.map(|it| it.cid).map_err(|reason| format!("{node}: {reason}"));
+            return asked
+                .map(|it| Some((it.cid?, it.record)))
+                .map_err(|reason| format!("{node}: {reason}"));
         }
         match tokio::time::timeout(RESOLVE_WITHIN, self.resolve_here(request)).await {
             Ok(resolved) => resolved.map_err(|error| error.message),
@@ -108,7 +129,10 @@ impl Operations {
         }
     }
 
-    async fn resolve_here(&self, request: &FollowResolveRequest) -> Result<Option<Cid>, Failure> {
+    async fn resolve_here(
+        &self,
+        request: &FollowResolveRequest,
+    ) -> Result<Option<Target>, Failure> {
         if request.needs_network && self.parts.outside.swarm().is_none() {
             return Ok(None);
         }
@@ -130,6 +154,7 @@ impl Handles<ops::PinFollowResolve, Caller> for Operations {
         request: FollowResolveRequest,
         _: Caller,
     ) -> Result<FollowResolved, Failure> {
-        Ok(FollowResolved { cid: self.resolve_here(&request).await? })
+        let (cid, record) = self.resolve_here(&request).await?.unzip();
+        Ok(FollowResolved { cid, record: record.flatten() })
     }
 }

@@ -6,6 +6,7 @@ use ipfs_kit_core::ops::{
     self, FlushRequest, Handles, IndexStats, PublishRequest, Published, ShardInfo, ShardRequest,
     ShardWork, ShardsRequest,
 };
+use ipfs_kit_core::pin::network::PUBLIC_KEY;
 use ipfs_kit_index::{Manifest, Shard};
 
 use crate::small_files::Folder;
@@ -85,11 +86,14 @@ impl Handles<ops::IndexPublish, Caller> for Operations {
             undescribed += info.undescribed;
         }
         let files = self.index_work(move || Manifest::catalogue(&shards)).await?;
+        // Otherwise publishing would outdate what it publishes.
+        let mut metadata = index::unlisted();
+        // It names pins that are not public.
+        metadata.insert(PUBLIC_KEY.into(), false.to_string());
         let options = AddOptions {
             name: request.name.unwrap_or_else(|| "catalogue".into()),
             expires_in_ms: request.expires_in_ms,
-            // Otherwise publishing would outdate what it publishes.
-            metadata: index::unlisted(),
+            metadata,
             ..AddOptions::default()
         };
         Ok(Published {

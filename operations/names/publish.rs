@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use data_encoding::BASE64;
 use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::Failure;
@@ -91,8 +92,12 @@ impl Handles<ops::NamePublish, Caller> for Operations {
         let keystore = self.keystore()?;
         let key = keystore.key(request.key.as_deref().unwrap_or(SELF)).map_err(keystore_failure)?;
         let name = key.name();
-        let seen = self.newest_elsewhere(name).await.map(|record| record.sequence);
-        let expires_ms = self.parts.clock.wall_ms().saturating_add(lifetime_ms);
+        let (of_dht, now_ms) = (self.dht_record(name).await, self.parts.clock.wall_ms());
+        // The DHT may have a record that can't be seen now, whose value the republisher would later put back. The time
+        // is above any sequence number that was counted up.
+        let unseen = of_dht.is_err().then_some(now_ms / 1000);
+        let seen = self.newest_of(name, of_dht).map(|record| record.sequence).max(unseen);
+        let expires_ms = now_ms.saturating_add(lifetime_ms);
         let record = Record { value, sequence: 0, ttl_ms, expires_ms };
         let published = keystore.publish(key, record, lifetime_ms, seen).await;
         // The task finishes the job if this request is cancelled, or a step below fails.
@@ -139,9 +144,9 @@ pub(crate) fn republishing(operations: Arc<Operations>, keystore: Keystore) -> C
 
 impl Operations {
     /// The newest record in the names table and the DHT, because the key may be in use on another node too.
-    async fn newest_elsewhere(&self, name: Name) -> Option<Record> {
+    fn newest_of(&self, name: Name, of_dht: Result<Option<Bytes>, Failure>) -> Option<Record> {
         // An unreachable DHT is reported when the record is sent.
-        let of_dht = self.dht_record(name).await.ok().flatten();
+        let of_dht = of_dht.ok().flatten();
         let records = of_dht.into_iter().chain(self.visible_name(&name.to_string()));
         records.filter_map(|encoded| Record::decode(&encoded).ok()).max_by_key(Record::rank)
     }
@@ -242,7 +247,7 @@ impl Operations {
     ) -> Result<Option<(Published, Vec<String>)>, Failure> {
         let Ok(key) = keystore.key(label) else { return Ok(None) };
         let name = key.name();
-        let seen = self.newest_elsewhere(name).await;
+        let seen = self.newest_of(name, self.dht_record(name).await);
         let renewed = keystore.renew(key, seen, self.parts.clock.wall_ms()).await;
         let renewed = renewed.map_err(keystore_failure)?;
         let Some(published) = renewed.and_then(|_| keystore.published(&name)) else {

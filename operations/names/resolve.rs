@@ -10,7 +10,9 @@ use ipfs_kit_content::ipns::{Name, Record};
 use ipfs_kit_content::name;
 use ipfs_kit_content::path::{ContentPath, Root};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{self, Handles, NameInfo, NameRequest, NameResolveRequest, NameResolved};
+use ipfs_kit_core::ops::{
+    self, Handles, NameInfo, NameRequest, NameResolveRequest, NameResolved, RecordUsed,
+};
 use tokio::time::Instant;
 
 use crate::{Caller, Operations, failure};
@@ -30,6 +32,11 @@ fn decoded(encoded: Bytes) -> Option<Signed> {
 fn newest(records: [Option<Bytes>; 3], now_ms: u64) -> Option<Signed> {
     let records = records.into_iter().flatten().filter_map(decoded);
     records.filter(|(record, _)| record.expires_ms > now_ms).max_by_key(|(record, _)| record.rank())
+}
+
+fn value_of(name: &Name, record: &Record) -> Result<ContentPath, Failure> {
+    ContentPath::parse(&record.value)
+        .map_err(|_| failure(Code::Content, format!("{name} points to no content path")))
 }
 
 fn ttl_of(record: &Record, now_ms: u64) -> Duration {
@@ -72,10 +79,18 @@ impl Operations {
     async fn resolve_name(&self, path: &str, nocache: bool) -> Result<NameResolved, Failure> {
         let (root, rest) = split_name(path)?;
         let mut resolution = Resolution::new(ContentPath { root, names: Vec::new() });
+        let mut first = None;
         loop {
             let (next, ttl) = match &resolution.path.root {
                 Root::Cid(_) => break,
-                Root::Key(name) => self.value_of(*name, nocache).await?,
+                Root::Key(name) => {
+                    let (record, _) = self.look_up_name(*name, nocache).await?;
+                    first.get_or_insert(RecordUsed {
+                        name: name.to_string(),
+                        sequence: record.sequence,
+                    });
+                    (value_of(name, &record)?, Some(ttl_of(&record, self.parts.clock.wall_ms())))
+                }
                 Root::Domain(domain) => self.dnslink(domain).await?,
             };
             resolution.follow(next, ttl).map_err(|error| {
@@ -87,18 +102,7 @@ impl Operations {
         // The caller's names stay as they were typed, because their escapes depend on the codec.
         segments.extend((!rest.is_empty()).then(|| rest.to_owned()));
         let ttl_ms = resolution.ttl.map(|ttl| ttl.as_millis() as u64);
-        Ok(NameResolved { path: segments.join("/"), ttl_ms })
-    }
-
-    async fn value_of(
-        &self,
-        name: Name,
-        nocache: bool,
-    ) -> Result<(ContentPath, Option<Duration>), Failure> {
-        let (record, _) = self.look_up_name(name, nocache).await?;
-        let next = ContentPath::parse(&record.value)
-            .map_err(|_| failure(Code::Content, format!("{name} points to no content path")))?;
-        Ok((next, Some(ttl_of(&record, self.parts.clock.wall_ms()))))
+        Ok(NameResolved { path: segments.join("/"), ttl_ms, record: first })
     }
 
     /// The newest valid record. The DHT is asked once per TTL, unless this node publishes the name.

@@ -101,6 +101,9 @@ impl Operations {
     /// links that it matches.
     async fn expand(&self, pattern: &str, paths: &mut Vec<String>) -> Result<(Cid, u64), Failure> {
         let (base, glob) = split_pattern(pattern)?;
+        // Once, so that all items read the same version of a name.
+        let base = self.immutable_path(base).await?;
+        let base = base.as_ref();
         let (mut walk, before) = (self.walk_tree(base).await?, paths.len());
         let text = |path: &[Vec<u8>]| {
             path.iter().map(|part| name::text(part)).collect::<Vec<_>>().join("/")

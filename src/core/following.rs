@@ -70,7 +70,7 @@ pub struct Versions {
 }
 
 impl Versions {
-    /// The latest version that was seen complete.
+    /// The latest version that was seen complete, or else the first one.
     pub fn current(&self) -> Option<&Cid> {
         self.current.as_ref()
     }
@@ -116,7 +116,9 @@ impl Versions {
         if self.ended || self.newest() == Some(&cid) {
             return;
         }
-        if pending == Replication::Complete {
+        // The first version may have replicas although it has too few, and then it is all there is.
+        let is_only = self.current.is_none() && pending == Replication::Incomplete;
+        if pending == Replication::Complete || is_only {
             self.promote();
         }
         self.releasing.extend(self.pending.take());

@@ -79,7 +79,7 @@ pub use members::{
 pub use moves::{Masters, Moving, RoleForecast, RoleStep, StuckPin};
 pub use names::{
     NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
-    NameResolveRequest, NameResolved,
+    NameResolveRequest, NameResolved, RecordUsed,
 };
 pub use paths::{ContentInfo, LsPage, LsRequest, PathRequest};
 pub use pin_add::PinAddRequest;

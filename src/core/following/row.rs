@@ -8,7 +8,7 @@ use super::Versions;
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
 use crate::limits;
-use crate::ops::{FollowInfo, PinAddRequest, PinFollowRequest};
+use crate::ops::{FollowInfo, PinAddRequest, PinFollowRequest, RecordUsed};
 
 /// Raised only for a change that older binaries must not act on.
 const FORMAT: u32 = 1;
@@ -44,6 +44,8 @@ pub struct Follow {
     constraint: Constraint,
     /// The member where the command was given, which is asked first to resolve the path.
     pub resolver: Option<NodeId>,
+    /// The newest IPNS record that the path was resolved with.
+    pub record: Option<RecordUsed>,
     /// Its roots.
     pub versions: Versions,
     /// Why the last resolution failed.
@@ -93,6 +95,24 @@ impl Follow {
     /// A field has no JSON form.
     pub fn encode(&self) -> Result<Vec<u8>, RowError> {
         Ok(serde_json::to_vec(self)?)
+    }
+
+    /// Notes the record of a resolution.
+    ///
+    /// # Errors
+    /// It is older than the last one, as a stale peer's can be, and would replace a newer version.
+    pub fn take_record(&mut self, record: Option<RecordUsed>) -> Result<(), String> {
+        if let (Some(last), Some(RecordUsed { name, sequence })) = (&self.record, &record)
+            && last.name == *name
+            && last.sequence > *sequence
+        {
+            return Err(format!(
+                "only record {sequence} of {name} was found, after {}",
+                last.sequence
+            ));
+        }
+        self.record = record;
+        Ok(())
     }
 
     /// The name of the follow's claims.

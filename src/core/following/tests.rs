@@ -8,7 +8,7 @@ use super::row::{Follow, RowError};
 use super::*;
 use crate::fixture::{World, cid};
 use crate::limits;
-use crate::ops::PinFollowRequest;
+use crate::ops::{PinFollowRequest, RecordUsed};
 use crate::pin::ReplicaState;
 
 /// A failed resolution or step changes nothing, so it needs no event.
@@ -165,4 +165,28 @@ fn follows_with_the_same_long_name_have_different_claims_that_fit() {
     };
     assert_ne!(claim("/ipns/a.example"), claim("/ipns/b.example"));
     assert!(claim("/ipns/a.example").len() <= limits::PIN_NAME_LEN_BYTES_MAX);
+}
+
+#[test]
+fn an_incomplete_first_version_stays_until_another_is_complete() {
+    let mut model = Model::default();
+    for version in 1..4 {
+        model.apply(Event::Resolves(version));
+        while !model.steps().is_empty() {
+            model.apply(Event::Step { index: 0, crashes: false });
+        }
+    }
+    assert_eq!(model.claims.keys().cloned().collect::<BTreeSet<_>>(), [cid(1), cid(3)].into());
+}
+
+#[test]
+fn an_older_record_of_the_same_name_is_refused() {
+    let record = |name: &str, sequence| Some(RecordUsed { name: name.into(), sequence });
+    let mut follow = Follow::default();
+    assert_eq!(follow.take_record(record("a", 2)), Ok(()));
+    assert!(follow.take_record(record("a", 1)).is_err());
+    assert!(follow.take_record(record("a", 1)).is_err(), "the refused record was kept");
+    assert_eq!(follow.take_record(record("a", 2)), Ok(()));
+    // A DNSLink now leads to another name.
+    assert_eq!(follow.take_record(record("b", 0)), Ok(()));
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::RecordUsed;
 use crate::constraint::Constraint;
 use crate::id::Cid;
 
@@ -42,6 +43,9 @@ pub struct FollowStartRequest {
     pub follow: PinFollowRequest,
     /// What the path leads to now.
     pub cid: Cid,
+    /// The first IPNS record on the way.
+    #[serde(default)]
+    pub record: Option<RecordUsed>,
 }
 
 /// A follow of a standalone node that has joined the cluster.
@@ -76,6 +80,9 @@ pub struct FollowResolveRequest {
 pub struct FollowResolved {
     /// `None` if the member declined.
     pub cid: Option<Cid>,
+    /// The first IPNS record on the way.
+    #[serde(default)]
+    pub record: Option<RecordUsed>,
 }
 
 /// A followed path and its pinned versions.
@@ -87,7 +94,7 @@ pub struct FollowInfo {
     pub claim: String,
     /// Time between resolutions, in milliseconds.
     pub every_ms: u64,
-    /// The latest version that reached its minimum number of replicas; `None` until the first one has.
+    /// The latest version that reached its minimum number of replicas, or else the first one once it is superseded.
     pub current: Option<Cid>,
     /// A newer version that is being pinned.
     pub pending: Option<Cid>,

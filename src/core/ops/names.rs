@@ -105,4 +105,15 @@ pub struct NameResolved {
     pub path: String,
     /// The shortest TTL on the way, in milliseconds; `None` if only configured DNSLink names were used.
     pub ttl_ms: Option<u64>,
+    /// The first IPNS record on the way.
+    pub record: Option<RecordUsed>,
+}
+
+/// An IPNS record that a resolution used.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct RecordUsed {
+    /// Its name, in base36.
+    pub name: String,
+    /// Its sequence number.
+    pub sequence: u64,
 }
