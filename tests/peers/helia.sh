@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Exchanges blocks and provider records with Helia, in both directions, over TCP on loopback only.
+# Exchanges blocks, provider records and IPNS records with Helia, in both directions, over TCP on loopback only.
 #
 # Usage: tests/peers/helia.sh --program FILE [--rounds N] [--only PATTERN]
 #
@@ -18,6 +18,7 @@ node_version=22.22.3
 packages=(
   helia@7.1.15
   @helia/bitswap@4.0.19
+  @helia/ipns@10.1.0
   @helia/libp2p@2.1.4
   @helia/unixfs@8.0.7
   @ipld/dag-pb@4.2.0

@@ -12,10 +12,7 @@ from pathlib import Path
 
 from compare_nodes import TIMEOUT_SECONDS, SetupError, wait_for
 from swarm_nodes import OwnPeer
-from swarm_runner import run
-
-# The last fields of a HAMT shard's block: the hash function murmur3, and a fanout of 256.
-HAMT_SUFFIX = b"\x28\x22\x30\x80\x02"
+from swarm_runner import HAMT_SUFFIX, run
 
 
 class Helia:
@@ -168,7 +165,26 @@ def provide_and_find(network):
     check(start_helia(network, dht=True), network.own(), start_helia(network, dht=True))
 
 
-CASES = [connect, one_block, large_file, hamt_directory, small_blocks, provide_and_find]
+def ipns(network):
+    own, helia = network.own(), start_helia(network, dht=True)
+    own.connect(helia)
+    own.wait_for_dht(1)
+    name = own.generate_key("site")
+    # The second version must replace the first one in the other program.
+    for _ in range(2):
+        file = network.file(100)
+        path = f"/ipfs/{helia.add(file)}"
+        helias_name = helia.call("publish", "site", path)
+        assert own.resolve(helias_name) == path
+        assert own.run("cat", helias_name) == file.read_bytes()
+
+        path = f"/ipfs/{own.add(network.file(100))}"
+        published = own.json("name", "publish", "--key", "site", "--ttl", "0s", path)
+        assert published["dht_peers"] == 1, published
+        assert helia.call("resolve", name) == path
+
+
+CASES = [connect, one_block, large_file, hamt_directory, small_blocks, provide_and_find, ipns]
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(prog="helia.sh")

@@ -11,6 +11,7 @@ import { buffer } from 'node:stream/consumers'
 import { inspect } from 'node:util'
 
 import { withBitswap } from '@helia/bitswap'
+import { ipns } from '@helia/ipns'
 import { withLibp2pLight } from '@helia/libp2p'
 import { unixfs } from '@helia/unixfs'
 import * as dagPb from '@ipld/dag-pb'
@@ -46,6 +47,7 @@ const helia = withBitswap(
 await helia.start()
 const { libp2p } = helia
 const files = unixfs(helia)
+const names = ipns(helia)
 
 async function linksOf(cid) {
   const block = await buffer(helia.blockstore.get(cid))
@@ -93,6 +95,16 @@ const commands = {
 
   async provide(cid) {
     await helia.routing.provide(CID.parse(cid))
+  },
+
+  // Returns /ipns/NAME.
+  async publish(key, path) {
+    return (await names.publish(key, path, { ttl: 0 })).name
+  },
+
+  async resolve(name) {
+    const steps = await Array.fromAsync(names.resolve(CID.parse(name), { nocache: true }))
+    return steps.at(-1).value
   },
 
   // Ends at the first provider, because the lookup would go on to wait for peers that a case has stopped.

@@ -11,7 +11,7 @@
 # some of their addresses look public.
 #
 # Needs unshare and nsenter (util-linux), ip (iproute2), and permission to create user and network namespaces. The NAT
-# case also needs nft (nftables).
+# case also needs nft; if that is missing, Debian's nftables is unpacked under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers.
 #
 # Ends with "N passed, M failed". If something is missing, the script prints "SKIPPED: why" and runs the cases that it
 # can. It then exits 77, unless one of them fails.
@@ -22,6 +22,19 @@ skip() {
   echo "SKIPPED: $1" >&2
   exit 77
 }
+
+# Unpacks the package and the libraries that this system lacks, which needs no root and changes no system file.
+unpack_nft() ( # DIRECTORY
+  command -v apt-get >/dev/null && mkdir -p "$1/packages" && cd "$1" && exec 9>lock && flock 9 || exit
+  [ ! -e installed ] || exit 0
+  packages=$(apt-get install --simulate --no-install-recommends nftables | awk '$1 == "Inst" { print $2 }') &&
+    (cd packages && apt-get download --quiet=2 $packages) || exit
+  for package in packages/*.deb; do dpkg-deb --extract "$package" . || exit; done
+  mkdir -p bin
+  printf '#!/bin/sh\nLD_LIBRARY_PATH="%s" exec "%s" "$@"\n' \
+    "$(dirname "$PWD"/usr/lib/*/libnftables.so.1)" "$PWD/usr/sbin/nft" >bin/nft
+  chmod +x bin/nft && touch installed
+)
 
 # Debian installs ip and nft outside the PATH of ordinary users.
 PATH=$PATH:/usr/sbin:/sbin
@@ -36,6 +49,11 @@ done
 "${isolated[@]}" sh -c 'ip link add type bridge && ip link add type veth' 2>/dev/null ||
   skip "bridges or veth pairs can't be created in a namespace here"
 kubo=$("$here/install.sh" kubo) || exit
+if ! command -v nft >/dev/null; then
+  nftables=$(realpath -m "${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers/nftables")
+  # Without it, only the NAT case is skipped.
+  if unpack_nft "$nftables" >&2; then PATH=$PATH:$nftables/bin; fi
+fi
 
 # Nodes are initialized in this outer namespace, which needs only loopback.
 exec "${isolated[@]}" sh -c 'ip link set lo up && exec "$@"' sh \

@@ -6,8 +6,7 @@ from pathlib import Path
 
 from compare_nodes import wait_for
 from namespaces_hosts import Host, behind_nat, internet, lan, why_no_nat
-from swarm_cases import copy
-from swarm_runner import run
+from swarm_runner import copy, run
 
 
 def peers_of(own):
@@ -90,7 +89,10 @@ def relay_to_a_node_behind_nat(network):
 
     # Kubo does not run bitswap through a relay.
     wait_for("hole punching makes a direct connection", is_direct)
-    copy(own, reader, network.file(2_000_000))
+    file = network.file(2_000_000)
+    # Kubo asks a new peer with a public address for a block only if it has a provider record from it.
+    own.run("routing", "provide", own.add(file))
+    copy(own, reader, file)
 
 
 CASES = [

@@ -1,7 +1,6 @@
 """Virtual networks for namespaces.sh. Each host and switch is a new network namespace, without a link to any other."""
 
 import itertools
-import json
 import subprocess
 
 from compare_nodes import SetupError
@@ -111,21 +110,14 @@ def behind_nat(outside):
 class HostedKubo(KuboPeer):
     def up(self, listen, bootstrap=(), mdns=False, public=False, routing="dht"):
         """With `public`, Kubo is a DHT server and a relay at once, without waiting for its own AutoNAT."""
-        path = self.directory / "config"
-        config = json.loads(path.read_text())
-        config["Addresses"]["Swarm"] = listen
-        config["Bootstrap"] = list(bootstrap)
-        config["Discovery"]["MDNS"]["Enabled"] = mdns
-        config["Routing"] |= {"Type": routing, "LoopbackAddressesOnLanDHT": False}
-        # Only what a case announces.
-        config["Provide"] = {"Strategy": "mfs", "DHT": {"SweepEnabled": False}}
+        settings = {
+            "Addresses.Swarm": listen,
+            "Discovery.MDNS.Enabled": mdns,
+            "Routing.LoopbackAddressesOnLanDHT": False,
+        }
         if public:
-            config["Internal"] = {"Libp2pForceReachability": "public"}
-        path.write_text(json.dumps(config))
-        self.start(["daemon"], {}, self.find_port)
-        identity = json.loads(self.run("id"))
-        self.id, self.addresses = identity["ID"], identity["Addresses"]
-        return self
+            settings["Internal.Libp2pForceReachability"] = "public"
+        return super().up(bootstrap, routing=routing, settings=settings)
 
     def has_in_public_dht(self, other):
         return other.id in self.text("stats", "dht", "wan")

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Exchanges blocks, provider records and pubsub messages with Kubo, in both directions and on loopback only.
+# Exchanges blocks, provider records, IPNS records and pubsub messages with Kubo, in both directions and on loopback
+# only. A cluster then announces, fetches and follows pins in a network of six Kubo nodes.
 #
 # Usage: tests/peers/swarm.sh --program FILE [--rounds N] [--only PATTERN]
 #

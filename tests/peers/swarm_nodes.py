@@ -3,6 +3,7 @@
 import json
 import subprocess
 from contextlib import contextmanager
+from functools import reduce
 
 from compare_nodes import TIMEOUT_SECONDS, IpfsKit, Kubo, Node, wait_for
 
@@ -39,15 +40,25 @@ class Peer(Node):
 
 
 class KuboPeer(Peer, Kubo):
-    def up(self, bootstrap=(), swarm_key=None):
+    def up(self, bootstrap=(), swarm_key=None, routing="dht", settings=None):
+        """Starts the daemon. The keys of `settings` are dotted paths in Kubo's configuration."""
+        defaults = {
+            "Addresses.Swarm": LISTEN[:1] if swarm_key else LISTEN,
+            "AutoConf.Enabled": False,
+            "Bootstrap": list(bootstrap),
+            "Ipns.DelegatedPublishers": [],
+            "Routing.DelegatedRouters": [],
+            "Routing.LoopbackAddressesOnLanDHT": True,
+            "Routing.Type": routing,
+            "Pubsub.Enabled": True,
+            # Only what a case announces, so that Kubo's own announcements do not compete with it for the CPU.
+            "Provide": {"Strategy": "mfs", "DHT": {"SweepEnabled": False}},
+        }
         path = self.directory / "config"
         config = json.loads(path.read_text())
-        config["Addresses"]["Swarm"] = LISTEN[:1] if swarm_key else LISTEN
-        config["Bootstrap"] = list(bootstrap)
-        config["Routing"] |= {"Type": "dht", "LoopbackAddressesOnLanDHT": True}
-        config["Pubsub"] = {"Enabled": True}
-        # Only what a case announces, so that Kubo's own announcements do not compete with it for the CPU.
-        config["Provide"] = {"Strategy": "mfs", "DHT": {"SweepEnabled": False}}
+        for key, value in (defaults | (settings or {})).items():
+            *sections, name = key.split(".")
+            reduce(lambda section, inner: section.setdefault(inner, {}), sections, config)[name] = value
         path.write_text(json.dumps(config))
         if swarm_key:
             (self.directory / "swarm.key").write_bytes(swarm_key.read_bytes())
@@ -61,6 +72,9 @@ class KuboPeer(Peer, Kubo):
 
     def providers(self, cid):
         return self.text("routing", "findprovs", cid).split()
+
+    def peers(self):
+        return {address.rpartition("/")[2] for address in self.text("swarm", "peers").split()}
 
     def subscribers(self, topic):
         return self.text("pubsub", "peers", topic).split()
@@ -81,9 +95,11 @@ class OwnPeer(Peer, IpfsKit):
         self.run("init", *(init or ["--listen", "127.0.0.1:0"]))
 
     def up(self, **settings):
-        """Starts the node. The keywords are `ipfs.*` settings."""
-        settings = {"network": "local", "listen": ",".join(LISTEN), "loopback_dht": "true"} | settings
-        environment = {f"IPFS_KIT_IPFS_{key.upper()}": str(value) for key, value in settings.items()}
+        """Starts the node. The keywords are `ipfs.*` settings; None leaves one to config.yaml."""
+        settings = {"network": "local", "listen": ",".join(LISTEN), "loopback_dht": "true", "bootstrap": ""} | settings
+        environment = {
+            f"IPFS_KIT_IPFS_{key.upper()}": str(value) for key, value in settings.items() if value is not None
+        }
         self.start(["up"], environment, lambda: self.run("status", check=False) and 1)
         identity = self.json("id")
         self.id, self.addresses = identity["id"], identity["addrs"]
@@ -109,6 +125,9 @@ class OwnPeer(Peer, IpfsKit):
 
     def resolve(self, name):
         return self.text("-q", "name", "resolve", "--nocache", name)
+
+    def bytes_received(self):
+        return self.json("bitswap", "stat")["bytes_received"]
 
     def wait_for_dht(self, peers):
         wait_for(f"{peers} DHT peers", lambda: self.json("id")["lan_dht_peers"] >= peers)

@@ -1,13 +1,105 @@
-"""The command line of helia.sh and namespaces.sh, whose cases get a `Network` like those of swarm.sh."""
+"""What swarm.sh, helia.sh and namespaces.sh share: the command line, and the `Network` that each case gets."""
 
+import os
 import re
 import signal
+import socket
 import sys
+import tempfile
+import time
+import traceback
+from contextlib import ExitStack
 from pathlib import Path
 
-from swarm_cases import passes
+from swarm_nodes import KuboPeer, OwnPeer
 
 SKIPPED = 77
+# The last fields of a HAMT shard's block: the hash function murmur3, and a fanout of 256.
+HAMT_SUFFIX = b"\x28\x22\x30\x80\x02"
+
+
+class Network(ExitStack):
+    """The nodes and files of one case. Leaving it stops and removes them."""
+
+    def __init__(self, options, outer=None):
+        super().__init__()
+        self.options, self.outer, self.nodes, self.built = options, outer or self, [], {}
+        self.work = Path(self.enter_context(tempfile.TemporaryDirectory()))
+
+    def shared(self, build):
+        """Returns the result of `build(network)`, whose nodes run until the round ends. It is called once a round."""
+        if build not in self.outer.built:
+            self.outer.built[build] = build(self.outer)
+        return self.outer.built[build]
+
+    def path(self):
+        return Path(tempfile.mkdtemp(dir=self.work)) / "item"
+
+    def keep(self, node):
+        self.nodes.append(node)
+        self.callback(node.stop)
+        return node
+
+    def kubo(self, **settings):
+        return self.keep(KuboPeer(self.options.kubo, self.path())).up(**settings)
+
+    def own(self, *init, **settings):
+        return self.keep(OwnPeer(self.options.program, self.path(), *init)).up(**settings)
+
+    def member(self, *init, **settings):
+        """A node that other members can dial."""
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            address = f"127.0.0.1:{free.getsockname()[1]}"
+        return self.own("--listen", address, "--advertise", address, *init, **settings)
+
+    def file(self, size):
+        path = self.path()
+        path.write_bytes(os.urandom(size))
+        return path
+
+    def directory(self, files):
+        """With thousands of these names, both programs make a HAMT."""
+        path = self.path()
+        path.mkdir()
+        for number in range(files):
+            (path / f"file-with-a-long-name-{number}").write_bytes(os.urandom(100))
+        return path
+
+
+def copy(source, receiver, path, *options):
+    """Pins what `source` has added, and reads it back while `source` can't help."""
+    cid = source.add(path, *options)
+    receiver.run("pin", "add", cid)
+    before = [node.json("bitswap", "stat") for node in (source, receiver) if isinstance(node, OwnPeer)]
+    assert all(stat["wrong_blocks"] == 0 for stat in before), before
+    exported = source.run("dag", "export", cid)
+    offline = ["--offline"] if isinstance(receiver, KuboPeer) else []
+    copied = receiver.run(*offline, "dag", "export", cid)
+    assert len(copied) == len(exported), f"{len(copied)} of {len(exported)} bytes of {cid}"
+    if path.is_file():
+        assert receiver.run(*offline, "cat", cid) == path.read_bytes()
+    else:
+        last = max(path.iterdir())
+        assert receiver.run(*offline, "cat", f"{cid}/{last.name}") == last.read_bytes()
+    if not offline:
+        assert receiver.json("bitswap", "stat")["blocks_received"] == before[-1]["blocks_received"]
+    return cid
+
+
+def passes(case, outer):
+    started = time.monotonic()
+    with Network(outer.options, outer) as network:
+        try:
+            case(network)
+        except Exception:  # noqa: BLE001 - any failure of one case is reported, and the others still run
+            traceback.print_exc()
+            for node in outer.nodes + network.nodes:
+                if isinstance(node, OwnPeer) and node.log.exists():
+                    print(node.log.read_text(errors="replace")[-2000:], file=sys.stderr)
+            print(f"FAILED  {case.__name__}", flush=True)
+            return False
+    print(f"ok      {case.__name__} ({time.monotonic() - started:.0f} s)", flush=True)
+    return True
 
 
 def run(parser, cases, unavailable=None):
@@ -23,7 +115,10 @@ def run(parser, cases, unavailable=None):
     skipped = {case: reason for case, reason in (unavailable or {}).items() if case in selected}
     for case, reason in skipped.items():
         print(f"SKIPPED: {case.__name__}: {reason}", file=sys.stderr)
-    results = [passes(case, options) for case in selected * options.rounds if case not in skipped]
+    results = []
+    for _ in range(options.rounds):
+        with Network(options) as outer:
+            results += [passes(case, outer) for case in selected if case not in skipped]
     print(f"{sum(results)} passed, {results.count(False)} failed")
     if not all(results):
         return 1
