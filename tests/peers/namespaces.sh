@@ -11,7 +11,8 @@
 # some of their addresses look public.
 #
 # Needs unshare and nsenter (util-linux), ip (iproute2), and permission to create user and network namespaces. The NAT
-# case also needs nft; if that is missing, Debian's nftables is unpacked under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers.
+# case also needs nft. If that is missing, the Debian package nftables is unpacked under
+# ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers.
 #
 # Ends with "N passed, M failed". If something is missing, the script prints "SKIPPED: why" and runs the cases that it
 # can. It then exits 77, unless one of them fails.

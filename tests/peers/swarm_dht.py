@@ -142,10 +142,15 @@ def announce_all_or_none(network):
     first = node.add(network.file(10))
     manifests = [shard["head"]["manifest"] for shard in node.json("index", "flush") if shard["head"]["manifest"]]
     assert manifests, "the index has no segment"
-    # Once this later pin is announced, the index and the silent node's pin would have been too.
+    # Arguments of this length are stored as content. Whether the task succeeds does not matter.
+    node.run("task", "run", "transform", "filter", f"field={'a' * 5000}", "min=1", "--input", first)
+    of_tasks = wait_for(
+        "the arguments are pinned", lambda: [pin["cid"] for pin in node.json("pin", "ls", "--name", "task ")]
+    )
+    # Once a later pin is announced, the others would have been too.
     for cid in [first, node.add(network.file(10))]:
         dht.wait_for_providers(cid, [node])
-    for cid in [marked, *manifests]:
+    for cid in [marked, *manifests, *of_tasks]:
         dht.assert_unannounced(cid)
 
 

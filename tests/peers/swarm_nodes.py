@@ -96,7 +96,8 @@ class OwnPeer(Peer, IpfsKit):
 
     def up(self, **settings):
         """Starts the node. The keywords are `ipfs.*` settings; None leaves one to config.yaml."""
-        settings = {"network": "local", "listen": ",".join(LISTEN), "loopback_dht": "true", "bootstrap": ""} | settings
+        defaults = {"network": "local", "listen": ",".join(LISTEN), "loopback_dht": "true"}
+        settings = defaults | {"bootstrap": "", "routers": ""} | settings
         environment = {
             f"IPFS_KIT_IPFS_{key.upper()}": str(value) for key, value in settings.items() if value is not None
         }
