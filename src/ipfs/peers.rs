@@ -136,12 +136,17 @@ impl Peers {
         self.connected
             .iter()
             .filter_map(|(peer, entry)| {
-                let endpoint = entry.connections.values().next()?;
+                let endpoint = entry.connections.values().min_by_key(|it| it.is_relayed())?;
+                let addr = match endpoint {
+                    // The remote address of such a connection is only the peer's ID.
+                    ConnectedPoint::Listener { local_addr, .. } if endpoint.is_relayed() => {
+                        local_addr
+                    }
+                    _ => endpoint.get_remote_address(),
+                };
                 Some(PeerInfo {
                     peer: *peer,
-                    addr: normalized([endpoint.get_remote_address()])
-                        .pop()
-                        .unwrap_or_else(Multiaddr::empty),
+                    addr: normalized([addr]).pop().unwrap_or_else(Multiaddr::empty),
                     is_inbound: endpoint.is_listener(),
                     agent: entry.agent.clone(),
                     latency: entry.latency,

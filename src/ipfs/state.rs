@@ -247,7 +247,10 @@ impl State {
                     answer(dial.waiting, &Ok(()));
                 }
             }
-            SwarmEvent::ConnectionClosed { peer_id, connection_id, .. } => {
+            SwarmEvent::ConnectionClosed { peer_id, connection_id, cause, .. } => {
+                if let Some(cause) = cause {
+                    tracing::debug!(peer = %peer_id, %cause, "an IPFS connection broke");
+                }
                 self.peers.closed(peer_id, connection_id);
             }
             SwarmEvent::OutgoingConnectionError { connection_id, error, .. } => {

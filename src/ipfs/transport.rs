@@ -19,6 +19,7 @@ use crate::error::StartError;
 
 mod buffers;
 pub mod certificate;
+mod frames;
 mod multiplex;
 mod quic;
 mod quic_connection;

@@ -193,7 +193,7 @@ def pin_follows_a_name(network):
         return next((pin["replicas_live"] for pin in master.json("pin", "ls") if pin["cid"] == cid), None)
 
     old = publish()
-    master.run("pin", "add", f"/ipns/{name}", "--follow", "--every", "1s", *ON_BOTH_WORKERS)
+    master.run("pin", "add", f"/ipns/{name}", "--follow", "--every", "10s", *ON_BOTH_WORKERS)
     wait_for("the first version has its replicas", lambda: replicas(old) == 2)
     new = publish()
     wait_for("the first version is unpinned", lambda: replicas(old) is None)

@@ -15,9 +15,11 @@ use std::time::Duration;
 use futures_util::{AsyncRead, AsyncWrite, FutureExt};
 use tokio::time::{Instant, Sleep, sleep};
 
+use super::frames::{Frames, HEADER_BYTES};
+
 /// Exceeding it closes the connection, and Kubo opens a stream for each bitswap response.
 pub(super) const MAX_STREAMS: usize = 512;
-/// 1.5 times what bitswap requests from one peer. Each limit can be exceeded by one frame, of at most 1 MiB.
+/// 1.5 times what bitswap requests from one peer. Each limit can be exceeded by one frame.
 pub(super) const CONNECTION_BYTES: usize = 24 << 20;
 /// As much as bitswap requests from all peers.
 pub(super) const TOTAL_BYTES: usize = 64 << 20;
@@ -28,9 +30,6 @@ const SLOT_BYTES: usize = 96;
 const PAUSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often a paused connection checks whether others have released memory.
 const RECHECK: Duration = Duration::from_millis(100);
-const HEADER_BYTES: usize = 12;
-/// The only frame type that has a body.
-const DATA: u8 = 0;
 
 /// The bytes that all connections of a swarm buffer.
 #[derive(Clone, Default)]
@@ -137,8 +136,8 @@ impl Account {
     }
 
     pub(super) fn socket<C>(&self, inner: C) -> Socket<C> {
-        let (account, header) = (self.clone(), [0; HEADER_BYTES]);
-        Socket { inner, account, header, header_len: 0, body_left: 0, pause: None }
+        let (account, frames, header) = (self.clone(), Frames::default(), [0; HEADER_BYTES]);
+        Socket { inner, account, frames, header, header_left: 0, body_left: 0, pause: None }
     }
 
     /// Must be called before the connection is polled again.
@@ -172,8 +171,10 @@ impl Account {
 pub(super) struct Socket<C> {
     inner: C,
     account: Account,
+    frames: Frames,
+    /// The header of the current frame, and what Yamux has not yet read of the frame.
     header: [u8; HEADER_BYTES],
-    header_len: usize,
+    header_left: usize,
     body_left: usize,
     /// When reading stopped, and the timer for the next check.
     pause: Option<(Instant, Pin<Box<Sleep>>)>,
@@ -207,25 +208,24 @@ impl<C: AsyncRead + Unpin> AsyncRead for Socket<C> {
         buffer: &mut [u8],
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        if this.body_left > 0 {
+        if this.header_left == 0 && this.body_left > 0 {
             let most = buffer.len().min(this.body_left);
             let len = ready!(Pin::new(&mut this.inner).poll_read(cx, &mut buffer[..most]))?;
             this.body_left -= len;
             return Poll::Ready(Ok(len));
         }
-        if this.header_len == 0 {
+        if this.header_left == 0 {
             ready!(this.poll_space(cx))?;
+            let Some(frame) = ready!(this.frames.poll_next(&mut this.inner, cx))? else {
+                return Poll::Ready(Ok(0));
+            };
+            (this.header, this.header_left, this.body_left) =
+                (frame.header, HEADER_BYTES, frame.body_len);
+            this.account.lock().received(frame.stream, frame.body_len);
         }
-        let most = buffer.len().min(HEADER_BYTES - this.header_len);
-        let len = ready!(Pin::new(&mut this.inner).poll_read(cx, &mut buffer[..most]))?;
-        this.header[this.header_len..][..len].copy_from_slice(&buffer[..len]);
-        this.header_len += len;
-        if this.header_len == HEADER_BYTES {
-            this.header_len = 0;
-            let [_version, kind, _, _, a, b, c, d, body_len @ ..] = this.header;
-            this.body_left = if kind == DATA { u32::from_be_bytes(body_len) as usize } else { 0 };
-            this.account.lock().received(u32::from_be_bytes([a, b, c, d]), this.body_left);
-        }
+        let len = buffer.len().min(this.header_left);
+        buffer[..len].copy_from_slice(&this.header[HEADER_BYTES - this.header_left..][..len]);
+        this.header_left -= len;
         Poll::Ready(Ok(len))
     }
 }
