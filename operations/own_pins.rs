@@ -16,7 +16,7 @@ use super::completeness::first_missing;
 use super::refusals::{DISK_FAILED, check_own, check_pinnable, not_pinned, stopping, walk_failure};
 use super::{Operations, failure};
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::content::fetched::TransferError;
+use ipfs_kit_actors::content::fetched::{TransferError, is_full};
 use ipfs_kit_actors::content::gateways::Destination;
 use ipfs_kit_actors::content::guard::{Look, LookError, Whole};
 use ipfs_kit_actors::content::holdings::Label;
@@ -206,6 +206,7 @@ impl Operations {
         looked.map_err(|_| stopping())?.map_err(|error| match error {
             LookError::Walk(error) => walk_failure(&error),
             LookError::Read(error) => failure(Code::Store, error.to_string()),
+            LookError::Sync(error) if is_full(&error) => failure(Code::Full, error.to_string()),
             LookError::Sync(error) => failure(Code::Store, error.to_string()),
         })
     }

@@ -109,10 +109,16 @@ pub(crate) fn walk_present(
 }
 
 pub(crate) fn put(blocks: &BlockStore, verified: &[VerifiedBlock]) -> Result<(), TransferError> {
-    blocks
-        .put_verified(verified)
-        .map(drop)
-        .map_err(|error| TransferError::Store { full: is_full(&error), reason: error.to_string() })
+    blocks.put_verified(verified).map(drop).map_err(not_stored)
+}
+
+/// Makes what was put durable. Writes are buffered, so a full disk may show only now.
+pub(crate) fn sync(blocks: &BlockStore) -> Result<(), TransferError> {
+    blocks.sync().map_err(not_stored)
+}
+
+fn not_stored(error: PutError) -> TransferError {
+    TransferError::Store { full: is_full(&error), reason: error.to_string() }
 }
 
 /// Whether space is what is missing.

@@ -16,7 +16,9 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::FetchSource;
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 
-use crate::content::fetched::{LEAVES, TransferError, Transferred, invalid, put, walk_present};
+use crate::content::fetched::{
+    LEAVES, TransferError, Transferred, invalid, put, sync, walk_present,
+};
 use crate::content::gateways::Destination;
 use crate::content::guard::{Guards, Whole};
 use crate::content::members::{Members, Reply, check};
@@ -120,8 +122,7 @@ impl Transfer {
 
     async fn sync(&self) -> Result<(), TransferError> {
         let blocks = self.blocks.clone();
-        let synced = self.work(move || blocks.sync()).await?;
-        synced.map_err(|error| TransferError::Store { full: false, reason: error.to_string() })
+        self.work(move || sync(&blocks)).await?
     }
 
     async fn work<R: Send + 'static>(

@@ -15,7 +15,9 @@ use ipfs_kit_core::fetch::gateways::{Answer, Fault, Round};
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 
 use super::{Destination, Gateways, REQUESTS_MAX, fault_of};
-use crate::content::fetched::{LEAVES, TransferError, Transferred, invalid, put, walk_present};
+use crate::content::fetched::{
+    LEAVES, TransferError, Transferred, invalid, put, sync, walk_present,
+};
 use crate::content::progress::Progress;
 use crate::ports::{WorkLane, work};
 
@@ -61,7 +63,7 @@ pub(super) async fn bring(
         let found = found.collect();
         incoming = on_bulk(to, incoming, move |incoming| incoming.take(found)).await?;
     }
-    let incoming = on_bulk(to, incoming, Incoming::sync).await?;
+    let incoming = on_bulk(to, incoming, |incoming| sync(&incoming.blocks)).await?;
     Ok((incoming.came, missed.unwrap_or_default()))
 }
 
@@ -204,10 +206,5 @@ impl Incoming {
         }
         put(&self.blocks, &batch)?;
         end
-    }
-
-    fn sync(&mut self) -> Result<(), TransferError> {
-        let synced = self.blocks.sync();
-        synced.map_err(|error| TransferError::Store { full: false, reason: error.to_string() })
     }
 }

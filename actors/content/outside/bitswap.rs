@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::api::Failure;
 use crate::content::fetched::{
-    LEAVES, TransferError, Transferred, invalid, is_full, put, walk_present,
+    LEAVES, TransferError, Transferred, invalid, put, sync, walk_present,
 };
 use crate::content::gateways::Destination;
 use crate::ports::swarm::{Session, Swarm};
@@ -112,11 +112,8 @@ impl Bitswap {
                 (window + batch.len()).min(WINDOW_BYTES / largest).clamp(WINDOW_MIN, WINDOW_MAX);
         }
         let blocks = to.blocks.clone();
-        let synced = work(to.executor, WorkLane::Bulk, move || blocks.sync()).await;
-        synced.map_err(|_| TransferError::Stopping)?.map_err(|error| TransferError::Store {
-            full: is_full(&error),
-            reason: error.to_string(),
-        })?;
+        let synced = work(to.executor, WorkLane::Bulk, move || sync(&blocks)).await;
+        synced.map_err(|_| TransferError::Stopping)??;
         Ok(dag.came)
     }
 

@@ -13,7 +13,7 @@ use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::walk::DagWalk;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::content::fetched::{LEAVES, TransferError, Transferred, invalid, is_full, walk_present};
+use crate::content::fetched::{LEAVES, TransferError, Transferred, invalid, sync, walk_present};
 use crate::content::gateways::{Destination, Gateways};
 use crate::ports::{Gateway, HttpProviders, WorkLane, work};
 use crate::shared::Shared;
@@ -247,10 +247,7 @@ async fn first_missing(root: Cid, to: Destination<'_>) -> Result<Option<Cid>, Tr
         walk_present(&mut walk, &blocks, 1, &mut missing)?;
         if missing.is_empty() {
             // The other transfer may have stored the last blocks, and be dropped before it syncs.
-            blocks.sync().map_err(|error| TransferError::Store {
-                full: is_full(&error),
-                reason: error.to_string(),
-            })?;
+            sync(&blocks)?;
         }
         Ok(missing.first().copied())
     };
