@@ -33,7 +33,7 @@ async fn has_announced(node: &Node, roots: u64) -> Value {
 }
 
 async fn providers(node: &Node, cid: &str) -> usize {
-    node.says(&["-q", "routing", "findprovs", cid]).await.lines().count()
+    node.json(&["routing", "findprovs", cid]).await.as_array().unwrap().len()
 }
 
 async fn is_found(node: &Node, cid: &str) {
@@ -98,11 +98,8 @@ async fn one_holder_downloads_from_the_origin_and_its_progress_is_shown() {
     for name in ["a", "b"] {
         workers.push(on_network(place.worker(name, &master).await, &[]).await);
     }
-    master.run(&["pin", "add", &cid, "--origin", "/ip4/127.0.0.1"]).await.refused(
-        2,
-        "E_USAGE",
-        &[],
-    );
+    let invalid = ["pin", "add", &cid, "--meta", "ipfs-kit.origins=/ip4/127.0.0.1"];
+    master.run(&invalid).await.refused(2, "E_USAGE", &["/p2p/PEER_ID"]);
     master
         .says(&["pin", "add", &cid, "--replicas", "3", "--origin", &address(&source).await])
         .await;

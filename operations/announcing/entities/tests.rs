@@ -1,3 +1,5 @@
+//! Which blocks of a DAG are announced.
+
 use std::collections::BTreeMap;
 
 use ipfs_kit_content::cid::Multihash;

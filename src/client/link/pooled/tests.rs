@@ -1,3 +1,5 @@
+//! A connection that the node has closed.
+
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixListener;
 use std::sync::mpsc;

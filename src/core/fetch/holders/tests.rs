@@ -1,3 +1,5 @@
+//! Who waits for whom.
+
 use proptest::prelude::*;
 
 use super::*;

@@ -1,3 +1,5 @@
+//! Which claims are announced, and invalid values.
+
 use super::*;
 use crate::claim::ClaimId;
 use crate::constraint::Constraint;

@@ -1,3 +1,5 @@
+//! The keys against a plain model.
+
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;

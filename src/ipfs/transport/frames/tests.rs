@@ -1,3 +1,5 @@
+//! Splitting frames.
+
 use std::task::Waker;
 
 use super::*;
