@@ -9,10 +9,11 @@ use libp2p::core::transport::Boxed;
 use libp2p::core::transport::timeout::TransportTimeout;
 use libp2p::core::upgrade::Version;
 use libp2p::pnet::PnetConfig;
-use libp2p::{PeerId, Transport, dns, noise, relay, tcp};
+use libp2p::{PeerId, Transport, dns, relay, tcp};
 
 use self::multiplex::Yamux;
 use self::quic::Quic;
+use self::security::Security;
 use self::traffic::Traffic;
 use crate::config::Config;
 use crate::error::StartError;
@@ -23,6 +24,7 @@ mod frames;
 mod multiplex;
 mod quic;
 mod quic_connection;
+mod security;
 mod tls;
 pub(crate) mod traffic;
 
@@ -70,14 +72,13 @@ fn either(first: Connections, second: Connections) -> Connections {
     first.or_transport(second).map(|output, _| output.into_inner()).boxed()
 }
 
-/// Adds the private network's cipher, Noise and Yamux to a byte stream.
+/// Adds the private network's cipher, TLS or Noise, and Yamux to a byte stream.
 fn upgraded(
     sockets: Boxed<SubstreamBox>,
     config: &Config,
     yamux: &Yamux,
 ) -> Result<Connections, StartError> {
-    let noise =
-        noise::Config::new(&config.key).map_err(|error| StartError::setup("Noise", error))?;
+    let security = Security::new(&config.key)?;
     let sockets = match config.swarm_key {
         None => sockets,
         Some(key) => sockets
@@ -85,5 +86,5 @@ fn upgraded(
             .map(|socket, _| SubstreamBox::new(socket))
             .boxed(),
     };
-    Ok(sockets.upgrade(Version::V1Lazy).authenticate(noise).multiplex(yamux.clone()).boxed())
+    Ok(sockets.upgrade(Version::V1Lazy).authenticate(security).multiplex(yamux.clone()).boxed())
 }

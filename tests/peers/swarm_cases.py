@@ -80,6 +80,16 @@ def private_network(network):
     assert "E_UNAVAILABLE" in outside.error("swarm", "connect", own.address())
 
 
+def tls_or_noise_alone(network):
+    for disabled in ["TLS", "Noise"]:
+        settings = {f"Swarm.Transports.Security.{disabled}": False, "Swarm.Transports.Network.QUIC": False}
+        kubo, dialling, dialled = network.kubo(settings=settings), network.own(), network.own()
+        dialling.connect(kubo)
+        kubo.connect(dialled)
+        copy(kubo, dialling, network.file(3_000_000))
+        copy(dialled, kubo, network.file(3_000_000))
+
+
 def ipns_both_directions(network):
     """IPNS publish and resolve, both directions."""
     own, kubo = network.own(), network.kubo()
@@ -118,6 +128,7 @@ CASES = [
     denied_and_unserved_blocks,
     pubsub,
     private_network,
+    tls_or_noise_alone,
     ipns_both_directions,
     *swarm_dht.CASES,
 ]

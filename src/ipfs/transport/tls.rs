@@ -1,4 +1,4 @@
-//! The TLS 1.3 configuration of QUIC: both sides present a libp2p certificate.
+//! The TLS 1.3 configuration of QUIC and TCP: both sides present a libp2p certificate.
 //!
 //! Any valid identity is accepted here. The swarm then compares it with the peer that it dialled.
 
