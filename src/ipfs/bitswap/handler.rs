@@ -21,6 +21,12 @@ use super::protocol::Upgrade;
 
 /// How long a connection is kept open after its last message. A waiting session repeats its wants more often.
 const KEEP_ALIVE: Duration = Duration::from_secs(90);
+/// Large answers take turns on this many streams, because Kubo hashes the blocks of one stream on one core.
+const ANSWER_STREAMS: usize = 3;
+const LARGE_ANSWER_BYTES: usize = 128 << 10;
+/// The places of the streams in [`Handler::outbound`].
+const WANTS: usize = 0;
+const ANSWERS: usize = 1;
 
 /// Wants and answers use separate streams, so that an upload does not delay a download.
 #[derive(Clone, Copy, Debug)]
@@ -45,8 +51,9 @@ pub enum Report {
 /// Bitswap on one connection.
 pub struct Handler {
     inbound: Inbound,
-    wants: Outbound,
-    answers: Outbound,
+    outbound: [Outbound; ANSWERS + ANSWER_STREAMS],
+    /// Which answer stream had the last large answer.
+    turn: usize,
     is_unsupported: bool,
     keep_alive: Option<Pin<Box<Sleep>>>,
 }
@@ -55,17 +62,22 @@ impl Handler {
     pub(super) fn new(receive_memory: Arc<Semaphore>) -> Self {
         Self {
             inbound: Inbound::new(receive_memory),
-            wants: Outbound::default(),
-            answers: Outbound::default(),
+            outbound: Default::default(),
+            turn: 0,
             is_unsupported: false,
             keep_alive: None,
         }
     }
 
-    fn outbound(&mut self, channel: Channel) -> &mut Outbound {
+    fn stream_for(&mut self, channel: Channel, outgoing: &Outgoing) -> usize {
+        let bytes: usize = outgoing.message.blocks.iter().map(|block| block.data.len()).sum();
         match channel {
-            Channel::Wants => &mut self.wants,
-            Channel::Answers => &mut self.answers,
+            Channel::Wants => WANTS,
+            Channel::Answers if bytes < LARGE_ANSWER_BYTES => ANSWERS,
+            Channel::Answers => {
+                self.turn = (self.turn + 1) % ANSWER_STREAMS;
+                ANSWERS + self.turn
+            }
         }
     }
 
@@ -82,7 +94,7 @@ impl ConnectionHandler for Handler {
     type InboundProtocol = Upgrade;
     type OutboundProtocol = Upgrade;
     type InboundOpenInfo = ();
-    type OutboundOpenInfo = Channel;
+    type OutboundOpenInfo = usize;
 
     fn listen_protocol(&self) -> SubstreamProtocol<Upgrade> {
         SubstreamProtocol::new(Upgrade, ())
@@ -95,15 +107,15 @@ impl ConnectionHandler for Handler {
     fn poll(
         &mut self,
         cx: &mut Context<'_>,
-    ) -> Poll<ConnectionHandlerEvent<Upgrade, Channel, Report>> {
+    ) -> Poll<ConnectionHandlerEvent<Upgrade, usize, Report>> {
         if std::mem::take(&mut self.is_unsupported) {
             return Poll::Ready(ConnectionHandlerEvent::NotifyBehaviour(Report::Unsupported));
         }
-        for channel in [Channel::Wants, Channel::Answers] {
-            let Poll::Ready(signal) = self.outbound(channel).poll(cx) else { continue };
+        for (at, outbound) in self.outbound.iter_mut().enumerate() {
+            let Poll::Ready(signal) = outbound.poll(cx) else { continue };
             return Poll::Ready(match signal {
                 Signal::Open => ConnectionHandlerEvent::OutboundSubstreamRequest {
-                    protocol: SubstreamProtocol::new(Upgrade, channel),
+                    protocol: SubstreamProtocol::new(Upgrade, at),
                 },
                 Signal::Broken => ConnectionHandlerEvent::NotifyBehaviour(Report::Broken),
             });
@@ -121,10 +133,11 @@ impl ConnectionHandler for Handler {
     // The connection polls its handler after each of these two calls, so neither needs a waker.
     fn on_behaviour_event(&mut self, (channel, outgoing): (Channel, Outgoing)) {
         self.extend_keep_alive();
-        self.outbound(channel).push(outgoing);
+        let at = self.stream_for(channel, &outgoing);
+        self.outbound[at].push(outgoing);
     }
 
-    fn on_connection_event(&mut self, event: ConnectionEvent<'_, Upgrade, Upgrade, (), Channel>) {
+    fn on_connection_event(&mut self, event: ConnectionEvent<'_, Upgrade, Upgrade, (), usize>) {
         match event {
             ConnectionEvent::FullyNegotiatedInbound(FullyNegotiatedInbound {
                 protocol: stream,
@@ -132,14 +145,14 @@ impl ConnectionHandler for Handler {
             }) => self.inbound.accept(stream),
             ConnectionEvent::FullyNegotiatedOutbound(FullyNegotiatedOutbound {
                 protocol: (stream, version),
-                info: channel,
-            }) => self.outbound(channel).opened(stream, version),
-            ConnectionEvent::DialUpgradeError(DialUpgradeError { error, info: channel }) => {
+                info: at,
+            }) => self.outbound[at].opened(stream, version),
+            ConnectionEvent::DialUpgradeError(DialUpgradeError { error, info: at }) => {
                 if matches!(error, StreamUpgradeError::NegotiationFailed) {
                     self.is_unsupported = true;
-                    self.outbound(channel).reset();
+                    self.outbound[at].reset();
                 } else {
-                    self.outbound(channel).failed();
+                    self.outbound[at].failed();
                 }
             }
             _ => {}
