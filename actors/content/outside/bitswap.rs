@@ -25,12 +25,12 @@ const IDLE_SESSIONS_MAX: usize = 8;
 /// How long a read waits for each further block once it has the one that it needs.
 const GRACE: Duration = Duration::from_millis(250);
 /// The range of the number of blocks that a DAG's transfer wants at once.
-const WINDOW_MIN: usize = 16;
+const WINDOW_MIN: usize = 8;
 const WINDOW_MAX: usize = 1024;
-/// What those blocks should take, judged by the last ones.
-const WINDOW_BYTES: usize = 32 << 20;
+/// What those blocks should take, judged by the last ones. It allows 80 MB/s at a round trip of 100 ms.
+const WINDOW_BYTES: usize = 8 << 20;
 /// Bytes that are stored together.
-const BATCH_BYTES: usize = 4 << 20;
+const BATCH_BYTES: usize = 2 << 20;
 
 #[derive(Clone)]
 pub(super) struct Bitswap {
