@@ -43,7 +43,10 @@ pub(super) fn check_own(
 
 /// Refuses values of the reserved keys that would silently be ignored.
 pub(super) fn check_reserved(metadata: &BTreeMap<String, String>) -> Result<(), Failure> {
-    network::check(metadata).map_err(|error| failure(Code::Usage, error.to_string()))?;
+    network::check(metadata).map_err(|error| {
+        failure(Code::Usage, error.to_string())
+            .hint("correct the value, or omit it; `id` on a peer prints its addresses")
+    })?;
     match metadata.get(DEPTH_KEY).filter(|value| !is_depth(value)) {
         None => Ok(()),
         Some(value) => {

@@ -89,9 +89,10 @@ async fn a_holder_announces_a_root_once_any_claim_on_it_is_public() {
 #[tokio::test]
 async fn one_holder_downloads_from_the_origin_and_its_progress_is_shown() {
     let place = Place::new();
-    let slow = [("IPFS_KIT_IPFS_BANDWIDTH", "1MiB")];
+    // The download takes over 10 s, so that a busy machine sees it too.
+    let slow = [("IPFS_KIT_IPFS_BANDWIDTH", "256KiB")];
     let source = on_network(place.node("source", &[]).await, &slow).await;
-    let content: String = (0..800_000).map(|number| format!("{number:07}\n")).collect();
+    let content: String = (0..400_000).map(|number| format!("{number:07}\n")).collect();
     let cid = add(&place, &source, &content, &["--chunker", "size-65536"]).await;
     let master = place.master("m").await;
     let mut workers = Vec::new();
