@@ -96,6 +96,11 @@ impl Tokens {
             || (purpose == Purpose::Metrics && matches(&table.metrics))
     }
 
+    /// Whether this is the current API token.
+    pub fn is_api_token(&self, given: &[u8]) -> bool {
+        self.table().api.matches(given)
+    }
+
     fn table(&self) -> RwLockReadGuard<'_, Table> {
         self.table.read().unwrap_or_else(PoisonError::into_inner)
     }

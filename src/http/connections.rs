@@ -172,7 +172,7 @@ async fn attend(
     let Some(connection) = connection else { return };
     let caller = Arc::new(caller);
     let heads = Heads::new();
-    let connection = Overheard { connection, heads: heads.clone() };
+    let connection = Overheard::new(connection, heads.clone(), transport.sends_trailers);
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(Arc::clone(&caller));
         request.extensions_mut().insert(remote);

@@ -213,7 +213,10 @@ impl hyper::body::Body for Limited {
         let Self { body, visit, rest, turn } = &mut *self;
         while rest.is_empty() {
             match ready!(Pin::new(&mut *body).poll_frame(context)) {
-                Some(Ok(frame)) => *rest = frame.into_data().unwrap_or_default(),
+                Some(Ok(frame)) => match frame.into_data() {
+                    Ok(data) => *rest = data,
+                    Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
+                },
                 Some(Err(error)) => {
                     visit.is_aborted = true;
                     visit.shared.meter.aborted.inc();

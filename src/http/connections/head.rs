@@ -3,18 +3,22 @@
 //!
 //! hyper refuses lengths that contradict each other. Of a length beside a transfer coding it says nothing and drops the
 //! length, so the heads of requests are overheard on their way in.
+//!
+//! This is also where a listener adds `TE: trailers` to a request, without which hyper drops the response's trailers.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
+use axum::body::Bytes;
 use axum::http::header::{CONTENT_LENGTH, HOST, TRANSFER_ENCODING};
 use axum::http::{Request, Version};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Bytes that are kept of a head; whoever sends a transfer coding needs no more.
 const HEAD_LEN_BYTES_MAX: usize = 64 * 1024;
+const ACCEPT_TRAILERS: &[u8] = b"TE: trailers\r\n";
 
 /// What has come since the last answer, until it is known to be a request.
 #[derive(Clone)]
@@ -48,11 +52,16 @@ impl Heads {
         None
     }
 
-    fn hear(&self, bytes: &[u8]) {
-        if let Some(head) = &mut *self.kept() {
-            let room = HEAD_LEN_BYTES_MAX - head.len();
-            head.extend_from_slice(&bytes[..bytes.len().min(room)]);
-        }
+    /// Returns the offset in `bytes` at which the request line of an HTTP/1.1 `POST` ends, if it ends in them.
+    fn hear(&self, bytes: &[u8]) -> Option<usize> {
+        let mut kept = self.kept();
+        let head = kept.as_mut()?;
+        let before = head.len();
+        head.extend_from_slice(&bytes[..bytes.len().min(HEAD_LEN_BYTES_MAX - before)]);
+        let end = before + head[before..].iter().position(|byte| *byte == b'\n')?;
+        let line = &head[..end];
+        let is_post = line.starts_with(b"POST ") && line.ends_with(b" HTTP/1.1\r");
+        (is_post && !line.contains(&b'\n')).then_some(end + 1 - before)
     }
 
     fn kept(&self) -> MutexGuard<'_, Option<Vec<u8>>> {
@@ -84,8 +93,17 @@ fn has_no_length(bytes: &[u8], method: &str) -> bool {
 
 /// A connection whose heads are overheard.
 pub(super) struct Overheard<C> {
-    pub connection: C,
-    pub heads: Heads,
+    connection: C,
+    heads: Heads,
+    sends_trailers: bool,
+    /// The added header and the bytes that arrived behind the request line, until they are read.
+    pending: Bytes,
+}
+
+impl<C> Overheard<C> {
+    pub(super) fn new(connection: C, heads: Heads, sends_trailers: bool) -> Self {
+        Self { connection, heads, sends_trailers, pending: Bytes::new() }
+    }
 }
 
 impl<C: AsyncRead + Unpin> AsyncRead for Overheard<C> {
@@ -94,9 +112,19 @@ impl<C: AsyncRead + Unpin> AsyncRead for Overheard<C> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if !self.pending.is_empty() {
+            let len_bytes = self.pending.len().min(buffer.remaining());
+            buffer.put_slice(&self.pending.split_to(len_bytes));
+            return Poll::Ready(Ok(()));
+        }
         let before = buffer.filled().len();
         let read = Pin::new(&mut self.connection).poll_read(context, buffer);
-        self.heads.hear(&buffer.filled()[before..]);
+        if let Some(end) = self.heads.hear(&buffer.filled()[before..])
+            && self.sends_trailers
+        {
+            self.pending = [ACCEPT_TRAILERS, &buffer.filled()[before + end..]].concat().into();
+            buffer.set_filled(before + end);
+        }
         read
     }
 }
