@@ -95,6 +95,24 @@ impl Streamed<Io> for ops::DagPut {
     type Output = Put;
 }
 
+impl Streamed<Io> for ops::FilesLs {
+    /// A mutable path, and whether to return names only, without reading the entries' blocks.
+    type Input = (String, bool);
+    type Output = Items<ContentInfo>;
+}
+
+impl Streamed<Io> for ops::FilesRead {
+    /// A mutable path, and the part of the file to read.
+    type Input = (String, ByteRange);
+    type Output = OpenFile;
+}
+
+impl Streamed<Io> for ops::FilesWrite {
+    /// If the bytes end with a failure, nothing is written.
+    type Input = (ops::FilesWriteOptions, Items<Bytes>);
+    type Output = ops::FilesChanged;
+}
+
 impl Streamed<Io> for ops::Get {
     /// A path.
     type Input = String;
@@ -110,6 +128,11 @@ impl Streamed<Io> for ops::PubsubSub {
     /// The topic.
     type Input = String;
     type Output = Items<ops::TopicMessage>;
+}
+
+impl Streamed<Io> for ops::Refs {
+    type Input = ops::RefsOptions;
+    type Output = Items<ops::BlockRef>;
 }
 
 impl Streamed<Io> for ops::StoreVerify {

@@ -99,7 +99,7 @@ impl Progress {
             self.set(read_bytes);
         }
         match event {
-            AddEvent::Progress { .. } | AddEvent::Blocks { .. } => {}
+            AddEvent::Progress { .. } | AddEvent::Blocks { .. } | AddEvent::Entry { .. } => {}
             AddEvent::Imported { root, .. } => self.after_import(format!("imported {root}")),
             AddEvent::Committed { .. } => {
                 self.after_import("pinned, waiting for replicas".to_owned());

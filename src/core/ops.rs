@@ -21,6 +21,7 @@ mod dag;
 pub mod declare;
 mod deny;
 mod dispatch;
+mod files;
 mod follows;
 mod index;
 mod keys;
@@ -59,6 +60,11 @@ pub use declare::{
 };
 pub use deny::{DenyChanged, DenyPage, DenyRequest, DenyRule, KeyPageRequest};
 pub use dispatch::{Dispatcher, not_admitted};
+pub use files::{
+    BlockRef, FileStat, FilesChanged, FilesChmodRequest, FilesCpRequest, FilesFlushed,
+    FilesMkdirRequest, FilesMvRequest, FilesPathRequest, FilesRevision, FilesRevisions,
+    FilesRmRequest, FilesTouchRequest, FilesWriteOptions, RefsOptions,
+};
 pub use follows::{
     FollowImportRequest, FollowInfo, FollowPage, FollowResolveRequest, FollowResolved,
     FollowStartRequest, PinFollowRequest, PinUnfollowRequest, PinUnfollowed,

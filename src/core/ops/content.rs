@@ -60,6 +60,30 @@ pub struct AddOptions {
     /// When the request is acknowledged.
     #[serde(default)]
     pub ack: Ack,
+    /// The CID version, 0 or 1. Version 1 implies raw leaves. Default: the profile's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cid_version: Option<u8>,
+    /// Store leaves as raw blocks. Default: as `cid_version` implies, or the profile's choice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub raw_leaves: Option<bool>,
+    /// Use the trickle layout for files.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub trickle: bool,
+    /// The hash function, by name. Any but `sha2-256` implies CIDv1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hash: Option<String>,
+    /// Inline blocks of at most this many bytes into their CIDs. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inline_limit: Option<u32>,
+    /// Put the tree into a new root directory, under this name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wrap: Option<String>,
+    /// With `false`, the blocks are stored on this node only, and garbage collection may remove them. Default: true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pin: Option<bool>,
+    /// Send an `entry` event for every file, directory and link. The import waits for the receiver of the events.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub entries: bool,
 }
 
 /// When an add is acknowledged.
@@ -117,6 +141,15 @@ pub enum AddEvent {
         /// Size of those replicas together; present if `bytes` is.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         total_bytes: Option<u64>,
+    },
+    /// An entry has its CID. A directory follows its contents, so the root is last.
+    Entry {
+        /// Names from the root down, separated by `/`; empty for the root. Invalid UTF-8 is replaced.
+        path: String,
+        /// The entry's CID.
+        cid: Cid,
+        /// Cumulative size of the entry's DAG.
+        dag_size_bytes: u64,
     },
 }
 

@@ -39,6 +39,9 @@ pub struct PinAddRequest {
     /// Where the copies have to be.
     #[serde(default, with = "later")]
     pub constraint: Constraint,
+    /// Keep only the root block. A recursive claim on the same root takes precedence.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    pub direct: bool,
 }
 
 impl PinAddRequest {
@@ -56,6 +59,7 @@ impl PinAddRequest {
             kind: ContentKind::Unknown,
             origin: None,
             constraint: Constraint::default(),
+            direct: false,
         }
     }
 }
@@ -111,6 +115,9 @@ struct Line {
     origin: Option<NodeId>,
     #[serde(default)]
     constraint: Constraint,
+    /// Keep only the root block. A recursive claim on the same root takes precedence.
+    #[serde(default)]
+    direct: bool,
     /// Read-only fields of a pin listing; accepted and ignored.
     #[serde(default, rename = "status")]
     #[schemars(with = "serde_json::Value")]
@@ -165,6 +172,7 @@ impl TryFrom<Line> for PinAddRequest {
             kind: line.kind,
             origin: line.origin,
             constraint: line.constraint,
+            direct: line.direct,
         })
     }
 }

@@ -54,6 +54,10 @@ pub struct PinInfo {
     #[serde(default, with = "later")]
     #[schemars(with = "u64")]
     pub claim_count: u64,
+    /// Whether only the root block is kept, because every claim is direct.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "bool")]
+    pub direct: bool,
 }
 
 /// One owner's request to keep a root pinned.
@@ -79,6 +83,9 @@ pub struct ClaimInfo {
     pub expires_ms: Option<u64>,
     /// Committed time of the first request, in milliseconds.
     pub created_ms: u64,
+    /// Whether it asks for the root block only.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub direct: bool,
 }
 
 /// A pin's replication status.

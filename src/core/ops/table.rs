@@ -4,6 +4,10 @@ use serde_json::Value;
 
 use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
 use super::deny::{DenyChanged, DenyPage, DenyRequest, KeyPageRequest};
+use super::files::{
+    FileStat, FilesChanged, FilesChmodRequest, FilesCpRequest, FilesFlushed, FilesMkdirRequest,
+    FilesMvRequest, FilesPathRequest, FilesRevisions, FilesRmRequest, FilesTouchRequest,
+};
 use super::follows::{
     FollowImportRequest, FollowPage, FollowResolveRequest, FollowResolved, FollowStartRequest,
     PinFollowRequest, PinUnfollowRequest, PinUnfollowed,
@@ -49,6 +53,8 @@ const GET: &str =
     r#"{"path":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","to":"copy"}"#;
 const EXPORT: &str =
     r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","to":"dag.car"}"#;
+const FILE: &str = r#"{"path":"/docs"}"#;
+const FROM_TO: &str = r#"{"from":"/docs","to":"/archive"}"#;
 const RULES: &str = r#"{"rules":["/ipns/example.com"]}"#;
 const KEY: &str = r#"{"name":"site"}"#;
 const NAME: &str = r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8"}"#;
@@ -151,6 +157,36 @@ crate::operations! {
         /// remove rules from the denylist
         DenyRm = "deny.rm" [Everyone, Ipfs, Leader]:
             DenyRequest => DenyChanged, RULES;
+        /// set the permissions of a mutable file or directory
+        FilesChmod = "files.chmod" [Everyone, Ipfs, Local]:
+            FilesChmodRequest => FilesChanged, r#"{"path":"/docs","mode":493}"#;
+        /// copy content into the mutable file system, or within it
+        FilesCp = "files.cp" [Everyone, Ipfs, Local]:
+            FilesCpRequest => FilesChanged, FROM_TO;
+        /// show the CID of a mutable path
+        FilesFlush = "files.flush" [Everyone, Ipfs, Local]:
+            FilesPathRequest => FilesFlushed, FILE;
+        /// list the latest roots of the mutable file system
+        FilesHistory = "files.history" [Everyone, Ipfs, Leader]:
+            Nothing => FilesRevisions, "{}";
+        /// list a mutable directory
+        FilesLs = "files.ls" [Everyone, Ipfs, Local]:
+            LsRequest => LsPage, FILE;
+        /// create a mutable directory
+        FilesMkdir = "files.mkdir" [Everyone, Ipfs, Local]:
+            FilesMkdirRequest => FilesChanged, FILE;
+        /// move a mutable file or directory
+        FilesMv = "files.mv" [Everyone, Ipfs, Local]:
+            FilesMvRequest => FilesChanged, FROM_TO;
+        /// remove a mutable file or directory
+        FilesRm = "files.rm" [Everyone, Ipfs, Local]:
+            FilesRmRequest => FilesChanged, FILE;
+        /// show the CID, type and size of a mutable path
+        FilesStat = "files.stat" [Everyone, Ipfs, Local]:
+            FilesPathRequest => FileStat, FILE;
+        /// set the modification time of a mutable file or directory
+        FilesTouch = "files.touch" [Everyone, Ipfs, Local]:
+            FilesTouchRequest => FilesChanged, FILE;
         /// report whether this node is live and ready
         Health = "health" [Everyone, Node, Local]:
             Nothing => NodeHealth, "{}";
@@ -459,16 +495,23 @@ crate::operations! {
         DagImport = "dag.import" [Everyone, Ipfs]: r#"{"path":"dag.car"}"#;
         /// store a value as a block
         DagPut = "dag.put" [Everyone, Ipfs]: r#"{"value":{"a":1}}"#;
+        /// read a mutable file's bytes
+        FilesRead = "files.read" [Everyone, Ipfs]: r#"{"path":"/docs/a.txt"}"#;
+        /// write bytes to a mutable file
+        FilesWrite = "files.write" [Everyone, Ipfs]: r#"{"path":"/a.txt","create":true,"bytes":"aGVsbG8="}"#;
         /// download a file or directory
         Get = "get" [Everyone, Ipfs]: GET;
         /// export the index or another table as Arrow, Parquet, CSV or JSON lines
         IndexExport = "index.export" [Everyone, Ipfs]: r#"{"format":"parquet","to":"content.parquet"}"#;
         /// receive the messages of a pubsub topic
         PubsubSub = "pubsub.sub" [Everyone, Ipfs]: TOPIC;
+        /// list the links of a block or a DAG
+        Refs = "refs" [Everyone, Ipfs]: PATH;
         /// read and verify every block
         StoreVerify = "store.verify" [Everyone, Ipfs]: "{}";
     }
     also_streamed {
         ContentLs;
+        FilesLs;
     }
 }
