@@ -79,6 +79,37 @@ pub fn hashed_cid(codec: Codec, hash: Hash, data: &[u8]) -> Cid {
     Cid::new_v1(codec.code(), hash.digest(data))
 }
 
+/// The version and hash function of new CIDs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CidFormat {
+    /// Version 0 applies only to dag-pb with SHA2-256; everything else gets version 1.
+    pub version: Version,
+    /// The function whose full digest the CID holds.
+    pub hash: Hash,
+}
+
+impl CidFormat {
+    /// CIDv0, which implies SHA2-256.
+    pub const V0: Self = Self { version: Version::V0, hash: Hash::Sha2_256 };
+
+    /// The format that `--cid-version` and `--hash` select in Kubo's `files` commands, where naming any hash function
+    /// implies version 1. `None` if neither is given.
+    pub fn from_options(version: Option<Version>, hash: Option<Hash>) -> Option<Self> {
+        match hash {
+            Some(hash) => Some(Self { version: Version::V1, hash }),
+            None => version.map(|version| Self { version, hash: Hash::Sha2_256 }),
+        }
+    }
+
+    /// The CID of a block.
+    pub fn cid(self, codec: Codec, data: &[u8]) -> Cid {
+        match self.hash {
+            Hash::Sha2_256 => sha2_256_cid(self.version, codec, data),
+            other => hashed_cid(codec, other, data),
+        }
+    }
+}
+
 /// A block and its identifier. Who builds one outside this package vouches for the match, or
 /// calls [`Block::verified`].
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -16,6 +16,7 @@ pub mod ipld;
 pub mod ipns;
 pub mod limits;
 pub mod links;
+pub mod mfs;
 pub mod name;
 pub mod path;
 pub mod printable;

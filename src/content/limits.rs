@@ -52,3 +52,10 @@ pub const MAX_SYMLINK_TARGET_LEN_BYTES: usize = 4_096;
 
 /// Most components of a path that is resolved.
 pub const MAX_RESOLVE_DEPTH: usize = 1_024;
+
+/// Most components of a path of mutable files. Edits recurse once per component and HAMT level.
+pub const MAX_MFS_PATH_DEPTH: usize = 128;
+
+/// Most zeros that one write puts between the end of a file and its offset. They take a link for every 4 KiB, so a
+/// request without data could otherwise fill the disk.
+pub const MAX_WRITE_GAP_BYTES: u64 = 16 * 1024 * 1024 * 1024;

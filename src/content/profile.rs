@@ -3,8 +3,10 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::cid::Version;
-use crate::limits::{MAX_BLOCK_LEN_BYTES, MAX_HAMT_FANOUT, MAX_LINKS_PER_NODE};
+use crate::cid::{Hash, Version};
+use crate::limits::{
+    MAX_BLOCK_LEN_BYTES, MAX_DIGEST_LEN_BYTES, MAX_HAMT_FANOUT, MAX_LINKS_PER_NODE,
+};
 use crate::unixfs::Attributes;
 
 #[cfg(test)]
@@ -40,6 +42,8 @@ impl Profile {
     pub const fn params(self) -> ImportParams {
         let v1_2025 = ImportParams {
             cid_version: Version::V1,
+            hash: Hash::Sha2_256,
+            inline_limit_bytes: None,
             chunk_len_bytes: 1024 * 1024,
             layout: Layout::Balanced,
             max_links_per_node: 1024,
@@ -169,6 +173,10 @@ pub enum SymlinkRule {
 pub struct ImportParams {
     /// Version of the CIDs of dag-pb nodes; raw leaves are always version 1.
     pub cid_version: Version,
+    /// The hash function of all blocks. Any but SHA2-256 needs version 1.
+    pub hash: Hash,
+    /// Blocks of up to this many bytes get an identity CID, which contains them; `None` inlines nothing.
+    pub inline_limit_bytes: Option<usize>,
     /// Bytes of content in each leaf but the last.
     pub chunk_len_bytes: usize,
     /// How leaves are joined.
@@ -245,10 +253,61 @@ impl ImportParams {
         if self.directory_limit_bytes > MAX_BLOCK_LEN_BYTES / 2 {
             return bad("directory_limit_bytes", self.directory_limit_bytes as u64, "<= 1 MiB");
         }
+        if self.cid_version == Version::V0 && self.hash != Hash::Sha2_256 {
+            return bad("cid_version", 0, "1 with a hash function other than sha2-256");
+        }
+        if let Some(limit) = self.inline_limit_bytes.filter(|limit| *limit > MAX_DIGEST_LEN_BYTES) {
+            return bad("inline_limit_bytes", limit as u64, "at most 128");
+        }
         let fanout = self.hamt_fanout;
         if !(8..=MAX_HAMT_FANOUT).contains(&fanout) || !fanout.is_power_of_two() {
             return bad("hamt_fanout", fanout, "a power of two from 8 to 1024");
         }
         Ok(())
+    }
+}
+
+/// The options of Kubo's `add` that change a profile's CIDs; `None` keeps the profile's value.
+///
+/// Wrapping needs no option: add the file or directory to a `TreeBuilder` under its name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct ImportOverrides {
+    /// Version 1 implies raw leaves, unless `raw_leaves` is set.
+    pub cid_version: Option<Version>,
+    /// Whether leaves are raw blocks.
+    pub raw_leaves: Option<bool>,
+    /// `--trickle` selects [`Layout::Trickle`].
+    pub layout: Option<Layout>,
+    /// Any function but SHA2-256 implies version 1.
+    pub hash: Option<Hash>,
+    /// `--inline-limit` if `--inline` is given; Kubo's default is 32.
+    pub inline_limit_bytes: Option<usize>,
+    /// How files are divided into leaves.
+    pub chunker: Option<Chunker>,
+}
+
+impl ImportOverrides {
+    /// `params` with these options and what they imply.
+    ///
+    /// # Errors
+    /// [`BadParam`] for `cid_version` if version 0 is combined with another hash function (Kubo: `CIDv0 only supports
+    /// sha2-256`), and as [`ImportParams::validate`].
+    pub fn apply(self, mut params: ImportParams) -> Result<ImportParams, BadParam> {
+        params.hash = self.hash.unwrap_or(params.hash);
+        let implied = (params.hash != Hash::Sha2_256).then_some(Version::V1);
+        let version = self.cid_version.or(implied);
+        params.cid_version = version.unwrap_or(params.cid_version);
+        params.leaves = match (self.raw_leaves, version) {
+            (Some(true), _) | (None, Some(Version::V1)) => LeafFormat::Raw,
+            (Some(false), _) | (None, Some(Version::V0)) => LeafFormat::DagPb,
+            (None, None) => params.leaves,
+        };
+        params.layout = self.layout.unwrap_or(params.layout);
+        params.inline_limit_bytes = self.inline_limit_bytes.or(params.inline_limit_bytes);
+        if let Some(chunker) = self.chunker {
+            params.chunk_len_bytes = chunker.chunk_len_bytes;
+        }
+        params.validate()?;
+        Ok(params)
     }
 }

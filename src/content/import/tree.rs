@@ -22,6 +22,8 @@ pub struct ImportedEntry<'a> {
     pub kind: EntryKind,
     /// Bytes of its content: of the file, of the symlink's target, 0 for a directory.
     pub size_bytes: u64,
+    /// Bytes of all its blocks, repetitions included: the `Size` that Kubo's `add` reports.
+    pub dag_size_bytes: u64,
     /// Its root.
     pub cid: Cid,
 }
@@ -383,8 +385,8 @@ impl TreeState<'_> {
 
     fn observe(&mut self, kind: EntryKind, child: Child) {
         if let Some(observer) = &mut self.observer {
-            let size_bytes = child.content_len_bytes;
-            observer(&ImportedEntry { path: &self.path, kind, size_bytes, cid: child.cid });
+            let Child { cid, tsize: dag_size_bytes, content_len_bytes: size_bytes } = child;
+            observer(&ImportedEntry { path: &self.path, kind, size_bytes, dag_size_bytes, cid });
         }
     }
 }
