@@ -19,6 +19,9 @@ mod core;
 #[cfg(feature = "program")]
 #[path = "targets/index.rs"]
 mod index;
+#[cfg(feature = "program")]
+#[path = "targets/multipart.rs"]
+mod multipart;
 #[path = "targets/names.rs"]
 mod names;
 #[cfg(feature = "program")]
@@ -92,6 +95,8 @@ pub const TARGETS: &[Target] = &[
     target("join_token", core::token, core::token_seeds),
     #[cfg(feature = "program")]
     target("member_call", net::call, net::call_seeds),
+    #[cfg(feature = "program")]
+    target("multipart", multipart::body, multipart::body_seeds),
     target("path_walk", selection::path_walk, selection::seeds),
     target("raft_conf", consensus::conf, consensus::conf_seeds),
     target("raft_message", consensus::message, consensus::message_seeds),

@@ -19,6 +19,7 @@ mod listener;
 mod listener_meter;
 mod meter;
 mod metrics;
+pub mod multipart;
 pub mod ndjson;
 mod probes;
 pub mod process;
