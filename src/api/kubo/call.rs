@@ -1,0 +1,238 @@
+//! A request, checked against the declaration of its command.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use futures_util::future::BoxFuture;
+use ipfs_kit_actors::api::{self, Node};
+use ipfs_kit_client::address::ApiAddress;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::Operation;
+use tokio::time::Instant;
+
+use crate::declare::{Argument, GLOBAL, Kind, Parameter, Support};
+use crate::error::{Error, failed};
+use crate::formats::{self, CidStyle};
+use crate::reply::Outcome;
+use crate::upload::Upload;
+
+/// The limit on arguments that come as lines of standard input: about 70,000 CIDs.
+const STDIN_BYTES_MAX: usize = 4 << 20;
+
+/// The node's settings that `config`, `bootstrap/list` and `repo/stat` report.
+#[derive(Clone, Debug, Default)]
+pub struct NodeConfig {
+    /// The data directory.
+    pub directory: String,
+    /// The address of the HTTP gateway, if it is on.
+    pub gateway: Option<ApiAddress>,
+    /// The multiaddrs that the IPFS swarm binds.
+    pub swarm: Vec<String>,
+    /// Further multiaddrs that it tells peers.
+    pub announce: Vec<String>,
+    /// Its bootstrap peers.
+    pub bootstrap: Vec<String>,
+    /// Whether the node never fetches from outside its cluster.
+    pub is_offline: bool,
+}
+
+/// What all requests of a listener have in common.
+pub(crate) struct Shared {
+    pub(crate) node: Arc<dyn Node>,
+    pub(crate) address: ApiAddress,
+    pub(crate) config: NodeConfig,
+    pub(crate) commands: &'static [Command],
+}
+
+/// A row of the table.
+pub(crate) struct Command {
+    /// Its path below `/api/v0/`, and then its other paths.
+    pub(crate) paths: &'static [&'static str],
+    pub(crate) arguments: &'static [Argument],
+    pub(crate) options: &'static [Parameter],
+    pub(crate) run: fn(Call) -> BoxFuture<'static, Outcome>,
+}
+
+pub(crate) struct Call {
+    pub(crate) shared: Arc<Shared>,
+    /// Every required one is there.
+    pub(crate) arguments: Vec<String>,
+    /// By their first names, with defaults. Booleans are `true` or `false`, and integers are decimal.
+    options: BTreeMap<&'static str, String>,
+    cids: CidStyle,
+    /// The mutex only makes the call `Sync`.
+    upload: Mutex<Option<Upload>>,
+}
+
+impl Call {
+    /// `in_path` is a first argument that was given as the last segment of the URL's path.
+    pub(crate) async fn parse(
+        shared: Arc<Shared>,
+        command: &'static Command,
+        in_path: Option<String>,
+        query: &str,
+        mut upload: Upload,
+    ) -> Result<Self, Error> {
+        let (given, options) = parse_query(command, query)?;
+        let mut arguments: Vec<String> = in_path.into_iter().chain(given).collect();
+        if let Some(last) = command.arguments.last()
+            && last.takes_stdin
+            && upload.is_multipart()
+            && (last.is_repeated || arguments.len() < command.arguments.len())
+            && upload.next_file().await?
+        {
+            let input = upload.whole("the standard input", STDIN_BYTES_MAX).await?;
+            let input = String::from_utf8_lossy(&input);
+            let lines = input.lines().filter(|line| !line.is_empty()).map(str::to_owned);
+            arguments.extend(lines.take(if last.is_repeated { usize::MAX } else { 1 }));
+        }
+        check_arguments(command, arguments.len(), upload.is_multipart())?;
+        let upload = Mutex::new(Some(upload));
+        let mut call = Self { shared, arguments, options, cids: CidStyle::default(), upload };
+        if (call.flag("offline") || call.flag("local")) && !call.shared.config.is_offline {
+            let message = "ipfs-kit supports the option \"offline\" only on a node that has \
+                           ipfs.network off and no gateways";
+            return Err(Error::Request(message.to_owned()));
+        }
+        let base =
+            call.text("cid-base").filter(|it| !it.is_empty()).map(formats::base).transpose()?;
+        let upgrades = call.choice("upgrade-cidv0-in-output").unwrap_or(base.is_some());
+        call.cids = CidStyle { base, upgrades };
+        Ok(call)
+    }
+
+    pub(crate) fn node(&self) -> &dyn Node {
+        &*self.shared.node
+    }
+
+    /// Runs a unary operation.
+    pub(crate) async fn run<O: Operation>(
+        &self,
+        request: O::Request,
+    ) -> Result<O::Response, Error> {
+        api::run::<O>(self.node(), request).await.map_err(Error::Node)
+    }
+
+    /// The argument at this position; empty if an optional one is missing.
+    pub(crate) fn argument(&self, position: usize) -> &str {
+        self.arguments.get(position).map_or("", String::as_str)
+    }
+
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+        self.options.get(name).map(String::as_str)
+    }
+
+    /// A boolean option that has no default.
+    pub(crate) fn choice(&self, name: &str) -> Option<bool> {
+        self.text(name).map(|value| value == "true")
+    }
+
+    pub(crate) fn flag(&self, name: &str) -> bool {
+        self.choice(name).unwrap_or(false)
+    }
+
+    pub(crate) fn int(&self, name: &str) -> Option<i64> {
+        self.text(name)?.parse().ok()
+    }
+
+    /// An integer option that must fit `T`, and otherwise fails with `message`.
+    pub(crate) fn number<T: TryFrom<i64>>(
+        &self,
+        name: &str,
+        message: &str,
+    ) -> Result<Option<T>, Error> {
+        self.int(name).map(|value| T::try_from(value).map_err(|_| failed(message))).transpose()
+    }
+
+    /// A CID in the encoding that the caller chose.
+    pub(crate) fn cid_text(&self, cid: &Cid) -> String {
+        self.cids.text(cid)
+    }
+
+    pub(crate) fn deadline(&self) -> Result<Option<Instant>, Error> {
+        let timeout = self.text("timeout").map(formats::duration).transpose()?;
+        Ok(timeout.map(|timeout| Instant::now() + timeout))
+    }
+
+    /// Takes the request's body.
+    pub(crate) fn upload(&self) -> Result<Upload, Error> {
+        let upload = self.upload.lock().unwrap_or_else(PoisonError::into_inner).take();
+        upload.ok_or_else(|| failed("expected a file argument"))
+    }
+}
+
+type Query = (Vec<String>, BTreeMap<&'static str, String>);
+
+fn parse_query(command: &Command, query: &str) -> Result<Query, Error> {
+    let (mut arguments, mut options) = (Vec::new(), BTreeMap::new());
+    let declared = || command.options.iter().chain(GLOBAL);
+    for (key, given) in url::form_urlencoded::parse(query.as_bytes()) {
+        if key == "arg" {
+            arguments.push(given.into_owned());
+            continue;
+        }
+        let unsupported = |detail: &str| {
+            let path = command.paths[0];
+            Error::Request(format!(
+                "ipfs-kit does not support the option {key:?} of {path}{detail}"
+            ))
+        };
+        let option = declared().find(|option| option.names().any(|name| key == name));
+        let option = option.ok_or_else(|| unsupported(""))?;
+        let value = convert(option, &given)?;
+        match option.support {
+            Support::Refused => return Err(unsupported("")),
+            Support::Only(only) if !value.eq_ignore_ascii_case(only) => {
+                return Err(unsupported(&format!(" with any value but {only}")));
+            }
+            Support::Only(_) | Support::Accepted => {}
+            Support::Used => {
+                if options.insert(option.name(), value).is_some() {
+                    let message =
+                        format!("expected key {} to have only a single value", option.name());
+                    return Err(Error::Request(message));
+                }
+            }
+        }
+    }
+    for option in declared() {
+        if let Some(default) = option.default {
+            options.entry(option.name()).or_insert_with(|| default.to_owned());
+        }
+    }
+    Ok((arguments, options))
+}
+
+/// The canonical text of an option's value.
+fn convert(option: &Parameter, given: &str) -> Result<String, Error> {
+    let (value, type_name) = match option.kind {
+        Kind::Text => return Ok(given.to_owned()),
+        Kind::Int => (formats::integer(given).map(|number| number.to_string()), "int"),
+        Kind::Bool => match given.to_ascii_lowercase().as_str() {
+            "" | "1" | "t" | "true" => (Some("true".to_owned()), "bool"),
+            "0" | "f" | "false" => (Some("false".to_owned()), "bool"),
+            _ => (None, "bool"),
+        },
+    };
+    value.ok_or_else(|| {
+        let name = option.name();
+        Error::Request(format!(
+            "could not convert value {given:?} to type {type_name:?} (for option \"-{name}\")"
+        ))
+    })
+}
+
+fn check_arguments(command: &Command, count: usize, has_files: bool) -> Result<(), Error> {
+    let (files, texts): (Vec<&Argument>, Vec<&Argument>) =
+        command.arguments.iter().partition(|argument| argument.is_file);
+    let message = if let Some(file) = files.first().filter(|_| !has_files) {
+        format!("file argument '{}' is required", file.name)
+    } else if let Some(missing) = texts.get(count).filter(|argument| argument.is_required) {
+        format!("argument {:?} is required", missing.name)
+    } else if count > texts.len() && !texts.last().is_some_and(|last| last.is_repeated) {
+        format!("expected {} argument(s), got {count}", texts.len())
+    } else {
+        return Ok(());
+    };
+    Err(Error::Request(message))
+}

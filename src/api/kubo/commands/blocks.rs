@@ -1,0 +1,131 @@
+//! `block/*`.
+
+use bytes::Bytes;
+use ipfs_kit_actors::api::PutOptions;
+use ipfs_kit_content::cid::Hash;
+use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{self, CidRequest};
+use serde_json::json;
+
+use super::claims;
+use crate::call::Call;
+use crate::error::{Error, failed};
+use crate::reply::{Outcome, Reply};
+
+pub(crate) async fn get(call: Call) -> Outcome {
+    let cid = call.resolve_text(call.argument(0)).await?;
+    Ok(Reply::bytes(call.block(&cid).await?, "application/vnd.ipld.raw"))
+}
+
+pub(crate) async fn stat(call: Call) -> Outcome {
+    let cid = call.resolve_text(call.argument(0)).await?;
+    let found = call.run::<ops::BlockStat>(CidRequest { cid: cid.clone() }).await;
+    let block = found.map_err(|error| call.if_missing(&cid, error))?;
+    Ok(Reply::Value(json!({ "Key": cid.to_string(), "Size": block.size_bytes })))
+}
+
+/// Stores a block, and with the option `pin` claims it. The node's own pinning would not use this API's claim.
+pub(super) async fn store(
+    call: &Call,
+    data: Bytes,
+    options: PutOptions,
+    as_v0: bool,
+) -> Result<Cid, Error> {
+    let mut cid = call.node().put(data, options).await?.cid;
+    if as_v0 {
+        // A CIDv0 is the bare multihash.
+        let v0 = Cid::from_bytes(&cid.to_cid().hash().to_bytes());
+        cid = v0.map_err(|error| failed(error.to_string()))?;
+    }
+    if call.flag("pin") {
+        claims::pin(call, &cid, &claims::claim_name("")?, false).await?;
+    }
+    Ok(cid)
+}
+
+/// How to store the blocks, and whether they get a CIDv0.
+fn put_options(call: &Call) -> Result<(PutOptions, bool), Error> {
+    let (codec, format) =
+        (call.text("cid-codec").unwrap_or_default(), call.text("format").unwrap_or_default());
+    if !format.is_empty() && codec != "raw" {
+        return Err(failed(
+            "unable to use \"format\" (deprecated) and a custom \"cid-codec\" at the same time",
+        ));
+    }
+    let codec = match format {
+        "" => codec,
+        "v0" | "protobuf" => "dag-pb",
+        "cbor" => "dag-cbor",
+        other => other,
+    };
+    let name = call.text("mhtype").unwrap_or_default();
+    let hash = Hash::from_name(name)
+        .ok_or_else(|| failed(format!("unrecognized multihash function: {name}")))?;
+    if call.int("mhlen").is_some_and(|length| length != -1 && length != hash.len_bytes() as i64) {
+        return Err(failed(
+            "ipfs-kit does not support the option \"mhlen\" with a truncated digest",
+        ));
+    }
+    let as_v0 = format == "v0";
+    if as_v0 && name != "sha2-256" {
+        return Err(failed("only sha2-256 is allowed with CIDv0"));
+    }
+    if call.int("version").is_some_and(|version| version != i64::from(!as_v0)) {
+        return Err(failed(
+            "the option \"version\" does not choose the CID version; format=v0 gives a CIDv0",
+        ));
+    }
+    Ok((
+        PutOptions {
+            input_codec: None,
+            codec: codec.to_owned(),
+            hash: name.to_owned(),
+            pin: false,
+        },
+        as_v0,
+    ))
+}
+
+pub(crate) async fn put(call: Call) -> Outcome {
+    let (options, as_v0) = put_options(&call)?;
+    let mut upload = call.upload()?;
+    Ok(Reply::lines(|out| async move {
+        while upload.next_file().await? {
+            let data = upload.whole("the block", MAX_BLOCK_LEN_BYTES).await?;
+            let size_bytes = data.len();
+            let cid = store(&call, data, options.clone(), as_v0).await?;
+            out.send(json!({ "Key": cid.to_string(), "Size": size_bytes })).await;
+        }
+        Ok(())
+    }))
+}
+
+pub(crate) async fn rm(call: Call) -> Outcome {
+    Ok(Reply::lines(|out| async move {
+        for path in &call.arguments {
+            let cid = call.resolve_text(path).await?;
+            let problem = match call.run::<ops::BlockRm>(CidRequest { cid: cid.clone() }).await {
+                Ok(_) => None,
+                Err(error) if error.is(Code::NotFound) => {
+                    (!call.flag("force")).then(|| format!("ipld: could not find {cid}"))
+                }
+                Err(error) if error.is(Code::Conflict) => {
+                    Some(match claims::status(&call, &cid).await? {
+                        Some(pin) if pin.direct => "pinned: direct".to_owned(),
+                        Some(_) => "pinned: recursive".to_owned(),
+                        None => format!("pinned: {error}"),
+                    })
+                }
+                Err(error) => Some(error.to_string()),
+            };
+            if let Some(problem) = problem {
+                out.send(json!({ "Hash": cid.to_string(), "Error": problem })).await;
+            } else if !call.flag("quiet") {
+                out.send(json!({ "Hash": cid.to_string() })).await;
+            }
+        }
+        Ok(())
+    }))
+}

@@ -1,0 +1,153 @@
+//! The one claim that this API keeps for each caller and CID.
+//!
+//! Claims are identified by owner and name, while Kubo has one pin for a CID whose name can change. So this API's claims
+//! are named `kubo` or `kubo:NAME`, pinning removes the one with the earlier name, and no other claim is ever touched.
+//! A standalone node has no claims, but one pin for a CID, which all interfaces share.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::limits::PIN_NAME_LEN_BYTES_MAX;
+use ipfs_kit_core::ops::{
+    self, CidRequest, Nothing, PinAddRequest, PinInfo, PinRmRequest, PinStatusKind, PinWaitRequest,
+};
+use ipfs_kit_core::rights;
+
+use crate::call::Call;
+use crate::error::{Error, failed};
+
+const UNNAMED: &str = "kubo";
+const PREFIX: &str = "kubo:";
+
+/// The name of the claim for a pin of this name.
+pub(super) fn claim_name(name: &str) -> Result<String, Error> {
+    let max_bytes = PIN_NAME_LEN_BYTES_MAX - PREFIX.len();
+    if name.len() > max_bytes {
+        return Err(failed(format!("pin name is {} bytes (max {max_bytes} bytes)", name.len())));
+    }
+    Ok(if name.is_empty() { UNNAMED.to_owned() } else { format!("{PREFIX}{name}") })
+}
+
+/// The pin's name in the name of a claim; `None` if that is not one of this API's.
+fn pin_name(claim: &str) -> Option<&str> {
+    if claim == UNNAMED { Some("") } else { claim.strip_prefix(PREFIX) }
+}
+
+/// The name that a pin has in listings.
+pub(super) fn shown_name(pin: &PinInfo) -> &str {
+    let mut names = pin.claims.iter().map(|claim| claim.name.as_str()).chain([pin.name.as_str()]);
+    names.find_map(pin_name).unwrap_or(&pin.name)
+}
+
+/// A claim that the caller has made through this API.
+pub(super) struct Own {
+    /// `None` stands for the one pin of a standalone node.
+    name: Option<String>,
+    pub(super) is_direct: bool,
+}
+
+pub(super) async fn status(call: &Call, cid: &Cid) -> Result<Option<PinInfo>, Error> {
+    match call.run::<ops::PinStatus>(CidRequest { cid: cid.clone() }).await {
+        Err(error) if error.is(Code::NotFound) => Ok(None),
+        found => found.map(Some),
+    }
+}
+
+async fn owner(call: &Call) -> Result<Owner, Error> {
+    let status = call.run::<ops::Status>(Nothing {}).await?;
+    Ok(status.node.map_or(Owner::Cluster, |node| rights::owner(node, status.role)))
+}
+
+/// The caller's claims on a pin: at most one, unless a change of name was interrupted.
+pub(super) async fn own(call: &Call, pin: &PinInfo) -> Result<Vec<Own>, Error> {
+    if pin.claims.is_empty() {
+        return Ok(vec![Own { name: None, is_direct: pin.direct }]);
+    }
+    if pin.claims.iter().all(|claim| pin_name(&claim.name).is_none()) {
+        return Ok(Vec::new());
+    }
+    let owner = owner(call).await?;
+    let claims = pin.claims.iter().filter(|it| it.owner == owner && pin_name(&it.name).is_some());
+    Ok(claims.map(|it| Own { name: Some(it.name.clone()), is_direct: it.direct }).collect())
+}
+
+/// Removes a claim; `false` if it does not exist.
+async fn release(call: &Call, cid: &Cid, name: Option<String>) -> Result<bool, Error> {
+    match call.run::<ops::PinRm>(PinRmRequest { name, ..PinRmRequest::of(cid.clone()) }).await {
+        Err(error) if error.is(Code::NotFound) => Ok(false),
+        removed => removed.map(|_| true),
+    }
+}
+
+/// Removes the caller's claims that have another name than `kept`.
+pub(super) async fn remove_others(call: &Call, cid: &Cid, kept: &str) -> Result<(), Error> {
+    let Some(pin) = status(call, cid).await? else { return Ok(()) };
+    for claim in own(call, &pin).await? {
+        if claim.name.as_deref().is_some_and(|name| name != kept) {
+            release(call, cid, claim.name).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Makes or updates the caller's claim, and waits for its minimum number of replicas.
+pub(super) async fn pin(call: &Call, cid: &Cid, name: &str, direct: bool) -> Result<(), Error> {
+    if direct
+        && let Some(pin) = status(call, cid).await?
+        && own(call, &pin).await?.iter().any(|claim| !claim.is_direct)
+    {
+        return Err(failed(format!("{cid} already pinned recursively")));
+    }
+    let request = PinAddRequest { name: name.to_owned(), direct, ..PinAddRequest::of(cid.clone()) };
+    let mut pin = call.run::<ops::PinAdd>(request).await?;
+    let has_others = pin.claim_count > 1;
+    let owner = match pin.claims.first() {
+        Some(only) if !has_others => only.owner,
+        Some(_) => owner(call).await?,
+        None => Owner::Cluster,
+    };
+    loop {
+        let (replicas, needed, status) = match pin.claim(owner, name) {
+            Some(claim) => (claim.copies, claim.replicas_min, claim.status),
+            None => (pin.replicas_live, pin.replicas_min, pin.status),
+        };
+        if replicas >= needed {
+            break;
+        }
+        if status == PinStatusKind::Failed {
+            let message = format!(
+                "the pin of {cid} has {replicas} of {needed} replicas, and every holder has failed"
+            );
+            let hint = "the pin stays and is retried; `ipfs-kit pin status` shows the reasons";
+            return Err(Failure::new(Code::Replication, message).hint(hint).into());
+        }
+        pin = call.run::<ops::PinWait>(PinWaitRequest::after(&pin)).await?;
+    }
+    if has_others { remove_others(call, cid, name).await } else { Ok(()) }
+}
+
+/// Removes the caller's claim. Without `recursive`, only a direct one.
+pub(super) async fn unpin(call: &Call, cid: &Cid, recursive: bool) -> Result<(), Error> {
+    // ipfs-cluster and others match this text.
+    let not_pinned = || failed("not pinned or pinned indirectly");
+    let pin = status(call, cid).await?.ok_or_else(not_pinned)?;
+    let mut claims = own(call, &pin).await?;
+    if claims.is_empty() && pin.claim_count > pin.claims.len() as u64 {
+        // A pin shows only its oldest claims.
+        claims.push(Own { name: Some(UNNAMED.to_owned()), is_direct: pin.direct });
+    }
+    if !recursive && claims.iter().any(|claim| !claim.is_direct) {
+        return Err(failed(format!("{cid} is pinned recursively")));
+    }
+    let mut is_removed = false;
+    for claim in claims {
+        is_removed |= release(call, cid, claim.name).await?;
+    }
+    match is_removed {
+        true => Ok(()),
+        false => Err(failed(format!(
+            "{cid} was not pinned through this API; `ipfs-kit pin status` shows its claims"
+        ))),
+    }
+}

@@ -1,0 +1,167 @@
+//! `dag/*`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::TryStreamExt;
+use futures_util::future::try_join3;
+use ipfs_kit_actors::api::{self, Ack, CarImported, CarOptions, PutOptions};
+use ipfs_kit_client::pipe::pipe;
+use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
+use ipfs_kit_core::constraint::Constraint;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{self, CidRequest, RefsOptions};
+use serde_json::json;
+use tokio::sync::mpsc;
+
+use super::{blocks, claims};
+use crate::call::Call;
+use crate::error::{Error, failed};
+use crate::formats::link;
+use crate::paths::ContentPath;
+use crate::reply::{Outcome, Reply, TEXT};
+use crate::upload::Upload;
+
+pub(crate) async fn get(call: Call) -> Outcome {
+    let path = ContentPath::parse(call.argument(0))?;
+    let (cid, names) = call.resolve(&path).await?;
+    let within = names.iter().fold(cid.to_string(), |path, name| path + "/" + name);
+    let codec = call.text("output-codec").unwrap_or_default().to_owned();
+    let value = call.node().value(within, codec).await;
+    Ok(Reply::bytes(value.map_err(|failure| call.if_missing(&cid, failure.into()))?, TEXT))
+}
+
+pub(crate) async fn put(call: Call) -> Outcome {
+    let text = |name: &str| call.text(name).unwrap_or_default().to_owned();
+    let options = PutOptions {
+        input_codec: Some(text("input-codec")),
+        codec: text("store-codec"),
+        hash: text("hash"),
+        pin: false,
+    };
+    let mut upload = call.upload()?;
+    Ok(Reply::lines(|out| async move {
+        while upload.next_file().await? {
+            let data = upload.whole("the value", MAX_BLOCK_LEN_BYTES).await?;
+            let cid = blocks::store(&call, data, options.clone(), false).await?;
+            out.send(json!({ "Cid": link(&cid) })).await;
+        }
+        Ok(())
+    }))
+}
+
+pub(crate) async fn resolve(call: Call) -> Outcome {
+    let path = ContentPath::parse(call.argument(0))?;
+    let (cid, names) = call.resolve(&path).await?;
+    let rest = names.iter().fold(String::new(), |path, name| path + "/" + name);
+    Ok(Reply::Value(json!({ "Cid": link(&cid), "RemPath": rest })))
+}
+
+pub(crate) async fn export(call: Call) -> Outcome {
+    let cid = call.resolve_text(call.argument(0)).await?;
+    // A missing root is an error status, not a CAR that ends after its header.
+    call.block(&cid).await?;
+    Ok(Reply::stream(call.node().export_car(cid), "application/vnd.ipld.car"))
+}
+
+pub(crate) async fn import(call: Call) -> Outcome {
+    let mut upload = call.upload()?;
+    let name = claims::claim_name("")?;
+    let (mut roots, mut blocks, mut bytes) = (BTreeSet::new(), 0u64, 0u64);
+    while upload.next_file().await? {
+        let imported = import_one(&call, &mut upload, &name).await?;
+        roots.extend(imported.roots.into_iter().filter(|root| root.pinned).map(|root| root.cid));
+        (blocks, bytes) = (blocks + imported.blocks, bytes + imported.bytes);
+    }
+    let mut lines = Vec::new();
+    for root in &roots {
+        claims::remove_others(&call, root, &name).await?;
+        lines.push(json!({ "Root": { "Cid": link(root), "PinErrorMsg": "" } }));
+    }
+    if call.flag("stats") {
+        lines.push(json!({ "Stats": { "BlockCount": blocks, "BlockBytesCount": bytes } }));
+    }
+    Ok(Reply::values(lines))
+}
+
+async fn import_one(call: &Call, upload: &mut Upload, name: &str) -> Result<CarImported, Error> {
+    let options = CarOptions {
+        pin_roots: call.flag("pin-roots"),
+        name: name.to_owned(),
+        replicas_min: None,
+        replicas_max: None,
+        expires_in_ms: None,
+        metadata: BTreeMap::new(),
+        constraint: Constraint::default(),
+        ack: Ack::Replicated,
+    };
+    let (sender, receiver) = pipe();
+    let (events, mut received) = mpsc::channel(1);
+    let importing = call.node().import_car(Box::new(receiver.into_blocking()), options, events);
+    let feeding = async move {
+        while let Some(data) = upload.data().await? {
+            if sender.send(data).await.is_err() {
+                break;
+            }
+        }
+        // An importer that has stopped reading reports why.
+        let _ = sender.end().await;
+        Ok::<(), api::Failure>(())
+    };
+    // The import is cancelled if nobody takes its events.
+    let listening = async move {
+        while received.recv().await.is_some() {}
+        Ok::<(), api::Failure>(())
+    };
+    let ((), (), imported) = try_join3(feeding, listening, importing).await?;
+    Ok(imported)
+}
+
+pub(crate) async fn stat(call: Call) -> Outcome {
+    let (mut stats, mut roots) = (Vec::new(), Vec::new());
+    let (mut blocks, mut summed_bytes) = (0u64, 0u64);
+    for text in &call.arguments {
+        let path = ContentPath::parse(text)?;
+        let (cid, names) = call.resolve(&path).await?;
+        if !names.is_empty() {
+            return Err(failed("cannot return size for anything other than a DAG with a root CID"));
+        }
+        call.block(&cid).await?;
+        let dag = call.run::<ops::DagStat>(CidRequest { cid: cid.clone() }).await?;
+        stats.push(
+            json!({ "Cid": cid.to_string(), "Size": dag.size_bytes, "NumBlocks": dag.blocks }),
+        );
+        (blocks, summed_bytes) = (blocks + dag.blocks, summed_bytes + dag.size_bytes);
+        roots.push(cid);
+    }
+    let (unique_blocks, unique_bytes) = match roots.len() {
+        1 => (blocks, summed_bytes),
+        _ => distinct(&call, roots).await?,
+    };
+    let ratio = if unique_bytes == 0 { 1.0 } else { summed_bytes as f64 / unique_bytes as f64 };
+    Ok(Reply::values([json!({
+        "UniqueBlocks": unique_blocks,
+        "TotalSize": unique_bytes,
+        "SharedSize": summed_bytes.saturating_sub(unique_bytes),
+        "Ratio": ratio,
+        "DagStats": stats,
+    })]))
+}
+
+/// The number and size of the distinct blocks in several DAGs.
+async fn distinct(call: &Call, roots: Vec<Cid>) -> Result<(u64, u64), Error> {
+    let mut all = BTreeSet::new();
+    for root in roots {
+        let options =
+            RefsOptions { path: root.to_string(), recursive: true, unique: true, max_depth: None };
+        let mut links = api::open::<ops::Refs>(call.node(), options).await?;
+        while let Some(link) = links.try_next().await? {
+            all.insert(link.cid);
+        }
+        all.insert(root);
+    }
+    let (count, mut size_bytes) = (all.len() as u64, 0);
+    for cid in all {
+        size_bytes += call.run::<ops::BlockStat>(CidRequest { cid }).await?.size_bytes;
+    }
+    Ok((count, size_bytes))
+}

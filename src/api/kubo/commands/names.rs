@@ -1,0 +1,202 @@
+//! `key/*`, `name/*`, and the IPNS records of `routing/get` and `routing/put`.
+
+use data_encoding::BASE64;
+use ipfs_kit_content::ipns::key::MAX_KEY_LEN_BYTES;
+use ipfs_kit_content::ipns::{MAX_RECORD_LEN_BYTES, Name};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::ops::{
+    self, IpnsKey, KeyImportRequest, KeyRequest, NameImportRequest, NameInfo, NamePublishRequest,
+    NameRequest, Nothing,
+};
+use serde_json::{Value, json};
+
+use crate::call::Call;
+use crate::error::{Error, failed};
+use crate::formats::{self, PeerStyle};
+use crate::paths::ContentPath;
+use crate::reply::{Outcome, Reply};
+
+const SELF: &str = "self";
+/// The type of a routing event that carries a value.
+const VALUE_EVENT: u8 = 5;
+
+fn style(call: &Call) -> Result<PeerStyle, Error> {
+    PeerStyle::named(call.text("ipns-base").unwrap_or_default())
+}
+
+fn key_value(key: &IpnsKey, style: PeerStyle) -> Value {
+    json!({ "Name": key.name, "Id": style.text(&key.id) })
+}
+
+/// The name of a key that is to be created, imported or removed.
+fn key_name(name: &str, verb: &str) -> Result<String, Error> {
+    match name {
+        SELF => Err(failed(format!("cannot {verb} key with name 'self'"))),
+        name => Ok(name.to_owned()),
+    }
+}
+
+fn if_exists(error: Error, name: &str) -> Error {
+    if error.is(Code::Conflict) {
+        failed(format!("key with name '{name}' already exists"))
+    } else {
+        error
+    }
+}
+
+pub(crate) async fn key_gen(call: Call) -> Outcome {
+    let (style, name) = (style(&call)?, key_name(call.argument(0), "create")?);
+    let key = call.run::<ops::KeyGen>(KeyRequest { name }).await;
+    Ok(Reply::Value(key_value(&key.map_err(|error| if_exists(error, call.argument(0)))?, style)))
+}
+
+pub(crate) async fn key_import(call: Call) -> Outcome {
+    let (style, name) = (style(&call)?, key_name(call.argument(0), "import")?);
+    let file = call.upload()?.only_file("the key", MAX_KEY_LEN_BYTES).await?;
+    let is_pem = file.trim_ascii_start().starts_with(b"-----BEGIN");
+    match (call.text("format").unwrap_or_default(), is_pem) {
+        ("libp2p-protobuf-cleartext", false) | ("pem-pkcs8-cleartext", true) => {}
+        (format @ ("libp2p-protobuf-cleartext" | "pem-pkcs8-cleartext"), _) => {
+            return Err(failed(format!("the key is not in the format {format}")));
+        }
+        (format, _) => return Err(failed(format!("unrecognized import format: {format}"))),
+    }
+    let key =
+        call.run::<ops::KeyImport>(KeyImportRequest { name, key: BASE64.encode(&file) }).await;
+    Ok(Reply::Value(key_value(&key.map_err(|error| if_exists(error, call.argument(0)))?, style)))
+}
+
+pub(crate) async fn key_ls(call: Call) -> Outcome {
+    let style = style(&call)?;
+    let mut keys = call.run::<ops::KeyLs>(Nothing {}).await?.items;
+    keys.sort_by_key(|key| key.name != SELF);
+    let keys: Vec<Value> = keys.iter().map(|key| key_value(key, style)).collect();
+    Ok(Reply::Value(json!({ "Keys": keys })))
+}
+
+pub(crate) async fn key_rm(call: Call) -> Outcome {
+    let (style, mut keys) = (style(&call)?, Vec::new());
+    for name in &call.arguments {
+        match call.run::<ops::KeyRm>(KeyRequest { name: key_name(name, "remove")? }).await {
+            Err(error) if error.is(Code::NotFound) => {
+                return Err(failed(format!("no key named {name} was found")));
+            }
+            removed => keys.push(key_value(&removed?, style)),
+        }
+    }
+    Ok(Reply::Value(json!({ "Keys": keys })))
+}
+
+/// A key by its name or by its ID.
+async fn find_key(call: &Call, wanted: &str) -> Result<IpnsKey, Error> {
+    let id = Name::parse(wanted);
+    let keys = call.run::<ops::KeyLs>(Nothing {}).await?.items;
+    let found = keys
+        .into_iter()
+        .find(|key| key.name == wanted || (id.is_some() && Name::parse(&key.id) == id));
+    found.ok_or_else(|| match wanted {
+        SELF => failed("the key \"self\" is generated when ipfs.network is first turned on"),
+        _ => failed("no key by the given name was found"),
+    })
+}
+
+/// Like Kubo, a node that can tell nobody publishes only if that is what the caller wants.
+fn check_online(call: &Call, verb: &str) -> Result<(), Error> {
+    match call.shared.config.is_offline && !call.flag("allow-offline") {
+        true => {
+            Err(failed(format!("can't {verb} while offline: pass `--allow-offline` to override")))
+        }
+        false => Ok(()),
+    }
+}
+
+pub(crate) async fn publish(call: Call) -> Outcome {
+    let lifetime = formats::duration(call.text("lifetime").unwrap_or_default());
+    let lifetime =
+        lifetime.map_err(|error| failed(format!("error parsing lifetime option: {error}")))?;
+    // The client always sends a TTL, also with a shorter lifetime.
+    let ttl = formats::duration(call.text("ttl").unwrap_or_default())?.min(lifetime);
+    let path = ContentPath::parse(call.argument(0))?;
+    if call.flag("resolve") {
+        let (cid, _) = call.resolve(&path).await?;
+        call.block(&cid).await?;
+    }
+    let key = find_key(&call, call.text("key").unwrap_or_default()).await?;
+    check_online(&call, "publish")?;
+    let request = NamePublishRequest {
+        path: path.text(),
+        key: Some(key.name),
+        lifetime_ms: Some(lifetime.as_millis() as u64),
+        ttl_ms: Some(ttl.as_millis() as u64),
+    };
+    let published = call.run::<ops::NamePublish>(request).await?;
+    if !published.stored && published.dht_peers.unwrap_or(0) == 0 && !call.flag("allow-offline") {
+        return Err(failed(format!(
+            "the record has reached nobody: {}",
+            published.warnings.join("; ")
+        )));
+    }
+    Ok(Reply::Value(json!({ "Name": published.name, "Value": path.text() })))
+}
+
+pub(crate) async fn resolve(call: Call) -> Outcome {
+    let name = match call.arguments.first() {
+        Some(name) => name.clone(),
+        None => find_key(&call, SELF).await?.id,
+    };
+    let path =
+        ContentPath::parse(&format!("/ipns/{}", name.strip_prefix("/ipns/").unwrap_or(&name)))?;
+    let resolved = match call.flag("recursive") {
+        true => call.resolve_name(path.text(), call.flag("nocache")).await?,
+        false => resolve_once(&call, &path).await?,
+    };
+    Ok(Reply::Value(json!({ "Path": resolved })))
+}
+
+/// What the name at the root of a path points to, even if that is another name.
+pub(super) async fn resolve_once(call: &Call, path: &ContentPath) -> Result<String, Error> {
+    if Name::parse(&path.root).is_none() {
+        return Err(failed(
+            "ipfs-kit does not support the option \"recursive\" with false for DNSLink",
+        ));
+    }
+    let found = lookup(call, &path.root).await;
+    let record = found.map_err(|error| failed(format!("could not resolve name: {error}")))?;
+    Ok(path.names.iter().fold(record.value, |path, name| path + "/" + name))
+}
+
+async fn lookup(call: &Call, name: &str) -> Result<NameInfo, Error> {
+    let record = call.run::<ops::NameLookup>(NameRequest { name: name.to_owned() }).await?;
+    if record.valid_ms == 0 { Err(failed("the record has expired")) } else { Ok(record) }
+}
+
+async fn import(call: &Call) -> Result<NameInfo, Error> {
+    let record = call.upload()?.only_file("the record", MAX_RECORD_LEN_BYTES).await?;
+    check_online(call, "put")?;
+    let request =
+        NameImportRequest { name: call.argument(0).to_owned(), record: BASE64.encode(&record) };
+    call.run::<ops::NameImport>(request).await
+}
+
+pub(crate) async fn get(call: Call) -> Outcome {
+    let record = lookup(&call, call.argument(0)).await?.record;
+    let record = BASE64.decode(record.as_bytes()).map_err(|error| failed(error.to_string()))?;
+    Ok(Reply::bytes(record.into(), "application/vnd.ipfs.ipns-record"))
+}
+
+pub(crate) async fn put(call: Call) -> Outcome {
+    let record = import(&call).await?;
+    Ok(Reply::Value(json!({ "Name": record.name, "Value": record.value })))
+}
+
+pub(crate) async fn routing_get(call: Call) -> Outcome {
+    let record = lookup(&call, call.argument(0)).await?.record;
+    Ok(Reply::values([
+        json!({ "Type": VALUE_EVENT, "ID": "", "Responses": null, "Extra": record }),
+    ]))
+}
+
+pub(crate) async fn routing_put(call: Call) -> Outcome {
+    let id = PeerStyle::named("b58mh")?.text(&import(&call).await?.name);
+    Ok(Reply::values([json!({ "Type": VALUE_EVENT, "ID": id, "Responses": null, "Extra": "" })]))
+}

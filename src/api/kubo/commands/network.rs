@@ -1,0 +1,238 @@
+//! The IPFS network: `id`, `swarm/*`, `routing/*`, `bitswap/stat` and `stats/bw`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use data_encoding::BASE64;
+use ipfs_kit_content::hash::IDENTITY;
+use ipfs_kit_content::ipns::Name;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{
+    self, CidRequest, Nothing, PeerAddrs, PeerRequest, ProvidersRequest, SwarmPeer,
+};
+use serde_json::{Value, json};
+
+use crate::call::Call;
+use crate::error::{Error, failed};
+use crate::formats::{self, PeerStyle};
+use crate::reply::{Outcome, Reply};
+
+const AGENT: &str = concat!("ipfs-kit/", env!("CARGO_PKG_VERSION"));
+/// Types of routing events.
+const FINAL_PEER_EVENT: u8 = 2;
+const PROVIDER_EVENT: u8 = 4;
+/// The most providers that one search returns.
+const PROVIDERS_MAX: usize = 100;
+/// How long the first rates of `stats/bw` are measured, and the shortest interval between later ones.
+const SAMPLE: Duration = Duration::from_millis(100);
+
+async fn connected(call: &Call) -> Result<Vec<SwarmPeer>, Error> {
+    Ok(call.run::<ops::SwarmPeers>(Nothing {}).await?.items)
+}
+
+/// A multiaddr without the peer ID at its end.
+fn transport<'a>(address: &'a str, peer: &str) -> &'a str {
+    address.strip_suffix(peer).and_then(|rest| rest.strip_suffix("/p2p/")).unwrap_or(address)
+}
+
+fn identity(id: &str, style: PeerStyle, mut addresses: Vec<String>, agent: &str) -> Value {
+    // The ID of an Ed25519 key contains it.
+    let hash =
+        Name::parse(id).map(|name| *name.cid().hash()).filter(|hash| hash.code() == IDENTITY);
+    let key = hash.map(|hash| BASE64.encode(hash.digest())).unwrap_or_default();
+    addresses.sort();
+    json!({
+        "ID": style.text(id),
+        "PublicKey": key,
+        "Addresses": addresses,
+        "AgentVersion": agent,
+        "Protocols": [],
+    })
+}
+
+pub(crate) async fn id(call: Call) -> Outcome {
+    let style = PeerStyle::named(call.text("peerid-base").unwrap_or_default())?;
+    let (own, addresses) = match call.run::<ops::Id>(Nothing {}).await {
+        Ok(info) => (info.id, info.addrs),
+        // Clients call this to see whether the daemon is up.
+        Err(error) if error.is(Code::NotRunning) => {
+            (call.run::<ops::Status>(Nothing {}).await?.peer, Vec::new())
+        }
+        Err(error) => return Err(error),
+    };
+    let peer = match call.arguments.first() {
+        Some(text) => Name::parse(text).ok_or_else(|| failed("invalid peer id"))?.peer_id(),
+        None => own.clone(),
+    };
+    if peer == own {
+        return Ok(Reply::Value(identity(&own, style, addresses, AGENT)));
+    }
+    let found = call.run::<ops::SwarmConnect>(PeerRequest { peer: peer.clone() }).await?;
+    let agent =
+        connected(&call).await?.into_iter().find(|it| it.peer == peer).and_then(|it| it.agent);
+    let addresses = found.addrs.iter().map(|address| format!("{address}/p2p/{peer}")).collect();
+    Ok(Reply::Value(identity(&peer, style, addresses, &agent.unwrap_or_default())))
+}
+
+pub(crate) async fn peers(call: Call) -> Outcome {
+    let mut peers = connected(&call).await?;
+    peers.sort_by(|a, b| a.addr.cmp(&b.addr));
+    let shows = |option: &str| call.flag("verbose") || call.flag(option);
+    let describe = |peer: &SwarmPeer| {
+        let mut value = json!({ "Addr": transport(&peer.addr, &peer.peer), "Peer": peer.peer });
+        if shows("latency") {
+            value["Latency"] =
+                json!(peer.latency_ms.map_or_else(|| "n/a".to_owned(), |ms| format!("{ms}ms")));
+        }
+        if shows("direction") {
+            value["Direction"] = json!(2 - u8::from(peer.inbound));
+        }
+        if shows("identify") {
+            value["Identify"] = json!({ "ID": peer.peer, "AgentVersion": peer.agent });
+        }
+        value
+    };
+    let peers: Vec<Value> = peers.iter().map(describe).collect();
+    Ok(Reply::Value(json!({ "Peers": peers })))
+}
+
+pub(crate) async fn addrs(call: Call) -> Outcome {
+    let peers = connected(&call).await?;
+    let addresses: BTreeMap<&str, [&str; 1]> =
+        peers.iter().map(|it| (it.peer.as_str(), [transport(&it.addr, &it.peer)])).collect();
+    Ok(Reply::Value(json!({ "Addrs": addresses })))
+}
+
+pub(crate) async fn local_addrs(call: Call) -> Outcome {
+    let info = call.run::<ops::Id>(Nothing {}).await?;
+    let mut addresses = Vec::new();
+    for address in &info.addrs {
+        addresses.push(if call.flag("id") {
+            address.as_str()
+        } else {
+            transport(address, &info.id)
+        });
+    }
+    addresses.sort_unstable();
+    Ok(Reply::Value(json!({ "Strings": addresses })))
+}
+
+/// A peer's address as operations take it, and its ID.
+fn peer_address(text: &str) -> (PeerRequest, &str) {
+    let id = text.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+    let peer = text.replace("/ipfs/", "/p2p/");
+    let is_only_id = peer.strip_prefix("/p2p/") == Some(id);
+    (PeerRequest { peer: if is_only_id { id.to_owned() } else { peer } }, id)
+}
+
+pub(crate) async fn connect(call: Call) -> Outcome {
+    let mut lines = Vec::new();
+    for address in &call.arguments {
+        let (request, id) = peer_address(address);
+        let found = call.run::<ops::SwarmConnect>(request).await;
+        let found = found.map_err(|error| failed(format!("connect {id} failure: {error}")))?;
+        lines.push(format!("connect {} success", found.peer));
+    }
+    Ok(Reply::Value(json!({ "Strings": lines })))
+}
+
+pub(crate) async fn disconnect(call: Call) -> Outcome {
+    let mut lines = Vec::new();
+    for address in &call.arguments {
+        let (request, id) = peer_address(address);
+        lines.push(match call.run::<ops::SwarmDisconnect>(request).await {
+            Ok(found) => format!("disconnect {} success", found.peer),
+            Err(error) if error.is(Code::NotFound) => {
+                format!("disconnect {id} failure: not connected")
+            }
+            Err(error) => return Err(error),
+        });
+    }
+    Ok(Reply::Value(json!({ "Strings": lines })))
+}
+
+fn event(kind: u8, peer: &PeerAddrs) -> Value {
+    json!({ "Type": kind, "ID": "", "Extra": "", "Responses": [{ "ID": peer.peer, "Addrs": peer.addrs }] })
+}
+
+fn parse_cid(text: &str) -> Result<Cid, Error> {
+    let parsed = text.strip_prefix("/ipfs/").unwrap_or(text).parse::<Cid>();
+    parsed.map_err(|error| failed(format!("invalid cid: {error}")))
+}
+
+pub(crate) async fn find_peer(call: Call) -> Outcome {
+    let request = PeerRequest { peer: call.argument(0).to_owned() };
+    let found = call.run::<ops::RoutingFindPeer>(request).await?;
+    if found.addrs.is_empty() {
+        return Err(failed("routing: not found"));
+    }
+    Ok(Reply::values([event(FINAL_PEER_EVENT, &found)]))
+}
+
+pub(crate) async fn find_providers(call: Call) -> Outcome {
+    let too_few = "number of providers must be greater than 0";
+    let limit: Option<usize> = call.number("num-providers", too_few)?;
+    let limit = limit.filter(|limit| *limit > 0).ok_or_else(|| failed(too_few))?;
+    let request = ProvidersRequest {
+        cid: parse_cid(call.argument(0))?,
+        limit: Some(limit.min(PROVIDERS_MAX)),
+    };
+    let providers = call.run::<ops::RoutingFindProviders>(request).await?.items;
+    Ok(Reply::values(providers.iter().map(|peer| event(PROVIDER_EVENT, peer))))
+}
+
+pub(crate) async fn provide(call: Call) -> Outcome {
+    for text in &call.arguments {
+        match call.run::<ops::RoutingProvide>(CidRequest { cid: parse_cid(text)? }).await {
+            Ok(announced) if announced.public_dht || announced.lan_dht => {}
+            Ok(_) => return Err(failed("cannot provide, no connected peers")),
+            Err(error) if error.is(Code::NotFound) => {
+                return Err(failed(format!("block {text} not found locally, cannot provide")));
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(Reply::Empty)
+}
+
+pub(crate) async fn bitswap_stat(call: Call) -> Outcome {
+    let stats = call.run::<ops::BitswapStat>(Nothing {}).await?;
+    let peers: Vec<String> = connected(&call).await?.into_iter().map(|it| it.peer).collect();
+    Ok(Reply::Value(json!({
+        "Wantlist": [],
+        "Peers": peers,
+        "BlocksReceived": stats.blocks_received,
+        "DataReceived": stats.bytes_received,
+        "DupBlksReceived": stats.duplicate_blocks,
+        "DupDataReceived": 0,
+        "BlocksSent": stats.blocks_sent,
+        "DataSent": stats.bytes_sent,
+    })))
+}
+
+/// Bytes from and to the connected peers, or the one that the caller named.
+async fn traffic(call: &Call) -> Result<(u64, u64), Error> {
+    let peers = connected(call).await?;
+    let counted = peers.iter().filter(|it| call.text("peer").is_none_or(|peer| peer == it.peer));
+    Ok(counted
+        .fold((0, 0), |(received, sent), it| (received + it.received_bytes, sent + it.sent_bytes)))
+}
+
+pub(crate) async fn bandwidth(call: Call) -> Outcome {
+    let interval = formats::duration(call.text("interval").unwrap_or_default())?.max(SAMPLE);
+    Ok(Reply::lines(|out| async move {
+        let (mut before, mut pause) = (traffic(&call).await?, SAMPLE);
+        loop {
+            tokio::time::sleep(pause).await;
+            let now = traffic(&call).await?;
+            let rate_in = now.0.saturating_sub(before.0) as f64 / pause.as_secs_f64();
+            let rate_out = now.1.saturating_sub(before.1) as f64 / pause.as_secs_f64();
+            out.send(json!({ "TotalIn": now.0, "TotalOut": now.1, "RateIn": rate_in, "RateOut": rate_out })).await;
+            if !call.flag("poll") {
+                return Ok(());
+            }
+            (before, pause) = (now, interval);
+        }
+    }))
+}

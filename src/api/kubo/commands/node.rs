@@ -1,0 +1,160 @@
+//! The node itself: `version`, `commands`, `config`, `bootstrap/list` and `repo/*`.
+
+use std::collections::BTreeSet;
+
+use futures_util::TryStreamExt;
+use ipfs_kit_actors::api::VerifyLine;
+use ipfs_kit_client::address::{ApiAddress, Host};
+use ipfs_kit_core::ops::{self, Nothing};
+use serde_json::{Value, json};
+
+use crate::call::{Call, Command};
+use crate::error::failed;
+use crate::reply::{Outcome, Reply};
+
+/// The release of Kubo whose API this is. Clients choose their wire format by it.
+const KUBO_VERSION: &str = "0.40.1";
+const PROGRAM: &str = concat!("ipfs-kit-", env!("CARGO_PKG_VERSION"));
+
+pub(crate) async fn version(_: Call) -> Outcome {
+    let system = format!("{}/{}", std::env::consts::ARCH, std::env::consts::OS);
+    Ok(Reply::Value(json!({
+        "Version": KUBO_VERSION,
+        "Commit": PROGRAM,
+        "Repo": PROGRAM,
+        "System": system,
+        "Golang": "",
+    })))
+}
+
+pub(crate) async fn commands(call: Call) -> Outcome {
+    Ok(Reply::Value(command_tree(call.shared.commands, "ipfs", "")))
+}
+
+/// The command at `path` with those below it.
+fn command_tree(table: &[Command], name: &str, path: &str) -> Value {
+    let prefix = if path.is_empty() { String::new() } else { format!("{path}/") };
+    let paths = table.iter().flat_map(|command| command.paths);
+    let children: BTreeSet<&str> =
+        paths.filter_map(|it| it.strip_prefix(prefix.as_str())?.split('/').next()).collect();
+    let subcommands: Vec<Value> = children
+        .iter()
+        .map(|child| command_tree(table, child, &format!("{prefix}{child}")))
+        .collect();
+    let own = table.iter().filter(|command| command.paths.contains(&path));
+    let options: Vec<Value> = own
+        .flat_map(|command| command.options)
+        .map(|option| {
+            let names: Vec<&str> = option.names().collect();
+            json!({ "Names": names })
+        })
+        .collect();
+    json!({ "Name": name, "Subcommands": subcommands, "Options": options })
+}
+
+fn multiaddr(address: &ApiAddress) -> String {
+    let address = match address {
+        ApiAddress::Unix(path) => return format!("/unix{}", path.display()),
+        ApiAddress::Tcp(address) => address,
+    };
+    match &address.host {
+        Host::Ip(ip) if ip.is_ipv4() => format!("/ip4/{ip}/tcp/{}", address.port),
+        Host::Ip(ip) => format!("/ip6/{ip}/tcp/{}", address.port),
+        Host::Dns(name) => format!("/dns/{name}/tcp/{}", address.port),
+    }
+}
+
+/// The settings that have a counterpart in Kubo's configuration.
+async fn config_of(call: &Call) -> Value {
+    let config = &call.shared.config;
+    let mut value = json!({
+        "Addresses": {
+            "API": multiaddr(&call.shared.address),
+            "Gateway": config.gateway.as_ref().map(multiaddr).unwrap_or_default(),
+            "Swarm": config.swarm,
+            "AppendAnnounce": config.announce,
+        },
+        "Bootstrap": config.bootstrap,
+    });
+    // A node that is not on the IPFS network has no identity there.
+    if let Ok(info) = call.run::<ops::Id>(Nothing {}).await {
+        value["Identity"] = json!({ "PeerID": info.id });
+    }
+    value
+}
+
+pub(crate) async fn config_show(call: Call) -> Outcome {
+    Ok(Reply::Value(config_of(&call).await))
+}
+
+pub(crate) async fn config(call: Call) -> Outcome {
+    if call.arguments.len() > 1 {
+        return Err(failed(
+            "the configuration is read-only here; change the node's settings and restart it",
+        ));
+    }
+    let (key, config) = (call.argument(0), config_of(&call).await);
+    let value = key.split('.').try_fold(&config, |value, name| value.get(name));
+    let value =
+        value.ok_or_else(|| failed(format!("failed to get config value: \"{key} not found\"")))?;
+    Ok(Reply::Value(json!({ "Key": key, "Value": value })))
+}
+
+pub(crate) async fn bootstrap(call: Call) -> Outcome {
+    Ok(Reply::Value(json!({ "Peers": call.shared.config.bootstrap })))
+}
+
+pub(crate) async fn repo_stat(call: Call) -> Outcome {
+    let store = call.run::<ops::StoreStat>(Nothing {}).await?;
+    let max_bytes = store.max_bytes.unwrap_or(store.used_bytes.saturating_add(store.free_bytes));
+    let (blocks, path, version) = match call.flag("size-only") {
+        true => (0, "", ""),
+        false => (store.blocks, call.shared.config.directory.as_str(), PROGRAM),
+    };
+    Ok(Reply::Value(json!({
+        "RepoSize": store.used_bytes,
+        "StorageMax": max_bytes,
+        "NumObjects": blocks,
+        "RepoPath": path,
+        "Version": version,
+    })))
+}
+
+pub(crate) async fn repo_gc(call: Call) -> Outcome {
+    if call.run::<ops::StoreGc>(Nothing {}).await?.held_up {
+        return Err(failed(
+            "nothing was deleted, because a corrupt block hides the links of a pin; run `ipfs repo verify`",
+        ));
+    }
+    Ok(Reply::Empty)
+}
+
+pub(crate) async fn repo_verify(call: Call) -> Outcome {
+    let mut lines = call.node().verify();
+    let message = |text: String| json!({ "Msg": text, "Progress": 0 });
+    Ok(Reply::lines(|out| async move {
+        while let Some(line) = lines.try_next().await? {
+            match line {
+                VerifyLine::Progress { blocks, .. } => {
+                    out.send(json!({ "Msg": "", "Progress": blocks })).await
+                }
+                VerifyLine::Damaged { cid, missing_from, .. } => {
+                    let why = missing_from.map_or_else(
+                        || "its data does not match its hash".to_owned(),
+                        |root| format!("it is missing below {root}"),
+                    );
+                    out.send(message(format!("block {cid} was corrupt ({why})"))).await;
+                }
+                VerifyLine::Done { bad: 0, .. } => {
+                    out.send(message("verify complete, all blocks validated.".to_owned())).await;
+                    return Ok(());
+                }
+                VerifyLine::Done { bad, .. } => {
+                    return Err(failed(format!("verify complete, {bad} blocks corrupt")));
+                }
+                VerifyLine::Failed { error } => return Err(error.into()),
+            }
+        }
+        Err(failed("the verification ended without a result"))
+    }))
+}

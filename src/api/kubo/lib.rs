@@ -1,0 +1,107 @@
+//! Kubo's RPC API (`/api/v0`), on a listener of its own.
+//!
+//! A request passes the origin and token checks (`access`), is matched with its row of `table` and parsed by it (`call`),
+//! and runs a handler in `commands`, which translates it to the node's operations. `reply` writes Kubo's response forms.
+//! The listener must be served with `Transport::sends_trailers`, because a stream reports its error in a trailer.
+
+// Output goes through the log or the CLI, which escape control characters.
+#![warn(clippy::print_stderr, clippy::print_stdout)]
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use axum::extract::Request;
+use axum::http::HeaderValue;
+use axum::http::header::{CONNECTION, ORIGIN};
+use axum::http::request::Parts;
+use axum::response::{IntoResponse, Response};
+use ipfs_kit_actors::api::Node;
+use ipfs_kit_client::address::ApiAddress;
+use ipfs_kit_http::limits::Limiter;
+use ipfs_kit_http::{Handler, Tokens, proxy};
+
+mod access;
+mod call;
+mod commands;
+mod declare;
+mod error;
+mod formats;
+mod paths;
+mod reply;
+mod table;
+#[cfg(test)]
+mod tests;
+mod upload;
+
+pub use call::NodeConfig;
+
+use access::Access;
+use call::{Call, Shared};
+use error::Error;
+use upload::Upload;
+
+/// The settings of the API.
+#[derive(Clone)]
+pub struct Options {
+    /// Origins that may call it, besides its own; `*` means all.
+    pub origins: Vec<String>,
+    /// Has the API token, which callers need unless the listener is on loopback or a unix socket.
+    pub tokens: Arc<Tokens>,
+    /// How long an upload may stall.
+    pub body_idle: Duration,
+    /// The node's settings that some commands report.
+    pub config: NodeConfig,
+}
+
+struct Served {
+    shared: Arc<Shared>,
+    access: Access,
+    body_idle: Duration,
+    limiter: Limiter,
+}
+
+/// What answers the requests of a listener that is bound to `address`.
+pub fn handler(
+    node: Arc<dyn Node>,
+    address: &ApiAddress,
+    options: Options,
+    limiter: Limiter,
+) -> Handler {
+    let Options { origins, tokens, body_idle, config } = options;
+    let shared = Shared { node, address: address.clone(), config, commands: table::COMMANDS };
+    let access = Access::new(address, origins, tokens);
+    let served = Arc::new(Served { shared: Arc::new(shared), access, body_idle, limiter });
+    Arc::new(move |request| Box::pin(Arc::clone(&served).respond(request)))
+}
+
+impl Served {
+    async fn respond(self: Arc<Self>, request: Request) -> Response {
+        let (head, body) = request.into_parts();
+        let upload = Upload::new(&head.headers, body, self.body_idle);
+        let is_read = upload.is_read();
+        let answer = async {
+            match self.access.intercept(&head) {
+                Some(response) => response,
+                None => self.run(&head, upload).await.unwrap_or_else(Error::into_response),
+            }
+        };
+        let client = proxy::client_of(&head, &[]);
+        let mut response = self.limiter.run(&head, &client, answer).await;
+        if !is_read.load(Ordering::Relaxed) {
+            // The rest of the body must not be taken for the next request.
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        self.access.cors.allow(head.headers.get(ORIGIN), response.headers_mut());
+        response
+    }
+
+    async fn run(&self, head: &Parts, upload: Upload) -> Result<Response, Error> {
+        let (command, argument) = table::find(head.uri.path())?;
+        let query = head.uri.query().unwrap_or_default();
+        let call = Call::parse(Arc::clone(&self.shared), command, argument, query, upload).await?;
+        let deadline = call.deadline()?;
+        let reply = reply::until(deadline, (command.run)(call)).await?;
+        reply.into_response(&head.headers, deadline).await
+    }
+}

@@ -1,0 +1,226 @@
+//! Every command, with its arguments and options. Parsing and `commands` follow from this table, and a test compares
+//! the manual's list of endpoints with it.
+
+use crate::call::Command;
+use crate::commands::{add, blocks, dag, files, names, network, node, pins, pubsub, read};
+use crate::declare::{Argument, Parameter, arg, file, flag, int, text};
+use crate::error::Error;
+
+const PREFIX: &str = "/api/v0/";
+
+macro_rules! commands {
+    ($($($path:literal)|+ => $run:path, [$($argument:expr),*], [$($option:expr),* $(,)?];)*) => {
+        pub(crate) static COMMANDS: &[Command] = &[$(Command {
+            paths: &[$($path),+],
+            arguments: &[$($argument),*],
+            options: &[$($option),*],
+            run: |call| Box::pin($run(call)),
+        }),*];
+    };
+}
+
+const PATH: Argument = arg("ipfs-path").stdin();
+const PATHS: Argument = PATH.repeated();
+const FLUSH: Parameter = flag("flush f").accepted();
+const CID_VERSION: Parameter = int("cid-version cid-ver");
+const IPNS_BASE: Parameter = text("ipns-base").or("base36");
+const VERBOSE: Parameter = flag("verbose v").accepted();
+const PROGRESS: Parameter = flag("progress p").accepted();
+/// A block above the limit is refused with or without it.
+const BIG_BLOCK: Parameter = flag("allow-big-block").accepted();
+const PROVIDE_ROOT: Parameter = flag("fast-provide-root").only("false");
+const PROVIDE_WAIT: Parameter = flag("fast-provide-wait").only("false");
+const DELEGATED: Parameter = flag("allow-delegated").only("false");
+const EXPAND_AUTO: Parameter = flag("expand-auto").accepted();
+/// kubo-rpc-client sends it to commands that always answer in the same form.
+const STREAM: Parameter = flag("stream").accepted();
+
+commands! {
+    "add" => add::add, [file("path")], [
+        flag("recursive r").accepted(), flag("dereference-args").accepted(),
+        flag("dereference-symlinks").accepted(), text("stdin-name").accepted(), flag("hidden H").accepted(),
+        text("ignore").accepted(), text("ignore-rules-path").accepted(), flag("quiet q").accepted(),
+        flag("quieter Q").accepted(), flag("silent"), flag("progress p"), flag("only-hash n"),
+        flag("wrap-with-directory w"), flag("pin").or("true"), text("pin-name"), text("to-files"),
+        int("cid-version"), text("hash"), flag("raw-leaves"), text("chunker s"), flag("trickle t"),
+        flag("inline"), int("inline-limit").or("32"), flag("preserve-mode"), flag("preserve-mtime"),
+        int("mode"), int("mtime"), int("mtime-nsecs"), flag("empty-dirs E").only("true"),
+        int("max-file-links").only("174"), int("max-directory-links").only("0"),
+        int("max-hamt-fanout").only("256"), flag("nocopy").only("false"), flag("fscache").only("false"),
+        PROVIDE_ROOT, PROVIDE_WAIT,
+    ];
+    "bitswap/stat" | "stats/bitswap" => network::bitswap_stat, [], [VERBOSE, flag("human").accepted()];
+    // kubo-rpc-client follows `path` itself, and passes its options on to each read.
+    "block/get" => blocks::get, [arg("cid").stdin()], [text("path").accepted(), flag("local-resolve").accepted()];
+    "block/put" => blocks::put, [file("data")], [
+        text("cid-codec").or("raw"), text("mhtype").or("sha2-256"), int("mhlen"), flag("pin"), BIG_BLOCK,
+        text("format f"), int("version"),
+    ];
+    "block/rm" => blocks::rm, [arg("cid").repeated()], [flag("force f"), flag("quiet q")];
+    "block/stat" => blocks::stat, [arg("cid").stdin()], [];
+    "bootstrap/list" | "bootstrap" => node::bootstrap, [], [EXPAND_AUTO];
+    "cat" => read::cat, [PATHS], [int("offset o"), int("length l"), PROGRESS];
+    "commands" => node::commands, [], [flag("flags f").accepted()];
+    "config" => node::config, [arg("key"), arg("value").optional()], [
+        flag("bool").accepted(), flag("json").accepted(), EXPAND_AUTO,
+    ];
+    "config/show" => node::config_show, [], [EXPAND_AUTO];
+    "dag/export" => dag::export, [arg("root").stdin()], [PROGRESS];
+    "dag/get" => dag::get, [arg("ref").stdin()], [text("output-codec").or("dag-json")];
+    "dag/import" => dag::import, [file("path")], [
+        flag("pin-roots").or("true"), flag("silent").accepted(), flag("stats"), BIG_BLOCK, PROVIDE_ROOT,
+        PROVIDE_WAIT,
+    ];
+    "dag/put" => dag::put, [file("object data")], [
+        text("store-codec").or("dag-cbor"), text("input-codec").or("dag-json"), flag("pin"),
+        text("hash").or("sha2-256"), BIG_BLOCK, int("version").only("1"),
+    ];
+    "dag/resolve" => dag::resolve, [arg("ref").stdin()], [text("path").accepted()];
+    "dag/stat" => dag::stat, [arg("root").repeated().stdin()], [PROGRESS];
+    "files/chmod" => files::chmod, [arg("mode"), arg("path")], [FLUSH];
+    "files/cp" => files::cp, [arg("source"), arg("dest")], [flag("force"), flag("parents p"), FLUSH];
+    "files/flush" => files::flush, [arg("path").optional()], [FLUSH];
+    "files/ls" => files::ls, [arg("path").optional()], [flag("long l"), flag("U").accepted(), STREAM, FLUSH];
+    "files/mkdir" => files::mkdir, [arg("path")], [flag("parents p"), CID_VERSION, text("hash"), FLUSH];
+    "files/mv" => files::mv, [arg("source"), arg("dest")], [FLUSH];
+    // kubo-rpc-client sends its `length` as `count` too.
+    "files/read" => files::read, [arg("path")], [int("offset o"), int("count n"), int("length").accepted(), FLUSH];
+    "files/rm" => files::rm, [arg("path").repeated()], [
+        flag("recursive r"), flag("force"), flag("flush f").or("true"),
+    ];
+    "files/stat" => files::stat, [arg("path")], [
+        text("format"), flag("hash"), flag("size"), flag("with-local").only("false"), FLUSH,
+    ];
+    "files/touch" => files::touch, [arg("path")], [int("mtime"), int("mtime-nsecs"), FLUSH];
+    "files/write" => files::write, [arg("path"), file("data")], [
+        int("offset o"), flag("create e"), flag("parents p"), flag("truncate t"), int("count n"),
+        int("length").accepted(), flag("raw-leaves"), CID_VERSION, text("hash"), FLUSH,
+    ];
+    "get" => read::get, [PATH], [
+        text("output o").accepted(), flag("archive a"), flag("compress C"), int("compression-level l"), PROGRESS,
+    ];
+    "id" => network::id, [arg("peerid").optional()], [
+        text("format f").accepted(), text("peerid-base").or("b58mh"), text("peer-id").accepted(),
+    ];
+    "key/gen" => names::key_gen, [arg("name")], [text("type t").only("ed25519"), int("size s").refused(), IPNS_BASE];
+    "key/import" => names::key_import, [arg("name"), file("key")], [
+        text("format f").or("libp2p-protobuf-cleartext"), flag("allow-any-key-type").only("false"), IPNS_BASE,
+    ];
+    "key/ls" | "key/list" => names::key_ls, [], [flag("l").accepted(), IPNS_BASE];
+    "key/rm" => names::key_rm, [arg("name").repeated().stdin()], [flag("l").accepted(), IPNS_BASE];
+    "ls" => read::ls, [PATHS], [
+        flag("headers v").accepted(), flag("resolve-type").or("true"), flag("size").or("true"), flag("stream s"),
+        flag("long l").accepted(),
+    ];
+    "name/get" => names::get, [arg("name").stdin()], [];
+    "name/publish" => names::publish, [PATH], [
+        text("key k").or("self"), flag("resolve").or("true"), text("lifetime t").or("48h"), text("ttl").or("5m"),
+        flag("quieter Q").accepted(), flag("allow-offline"), flag("v1compat").only("true"), DELEGATED,
+        int("sequence").refused(), text("ipns-base").only("base36"),
+    ];
+    "name/put" => names::put, [arg("name"), file("record")], [
+        flag("allow-offline"), flag("quiet q").accepted(), flag("force f").only("false"), DELEGATED,
+    ];
+    "name/resolve" => names::resolve, [arg("name").optional()], [
+        flag("recursive r").or("true"), flag("nocache n"), flag("stream s").accepted(),
+        int("dht-record-count dhtrc").only("16"), text("dht-timeout dhtt").only("1m0s"),
+    ];
+    "pin/add" => pins::add, [PATHS], [flag("recursive r").or("true"), text("name n"), flag("progress"), STREAM];
+    // kubo-rpc-client sends its `paths` as arguments too.
+    "pin/ls" => pins::ls, [arg("ipfs-path").optional().repeated()], [
+        text("type t").or("all"), flag("quiet q").accepted(), text("name n"), flag("stream s"), flag("names"),
+        text("paths").accepted(),
+    ];
+    "pin/rm" => pins::rm, [PATHS], [flag("recursive r").or("true")];
+    "pin/update" => pins::update, [arg("from-path"), arg("to-path")], [flag("unpin").or("true")];
+    "pin/verify" => pins::verify, [], [flag("verbose"), flag("quiet q")];
+    "pubsub/ls" => pubsub::ls, [], [];
+    "pubsub/peers" => pubsub::peers, [arg("topic").optional()], [];
+    "pubsub/pub" => pubsub::publish, [arg("topic"), file("data")], [];
+    "pubsub/sub" => pubsub::subscribe, [arg("topic")], [text("on-error").accepted()];
+    "refs" => read::refs, [PATHS], [
+        text("format").or("<dst>"), flag("edges e"), flag("unique u"), flag("recursive r"), int("max-depth"),
+    ];
+    "repo/gc" => node::repo_gc, [], [
+        flag("stream-errors").accepted(), flag("quiet q").accepted(), flag("silent").accepted(),
+    ];
+    "repo/stat" | "stats/repo" => node::repo_stat, [], [flag("size-only s"), flag("human H").accepted()];
+    "repo/verify" => node::repo_verify, [], [
+        flag("drop").only("false"), flag("heal").only("false"), text("heal-timeout").only("30s"),
+    ];
+    "resolve" => read::resolve, [arg("name").stdin()], [
+        flag("recursive r").or("true"), int("dht-record-count dhtrc").refused(), text("dht-timeout dhtt").refused(),
+    ];
+    "routing/findpeer" => network::find_peer, [arg("peerID")], [VERBOSE, STREAM];
+    "routing/findprovs" => network::find_providers, [arg("key")], [int("num-providers n").or("20"), VERBOSE, STREAM];
+    "routing/get" => names::routing_get, [arg("key")], [];
+    "routing/provide" => network::provide, [arg("key").repeated().stdin()], [VERBOSE, flag("recursive r").only("false")];
+    "routing/put" => names::routing_put, [arg("key"), file("value-file")], [flag("allow-offline")];
+    "stats/bw" => network::bandwidth, [], [
+        text("peer p"), flag("poll"), text("interval i").or("1s"), text("proto t").refused(),
+    ];
+    "swarm/addrs" => network::addrs, [], [];
+    "swarm/addrs/local" => network::local_addrs, [], [flag("id")];
+    "swarm/connect" => network::connect, [arg("address").repeated().stdin()], [];
+    "swarm/disconnect" => network::disconnect, [arg("address").repeated().stdin()], [];
+    "swarm/peers" => network::peers, [], [
+        flag("verbose v"), flag("latency"), flag("direction"), flag("identify"), flag("streams").only("false"),
+    ];
+    "version" => node::version, [], [
+        flag("number n").accepted(), flag("commit").accepted(), flag("repo").accepted(), flag("all").accepted(),
+    ];
+}
+
+/// Kubo's other commands, each with those below it, and what to do instead.
+pub(crate) static ABSENT: &[(&[&str], &str)] = &[
+    (&["bitswap/ledger", "bitswap/wantlist"], "`ipfs-kit bitswap stat` shows the totals"),
+    (&["bootstrap/add", "bootstrap/rm"], "use the setting `ipfs.bootstrap`"),
+    (&["cid", "multibase", "name/inspect"], "`ipfs` runs it without a daemon"),
+    (&["config/profile", "config/replace"], "the configuration is read-only here"),
+    (&["dht", "object"], "Kubo has deprecated it; use `routing`, `dag` or `files`"),
+    (&["diag", "log"], "see `ipfs-kit status`, the metrics and the node's log"),
+    (&["files/chcid"], "pass `--cid-version` when you create a directory"),
+    (&["filestore"], "content is always copied into the block store"),
+    (&["key/export", "key/rename"], "use `ipfs-kit key export`, `key import` and `key rm`"),
+    (&["key/sign", "key/verify"], "keys sign only IPNS records"),
+    (&["mount", "p2p", "name/pubsub", "pubsub/reset"], "there is no such feature"),
+    (&["pin/remote"], "a pin is replicated by the cluster itself"),
+    (&["ping"], "`swarm/peers` with `latency` shows the round-trip time"),
+    (
+        &["provide", "bitswap/reprovide", "routing/reprovide", "stats/provide", "stats/reprovide"],
+        "the setting `ipfs.announce` chooses what is announced",
+    ),
+    (&["refs/local", "repo/ls"], "the block store can't be listed"),
+    (&["repo/version", "version/check", "version/deps"], "it describes Kubo itself"),
+    (&["shutdown"], "stop the node with SIGTERM or its service manager"),
+    (
+        &["stats/dht", "swarm/addrs/autonat", "swarm/addrs/listen"],
+        "`ipfs-kit id` shows addresses, reachability and the DHT",
+    ),
+    (
+        &["swarm/filters", "swarm/peering", "swarm/resources"],
+        "see the settings `ipfs.peering`, `ipfs.peers` and `ipfs.bandwidth`",
+    ),
+];
+
+fn exact(path: &str) -> Option<&'static Command> {
+    COMMANDS.iter().find(|command| command.paths.contains(&path))
+}
+
+/// The command of a URL's path. Its last segment may also be the first argument, as in `/api/v0/cat/CID`.
+pub(crate) fn find(url_path: &str) -> Result<(&'static Command, Option<String>), Error> {
+    let path = url_path.strip_prefix(PREFIX).ok_or(Error::Unknown)?.trim_end_matches('/');
+    if let Some(command) = exact(path) {
+        return Ok((command, None));
+    }
+    let covers = |absent: &&str| {
+        path.strip_prefix(*absent).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    if let Some(&(_, reason)) = ABSENT.iter().find(|(paths, _)| paths.iter().any(covers)) {
+        return Err(Error::Absent { path: path.to_owned(), reason });
+    }
+    let (above, last) = path.rsplit_once('/').ok_or(Error::Unknown)?;
+    let command = exact(above).filter(|command| !command.arguments.is_empty());
+    let argument = percent_encoding::percent_decode_str(last).decode_utf8_lossy().into_owned();
+    Ok((command.ok_or(Error::Unknown)?, Some(argument)))
+}

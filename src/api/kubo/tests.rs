@@ -1,0 +1,140 @@
+//! The API over a real listener and a fake node. Requests are written by hand, because HTTP clients hide trailers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ipfs_kit_api_testkit::{FakeNode, PATIENCE, Shared};
+use ipfs_kit_client::address::ApiAddress;
+use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
+use ipfs_kit_http::limits::{Limiter, Limits};
+use ipfs_kit_http::{Exposure, Listener, ListenerMeter, Tokens, Transport, serve_limited};
+use serde_json::Value;
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio_util::sync::CancellationToken;
+
+use crate::{NodeConfig, Options, handler};
+
+mod manual;
+mod requests;
+mod translation;
+
+const MULTIPART: &str = "Content-Type: multipart/form-data; boundary=b\r\n";
+
+struct Api {
+    node: Arc<FakeNode>,
+    address: String,
+    authorization: String,
+    _directory: TempDir,
+}
+
+struct Response {
+    status: u16,
+    /// In lower case.
+    head: String,
+    body: String,
+    trailers: String,
+}
+
+impl Api {
+    async fn start() -> Self {
+        Self::start_as("127.0.0.1:5001").await
+    }
+
+    /// Listens on loopback, and behaves as if it were bound to `configured`.
+    async fn start_as(configured: &str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let authorization =
+            ApiToken::create(&directory.path().join(TOKEN_FILE)).unwrap().authorization();
+        let options = Options {
+            origins: vec!["https://App.example/".to_owned()],
+            tokens: Tokens::open(directory.path()).unwrap(),
+            body_idle: PATIENCE,
+            config: NodeConfig::default(),
+        };
+        let limits = Limits {
+            requests: 8,
+            client_requests: 0,
+            client_rate: 0,
+            bandwidth: 0,
+            is_logged: false,
+        };
+        let (node, limiter) = (Shared::default(), Limiter::new(limits, ListenerMeter::new("kubo")));
+        let configured: ApiAddress = configured.parse().unwrap();
+        let handler = handler(Arc::new(node.clone()), &configured, options, limiter);
+        let any_port: ApiAddress = "127.0.0.1:0".parse().unwrap();
+        let listener = Listener::bind(&any_port, Exposure::Local, None).await.unwrap();
+        let address = listener.address().to_string();
+        let transport = Transport { sends_trailers: true, ..Transport::default() };
+        tokio::spawn(serve_limited(8, transport, listener, handler, CancellationToken::new()));
+        Self { node: node.0, address, authorization, _directory: directory }
+    }
+
+    async fn send(&self, method: &str, command: &str, headers: &str, body: &str) -> Response {
+        let request = format!(
+            "{method} /api/v0/{command} HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\
+             Content-Length: {}\r\n{headers}\r\n{body}",
+            body.len()
+        );
+        let mut stream = TcpStream::connect(self.address.as_str()).await.unwrap();
+        stream.write_all(request.as_bytes()).await.unwrap();
+        let mut text = String::new();
+        let reading =
+            tokio::time::timeout(Duration::from_secs(120), stream.read_to_string(&mut text));
+        reading.await.unwrap().unwrap();
+        Response::parse(&text)
+    }
+
+    async fn post(&self, command: &str) -> Response {
+        self.send("POST", command, "", "").await
+    }
+
+    /// Uploads parts: file name, content type and content.
+    async fn upload(&self, command: &str, parts: &[(&str, &str, &str)]) -> Response {
+        self.send("POST", command, MULTIPART, &multipart(parts)).await
+    }
+}
+
+fn multipart(parts: &[(&str, &str, &str)]) -> String {
+    let mut body = String::new();
+    for (name, kind, content) in parts {
+        body += &format!(
+            "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"{name}\"\r\n\
+             Content-Type: application/{kind}\r\n\r\n{content}\r\n"
+        );
+    }
+    body + "--b--\r\n"
+}
+
+impl Response {
+    fn parse(text: &str) -> Self {
+        let (head, mut rest) = text.split_once("\r\n\r\n").unwrap();
+        let (status, head) = (head[9..12].parse().unwrap(), head.to_ascii_lowercase());
+        if !head.contains("transfer-encoding: chunked") {
+            return Self { status, head, body: rest.to_owned(), trailers: String::new() };
+        }
+        let mut body = String::new();
+        loop {
+            let (size, after) = rest.split_once("\r\n").unwrap();
+            let size = usize::from_str_radix(size, 16).unwrap();
+            if size == 0 {
+                return Self { status, head, body, trailers: after.trim_end().to_owned() };
+            }
+            body += &after[..size];
+            rest = &after[size + 2..];
+        }
+    }
+
+    fn lines(&self) -> Vec<Value> {
+        self.body.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    /// The message of a command that failed before its first output.
+    fn error(&self) -> String {
+        assert_eq!(self.status, 500, "{}", self.body);
+        let error = self.lines().remove(0);
+        assert_eq!(error["Type"], "error");
+        error["Message"].as_str().unwrap().to_owned()
+    }
+}

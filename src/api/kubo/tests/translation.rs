@@ -1,0 +1,106 @@
+//! Which operations a command runs.
+
+use ipfs_kit_api_testkit::{Item, cid};
+use serde_json::{Value, json};
+
+use super::{Api, MULTIPART, multipart};
+
+#[tokio::test]
+async fn add_imports_a_tree_with_kubos_defaults() {
+    let api = Api::start().await;
+    let parts = [
+        ("d", "x-directory", ""),
+        ("d%2Fa+b", "octet-stream", "one"),
+        ("d%2Fimplied%2Flink", "symlink", "../a b"),
+    ];
+    let added = api.upload("add?pin-name=site&progress=true&r=true", &parts).await;
+    assert!(
+        added.head.contains("x-chunked-output: 1") && added.trailers.is_empty(),
+        "{}",
+        added.trailers
+    );
+    let root = json!({ "Name": "d", "Hash": cid("root").to_string(), "Size": "3" });
+    assert_eq!(added.lines(), [json!({ "Name": "d/a b", "Bytes": 3 }), root]);
+    let items = api.node.items();
+    assert_eq!(items["root/a b"], Item::File(b"one".to_vec()));
+    assert_eq!(items["root/implied/link"], Item::Symlink("../a b".to_owned()));
+    let options = api.node.added_with.lock().unwrap().clone().unwrap();
+    assert_eq!(
+        (options.profile.as_deref(), options.name.as_str()),
+        (Some("unixfs-v0-2015"), "kubo:site")
+    );
+}
+
+#[tokio::test]
+async fn each_top_level_file_is_an_import_unless_they_are_wrapped() {
+    let api = Api::start().await;
+    let parts = [("a", "octet-stream", "1"), ("b", "octet-stream", "2")];
+    let names =
+        |lines: Vec<Value>| -> Vec<Value> { lines.iter().map(|it| it["Name"].clone()).collect() };
+    assert_eq!(names(api.upload("add", &parts).await.lines()), [json!("a"), json!("b")]);
+    assert_eq!(api.node.items()["root"], Item::File(b"2".to_vec()));
+    assert_eq!(names(api.upload("add?w=true", &parts).await.lines()), [json!("")]);
+    assert_eq!(api.node.items()["root/a"], Item::File(b"1".to_vec()));
+}
+
+#[tokio::test]
+async fn a_truncated_upload_adds_nothing() {
+    let api = Api::start().await;
+    let body = multipart(&[("a", "octet-stream", "some content")]);
+    let response = api.send("POST", "add", MULTIPART, &body[..body.len() - 12]).await;
+    assert!(response.error().contains("ends before its closing boundary"));
+    assert!(api.node.items().is_empty());
+}
+
+/// A pin whose claims have these owners and names, and this many of their two replicas.
+fn pin(claims: &[(&Value, &str)], replicas: u16) -> Value {
+    let claim = |(owner, name): &(&Value, &str)| {
+        json!({
+            "id": 1, "owner": owner, "name": name, "replicas_min": 2, "replicas_max": 2, "copies": replicas,
+            "status": "pinning", "constraint": {}, "expires_ms": null, "created_ms": 0,
+        })
+    };
+    let claims: Vec<Value> = claims.iter().map(claim).collect();
+    json!({
+        "cid": cid("a"), "name": "", "status": "pinning", "replicas_min": 2, "replicas_max": 2,
+        "replicas_live": replicas, "size_bytes": null, "kind": "file", "revision": 1, "created_ms": 0,
+        "expires_ms": null, "metadata": {}, "replicas": [], "claim_count": claims.len(), "claims": claims,
+    })
+}
+
+#[tokio::test]
+async fn pinning_waits_for_its_replicas_and_unpinning_leaves_other_claims() {
+    let (api, root, cluster) = (Api::start().await, cid("a"), json!("cluster"));
+    api.node.put("a", Item::File(Vec::new()));
+    api.node.answer("pin.add", Ok(pin(&[(&cluster, "kubo:x")], 0)));
+    for replicas in [1, 2] {
+        api.node.answer("pin.wait", Ok(pin(&[(&cluster, "kubo:x")], replicas)));
+    }
+    let pinned = api.post(&format!("pin/add?arg={root}&name=x")).await;
+    assert_eq!(pinned.lines(), [json!({ "Pins": [root] })]);
+
+    api.node.answer("pin.status", Ok(pin(&[(&cluster, "backups")], 2)));
+    let removed = api.post(&format!("pin/rm?arg={root}")).await;
+    assert!(removed.error().contains("was not pinned through this API"));
+    let calls: Vec<String> =
+        api.node.calls.lock().unwrap().iter().map(|(name, _)| name.clone()).collect();
+    assert_eq!(calls, ["pin.add", "pin.wait", "pin.wait", "pin.status"]);
+}
+
+#[tokio::test]
+async fn commands_lists_the_table() {
+    let tree = Api::start().await.post("commands").await.lines().remove(0);
+    let child = |parent: &Value, name: &str| -> Value {
+        parent["Subcommands"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|it| it["Name"] == name)
+            .unwrap()
+            .clone()
+    };
+    assert_eq!(
+        child(&child(&tree, "pin"), "rm")["Options"],
+        json!([{ "Names": ["recursive", "r"] }])
+    );
+}
