@@ -223,6 +223,31 @@ pub static KEYS: &[Key] = &[
     ),
     key("gateway.access_log", Form::Switch, "false", "Whether every gateway request is logged."),
     key(
+        "kubo.listen",
+        Form::Api,
+        "",
+        "Address of the Kubo RPC API, such as 127.0.0.1:5001; empty means off. Any address but loopback requires the API token.",
+    ),
+    key(
+        "kubo.origins",
+        Form::Texts("origins"),
+        "",
+        "Further origins whose scripts may call the Kubo RPC API, with full control of the node; * means all.",
+    ),
+    key(
+        "kubo.tls_certificate",
+        Form::File,
+        "",
+        "Certificate chain in PEM format; the Kubo RPC API then speaks only HTTPS. It is reloaded when it changes.",
+    ),
+    key("kubo.tls_key", Form::File, "", "Private key of kubo.tls_certificate, in PEM format."),
+    key(
+        "kubo.requests",
+        Form::Count(1, 1 << 20),
+        "256",
+        "Kubo RPC requests in progress; more get status 429.",
+    ),
+    key(
         "ipfs.network",
         Form::Choice(&["off", "local", "public"]),
         "off",

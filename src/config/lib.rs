@@ -24,6 +24,7 @@ pub use gateway::GatewaySettings;
 pub use ipfs::IpfsSettings;
 pub use ipfs_kit_core::machine::SandboxPolicy;
 pub use ipfs_kit_core::member::{HoldChoice, Role};
+pub use kubo::KuboSettings;
 pub use load::{Entry, Flag, JOIN_VARIABLE, Loaded, Sources, load};
 pub use log_filter::{LogFilter, LogLevel};
 pub use origin::Origin;
@@ -37,6 +38,7 @@ mod form;
 mod gateway;
 mod ipfs;
 pub mod keys;
+mod kubo;
 mod load;
 mod log_filter;
 mod origin;
@@ -68,6 +70,8 @@ pub struct Settings {
     pub api: ApiSettings,
     /// The HTTP gateway.
     pub gateway: GatewaySettings,
+    /// The Kubo RPC API.
+    pub kubo: KuboSettings,
     /// The IPFS swarm.
     pub ipfs: IpfsSettings,
     /// Disk.

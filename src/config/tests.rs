@@ -90,7 +90,10 @@ fn sample(path: &str, variant: usize) -> &'static str {
             ["https://a", "http://b:1/c,https://d", "https://e"][variant]
         }
         "labels" => ["gpu", "arm64,gpu", "ssd"][variant],
-        "gateway.listen" => ["127.0.0.1:1", "unix:/s", "0.0.0.0:3"][variant],
+        "kubo.origins" => ["a", "b,c", "d"][variant],
+        "kubo.tls_certificate" | "kubo.tls_key" => ["/a", "/b", "/c"][variant],
+        "kubo.requests" => ["1", "2", "3"][variant],
+        "gateway.listen" | "kubo.listen" => ["127.0.0.1:1", "unix:/s", "0.0.0.0:3"][variant],
         "api.origins" | "gateway.domains" | "gateway.dnslink" | "gateway.origins"
         | "gateway.proxies" => ["a", "b,c", "d"][variant],
         "gateway.fetch" | "gateway.routing" | "gateway.dns" | "gateway.access_log" => {

@@ -42,7 +42,9 @@ pub mod history;
 pub mod init;
 mod interface;
 mod joining;
+mod kubo;
 mod naming;
+mod own_listener;
 mod own_runtime;
 pub mod secrets;
 mod settings;
@@ -57,7 +59,7 @@ pub use files::{DiskMaker, real_disk};
 use addresses::{check_listen, net_config};
 use error::{RecoverError, folder_error};
 use front::Front;
-use gateway::Gateway;
+use own_listener::OwnListener;
 use settings::{node_settings, role_of, spec_of};
 use swarm::Swarm;
 
@@ -204,11 +206,13 @@ async fn interfaces(
     front: &Rc<Front>,
     tokens: Arc<Tokens>,
 ) -> Result<(Vec<node::Interface>, Option<String>), EngineError> {
-    let gateway = Gateway::listen(settings).await?;
-    let url = gateway.as_ref().map(|gateway| gateway.url());
-    let meters = gateway.iter().map(|gateway| gateway.meter.clone()).collect();
+    let gateway = gateway::listen(settings).await?;
+    let url = gateway.as_ref().map(OwnListener::url);
+    let kubo = kubo::listen(settings, Arc::clone(&tokens)).await?;
+    let listeners: Vec<OwnListener> = gateway.into_iter().chain(kubo).collect();
+    let meters = listeners.iter().map(|listener| listener.meter.clone()).collect();
     let api = interface::api_interface(settings, Rc::clone(front), tokens, meters);
-    Ok((gateway.map(Gateway::interface).into_iter().chain([api]).collect(), url))
+    Ok((listeners.into_iter().map(OwnListener::interface).chain([api]).collect(), url))
 }
 
 /// The sources outside the cluster. The IPFS swarm also becomes the first of the interfaces.

@@ -49,6 +49,8 @@ mod index;
 #[cfg(test)]
 mod joining;
 #[cfg(test)]
+mod kubo_rpc;
+#[cfg(test)]
 mod leadership;
 #[cfg(test)]
 mod listen;

@@ -1,0 +1,67 @@
+//! The Kubo RPC API as a child of the tree.
+
+use std::sync::Arc;
+
+use ipfs_kit_api_kubo::{NodeConfig, Options, handler};
+use ipfs_kit_config::Settings;
+use ipfs_kit_core::ops::NetworkMode;
+use ipfs_kit_http::limits::Limits;
+use ipfs_kit_http::{BindError, Tokens, Transport};
+
+use super::error::EngineError;
+use super::own_listener::{OwnListener, Service, remove_address};
+use super::tls;
+
+/// The file in the data directory that holds the bound address.
+const ADDRESS_FILE: &str = "kubo.addr";
+
+fn bind_error(error: BindError) -> EngineError {
+    let reason = match &error {
+        BindError::Refused { source, .. } => format!("{error}: {source}"),
+        BindError::InUse { .. } => format!("{error}, possibly Kubo"),
+        BindError::Exposed { .. } => error.to_string(),
+    };
+    EngineError::ListenerSetting { section: "kubo", key: "listen", reason }
+}
+
+/// Checks the settings and binds; `None` if the API is off.
+pub(super) async fn listen(
+    node: &Settings,
+    tokens: Arc<Tokens>,
+) -> Result<Option<OwnListener>, EngineError> {
+    let (settings, address_file) = (&node.kubo, node.folder.join(ADDRESS_FILE));
+    remove_address(&address_file);
+    let Some(address) = &settings.listen else { return Ok(None) };
+    let tls = tls::load("kubo", &settings.tls_certificate, &settings.tls_key)?;
+    let options = Options {
+        origins: settings.origins.clone(),
+        tokens,
+        body_idle: node.api.body_idle,
+        config: NodeConfig {
+            directory: node.folder.display().to_string(),
+            gateway: node.gateway.listen.clone(),
+            swarm: node.ipfs.listen.clone(),
+            announce: node.ipfs.advertise.clone(),
+            bootstrap: node.ipfs.bootstrap.clone(),
+            is_offline: node.ipfs.network == NetworkMode::Off && node.gateways.is_empty(),
+        },
+    };
+    let service = Service {
+        name: "kubo",
+        // No write timeout: `ipfs cat | less` may pause for as long as it likes.
+        transport: Transport { tls, sends_trailers: true, ..Transport::default() },
+        limits: Limits {
+            requests: settings.requests,
+            client_requests: 0,
+            client_rate: 0,
+            bandwidth: 0,
+            is_logged: false,
+        },
+        address_file,
+        bind_error,
+        handler: Box::new(move |node, address, limiter| {
+            Ok(handler(node, address, options.clone(), limiter))
+        }),
+    };
+    OwnListener::bind(address, service).await.map(Some)
+}

@@ -1,0 +1,120 @@
+//! The Kubo RPC API of real nodes. The expected CIDs are those that Kubo gives.
+
+use ipfs_kit_api_testkit::http_client;
+use serde_json::{Value, json};
+
+use super::harness::{Node, PATIENCE, Place};
+
+const LISTEN: (&str, &str) = ("IPFS_KIT_KUBO_LISTEN", "127.0.0.1:0");
+const HELLO: &str = "QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o";
+const EMPTY_DIRECTORY: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
+
+/// Runs a command with these files, of which one without content is a directory. Returns the status and the body.
+async fn call(node: &Node, command: &str, files: &[(&str, Option<&str>)]) -> (u16, String) {
+    let address = std::fs::read_to_string(node.folder.join("kubo.addr")).unwrap();
+    let client = http_client().timeout(PATIENCE).build().unwrap();
+    let mut request = client.post(format!("http://{}/api/v0/{command}", address.trim()));
+    if !files.is_empty() {
+        let mut body = String::new();
+        for (name, content) in files {
+            let kind = if content.is_some() { "octet-stream" } else { "x-directory" };
+            body += &format!(
+                "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"{name}\"\r\n\
+                 Content-Type: application/{kind}\r\n\r\n{}\r\n",
+                content.unwrap_or_default()
+            );
+        }
+        request = request
+            .header("content-type", "multipart/form-data; boundary=b")
+            .body(body + "--b--\r\n");
+    }
+    let response = request.send().await.unwrap();
+    (response.status().as_u16(), response.text().await.unwrap())
+}
+
+async fn lines(node: &Node, command: &str, files: &[(&str, Option<&str>)]) -> Vec<Value> {
+    let (status, body) = call(node, command, files).await;
+    assert_eq!(status, 200, "{command}: {body}");
+    body.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+async fn error(node: &Node, command: &str) -> Value {
+    let (status, body) = call(node, command, &[]).await;
+    assert_eq!(status, 500, "{command}: {body}");
+    serde_json::from_str::<Value>(&body).unwrap()["Message"].clone()
+}
+
+#[tokio::test]
+async fn content_goes_in_and_out_with_kubos_cids_and_errors() {
+    let place = Place::new();
+    let node = Node::up(&place.node("a", &[]).await.stopped().await, &[LISTEN]).await;
+    let large: String = (0..200_000).map(|number| format!("{number:07}\n")).collect();
+    let tree = [
+        ("d", None),
+        ("d/empty", None),
+        ("d/hello", Some("hello world\n")),
+        ("d/large", Some(large.as_str())),
+    ];
+    let added = lines(&node, "add", &tree).await;
+    let names: Vec<&str> = added.iter().map(|line| line["Name"].as_str().unwrap()).collect();
+    assert_eq!(names, ["d/hello", "d/large", "d/empty", "d"]);
+    assert_eq!(added[0], json!({ "Name": "d/hello", "Hash": HELLO, "Size": "20" }));
+    assert_eq!(added[2]["Hash"], EMPTY_DIRECTORY);
+    let root = added[3]["Hash"].as_str().unwrap();
+
+    assert!(call(&node, &format!("cat?arg={root}/large"), &[]).await.1 == large);
+    let listed = lines(&node, &format!("ls?arg={root}"), &[]).await;
+    let hello = &listed[0]["Objects"][0]["Links"][1];
+    assert_eq!(
+        [&hello["Hash"], &hello["Size"], &hello["Type"]],
+        [&json!(HELLO), &json!(12), &json!(2)]
+    );
+    let missing = error(&node, &format!("cat?arg={root}/nothing")).await;
+    assert_eq!(missing, format!("no link named \"nothing\" under {root}"));
+    let pinned = lines(&node, &format!("pin/ls?stream=true&arg={HELLO}"), &[]).await;
+    assert_eq!(pinned[0]["Type"], format!("indirect through {root}"));
+    assert_eq!(
+        error(&node, &format!("pin/rm?arg={HELLO}")).await,
+        "not pinned or pinned indirectly"
+    );
+
+    lines(&node, "files/write?arg=/docs/a&create=true&parents=true", &[("", Some("one"))]).await;
+    lines(&node, &format!("files/cp?arg=/ipfs/{HELLO}&arg=/docs/b"), &[]).await;
+    assert_eq!(call(&node, "files/read?arg=/docs/a", &[]).await, (200, "one".to_owned()));
+    assert_eq!(
+        lines(&node, "files/ls?arg=/docs&long=true", &[]).await[0]["Entries"][1]["Hash"],
+        HELLO
+    );
+    assert_eq!(error(&node, "files/stat?arg=/nothing").await, "file does not exist");
+    assert_eq!(error(&node, "files/mkdir?arg=/docs").await, "file already exists");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_member_keeps_one_claim_for_this_api() {
+    let place = Place::new();
+    let node = Node::up(&place.master("m").await.stopped().await, &[LISTEN]).await;
+    // It returns once there is a leader.
+    node.token(&[]).await;
+    lines(&node, "add?pin-name=first", &[("hello", Some("hello world\n"))]).await;
+    let claims = async || -> Vec<String> {
+        let pin = node.json(&["pin", "status", HELLO]).await;
+        assert_eq!(pin["replicas_live"], 1);
+        let claims = pin["claims"].as_array().unwrap().iter();
+        claims.map(|claim| claim["name"].as_str().unwrap().to_owned()).collect()
+    };
+    assert_eq!(claims().await, ["kubo:first"]);
+    node.says(&["pin", "add", HELLO, "--name", "native"]).await;
+    lines(&node, &format!("pin/add?arg={HELLO}&name=second"), &[]).await;
+    assert_eq!(claims().await, ["native", "kubo:second"]);
+    let listed = lines(&node, "pin/ls?type=recursive&names=true", &[]).await;
+    assert_eq!(listed[0]["Keys"][HELLO], json!({ "Type": "recursive", "Name": "second" }));
+
+    assert_eq!(
+        lines(&node, &format!("pin/rm?arg={HELLO}"), &[]).await,
+        [json!({ "Pins": [HELLO] })]
+    );
+    assert_eq!(claims().await, ["native"]);
+    assert_eq!(call(&node, &format!("pin/rm?arg={HELLO}"), &[]).await.0, 500);
+    node.stop().await;
+}
