@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use ipfs_kit_content::profile::{Chunker, Inclusion, Profile};
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
@@ -25,11 +24,15 @@ use super::replica_progress::Estimate;
 use super::{Caller, Operations, busy, failure};
 use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
 use ipfs_kit_actors::causes::with_causes;
-use ipfs_kit_actors::content::ipfs::{Import, ImportPlan, Imported, ImportedBlocks};
+use ipfs_kit_actors::content::ipfs::{Import, Imported};
 use ipfs_kit_actors::content::leases::{Flight, LeaseVerdict, lease_import};
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_actors::pins::pin_news::Waiting;
 use ipfs_kit_actors::ports::{WorkLane, work};
+
+pub(super) mod options;
+
+use options::wrapped;
 
 /// An import has no deadline of its own; whoever waits for it decides.
 const IMPORT_DEADLINE: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -53,6 +56,11 @@ impl Operations {
         if options.only_hash {
             return Ok(added(&imported, &Kept::default()));
         }
+        if options.pin == Some(false) {
+            // Garbage collection runs by itself, so the caller gets some time to pin or link the root.
+            self.lease(&imported.root).await?;
+            return Ok(added(&imported, &Kept::default()));
+        }
         self.keep_imported(&imported, flight, &options, &events, caller).await
     }
 
@@ -63,13 +71,13 @@ impl Operations {
         options: &AddOptions,
         events: &mpsc::Sender<AddEvent>,
     ) -> Result<(Imported, Flight), Failure> {
-        let plan = self.plan(options)?;
+        let (plan, source) = (self.plan(options)?, wrapped(source, options)?);
         if self.parts.cluster.is_none() {
             let copies = options.replicas_max.or(options.replicas_min);
             let ends = options.expires_in_ms.is_some();
             check_own(&options.name, &options.metadata, copies, ends, &options.constraint)?;
         }
-        if !options.only_hash {
+        if !options.only_hash && options.pin != Some(false) {
             // Before anything is read and stored for nothing.
             check_reserved(&options.metadata)?;
             self.check_quorum()?;
@@ -192,6 +200,8 @@ impl Operations {
 
     async fn judge_lease(&self, line: Line<PinInfo>) -> LeaseVerdict {
         match line {
+            // Its replicas do not have what the lease keeps.
+            Line::Done(pin) if pin.direct => LeaseVerdict::NoPin,
             Line::Done(pin)
                 if pin.durable_copies() >= pin.replicas_min
                     && self.holders_show(&pin).await == Shown::All =>
@@ -203,30 +213,8 @@ impl Operations {
         }
     }
 
-    pub(super) fn plan(&self, options: &AddOptions) -> Result<ImportPlan, Failure> {
-        let name = options.profile.as_deref().unwrap_or(&self.parts.profile);
-        let profile: Profile = name.parse().map_err(|error| {
-            failure(Code::Usage, format!("{error}"))
-                .hint("the profiles are unixfs-v1-2025 and unixfs-v0-2015")
-        })?;
-        let mut params = profile.params();
-        if let Some(chunker) = &options.chunker {
-            let chunker: Chunker =
-                chunker.parse().map_err(|error| failure(Code::Usage, format!("{error}")))?;
-            params.chunk_len_bytes = chunker.chunk_len_bytes;
-        }
-        let kept = |is_kept| if is_kept { Inclusion::Included } else { Inclusion::Excluded };
-        params.mode = kept(options.preserve_mode);
-        params.mtime = kept(options.preserve_mtime);
-        let blocks = match options.only_hash {
-            true => ImportedBlocks::Forgotten,
-            false => ImportedBlocks::Stored,
-        };
-        Ok(ImportPlan { params, hash_threads: self.parts.hash_threads, blocks })
-    }
-
     /// Waits until the minimum of copies is durable and no holder has been found without what it reports.
-    async fn wait_for_true_copies(
+    pub(super) async fn wait_for_true_copies(
         &self,
         mut pin: PinInfo,
         claim: &Awaited,
@@ -336,15 +324,16 @@ impl Wish {
             kind: self.kind,
             origin: Some(cluster.node),
             constraint: self.constraint,
+            direct: false,
         }
     }
 }
 
 /// A claim whose copies are waited for.
-struct Awaited {
-    owner: Owner,
-    name: String,
-    news: Waiting,
+pub(super) struct Awaited {
+    pub(super) owner: Owner,
+    pub(super) name: String,
+    pub(super) news: Waiting,
 }
 
 impl Awaited {

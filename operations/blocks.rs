@@ -11,6 +11,7 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, BlockInfo, BlockRemoved, CidRequest, CollectReport, Handles, Nothing, StoreFigures,
 };
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::{BlockStore, Checked, Checker, Key, Place};
 use ipfs_kit_store::disk::DiskError;
 
@@ -151,8 +152,8 @@ struct Check {
     holdings: Holdings,
     /// Where findings are kept for `pin.ls`.
     known_incomplete: Shared<BTreeMap<Cid, Cid>>,
-    /// The roots that are still to be checked; `None` until all blocks are.
-    roots: Option<Vec<Cid>>,
+    /// The roots that are still to be checked, each with whether it is direct; `None` until all blocks are.
+    roots: Option<Vec<(Cid, bool)>>,
     /// Roots that were reported with a missing block.
     incomplete: u64,
     /// The damaged blocks that were told.
@@ -195,13 +196,13 @@ impl Check {
             lines.push(Ok(VerifyLine::Progress { blocks: self.blocks, bytes: self.bytes }));
         } else {
             let holdings = self.holdings.clone();
-            let roots = work(&*self.executor, WorkLane::Bulk, move || holdings.roots()).await;
+            let roots = work(&*self.executor, WorkLane::Bulk, move || holdings.scopes()).await;
             self.roots = Some(roots.map_err(|_| stopping())?);
         }
         Ok(lines)
     }
 
-    async fn check_roots(&mut self, mut roots: Vec<Cid>) -> Result<(Lines, bool), Failure> {
+    async fn check_roots(&mut self, mut roots: Vec<(Cid, bool)>) -> Result<(Lines, bool), Failure> {
         let batch = roots.split_off(roots.len().saturating_sub(VERIFY_ROOTS));
         let (store, holdings) = (self.store.clone(), self.holdings.clone());
         let job = move || incomplete_roots(&store, &holdings, batch);
@@ -237,11 +238,11 @@ impl Check {
 fn incomplete_roots(
     store: &BlockStore,
     holdings: &Holdings,
-    roots: Vec<Cid>,
+    roots: Vec<(Cid, bool)>,
 ) -> Result<Vec<(Cid, Cid)>, DiskError> {
     let mut found: Vec<(Cid, Cid)> = Vec::new();
-    for root in roots {
-        if let Some(block) = first_missing(store, root.to_cid(), u64::MAX)? {
+    for (root, is_direct) in roots {
+        if let Some(block) = first_missing(store, direct::scope(&root, is_direct), u64::MAX)? {
             found.push((root, block.into()));
         }
     }

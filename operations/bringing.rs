@@ -6,12 +6,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
 use ipfs_kit_core::ops::{
-    self, CidRequest, Line, PathRequest, PinAddRequest, PinsAddRequest, PinsStatusRequest,
+    self, CidRequest, Line, PathRequest, PinAddRequest, PinInfo, PinsAddRequest, PinsStatusRequest,
 };
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::restart::{Importance, RestartPolicy};
 
 use super::Operations;
@@ -69,7 +71,8 @@ impl Operations {
         loop {
             let own = self.own_pins_behind(after, BROUGHT_AT_ONCE).await?;
             let Some((last, _)) = own.last() else {
-                return Ok(self.bring_records().await.err().or(refused));
+                let files = self.bring_files().await.err();
+                return Ok(self.bring_records().await.err().or(files).or(refused));
             };
             after = Some(last.clone());
             let own: BTreeMap<Cid, Label> = own.into_iter().collect();
@@ -95,11 +98,11 @@ impl Operations {
         let (mut answers, mut pins) = (Vec::new(), Vec::new());
         for ((cid, label), line) in own.into_iter().zip(known.items) {
             match line {
-                Line::Done(_) => answers.push((cid, Ok(()))),
-                Line::Failed { error } if error.code == Code::NotFound => {
-                    pins.push(self.request_of(cluster, cid, label).await);
+                Line::Done(pin) if replaces(&pin, &label) => answers.push((cid, Ok(()))),
+                Line::Failed { error } if error.code != Code::NotFound => {
+                    answers.push((cid, Err(error)));
                 }
-                Line::Failed { error } => answers.push((cid, Err(error))),
+                _ => pins.push(self.request_of(cluster, cid, label).await),
             }
         }
         if pins.is_empty() {
@@ -121,11 +124,19 @@ impl Operations {
         let stat = self.content_stat(PathRequest { path: cid.to_string() }).await.ok();
         PinAddRequest {
             name: label.name,
-            metadata: label.metadata,
+            direct: direct::is_direct(&label.metadata),
+            metadata: direct::marked(label.metadata, false),
             size_bytes: stat.as_ref().and_then(|info| info.size_bytes),
             kind: stat.map(|info| info.kind).unwrap_or_default(),
             origin: Some(cluster.node),
             ..PinAddRequest::of(cid)
         }
     }
+}
+
+/// Whether a pin of the cluster keeps what an own pin does. The claims of mutable files end with later commits.
+fn replaces(pin: &PinInfo, label: &Label) -> bool {
+    let is_direct = direct::is_direct(&label.metadata);
+    let mut lasting = pin.claims.iter().filter(|claim| claim.owner != Owner::Files);
+    pin.claims.is_empty() || lasting.any(|claim| is_direct || !claim.direct)
 }

@@ -247,7 +247,7 @@ fn target_of(resolved: &Resolved) -> Option<String> {
     resolved.symlink_target.as_deref().map(name::path_text)
 }
 
-fn kind_of(kind: EntryKind) -> ContentKind {
+pub(super) fn kind_of(kind: EntryKind) -> ContentKind {
     match kind {
         EntryKind::File => ContentKind::File,
         EntryKind::Directory => ContentKind::Directory,
@@ -255,7 +255,7 @@ fn kind_of(kind: EntryKind) -> ContentKind {
     }
 }
 
-fn kind_name(kind: EntryKind) -> &'static str {
+pub(super) fn kind_name(kind: EntryKind) -> &'static str {
     match kind {
         EntryKind::File => "file",
         EntryKind::Directory => "directory",

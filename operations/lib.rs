@@ -37,6 +37,7 @@ mod content;
 mod dag;
 mod deny;
 mod denylist;
+mod files;
 mod follows;
 mod handle;
 mod health;
@@ -60,6 +61,7 @@ mod raft;
 mod reach;
 mod reader;
 mod records;
+mod refs;
 mod refusals;
 mod replica_progress;
 mod roles;
@@ -123,6 +125,8 @@ pub struct Operations {
     follow_lock: Mutex<()>,
     /// Wakes the task that drives the follows.
     follows_changed: Notify,
+    /// The queue of edits to mutable files, and the turns to commit them.
+    files: files::Files,
 }
 
 impl Operations {
@@ -145,6 +149,7 @@ impl Operations {
             name_published: Notify::new(),
             follow_lock: Mutex::new(()),
             follows_changed: Notify::new(),
+            files: files::Files::default(),
         }
     }
 }

@@ -111,7 +111,7 @@ async fn count_pins(cluster: &Cluster) -> PinSummary {
         cluster.consensus.state.read(|state| {
             let pins = state.pins_after(after).take(SLICE);
             count(pins, |pin| {
-                if !state.is_index_only(&pin.spec.cid) {
+                if !state.is_internal(&pin.spec.cid) {
                     query::count_pin(state, &away, pin, &mut tally);
                 }
             })

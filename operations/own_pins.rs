@@ -10,7 +10,7 @@ use ipfs_kit_core::ops::{
     CidRequest, FetchSource, PinAddRequest, PinInfo, PinLsRequest, PinPage, PinRemoved,
     PinRmRequest, PinStatusKind,
 };
-use ipfs_kit_core::pin::{ContentKind, network};
+use ipfs_kit_core::pin::{ContentKind, direct, network};
 
 use super::completeness::first_missing;
 use super::refusals::{DISK_FAILED, check_own, check_pinnable, not_pinned, stopping, walk_failure};
@@ -35,10 +35,32 @@ impl Operations {
         check_own(&name, &metadata, replicas_max.or(replicas_min), ends, &constraint)?;
         check_pinnable(&cid)?;
         self.check_not_denied(&cid)?;
-        let whole = self.fetch_whole(&cid, &metadata).await?;
-        self.hold(whole, name, metadata).await?;
+        if request.direct {
+            self.hold_direct(&cid, name, metadata).await?;
+        } else {
+            let whole = self.fetch_whole(&cid, &metadata).await?;
+            self.hold(whole, name, metadata).await?;
+        }
         let label = self.label_of(&cid).await?;
         Ok(self.own_pin_details(cid, label).await)
+    }
+
+    /// A standalone node has one pin per root, so a direct one must not replace a recursive one.
+    async fn hold_direct(
+        &self,
+        cid: &Cid,
+        name: String,
+        metadata: BTreeMap<String, String>,
+    ) -> Result<(), Failure> {
+        let guard = self.parts.guards.guard(cid.to_cid());
+        let _block = self.fetch_whole(&direct::scope(cid, true).into(), &metadata).await?;
+        let _exclusive = self.own_labels.write().await;
+        let recursive = self.parts.holdings.first_complete(vec![cid.clone()]).await;
+        if recursive.map_err(|reason| failure(Code::Busy, reason))?.is_some() {
+            return Err(failure(Code::Conflict, format!("{cid} is already pinned recursively"))
+                .hint("remove that pin first: `pin.rm`"));
+        }
+        self.write_own_pin(guard.whole(), name, direct::marked(metadata, true)).await
     }
 
     pub(super) async fn own_pin_rm(&self, request: PinRmRequest) -> Result<PinRemoved, Failure> {
@@ -85,7 +107,8 @@ impl Operations {
 
     pub(super) async fn own_pin_status(&self, request: CidRequest) -> Result<PinInfo, Failure> {
         let label = self.label_of(&request.cid).await?;
-        let (blocks, root) = (self.parts.blocks.clone(), request.cid.to_cid());
+        let root = direct::scope(&request.cid, direct::is_direct(&label.metadata));
+        let blocks = self.parts.blocks.clone();
         let job = move || first_missing(&blocks, root, STATUS_READ_BYTES_MAX);
         let searched = work(&*self.parts.executor, WorkLane::Bulk, job).await;
         let missing = searched.map_err(|_| stopping())?;
@@ -245,7 +268,8 @@ fn kept(cid: Cid, label: Label) -> PinInfo {
         revision: 0,
         created_ms: label.created_ms,
         expires_ms: None,
-        metadata: label.metadata,
+        direct: direct::is_direct(&label.metadata),
+        metadata: direct::marked(label.metadata, false),
         replicas: Vec::new(),
         claims: Vec::new(),
         constraint: Constraint::default(),

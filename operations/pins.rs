@@ -18,7 +18,7 @@ use ipfs_kit_core::ops::{
     PinLsRequest, PinPage, PinRemoved, PinRmRequest, PinStatusKind, PinWaitRequest,
 };
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
-use ipfs_kit_core::pin::{PinSpec, ReplicaState};
+use ipfs_kit_core::pin::{PinSpec, ReplicaState, direct};
 use ipfs_kit_core::pin_tracker::Desire;
 use ipfs_kit_core::placement::{Fleet, Wish, capacity};
 use ipfs_kit_core::query;
@@ -51,6 +51,12 @@ pub(super) struct PassedOver {
     away: BTreeSet<NodeId>,
 }
 
+impl PassedOver {
+    pub(super) fn contains(&self, node: NodeId) -> bool {
+        self.distrusted.contains(&node) || self.away.contains(&node)
+    }
+}
+
 impl Operations {
     /// What a request asks of a cluster in this state, within its bounds.
     pub(super) fn wanted(
@@ -61,6 +67,10 @@ impl Operations {
     ) -> Result<(PinSpec, Constraint), Failure> {
         check_pinnable(&request.cid)?;
         check_reserved(&request.metadata)?;
+        if request.direct && !state.level().has(Feature::DirectPins) {
+            return Err(failure(Code::Conflict, "not all members support direct pins yet".into())
+                .hint("upgrade the other members first; `cluster.programs` shows their versions"));
+        }
         let constraint = request.constraint;
         // Nobody asked for a number: a cluster that is still small does what it can, and says so.
         let may_lower = request.replicas_min.is_none() && request.replicas_max.is_none();
@@ -76,7 +86,7 @@ impl Operations {
         let spec = PinSpec {
             cid: request.cid,
             name: request.name,
-            metadata: request.metadata,
+            metadata: direct::marked(request.metadata, request.direct),
             replicas_min: min,
             replicas_max: max,
             expires_ms: ends_ms.or(fixed_ms),
@@ -385,7 +395,7 @@ pub(super) fn place(
     fleet: &Fleet<'_>,
     spec: PinSpec,
     constraint: Constraint,
-    PassedOver { distrusted, away }: &PassedOver,
+    avoid: &PassedOver,
 ) -> Result<PlacedClaim, Failure> {
     if !constraint.is_anywhere() && !state.level().has(Feature::Claims) {
         let message = "not all members support placement constraints yet".to_owned();
@@ -399,10 +409,21 @@ pub(super) fn place(
         .get(&spec.cid)
         .map(|pin| pin.read().replicas.keys().copied().filter(counts).collect())
         .unwrap_or_default();
+    place_beside(fleet, spec, constraint, avoid, &beside)
+}
+
+/// [`place`], where these members count as holders already.
+pub(super) fn place_beside(
+    fleet: &Fleet<'_>,
+    spec: PinSpec,
+    constraint: Constraint,
+    PassedOver { distrusted, away }: &PassedOver,
+    beside: &BTreeSet<NodeId>,
+) -> Result<PlacedClaim, Failure> {
     let copies = usize::from(spec.replicas_max).saturating_sub(beside.len());
     let avoid: BTreeSet<NodeId> = distrusted.union(away).copied().collect();
     let cid = &spec.cid;
-    let wish = Wish { cid, copies, beside: &beside, avoid: &avoid, constraint: &constraint };
+    let wish = Wish { cid, copies, beside, avoid: &avoid, constraint: &constraint };
     let mut choice = fleet.choose(&wish);
     if away.iter().any(|node| fleet.is_first_choice(*node)) {
         // Masters don't stand in for workers that are back in a moment.

@@ -10,7 +10,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::limits::PROOF_BLOCKS_MAX;
 use ipfs_kit_core::ops::{self, CopyChecked, Handles, PinCheckRequest, PinInfo};
-use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_core::pin::{ReplicaState, direct};
 use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_store::blocks::BlockStore;
 use std::time::Duration;
@@ -55,7 +55,7 @@ impl Operations {
         if holders.is_empty() {
             return Shown::All;
         }
-        let Some(questions) = self.questions(pin.cid.to_cid()).await else {
+        let Some(questions) = self.questions(direct::scope(&pin.cid, pin.direct)).await else {
             return unproven(pin, &holders);
         };
         let asked = holders.iter().map(|node| self.ask_for_proof(*node, &questions));

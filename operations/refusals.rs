@@ -10,7 +10,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
-use ipfs_kit_core::pin::network;
+use ipfs_kit_core::pin::{direct, network};
 use ipfs_kit_core::state::check_texts;
 
 use super::failure;
@@ -43,6 +43,10 @@ pub(super) fn check_own(
 
 /// Refuses values of the reserved keys that would silently be ignored.
 pub(super) fn check_reserved(metadata: &BTreeMap<String, String>) -> Result<(), Failure> {
+    if direct::is_direct(metadata) {
+        let message = format!("the metadata key {} is reserved", direct::DIRECT_KEY);
+        return Err(failure(Code::Usage, message).hint("use the direct option of `pin.add`"));
+    }
     network::check(metadata).map_err(|error| failure(Code::Usage, error.to_string()))?;
     match metadata.get(DEPTH_KEY).filter(|value| !is_depth(value)) {
         None => Ok(()),

@@ -23,7 +23,7 @@ use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_supervision::ChildSpec;
 
-use super::{Caller, Operations, announcing, bringing, follows, handle, names};
+use super::{Caller, Operations, announcing, bringing, files, follows, handle, names};
 
 /// The operations of a node, over its shells and the role that they run in now.
 pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
@@ -108,6 +108,10 @@ impl Service for Operations {
 
     fn republishing(self: Arc<Self>, keystore: Keystore) -> ChildSpec {
         names::publish::republishing(self, keystore)
+    }
+
+    fn committing_files(self: Arc<Self>) -> ChildSpec {
+        files::writer::task(self)
     }
 
     fn following(self: Arc<Self>) -> ChildSpec {

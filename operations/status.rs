@@ -71,7 +71,11 @@ impl Operations {
     /// What this member still has of its time as a standalone node.
     fn not_taken_over(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        if !self.parts.records.is_empty() {
+        if !self.parts.records.files().is_ok_and(|files| files.root().is_none()) {
+            let warning = "the mutable files from before this node joined are not in /imported yet; they are \
+                 kept locally, see the log for the reason";
+            warnings.push(warning.into());
+        } else if !self.parts.records.is_empty() {
             let warning = "denylist rules or names from before this node joined apply to this node only, until it \
                  is a worker or a master";
             warnings.push(warning.into());

@@ -146,7 +146,7 @@ impl Ledger {
             self.items.contains_key(cid)
                 || self.crowd.contains(cid)
                 || is_of_task(cid)
-                || state.is_index_only(cid)
+                || state.is_internal(cid)
         };
         for cid in state.pins().keys().filter(|cid| !is_expected(cid)) {
             let detail = format!("{cid} is pinned at {name} and nobody asked for it");

@@ -7,6 +7,7 @@ use ipfs_kit_content::walk::{DagWalk, LeafMemory, WalkError};
 use ipfs_kit_store::blocks::{BlockStore, GetError, PutError, VerifiedBlock};
 
 use crate::causes::with_causes;
+use crate::content::base::Base;
 
 /// Blocks that are looked at together.
 const BATCH_BLOCKS: usize = 256;
@@ -77,12 +78,27 @@ pub(crate) fn walk_present(
     room: usize,
     missing: &mut Vec<Cid>,
 ) -> Result<(), TransferError> {
+    walk_changed(walk, &mut Base::default(), blocks, room, missing)
+}
+
+/// [`walk_present`], without what `base` covers.
+pub(crate) fn walk_changed(
+    walk: &mut DagWalk,
+    base: &mut Base,
+    blocks: &BlockStore,
+    room: usize,
+    missing: &mut Vec<Cid>,
+) -> Result<(), TransferError> {
     while missing.len() < room {
         let named = walk.next(BATCH_BLOCKS);
         if named.is_empty() {
             break;
         }
         for cid in named {
+            if base.covers(&cid) {
+                walk.skip(&cid).map_err(invalid)?;
+                continue;
+            }
             if Codec::of(&cid) == Some(Codec::Raw) {
                 if blocks.keep(cid) {
                     walk.visited(&cid, None).map_err(invalid)?;
@@ -96,7 +112,10 @@ pub(crate) fn walk_present(
                 continue;
             }
             match blocks.get(cid) {
-                Ok(Some(bytes)) => walk.visited(&cid, Some(&bytes)).map_err(invalid)?,
+                Ok(Some(bytes)) => {
+                    base.visit(blocks, &cid, &bytes);
+                    walk.visited(&cid, Some(&bytes)).map_err(invalid)?;
+                }
                 // A decayed block counts as absent; a good copy takes its place.
                 Ok(None) | Err(GetError::Corrupt { .. }) => missing.push(cid),
                 Err(GetError::Disk(error)) => {

@@ -6,6 +6,7 @@
 //! let go.
 
 mod changes;
+mod direct;
 mod records;
 #[cfg(test)]
 mod tests;
@@ -112,7 +113,8 @@ impl Holdings {
     pub fn leave_history(disk: Arc<dyn Disk>, identity: [u8; 16]) -> Result<(), WalError> {
         let mut inner = Inner::open(BOUNDS, disk, identity)?;
         for held in inner.table.assigned().collect::<Vec<_>>() {
-            inner.table.apply(Entry::Held(Held { granted: Held::FORMER, ..held }));
+            let is_direct = inner.table.is_direct(&held.cid);
+            inner.table.apply(Entry::assigned(Held { granted: Held::FORMER, ..held }, is_direct));
         }
         inner.rewrite()
     }
@@ -302,10 +304,12 @@ impl Inner {
                         let root = entry.cid();
                         let now = ahead.get(root).copied();
                         let now = now.unwrap_or_else(|| self.table.granted(root));
+                        let is_direct = self.table.is_direct(root);
+                        let is_assigned = matches!(entry, Entry::Held(_) | Entry::Direct(_));
                         // Whoever asked may be gone.
-                        if matches!(entry, Entry::Held(_)) && whole.is_none() && now.is_none() {
+                        if is_assigned && whole.is_none() && now.is_none() {
                             let _ = written.send(Err(format!("{root} is not held")));
-                        } else if let Some(entry) = entry.over(now) {
+                        } else if let Some(entry) = entry.over(now, is_direct) {
                             ahead.insert(entry.cid().clone(), entry.leaves());
                             batch.push(Writing { entry, written, _whole: whole });
                         } else {

@@ -40,6 +40,9 @@ const ABSENT_FOR: Duration = Duration::from_secs(90);
 /// Leases whose roots are asked after together.
 const JUDGED_AT_ONCE: usize = 256;
 
+/// Reads the current root of a namespace, if it has one.
+pub type FilesRoot = Arc<dyn Fn() -> Result<Option<Cid>, String> + Send + Sync>;
+
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
 pub struct Deps {
@@ -47,6 +50,8 @@ pub struct Deps {
     pub blocks: BlockStore,
     /// Records of what is held.
     pub holdings: Holdings,
+    /// The mutable files that this node wrote while it was standalone.
+    pub own_files: FilesRoot,
     /// What this node is asked to hold; `None` without a cluster.
     pub view: Option<SharedView>,
     /// Imports under way.

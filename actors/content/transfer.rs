@@ -16,8 +16,9 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::FetchSource;
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 
+use crate::content::base::Base;
 use crate::content::fetched::{
-    LEAVES, TransferError, Transferred, invalid, put, sync, walk_present,
+    LEAVES, TransferError, Transferred, invalid, put, sync, walk_changed,
 };
 use crate::content::gateways::Destination;
 use crate::content::guard::{Guards, Whole};
@@ -56,14 +57,18 @@ pub struct Transfer {
 impl Transfer {
     /// Makes the DAG under `root` whole and durable here, from `sources` first, and no faster than its purpose
     /// of its kind may be. It stays so as long as the proof lives. Dropping the future cancels it.
+    ///
+    /// What it shares with `earlier`, which the caller guards and knows to be complete, is not looked at.
     pub async fn fetch(
         &self,
         root: &Cid,
+        earlier: Option<Cid>,
         sources: &[NodeId],
         purpose: Purpose,
     ) -> Result<(Transferred, Whole), TransferError> {
         let guard = self.guards.guard(*root);
         let mut run = Run::new(self, root, sources, purpose)?;
+        run.base = earlier.map(|earlier| Base::new(*root, earlier)).unwrap_or_default();
         let mut others = OtherHolders::new(&self.members, root);
         while let Some(first) = run.complete().await? {
             if others.has_fetched().await {
@@ -87,7 +92,7 @@ impl Transfer {
             }
         }
         self.outside.fetches.finish(root);
-        // Every block was looked at by `walk_present`, or put, under the guard.
+        // Every block was looked at by `walk_changed` or put under the guard, or is below `earlier`.
         Ok((run.done, guard.whole()))
     }
 }
@@ -141,6 +146,7 @@ struct Run<'a> {
     transfer: &'a Transfer,
     /// `None` only while a job has it.
     walk: Option<DagWalk>,
+    base: Base,
     fetch: Fetch,
     done: Transferred,
     progress: Progress,
@@ -159,6 +165,7 @@ impl<'a> Run<'a> {
         Ok(Self {
             transfer,
             walk: Some(walk(root)?),
+            base: Base::default(),
             fetch: transfer.members.fetch(Config::COPY, sources),
             done: Transferred::default(),
             progress: transfer.outside.fetches.start(*root, FetchSource::Members),
@@ -204,14 +211,14 @@ impl<'a> Run<'a> {
     /// Walks over what is here already, and wants what is not.
     async fn look_ahead(&mut self, room: usize) -> Result<(), TransferError> {
         let Some(mut walk) = self.walk.take() else { return Err(TransferError::Stopping) };
-        let blocks = self.transfer.blocks.clone();
+        let (blocks, mut base) = (self.transfer.blocks.clone(), std::mem::take(&mut self.base));
         let job = move || {
             let mut missing = Vec::new();
-            let result = walk_present(&mut walk, &blocks, room, &mut missing);
-            (walk, missing, result)
+            let result = walk_changed(&mut walk, &mut base, &blocks, room, &mut missing);
+            (walk, base, missing, result)
         };
-        let (walk, missing, result) = self.transfer.work(job).await?;
-        self.walk = Some(walk);
+        let (walk, base, missing, result) = self.transfer.work(job).await?;
+        (self.walk, self.base) = (Some(walk), base);
         self.fetch.want(missing);
         result
     }
@@ -243,13 +250,18 @@ impl<'a> Run<'a> {
             return Ok(());
         }
         let Some(mut walk) = self.walk.take() else { return Err(TransferError::Stopping) };
+        let (blocks, mut base) = (self.transfer.blocks.clone(), std::mem::take(&mut self.base));
         let job = move || {
-            let mut visited = stored.iter();
-            let visited = visited.try_for_each(|(cid, node)| walk.visited(cid, node.as_deref()));
-            (walk, visited.map_err(invalid))
+            let visited = stored.iter().try_for_each(|(cid, node)| {
+                if let Some(node) = node {
+                    base.visit(&blocks, cid, node);
+                }
+                walk.visited(cid, node.as_deref())
+            });
+            (walk, base, visited.map_err(invalid))
         };
-        let (walk, visited) = self.transfer.work(job).await?;
-        self.walk = Some(walk);
+        let (walk, base, visited) = self.transfer.work(job).await?;
+        (self.walk, self.base) = (Some(walk), base);
         visited
     }
 }

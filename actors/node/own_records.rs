@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Refusal;
+use ipfs_kit_core::files::{self, Namespace};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::records::{Records, TableId, Write};
 use ipfs_kit_core::setting::Setting;
@@ -11,6 +13,7 @@ use ipfs_kit_core::table::Rows;
 use ipfs_kit_store::disk::{Disk, DiskError};
 use ipfs_kit_store::files::write_record;
 
+use crate::content::store::FilesRoot;
 use crate::node::journal::{self, JournalError};
 use crate::ports::{Executor, WorkDropped, WorkLane, work};
 use crate::shared::Shared;
@@ -51,6 +54,18 @@ impl OwnRecords {
     /// Looks at the tables.
     pub fn read<R>(&self, look: impl FnOnce(Records<'_>) -> R) -> R {
         self.rows.read(|rows| look(Records(rows)))
+    }
+
+    /// The mutable files; an error says why their row cannot be decoded.
+    pub fn files(&self) -> Result<Namespace, String> {
+        let read = self.read(|records| Namespace::read(records, &files::key(Owner::Cluster)));
+        read.map_err(|error| format!("the root of the mutable files cannot be decoded: {error}"))
+    }
+
+    /// Their root, for garbage collection.
+    pub fn files_root(&self) -> FilesRoot {
+        let records = self.clone();
+        Arc::new(move || records.files().map(|files| files.root().map(|root| root.to_cid())))
     }
 
     /// Whether no table has a row.

@@ -56,6 +56,9 @@ pub trait Service: Send + Sync {
     /// The task that announces pins to the IPFS network, and keeps its position on this disk.
     fn announcing(self: Arc<Self>, announce: Announce, disk: Arc<dyn Disk>) -> ChildSpec;
 
+    /// The task that commits changes to mutable files.
+    fn committing_files(self: Arc<Self>) -> ChildSpec;
+
     /// The task that updates the pins that follow a name, while this node leads or is standalone.
     fn following(self: Arc<Self>) -> ChildSpec;
 }

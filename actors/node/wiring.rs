@@ -121,6 +121,7 @@ pub(super) fn wire(
     let store_deps = store::Deps {
         blocks: stores.blocks.clone(),
         holdings: stores.holdings.clone(),
+        own_files: stores.records.files_root(),
         view: view.clone(),
         flights,
         guards,
@@ -162,6 +163,7 @@ pub(super) fn wire(
             .child(consensus_spec(role.read(|role| *role), &part.consensus));
     }
     root = root.child(roles::role_spec(role.read(|role| *role), &role_deps));
+    root = root.child(Arc::clone(&service).committing_files());
     if let Some(part) =
         part.as_ref().filter(|_| stores.holdings.has_to_offer() || !stores.records.is_empty())
     {

@@ -12,7 +12,7 @@ use ipfs_kit_core::audit::{Audits, Finding};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Liveness;
-use ipfs_kit_core::pin::{ReplicaReport, ReplicaState, SharedPin};
+use ipfs_kit_core::pin::{ReplicaReport, ReplicaState, SharedPin, direct};
 use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::shares::Shares;
 
@@ -167,7 +167,9 @@ impl Auditor {
     }
 
     async fn look(&self, node: NodeId, root: &Cid, path: &[Cid]) -> Finding {
-        let mut at = root.to_cid();
+        let pin = self.consensus.state.read(|state| state.pins().get(root).map(SharedPin::read));
+        let is_direct = pin.is_some_and(|pin| direct::is_direct(&pin.spec.metadata));
+        let mut at = direct::scope(root, is_direct);
         let told = path.strip_prefix(std::slice::from_ref(root)).unwrap_or(path);
         let mut path = told.iter().map(Cid::to_cid).peekable();
         for _ in 0..PATH_MAX {

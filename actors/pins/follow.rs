@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
 use futures_util::FutureExt;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join};
 use ipfs_kit_core::delta::Change;
 use ipfs_kit_core::id::{Cid, Incarnation, NodeId};
 use ipfs_kit_core::limits;
@@ -32,6 +32,10 @@ use crate::events::ViewMoved;
 use crate::pins::right_of_way::RightOfWay;
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{ActorRef, Ctx, TaskHandle, supervised};
+
+mod replica;
+
+use replica::{Replica, earlier_roots};
 
 /// Longest sleep between two looks.
 const WAKE_MAX: Duration = Duration::from_secs(60);
@@ -88,7 +92,7 @@ pub struct FollowActor {
 
 #[derive(Message)]
 #[rtype(result = "()")]
-struct Restored(Result<Vec<Held>, String>);
+struct Restored(Result<(Vec<Held>, BTreeSet<Cid>), String>);
 
 #[derive(Message)]
 #[rtype(result = "()")]
@@ -201,11 +205,14 @@ impl FollowActor {
         sources: Vec<NodeId>,
         purpose: Purpose,
     ) {
-        let transfer = self.deps.transfer.clone();
+        let (transfer, holdings) = (self.deps.transfer.clone(), self.deps.holdings.clone());
         let (cid, attempt) = key.clone();
+        let earlier = self.deps.view.read(|view| earlier_roots(view, self.deps.node, &cid));
+        let is_direct = self.tracker.is_direct(&cid);
+        let replica = Replica { root: cid.clone(), is_direct, earlier, sources, purpose };
         // As long as blocks come.
         let task = ctx.task("fetch", None, async move {
-            let result = transfer.fetch(&cid.to_cid(), &sources, purpose).await;
+            let result = replica.fetch(&transfer, &holdings).await;
             Fetched { cid, attempt, result }
         });
         self.fetches.insert(key, task);
@@ -240,6 +247,10 @@ impl FollowActor {
         // Said here and not in the task, so that a successor of this actor asks after it.
         let write = |what: Record| {
             let written = match &what {
+                Record::Held(held) if self.tracker.is_direct(&held.cid) => {
+                    let block = self.whole.get(&held.cid).cloned();
+                    holdings.hold_direct(held.clone(), block).boxed_local()
+                }
                 Record::Held(held) => match self.whole.get(&held.cid) {
                     Some(whole) => holdings.hold(held.granted, whole.clone()).boxed_local(),
                     None => holdings.renew(held.clone()).boxed_local(),
@@ -357,7 +368,7 @@ impl Actor for FollowActor {
     type Context = Ctx<Self>;
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
-        let restored = self.deps.holdings.assigned();
+        let restored = try_join(self.deps.holdings.assigned(), self.deps.holdings.direct());
         ctx.task("restore", deadlines::DISK, async move { Restored(restored.await) });
     }
 }
@@ -369,10 +380,11 @@ impl Handler<Restored> for FollowActor {
 
     fn handle(&mut self, Restored(result): Restored, ctx: &mut Ctx<Self>) {
         match result {
-            Ok(complete) => {
+            Ok((complete, direct)) => {
                 let restored = Input::Restored { complete };
                 let view = self.whole_view();
-                self.drive(ctx, [restored].into_iter().chain(view));
+                let direct = direct.into_iter().map(Input::RestoredDirect);
+                self.drive(ctx, [restored].into_iter().chain(direct).chain(view));
             }
             Err(reason) => ctx.fail(crate::supervision::Fault::new("holdings", reason)),
         }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
-use crate::pin::{Pin, PinSpec};
+use crate::pin::{Pin, PinSpec, direct};
 
 #[cfg(test)]
 mod tests;
@@ -40,6 +40,8 @@ pub enum Owner {
     Node(NodeId),
     /// The metadata index, for its own files.
     Index,
+    /// The namespaces of mutable files, for their roots.
+    Files,
 }
 
 impl fmt::Display for Owner {
@@ -48,6 +50,7 @@ impl fmt::Display for Owner {
             Self::Cluster => f.write_str("the cluster"),
             Self::Node(node) => node.fmt(f),
             Self::Index => f.write_str("the index"),
+            Self::Files => f.write_str("the mutable files"),
         }
     }
 }
@@ -129,7 +132,7 @@ pub enum Which {
     Named(String),
     /// The one with this number, if it is the owner's.
     Numbered(ClaimId),
-    /// Everybody's.
+    /// Everybody's, except those that keep mutable files.
     All,
 }
 
@@ -138,18 +141,25 @@ pub(crate) fn join(claim: &mut Claim, other: &Claim) {
     claim.replicas_min = claim.replicas_min.max(other.replicas_min);
     claim.replicas_max = claim.replicas_max.max(other.replicas_max);
     claim.expires_ms = claim.expires_ms.zip(other.expires_ms).map(|(one, next)| one.max(next));
+    if !direct::is_direct(&other.metadata) {
+        claim.metadata.remove(direct::DIRECT_KEY);
+    }
 }
 
 /// What is kept of a root: the union of its claims, of which there is at least one, the oldest first. The name and
-/// metadata are the oldest one's; what the content is and where it came from is known as `known` says.
+/// metadata are the oldest user's; what the content is and where it came from is known as `known` says.
 pub(crate) fn union(cid: &Cid, claims: &[Claim], known: &PinSpec) -> PinSpec {
     let max = |of: fn(&Claim) -> u16| claims.iter().map(of).max().unwrap_or_default();
     let ends: Option<Vec<u64>> = claims.iter().map(|claim| claim.expires_ms).collect();
-    let oldest = claims.first();
+    let oldest = claims.iter().find(|claim| claim.owner != Owner::Files).or(claims.first());
+    let mut metadata = oldest.map(|claim| claim.metadata.clone()).unwrap_or_default();
+    if !claims.iter().all(|claim| direct::is_direct(&claim.metadata)) {
+        metadata.remove(direct::DIRECT_KEY);
+    }
     PinSpec {
         cid: cid.clone(),
         name: oldest.map(|claim| claim.name.clone()).unwrap_or_default(),
-        metadata: oldest.map(|claim| claim.metadata.clone()).unwrap_or_default(),
+        metadata,
         replicas_min: max(|claim| claim.replicas_min),
         replicas_max: max(|claim| claim.replicas_max),
         expires_ms: ends.and_then(|ends| ends.into_iter().max()),

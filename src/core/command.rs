@@ -234,6 +234,29 @@ pub enum Op {
         /// In the order in which they take effect.
         writes: Vec<Write>,
     },
+    /// Claims a new root of mutable files for a limited time, so that it is replicated.
+    StageFiles {
+        /// Whose namespace it is for.
+        owner: Owner,
+        /// The root, with its holders.
+        claim: Box<PlacedClaim>,
+    },
+    /// Makes a staged root the current one.
+    SwapFiles(Box<FilesSwap>),
+}
+
+/// Moves the root of a namespace and its claim. Refused unless the namespace is still at `from` and the root has its
+/// minimum replicas.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct FilesSwap {
+    /// Whose namespace it is.
+    pub owner: Owner,
+    /// The revision that the root was built on.
+    pub from: u64,
+    /// The staged root.
+    pub root: Cid,
+    /// A random number by which the writer recognises its commit.
+    pub commit: u64,
 }
 
 /// A pin and the holders that the leader chose for it.

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::id::Cid;
+use crate::pin::direct::is_direct;
 
 pub mod facts;
 pub mod schedule;
@@ -74,6 +75,8 @@ pub struct Head {
 /// How many levels below its root a claim with this metadata wants records for; `None` if it wants none at all.
 pub fn depth(metadata: &BTreeMap<String, String>) -> Option<u8> {
     match metadata.get(DEPTH_KEY).map(String::as_str) {
+        // No holder has the blocks that would describe it.
+        _ if is_direct(metadata) => None,
         Some(UNLISTED) => None,
         Some(ALL_LEVELS) => Some(u8::MAX),
         levels => Some(levels.and_then(|levels| levels.parse().ok()).unwrap_or(0)),

@@ -65,13 +65,17 @@ pub enum Feature {
     VolatileStorage,
     /// There are key-value tables.
     Records,
+    /// There are mutable files.
+    Files,
+    /// A claim may keep only its root block.
+    DirectPins,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(7);
+    pub const KNOWN: Self = Self(8);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -91,6 +95,7 @@ impl Level {
             | Feature::VolatileStorage
             | Feature::Records
             | Feature::GuardedTime => 7,
+            Feature::Files | Feature::DirectPins => 8,
         };
         self.0 >= since
     }

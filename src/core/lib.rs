@@ -21,7 +21,8 @@
 //! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens.
 //! supervisor does, [`cache`] what is cached, [`scrub`] when what is stored is read again. [`index`] and [`query`] answer questions, [`health`]
 //! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens. [`bitswap`] schedules the
-//! exchange of blocks with IPFS peers, and [`following`] the pins that follow a name.
+//! exchange of blocks with IPFS peers, [`following`] the pins that follow a name, and [`files`] the commits of mutable
+//! files.
 
 mod address;
 pub mod announced;
@@ -39,6 +40,7 @@ pub mod drain;
 pub mod error_code;
 pub mod failure;
 pub mod fetch;
+pub mod files;
 #[cfg(test)]
 mod fixture;
 pub mod follow;

@@ -22,6 +22,7 @@ pub mod declare;
 mod deny;
 mod dispatch;
 mod files;
+mod files_commit;
 mod follows;
 mod index;
 mod keys;
@@ -65,6 +66,7 @@ pub use files::{
     FilesMkdirRequest, FilesMvRequest, FilesPathRequest, FilesRevision, FilesRevisions,
     FilesRmRequest, FilesTouchRequest, FilesWriteOptions, RefsOptions,
 };
+pub use files_commit::{FilesCommitRequest, FilesHead, FilesStageRequest, FilesTurnResult};
 pub use follows::{
     FollowImportRequest, FollowInfo, FollowPage, FollowResolveRequest, FollowResolved,
     FollowStartRequest, PinFollowRequest, PinUnfollowRequest, PinUnfollowed,

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::{Cid, NodeId};
 use crate::limits;
 
+pub mod direct;
 pub mod network;
 mod replicas;
 mod shared;

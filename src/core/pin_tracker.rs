@@ -86,6 +86,8 @@ struct Entry {
     record_ms: u64,
     /// It is a single block that has to be fetched by itself.
     alone: bool,
+    /// The last fetch covers only the root block of a root that may have links.
+    is_direct: bool,
     failures: u32,
     /// When the truth may be reported again; 0: at once.
     report_ms: u64,
@@ -105,6 +107,7 @@ impl Entry {
             recorded: 0,
             record_ms: 0,
             alone: false,
+            is_direct: false,
             failures: 0,
             report_ms: 0,
             due_ms: None,

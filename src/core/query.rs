@@ -11,7 +11,7 @@ use crate::ops::{
     ClaimInfo, NodeInfo, PinInfo, PinLsRequest, PinPage, PinStatusKind, PinSummary, ReplicaInfo,
     TokenInfo, TokenList,
 };
-use crate::pin::{Pin, Replica, ReplicaState, SharedPin};
+use crate::pin::{Pin, Replica, ReplicaState, SharedPin, direct};
 use crate::state::{ClusterState, TokenRecord};
 
 mod find;
@@ -128,6 +128,7 @@ fn claim_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: C
         constraint,
         expires_ms,
         created_ms,
+        direct: direct::is_direct(&claim.metadata),
     }
 }
 
@@ -159,11 +160,12 @@ pub fn pin_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> Pin
         revision: pin.revision,
         created_ms: pin.created_ms,
         expires_ms: spec.expires_ms,
-        metadata: spec.metadata.clone(),
+        metadata: direct::marked(spec.metadata.clone(), false),
         replicas: pin.replicas.iter().map(replica_info).collect(),
         constraint,
         claims: claims.into_iter().map(|claim| claim_info(state, away, pin, claim)).collect(),
         claim_count: claim_count as u64,
+        direct: direct::is_direct(&spec.metadata),
     }
 }
 
@@ -181,7 +183,7 @@ pub fn pin_page(state: &ClusterState, away: &BTreeSet<NodeId>, request: &PinLsRe
         let pin = pin.read();
         let is_called = || !state.claims_called(&pin, |name| name.contains(part)).is_empty();
         let is_asked_for = (part.is_empty() || is_called())
-            && !state.is_index_only(&pin.spec.cid)
+            && !state.is_internal(&pin.spec.cid)
             && request.status.is_none_or(|status| pin_status(state, away, &pin).0 == status);
         if is_asked_for {
             items.push(pin_info(state, away, &pin));

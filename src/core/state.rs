@@ -23,6 +23,7 @@ use crate::task::table::Tasks;
 
 mod apply;
 mod claims;
+mod files;
 mod held;
 mod history;
 mod judge;

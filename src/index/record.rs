@@ -147,6 +147,7 @@ pub fn owner_name(owner: Owner) -> std::borrow::Cow<'static, str> {
     match owner {
         Owner::Cluster => "cluster".into(),
         Owner::Index => "index".into(),
+        Owner::Files => "files".into(),
         Owner::Node(node) => node.to_string().into(),
     }
 }

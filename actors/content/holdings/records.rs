@@ -1,9 +1,10 @@
 //! The records' form on the disk, and what they add up to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::pin::network::RECOVERED;
 use ipfs_kit_core::pin_tracker::Held;
 use ipfs_kit_store::wal::Replayed;
@@ -16,6 +17,8 @@ const RELEASED: u8 = 2;
 /// The CID's length, eight bytes, the CID, then the label of a root that is held already. A program that does not
 /// know it skips it, and keeps the root.
 const LABELLED: u8 = 3;
+/// As [`HELD`], for the root block alone.
+const DIRECT: u8 = 4;
 /// A label at its bounds, with room.
 const LABEL_BYTES_MAX: usize = 256 * 1024;
 
@@ -39,6 +42,8 @@ pub struct Label {
 pub(super) enum Entry {
     /// It is held for an assignment.
     Held(Held),
+    /// Its root block is held for an assignment.
+    Direct(Held),
     /// It is held for this node's own user.
     Own(Cid, Label),
     /// It is not held any more.
@@ -54,12 +59,19 @@ pub(super) struct Table {
     held: BTreeMap<Cid, u64>,
     /// Of own pins that have one.
     labels: BTreeMap<Cid, Label>,
+    /// Those of which only the root block is held.
+    direct: BTreeSet<Cid>,
 }
 
 impl Entry {
+    pub fn assigned(held: Held, is_direct: bool) -> Self {
+        if is_direct { Self::Direct(held) } else { Self::Held(held) }
+    }
+
     pub fn cid(&self) -> &Cid {
         match self {
             Self::Held(Held { cid, .. })
+            | Self::Direct(Held { cid, .. })
             | Self::Own(cid, _)
             | Self::Released(cid)
             | Self::Disowned(cid) => cid,
@@ -69,7 +81,7 @@ impl Entry {
     /// The assignment for which the root is held afterwards.
     pub fn leaves(&self) -> Option<u64> {
         match self {
-            Self::Held(held) => Some(held.granted),
+            Self::Held(held) | Self::Direct(held) => Some(held.granted),
             Self::Own(..) => Some(OWN),
             Self::Released(_) | Self::Disowned(_) => None,
         }
@@ -79,10 +91,11 @@ impl Entry {
     ///
     /// A history that lets go of what an earlier one had assigned may never have heard of it, and this may be the only
     /// copy. It becomes an own pin, and so is offered to the cluster.
-    pub fn over(self, now: Option<u64>) -> Option<Self> {
+    pub fn over(self, now: Option<u64>, is_direct: bool) -> Option<Self> {
         match (self, now) {
             (Self::Released(cid), Some(Held::FORMER)) => {
-                Some(Self::Own(cid, Label { name: RECOVERED.into(), ..Label::default() }))
+                let metadata = direct::marked(BTreeMap::new(), is_direct);
+                Some(Self::Own(cid, Label { name: RECOVERED.into(), metadata, created_ms: 0 }))
             }
             (Self::Released(_), Some(OWN)) => None,
             (Self::Disowned(_), now) if now != Some(OWN) => None,
@@ -108,6 +121,7 @@ impl Entry {
         };
         match self {
             Self::Held(Held { cid, granted }) => vec![record(HELD, *granted, cid, &[])],
+            Self::Direct(Held { cid, granted }) => vec![record(DIRECT, *granted, cid, &[])],
             Self::Released(cid) | Self::Disowned(cid) => vec![record(RELEASED, 0, cid, &[])],
             Self::Own(cid, label) => {
                 let mut records = vec![record(HELD, OWN, cid, &[])];
@@ -128,6 +142,7 @@ impl Entry {
         match record.kind {
             HELD if number == OWN => Some(Self::Own(cid(rest)?, Label::default())),
             HELD => Some(Self::Held(Held { cid: cid(rest)?, granted: number })),
+            DIRECT => Some(Self::Direct(Held { cid: cid(rest)?, granted: number })),
             RELEASED => Some(Self::Released(cid(rest)?)),
             LABELLED => {
                 let (root, label) = rest.split_at_checked(usize::try_from(number).ok()?)?;
@@ -143,6 +158,15 @@ impl Table {
     pub fn apply(&mut self, entry: Entry) {
         let cid = entry.cid().clone();
         self.labels.remove(&cid);
+        let is_direct = match &entry {
+            Entry::Own(_, label) => direct::is_direct(&label.metadata),
+            entry => matches!(entry, Entry::Direct(_)),
+        };
+        if is_direct {
+            self.direct.insert(cid.clone());
+        } else {
+            self.direct.remove(&cid);
+        }
         match entry.leaves() {
             Some(granted) => drop(self.held.insert(cid.clone(), granted)),
             None => drop(self.held.remove(&cid)),
@@ -160,6 +184,14 @@ impl Table {
 
     pub fn granted(&self, cid: &Cid) -> Option<u64> {
         self.held.get(cid).copied()
+    }
+
+    pub fn is_direct(&self, cid: &Cid) -> bool {
+        self.direct.contains(cid)
+    }
+
+    pub fn direct(&self) -> &BTreeSet<Cid> {
+        &self.direct
     }
 
     pub fn roots(&self) -> impl Iterator<Item = &Cid> {
@@ -191,7 +223,10 @@ impl Table {
 
     /// Entries that say all of it.
     pub fn entries(&self) -> impl Iterator<Item = Entry> {
-        let assigned = self.assigned().map(Entry::Held);
+        let assigned = self.assigned().map(|held| {
+            let is_direct = self.is_direct(&held.cid);
+            Entry::assigned(held, is_direct)
+        });
         assigned.chain(self.own().map(|(cid, label)| Entry::Own(cid.clone(), label)))
     }
 }

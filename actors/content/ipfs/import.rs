@@ -33,6 +33,8 @@ pub struct ImportPlan {
     pub hash_threads: usize,
     /// What becomes of the blocks.
     pub blocks: ImportedBlocks,
+    /// Whether every entry gets an event. The import then waits for the receiver, so it needs a thread of its own.
+    pub reports_entries: bool,
 }
 
 /// What becomes of the blocks of an import.
@@ -110,6 +112,7 @@ pub(super) fn run(
         tree: None,
         single: None,
         progress: &progress,
+        entries: plan.reports_entries.then_some(events),
     };
     let imported = source.drive(&mut intake).and_then(|()| intake.finish());
     let imported = imported.map_err(|error| refine(error, &sink))?;
@@ -181,6 +184,8 @@ struct Intake<'a, 'p> {
     sink: &'a StoreSink<'a>,
     tree: Option<TreeBuilder<'a>>,
     single: Option<Imported>,
+    /// Receives an event for every entry.
+    entries: Option<&'a mpsc::Sender<AddEvent>>,
     progress: &'a RefCell<Progress<'p>>,
 }
 
@@ -194,7 +199,13 @@ impl<'a> Intake<'a, '_> {
         }
         if self.tree.is_none() {
             let builder = TreeBuilder::new(self.params, self.hashing, self.sink);
-            self.tree = Some(builder.map_err(import_error)?);
+            let builder = builder.map_err(import_error)?;
+            self.tree = Some(match self.entries {
+                None => builder,
+                Some(events) => builder.with_observer(move |entry| {
+                    report_entry(events, entry.path, entry.cid.into(), entry.dag_size_bytes);
+                }),
+            });
         }
         Ok(self.tree.as_mut().expect("made just above"))
     }
@@ -243,6 +254,9 @@ impl ImportSink for Intake<'_, '_> {
             let importer = FileImporter::new(self.params, self.hashing);
             let file = importer.import_with(&mut counted, attributes, self.sink);
             let file = file.map_err(import_error)?;
+            if let Some(events) = self.entries {
+                report_entry(events, "", file.cid.into(), file.dag_size_bytes);
+            }
             self.single = Some(Imported {
                 root: Cid::from(&file.cid),
                 kind: ContentKind::File,
@@ -268,6 +282,11 @@ impl ImportSink for Intake<'_, '_> {
     ) -> Result<(), ImportError> {
         self.tree()?.add_symlink_with(path, attributes, target).map_err(import_error)
     }
+}
+
+fn report_entry(events: &mpsc::Sender<AddEvent>, path: &str, cid: Cid, dag_size_bytes: u64) {
+    // Without a receiver, the import is cancelled at its next block.
+    let _ = events.blocking_send(AddEvent::Entry { path: path.to_owned(), cid, dag_size_bytes });
 }
 
 fn import_error(error: ContentError) -> ImportError {

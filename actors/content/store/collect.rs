@@ -1,11 +1,13 @@
 //! Collections: marking what is kept, sweeping the rest.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory, WalkError};
+use ipfs_kit_core::id;
 use ipfs_kit_core::ops::CollectReport;
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::{
     BlockStore, GcError, GcSession, GetError, Key, SweepControl, SweepProgress, SweepReport,
 };
@@ -29,14 +31,14 @@ pub enum CollectError {
     Busy,
     /// The block is not here.
     #[error("{0} is not stored locally")]
-    NotHere(ipfs_kit_core::id::Cid),
+    NotHere(id::Cid),
     /// Something keeps the block.
     #[error("{cid} is referenced by {root}, which is pinned or held on this node")]
     Kept {
         /// The block.
-        cid: ipfs_kit_core::id::Cid,
+        cid: id::Cid,
         /// A root above it.
-        root: ipfs_kit_core::id::Cid,
+        root: id::Cid,
     },
     /// The store failed.
     #[error("garbage collection was aborted: {0}")]
@@ -84,14 +86,21 @@ pub(super) struct Marked {
 /// Everything that is kept with all below it: what is about to be held, what was just added, what is held,
 /// what is to be held. What may pass from one to another is asked for in that direction, so that nothing is
 /// missed on its way.
-fn roots(deps: &Deps) -> BTreeSet<Cid> {
+fn roots(deps: &Deps) -> Result<BTreeSet<Cid>, String> {
     let mut roots: BTreeSet<Cid> = deps.guards.roots().into_iter().collect();
     roots.extend(deps.blocks.leases().iter().filter_map(leased_import));
-    roots.extend(deps.holdings.roots().iter().map(|cid| cid.to_cid()));
+    roots.extend((deps.own_files)()?);
+    let held = deps.holdings.scopes();
+    roots.extend(held.iter().map(|(root, is_direct)| direct::scope(root, *is_direct)));
     if let Some(view) = &deps.view {
-        view.read(|view| roots.extend(view.pins().keys().map(|cid| cid.to_cid())));
+        view.read(|view| {
+            for (root, pin) in view.pins() {
+                let is_direct = !root.is_raw() && direct::is_direct(&pin.read().spec.metadata);
+                roots.insert(direct::scope(root, is_direct));
+            }
+        });
     }
-    roots
+    Ok(roots)
 }
 
 /// Begins a collection and marks, unless nothing can have changed since the last one.
@@ -103,20 +112,23 @@ pub(super) fn mark_all(deps: &Deps, last: Option<Kept>) -> Result<Begun, String>
         Some(Ok(session)) => session,
     };
     let stat = deps.blocks.stat().map_err(|error| error.to_string())?;
-    let roots = roots(deps);
+    let roots = roots(deps)?;
     let mut hasher = DefaultHasher::new();
     roots.hash(&mut hasher);
     let kept = Kept { roots: hasher.finish(), blocks: stat.blocks, damaged: stat.damaged };
     if last == Some(kept) {
         return Ok(Begun::NothingNew);
     }
-    let held: BTreeSet<_> = deps.holdings.roots().into_iter().collect();
+    let by_scope =
+        |(root, is_direct): (id::Cid, bool)| (id::Cid::from(direct::scope(&root, is_direct)), root);
+    let held: BTreeMap<id::Cid, id::Cid> =
+        deps.holdings.scopes().into_iter().map(by_scope).collect();
     let (mut damaged, mut held_up) = (Vec::new(), false);
     for root in roots {
         let below = mark(&deps.blocks, &session, root).map_err(|error| error.to_string())?;
         held_up |= below == Below::Hidden;
-        if below != Below::Whole && damaged.len() < DAMAGED_MAX && held.contains(&root.into()) {
-            damaged.push(root);
+        if below != Below::Whole && damaged.len() < DAMAGED_MAX {
+            damaged.extend(held.get(&id::Cid::from(root)).map(id::Cid::to_cid));
         }
     }
     if held_up {
@@ -240,12 +252,12 @@ pub(super) fn report(result: &Result<Outcome, String>) -> Result<CollectReport, 
             moved_blocks: report.moved_blocks,
             damaged_blocks: report.damaged_blocks,
             postponed_segments: report.postponed_segments as u64,
-            incomplete_roots: damaged.iter().map(ipfs_kit_core::id::Cid::from).collect(),
+            incomplete_roots: damaged.iter().map(id::Cid::from).collect(),
             held_up: false,
         }),
         Ok(Outcome::HeldUp { damaged }) => Ok(CollectReport {
             held_up: true,
-            incomplete_roots: damaged.iter().map(ipfs_kit_core::id::Cid::from).collect(),
+            incomplete_roots: damaged.iter().map(id::Cid::from).collect(),
             ..CollectReport::default()
         }),
         Ok(Outcome::NothingNew) => Ok(CollectReport::default()),
@@ -279,7 +291,7 @@ pub(super) fn remove(deps: &Deps, cid: Cid) -> Result<(), CollectError> {
         }
         Ok(())
     };
-    check(roots(deps))?;
+    check(roots(deps).map_err(CollectError::Failed)?)?;
     while !session.new_roots().is_empty() {
         check(deps.blocks.leases().iter().filter_map(leased_import).collect())?;
     }

@@ -53,6 +53,11 @@ impl Op {
             Self::Swap(swap) => {
                 format!("flush index shard {} up to {}", swap.shard.number(), swap.version)
             }
+            Self::StageFiles { owner, claim } => {
+                let placed = &claim.placed;
+                format!("stage {} for the files of {owner}{}", placed.spec.cid, on(&placed.holders))
+            }
+            Self::SwapFiles(swap) => format!("the files of {} become {}", swap.owner, swap.root),
             Self::Task(op) => op.in_words(),
             Self::WriteRecords { table, writes } => {
                 format!("write {} rows of {table:?}", writes.len())

@@ -76,7 +76,7 @@ pub struct AddOptions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inline_limit: Option<u32>,
     /// Put the tree into a new root directory, under this name.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, rename = "wrap_as", skip_serializing_if = "Option::is_none")]
     pub wrap: Option<String>,
     /// With `false`, the blocks are stored on this node only, and garbage collection may remove them. Default: true.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -8,6 +8,7 @@ use super::files::{
     FileStat, FilesChanged, FilesChmodRequest, FilesCpRequest, FilesFlushed, FilesMkdirRequest,
     FilesMvRequest, FilesPathRequest, FilesRevisions, FilesRmRequest, FilesTouchRequest,
 };
+use super::files_commit::{FilesCommitRequest, FilesHead, FilesStageRequest, FilesTurnResult};
 use super::follows::{
     FollowImportRequest, FollowPage, FollowResolveRequest, FollowResolved, FollowStartRequest,
     PinFollowRequest, PinUnfollowRequest, PinUnfollowed,
@@ -160,12 +161,18 @@ crate::operations! {
         /// set the permissions of a mutable file or directory
         FilesChmod = "files.chmod" [Everyone, Ipfs, Local]:
             FilesChmodRequest => FilesChanged, r#"{"path":"/docs","mode":493}"#;
+        /// make a staged root the current one, and end the calling member's turn
+        FilesCommit = "files.commit" [Everyone, Cluster, Leader, Internal]:
+            FilesCommitRequest => Nothing, r#"{"owner":"cluster","from":0,"root":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","commit":1}"#;
         /// copy content into the mutable file system, or within it
         FilesCp = "files.cp" [Everyone, Ipfs, Local]:
             FilesCpRequest => FilesChanged, FROM_TO;
         /// show the CID of a mutable path
         FilesFlush = "files.flush" [Everyone, Ipfs, Local]:
             FilesPathRequest => FilesFlushed, FILE;
+        /// read the caller's namespace with every acknowledged change
+        FilesHeadShow = "files.head" [Everyone, Ipfs, Master, Internal]:
+            Nothing => FilesHead, "{}";
         /// list the latest roots of the mutable file system
         FilesHistory = "files.history" [Everyone, Ipfs, Leader]:
             Nothing => FilesRevisions, "{}";
@@ -178,15 +185,24 @@ crate::operations! {
         /// move a mutable file or directory
         FilesMv = "files.mv" [Everyone, Ipfs, Local]:
             FilesMvRequest => FilesChanged, FROM_TO;
+        /// end the calling member's turn without a commit
+        FilesRelease = "files.release" [Everyone, Cluster, Leader, Internal]:
+            Nothing => Nothing, "{}";
         /// remove a mutable file or directory
         FilesRm = "files.rm" [Everyone, Ipfs, Local]:
             FilesRmRequest => FilesChanged, FILE;
+        /// claim a new root of the mutable file system until it is committed
+        FilesStage = "files.stage" [Everyone, Cluster, Leader, Internal]:
+            FilesStageRequest => PinInfo, r#"{"owner":"cluster","root":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","dag_size_bytes":4}"#;
         /// show the CID, type and size of a mutable path
         FilesStat = "files.stat" [Everyone, Ipfs, Local]:
             FilesPathRequest => FileStat, FILE;
         /// set the modification time of a mutable file or directory
         FilesTouch = "files.touch" [Everyone, Ipfs, Local]:
             FilesTouchRequest => FilesChanged, FILE;
+        /// wait for the calling member's turn to commit
+        FilesTurn = "files.turn" [Everyone, Cluster, Leader, Internal]:
+            Nothing => FilesTurnResult, "{}";
         /// report whether this node is live and ready
         Health = "health" [Everyone, Node, Local]:
             Nothing => NodeHealth, "{}";

@@ -46,7 +46,8 @@ impl Announce {
 
     /// Whether a root is announced because of this claim.
     pub fn covers_claim(self, claim: &Claim) -> bool {
-        claim.owner != Owner::Index && self.covers(&claim.name, &claim.metadata)
+        !matches!(claim.owner, Owner::Index | Owner::Files)
+            && self.covers(&claim.name, &claim.metadata)
     }
 }
 

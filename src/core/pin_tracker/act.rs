@@ -81,6 +81,7 @@ impl PinTracker {
                 self.last_attempt += 1;
                 let attempt = self.last_attempt;
                 entry.local = Local::Fetching { attempt, queue, sources_grew: false };
+                entry.is_direct = desire.is_direct();
                 let Desire { granted, has_copy: is_further, .. } = *desire;
                 let sources = desire.sources.clone();
                 self.queues.enter(&cid, queue, now_ms);
@@ -116,6 +117,8 @@ impl PinTracker {
                     let more = desire.sources.iter().filter(|node| !sources.contains(*node));
                     let more: Vec<NodeId> = more.copied().collect();
                     sources.extend(more.into_iter().take(SOURCES_MAX - sources.len()));
+                    // Also if the pin became recursive while it was queued.
+                    entry.is_direct = !cid.is_raw();
                     entry.local = Local::Together { attempt, sources_grew: false };
                     true
                 });
@@ -200,6 +203,12 @@ fn act(
             None
         }
         (Want::Released, Local::Complete) => {
+            out.push(Effect::Forget { cid: cid.clone() });
+            entry.local = Local::Forgetting { again_ms };
+            Some(again_ms)
+        }
+        // The pin changed between direct and recursive, so the copy is made again.
+        (Want::Held(desire), Local::Complete) if desire.is_direct() != entry.is_direct => {
             out.push(Effect::Forget { cid: cid.clone() });
             entry.local = Local::Forgetting { again_ms };
             Some(again_ms)

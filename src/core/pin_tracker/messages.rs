@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{Cid, NodeId};
-use crate::pin::{Pin, ReplicaReport, ReplicaState};
+use crate::pin::{Pin, ReplicaReport, ReplicaState, direct};
 
 /// The tracker's settings. Times in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -73,7 +73,7 @@ pub struct Desire {
     pub sources: Vec<NodeId>,
     /// Whether another member has a durable replica.
     pub has_copy: bool,
-    /// Whether the root is a single block, below which there is nothing.
+    /// Whether only the root block is kept: it is raw, or the pin is direct.
     pub is_block: bool,
 }
 
@@ -90,8 +90,13 @@ impl Desire {
             size_bytes: pin.spec.size_bytes,
             sources: origin.into_iter().chain(holders).filter(|node| *node != me).collect(),
             has_copy: pin.pinned_on().any(|node| node != me),
-            is_block: pin.spec.cid.is_raw(),
+            is_block: pin.spec.cid.is_raw() || direct::is_direct(&pin.spec.metadata),
         })
+    }
+
+    /// Whether the root may have links that are not to be followed.
+    pub fn is_direct(&self) -> bool {
+        self.is_block && !self.cid.is_raw()
     }
 }
 
@@ -148,6 +153,8 @@ pub enum Input {
         /// Roots with a record and no later forgetting.
         complete: Vec<Held>,
     },
+    /// Right after [`Input::Restored`]: the journal has only the root block of this root.
+    RestoredDirect(Cid),
     /// The whole view: what it does not name is not desired.
     View {
         /// How far in the log it is.

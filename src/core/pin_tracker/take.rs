@@ -14,6 +14,7 @@ impl PinTracker {
     pub(super) fn take(&mut self, now_ms: u64, input: Input) {
         match input {
             Input::Restored { complete } => self.restore(complete),
+            Input::RestoredDirect(cid) => self.advance(&cid, |entry| entry.is_direct = true),
             Input::View { index, desires } => self.take_view(now_ms, index, desires),
             Input::Desired(desire) => self.desire(now_ms, desire),
             Input::NotDesired { index, cid } => self.release(index, &cid),
@@ -103,6 +104,11 @@ impl PinTracker {
     /// Whether a root is at its first try, so that it matters whether somebody waits for it.
     pub fn may_hurry(&self, cid: &Cid) -> bool {
         self.entries.get(cid).is_some_and(|entry| entry.failures == 0)
+    }
+
+    /// Whether the copy of a root that is here, or is being fetched, leaves out what the root links to.
+    pub fn is_direct(&self, cid: &Cid) -> bool {
+        self.entries.get(cid).is_some_and(|entry| entry.is_direct)
     }
 
     /// Whether a root is asked for or held here: whatever happens to another is none of its business.

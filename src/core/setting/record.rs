@@ -15,6 +15,8 @@ impl TableId {
     pub const NAMES: Self = Self(2);
     /// Pins that follow a name, by path.
     pub const FOLLOWS: Self = Self(3);
+    /// The roots of mutable files, by owner.
+    pub const FILES: Self = Self(4);
 }
 
 /// One row.

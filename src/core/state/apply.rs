@@ -127,6 +127,8 @@ impl ClusterState {
             Op::NoteJump { to_ms, .. } => self.note_jump(*to_ms, out),
             Op::ConfirmJump { .. } => self.confirm_jump(out),
             Op::WriteRecords { table, writes } => self.write_records(*table, writes, out),
+            Op::StageFiles { claim, .. } => self.stage(claim, out),
+            Op::SwapFiles(swap) => self.swap_files(swap, out),
         }
     }
 

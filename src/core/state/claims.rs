@@ -13,7 +13,7 @@ use crate::constraint::Constraint;
 use crate::delta::Change;
 use crate::id::{Cid, NodeId};
 use crate::limits;
-use crate::pin::{Pin, PinSpec, Replicas, SharedPin};
+use crate::pin::{Pin, PinSpec, Replicas, SharedPin, direct};
 
 /// Who claims a root, where it is not the cluster alone.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -256,7 +256,7 @@ impl ClusterState {
         let created_ms = self.clock_ms;
         let id = match owner {
             Owner::Cluster => ClaimId::FIRST,
-            Owner::Node(_) | Owner::Index => self.claims.next_id(),
+            Owner::Node(_) | Owner::Index | Owner::Files => self.claims.next_id(),
         };
         let replicas = self.joined(Replicas::default(), holders, limits::ALLOCATIONS_MAX);
         let pin = Pin { spec: spec.clone(), created_ms, revision: self.index, replicas };
@@ -348,7 +348,14 @@ impl ClusterState {
         let spec = claim::union(cid, &claims, known);
         let created_ms = claims.first().map_or(before.created_ms, |claim| claim.created_ms);
         self.claims.put(slot, claims);
-        let replicas = self.joined(before.replicas.clone(), holders, limits::ALLOCATIONS_MAX);
+        let mut replicas = self.joined(before.replicas.clone(), holders, limits::ALLOCATIONS_MAX);
+        let was_direct = direct::is_direct(&before.spec.metadata) && !cid.is_raw();
+        if was_direct && !direct::is_direct(&spec.metadata) {
+            // The holders have only the root block.
+            for node in before.replicas.keys() {
+                replicas.insert(*node, assigned(self.index));
+            }
+        }
         let mut pin = Pin { spec, created_ms, revision: before.revision, replicas };
         // The index has records of the claims, not only of their union.
         self.touch(slot, cid, Some(&before), Some(&pin));
@@ -529,7 +536,7 @@ fn is_meant(claim: &Claim, owner: Owner, which: &Which) -> bool {
         Which::Only => claim.owner == owner,
         Which::Named(name) => claim.owner == owner && claim.name == *name,
         Which::Numbered(id) => claim.owner == owner && claim.id == *id,
-        Which::All => true,
+        Which::All => claim.owner != Owner::Files,
     }
 }
 

@@ -104,6 +104,8 @@ impl ClusterState {
             Op::ConfirmJump { ahead_ms } => self.judge_confirmation(*ahead_ms),
             Op::WriteRecords { table, writes } => self.plan_records(*table, writes).map(drop),
             Op::Swap(swap) => self.judge_swap(swap),
+            Op::StageFiles { owner, claim } => self.judge_stage(*owner, claim),
+            Op::SwapFiles(swap) => self.plan_files_swap(swap).map(drop),
             Op::Task(op) => Ok(self.judge_task(op)?),
             Op::Report { .. } | Op::Expire => Ok(()),
             op => self.judge_pins(op),

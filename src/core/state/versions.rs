@@ -206,16 +206,22 @@ impl ClusterState {
         manifest.is_some_and(|root| !self.pins.get(root).map(SharedPin::read).is_some_and(is_kept))
     }
 
-    /// Whether nobody but the index claims a root. Listings and counts for users leave these out.
+    /// Whether nobody but the index claims a root.
     pub fn is_index_only(&self, root: &Cid) -> bool {
         let claimed = || self.pins.slot(root).and_then(|slot| self.claims.roots.get(&slot));
         self.manifests().any(|manifest| manifest == root)
             && matches!(claimed(), Some(Claimed::Once { owner: Owner::Index, .. }))
     }
 
+    /// Whether no user claims a pinned root. Listings and counts for users leave these out.
+    pub fn is_internal(&self, root: &Cid) -> bool {
+        self.is_index_only(root) || self.is_files_only(root)
+    }
+
     /// How many pins users have asked for.
     pub fn user_pin_count(&self) -> usize {
-        self.pins.len() - self.manifests().filter(|root| self.is_index_only(root)).count()
+        let of_index = self.manifests().filter(|root| self.is_index_only(root)).count();
+        self.pins.len() - of_index - self.files_only_count()
     }
 
     pub(crate) fn shard_edits(&self, shard: ShardId) -> u64 {

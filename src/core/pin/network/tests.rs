@@ -22,6 +22,7 @@ fn only_what_users_chose_is_announced() {
         (Owner::Cluster, &result, &plain, [false; 3]),
         (Owner::Cluster, RECOVERED, &plain, [false; 3]),
         (Owner::Index, "", &public, [false; 3]),
+        (Owner::Files, "", &public, [false; 3]),
     ];
     for (owner, name, metadata, expected) in cases {
         let claim = Claim {

@@ -109,7 +109,11 @@ impl ClusterState {
     }
 
     /// Whether the users of a leecher may have this kept.
-    fn check_limits(&self, node: NodeId, spec: &PinSpec) -> Result<(), Refusal> {
+    pub(in crate::state) fn check_limits(
+        &self,
+        node: NodeId,
+        spec: &PinSpec,
+    ) -> Result<(), Refusal> {
         let LeecherLimits { replicas_max, bytes_max, life_ms_max } = self.leecher_limits();
         let over = |what: String, max: String| Err(Refusal::OverLimit { what, max });
         if let Some(max) = replicas_max.filter(|max| spec.replicas_max > *max) {

@@ -1,0 +1,66 @@
+//! Skipping what a DAG shares with an earlier version that is complete here.
+//!
+//! Each changed node is paired with the node at the same path of the earlier version. Everything that one links to is
+//! below the earlier root, and so needs no visit. The cost follows the size of the change, not that of the DAG.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ipfs_kit_content::cid::{Cid, Codec};
+use ipfs_kit_content::dag_pb;
+use ipfs_kit_store::blocks::BlockStore;
+
+#[cfg(test)]
+mod tests;
+
+/// CIDs that are remembered. Beyond that, shared parts are walked like new ones.
+const REMEMBERED_MAX: usize = 100_000;
+
+/// What is known to be below the earlier root. The default knows nothing.
+#[derive(Default)]
+pub(crate) struct Base {
+    shared: BTreeSet<Cid>,
+    /// For nodes that are not visited yet, their earlier versions.
+    earlier: BTreeMap<Cid, Cid>,
+}
+
+impl Base {
+    /// For a walk of `root`. The caller guards `earlier`, which must be complete, until the walk ends.
+    pub(crate) fn new(root: Cid, earlier: Cid) -> Self {
+        Self { shared: [earlier].into(), earlier: [(root, earlier)].into() }
+    }
+
+    /// Whether a block is here with everything below it.
+    pub(crate) fn covers(&self, cid: &Cid) -> bool {
+        self.shared.contains(cid)
+    }
+
+    /// Learns from a node that the walk visits. It may read one block.
+    pub(crate) fn visit(&mut self, blocks: &BlockStore, cid: &Cid, block: &[u8]) {
+        let Some(earlier) = self.earlier.remove(cid) else { return };
+        // What cannot be read only makes the walk longer.
+        if Codec::of(&earlier) == Some(Codec::DagPb)
+            && let Ok(Some(before)) = blocks.get(earlier)
+        {
+            self.compare(&before, block);
+        }
+    }
+
+    fn compare(&mut self, before: &[u8], now: &[u8]) {
+        let (Ok(before), Ok(now)) = (dag_pb::decode(before), dag_pb::decode(now)) else { return };
+        if self.shared.len() + self.earlier.len() >= REMEMBERED_MAX {
+            return;
+        }
+        self.shared.extend(before.links.iter().map(|link| link.cid));
+        let by_name: BTreeMap<_, _> = before.links.iter().map(|it| (it.name, it.cid)).collect();
+        for (at, link) in now.links.iter().enumerate() {
+            // The links of a file have positions instead of names.
+            let earlier = match link.name {
+                None | Some([]) => before.links.get(at).map(|link| link.cid),
+                name => by_name.get(&name).copied(),
+            };
+            if let Some(earlier) = earlier.filter(|_| !self.shared.contains(&link.cid)) {
+                self.earlier.insert(link.cid, earlier);
+            }
+        }
+    }
+}

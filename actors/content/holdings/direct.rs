@@ -1,0 +1,42 @@
+//! Roots of which only the root block is held.
+
+use std::collections::BTreeSet;
+
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::pin_tracker::Held;
+
+use super::records::Entry;
+use super::{Holdings, lock};
+use crate::content::guard::Whole;
+
+impl Holdings {
+    /// [`Holdings::hold`] for the root block alone, or without a proof, [`Holdings::renew`].
+    pub fn hold_direct(
+        &self,
+        held: Held,
+        block: Option<Whole>,
+    ) -> impl Future<Output = Result<(), String>> + use<> {
+        self.write(Entry::Direct(held), block)
+    }
+
+    /// The roots that are held without their links, after everything that was said before this call.
+    pub fn direct(&self) -> impl Future<Output = Result<BTreeSet<Cid>, String>> + use<> {
+        self.look(|table| table.direct().clone())
+    }
+
+    /// The first of these roots that is held with everything below it.
+    pub fn first_complete(
+        &self,
+        roots: Vec<Cid>,
+    ) -> impl Future<Output = Result<Option<Cid>, String>> + use<> {
+        self.look(move |table| {
+            roots.into_iter().find(|root| table.granted(root).is_some() && !table.is_direct(root))
+        })
+    }
+
+    /// Everything held now, each with whether only its root block is.
+    pub fn scopes(&self) -> Vec<(Cid, bool)> {
+        let inner = lock(&self.inner);
+        inner.table.roots().map(|root| (root.clone(), inner.table.is_direct(root))).collect()
+    }
+}

@@ -1,0 +1,138 @@
+//! The unary operations that change a namespace.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::guard::Look;
+use ipfs_kit_content::cid::CidFormat;
+use ipfs_kit_content::mfs::{MfsPath, MkdirOptions, PutOptions, RemoveOptions, Replace};
+use ipfs_kit_content::unixfs::Mtime;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{
+    self, CidRequest, FilesChanged, FilesChmodRequest, FilesCpRequest, FilesMkdirRequest,
+    FilesMvRequest, FilesRmRequest, FilesTouchRequest, Handles,
+};
+
+use super::edit::Edit;
+use super::tree::{bad_path, parse_path};
+use crate::adding::options::{cid_version, hash_function};
+use crate::{Caller, Operations, failure};
+
+const MODE_MAX: u32 = 0o7777;
+const NANOSECONDS_MAX: u32 = 999_999_999;
+
+pub(super) fn cid_format(
+    version: Option<u8>,
+    hash: Option<&str>,
+) -> Result<Option<CidFormat>, Failure> {
+    Ok(CidFormat::from_options(cid_version(version)?, hash_function(hash)?))
+}
+
+impl Operations {
+    /// This node's wall clock as a modification time.
+    pub(super) fn mtime_now(&self) -> Mtime {
+        let now_ms = self.parts.clock.wall_ms();
+        let nanoseconds = Some((now_ms % 1000) as u32 * 1_000_000).filter(|it| *it > 0);
+        Mtime { seconds: i64::try_from(now_ms / 1000).unwrap_or(i64::MAX), nanoseconds }
+    }
+
+    /// Links content from outside the namespace, once all of its blocks are known to be available.
+    pub(super) async fn link_content(
+        &self,
+        cid: Cid,
+        to: MfsPath,
+        options: PutOptions,
+        caller: Caller,
+    ) -> Result<FilesChanged, Failure> {
+        self.check_not_denied(&cid)?;
+        let guard = self.parts.guards.guard(cid.to_cid());
+        if self.parts.cluster.is_none() {
+            self.fetch_whole(&cid, &BTreeMap::new()).await?;
+        } else if matches!(self.look(&cid).await?, Look::Absent(_)) {
+            let request = CidRequest { cid: cid.clone() };
+            let pin = self.ask::<ops::PinStatus>(request.clone()).await;
+            if !pin.is_ok_and(|pin| !pin.direct && pin.replicas_live > 0) {
+                // Fails on a missing block, for which the holders would search for minutes.
+                self.ask::<ops::DagStat>(request).await?;
+            }
+        }
+        let edit = Arc::new(Edit::Put(to, Box::new(cid.to_cid()), options));
+        self.replicate_ahead(Arc::clone(&edit), caller).await?;
+        self.edit_files(edit, Some(guard)).await
+    }
+}
+
+impl Handles<ops::FilesCp, Caller> for Operations {
+    async fn handle(
+        &self,
+        request: FilesCpRequest,
+        caller: Caller,
+    ) -> Result<FilesChanged, Failure> {
+        let replace = match (request.replace, request.force) {
+            (true, _) => Replace::Anything,
+            (false, true) => Replace::File,
+            (false, false) => Replace::Nothing,
+        };
+        let options = PutOptions { parents: request.parents, replace, format: None };
+        let mut to = parse_path(&request.to)?;
+        if !request.from.starts_with("/ipfs/") {
+            let edit = Edit::Copy(parse_path(&request.from)?, to, options);
+            return self.edit_files(Arc::new(edit), None).await;
+        }
+        if to.ends_with_slash() && !request.replace {
+            let name = request.from.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+            to = to.join(name).map_err(bad_path)?;
+        }
+        let cid = self.cid_at(&request.from).await?;
+        self.link_content(cid, to, options, caller).await
+    }
+}
+
+impl Handles<ops::FilesMkdir, Caller> for Operations {
+    async fn handle(&self, request: FilesMkdirRequest, _: Caller) -> Result<FilesChanged, Failure> {
+        let format = cid_format(request.cid_version, request.hash.as_deref())?;
+        let options = MkdirOptions { parents: request.parents, format };
+        self.edit_files(Arc::new(Edit::Mkdir(parse_path(&request.path)?, options)), None).await
+    }
+}
+
+impl Handles<ops::FilesMv, Caller> for Operations {
+    async fn handle(&self, request: FilesMvRequest, _: Caller) -> Result<FilesChanged, Failure> {
+        let edit = Edit::Move(parse_path(&request.from)?, parse_path(&request.to)?);
+        self.edit_files(Arc::new(edit), None).await
+    }
+}
+
+impl Handles<ops::FilesRm, Caller> for Operations {
+    async fn handle(&self, request: FilesRmRequest, _: Caller) -> Result<FilesChanged, Failure> {
+        let options = RemoveOptions { recursive: request.recursive, force: request.force };
+        self.edit_files(Arc::new(Edit::Remove(parse_path(&request.path)?, options)), None).await
+    }
+}
+
+impl Handles<ops::FilesChmod, Caller> for Operations {
+    async fn handle(&self, request: FilesChmodRequest, _: Caller) -> Result<FilesChanged, Failure> {
+        if request.mode > MODE_MAX {
+            let message = format!("the mode {:o} has bits other than permissions", request.mode);
+            return Err(failure(Code::Usage, message).hint("use a mode from 0 to 7777 in octal"));
+        }
+        self.edit_files(Arc::new(Edit::Chmod(parse_path(&request.path)?, request.mode)), None).await
+    }
+}
+
+impl Handles<ops::FilesTouch, Caller> for Operations {
+    async fn handle(&self, request: FilesTouchRequest, _: Caller) -> Result<FilesChanged, Failure> {
+        let nanoseconds = request.mtime_ns.filter(|it| *it > 0);
+        let mtime = match (request.mtime_s, nanoseconds) {
+            (None, None) => self.mtime_now(),
+            (Some(seconds), None | Some(..=NANOSECONDS_MAX)) => Mtime { seconds, nanoseconds },
+            _ => {
+                let message = "mtime_ns needs mtime_s, and must be less than one second";
+                return Err(failure(Code::Usage, message.into()));
+            }
+        };
+        self.edit_files(Arc::new(Edit::Touch(parse_path(&request.path)?, mtime)), None).await
+    }
+}

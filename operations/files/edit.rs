@@ -1,0 +1,53 @@
+//! One change of a tree, which can be applied again if another commit comes first.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::guard::Guard;
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::mfs::{
+    MfsError, MfsPath, MkdirOptions, PutOptions, RemoveOptions, Tree, WriteOptions, WrittenFile,
+};
+use ipfs_kit_content::unixfs::Mtime;
+use ipfs_kit_core::ops::FilesChanged;
+use tokio::sync::oneshot;
+
+use super::tree::Local;
+
+/// A call of one of the editing methods of [`Tree`].
+pub(super) enum Edit {
+    Mkdir(MfsPath, MkdirOptions),
+    Put(MfsPath, Box<Cid>, PutOptions),
+    Copy(MfsPath, MfsPath, PutOptions),
+    Move(MfsPath, MfsPath),
+    Remove(MfsPath, RemoveOptions),
+    Chmod(MfsPath, u32),
+    Touch(MfsPath, Mtime),
+    Write(MfsPath, WriteOptions, Bytes),
+    FinishWrite(Box<WrittenFile>),
+}
+
+impl Edit {
+    pub(super) fn apply(&self, tree: &mut Tree, local: &Local) -> Result<(), MfsError> {
+        match self {
+            Self::Mkdir(path, options) => tree.mkdir(path, *options, local),
+            Self::Put(path, cid, options) => tree.put(path, **cid, *options, local),
+            Self::Copy(from, to, options) => tree.copy(from, to, *options, local),
+            Self::Move(from, to) => tree.rename(from, to, local),
+            Self::Remove(path, options) => tree.remove(path, *options, local),
+            Self::Chmod(path, mode) => tree.chmod(path, *mode, local),
+            Self::Touch(path, mtime) => tree.touch(path, *mtime, local),
+            Self::Write(path, options, data) => tree.write(path, *options, data, local, local),
+            Self::FinishWrite(written) => tree.finish_write(written, local),
+        }
+    }
+}
+
+/// An edit that waits for its commit.
+pub(super) struct Queued {
+    pub(super) edit: Arc<Edit>,
+    /// Keeps the content that the edit links, even if its caller stops waiting.
+    pub(super) _content: Option<Guard>,
+    pub(super) reply: oneshot::Sender<Result<FilesChanged, Failure>>,
+}

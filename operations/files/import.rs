@@ -1,0 +1,49 @@
+//! Moving the files of a node that was standalone to `/imported/NODE`.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_content::mfs::{PutOptions, Tree};
+use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::files;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::records::{TableId, Write};
+
+use super::tree::parse_path;
+use crate::{Operations, failure};
+
+/// Names that are tried, for nodes of the same name that joined earlier.
+const NAMES_MAX: u32 = 100;
+
+impl Operations {
+    /// Links this node's own root into its new namespace, and then forgets it. It can be repeated after any failure.
+    pub(crate) async fn bring_files(&self) -> Result<(), Failure> {
+        let Some(root) = self.own_files()?.root().cloned() else { return Ok(()) };
+        let workspace = self.workspace(Vec::new());
+        let stat = workspace.run(root.to_cid(), |root, local| Tree::stat_cid(*root, local)).await?;
+        if stat.1?.links > 0 {
+            self.link_imported(root).await?;
+        }
+        let removal = Write { key: files::key(Owner::Cluster), value: None, expected: None };
+        self.write_own_records(TableId::FILES, vec![removal]).await
+    }
+
+    async fn link_imported(&self, root: Cid) -> Result<(), Failure> {
+        let (name, caller) = (self.parts.spec.read(|spec| spec.name.clone()), self.local_caller());
+        for number in 1..=NAMES_MAX {
+            let suffix = if number == 1 { String::new() } else { format!("-{number}") };
+            let path = parse_path(&format!("/imported/{name}{suffix}"))?;
+            let found = self.find_file(path.clone(), caller).await.map(|found| found.stat.cid);
+            match found {
+                Ok(cid) if cid == root.to_cid() => return Ok(()),
+                Ok(_) => {}
+                Err(error) if error.code == Code::NotFound => {
+                    let options = PutOptions { parents: true, ..PutOptions::default() };
+                    return self.link_content(root, path, options, caller).await.map(drop);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Err(failure(Code::Destination, format!("/imported/{name} already exists"))
+            .hint("move it elsewhere with `files.mv`"))
+    }
+}

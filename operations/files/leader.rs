@@ -1,0 +1,214 @@
+//! What masters do for mutable files: show the root, give turns, place a new root and commit it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::cluster::coordination::refusal_failure;
+use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::command::{FilesSwap, Op, PlacedClaim};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::files::{self, NAMESPACE_KEY, Namespace, Revision, STAGED_MS};
+use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::member::{Liveness, Member};
+use ipfs_kit_core::ops::{
+    self, FilesCommitRequest, FilesHead, FilesRevision, FilesRevisions, FilesStageRequest,
+    FilesTurnResult, Handles, Nothing, PinAddRequest, PinInfo,
+};
+use ipfs_kit_core::pin::{ContentKind, ReplicaState, SharedPin, direct};
+use ipfs_kit_core::placement::Fleet;
+use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_core::{index, query};
+use tokio::time::Instant;
+
+use crate::pins::{PassedOver, place_beside};
+use crate::refusals::not_pinned;
+use crate::{Caller, Operations, failure, no_cluster};
+
+/// How long one request for a turn waits; well below the time for which a member keeps its position.
+const TURN_POLL: Duration = Duration::from_secs(1);
+
+impl Operations {
+    /// The namespace that this node wrote while it was standalone.
+    pub(super) fn own_files(&self) -> Result<Namespace, Failure> {
+        self.parts.records.files().map_err(|reason| failure(Code::Corrupt, reason))
+    }
+
+    async fn files_head(&self, caller: Caller) -> Result<FilesHead, Failure> {
+        if self.parts.cluster.is_none() {
+            let namespace = self.own_files()?;
+            return Ok(FilesHead { owner: Owner::Cluster, namespace, holders: Vec::new() });
+        }
+        let owner = self.owner(caller)?;
+        self.linearizable(|state| head_of(state, owner)).await?
+    }
+
+    fn release_turn(&self, caller: Caller) -> Result<(), Failure> {
+        let (member, _) = self.standing(caller)?;
+        self.files.turns.write(|all| all.values_mut().for_each(|turns| turns.release(member)));
+        self.files.turn_released.notify_waiters();
+        Ok(())
+    }
+
+    fn check_files_owner(&self, owner: Owner, caller: Caller) -> Result<(), Failure> {
+        if self.owner(caller)? == owner {
+            return Ok(());
+        }
+        let message = format!("the mutable files of {owner} are not this member's");
+        Err(failure(Code::NotPermitted, message).hint("if its role has just changed, try again"))
+    }
+
+    fn place_root(
+        &self,
+        state: &ClusterState,
+        request: FilesStageRequest,
+        now_ms: u64,
+        avoid: &PassedOver,
+    ) -> Result<PlacedClaim, Failure> {
+        let FilesStageRequest { owner, root, dag_size_bytes } = request;
+        let namespace = state.namespace(owner).map_err(|refusal| refusal_failure(&refusal))?;
+        let mut metadata = index::unlisted();
+        metadata.insert(NAMESPACE_KEY.to_owned(), files::key(owner));
+        let is_leecher = matches!(owner, Owner::Node(_));
+        let wanted = PinAddRequest {
+            name: files::staged_claim(owner),
+            metadata,
+            expires_in_ms: Some(STAGED_MS),
+            // A size would put each small change of a large tree into the holders' slow queue.
+            size_bytes: is_leecher.then_some(dag_size_bytes),
+            kind: ContentKind::Directory,
+            ..PinAddRequest::of(root.clone())
+        };
+        let (mut spec, anywhere) = self.wanted(wanted, state, now_ms)?;
+        if let Some(max) = state.leecher_limits().replicas_max.filter(|_| is_leecher) {
+            spec.replicas_max = spec.replicas_max.min(max);
+            spec.replicas_min = spec.replicas_min.min(max);
+        }
+        // The holders of the current root lack only the changed blocks.
+        let like = if state.pins().contains_key(&root) { Some(&root) } else { namespace.root() };
+        let kept = like.map(|like| usable_holders(state, like, avoid)).unwrap_or_default();
+        let kept: BTreeSet<NodeId> = kept.into_iter().take(spec.replicas_max.into()).collect();
+        let mut claim = place_beside(&Fleet::of(state), spec, anywhere, avoid, &kept)?;
+        claim.placed.holders.extend(kept);
+        Ok(claim)
+    }
+}
+
+fn head_of(state: &ClusterState, owner: Owner) -> Result<FilesHead, Failure> {
+    let namespace = state.namespace(owner).map_err(|refusal| refusal_failure(&refusal))?;
+    let pin = namespace.root().and_then(|root| state.pins().get(root)).map(SharedPin::read);
+    let holders = pin.map_or_else(Vec::new, |pin| pin.pinned_on().collect());
+    Ok(FilesHead { owner, namespace, holders })
+}
+
+/// The holders of a root that can take another replica now, those with a complete one first.
+fn usable_holders(state: &ClusterState, root: &Cid, avoid: &PassedOver) -> Vec<NodeId> {
+    let Some(pin) = state.pins().get(root).map(SharedPin::read) else { return Vec::new() };
+    let is_open = |member: &Member| {
+        member.liveness == Liveness::Alive && member.may_hold() && member.cordon().is_none()
+    };
+    let assigned = pin.replicas.iter().filter(|(_, it)| it.state == ReplicaState::Assigned);
+    let mut holders: Vec<NodeId> = pin.pinned_on().chain(assigned.map(|(node, _)| *node)).collect();
+    holders.retain(|node| !avoid.contains(*node) && state.members().get(node).is_some_and(is_open));
+    holders
+}
+
+fn listed(revision: &Revision, retained: bool) -> FilesRevision {
+    let (root, at_ms) = (revision.root.clone(), revision.at_ms);
+    FilesRevision { revision: revision.number, root, at_ms, retained }
+}
+
+fn history_of(state: &ClusterState, owner: Owner) -> Result<FilesRevisions, Failure> {
+    let is_retained = |root: &Cid| {
+        let pin = state.pins().get(root).map(SharedPin::read);
+        pin.is_some_and(|pin| !direct::is_direct(&pin.spec.metadata) && pin.pinned_on().count() > 0)
+    };
+    let revisions = head_of(state, owner)?.namespace.revisions;
+    let items = revisions.iter().map(|it| listed(it, is_retained(&it.root))).collect();
+    Ok(FilesRevisions { items })
+}
+
+impl Handles<ops::FilesHeadShow, Caller> for Operations {
+    async fn handle(&self, _: Nothing, caller: Caller) -> Result<FilesHead, Failure> {
+        self.files_head(caller).await
+    }
+}
+
+impl Handles<ops::FilesHistory, Caller> for Operations {
+    async fn handle(&self, _: Nothing, caller: Caller) -> Result<FilesRevisions, Failure> {
+        if self.parts.cluster.is_some() {
+            let owner = self.owner(caller)?;
+            return self.linearizable(|state| history_of(state, owner)).await?;
+        }
+        let (namespace, mut items) = (self.own_files()?, Vec::new());
+        for revision in &namespace.revisions {
+            let pinned = self.parts.holdings.first_complete(vec![revision.root.clone()]).await;
+            let is_pinned = pinned.map_err(|reason| failure(Code::Busy, reason))?.is_some();
+            items.push(listed(revision, is_pinned || namespace.root() == Some(&revision.root)));
+        }
+        Ok(FilesRevisions { items })
+    }
+}
+
+impl Handles<ops::FilesTurn, Caller> for Operations {
+    async fn handle(&self, _: Nothing, caller: Caller) -> Result<FilesTurnResult, Failure> {
+        let (member, owner) = (self.standing(caller)?.0, self.owner(caller)?);
+        let until = Instant::now() + TURN_POLL;
+        loop {
+            let released = self.files.turn_released.notified();
+            let now_ms = self.parts.started.elapsed().as_millis() as u64;
+            if self.files.turns.write(|all| all.entry(owner).or_default().ask(now_ms, member)) {
+                break;
+            }
+            if tokio::time::timeout_at(until, released).await.is_err() {
+                return Ok(FilesTurnResult { head: None });
+            }
+        }
+        let head = self.files_head(caller).await;
+        if head.is_err() {
+            self.release_turn(caller)?;
+        }
+        Ok(FilesTurnResult { head: Some(head?) })
+    }
+}
+
+impl Handles<ops::FilesRelease, Caller> for Operations {
+    async fn handle(&self, _: Nothing, caller: Caller) -> Result<Nothing, Failure> {
+        self.release_turn(caller).map(|()| Nothing {})
+    }
+}
+
+impl Handles<ops::FilesStage, Caller> for Operations {
+    async fn handle(&self, request: FilesStageRequest, caller: Caller) -> Result<PinInfo, Failure> {
+        let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
+        let (owner, root) = (request.owner, request.root.clone());
+        self.check_files_owner(owner, caller)?;
+        cluster.right_of_way.note_waiter();
+        let _time_base = self.time_base.read().await;
+        let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
+        let state = &cluster.consensus.state;
+        let mut claim = state.read(|state| self.place_root(state, request, now_ms, &avoid))?;
+        claim.placed.spec.origin = Some(self.standing(caller)?.0);
+        self.submit_to_see(Op::StageFiles { owner, claim: Box::new(claim) }, caller).await?;
+        let away = self.away();
+        let pin = state.read(|state| {
+            state.pins().get(&root).map(|pin| query::pin_info(state, &away, &pin.read()))
+        });
+        pin.ok_or_else(|| not_pinned(&root))
+    }
+}
+
+impl Handles<ops::FilesCommit, Caller> for Operations {
+    async fn handle(
+        &self,
+        request: FilesCommitRequest,
+        caller: Caller,
+    ) -> Result<Nothing, Failure> {
+        let FilesCommitRequest { owner, from, root, commit } = request;
+        self.check_files_owner(owner, caller)?;
+        let swap = Box::new(FilesSwap { owner, from, root, commit });
+        let committed = self.submit(Op::SwapFiles(swap), caller).await;
+        self.release_turn(caller)?;
+        committed.map(|_| Nothing {})
+    }
+}

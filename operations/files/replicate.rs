@@ -1,0 +1,96 @@
+//! Building a new root, and waiting for its replicas.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::guard::Guard;
+use ipfs_kit_content::mfs::Tree;
+use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::files::{STAGED_MS, staged_claim};
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{self, FilesStageRequest};
+use tokio::sync::mpsc;
+
+use super::edit::Edit;
+use super::tree::Snapshot;
+use crate::adding::Awaited;
+use crate::{Caller, Operations, failure, no_cluster};
+
+/// How often the claim on a staged root is renewed.
+const RENEW_EVERY: Duration = Duration::from_millis(STAGED_MS / 3);
+
+/// A root whose new blocks are in this node's store.
+pub(super) struct Built {
+    pub(super) root: Guard,
+    dag_size_bytes: u64,
+    /// The result of each edit, in order.
+    pub(super) results: Vec<Result<(), Failure>>,
+}
+
+impl Operations {
+    /// Applies edits in order. One that fails leaves the tree as it was.
+    pub(super) async fn build_root(
+        &self,
+        snapshot: &Snapshot,
+        edits: Vec<Arc<Edit>>,
+    ) -> Result<Built, Failure> {
+        // The new blocks are below no root until the guard is taken.
+        let _flight = self.parts.flights.begin();
+        let workspace = &snapshot.workspace;
+        let (mut tree, mut results) = (snapshot.tree()?, Vec::new());
+        for edit in edits {
+            let (edited, result) =
+                workspace.run(tree, move |tree, local| edit.apply(tree, local)).await?;
+            tree = edited;
+            results.push(result);
+        }
+        let flushed = workspace.run(tree, |tree, local| Tree::stat_cid(tree.flush(local)?, local));
+        let stat = flushed.await?.1?;
+        let root = self.parts.guards.guard(stat.cid);
+        Ok(Built { root, dag_size_bytes: stat.dag_size_bytes, results })
+    }
+
+    /// Stages a root, and waits for as long as its holders keep fetching.
+    pub(super) async fn replicate_root(&self, owner: Owner, built: &Built) -> Result<(), Failure> {
+        let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
+        let root = Cid::from(built.root.root());
+        let news = cluster.pin_news.wait_for(&root);
+        let claim = Awaited { owner: Owner::Files, name: staged_claim(owner), news };
+        let request = FilesStageRequest { owner, root, dag_size_bytes: built.dag_size_bytes };
+        let (events, _nobody_listens) = mpsc::channel(1);
+        loop {
+            let pin = self.ask::<ops::FilesStage>(request.clone()).await?;
+            claim.news.knows(pin.revision);
+            let waiting = self.wait_for_true_copies(pin, &claim, &events);
+            if let Ok(waited) = tokio::time::timeout(RENEW_EVERY, waiting).await {
+                return waited.map(drop).map_err(|error| not_replicated(&request.root, error));
+            }
+        }
+    }
+
+    /// Replicates an edit with much new content before it is queued, so that other writers do not wait for the transfer.
+    pub(super) async fn replicate_ahead(
+        &self,
+        edit: Arc<Edit>,
+        caller: Caller,
+    ) -> Result<(), Failure> {
+        if self.parts.cluster.is_none() {
+            return Ok(());
+        }
+        let snapshot = self.latest_files(caller).await?;
+        let mut built = self.build_root(&snapshot, vec![edit]).await?;
+        built.results.pop().unwrap_or(Ok(()))?;
+        self.replicate_root(snapshot.head.owner, &built).await
+    }
+}
+
+/// Pins report these failures as their own, which would be misleading here.
+fn not_replicated(root: &Cid, error: Failure) -> Failure {
+    if ![Code::Replication, Code::NotFound].contains(&error.code) {
+        return error;
+    }
+    failure(Code::Unavailable, format!("the new root {root} could not be replicated"))
+        .hint(format!("nothing was changed; `pin.status {root}` shows the holders' reasons"))
+}

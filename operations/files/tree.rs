@@ -1,0 +1,197 @@
+//! Running the pure tree code off the actors' thread, and fetching the blocks that it lacks.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::guard::Guard;
+use ipfs_kit_actors::content::ipfs::FindError;
+use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::content::tiers::Purpose;
+use ipfs_kit_actors::ports::{Executor, WorkLane, work};
+use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_content::cid::{Block, Cid};
+use ipfs_kit_content::import::{BlockSink, SinkError};
+use ipfs_kit_content::mfs::{BadPath, MfsError, MfsPath, Tree};
+use ipfs_kit_content::profile::{ImportParams, Profile};
+use ipfs_kit_content::read::{BlockSource, SourceError};
+use ipfs_kit_core::cache::figures::Tier;
+use ipfs_kit_core::error_code::{Code, Reason};
+use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::ops::{self, FilesHead, Nothing};
+use ipfs_kit_store::blocks::{BlockStore, GetError, PutError, VerifiedBlock};
+
+use crate::cars::put_failure;
+use crate::content::read_failure;
+use crate::refusals::stopping;
+use crate::{Caller, Operations, failure};
+
+/// Kubo's, on every node: members with different import profiles must shard a directory in the same way.
+const PARAMS: ImportParams = Profile::UnixfsV0_2015.params();
+
+/// This node's store, and the blocks that were fetched for one step.
+pub(super) struct Local {
+    store: BlockStore,
+    fetched: BTreeMap<Cid, Bytes>,
+}
+
+impl BlockSource for Local {
+    fn get(&self, cid: &Cid) -> Result<Option<Bytes>, SourceError> {
+        if let Some(block) = self.fetched.get(cid) {
+            return Ok(Some(block.clone()));
+        }
+        match self.store.get(*cid) {
+            // Another member may have an intact copy.
+            Err(GetError::Corrupt { .. }) => Ok(None),
+            read => read.map_err(SourceError::new),
+        }
+    }
+}
+
+impl BlockSink for Local {
+    fn put(&self, block: Block) -> Result<(), SinkError> {
+        self.put_many(vec![block])
+    }
+
+    fn put_many(&self, blocks: Vec<Block>) -> Result<(), SinkError> {
+        let verified = |block: Block| VerifiedBlock::already_checked(block.cid, block.data);
+        let blocks: Vec<VerifiedBlock> = blocks.into_iter().map(verified).collect();
+        self.store.put_verified(&blocks).map(drop).map_err(SinkError::new)
+    }
+}
+
+/// Where the blocks of a tree come from and go to.
+pub(super) struct Workspace {
+    store: BlockStore,
+    remote: Blocks,
+    executor: Arc<dyn Executor>,
+}
+
+impl Workspace {
+    /// Repeats `step` until it has all its blocks. The state is returned even if the step fails; the outer error means
+    /// that the node is stopping.
+    pub(super) async fn run<S, R, F>(
+        &self,
+        state: S,
+        step: F,
+    ) -> Result<(S, Result<R, Failure>), Failure>
+    where
+        S: Send + 'static,
+        R: Send + 'static,
+        F: Fn(&mut S, &Local) -> Result<R, MfsError> + Send + 'static,
+    {
+        let mut moved =
+            (state, step, Local { store: self.store.clone(), fetched: BTreeMap::new() });
+        loop {
+            let (mut state, step, local) = moved;
+            let job = move || {
+                let result = step(&mut state, &local);
+                (state, step, local, result)
+            };
+            let done = work(&*self.executor, WorkLane::Bulk, job).await;
+            let (state, step, mut local, result) = done.map_err(|_| stopping())?;
+            let cid = match result {
+                Err(MfsError::Missing { cid }) if !local.fetched.contains_key(&cid) => cid,
+                result => return Ok((state, result.map_err(tree_failure))),
+            };
+            match self.remote.find(vec![cid]).await {
+                Ok(found) => local.fetched.extend(found),
+                Err(error) => return Ok((state, Err(read_failure(&error)))),
+            }
+            if !local.fetched.contains_key(&cid) {
+                return Ok((state, Err(missing(cid))));
+            }
+            moved = (state, step, local);
+        }
+    }
+}
+
+/// A namespace at one revision. Garbage collection keeps what this node has of it.
+pub(super) struct Snapshot {
+    pub(super) head: FilesHead,
+    pub(super) root: Guard,
+    pub(super) workspace: Workspace,
+}
+
+impl Snapshot {
+    pub(super) fn tree(&self) -> Result<Tree, Failure> {
+        Tree::open(*self.root.root(), PARAMS).map_err(tree_failure)
+    }
+}
+
+impl Operations {
+    pub(super) fn workspace(&self, sources: Vec<NodeId>) -> Workspace {
+        let (ipfs, tiers) = (self.parts.ipfs.clone(), self.parts.tiers.clone());
+        let purpose = Purpose::Read(Shared::default());
+        let remote = Blocks { ipfs, sources, tiers, purpose, farthest: Tier::Remote };
+        let (store, executor) = (self.parts.blocks.clone(), self.parts.executor.clone());
+        Workspace { store, remote, executor }
+    }
+
+    /// The caller's namespace, with every acknowledged change.
+    pub(super) async fn latest_files(&self, caller: Caller) -> Result<Snapshot, Failure> {
+        let head = self.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await?;
+        self.snapshot(head).await
+    }
+
+    pub(super) async fn snapshot(&self, head: FilesHead) -> Result<Snapshot, Failure> {
+        let workspace = self.workspace(head.holders.clone());
+        let committed = head.namespace.root().map(|root| root.to_cid());
+        let root = match committed {
+            Some(root) => self.parts.guards.guard(root),
+            None => {
+                // Before the first write, no member stores the empty directory.
+                let _flight = self.parts.flights.begin();
+                let empty = Tree::empty(PARAMS).map_err(tree_failure)?;
+                let (_, root) = workspace.run(empty, |tree, local| tree.flush(local)).await?;
+                self.parts.guards.guard(root?)
+            }
+        };
+        Ok(Snapshot { head, root, workspace })
+    }
+}
+
+pub(super) fn parse_path(path: &str) -> Result<MfsPath, Failure> {
+    path.parse().map_err(bad_path)
+}
+
+pub(super) fn bad_path(error: BadPath) -> Failure {
+    failure(Code::Usage, error.to_string()).hint("use an absolute path, such as /docs/a.txt")
+}
+
+fn missing(cid: Cid) -> Failure {
+    read_failure(&Error::Find(FindError::not_here(cid)))
+}
+
+fn tree_failure(error: MfsError) -> Failure {
+    let message = with_causes(&error);
+    match error {
+        MfsError::Missing { cid } => missing(cid),
+        MfsError::Read(error) => read_failure(&Error::Content(*error)),
+        MfsError::Sink(error) => match error.source.downcast_ref::<PutError>() {
+            Some(error) => put_failure(error),
+            None => failure(Code::Store, message),
+        },
+        MfsError::NotFound { .. } | MfsError::NotADirectory { .. } => {
+            failure(Code::NotFound, message)
+                .reason(Reason::NoSuchPath)
+                .hint("`files.ls` lists the entries")
+        }
+        MfsError::Exists { .. } => {
+            failure(Code::Destination, message).hint("remove it first, or use another path")
+        }
+        MfsError::IsADirectory { .. } | MfsError::IsASymlink { .. } => {
+            failure(Code::NotAFile, message).hint("`files.stat` shows its type")
+        }
+        MfsError::NotUnixfs { .. } => failure(Code::NotUnixfs, message),
+        MfsError::Conflict { .. } => {
+            failure(Code::Conflict, message).hint("nothing was written; repeat the write")
+        }
+        MfsError::NodeTooLarge { .. } | MfsError::GapTooLarge { .. } => {
+            failure(Code::TooLarge, message)
+        }
+        _ => failure(Code::Usage, message),
+    }
+}
