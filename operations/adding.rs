@@ -32,7 +32,7 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 
 pub(super) mod options;
 
-use options::wrapped;
+use options::{check_unpinned, wrapped};
 
 /// An import has no deadline of its own; whoever waits for it decides.
 const IMPORT_DEADLINE: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -71,6 +71,7 @@ impl Operations {
         options: &AddOptions,
         events: &mpsc::Sender<AddEvent>,
     ) -> Result<(Imported, Flight), Failure> {
+        check_unpinned(options)?;
         let (plan, source) = (self.plan(options)?, wrapped(source, options)?);
         if self.parts.cluster.is_none() {
             let copies = options.replicas_max.or(options.replicas_min);
@@ -202,6 +203,8 @@ impl Operations {
         match line {
             // Its replicas do not have what the lease keeps.
             Line::Done(pin) if pin.direct => LeaseVerdict::NoPin,
+            // A standalone node has a pin only once it holds it.
+            Line::Done(_) if self.parts.cluster.is_none() => LeaseVerdict::Done,
             Line::Done(pin)
                 if pin.durable_copies() >= pin.replicas_min
                     && self.holders_show(&pin).await == Shown::All =>

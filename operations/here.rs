@@ -7,6 +7,7 @@ use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{Erased, PinAddRequest, PinsAddRequest};
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::LeaseError;
 use tokio::time::Instant;
 
@@ -20,13 +21,17 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 /// Between two looks whether there is room for leases.
 const ROOM_PAUSE: Duration = Duration::from_millis(500);
 
+fn kept_by(pin: &PinAddRequest) -> Cid {
+    direct::scope(&pin.cid, pin.direct)
+}
+
 impl Operations {
     /// Leases the local content that a user's request pins until the pins have their replicas; returns the request.
     pub(super) async fn protect_local_content(&self, request: Erased) -> Result<Erased, Failure> {
-        if let Some(root) = request.downcast_ref::<PinAddRequest>().map(|pin| pin.cid.to_cid()) {
+        if let Some(root) = request.downcast_ref::<PinAddRequest>().map(kept_by) {
             self.protect_root(root).await?;
         } else if let Some(PinsAddRequest { pins }) = request.downcast_ref() {
-            let roots = pins.iter().map(|pin| pin.cid.to_cid()).collect();
+            let roots = pins.iter().map(kept_by).collect();
             self.keep_present(roots).await?;
         }
         Ok(request)

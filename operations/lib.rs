@@ -126,7 +126,7 @@ pub struct Operations {
     /// Wakes the task that drives the follows.
     follows_changed: Notify,
     /// The queue of edits to mutable files, and the turns to commit them.
-    files: files::Files,
+    files: files::queue::Files,
 }
 
 impl Operations {
@@ -149,7 +149,7 @@ impl Operations {
             name_published: Notify::new(),
             follow_lock: Mutex::new(()),
             follows_changed: Notify::new(),
-            files: files::Files::default(),
+            files: files::queue::Files::default(),
         }
     }
 }

@@ -62,6 +62,8 @@ pub struct Ledger {
     pub old_tasks: BTreeSet<TaskId>,
     /// Likewise the roots that were pinned before it.
     pub old_roots: BTreeSet<Cid>,
+    /// Names of the mutable files and directories whose creation was acknowledged.
+    pub files: BTreeSet<String>,
     /// Reads that gave other bytes than were added, or missed what was acknowledged.
     violations: Vec<Violation>,
     /// Requests whose answer is known.

@@ -5,6 +5,7 @@ pub mod client;
 pub mod convergence;
 pub mod crowd;
 pub mod faultless;
+pub mod files;
 pub mod idle;
 pub mod jumps;
 pub mod librarian;

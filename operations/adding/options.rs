@@ -60,6 +60,19 @@ pub(crate) fn hash_function(name: Option<&str>) -> Result<Option<Hash>, Failure>
     Hash::from_name(name).map(Some).ok_or_else(unknown)
 }
 
+/// Refuses what only a pin could provide, if there is to be none.
+pub(super) fn check_unpinned(options: &AddOptions) -> Result<(), Failure> {
+    let needs_pin = options.replicas_min.or(options.replicas_max).is_some()
+        || options.expires_in_ms.is_some()
+        || !options.metadata.is_empty()
+        || !options.constraint.is_anywhere();
+    if options.pin == Some(false) && needs_pin {
+        let message = "replicas, expiry, metadata and placement constraints need a pin";
+        return Err(failure(Code::Usage, message.into()).hint("omit them, or pin the content"));
+    }
+    Ok(())
+}
+
 /// The source, inside a new root directory if the options ask for one.
 pub(super) fn wrapped(
     source: Box<dyn ImportSource>,

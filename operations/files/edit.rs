@@ -6,14 +6,14 @@ use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Guard;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::import::BlockSink;
 use ipfs_kit_content::mfs::{
     MfsError, MfsPath, MkdirOptions, PutOptions, RemoveOptions, Tree, WriteOptions, WrittenFile,
 };
+use ipfs_kit_content::read::BlockSource;
 use ipfs_kit_content::unixfs::Mtime;
 use ipfs_kit_core::ops::FilesChanged;
 use tokio::sync::oneshot;
-
-use super::tree::Local;
 
 /// A call of one of the editing methods of [`Tree`].
 pub(super) enum Edit {
@@ -29,7 +29,11 @@ pub(super) enum Edit {
 }
 
 impl Edit {
-    pub(super) fn apply(&self, tree: &mut Tree, local: &Local) -> Result<(), MfsError> {
+    pub(super) fn apply(
+        &self,
+        tree: &mut Tree,
+        local: &(impl BlockSource + BlockSink),
+    ) -> Result<(), MfsError> {
         match self {
             Self::Mkdir(path, options) => tree.mkdir(path, *options, local),
             Self::Put(path, cid, options) => tree.put(path, **cid, *options, local),

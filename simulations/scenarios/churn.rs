@@ -1,6 +1,7 @@
 //! Churn: users go on working while an operator changes the cluster and everything that the seed has drawn goes wrong.
 
 use super::client::Client;
+use super::files::FileWriter;
 use super::jumps;
 use super::librarian::Librarian;
 use super::operator::{self, AtWork};
@@ -11,6 +12,8 @@ use crate::stage::{Broken, Stage};
 
 /// Users at work at the same time.
 const CLIENTS: u64 = 3;
+/// Writers of mutable files.
+const FILE_WRITERS: u64 = 3;
 /// The first tree of theirs; the ones before are the story's.
 const FIRST_TREE: u64 = 100;
 
@@ -30,11 +33,15 @@ pub async fn run(
     }
     stage.tell(&format!("churn: {:?}", plan.mix));
     stage.plan(plan.clone());
+    // An abandoned write is cleaned up by expiry, which waits after a clock jump.
+    let writers = if jump.is_some() { 0 } else { FILE_WRITERS };
+    let writers = (0..writers).map(|number| FileWriter::new(stage, number));
     let clients: Vec<_> = (0..CLIENTS)
         .map(|number| Client::new(stage, number, CLIENTS, FIRST_TREE))
         .map(|client| tokio::task::spawn_local(client.live()))
         .chain([tokio::task::spawn_local(TaskUser::new(stage).live())])
         .chain([tokio::task::spawn_local(Librarian::new(stage).live())])
+        .chain(writers.map(|writer| tokio::task::spawn_local(writer.live())))
         .collect();
     let operator = operator::begin(stage);
     let passed = stage.pass(churn_ms).await;

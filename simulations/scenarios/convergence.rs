@@ -7,7 +7,7 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::SharedPin;
 
 use super::operator::AtWork;
-use super::{client, librarian};
+use super::{client, files, librarian};
 use crate::checkers::last::Below;
 use crate::checkers::{at_rest, last};
 use crate::cluster::Cluster;
@@ -41,6 +41,9 @@ pub async fn run(stage: &mut Stage, operator: Option<AtWork>) -> Result<(), Brok
     let ended = stage.cluster.borrow().ended().len();
     for cid in &pinned(stage)? {
         read(stage, cid, ended).await?;
+    }
+    if !stage.ledger.borrow().files.is_empty() {
+        files::check(stage).await?;
     }
     librarian::check(stage, REST_MS).await?;
     let mut below = Below::new();

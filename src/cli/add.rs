@@ -116,6 +116,9 @@ async fn options(
         metadata: metadata_of_upload(args.metadata.pairs())?,
         constraint: super::names::constraint(client, &args.place).await?,
         ack: args.ack.into(),
+        cid_version: args.cid_version,
+        pin: args.pin,
+        ..AddOptions::default()
     })
 }
 
@@ -185,6 +188,11 @@ fn finish<W: Write>(
     }
     if args.only_hash {
         session.say("only hashed: nothing was stored or pinned");
+        return Ok(Done::Fully);
+    }
+    if args.pin == Some(false) {
+        session
+            .say("not pinned: garbage collection removes it after 90 seconds unless it is in use");
         return Ok(Done::Fully);
     }
     if let Some(gateway) = session.gateway() {

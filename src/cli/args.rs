@@ -14,6 +14,7 @@ mod globals;
 mod index;
 mod keys;
 mod local;
+mod mutable;
 mod nodes;
 mod pins;
 mod raft;
@@ -37,6 +38,7 @@ pub use globals::Globals;
 pub use index::{IndexCommand, IndexExportArgs, QueryArgs};
 pub use keys::{KeyCommand, KeyFormatArg};
 pub use local::{ConfigCommand, HelpArgs};
+pub use mutable::{FilesCommand, FilesWriteArgs, RefsArgs};
 pub use nodes::{DemoArgs, InitArgs, UpArgs};
 pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, WaitArgs, WaitFor};
 pub use raft::{LeaderCommand, RaftCommand};
@@ -97,6 +99,11 @@ pub enum ClientCommand {
     Cat(CatArgs),
     /// List a directory
     Ls(LsArgs),
+    /// List the links of a block or a DAG
+    Refs(RefsArgs),
+    /// Edit a directory tree that all members share
+    #[command(subcommand)]
+    Files(FilesCommand),
     /// Read, write, export and import DAGs
     #[command(subcommand)]
     Dag(DagCommand),

@@ -41,6 +41,7 @@ mod doctor;
 mod download;
 mod engine_error;
 pub mod error;
+mod files;
 mod follows;
 mod hint;
 mod ignored;
@@ -182,6 +183,8 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Get(args) => read::get(session, args).await,
         ClientCommand::Cat(args) => read::cat(session, args).await,
         ClientCommand::Ls(args) => read::ls(session, args).await,
+        ClientCommand::Refs(args) => files::refs(session, args).await,
+        ClientCommand::Files(command) => files::run(session, command).await,
         ClientCommand::Dag(command) => dag::run(session, command).await,
         ClientCommand::Block(command) => block::run(session, command).await,
         ClientCommand::Name(command) => ipns::run(session, command).await,

@@ -201,6 +201,7 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
     let origins = (!args.origin.is_empty()).then(|| (ORIGINS_KEY.into(), args.origin.join(" ")));
     let request = PinAddRequest {
         name: args.name,
+        direct: args.direct,
         replicas_min: args.replicas.map(|replicas| replicas.min),
         replicas_max: args.replicas.map(|replicas| replicas.max),
         expires_in_ms: args.expire.map(super::args::millis),

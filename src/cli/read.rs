@@ -103,10 +103,15 @@ async fn cat_with_stats<W: Write>(
     Ok(Done::Fully)
 }
 
+/// The columns of a listing.
+pub fn columns(names_only: bool) -> &'static [Column] {
+    if names_only { NAMES } else { LS }
+}
+
 /// Runs `ls`.
 pub async fn ls<W: Write>(session: &mut Session<W>, args: LsArgs) -> VerbResult {
     let mut entries = std::pin::pin!(session.client.ls(&args.path, args.names_only).await?);
-    let mut rows = session.out.rows(if args.names_only { NAMES } else { LS });
+    let mut rows = session.out.rows(columns(args.names_only));
     while let Some(entry) = entries.next().await {
         rows.push(&to_value(&entry?)?)?;
     }

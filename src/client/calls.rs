@@ -10,7 +10,8 @@ use std::path::PathBuf;
 use data_encoding::BASE64;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    AddOptions, Added, CarOptions, PutOptions, Table, TableFormat, TableQuery,
+    AddOptions, Added, BlockRef, CarOptions, FilesWriteOptions, PutOptions, Table, TableFormat,
+    TableQuery,
 };
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error as _;
@@ -110,7 +111,7 @@ impl From<&Survey> for SkippedCounts {
     }
 }
 
-/// `cat`: a file's bytes, or some of them.
+/// `cat` and `files.read`: a file's bytes, or some of them.
 #[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CatCall {
@@ -137,6 +138,24 @@ impl From<Vec<u8>> for Content {
     fn from(bytes: Vec<u8>) -> Self {
         Self { size_bytes: bytes.len() as u64, bytes: Bytes(bytes) }
     }
+}
+
+/// `files.write`: bytes to write to a mutable file.
+#[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FilesWriteCall {
+    /// The bytes.
+    pub bytes: Bytes,
+    /// Where and how to write them.
+    #[serde(flatten)]
+    pub options: FilesWriteOptions,
+}
+
+/// `refs`: the links that were found.
+#[derive(Clone, Debug, Default, Deserialize, Serialize, JsonSchema)]
+pub struct RefList {
+    /// Depth first.
+    pub items: Vec<BlockRef>,
 }
 
 /// `get`: everything at and below a path, as files.

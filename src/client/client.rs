@@ -24,6 +24,7 @@ use crate::wire::{self, ArchiveEnd, LsLine};
 
 mod calls;
 mod dag;
+mod files;
 mod getting;
 mod handing;
 mod pubsub;
@@ -110,7 +111,7 @@ impl Client {
         loop {
             let sent = self.send(Asking::new(Method::POST, route).json(request)?).await;
             match sent {
-                Err(error) if error.is_worth_a_wait() && Instant::now() + pause < end => {
+                Err(error) if may_repeat(route, &error) && Instant::now() + pause < end => {
                     tokio::time::sleep(pause).await;
                     pause = (2 * pause).min(RETRY_MAX);
                 }
@@ -340,6 +341,15 @@ fn no_token(source: FolderError, folder: &Path) -> Error {
         (true, true) => Error::NoToken { folder: folder.into(), source },
         (true, false) => Error::NoFolder { folder: folder.into() },
     }
+}
+
+/// Changes of mutable files are not idempotent, so one that may have been applied is not sent again.
+fn may_repeat(route: &str, error: &Error) -> bool {
+    let is_unapplied = match error {
+        Error::Refused { failure } => failure.code != Code::Timeout,
+        other => matches!(other, Error::NotSent { .. }),
+    };
+    error.is_worth_a_wait() && (is_unapplied || !route.starts_with("/call/files."))
 }
 
 fn catting(path: &str, range: ByteRange) -> Result<Asking, Error> {

@@ -1,6 +1,6 @@
 //! The contract of `/api/v1` that both ends share: routes, headers, lines of streams.
 
-use ipfs_kit_core::ops::{AddEvent, Added, ContentInfo};
+use ipfs_kit_core::ops::{AddEvent, Added, BlockRef, ContentInfo};
 use ipfs_kit_core::proto::OperationFailure as Failure;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -99,6 +99,19 @@ pub enum AddEnd<T = Added> {
         /// Why.
         error: Failure,
     },
+}
+
+/// A line of a list of links.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum RefLine {
+    /// The list ends here, unfinished.
+    Failed {
+        /// The reason.
+        error: Failure,
+    },
+    /// The next link.
+    Link(BlockRef),
 }
 
 /// A line of a listing.

@@ -29,6 +29,8 @@ mod disk;
 #[cfg(test)]
 mod faulty_peers;
 #[cfg(test)]
+mod files;
+#[cfg(test)]
 mod floods;
 #[cfg(test)]
 mod follows;

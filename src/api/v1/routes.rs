@@ -1,15 +1,18 @@
 //! The routes of `/api/v1`.
 
-use ipfs_kit_client::wire::{AddLine, ArchiveEnd, CAR, HandoverOffer, LsLine, NDJSON, OCTETS, TAR};
+use ipfs_kit_client::wire::{
+    AddLine, ArchiveEnd, CAR, HandoverOffer, LsLine, NDJSON, OCTETS, RefLine, TAR,
+};
 use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_core::ops::{
-    AddOptions, CarImported, CarOptions, CidRequest, Line, PinAddRequest, PinCommitted, PinInfo,
-    Put, PutOptions, TableFormat, TopicLine, TopicRequest, VerifyLine,
+    AddOptions, CarImported, CarOptions, CidRequest, FilesChanged, FilesWriteOptions, Line,
+    PinAddRequest, PinCommitted, PinInfo, Put, PutOptions, RefsOptions, TableFormat, TopicLine,
+    TopicRequest, VerifyLine,
 };
 use ipfs_kit_core::proto::OperationFailure;
 
 use super::endpoint::{Endpoint, get, post, put};
-use super::{archive, calls, dag, pins, pubsub, streams, tables};
+use super::{archive, calls, dag, files, pins, pubsub, streams, tables};
 
 pub const JSON: &str = "application/json";
 /// The OpenAPI document has one route for each operation in its place.
@@ -17,7 +20,7 @@ pub const CALL: &str = "/call/{operation}";
 const RAW: &str = "application/vnd.ipld.raw";
 
 pub fn endpoints() -> Vec<Endpoint> {
-    [node(), content(), state()].into_iter().flatten().collect()
+    [node(), content(), mutable(), state()].into_iter().flatten().collect()
 }
 
 fn node() -> Vec<Endpoint> {
@@ -105,8 +108,23 @@ fn content() -> Vec<Endpoint> {
             .query::<PutOptions>()
             .consumes(OCTETS)
             .produces_as::<Put>(JSON),
+        get("/refs", files::refs, "List the links of a block or a DAG")
+            .query::<RefsOptions>()
+            .produces_as::<RefLine>(NDJSON),
         get("/store/verify", dag::verify, "Verify every stored block")
             .produces_as::<VerifyLine>(NDJSON),
+    ]
+}
+
+fn mutable() -> Vec<Endpoint> {
+    vec![
+        get("/files/read", files::read, "Read a mutable file")
+            .query::<files::ReadQuery>()
+            .produces(OCTETS),
+        put("/files/write", files::write, "Write to a mutable file; the last line has the result")
+            .query::<FilesWriteOptions>()
+            .consumes(OCTETS)
+            .produces_as::<AddLine<FilesChanged>>(NDJSON),
     ]
 }
 

@@ -115,7 +115,7 @@ pub async fn cat(
 
 /// Whether the answer is marked as a part (206).
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Partial {
+pub(super) enum Partial {
     Yes,
     No,
 }
@@ -147,7 +147,7 @@ async fn open_range(
     Ok((file, range, partial))
 }
 
-fn file_response(
+pub(super) fn file_response(
     api: V1,
     request: HeaderMap,
     file: OpenFile,

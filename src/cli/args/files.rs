@@ -36,6 +36,12 @@ pub struct AddArgs {
     /// Block size for files, overriding the profile: size-BYTES
     #[arg(short, long, value_name = "size-BYTES", value_parser = chunker)]
     pub chunker: Option<String>,
+    /// CID version, overriding the profile; version 1 stores leaves as raw blocks
+    #[arg(long, value_name = "0|1", value_parser = clap::value_parser!(u8).range(0..=1))]
+    pub cid_version: Option<u8>,
+    /// With --pin=false, store the blocks on this node only, until garbage collection removes them
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub pin: Option<bool>,
     /// Preserve the permissions of files and directories
     #[arg(long)]
     pub preserve_mode: bool,

@@ -45,6 +45,9 @@ pub struct PinAddArgs {
     /// Number of replicas: N, or MIN-MAX [default: set by the cluster]
     #[arg(long, value_name = "N|MIN-MAX")]
     pub replicas: Option<Replicas>,
+    /// Keep only the root block, unless the CID also has a recursive claim
+    #[arg(long, conflicts_with = "follow")]
+    pub direct: bool,
     /// IPFS peer that has the content, to be dialled; can be repeated
     #[arg(long, value_name = "MULTIADDR", value_parser = peer)]
     pub origin: Vec<String>,

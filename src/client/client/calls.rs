@@ -7,8 +7,9 @@ use std::pin::pin;
 
 use futures_util::StreamExt;
 use ipfs_kit_core::ops::{
-    self, AddOptions, ByteRange, CarImported, CidRequest, Nothing, PathRequest, Put, PutOptions,
-    Schemas, TableFormat, TableOutput, TopicMessage, TopicRequest, VerifyLine,
+    self, AddOptions, ByteRange, CarImported, CidRequest, FilesChanged, Nothing, PathRequest, Put,
+    PutOptions, RefsOptions, Schemas, TableFormat, TableOutput, TopicMessage, TopicRequest,
+    VerifyLine,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -17,7 +18,8 @@ use serde_json::Value;
 use super::{Client, Download};
 use crate::calls::{
     AddCall, AddReport, BackupCall, BlockPutCall, CALL_BYTES_MAX, CatCall, Content, DagPutCall,
-    ExportCall, Exported, GetCall, Got, ImportCall, SkippedCounts, TableCall, Verified, Written,
+    ExportCall, Exported, FilesWriteCall, GetCall, Got, ImportCall, RefList, SkippedCounts,
+    TableCall, Verified, Written,
 };
 use crate::error::{Error, Unsent};
 use crate::pipe::BlockingWriter;
@@ -29,6 +31,8 @@ type OnBytes = Box<dyn FnMut(u64) + Send>;
 
 /// Most damaged blocks that are named.
 const DAMAGED_MAX: usize = 1_000;
+/// Most links in one answer.
+const REFS_MAX: usize = 100_000;
 /// Bytes that are read of a file at once.
 const READ_LEN_BYTES: usize = 256 * 1024;
 
@@ -80,9 +84,12 @@ own_routes! {
     "dag.get": PathRequest => Value = value;
     "dag.import": ImportCall => CarImported = import;
     "dag.put": DagPutCall => Put = put_value;
+    "files.read": CatCall => Content = read_file;
+    "files.write": FilesWriteCall => FilesChanged = write_file;
     "get": GetCall => Got = get;
     "index.export": TableCall => Written = export_table;
     "pubsub.sub": TopicRequest => TopicMessage = next_message;
+    "refs": RefsOptions => RefList = refs;
     "store.verify": Nothing => Verified = verify;
 }
 
@@ -170,7 +177,31 @@ async fn put_block(call: Call, request: BlockPutCall) -> Result<Put, Error> {
 async fn cat(call: Call, request: CatCall) -> Result<Content, Error> {
     let range = ByteRange { offset: request.offset, length: request.length };
     let download = call.client.cat(&request.path, range).await?;
-    Ok(bounded(download).await?.into())
+    Ok(bounded("cat", download).await?.into())
+}
+
+async fn read_file(call: Call, request: CatCall) -> Result<Content, Error> {
+    let range = ByteRange { offset: request.offset, length: request.length };
+    let download = call.client.read_file(&request.path, range).await?;
+    Ok(bounded("files.read", download).await?.into())
+}
+
+async fn write_file(call: Call, request: FilesWriteCall) -> Result<FilesChanged, Error> {
+    let FilesWriteCall { bytes, options } = request;
+    let produce = move |writer: &mut BlockingWriter| Ok(writer.write_all(&bytes.0)?);
+    call.client.write_file::<Error>(&options, produce).await
+}
+
+async fn refs(call: Call, request: RefsOptions) -> Result<RefList, Error> {
+    let mut links = pin!(call.client.refs(&request).await?);
+    let mut list = RefList::default();
+    while let Some(link) = links.next().await {
+        if list.items.len() == REFS_MAX {
+            return Err(bad("refs", "a response is limited to 100,000 links: set max_depth"));
+        }
+        list.items.push(link?);
+    }
+    Ok(list)
 }
 
 async fn value(call: Call, request: PathRequest) -> Result<Value, Error> {
@@ -260,12 +291,12 @@ async fn next_message(call: Call, request: TopicRequest) -> Result<TopicMessage,
 }
 
 /// What has room in an answer.
-async fn bounded(mut download: Download) -> Result<Vec<u8>, Error> {
+async fn bounded(operation: &'static str, mut download: Download) -> Result<Vec<u8>, Error> {
     let mut bytes = Vec::new();
     while let Some(chunk) = download.next().await? {
         if bytes.len() + chunk.len() > CALL_BYTES_MAX {
             return Err(bad(
-                "cat",
+                operation,
                 "a response is limited to 8 MiB: request a range with offset and length",
             ));
         }
