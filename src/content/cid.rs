@@ -110,6 +110,39 @@ impl CidFormat {
     }
 }
 
+/// Computes the CIDs of new blocks: identity CIDs up to a size, hashed ones above it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct CidBuilder {
+    pub(crate) format: CidFormat,
+    pub(crate) inline_limit_bytes: Option<usize>,
+}
+
+impl CidBuilder {
+    /// A builder that inlines nothing.
+    pub(crate) const fn new(format: CidFormat) -> Self {
+        Self { format, inline_limit_bytes: None }
+    }
+
+    /// The builder for new versions of a block. An inlined block stays inlined while it fits, and then uses SHA2-256.
+    pub(crate) fn like(cid: &Cid) -> Self {
+        let code = cid.hash().code();
+        let hash = Hash::from_code(code).unwrap_or(Hash::Sha2_256);
+        Self {
+            format: CidFormat { version: cid.version(), hash },
+            inline_limit_bytes: (code == IDENTITY).then_some(MAX_DIGEST_LEN_BYTES),
+        }
+    }
+
+    pub(crate) fn cid(self, codec: Codec, data: &[u8]) -> Cid {
+        if self.inline_limit_bytes.is_some_and(|limit| data.len() <= limit)
+            && let Ok(hash) = Multihash::wrap(IDENTITY, data)
+        {
+            return Cid::new_v1(codec.code(), hash);
+        }
+        self.format.cid(codec, data)
+    }
+}
+
 /// A block and its identifier. Who builds one outside this package vouches for the match, or
 /// calls [`Block::verified`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -223,9 +256,14 @@ pub(crate) fn cid_of_digest(version: Version, codec: Codec, digest: &[u8; 32]) -
     }
 }
 
+/// Whether `cid` contains its block, which therefore is never stored.
+pub(crate) fn is_inlined(cid: &Cid) -> bool {
+    cid.hash().code() == IDENTITY
+}
+
 /// The bytes that an identity CID carries itself; `None` for every other CID.
 pub fn identity_data(cid: &Cid) -> Option<Bytes> {
-    (cid.hash().code() == IDENTITY).then(|| Bytes::copy_from_slice(cid.hash().digest()))
+    is_inlined(cid).then(|| Bytes::copy_from_slice(cid.hash().digest()))
 }
 
 /// Bytes that should be a CID and are none that this node knows. They never become one; whatever stands

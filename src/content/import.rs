@@ -34,7 +34,7 @@ pub use tree::{ImportedEntry, ImportedTree, Totals, TreeBuilder};
 /// Calls come from the thread that imports. Every block has its own memory, so keeping one keeps no other
 /// alive; memory of dropped leaves is used again.
 pub trait BlockSink {
-    /// Takes a block. Every block it links to was taken before.
+    /// Takes a block. Every block it links to was taken before, or is contained in an identity CID.
     ///
     /// # Errors
     /// An error ends the import.

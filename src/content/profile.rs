@@ -3,17 +3,21 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::cid::{Hash, Version};
-use crate::limits::{
-    MAX_BLOCK_LEN_BYTES, MAX_DIGEST_LEN_BYTES, MAX_HAMT_FANOUT, MAX_LINKS_PER_NODE,
-};
-use crate::unixfs::Attributes;
+use crate::cid::{CidBuilder, CidFormat, Hash, Version};
+use crate::dag_pb::{PbLink, link_field_len};
+use crate::hamt::Width;
+use crate::limits::{MAX_BLOCK_LEN_BYTES, MAX_DIGEST_LEN_BYTES, MAX_LINKS_PER_NODE};
+use crate::protobuf::bytes_field_len;
+use crate::unixfs::{Attributes, Data, DataType};
 
 #[cfg(test)]
 mod tests;
 
 /// Most content of a leaf: 256 bytes are more than the envelope of a wrapped one.
 const CHUNK_LEN_BYTES_MAX: usize = MAX_BLOCK_LEN_BYTES - 256;
+
+/// Subtrees of one depth in a trickle node before the next ones are deeper.
+pub(crate) const TRICKLE_REPEAT: u32 = 4;
 
 /// A named set of import parameters. The same input under the same profile has the same CID in
 /// every implementation.
@@ -148,6 +152,25 @@ pub enum DirectorySize {
     BlockBytes,
 }
 
+impl DirectorySize {
+    /// What a directory counts without its links.
+    pub(crate) fn of_empty(self, attributes: Attributes) -> usize {
+        let message = Data::new(DataType::Directory).with_attributes(attributes);
+        match self {
+            Self::LinksBytes => 0,
+            Self::BlockBytes => bytes_field_len(message.encoded_len()),
+        }
+    }
+
+    /// What a link counts.
+    pub(crate) fn of_link(self, link: &PbLink<'_>) -> usize {
+        match self {
+            Self::LinksBytes => link.name.map_or(0, <[u8]>::len) + link.cid.encoded_len(),
+            Self::BlockBytes => link_field_len(link),
+        }
+    }
+}
+
 /// Whether something becomes part of the DAG.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Inclusion {
@@ -230,6 +253,11 @@ impl ImportParams {
         if keeps_attributes { LeafFormat::DagPb } else { self.leaves }
     }
 
+    pub(crate) const fn cid_builder(&self) -> CidBuilder {
+        let format = CidFormat { version: self.cid_version, hash: self.hash };
+        CidBuilder { format, inline_limit_bytes: self.inline_limit_bytes }
+    }
+
     /// Those attributes that become part of the DAG.
     pub(crate) fn kept(&self, attributes: Attributes) -> Attributes {
         Attributes {
@@ -259,11 +287,16 @@ impl ImportParams {
         if let Some(limit) = self.inline_limit_bytes.filter(|limit| *limit > MAX_DIGEST_LEN_BYTES) {
             return bad("inline_limit_bytes", limit as u64, "at most 128");
         }
-        let fanout = self.hamt_fanout;
-        if !(8..=MAX_HAMT_FANOUT).contains(&fanout) || !fanout.is_power_of_two() {
-            return bad("hamt_fanout", fanout, "a power of two from 8 to 1024");
-        }
-        Ok(())
+        self.hamt_width().map(drop)
+    }
+
+    pub(crate) fn hamt_width(&self) -> Result<Width, BadParam> {
+        let (name, value) = ("hamt_fanout", self.hamt_fanout);
+        Width::from_fanout(value).ok_or(BadParam {
+            name,
+            value,
+            rule: "a power of two from 8 to 1024",
+        })
     }
 }
 

@@ -12,7 +12,7 @@ use super::layout::FileLayout;
 use super::leaves::LeafHasher;
 use super::{BlockSink, Child, Hashing, ImportError};
 use crate::cid::Block;
-use crate::profile::ImportParams;
+use crate::profile::{ImportParams, Layout};
 use crate::unixfs::Attributes;
 
 /// Steps that may wait; beyond them leaves are hashed at once, full batch or not.
@@ -63,7 +63,7 @@ impl<'s, C: Consumer> Assembly<'s, C> {
             hasher: LeafHasher::new(&params, hashing)?,
             steps: VecDeque::new(),
             layout: FileLayout::new(&params),
-            out: Emitter::new(sink, params.cid_version),
+            out: Emitter::new(sink, params.cid_builder()),
         })
     }
 
@@ -83,11 +83,13 @@ impl<'s, C: Consumer> Assembly<'s, C> {
                 ImportError::Read { path, source }
             })
         };
-        // An empty file is one empty leaf.
         let first = next_leaf(&mut self.chunker)?;
         let mut next = self.after(&first, &mut next_leaf)?;
         let first = if next.is_none() { self.chunker.only(first, attributes) } else { first };
-        self.leaf(first, consumer)?;
+        // An empty file is one empty leaf, or a trickle node without links.
+        if first.content_len_bytes > 0 || self.params.layout == Layout::Balanced {
+            self.leaf(first, consumer)?;
+        }
         while let Some(leaf) = next {
             next = self.after(&leaf, &mut next_leaf)?;
             self.leaf(leaf, consumer)?;

@@ -4,35 +4,45 @@ use std::collections::BTreeMap;
 
 use super::emit::Emitter;
 use super::{Child, EntryKind, ImportError};
-use crate::cid::{Codec, Version, cid_of_digest};
-use crate::dag_pb::{self, PbLink, link_field_len};
+use crate::cid::{Cid, Codec, Version, cid_of_digest};
+use crate::dag_pb::{self, PbLink};
 use crate::hamt::{Bitmap, Width, murmur3_x64_64};
-use crate::profile::{DirectorySize, ImportParams};
-use crate::protobuf::bytes_field_len;
+use crate::hash::SHA2_256;
+use crate::profile::ImportParams;
 use crate::unixfs::{Attributes, Data, DataType, HAMT_HASH_MURMUR3};
 
 /// What a directory's link needs of an entry, packed: a directory can have millions.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) struct Entry {
-    digest: [u8; 32],
+    cid: PackedCid,
     tsize: u64,
-    codec: Codec,
     pub(super) is_directory: bool,
+}
+
+/// A CID in a quarter of its usual memory, if it has the usual hash function.
+#[derive(Debug, Clone)]
+enum PackedCid {
+    Sha2_256(Version, Codec, [u8; 32]),
+    Other(Box<Cid>),
 }
 
 impl Entry {
     pub(super) fn new(child: &Child, kind: EntryKind) -> Self {
-        let digest = child.cid.hash().digest().try_into();
-        Self {
-            digest: digest.expect("an import hashes everything with SHA2-256"),
-            tsize: child.tsize,
-            codec: Codec::of(&child.cid).expect("an import makes raw and dag-pb blocks only"),
-            is_directory: kind == EntryKind::Directory,
-        }
+        let hash = child.cid.hash();
+        let cid = match (hash.code(), Codec::of(&child.cid), <[u8; 32]>::try_from(hash.digest())) {
+            (SHA2_256, Some(codec), Ok(digest)) => {
+                PackedCid::Sha2_256(child.cid.version(), codec, digest)
+            }
+            _ => PackedCid::Other(Box::new(child.cid)),
+        };
+        Self { cid, tsize: child.tsize, is_directory: kind == EntryKind::Directory }
     }
 
-    fn link<'a>(&self, name: &'a [u8], version: Version) -> PbLink<'a> {
-        let cid = cid_of_digest(version, self.codec, &self.digest);
+    fn link<'a>(&self, name: &'a [u8]) -> PbLink<'a> {
+        let cid = match &self.cid {
+            PackedCid::Sha2_256(version, codec, digest) => cid_of_digest(*version, *codec, digest),
+            PackedCid::Other(cid) => **cid,
+        };
         PbLink { cid, name: Some(name), tsize: Some(self.tsize) }
     }
 }
@@ -49,17 +59,9 @@ pub(super) fn close(
     out: &mut Emitter<'_>,
 ) -> Result<Child, ImportError> {
     let message = Data::new(DataType::Directory).with_attributes(attributes);
-    let version = params.cid_version;
-    let links = || entries.iter().map(|(name, entry)| entry.link(name.as_bytes(), version));
-    let size = match params.directory_size {
-        DirectorySize::LinksBytes => {
-            links().map(|link| link.name.map_or(0, <[u8]>::len) + link.cid.encoded_len()).sum()
-        }
-        DirectorySize::BlockBytes => {
-            let payload = bytes_field_len(message.encoded_len());
-            links().map(|link| link_field_len(&link)).sum::<usize>() + payload
-        }
-    };
+    let links = || entries.iter().map(|(name, entry)| entry.link(name.as_bytes()));
+    let rule = params.directory_size;
+    let size = rule.of_empty(attributes) + links().map(|link| rule.of_link(&link)).sum::<usize>();
     if size > params.directory_limit_bytes {
         return HamtWriter::new(params, path, out).write(entries, attributes);
     }
@@ -81,7 +83,6 @@ fn node(
 /// that of one sort.
 struct HamtWriter<'a, 's> {
     width: Width,
-    version: Version,
     path: &'a str,
     out: &'a mut Emitter<'s>,
 }
@@ -97,7 +98,7 @@ impl<'a, 's> HamtWriter<'a, 's> {
     fn new(params: &ImportParams, path: &'a str, out: &'a mut Emitter<'s>) -> Self {
         let width = Width::from_fanout(params.hamt_fanout)
             .expect("parameters are validated before an import starts");
-        Self { width, version: params.cid_version, path, out }
+        Self { width, path, out }
     }
 
     fn write(mut self, entries: &Entries, attributes: Attributes) -> Result<Child, ImportError> {
@@ -132,7 +133,7 @@ impl<'a, 's> HamtWriter<'a, 's> {
             let number = bucket_of(first);
             bitmap.set(number);
             named.push(match bucket {
-                [only] => (width.link_name(number, only.name), *only.entry),
+                [only] => (width.link_name(number, only.name), only.entry.clone()),
                 _ => {
                     let shard = self.shard(bucket, level + 1, Attributes::default())?;
                     (width.link_name(number, ""), Entry::new(&shard, EntryKind::Directory))
@@ -145,9 +146,7 @@ impl<'a, 's> HamtWriter<'a, 's> {
             fanout: Some(width.fanout() as u64),
             ..Data::new(DataType::HamtShard).with_attributes(attributes)
         };
-        let version = self.version;
-        let links: Vec<_> =
-            named.iter().map(|(name, entry)| entry.link(name.as_bytes(), version)).collect();
+        let links: Vec<_> = named.iter().map(|(name, entry)| entry.link(name.as_bytes())).collect();
         node(&links, &message, self.out)
     }
 }

@@ -5,7 +5,7 @@ use std::mem;
 use bytes::Bytes;
 
 use super::{BlockSink, ImportError};
-use crate::cid::{Block, Cid, Codec, Version, sha2_256_cid};
+use crate::cid::{Block, Cid, CidBuilder, Codec, is_inlined};
 use crate::limits::MAX_BLOCK_LEN_BYTES;
 
 /// Blocks are handed over when this many bytes are gathered.
@@ -16,7 +16,7 @@ const GATHER_BLOCKS: usize = 1024;
 /// Hands blocks to the sink in the order in which they come.
 pub(super) struct Emitter<'s> {
     sink: &'s dyn BlockSink,
-    version: Version,
+    builder: CidBuilder,
     gathered: Vec<Block>,
     gathered_len_bytes: usize,
     pub(super) blocks: u64,
@@ -24,13 +24,16 @@ pub(super) struct Emitter<'s> {
 }
 
 impl<'s> Emitter<'s> {
-    pub(super) fn new(sink: &'s dyn BlockSink, version: Version) -> Self {
+    pub(super) fn new(sink: &'s dyn BlockSink, builder: CidBuilder) -> Self {
         let gathered = Vec::new();
-        Self { sink, version, gathered, gathered_len_bytes: 0, blocks: 0, block_bytes: 0 }
+        Self { sink, builder, gathered, gathered_len_bytes: 0, blocks: 0, block_bytes: 0 }
     }
 
-    /// Hands over a block.
+    /// Hands over a block, unless its CID contains it.
     pub(super) fn block(&mut self, block: Block) -> Result<(), ImportError> {
+        if is_inlined(&block.cid) {
+            return Ok(());
+        }
         self.blocks += 1;
         self.block_bytes += block.data.len() as u64;
         self.gathered_len_bytes += block.data.len();
@@ -45,7 +48,7 @@ impl<'s> Emitter<'s> {
         if data.len() > MAX_BLOCK_LEN_BYTES {
             return Err(ImportError::NodeTooLarge { len_bytes: data.len() });
         }
-        let cid = sha2_256_cid(self.version, Codec::DagPb, &data);
+        let cid = self.builder.cid(Codec::DagPb, &data);
         self.block(Block { cid, data: Bytes::from(data) })?;
         Ok(cid)
     }

@@ -8,11 +8,8 @@ use std::mem;
 use super::emit::Emitter;
 use super::{Child, ImportError};
 use crate::dag_pb::{self, PbLink};
-use crate::profile::{ImportParams, Layout};
+use crate::profile::{ImportParams, Layout, TRICKLE_REPEAT};
 use crate::unixfs::{Attributes, Data, DataType};
-
-/// Subtrees of one depth in a trickle node before the next ones are deeper.
-const TRICKLE_REPEAT: u32 = 4;
 
 /// The open nodes of one file.
 #[derive(Debug)]
@@ -38,7 +35,7 @@ impl FileLayout {
         }
     }
 
-    /// Closes the file and is ready for the next. At least one leaf was pushed. Its root gets `attributes`;
+    /// Closes the file and is ready for the next. A balanced file has at least one leaf. Its root gets `attributes`;
     /// a leaf that is the root has them already.
     pub(super) fn finish(
         &mut self,
@@ -169,7 +166,7 @@ impl Trickle {
         while self.open.len() > 1 {
             self.close_last(out)?;
         }
-        let mut root = self.open.pop().expect("a file has a leaf, so its root is open");
+        let mut root = self.open.pop().unwrap_or_else(|| TrickleNode::new(None));
         close(&mut root.children, attributes, out)
     }
 

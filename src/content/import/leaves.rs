@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, TryRecvError};
 
 use super::pool::{Batch, HashPool};
 use super::{Hashing, ImportError, Unhashed};
-use crate::cid::{Block, Codec, Version};
+use crate::cid::{Block, CidBuilder, Codec};
 use crate::profile::{ImportParams, LeafFormat};
 
 /// A batch is hashed when it has this many bytes: half a millisecond of work.
@@ -19,7 +19,7 @@ const BATCHES_PER_THREAD: usize = 2;
 /// The pipeline. It holds at most `2 * threads + 2` batches of about 1 MiB.
 #[derive(Debug)]
 pub(super) struct LeafHasher {
-    version: Version,
+    builder: CidBuilder,
     codec: Codec,
     pool: Option<HashPool>,
     gathered: Vec<Unhashed>,
@@ -42,7 +42,7 @@ impl LeafHasher {
             LeafFormat::DagPb => Codec::DagPb,
         };
         Ok(Self {
-            version: params.cid_version,
+            builder: params.cid_builder(),
             codec,
             pool,
             gathered: Vec::new(),
@@ -68,7 +68,7 @@ impl LeafHasher {
         }
         let blocks = mem::take(&mut self.gathered);
         self.gathered_len_bytes = 0;
-        let batch = Batch { version: self.version, codec: self.codec, blocks };
+        let batch = Batch { builder: self.builder, codec: self.codec, blocks };
         match &self.pool {
             None => self.hashed.push_back(batch.hash()),
             Some(pool) => self.in_flight.push_back(pool.submit(batch)),

@@ -8,20 +8,20 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{Builder, JoinHandle};
 
 use super::Unhashed;
-use crate::cid::{Block, Codec, Version, sha2_256_cid};
+use crate::cid::{Block, CidBuilder, Codec};
 
 /// Blocks of one codec that await their CIDs.
 #[derive(Debug)]
 pub(super) struct Batch {
-    pub(super) version: Version,
+    pub(super) builder: CidBuilder,
     pub(super) codec: Codec,
     pub(super) blocks: Vec<Unhashed>,
 }
 
 impl Batch {
     pub(super) fn hash(self) -> Vec<Block> {
-        let Self { version, codec, blocks } = self;
-        let hashed = |data: Unhashed| Block { cid: sha2_256_cid(version, codec, &data), data };
+        let Self { builder, codec, blocks } = self;
+        let hashed = |data: Unhashed| Block { cid: builder.cid(codec, &data), data };
         blocks.into_iter().map(hashed).collect()
     }
 }

@@ -9,7 +9,7 @@ use rand_chacha::ChaCha20Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use sha2::{Digest, Sha256};
 
-use crate::cid::{Block, Cid, Codec, Version, sha2_256_cid};
+use crate::cid::{Block, Cid, Codec, Version, is_inlined, sha2_256_cid};
 use crate::import::{BlockSink, SinkError};
 use crate::links::links;
 use crate::read::{BlockSource, SourceError};
@@ -75,7 +75,7 @@ impl BlockSink for MemoryStore {
     fn put(&self, block: Block) -> Result<(), SinkError> {
         let mut blocks = self.blocks.borrow_mut();
         for child in links(&block.cid, &block.data).map_err(SinkError::new)? {
-            if !blocks.contains_key(&child) {
+            if !is_inlined(&child) && !blocks.contains_key(&child) {
                 return Err(SinkError::new(format!("{} came before {child}", block.cid)));
             }
         }

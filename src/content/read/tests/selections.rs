@@ -196,7 +196,8 @@ fn a_file_whose_sizes_disagree_has_no_entity() {
 /// A cursor skips it, but other readers of the CAR follow every link.
 #[test]
 fn the_empty_leaf_of_an_empty_file_is_selected() {
-    let (store, root) = import(tiny(Layout::Trickle, LeafFormat::Raw), b"");
+    let store = MemoryStore::default();
+    let root = file_node(&store, &[store.put_raw(b"")], &[0], 0);
     assert_eq!(distinct(&store, root, "", ENTITY), [root, store.put_raw(b"")]);
 }
 
