@@ -53,7 +53,7 @@ pub const MAX_SYMLINK_TARGET_LEN_BYTES: usize = 4_096;
 /// Most components of a path that is resolved.
 pub const MAX_RESOLVE_DEPTH: usize = 1_024;
 
-/// Most components of a path of mutable files. Edits recurse once per component and HAMT level.
+/// Most components of a path of mutable files. An edit holds and rewrites every directory on its path.
 pub const MAX_MFS_PATH_DEPTH: usize = 128;
 
 /// Most zeros that one write puts between the end of a file and its offset. They take a link for every 4 KiB, so a

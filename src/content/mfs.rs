@@ -6,15 +6,34 @@
 //!
 //! File content goes to the sink at once, and directories at the flush. A later edit of the same file reads that content
 //! from the source, so the source should return what the sink has taken.
+//!
+//! The CIDs differ from Kubo's only where Kubo's are not reproducible, or where it loses data:
+//!
+//! - Kubo ends a leaf whenever it has buffered over 2 MiB, at a point that depends on how the data arrived. Here a write
+//!   is chunked as a whole.
+//! - Kubo keeps the content of a single dag-pb block in the root when it appends, and then skips it when it reads. Here
+//!   that content becomes the first leaf.
+//! - When a HAMT shrinks to within a few bytes of the limit, Kubo's choice of format depends on its cache. Here the
+//!   importer's rule decides.
 
 use crate::cid::{Cid, CidFormat};
 use crate::import::EntryKind;
 use crate::unixfs::{Attributes, Mtime};
 
+mod append;
+mod blocks;
+mod directory;
+mod edit;
 mod error;
+mod file;
+mod overwrite;
 mod path;
+mod shard;
 mod tree;
 mod write;
+
+#[cfg(test)]
+mod tests;
 
 pub use error::MfsError;
 pub use path::{BadPath, MfsPath};

@@ -18,11 +18,11 @@ use crate::unixfs::UnixfsError;
 mod directory;
 mod file;
 mod inbox;
-mod node;
+pub(crate) mod node;
 mod path;
 mod resolve;
 mod select;
-mod shard;
+pub(crate) mod shard;
 
 #[cfg(test)]
 mod tests;
@@ -212,7 +212,7 @@ impl ReadError {
         Self::Undecodable { cid, reason: reason.to_string() }
     }
 
-    fn link(cid: Cid, source: &UnreadableCid) -> Self {
+    pub(crate) fn link(cid: Cid, source: &UnreadableCid) -> Self {
         Self::Link { cid, source: Box::new(source.clone()) }
     }
 }

@@ -68,6 +68,18 @@ pub struct Mtime {
     pub nanoseconds: Option<u32>,
 }
 
+impl Mtime {
+    /// The same time with its nanoseconds in range, because a block with any others does not decode.
+    pub(crate) fn normalized(self) -> Self {
+        const SECOND: u32 = 1_000_000_000;
+        let nanoseconds = self.nanoseconds.unwrap_or(0);
+        Self {
+            seconds: self.seconds.saturating_add(i64::from(nanoseconds / SECOND)),
+            nanoseconds: Some(nanoseconds % SECOND).filter(|rest| *rest > 0),
+        }
+    }
+}
+
 /// What a file system knows of an entry beside its content, as far as it was kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Attributes {

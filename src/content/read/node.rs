@@ -7,18 +7,18 @@ use crate::import::EntryKind;
 use crate::unixfs::{Data, DataType};
 
 /// A decoded block.
-pub(super) enum Node<'a> {
+pub(crate) enum Node<'a> {
     Raw(&'a [u8]),
     DagPb(DagPbNode<'a>),
 }
 
-pub(super) struct DagPbNode<'a> {
-    pub(super) links: Vec<FoundLink<'a>>,
-    pub(super) data: Data<'a>,
+pub(crate) struct DagPbNode<'a> {
+    pub(crate) links: Vec<FoundLink<'a>>,
+    pub(crate) data: Data<'a>,
 }
 
 impl<'a> Node<'a> {
-    pub(super) fn decode(cid: Cid, block: &'a [u8]) -> Result<Self, ReadError> {
+    pub(crate) fn decode(cid: Cid, block: &'a [u8]) -> Result<Self, ReadError> {
         match Codec::of(&cid) {
             Some(Codec::Raw) => Ok(Self::Raw(block)),
             Some(Codec::DagPb) => {
@@ -36,7 +36,7 @@ impl<'a> Node<'a> {
     }
 
     /// What the block is the root of.
-    pub(super) fn kind(&self, cid: Cid) -> Result<EntryKind, ReadError> {
+    pub(crate) fn kind(&self, cid: Cid) -> Result<EntryKind, ReadError> {
         match self {
             Self::Raw(_) => Ok(EntryKind::File),
             Self::DagPb(node) => match node.data.data_type {
@@ -51,7 +51,7 @@ impl<'a> Node<'a> {
 
 impl DagPbNode<'_> {
     /// Bytes of file content from here down, by this node's own account.
-    pub(super) fn content_len_bytes(&self, cid: Cid) -> Result<u64, ReadError> {
+    pub(crate) fn content_len_bytes(&self, cid: Cid) -> Result<u64, ReadError> {
         let own = self.data.data.map_or(0, <[u8]>::len) as u64;
         let sum = self.data.blocksizes.iter().try_fold(own, |sum, size| sum.checked_add(*size));
         let actual_bytes = sum.ok_or(ReadError::Malformed { cid, flaw: Flaw::Overflow })?;

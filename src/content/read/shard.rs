@@ -8,17 +8,17 @@ use crate::unixfs::{DataType, HAMT_HASH_MURMUR3};
 
 /// Where a shard stands in its HAMT.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place {
-    pub(super) width: Width,
+pub(crate) struct Place {
+    pub(crate) width: Width,
     /// Levels above it.
-    pub(super) level: u32,
+    pub(crate) level: u32,
     /// The bits of the hash that lead to it.
-    pub(super) prefix: u64,
+    pub(crate) prefix: u64,
 }
 
 impl Place {
     /// The place of the shard in `bucket`.
-    const fn below(self, bucket: usize) -> Self {
+    pub(crate) const fn below(self, bucket: usize) -> Self {
         let prefix = self.width.extend(self.prefix, bucket);
         Self { width: self.width, level: self.level + 1, prefix }
     }
@@ -26,29 +26,29 @@ impl Place {
 
 /// A link of a shard.
 #[derive(Debug, Clone)]
-pub(super) struct ShardLink<'a> {
-    pub(super) bucket: usize,
-    pub(super) cid: Result<Cid, UnreadableCid>,
-    pub(super) tsize: Option<u64>,
-    pub(super) target: Target<'a>,
+pub(crate) struct ShardLink<'a> {
+    pub(crate) bucket: usize,
+    pub(crate) cid: Result<Cid, UnreadableCid>,
+    pub(crate) tsize: Option<u64>,
+    pub(crate) target: Target<'a>,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Target<'a> {
+pub(crate) enum Target<'a> {
     Entry(&'a [u8]),
     Shard(Place),
 }
 
 /// A decoded shard: its links by rising bucket.
 #[derive(Debug)]
-pub(super) struct Shard<'a> {
-    place: Place,
-    pub(super) links: Vec<ShardLink<'a>>,
+pub(crate) struct Shard<'a> {
+    pub(crate) place: Place,
+    pub(crate) links: Vec<ShardLink<'a>>,
 }
 
 impl<'a> Shard<'a> {
     /// Checks a node as a shard at `expected`, or as the root of a HAMT.
-    pub(super) fn decode(
+    pub(crate) fn decode(
         cid: Cid,
         node: &DagPbNode<'a>,
         expected: Option<Place>,
@@ -97,7 +97,7 @@ impl<'a> Shard<'a> {
     }
 
     /// Checks that a lookup of `name` would lead to this shard's `bucket`.
-    pub(super) fn check_place(
+    pub(crate) fn check_place(
         &self,
         cid: Cid,
         bucket: usize,
@@ -112,7 +112,7 @@ impl<'a> Shard<'a> {
     }
 
     /// The link to follow for `name`.
-    pub(super) fn find(&self, name: &[u8]) -> Option<&ShardLink<'a>> {
+    pub(crate) fn find(&self, name: &[u8]) -> Option<&ShardLink<'a>> {
         let Place { width, level, .. } = self.place;
         let bucket = width.bucket(murmur3_x64_64(name), level);
         let index = self.links.binary_search_by_key(&bucket, |link| link.bucket).ok()?;
