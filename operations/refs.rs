@@ -21,7 +21,7 @@ use super::{Caller, Operations, failure};
 
 impl Operations {
     /// The CID that a path leads to. A root need not be UnixFS, and is not read.
-    pub(super) async fn cid_at(&self, path: &str) -> Result<Cid, Failure> {
+    pub(super) async fn resolve_cid(&self, path: &str) -> Result<Cid, Failure> {
         let path = self.immutable_path(path).await?.to_string();
         let (root, rest) = split_path(&path)?;
         if rest.trim_matches('/').is_empty() {
@@ -107,7 +107,7 @@ impl Opens<ops::Refs, Io, Caller> for Operations {
         options: RefsOptions,
         _: Caller,
     ) -> Result<Items<BlockRef>, Failure> {
-        let root = self.cid_at(&options.path).await?;
+        let root = self.resolve_cid(&options.path).await?;
         let refs = Refs {
             blocks: self.blocks_of(root.clone()).await,
             depth_max: if options.recursive { options.max_depth.unwrap_or(u32::MAX) } else { 1 },

@@ -85,7 +85,7 @@ impl Handles<ops::FilesCp, Caller> for Operations {
             let name = request.from.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
             to = to.join(name).map_err(bad_path)?;
         }
-        let cid = self.cid_at(&request.from).await?;
+        let cid = self.resolve_cid(&request.from).await?;
         self.link_content(cid, to, options, caller).await
     }
 }

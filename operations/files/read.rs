@@ -55,7 +55,8 @@ impl Operations {
 impl Handles<ops::FilesStat, Caller> for Operations {
     async fn handle(&self, request: FilesPathRequest, caller: Caller) -> Result<FileStat, Failure> {
         let stat = if request.path.starts_with("/ipfs/") {
-            let (cid, workspace) = (self.cid_at(&request.path).await?, self.workspace(Vec::new()));
+            let (cid, workspace) =
+                (self.resolve_cid(&request.path).await?, self.workspace(Vec::new()));
             workspace.run(cid.to_cid(), |cid, local| Tree::stat_cid(*cid, local)).await?.1?
         } else {
             self.find_file(parse_path(&request.path)?, caller).await?.stat

@@ -139,3 +139,28 @@ fn a_single_block_that_somebody_waits_for_leaves_its_line() {
     let awaited = Input::Awaited { cid: cid(0), by: NodeId(7) };
     assert_eq!(started(&node.step(awaited)), [cid(0)]);
 }
+
+#[test]
+fn a_direct_copy_is_fetched_again_before_it_is_reported_for_a_recursive_pin() {
+    let root: Cid = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn".parse().unwrap();
+    let held = Held { cid: root.clone(), granted: 10 };
+
+    let mut running = Node::new(Config::default());
+    let direct = Desire { cid: root.clone(), ..block(0, 1) };
+    let attempt = together(&running.step(Input::Desired(direct)))[0].0;
+    running.step(came(attempt, [root.clone()].into(), BTreeSet::new()));
+    running.step(Input::Recorded(held.clone()));
+
+    let mut restarted = Node::new(Config::default());
+    restarted.tracker = PinTracker::new(Config::default(), 1);
+    restarted.step(Input::Restored { complete: vec![held] });
+    restarted.step(Input::RestoredDirect(root.clone()));
+
+    for mut node in [running, restarted] {
+        assert!(node.tracker.is_direct(&root));
+        let recursive = Desire { cid: root.clone(), ..desire(0, 20) };
+        assert_eq!(node.step(Input::Desired(recursive)), [Effect::Forget { cid: root.clone() }]);
+        Node::attempt(&node.step(Input::Forgotten { cid: root.clone() }));
+        assert!(!node.tracker.is_direct(&root));
+    }
+}
