@@ -1,0 +1,85 @@
+//! Imports the pins that the node does not have yet.
+
+use ipfs_kit_client::Client;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::ops::{self, CidRequest, Line, PinInfo, PinStatusKind, PinsStatusRequest};
+
+use super::copier::Copier;
+use super::report::{Kind, Report};
+use super::source::Pin;
+use crate::error::CliError;
+
+/// Pins that one request looks up; few enough that the response is never cut short.
+const LOOKUP_MAX: usize = 128;
+
+/// The node's pin of each root, in order.
+pub async fn look_up(client: &Client, pins: &[Pin]) -> Result<Vec<Option<PinInfo>>, CliError> {
+    let mut found = Vec::new();
+    for chunk in pins.chunks(LOOKUP_MAX) {
+        let pins = chunk.iter().map(|pin| CidRequest { cid: pin.cid.clone() }).collect();
+        let lines = client.run::<ops::PinsStatus>(&PinsStatusRequest { pins }).await?.items;
+        if lines.len() != chunk.len() {
+            return Err(CliError::new(Code::Protocol, "the node did not answer for every pin"));
+        }
+        for line in lines {
+            found.push(match line {
+                Line::Done(info) => Some(info),
+                Line::Failed { error } if error.code == Code::NotFound => None,
+                Line::Failed { error } => return Err(ipfs_kit_client::Error::from(error).into()),
+            });
+        }
+    }
+    Ok(found)
+}
+
+/// Whether the node keeps everything that `pin` needs, with enough replicas.
+pub fn covers(info: &PinInfo, pin: &Pin) -> bool {
+    !matches!(info.status, PinStatusKind::Pinning | PinStatusKind::Failed)
+        && info.expires_ms.is_none()
+        && (pin.direct || !info.direct)
+}
+
+fn has_name(info: &PinInfo, pin: &Pin) -> bool {
+    info.name == pin.name || info.claims.iter().any(|claim| claim.name == pin.name)
+}
+
+fn describe(pin: &Pin) -> String {
+    if pin.name.is_empty() { pin.cid.to_string() } else { format!("{} ({})", pin.cid, pin.name) }
+}
+
+/// Returns the pins that needed no copying.
+pub async fn import(
+    copier: &mut Copier,
+    mut pins: Vec<Pin>,
+    report: &mut Report,
+) -> Result<Vec<Pin>, CliError> {
+    // A fixed order lets a second run reach its checkpoint first. Pins of one name share requests.
+    pins.sort_by(|a, b| (a.direct, &a.name, &a.cid).cmp(&(b.direct, &b.name, &b.cid)));
+    pins.dedup();
+    let (mut present, mut missing) = (Vec::new(), Vec::new());
+    for chunk in pins.chunks(LOOKUP_MAX) {
+        for (pin, info) in chunk.iter().zip(look_up(&copier.client, chunk).await?) {
+            match info.filter(|info| covers(info, pin)) {
+                Some(info) if has_name(&info, pin) => present.push(pin.clone()),
+                // A standalone node has one name for each root, and the operator's is not replaced.
+                Some(_) if copier.member.is_none() => {
+                    if !pin.name.is_empty() {
+                        let reason =
+                            "the node has already pinned it, and keeps its own name for it";
+                        report.note(Kind::Pin, describe(pin), reason);
+                    }
+                    present.push(pin.clone());
+                }
+                _ => missing.push(pin.clone()),
+            }
+        }
+    }
+    report.pins.present = present.len() as u64;
+    for (pin, result) in copier.copy(missing, "pins").await? {
+        match result {
+            Ok(()) => report.pins.imported += 1,
+            Err(reason) => report.lose(Kind::Pin, describe(&pin), reason),
+        }
+    }
+    Ok(present)
+}
