@@ -100,6 +100,9 @@ pub enum ClientCommand {
     /// Read, write, export and import DAGs
     #[command(subcommand)]
     Dag(DagCommand),
+    /// Take over the content and keys of another IPFS node
+    #[command(subcommand)]
+    Import(crate::import_args::ImportCommand),
     /// Read and write single blocks
     #[command(subcommand)]
     Block(BlockCommand),
@@ -186,7 +189,9 @@ const GLOBAL_OPTIONS: &str =
 pub fn for_help() -> clap::Command {
     fn hide(globals: &[Arg], command: clap::Command) -> clap::Command {
         // Those that a command has already are not handed down to it.
-        let command = command.args(globals).mut_subcommands(|command| hide(globals, command));
+        let is_new = |arg: &&Arg| command.get_arguments().all(|own| own.get_id() != arg.get_id());
+        let new: Vec<Arg> = globals.iter().filter(is_new).cloned().collect();
+        let command = command.args(new).mut_subcommands(|command| hide(globals, command));
         command.after_help(GLOBAL_OPTIONS)
     }
     let command = Cli::command();

@@ -44,6 +44,8 @@ pub mod error;
 mod follows;
 mod hint;
 mod ignored;
+mod import;
+mod import_args;
 pub mod index;
 mod init;
 mod ipns;
@@ -155,6 +157,7 @@ async fn run_verb<W: Write>(
     }
     match command {
         ClientCommand::Doctor => return doctor::run(globals, &mut output).await,
+        ClientCommand::Import(command) => return import::run(globals, output, command).await,
         ClientCommand::Stop => return stop::run(globals).await,
         ClientCommand::Man { dir } => {
             // Waited for at the end of the runtime, so that all pages are there or none.
@@ -206,6 +209,7 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Config(_)
         | ClientCommand::Version
         | ClientCommand::Doctor
+        | ClientCommand::Import(_)
         | ClientCommand::Stop
         | ClientCommand::Completions { .. }
         | ClientCommand::Man { .. }

@@ -52,7 +52,7 @@ mod tls;
 pub use addresses::advertised;
 pub use entering::Entering;
 pub use error::EngineError;
-pub use files::{DiskMaker, real_disk};
+pub use files::{DiskMaker, IPFS_KEY_FILE, real_disk};
 
 use addresses::{check_listen, net_config};
 use error::{RecoverError, folder_error};
