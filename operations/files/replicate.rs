@@ -88,7 +88,7 @@ impl Operations {
 
 /// Pins report these failures as their own, which would be misleading here.
 fn not_replicated(root: &Cid, error: Failure) -> Failure {
-    if ![Code::Replication, Code::NotFound].contains(&error.code) {
+    if error.code != Code::Replication && error.code != Code::NotFound {
         return error;
     }
     failure(Code::Unavailable, format!("the new root {root} could not be replicated"))
