@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 
 use super::adding::Wish;
 use super::content::read_failure;
-use super::refusals::{DISK_FAILED, check_own, stopping, walk_failure};
+use super::refusals::{DISK_FAILED, DISK_FULL, check_own, stopping, walk_failure};
 use super::{Caller, Operations, failure};
 use ipfs_kit_actors::api::{AddEvent, CarImported, CarOptions, CarRoot, Failure};
 use ipfs_kit_actors::causes::with_causes;
@@ -194,10 +194,7 @@ fn put(blocks: &BlockStore, batch: &[VerifiedBlock]) -> Result<u64, Failure> {
 pub(super) fn put_failure(error: &PutError) -> Failure {
     let message = format!("can't store blocks: {error}");
     if is_full(error) {
-        return failure(Code::Full, message).hint(
-            "unpin something, free disk space, or change storage.max or \
-             storage.reserve; nothing was pinned",
-        );
+        return failure(Code::Full, message).hint(DISK_FULL);
     }
     failure(Code::Store, message).hint(DISK_FAILED)
 }

@@ -13,7 +13,9 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::pin::{ContentKind, direct, network};
 
 use super::completeness::first_missing;
-use super::refusals::{DISK_FAILED, check_own, check_pinnable, not_pinned, stopping, walk_failure};
+use super::refusals::{
+    DISK_FAILED, DISK_FULL, check_own, check_pinnable, not_pinned, stopping, walk_failure,
+};
 use super::{Operations, failure};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::fetched::{TransferError, is_full};
@@ -229,7 +231,9 @@ impl Operations {
         looked.map_err(|_| stopping())?.map_err(|error| match error {
             LookError::Walk(error) => walk_failure(&error),
             LookError::Read(error) => failure(Code::Store, error.to_string()),
-            LookError::Sync(error) if is_full(&error) => failure(Code::Full, error.to_string()),
+            LookError::Sync(error) if is_full(&error) => {
+                failure(Code::Full, error.to_string()).hint(DISK_FULL)
+            }
             LookError::Sync(error) => failure(Code::Store, error.to_string()),
         })
     }
@@ -242,7 +246,9 @@ impl Operations {
         let to = Destination { blocks, executor: &**executor, progress };
         let (_, missed) =
             outside.bring(&root, &root, origins, to).await.map_err(|error| match error {
-                TransferError::Store { full: true, reason } => failure(Code::Full, reason),
+                TransferError::Store { full: true, reason } => {
+                    failure(Code::Full, reason).hint(DISK_FULL)
+                }
                 TransferError::Store { reason, .. } => {
                     failure(Code::Store, reason).hint(DISK_FAILED)
                 }

@@ -91,6 +91,9 @@ pub(super) fn needs_cluster(message: &str) -> Failure {
         .hint(format!("pin without that option, or {}", Step::Join))
 }
 
+/// What to do when the store is full.
+pub(super) const DISK_FULL: &str = "unpin something, free disk space, or change storage.max or storage.reserve; nothing was pinned";
+
 /// What to do when the disk takes nothing.
 pub(super) const DISK_FAILED: &str =
     "nothing was pinned; check the disk, and see `status` and the node's log for details";

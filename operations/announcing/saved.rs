@@ -24,7 +24,7 @@ impl Saved {
         let disk = Arc::clone(disk);
         let job = move || {
             let file = read_record(&*disk, FILE, MAGIC, LEN_BYTES)
-                .inspect_err(|reason| tracing::warn!(%reason, "all pins are announced anew"));
+                .inspect_err(|reason| tracing::warn!(%reason, "all pins are announced again"));
             Self::decode(&file.ok()??.payload)
         };
         work(executor, WorkLane::Files, job).await.ok().flatten().unwrap_or_default()

@@ -13,6 +13,7 @@ use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
 use crate::pin::{Pin, PinSpec, direct};
 
+pub mod kubo;
 #[cfg(test)]
 mod tests;
 

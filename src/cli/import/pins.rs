@@ -1,6 +1,7 @@
 //! Imports the pins that the node does not have yet.
 
 use ipfs_kit_client::Client;
+use ipfs_kit_core::claim::kubo;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{self, CidRequest, Line, PinInfo, PinStatusKind, PinsStatusRequest};
 
@@ -44,7 +45,20 @@ fn has_name(info: &PinInfo, pin: &Pin) -> bool {
 }
 
 fn describe(pin: &Pin) -> String {
-    if pin.name.is_empty() { pin.cid.to_string() } else { format!("{} ({})", pin.cid, pin.name) }
+    match kubo::pin_name(&pin.name).unwrap_or(&pin.name) {
+        "" => pin.cid.to_string(),
+        name => format!("{} ({name})", pin.cid),
+    }
+}
+
+/// Gives a pin the name of the claim that the RPC API would have made, so that `ipfs pin rm` can remove it.
+fn name_as_claim(pin: &mut Pin, report: &mut Report) {
+    let kept = &pin.name[..pin.name.floor_char_boundary(kubo::NAME_BYTES_MAX)];
+    if kept.len() < pin.name.len() {
+        let reason = format!("its name is cut to {} bytes", kubo::NAME_BYTES_MAX);
+        report.note(Kind::Pin, describe(pin), reason);
+    }
+    pin.name = kubo::claim_name(kept).unwrap_or_default();
 }
 
 /// Returns the pins that needed no copying.
@@ -53,6 +67,9 @@ pub async fn import(
     mut pins: Vec<Pin>,
     report: &mut Report,
 ) -> Result<Vec<Pin>, CliError> {
+    if copier.member.is_some() {
+        pins.iter_mut().for_each(|pin| name_as_claim(pin, report));
+    }
     // A fixed order lets a second run reach its checkpoint first. Pins of one name share requests.
     pins.sort_by(|a, b| (a.direct, &a.name, &a.cid).cmp(&(b.direct, &b.name, &b.cid)));
     pins.dedup();

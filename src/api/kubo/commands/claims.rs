@@ -1,14 +1,13 @@
 //! The one claim that this API keeps for each caller and CID.
 //!
-//! Claims are identified by owner and name, while Kubo has one pin for a CID whose name can change. So this API's claims
-//! are named `kubo` or `kubo:NAME`, pinning removes the one with the earlier name, and no other claim is ever touched.
+//! Pinning removes this API's claim with an earlier name, and no other claim is ever touched.
 //! A standalone node has no claims, but one pin for a CID, which all interfaces share.
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::claim::kubo::{self, UNNAMED, pin_name};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::limits::PIN_NAME_LEN_BYTES_MAX;
 use ipfs_kit_core::ops::{
     self, CidRequest, Nothing, PinAddRequest, PinInfo, PinRmRequest, PinStatusKind, PinWaitRequest,
 };
@@ -17,21 +16,11 @@ use ipfs_kit_core::rights;
 use crate::call::Call;
 use crate::error::{Error, failed};
 
-const UNNAMED: &str = "kubo";
-const PREFIX: &str = "kubo:";
-
 /// The name of the claim for a pin of this name.
 pub(super) fn claim_name(name: &str) -> Result<String, Error> {
-    let max_bytes = PIN_NAME_LEN_BYTES_MAX - PREFIX.len();
-    if name.len() > max_bytes {
-        return Err(failed(format!("pin name is {} bytes (max {max_bytes} bytes)", name.len())));
-    }
-    Ok(if name.is_empty() { UNNAMED.to_owned() } else { format!("{PREFIX}{name}") })
-}
-
-/// The pin's name in the name of a claim; `None` if that is not one of this API's.
-fn pin_name(claim: &str) -> Option<&str> {
-    if claim == UNNAMED { Some("") } else { claim.strip_prefix(PREFIX) }
+    kubo::claim_name(name).ok_or_else(|| {
+        failed(format!("pin name is {} bytes (max {} bytes)", name.len(), kubo::NAME_BYTES_MAX))
+    })
 }
 
 /// The name that a pin has in listings.
