@@ -10,8 +10,8 @@ use ipfs_kit_actors::ports::swarm::Swarm;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::ops::{
     self, Announced, BitswapStats, CidRequest, Handles, Nothing, Opens, PeerAddrs, PeerRequest,
-    ProviderList, ProvidersRequest, SwarmInfo, SwarmPeerList, TopicList, TopicMessage, TopicPeers,
-    TopicPublishRequest, TopicRequest,
+    ProviderList, ProvidersRequest, RoundTrip, SwarmInfo, SwarmPeerList, TopicList, TopicMessage,
+    TopicPeers, TopicPublishRequest, TopicRequest,
 };
 
 use super::{Caller, Operations, failure};
@@ -64,6 +64,12 @@ impl Handles<ops::SwarmDisconnect, Caller> for Operations {
 impl Handles<ops::SwarmPeers, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<SwarmPeerList, Failure> {
         Ok(SwarmPeerList { items: self.swarm()?.peers().await? })
+    }
+}
+
+impl Handles<ops::SwarmPing, Caller> for Operations {
+    async fn handle(&self, request: PeerRequest, _: Caller) -> Result<RoundTrip, Failure> {
+        self.swarm()?.ping(request.peer).await
     }
 }
 

@@ -7,7 +7,9 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::ipns::Name;
-use ipfs_kit_core::ops::{Announced, BitswapStats, PeerAddrs, SwarmInfo, SwarmPeer, TopicMessage};
+use ipfs_kit_core::ops::{
+    Announced, BitswapStats, PeerAddrs, RoundTrip, SwarmInfo, SwarmPeer, TopicMessage,
+};
 
 use crate::api::Failure;
 
@@ -22,6 +24,8 @@ pub trait Swarm: Send + Sync {
     fn connect(&self, peer: String) -> Answer<'_, PeerAddrs>;
     /// Closes the connections to a peer; an error if there are none.
     fn disconnect(&self, peer: String) -> Answer<'_, PeerAddrs>;
+    /// Connects to a peer if necessary, and measures one round trip.
+    fn ping(&self, peer: String) -> Answer<'_, RoundTrip>;
     /// The connected peers.
     fn peers(&self) -> Answer<'_, Vec<SwarmPeer>>;
     /// Up to `limit` peers that announce a block; an error if there is nobody to ask.

@@ -14,7 +14,7 @@ use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::ipns::Name;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{
-    Announced, BitswapStats, NetworkMode, PeerAddrs, Reachability, SwarmInfo, SwarmPeer,
+    Announced, BitswapStats, NetworkMode, PeerAddrs, Reachability, RoundTrip, SwarmInfo, SwarmPeer,
     TopicMessage,
 };
 use ipfs_kit_ipfs::{
@@ -48,7 +48,9 @@ fn failure(error: Error) -> Failure {
             (Code::NotReady, "try again; `actors` shows its last error")
         }
         Error::Disabled(_) => (Code::NotRunning, "see the ipfs settings"),
-        Error::Dial { .. } => (Code::Unavailable, "check the address, and that the peer is up"),
+        Error::Dial { .. } | Error::Ping { .. } => {
+            (Code::Unavailable, "check the address, and that the peer is up")
+        }
         Error::InvalidRecord(_) | Error::OutdatedRecord => (Code::Content, "nothing was changed"),
         Error::Limit { .. } => (Code::TooLarge, "nothing was changed"),
         Error::Pubsub(_) => (Code::Busy, "try again in a moment"),
@@ -184,6 +186,16 @@ impl Swarm for Libp2pSwarm {
                         .hint("`swarm.peers` lists the connected peers"))
                 }
             }
+        })
+    }
+
+    fn ping(&self, peer: String) -> Answer<'_, RoundTrip> {
+        self.ask(|handle| async move {
+            let target = parse(&peer)?;
+            let peer = target.peer;
+            handle.connect(target).await.map_err(failure)?;
+            let time = handle.ping(peer).await.map_err(failure)?;
+            Ok(RoundTrip { peer: peer.to_string(), time_ns: time.as_nanos() as u64 })
         })
     }
 

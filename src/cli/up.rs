@@ -117,9 +117,14 @@ async fn until_stopped(
             None => std::future::pending().await,
         }
     };
+    let shutdown = running.shutdown_requested();
     let ended = tokio::select! {
         biased;
         _ = stop.received() => None,
+        () = shutdown => {
+            tracing::info!("shutdown requested through the Kubo RPC API");
+            None
+        }
         () = idle => {
             tracing::info!("idle timeout reached");
             None

@@ -116,8 +116,8 @@ pub use settings::{
 pub use status::{ClusterStatus, NodeStatus, PinSummary};
 pub use swarm::{
     Announced, Announcing, BitswapStats, NetworkMode, PeerAddrs, PeerRequest, ProviderList,
-    ProvidersRequest, Reachability, SwarmInfo, SwarmPeer, SwarmPeerList, TopicLine, TopicList,
-    TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest,
+    ProvidersRequest, Reachability, RoundTrip, SwarmInfo, SwarmPeer, SwarmPeerList, TopicLine,
+    TopicList, TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest,
 };
 pub use table::*;
 pub use tasks::{

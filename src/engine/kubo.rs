@@ -7,6 +7,7 @@ use ipfs_kit_config::Settings;
 use ipfs_kit_core::ops::NetworkMode;
 use ipfs_kit_http::limits::Limits;
 use ipfs_kit_http::{BindError, Tokens, Transport};
+use tokio_util::sync::CancellationToken;
 
 use super::error::EngineError;
 use super::own_listener::{OwnListener, Service, remove_address};
@@ -28,6 +29,7 @@ fn bind_error(error: BindError) -> EngineError {
 pub(super) async fn listen(
     node: &Settings,
     tokens: Arc<Tokens>,
+    shutdown: CancellationToken,
 ) -> Result<Option<OwnListener>, EngineError> {
     let (settings, address_file) = (&node.kubo, node.folder.join(ADDRESS_FILE));
     remove_address(&address_file);
@@ -36,6 +38,7 @@ pub(super) async fn listen(
     let options = Options {
         origins: settings.origins.clone(),
         tokens,
+        shutdown,
         body_idle: node.api.body_idle,
         config: NodeConfig {
             directory: node.folder.display().to_string(),

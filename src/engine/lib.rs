@@ -29,6 +29,7 @@ use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_http::Tokens;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::folder::Folder;
+use tokio_util::sync::CancellationToken;
 
 mod addresses;
 mod entering;
@@ -75,6 +76,7 @@ pub struct Running {
     pub entering: Option<Entering>,
     /// The URL of its HTTP gateway, if it has one.
     pub gateway: Option<String>,
+    shutdown: CancellationToken,
     front: Rc<Front>,
     lock: Folder,
 }
@@ -96,6 +98,11 @@ impl Running {
                 }
             }
         }
+    }
+
+    /// Ends when a client of the Kubo RPC API has asked the node to stop.
+    pub fn shutdown_requested(&self) -> impl Future<Output = ()> + use<> {
+        self.shutdown.clone().cancelled_owned()
     }
 
     /// Notes a newer history, for [`history::rejoin`].
@@ -146,7 +153,8 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     let runtime = tokio::runtime::Handle::current();
     let executor = Arc::new(Threads::start(runtime.clone()).map_err(EngineError::Threads)?);
     let front = Rc::new(Front::listen(settings, Arc::clone(&tokens)).await?);
-    let (mut interfaces, gateway) = interfaces(settings, &front, tokens).await?;
+    let shutdown = CancellationToken::new();
+    let (mut interfaces, gateway) = interfaces(settings, &front, tokens, &shutdown).await?;
     let outside = outside(settings, &disk, &mut interfaces).await?;
 
     let mut membership = journal::load_membership(&*disk)?;
@@ -197,7 +205,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     log_machine_warnings(&world, role);
     let node = node::start(told, world).await?;
     let addrs = node.parts().spec.read(|spec| spec.addrs.clone());
-    Ok(Running { node, front, addrs, admission, entering, gateway, lock })
+    Ok(Running { node, front, addrs, admission, entering, gateway, shutdown, lock })
 }
 
 /// The children that serve HTTP, in the order in which they start, and the gateway's URL.
@@ -205,10 +213,11 @@ async fn interfaces(
     settings: &Settings,
     front: &Rc<Front>,
     tokens: Arc<Tokens>,
+    shutdown: &CancellationToken,
 ) -> Result<(Vec<node::Interface>, Option<String>), EngineError> {
     let gateway = gateway::listen(settings).await?;
     let url = gateway.as_ref().map(OwnListener::url);
-    let kubo = kubo::listen(settings, Arc::clone(&tokens)).await?;
+    let kubo = kubo::listen(settings, Arc::clone(&tokens), shutdown.clone()).await?;
     let listeners: Vec<OwnListener> = gateway.into_iter().chain(kubo).collect();
     let meters = listeners.iter().map(|listener| listener.meter.clone()).collect();
     let api = interface::api_interface(settings, Rc::clone(front), tokens, meters);

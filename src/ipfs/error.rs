@@ -49,6 +49,14 @@ pub enum Error {
         /// What happened at each address.
         reason: String,
     },
+    /// A connected peer did not answer a ping correctly.
+    #[error("cannot ping {peer}: {reason}")]
+    Ping {
+        /// The peer that was pinged.
+        peer: Box<PeerId>,
+        /// Why the last attempt failed.
+        reason: String,
+    },
     /// The record failed validation.
     #[error("invalid record: {0}")]
     InvalidRecord(String),

@@ -16,7 +16,7 @@ use crate::pubsub::{Message, Topics};
 use crate::session::Session;
 use crate::state::Source;
 use crate::status::{PeerInfo, Status};
-use crate::{bitswap, routing};
+use crate::{bitswap, ping, routing};
 
 /// Messages that may wait for one subscriber. Further ones are dropped.
 const SUBSCRIPTION_QUEUE: usize = 128;
@@ -64,6 +64,11 @@ impl Handle {
     /// Starts closing all connections to a peer, and returns whether there were any. A peering peer is dialled again.
     pub async fn disconnect(&self, peer: PeerId) -> Result<bool, Error> {
         self.client.ask(move |state| state.swarm.disconnect_peer_id(peer).is_ok()).await
+    }
+
+    /// Measures one round trip to a connected peer.
+    pub async fn ping(&self, peer: PeerId) -> Result<Duration, Error> {
+        ping::ping(&self.client, peer).await
     }
 
     /// The connected peers, ordered by ID.

@@ -29,6 +29,7 @@ mod handle;
 mod listen;
 mod nat;
 mod peers;
+mod ping;
 mod ports;
 mod provide;
 mod pubsub;

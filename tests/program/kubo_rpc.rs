@@ -6,6 +6,12 @@ use serde_json::{Value, json};
 use super::harness::{Node, PATIENCE, Place};
 
 const LISTEN: (&str, &str) = ("IPFS_KIT_KUBO_LISTEN", "127.0.0.1:0");
+const NETWORK: [(&str, &str); 4] = [
+    LISTEN,
+    ("IPFS_KIT_IPFS_NETWORK", "local"),
+    ("IPFS_KIT_IPFS_LISTEN", "/ip4/127.0.0.1/tcp/0"),
+    ("IPFS_KIT_IPFS_LOOPBACK_DHT", "true"),
+];
 const HELLO: &str = "QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o";
 const EMPTY_DIRECTORY: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
 
@@ -117,4 +123,29 @@ async fn a_member_keeps_one_claim_for_this_api() {
     assert_eq!(claims().await, ["native"]);
     assert_eq!(call(&node, &format!("pin/rm?arg={HELLO}"), &[]).await.0, 500);
     node.stop().await;
+}
+
+#[tokio::test]
+async fn a_peer_answers_pings_until_it_is_shut_down() {
+    let place = Place::new();
+    let a = Node::up(&place.node("a", &[]).await.stopped().await, &NETWORK).await;
+    let b = Node::up(&place.node("b", &[]).await.stopped().await, &NETWORK).await;
+    let info = b.json(&["id"]).await;
+    let (id, address) = (info["id"].as_str().unwrap(), info["addrs"][0].as_str().unwrap());
+    let events = lines(&a, &format!("ping?arg={address}&count=2"), &[]).await;
+    assert_eq!(events.len(), 4, "{events:?}");
+    assert_eq!(events[0], json!({ "Success": true, "Time": 0, "Text": format!("PING {id}.") }));
+    for pong in &events[1..3] {
+        assert!(pong["Text"] == "" && pong["Time"].as_u64().unwrap() > 0, "{pong}");
+    }
+    assert!(events[3]["Text"].as_str().unwrap().starts_with("Average latency: "));
+    assert_eq!(error(&b, &format!("ping?arg={id}")).await, "error: can't ping self");
+
+    assert_eq!(call(&b, "shutdown", &[]).await, (200, String::new()));
+    let (status, log) = b.ended().await;
+    assert!(status.success(), "{status}: {log}");
+    a.until(&["id"], |info| info["peers"] == 0).await;
+    let gone = error(&a, &format!("ping?arg={id}")).await;
+    assert!(gone.as_str().unwrap().starts_with("peer lookup failed: "), "{gone}");
+    a.stop().await;
 }

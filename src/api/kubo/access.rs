@@ -9,8 +9,9 @@ use axum::response::{IntoResponse, Response};
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_http::Tokens;
 use ipfs_kit_http::cors::Cors;
+use ipfs_kit_http::proxy;
 
-use crate::error::plain;
+use crate::error::{Error, failed, plain};
 
 const REQUEST_HEADERS: &str = "Accept, Authorization, Content-Type, Origin, X-Requested-With";
 const EXPOSED_HEADERS: &str = "X-Stream-Output, X-Chunked-Output, X-Content-Length";
@@ -59,6 +60,17 @@ impl Access {
             scheme.eq_ignore_ascii_case(b"Bearer ") && tokens.is_api_token(token)
         });
         (!is_valid).then(|| plain(StatusCode::FORBIDDEN, NO_TOKEN))
+    }
+
+    /// Refuses `shutdown` to a caller on another machine, who could not start the node again.
+    pub(crate) fn check_command(head: &Parts, path: &str) -> Result<(), Error> {
+        let address = proxy::client_of(head, &[]).address;
+        if path == "shutdown" && address.is_some_and(|it| !it.to_canonical().is_loopback()) {
+            return Err(failed(
+                "shutdown is accepted only over loopback or a unix socket; run it on the node's machine",
+            ));
+        }
+        Ok(())
     }
 
     fn allows_origin(&self, headers: &HeaderMap) -> bool {

@@ -9,6 +9,7 @@ use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::Operation;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use crate::declare::{Argument, GLOBAL, Kind, Parameter, Support};
 use crate::error::{Error, failed};
@@ -41,6 +42,7 @@ pub(crate) struct Shared {
     pub(crate) node: Arc<dyn Node>,
     pub(crate) address: ApiAddress,
     pub(crate) config: NodeConfig,
+    pub(crate) shutdown: CancellationToken,
     pub(crate) commands: &'static [Command],
 }
 

@@ -20,6 +20,7 @@ use ipfs_kit_actors::api::Node;
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_http::limits::Limiter;
 use ipfs_kit_http::{Handler, Tokens, proxy};
+use tokio_util::sync::CancellationToken;
 
 mod access;
 mod call;
@@ -38,7 +39,7 @@ pub use call::NodeConfig;
 
 use access::Access;
 use call::{Call, Shared};
-use error::Error;
+use error::{Error, failed};
 use upload::Upload;
 
 /// The settings of the API.
@@ -52,6 +53,8 @@ pub struct Options {
     pub body_idle: Duration,
     /// The node's settings that some commands report.
     pub config: NodeConfig,
+    /// Cancelled by `shutdown`. Its owner must then stop the node, and let responses in progress finish.
+    pub shutdown: CancellationToken,
 }
 
 struct Served {
@@ -68,8 +71,9 @@ pub fn handler(
     options: Options,
     limiter: Limiter,
 ) -> Handler {
-    let Options { origins, tokens, body_idle, config } = options;
-    let shared = Shared { node, address: address.clone(), config, commands: table::COMMANDS };
+    let Options { origins, tokens, body_idle, config, shutdown } = options;
+    let shared =
+        Shared { node, address: address.clone(), config, shutdown, commands: table::COMMANDS };
     let access = Access::new(address, origins, tokens);
     let served = Arc::new(Served { shared: Arc::new(shared), access, body_idle, limiter });
     Arc::new(move |request| Box::pin(Arc::clone(&served).respond(request)))
@@ -97,7 +101,11 @@ impl Served {
     }
 
     async fn run(&self, head: &Parts, upload: Upload) -> Result<Response, Error> {
+        if self.shared.shutdown.is_cancelled() {
+            return Err(failed("the node is shutting down"));
+        }
         let (command, argument) = table::find(head.uri.path())?;
+        Access::check_command(head, command.paths[0])?;
         let query = head.uri.query().unwrap_or_default();
         let call = Call::parse(Arc::clone(&self.shared), command, argument, query, upload).await?;
         let deadline = call.deadline()?;

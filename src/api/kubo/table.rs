@@ -2,7 +2,9 @@
 //! the manual's list of endpoints with it.
 
 use crate::call::Command;
-use crate::commands::{add, blocks, dag, files, names, network, node, pins, pubsub, read};
+use crate::commands::{
+    add, blocks, dag, files, names, network, node, ping, pins, pubsub, read, shutdown,
+};
 use crate::declare::{Argument, Parameter, arg, file, flag, int, text};
 use crate::error::Error;
 
@@ -134,6 +136,7 @@ commands! {
     "pin/rm" => pins::rm, [PATHS], [flag("recursive r").or("true")];
     "pin/update" => pins::update, [arg("from-path"), arg("to-path")], [flag("unpin").or("true")];
     "pin/verify" => pins::verify, [], [flag("verbose"), flag("quiet q")];
+    "ping" => ping::ping, [arg("peer ID").stdin()], [int("count n").or("10")];
     "pubsub/ls" => pubsub::ls, [], [];
     "pubsub/peers" => pubsub::peers, [arg("topic").optional()], [];
     "pubsub/pub" => pubsub::publish, [arg("topic"), file("data")], [];
@@ -156,6 +159,7 @@ commands! {
     "routing/get" => names::routing_get, [arg("key")], [];
     "routing/provide" => network::provide, [arg("key").repeated().stdin()], [VERBOSE, flag("recursive r").only("false")];
     "routing/put" => names::routing_put, [arg("key"), file("value-file")], [flag("allow-offline")];
+    "shutdown" => shutdown::shutdown, [], [];
     "stats/bw" => network::bandwidth, [], [
         text("peer p"), flag("poll"), text("interval i").or("1s"), text("proto t").refused(),
     ];
@@ -185,14 +189,12 @@ pub(crate) static ABSENT: &[(&[&str], &str)] = &[
     (&["key/sign", "key/verify"], "keys sign only IPNS records"),
     (&["mount", "p2p", "name/pubsub", "pubsub/reset"], "there is no such feature"),
     (&["pin/remote"], "a pin is replicated by the cluster itself"),
-    (&["ping"], "`swarm/peers` with `latency` shows the round-trip time"),
     (
         &["provide", "bitswap/reprovide", "routing/reprovide", "stats/provide", "stats/reprovide"],
         "the setting `ipfs.announce` chooses what is announced",
     ),
     (&["refs/local", "repo/ls"], "the block store can't be listed"),
     (&["repo/version", "version/check", "version/deps"], "it describes Kubo itself"),
-    (&["shutdown"], "stop the node with SIGTERM or its service manager"),
     (
         &["stats/dht", "swarm/addrs/autonat", "swarm/addrs/listen"],
         "`ipfs-kit id` shows addresses, reachability and the DHT",

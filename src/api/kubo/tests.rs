@@ -18,6 +18,7 @@ use crate::{NodeConfig, Options, handler};
 
 mod manual;
 mod requests;
+mod shutdown;
 mod translation;
 
 const MULTIPART: &str = "Content-Type: multipart/form-data; boundary=b\r\n";
@@ -26,6 +27,7 @@ struct Api {
     node: Arc<FakeNode>,
     address: String,
     authorization: String,
+    shutdown: CancellationToken,
     _directory: TempDir,
 }
 
@@ -47,11 +49,13 @@ impl Api {
         let directory = tempfile::tempdir().unwrap();
         let authorization =
             ApiToken::create(&directory.path().join(TOKEN_FILE)).unwrap().authorization();
+        let shutdown = CancellationToken::new();
         let options = Options {
             origins: vec!["https://App.example/".to_owned()],
             tokens: Tokens::open(directory.path()).unwrap(),
             body_idle: PATIENCE,
             config: NodeConfig::default(),
+            shutdown: shutdown.clone(),
         };
         let limits = Limits {
             requests: 8,
@@ -68,7 +72,7 @@ impl Api {
         let address = listener.address().to_string();
         let transport = Transport { sends_trailers: true, ..Transport::default() };
         tokio::spawn(serve_limited(8, transport, listener, handler, CancellationToken::new()));
-        Self { node: node.0, address, authorization, _directory: directory }
+        Self { node: node.0, address, authorization, shutdown, _directory: directory }
     }
 
     async fn send(&self, method: &str, command: &str, headers: &str, body: &str) -> Response {

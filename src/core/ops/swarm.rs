@@ -99,6 +99,15 @@ pub struct PeerAddrs {
     pub addrs: Vec<String>,
 }
 
+/// An answered ping.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct RoundTrip {
+    /// The ID of the peer that answered.
+    pub peer: String,
+    /// From sending the ping to receiving its echo, in nanoseconds.
+    pub time_ns: u64,
+}
+
 /// A connected IPFS peer.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct SwarmPeer {

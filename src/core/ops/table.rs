@@ -24,8 +24,8 @@ use super::names::{
 };
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
 use super::swarm::{
-    Announced, BitswapStats, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest, SwarmInfo,
-    SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
+    Announced, BitswapStats, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest, RoundTrip,
+    SwarmInfo, SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
 };
 use super::{
     Assignment, BlockInfo, BlockRemoved, CidRequest, ClockAnswer, CollectReport, ConfigHistory,
@@ -446,6 +446,9 @@ crate::operations! {
         /// list the connected IPFS peers
         SwarmPeers = "swarm.peers" [Everyone, Ipfs, Local]:
             Nothing => SwarmPeerList, "{}";
+        /// measure one round trip to an IPFS peer
+        SwarmPing = "swarm.ping" [Everyone, Ipfs, Local]:
+            PeerRequest => RoundTrip, PEER;
         /// cancel a task and stop its jobs
         TaskCancel = "task.cancel" [Everyone, Cluster, Leader]:
             TaskRequest => TaskInfo, TASK;

@@ -119,7 +119,7 @@ pub(crate) async fn local_addrs(call: Call) -> Outcome {
 }
 
 /// A peer's address as operations take it, and its ID.
-fn peer_address(text: &str) -> (PeerRequest, &str) {
+pub(super) fn peer_address(text: &str) -> (PeerRequest, &str) {
     let id = text.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     let peer = text.replace("/ipfs/", "/p2p/");
     let is_only_id = peer.strip_prefix("/p2p/") == Some(id);
