@@ -9,7 +9,8 @@ use ipfs_kit_content::cid::{self, Codec};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, BlockInfo, BlockRemoved, CidRequest, CollectReport, Handles, Nothing, StoreFigures,
+    self, BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CidRequest, CollectReport, Handles,
+    Nothing, StoreFigures,
 };
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::{BlockStore, Checked, Checker, Key, Place};
@@ -33,6 +34,7 @@ const COLLECT_DEADLINE: Duration = Duration::from_secs(30 * 24 * 3600);
 const VERIFY_BYTES: u64 = 64 << 20;
 /// Held roots that one piece of blocking work checks.
 const VERIFY_ROOTS: usize = 4096;
+const PAGE_BLOCKS: usize = 4096;
 
 impl Operations {
     /// A block's bytes; see `api::Node::block`.
@@ -78,6 +80,23 @@ impl Handles<ops::StoreGc, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<CollectReport, Failure> {
         let collected = self.parts.store.ask_within(CollectNow, COLLECT_DEADLINE).await;
         collected.map_err(|error| busy(&error))?.map_err(|error| collect_failure(&error))
+    }
+}
+
+impl Handles<ops::StoreLs, Caller> for Operations {
+    async fn handle(&self, request: BlockPageRequest, _: Caller) -> Result<BlockPage, Failure> {
+        let blocks = self.parts.blocks.clone();
+        let after = request.after.map(|cid| Key::from(cid.to_cid()));
+        let list = move || blocks.page(after, PAGE_BLOCKS);
+        let page = work(&*self.parts.executor, WorkLane::Bulk, list).await;
+        let describe = |(key, size_bytes): (Key, u64)| {
+            let raw = cid::Cid::new_v1(Codec::Raw.code(), *key.multihash());
+            BlockInfo { cid: Cid::from(raw), size_bytes }
+        };
+        let items: Vec<BlockInfo> =
+            page.map_err(|_| stopping())?.into_iter().map(describe).collect();
+        let next = items.get(PAGE_BLOCKS - 1).map(|last| last.cid.clone());
+        Ok(BlockPage { items, next })
     }
 }
 

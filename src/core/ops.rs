@@ -55,7 +55,10 @@ mod time;
 pub use cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, CachedBlock};
 pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};
 pub use content::{Ack, AddEvent, AddOptions, Added, ByteRange};
-pub use dag::{BlockInfo, BlockRemoved, CollectReport, DagFigures, ScrubFigures, StoreFigures};
+pub use dag::{
+    BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CollectReport, DagFigures, ScrubFigures,
+    StoreFigures,
+};
 pub use declare::{
     Declared, Handles, Opens, Operation, Packing, Streamed, Visitor, pack, pack_request, unpack,
 };

@@ -149,3 +149,24 @@ async fn a_peer_answers_pings_until_it_is_shut_down() {
     assert!(gone.as_str().unwrap().starts_with("peer lookup failed: "), "{gone}");
     a.stop().await;
 }
+
+#[tokio::test]
+async fn garbage_collection_names_the_blocks_that_leave_the_listing() {
+    let place = Place::new();
+    let node = Node::up(&place.node("a", &[]).await.stopped().await, &[LISTEN]).await;
+    let put = async |command: &str, content: &str| {
+        lines(&node, command, &[("", Some(content))]).await[0]["Key"].clone()
+    };
+    let (kept, garbage) = (put("block/put?pin=true", "kept").await, put("block/put", "not").await);
+    let local = async || -> Vec<Value> {
+        lines(&node, "refs/local", &[]).await.iter().map(|line| line["Ref"].clone()).collect()
+    };
+    let before = local().await;
+    assert!(before.contains(&kept) && before.contains(&garbage), "{before:?}");
+    assert_eq!(lines(&node, "repo/gc", &[]).await, [json!({ "Key": { "/": garbage } })]);
+    let after = local().await;
+    assert!(after.contains(&kept) && !after.contains(&garbage), "{after:?}");
+    let empty_node = put("block/put?format=dag-pb&version=0", "").await;
+    assert_eq!(empty_node, "QmdfTbBqBPQ7VNxZEYEj14VmRuZBkqFbiwReogJgS1zR1n");
+    node.stop().await;
+}

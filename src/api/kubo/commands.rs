@@ -14,3 +14,4 @@ pub(crate) mod pubsub;
 pub(crate) mod read;
 pub(crate) mod shutdown;
 mod source;
+pub(crate) mod store;

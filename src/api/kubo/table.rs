@@ -3,7 +3,7 @@
 
 use crate::call::Command;
 use crate::commands::{
-    add, blocks, dag, files, names, network, node, ping, pins, pubsub, read, shutdown,
+    add, blocks, dag, files, names, network, node, ping, pins, pubsub, read, shutdown, store,
 };
 use crate::declare::{Argument, Parameter, arg, file, flag, int, text};
 use crate::error::Error;
@@ -144,13 +144,15 @@ commands! {
     "refs" => read::refs, [PATHS], [
         text("format").or("<dst>"), flag("edges e"), flag("unique u"), flag("recursive r"), int("max-depth"),
     ];
-    "repo/gc" => node::repo_gc, [], [
-        flag("stream-errors").accepted(), flag("quiet q").accepted(), flag("silent").accepted(),
+    "refs/local" | "repo/ls" => store::refs_local, [], [];
+    "repo/gc" => store::repo_gc, [], [
+        flag("stream-errors").accepted(), flag("quiet q").accepted(), flag("silent"),
     ];
     "repo/stat" | "stats/repo" => node::repo_stat, [], [flag("size-only s"), flag("human H").accepted()];
     "repo/verify" => node::repo_verify, [], [
         flag("drop").only("false"), flag("heal").only("false"), text("heal-timeout").only("30s"),
     ];
+    "repo/version" => node::repo_version, [], [flag("quiet q").accepted()];
     "resolve" => read::resolve, [arg("name").stdin()], [
         flag("recursive r").or("true"), int("dht-record-count dhtrc").refused(), text("dht-timeout dhtt").refused(),
     ];
@@ -193,8 +195,7 @@ pub(crate) static ABSENT: &[(&[&str], &str)] = &[
         &["provide", "bitswap/reprovide", "routing/reprovide", "stats/provide", "stats/reprovide"],
         "the setting `ipfs.announce` chooses what is announced",
     ),
-    (&["refs/local", "repo/ls"], "the block store can't be listed"),
-    (&["repo/version", "version/check", "version/deps"], "it describes Kubo itself"),
+    (&["version/check", "version/deps"], "it describes Kubo itself"),
     (
         &["stats/dht", "swarm/addrs/autonat", "swarm/addrs/listen"],
         "`ipfs-kit id` shows addresses, reachability and the DHT",

@@ -14,6 +14,24 @@ pub struct BlockInfo {
     pub size_bytes: u64,
 }
 
+/// A page of this node's blocks.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct BlockPageRequest {
+    /// The `next` of the previous page.
+    #[serde(default)]
+    pub after: Option<Cid>,
+}
+
+/// Up to 4,096 stored blocks, in a fixed order.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct BlockPage {
+    /// Each has a raw CIDv1, because the store knows only the hash.
+    pub items: Vec<BlockInfo>,
+    /// Where the next page begins; `None` after the last one.
+    pub next: Option<Cid>,
+}
+
 /// A block that was deleted from this node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BlockRemoved {

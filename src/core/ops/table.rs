@@ -28,19 +28,19 @@ use super::swarm::{
     SwarmInfo, SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
 };
 use super::{
-    Assignment, BlockInfo, BlockRemoved, CidRequest, ClockAnswer, CollectReport, ConfigHistory,
-    ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo, CopyChecked, DagFigures,
-    Explanation, ItemPage, Joined, KindList, LeaderInfo, LeaderTransferRequest, LogPart, LsPage,
-    LsRequest, Moving, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, NodeRequest,
-    NodeRoleRequest, NodeSketch, NodeStatus, Nothing, PathRequest, PinAddRequest, PinCheckRequest,
-    PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved, PinRmRequest, PinSummary,
-    PinWaitRequest, PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo, PinsStatusRequest,
-    ProbeAnswer, ProbeRequest, ProgramList, RaftLogPage, RaftLogRequest, RaftPeers, RaftSnapshot,
-    ReachList, RoleAdvice, RoleForecast, RoleHistory, RoleList, RolePlan, RoleShowRequest,
-    StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest, TaskLogsRequest,
-    TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest, TasksSubmitRequest,
-    TimeConfirmRequest, TimeInfo, TokenCreateRequest, TokenCreated, TokenInfo, TokenList,
-    TokenRequest,
+    Assignment, BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CidRequest, ClockAnswer,
+    CollectReport, ConfigHistory, ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo,
+    CopyChecked, DagFigures, Explanation, ItemPage, Joined, KindList, LeaderInfo,
+    LeaderTransferRequest, LogPart, LsPage, LsRequest, Moving, NodeInfo, NodeJoinRequest, NodeList,
+    NodeRemoved, NodeRequest, NodeRoleRequest, NodeSketch, NodeStatus, Nothing, PathRequest,
+    PinAddRequest, PinCheckRequest, PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved,
+    PinRmRequest, PinSummary, PinWaitRequest, PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo,
+    PinsStatusRequest, ProbeAnswer, ProbeRequest, ProgramList, RaftLogPage, RaftLogRequest,
+    RaftPeers, RaftSnapshot, ReachList, RoleAdvice, RoleForecast, RoleHistory, RoleList, RolePlan,
+    RoleShowRequest, StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest,
+    TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest,
+    TasksSubmitRequest, TimeConfirmRequest, TimeInfo, TokenCreateRequest, TokenCreated, TokenInfo,
+    TokenList, TokenRequest,
 };
 use crate::cache::figures::{Amount, CacheFigures};
 use crate::health::NodeHealth;
@@ -434,6 +434,9 @@ crate::operations! {
         /// run garbage collection now
         StoreGc = "store.gc" [Everyone, Ipfs, Local]:
             Nothing => CollectReport, "{}";
+        /// list this node's blocks (paginated)
+        StoreLs = "store.ls" [Everyone, Ipfs, Local]:
+            BlockPageRequest => BlockPage, "{}";
         /// show block store statistics
         StoreStat = "store.stat" [Everyone, Ipfs, Local]:
             Nothing => StoreFigures, "{}";

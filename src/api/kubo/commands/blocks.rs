@@ -68,14 +68,13 @@ fn put_options(call: &Call) -> Result<(PutOptions, bool), Error> {
             "ipfs-kit does not support the option \"mhlen\" with a truncated digest",
         ));
     }
-    let as_v0 = format == "v0";
+    // kubo-rpc-client asks for a CIDv0 with `version`.
+    let as_v0 = format == "v0" || (codec == "dag-pb" && call.int("version") == Some(0));
     if as_v0 && name != "sha2-256" {
         return Err(failed("only sha2-256 is allowed with CIDv0"));
     }
     if call.int("version").is_some_and(|version| version != i64::from(!as_v0)) {
-        return Err(failed(
-            "the option \"version\" does not choose the CID version; format=v0 gives a CIDv0",
-        ));
+        return Err(failed("the option \"version\" must be 1, or 0 for a dag-pb block"));
     }
     Ok((
         PutOptions {

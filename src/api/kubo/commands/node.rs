@@ -120,13 +120,8 @@ pub(crate) async fn repo_stat(call: Call) -> Outcome {
     })))
 }
 
-pub(crate) async fn repo_gc(call: Call) -> Outcome {
-    if call.run::<ops::StoreGc>(Nothing {}).await?.held_up {
-        return Err(failed(
-            "nothing was deleted, because a corrupt block hides the links of a pin; run `ipfs repo verify`",
-        ));
-    }
-    Ok(Reply::Empty)
+pub(crate) async fn repo_version(_: Call) -> Outcome {
+    Ok(Reply::Value(json!({ "Version": PROGRAM })))
 }
 
 pub(crate) async fn repo_verify(call: Call) -> Outcome {
