@@ -7,7 +7,7 @@ use ipfs_kit_content::ipns::key::{KeyError, MAX_KEY_LEN_BYTES, PrivateKey};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{
     self, Handles, IpnsKey, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyList,
-    KeyRequest, Nothing,
+    KeyRenameRequest, KeyRenamed, KeyRequest, Nothing,
 };
 
 use super::refusals::stopping;
@@ -84,6 +84,15 @@ impl Handles<ops::KeyLs, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<KeyList, Failure> {
         let keys = self.keystore()?.list().into_iter();
         Ok(KeyList { items: keys.map(|(name, id)| IpnsKey { name, id: id.to_string() }).collect() })
+    }
+}
+
+impl Handles<ops::KeyRename, Caller> for Operations {
+    async fn handle(&self, request: KeyRenameRequest, _: Caller) -> Result<KeyRenamed, Failure> {
+        let KeyRenameRequest { from, to, force } = request;
+        let renamed = self.keystore()?.rename(from, to.clone(), force).await;
+        let (id, replaced) = renamed.map_err(keystore_failure)?;
+        Ok(KeyRenamed { key: IpnsKey { name: to, id: id.to_string() }, replaced })
     }
 }
 

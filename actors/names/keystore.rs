@@ -223,6 +223,35 @@ impl Keystore {
         .await
     }
 
+    /// Gives a key another label, and returns its name and whether a key was replaced; durable on return.
+    pub async fn rename(
+        &self,
+        from: String,
+        to: String,
+        may_replace: bool,
+    ) -> Result<(Name, bool), KeystoreError> {
+        check_label(&from)?;
+        check_label(&to)?;
+        self.change(move |store| {
+            let key = store.key(&from)?;
+            let (name, replaces) = (key.name(), from != to && store.key(&to).is_ok());
+            if replaces && !may_replace {
+                return Err(KeystoreError::Exists(to));
+            }
+            if from != to {
+                store.disk.rename(&key_path(&from), &key_path(&to))?;
+                // Before the sync, so that memory matches the files even if that fails.
+                store.keys.write(|keys| {
+                    keys.remove(&from);
+                    keys.insert(to, key);
+                });
+            }
+            store.disk.sync_dir(KEYS_DIR)?;
+            Ok((name, replaces))
+        })
+        .await
+    }
+
     /// Signs and saves `record`. Its sequence number is raised above this node's last one and above `seen`, the
     /// highest that is known from elsewhere.
     pub async fn publish(

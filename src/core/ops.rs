@@ -80,7 +80,8 @@ pub use index::{
     TablePageRequest, TableQuery,
 };
 pub use keys::{
-    IpnsKey, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyList, KeyRequest,
+    IpnsKey, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyList, KeyRenameRequest,
+    KeyRenamed, KeyRequest,
 };
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{

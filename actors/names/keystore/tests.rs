@@ -85,3 +85,19 @@ async fn a_damaged_record_is_not_skipped() {
     write_atomic(&*disk, &join(PUBLISHED_DIR, &key(1).name().to_string()), b"damaged").unwrap();
     assert!(Keystore::open(disk, Arc::new(Inline), None).is_err());
 }
+
+#[tokio::test]
+async fn a_rename_replaces_a_key_only_on_request() {
+    let disk = disk();
+    let store = open(&disk);
+    store.add("a".into(), key(1)).await.unwrap();
+    store.add("b".into(), key(2)).await.unwrap();
+    for (from, to, force) in [("a", "b", false), ("a", SELF, true), ("a", "../b", true)] {
+        assert!(store.rename(from.into(), to.into(), force).await.is_err(), "{to}");
+    }
+    assert_eq!(store.rename("a".into(), "a".into(), true).await.unwrap(), (key(1).name(), false));
+    assert_eq!(store.rename("a".into(), "b".into(), true).await.unwrap(), (key(1).name(), true));
+    let expected = [("b".to_owned(), key(1).name()), (SELF.to_owned(), key(0).name())];
+    assert_eq!(store.list(), expected);
+    assert_eq!(open(&disk).list(), expected);
+}

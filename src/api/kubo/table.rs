@@ -109,6 +109,7 @@ commands! {
         text("format f").or("libp2p-protobuf-cleartext"), flag("allow-any-key-type").only("false"), IPNS_BASE,
     ];
     "key/ls" | "key/list" => names::key_ls, [], [flag("l").accepted(), IPNS_BASE];
+    "key/rename" => names::key_rename, [arg("name"), arg("newName")], [flag("force f"), IPNS_BASE];
     "key/rm" => names::key_rm, [arg("name").repeated().stdin()], [flag("l").accepted(), IPNS_BASE];
     "ls" => read::ls, [PATHS], [
         flag("headers v").accepted(), flag("resolve-type").or("true"), flag("size").or("true"), flag("stream s"),
@@ -187,7 +188,7 @@ pub(crate) static ABSENT: &[(&[&str], &str)] = &[
     (&["diag", "log"], "see `ipfs-kit status`, the metrics and the node's log"),
     (&["files/chcid"], "pass `--cid-version` when you create a directory"),
     (&["filestore"], "content is always copied into the block store"),
-    (&["key/export", "key/rename"], "use `ipfs-kit key export`, `key import` and `key rm`"),
+    (&["key/export"], "use `ipfs-kit key export`"),
     (&["key/sign", "key/verify"], "keys sign only IPNS records"),
     (&["mount", "p2p", "name/pubsub", "pubsub/reset"], "there is no such feature"),
     (&["pin/remote"], "a pin is replicated by the cluster itself"),

@@ -11,6 +11,28 @@ pub struct KeyRequest {
     pub name: String,
 }
 
+/// A new name for one of this node's keys.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct KeyRenameRequest {
+    /// The current name; not `self`.
+    pub from: String,
+    /// The new name.
+    pub to: String,
+    /// Whether to delete a key that already has the new name.
+    #[serde(default)]
+    pub force: bool,
+}
+
+/// A key under its new name.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct KeyRenamed {
+    /// Its IPNS name is unchanged.
+    pub key: IpnsKey,
+    /// Whether another key had that name, and was deleted.
+    pub replaced: bool,
+}
+
 /// A private key to store.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

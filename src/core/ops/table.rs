@@ -17,7 +17,10 @@ use super::index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
 };
-use super::keys::{IpnsKey, KeyExportRequest, KeyExported, KeyImportRequest, KeyList, KeyRequest};
+use super::keys::{
+    IpnsKey, KeyExportRequest, KeyExported, KeyImportRequest, KeyList, KeyRenameRequest,
+    KeyRenamed, KeyRequest,
+};
 use super::names::{
     NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
     NameResolveRequest, NameResolved,
@@ -251,6 +254,9 @@ crate::operations! {
         /// list this node's IPNS keys
         KeyLs = "key.ls" [Everyone, Ipfs, Local]:
             Nothing => KeyList, "{}";
+        /// change the name under which this node stores an IPNS key
+        KeyRename = "key.rename" [Everyone, Ipfs, Local]:
+            KeyRenameRequest => KeyRenamed, r#"{"from":"site","to":"blog"}"#;
         /// delete an IPNS key
         KeyRm = "key.rm" [Everyone, Ipfs, Local]:
             KeyRequest => IpnsKey, KEY;

@@ -5,8 +5,8 @@ use ipfs_kit_content::ipns::key::MAX_KEY_LEN_BYTES;
 use ipfs_kit_content::ipns::{MAX_RECORD_LEN_BYTES, Name};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{
-    self, IpnsKey, KeyImportRequest, KeyRequest, NameImportRequest, NameInfo, NamePublishRequest,
-    NameRequest, Nothing,
+    self, IpnsKey, KeyImportRequest, KeyRenameRequest, KeyRequest, NameImportRequest, NameInfo,
+    NamePublishRequest, NameRequest, Nothing,
 };
 use serde_json::{Value, json};
 
@@ -72,6 +72,23 @@ pub(crate) async fn key_ls(call: Call) -> Outcome {
     keys.sort_by_key(|key| key.name != SELF);
     let keys: Vec<Value> = keys.iter().map(|key| key_value(key, style)).collect();
     Ok(Reply::Value(json!({ "Keys": keys })))
+}
+
+pub(crate) async fn key_rename(call: Call) -> Outcome {
+    let (style, was) = (style(&call)?, call.argument(0));
+    let (from, to) = (key_name(was, "rename")?, key_name(call.argument(1), "overwrite")?);
+    let request = KeyRenameRequest { from, to, force: call.flag("force") };
+    let renamed = match call.run::<ops::KeyRename>(request).await {
+        Err(error) if error.is(Code::NotFound) => {
+            return Err(failed(format!("no key named {was} was found")));
+        }
+        Err(error) if error.is(Code::Conflict) => {
+            return Err(failed("key by that name already exists, refusing to overwrite"));
+        }
+        renamed => renamed?,
+    };
+    let (now, id) = (renamed.key.name, style.text(&renamed.key.id));
+    Ok(Reply::Value(json!({ "Was": was, "Now": now, "Id": id, "Overwrite": renamed.replaced })))
 }
 
 pub(crate) async fn key_rm(call: Call) -> Outcome {
