@@ -11,7 +11,7 @@ use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::ops::{
     self, Announced, BitswapStats, CidRequest, Handles, Nothing, Opens, PeerAddrs, PeerRequest,
     ProviderList, ProvidersRequest, RoundTrip, SwarmInfo, SwarmPeerList, TopicList, TopicMessage,
-    TopicPeers, TopicPublishRequest, TopicRequest,
+    TopicPeers, TopicPublishRequest, TopicRequest, Wantlist, WantlistRequest,
 };
 
 use super::{Caller, Operations, failure};
@@ -112,6 +112,13 @@ impl Handles<ops::RoutingProvide, Caller> for Operations {
 impl Handles<ops::BitswapStat, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<BitswapStats, Failure> {
         self.swarm()?.bitswap_stats().await
+    }
+}
+
+impl Handles<ops::BitswapWantlist, Caller> for Operations {
+    async fn handle(&self, request: WantlistRequest, _: Caller) -> Result<Wantlist, Failure> {
+        let wanted = self.swarm()?.wantlist(request.peer).await?;
+        Ok(Wantlist { items: wanted.into_iter().map(Into::into).collect() })
     }
 }
 

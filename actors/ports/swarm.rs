@@ -44,6 +44,8 @@ pub trait Swarm: Send + Sync {
     fn put_name(&self, name: Name, record: Bytes) -> Answer<'_, usize>;
     /// What bitswap has exchanged.
     fn bitswap_stats(&self) -> Answer<'_, BitswapStats>;
+    /// The blocks that a peer wants from this node; without one, those that this node wants.
+    fn wantlist(&self, peer: Option<String>) -> Answer<'_, Vec<Cid>>;
     /// Starts to fetch related blocks, and dials `origins` for them.
     fn session(&self, origins: Vec<String>) -> Answer<'_, Box<dyn Session>>;
     /// Sends a message to a topic's subscribers.

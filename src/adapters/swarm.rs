@@ -320,6 +320,13 @@ impl Swarm for Libp2pSwarm {
         })
     }
 
+    fn wantlist(&self, peer: Option<String>) -> Answer<'_, Vec<Cid>> {
+        self.ask(|handle| async move {
+            let peer = peer.as_deref().map(parse).transpose()?.map(|it| it.peer);
+            handle.wantlist(peer).await.map_err(failure)
+        })
+    }
+
     fn session(&self, origins: Vec<String>) -> Answer<'_, Box<dyn Session>> {
         let parsed = |origin: &String| {
             parse(origin)

@@ -121,7 +121,8 @@ pub use status::{ClusterStatus, NodeStatus, PinSummary};
 pub use swarm::{
     Announced, Announcing, BitswapStats, NetworkMode, PeerAddrs, PeerRequest, ProviderList,
     ProvidersRequest, Reachability, RoundTrip, SwarmInfo, SwarmPeer, SwarmPeerList, TopicLine,
-    TopicList, TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest,
+    TopicList, TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest, Wantlist,
+    WantlistRequest,
 };
 pub use table::*;
 pub use tasks::{

@@ -221,6 +221,14 @@ impl Behaviour {
         }
     }
 
+    /// What this node wants, or what it has queued of a peer's wants.
+    pub fn wantlist(&self, peer: Option<PeerId>) -> Vec<Cid> {
+        match peer {
+            Some(peer) => self.server.wantlist(peer),
+            None => self.client.wantlist().collect(),
+        }
+    }
+
     /// A larger block would make its receiver disconnect us.
     fn size(&self, cid: &Cid) -> Option<u64> {
         self.source.as_ref()?.size(cid).filter(|size| *size <= MAX_BLOCK_LEN_BYTES as u64)

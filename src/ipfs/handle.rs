@@ -141,6 +141,12 @@ impl Handle {
         self.client.ask(|state| state.swarm.behaviour().bitswap.stat()).await
     }
 
+    /// The blocks that a peer wants from this node. For `None` or the node's own ID, those that it wants itself.
+    pub async fn wantlist(&self, peer: Option<PeerId>) -> Result<Vec<Cid>, Error> {
+        let peer = peer.filter(|peer| *peer != self.id());
+        self.client.ask(move |state| state.swarm.behaviour().bitswap.wantlist(peer)).await
+    }
+
     /// Opens a bitswap session. `origins` are dialled in the background, and again while blocks are missing.
     pub async fn session(&self, origins: Vec<PeerAddr>) -> Result<Session, Error> {
         Session::open(self.client.clone(), origins).await

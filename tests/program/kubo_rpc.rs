@@ -170,3 +170,36 @@ async fn garbage_collection_names_the_blocks_that_leave_the_listing() {
     assert_eq!(empty_node, "QmdfTbBqBPQ7VNxZEYEj14VmRuZBkqFbiwReogJgS1zR1n");
     node.stop().await;
 }
+
+/// Repeats a command until its first line is as wanted.
+async fn until(node: &Node, command: &str, is_wanted: impl Fn(&Value) -> bool) {
+    let polling = async {
+        while !lines(node, command, &[]).await.first().is_some_and(&is_wanted) {
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("{command}"));
+}
+
+#[tokio::test]
+async fn both_peers_list_a_want() {
+    let place = Place::new();
+    let settings = [&NETWORK[..], &[("IPFS_KIT_IPFS_TIMEOUT", "50s")]].concat();
+    let a = Node::up(&place.node("a", &[]).await.stopped().await, &settings).await;
+    let b = Node::up(&place.node("b", &[]).await.stopped().await, &NETWORK).await;
+    let info = a.json(&["id"]).await;
+    let (id, address) = (info["id"].as_str().unwrap(), info["addrs"][0].as_str().unwrap());
+    lines(&b, &format!("swarm/connect?arg={address}"), &[]).await;
+    let is_listed = |line: &Value| line["Keys"] == json!([{ "/": HELLO }]);
+    let listing = async {
+        until(&a, "bitswap/wantlist", is_listed).await;
+        until(&b, &format!("bitswap/wantlist?peer={id}"), is_listed).await;
+    };
+    let get = format!("block/get?arg={HELLO}");
+    tokio::select! {
+        response = call(&a, &get, &[]) => panic!("{response:?}"),
+        () = listing => {}
+    }
+    a.stop().await;
+    b.stop().await;
+}

@@ -52,6 +52,7 @@ commands! {
         PROVIDE_ROOT, PROVIDE_WAIT,
     ];
     "bitswap/stat" | "stats/bitswap" => network::bitswap_stat, [], [VERBOSE, flag("human").accepted()];
+    "bitswap/wantlist" => network::wantlist, [], [text("peer p")];
     // kubo-rpc-client follows `path` itself, and passes its options on to each read.
     "block/get" => blocks::get, [arg("cid").stdin()], [text("path").accepted(), flag("local-resolve").accepted()];
     "block/put" => blocks::put, [file("data")], [
@@ -161,7 +162,7 @@ commands! {
     "routing/findprovs" => network::find_providers, [arg("key")], [int("num-providers n").or("20"), VERBOSE, STREAM];
     "routing/get" => names::routing_get, [arg("key")], [];
     "routing/provide" => network::provide, [arg("key").repeated().stdin()], [VERBOSE, flag("recursive r").only("false")];
-    "routing/put" => names::routing_put, [arg("key"), file("value-file")], [flag("allow-offline")];
+    "routing/put" => names::routing_put, [arg("key"), file("value-file")], [flag("allow-offline"), VERBOSE, STREAM];
     "shutdown" => shutdown::shutdown, [], [];
     "stats/bw" => network::bandwidth, [], [
         text("peer p"), flag("poll"), text("interval i").or("1s"), text("proto t").refused(),
@@ -180,7 +181,7 @@ commands! {
 
 /// Kubo's other commands, each with those below it, and what to do instead.
 pub(crate) static ABSENT: &[(&[&str], &str)] = &[
-    (&["bitswap/ledger", "bitswap/wantlist"], "`ipfs-kit bitswap stat` shows the totals"),
+    (&["bitswap/ledger"], "`ipfs-kit bitswap stat` shows the totals"),
     (&["bootstrap/add", "bootstrap/rm"], "use the setting `ipfs.bootstrap`"),
     (&["cid", "multibase", "name/inspect"], "`ipfs` runs it without a daemon"),
     (&["config/profile", "config/replace"], "the configuration is read-only here"),

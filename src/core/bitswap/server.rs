@@ -185,6 +185,11 @@ impl<P: Copy + Ord> Server<P> {
         self.counters
     }
 
+    /// The blocks that a peer wants and has no answer for, or that we lack.
+    pub fn wantlist(&self, peer: P) -> Vec<ParsedCid> {
+        self.peers.get(&peer).map(|peer| peer.ids.keys().copied().collect()).unwrap_or_default()
+    }
+
     /// The number of wants of all peers, including those that wait for a block.
     pub fn queued(&self) -> usize {
         self.wants.len()

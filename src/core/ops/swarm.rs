@@ -190,6 +190,22 @@ pub struct BitswapStats {
     pub peers: usize,
 }
 
+/// Whose wants to list.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WantlistRequest {
+    /// An IPFS peer's ID; by default this node.
+    #[serde(default)]
+    pub peer: Option<String>,
+}
+
+/// Blocks that are wanted through bitswap.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct Wantlist {
+    /// For a peer, only the wants that this node has queued.
+    pub items: Vec<Cid>,
+}
+
 /// A pubsub topic.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -28,7 +28,8 @@ use super::names::{
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
 use super::swarm::{
     Announced, BitswapStats, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest, RoundTrip,
-    SwarmInfo, SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
+    SwarmInfo, SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest, Wantlist,
+    WantlistRequest,
 };
 use super::{
     Assignment, BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CidRequest, ClockAnswer,
@@ -77,6 +78,9 @@ crate::operations! {
         /// show the blocks exchanged with IPFS peers
         BitswapStat = "bitswap.stat" [Everyone, Ipfs, Local]:
             Nothing => BitswapStats, "{}";
+        /// list the blocks that this node, or an IPFS peer, is waiting for
+        BitswapWantlist = "bitswap.wantlist" [Everyone, Ipfs, Local]:
+            WantlistRequest => Wantlist, "{}";
         /// delete an unreferenced block from this node
         BlockRm = "block.rm" [Everyone, Ipfs, Local]:
             CidRequest => BlockRemoved, CID;

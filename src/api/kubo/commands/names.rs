@@ -207,7 +207,10 @@ pub(crate) async fn put(call: Call) -> Outcome {
 }
 
 pub(crate) async fn routing_get(call: Call) -> Outcome {
-    let record = lookup(&call, call.argument(0)).await?.record;
+    let record = match lookup(&call, call.argument(0)).await {
+        Err(error) if error.is(Code::NotFound) => return Err(failed("routing: not found")),
+        found => found?.record,
+    };
     Ok(Reply::values([
         json!({ "Type": VALUE_EVENT, "ID": "", "Responses": null, "Extra": record }),
     ]))

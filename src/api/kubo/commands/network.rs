@@ -9,7 +9,7 @@ use ipfs_kit_content::ipns::Name;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, CidRequest, Nothing, PeerAddrs, PeerRequest, ProvidersRequest, SwarmPeer,
+    self, CidRequest, Nothing, PeerAddrs, PeerRequest, ProvidersRequest, SwarmPeer, WantlistRequest,
 };
 use serde_json::{Value, json};
 
@@ -196,11 +196,23 @@ pub(crate) async fn provide(call: Call) -> Outcome {
     Ok(Reply::Empty)
 }
 
+/// The wants of the peer that the caller named, or of this node.
+async fn wants(call: &Call) -> Result<Vec<Value>, Error> {
+    let request = WantlistRequest { peer: call.text("peer").map(str::to_owned) };
+    Ok(call.run::<ops::BitswapWantlist>(request).await?.items.iter().map(formats::link).collect())
+}
+
+pub(crate) async fn wantlist(call: Call) -> Outcome {
+    let keys = wants(&call).await?;
+    Ok(Reply::Value(json!({ "Keys": keys })))
+}
+
 pub(crate) async fn bitswap_stat(call: Call) -> Outcome {
+    let wantlist = wants(&call).await?;
     let stats = call.run::<ops::BitswapStat>(Nothing {}).await?;
     let peers: Vec<String> = connected(&call).await?.into_iter().map(|it| it.peer).collect();
     Ok(Reply::Value(json!({
-        "Wantlist": [],
+        "Wantlist": wantlist,
         "Peers": peers,
         "BlocksReceived": stats.blocks_received,
         "DataReceived": stats.bytes_received,
