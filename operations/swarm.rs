@@ -9,9 +9,9 @@ use ipfs_kit_actors::api::{Failure, Io, Items};
 use ipfs_kit_actors::ports::swarm::Swarm;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::ops::{
-    self, Announced, BitswapStats, CidRequest, Handles, Nothing, Opens, PeerAddrs, PeerRequest,
-    ProviderList, ProvidersRequest, RoundTrip, SwarmInfo, SwarmPeerList, TopicList, TopicMessage,
-    TopicPeers, TopicPublishRequest, TopicRequest, Wantlist, WantlistRequest,
+    self, Announced, BitswapStats, CidRequest, ClosestPeers, Handles, Nothing, Opens, PeerAddrs,
+    PeerRequest, ProviderList, ProvidersRequest, RoundTrip, SwarmInfo, SwarmPeerList, TopicList,
+    TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest, Wantlist, WantlistRequest,
 };
 
 use super::{Caller, Operations, failure};
@@ -70,6 +70,12 @@ impl Handles<ops::SwarmPeers, Caller> for Operations {
 impl Handles<ops::SwarmPing, Caller> for Operations {
     async fn handle(&self, request: PeerRequest, _: Caller) -> Result<RoundTrip, Failure> {
         self.swarm()?.ping(request.peer).await
+    }
+}
+
+impl Handles<ops::RoutingClosest, Caller> for Operations {
+    async fn handle(&self, request: PeerRequest, _: Caller) -> Result<ClosestPeers, Failure> {
+        Ok(ClosestPeers { items: self.swarm()?.closest_peers(request.peer).await? })
     }
 }
 

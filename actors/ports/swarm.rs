@@ -32,6 +32,8 @@ pub trait Swarm: Send + Sync {
     fn find_providers(&self, cid: Cid, limit: usize) -> Answer<'_, Vec<PeerAddrs>>;
     /// The addresses of a peer; an error if it is not found.
     fn find_peer(&self, peer: String) -> Answer<'_, PeerAddrs>;
+    /// The DHT peers closest to a peer ID that responded to a lookup of it; an error if none did.
+    fn closest_peers(&self, peer: String) -> Answer<'_, Vec<PeerAddrs>>;
     /// Announces a block; an error if no peer got that.
     fn provide(&self, cid: Cid) -> Answer<'_, Announced>;
     /// Announces many blocks with few lookups; an error if no peer got any. Returns whether the public DHT got some.

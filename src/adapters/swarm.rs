@@ -232,6 +232,15 @@ impl Swarm for Libp2pSwarm {
         })
     }
 
+    fn closest_peers(&self, peer: String) -> Answer<'_, Vec<PeerAddrs>> {
+        self.ask(|handle| async move {
+            let peer = parse(&peer)?.peer;
+            let found = handle.closest_peers(peer).await.map_err(failure)?;
+            let found: Vec<PeerAddrs> = found.iter().map(described).collect();
+            if found.is_empty() { Err(no_dht_peer("the lookup failed")) } else { Ok(found) }
+        })
+    }
+
     fn provide(&self, cid: Cid) -> Answer<'_, Announced> {
         self.ask(|handle| async move {
             let provided = handle.provide(vec![cid]).await.map_err(failure)?;

@@ -119,9 +119,9 @@ pub use settings::{
 };
 pub use status::{ClusterStatus, NodeStatus, PinSummary};
 pub use swarm::{
-    Announced, Announcing, BitswapStats, NetworkMode, PeerAddrs, PeerRequest, ProviderList,
-    ProvidersRequest, Reachability, RoundTrip, SwarmInfo, SwarmPeer, SwarmPeerList, TopicLine,
-    TopicList, TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest, Wantlist,
+    Announced, Announcing, BitswapStats, ClosestPeers, NetworkMode, PeerAddrs, PeerRequest,
+    ProviderList, ProvidersRequest, Reachability, RoundTrip, SwarmInfo, SwarmPeer, SwarmPeerList,
+    TopicLine, TopicList, TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest, Wantlist,
     WantlistRequest,
 };
 pub use table::*;

@@ -91,6 +91,11 @@ impl Handle {
         routing::find_peer(&self.client, peer).await
     }
 
+    /// The DHT peers closest to a peer ID that responded to a lookup of it.
+    pub async fn closest_peers(&self, peer: PeerId) -> Result<Vec<PeerAddr>, Error> {
+        routing::closest_peers(self.dht()?, peer).await
+    }
+
     /// Announces this node as a provider on each DHT for which it has an address. Reaching no peer is not an error;
     /// the result tells.
     pub async fn provide(&self, cids: Vec<Cid>) -> Result<Provided, Error> {

@@ -35,6 +35,19 @@ pub(crate) async fn connect(
     }
 }
 
+/// Those of both DHTs.
+pub(crate) async fn closest_peers(client: &Client, peer: PeerId) -> Result<Vec<PeerAddr>, Error> {
+    let mut results = client.query(None, Request::Closest(peer.to_bytes())).await?;
+    let mut found = Vec::new();
+    while let Some(progress) = results.next().await {
+        if let Progress::Closest { peers, .. } = progress {
+            found.extend(peers);
+        }
+    }
+    client.check_running()?;
+    Ok(merged(found))
+}
+
 pub(crate) async fn find_peer(client: &Client, peer: PeerId) -> Result<Option<PeerAddr>, Error> {
     if let Some(connected) = client.ask(move |state| state.peers.find(peer)).await? {
         return Ok(Some(connected));

@@ -182,7 +182,7 @@ async fn until(node: &Node, command: &str, is_wanted: impl Fn(&Value) -> bool) {
 }
 
 #[tokio::test]
-async fn both_peers_list_a_want() {
+async fn peers_find_each_other_and_list_a_want() {
     let place = Place::new();
     let settings = [&NETWORK[..], &[("IPFS_KIT_IPFS_TIMEOUT", "50s")]].concat();
     let a = Node::up(&place.node("a", &[]).await.stopped().await, &settings).await;
@@ -190,6 +190,9 @@ async fn both_peers_list_a_want() {
     let info = a.json(&["id"]).await;
     let (id, address) = (info["id"].as_str().unwrap(), info["addrs"][0].as_str().unwrap());
     lines(&b, &format!("swarm/connect?arg={address}"), &[]).await;
+    b.until(&["id"], |info| info["lan_dht_peers"] == 1).await;
+    let events = lines(&b, &format!("dht/query?arg={id}"), &[]).await;
+    assert!(events.len() == 2 && events.iter().all(|event| event["ID"] == id), "{events:?}");
     let is_listed = |line: &Value| line["Keys"] == json!([{ "/": HELLO }]);
     let listing = async {
         until(&a, "bitswap/wantlist", is_listed).await;

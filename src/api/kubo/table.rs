@@ -80,6 +80,7 @@ commands! {
     ];
     "dag/resolve" => dag::resolve, [arg("ref").stdin()], [text("path").accepted()];
     "dag/stat" => dag::stat, [arg("root").repeated().stdin()], [PROGRESS];
+    "dht/query" => network::query, [arg("peerID")], [VERBOSE];
     "files/chmod" => files::chmod, [arg("mode"), arg("path")], [FLUSH];
     "files/cp" => files::cp, [arg("source"), arg("dest")], [flag("force"), flag("parents p"), FLUSH];
     "files/flush" => files::flush, [arg("path").optional()], [FLUSH];

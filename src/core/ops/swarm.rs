@@ -152,6 +152,13 @@ pub struct ProviderList {
     pub items: Vec<PeerAddrs>,
 }
 
+/// The result of a lookup in the DHT.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct ClosestPeers {
+    /// Up to 20 peers of each DHT, all of which responded.
+    pub items: Vec<PeerAddrs>,
+}
+
 /// Where a block was announced.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct Announced {

@@ -27,9 +27,9 @@ use super::names::{
 };
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
 use super::swarm::{
-    Announced, BitswapStats, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest, RoundTrip,
-    SwarmInfo, SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest, Wantlist,
-    WantlistRequest,
+    Announced, BitswapStats, ClosestPeers, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest,
+    RoundTrip, SwarmInfo, SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
+    Wantlist, WantlistRequest,
 };
 use super::{
     Assignment, BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CidRequest, ClockAnswer,
@@ -420,6 +420,9 @@ crate::operations! {
         /// show members' resources and the roles they are eligible for
         RoleShow = "role.show" [Everyone, Cluster, Leader]:
             RoleShowRequest => RoleList, r#"{"node":"n2"}"#;
+        /// find the DHT peers that are closest to a peer ID
+        RoutingClosest = "routing.closest" [Everyone, Ipfs, Local]:
+            PeerRequest => ClosestPeers, PEER;
         /// look up an IPFS peer's addresses
         RoutingFindPeer = "routing.findpeer" [Everyone, Ipfs, Local]:
             PeerRequest => PeerAddrs, PEER;

@@ -20,6 +20,7 @@ use crate::reply::{Outcome, Reply};
 
 const AGENT: &str = concat!("ipfs-kit/", env!("CARGO_PKG_VERSION"));
 /// Types of routing events.
+const PEER_RESPONSE_EVENT: u8 = 1;
 const FINAL_PEER_EVENT: u8 = 2;
 const PROVIDER_EVENT: u8 = 4;
 /// The most providers that one search returns.
@@ -168,6 +169,19 @@ pub(crate) async fn find_peer(call: Call) -> Outcome {
         return Err(failed("routing: not found"));
     }
     Ok(Reply::values([event(FINAL_PEER_EVENT, &found)]))
+}
+
+/// Each of the closest peers has responded, and is a result. What it responded with is not known.
+pub(crate) async fn query(call: Call) -> Outcome {
+    let request = PeerRequest { peer: call.argument(0).to_owned() };
+    let peers = call.run::<ops::RoutingClosest>(request).await?.items;
+    let mut events = Vec::new();
+    for kind in [PEER_RESPONSE_EVENT, FINAL_PEER_EVENT] {
+        for peer in &peers {
+            events.push(json!({ "Type": kind, "ID": peer.peer, "Extra": "", "Responses": null }));
+        }
+    }
+    Ok(Reply::values(events))
 }
 
 pub(crate) async fn find_providers(call: Call) -> Outcome {
