@@ -9,9 +9,9 @@ use ipfs_kit_actors::api::{Failure, Io, Items};
 use ipfs_kit_actors::ports::swarm::Swarm;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::ops::{
-    self, Announced, BitswapStats, CidRequest, Handles, Nothing, Opens, PeerAddrs, PeerRequest,
-    ProviderList, ProvidersRequest, SwarmInfo, SwarmPeerList, TopicList, TopicMessage, TopicPeers,
-    TopicPublishRequest, TopicRequest,
+    self, Announced, BitswapStats, CidRequest, ClosestPeers, Handles, Nothing, Opens, PeerAddrs,
+    PeerRequest, ProviderList, ProvidersRequest, RoundTrip, SwarmInfo, SwarmPeerList, TopicList,
+    TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest, Wantlist, WantlistRequest,
 };
 
 use super::{Caller, Operations, failure};
@@ -67,6 +67,18 @@ impl Handles<ops::SwarmPeers, Caller> for Operations {
     }
 }
 
+impl Handles<ops::SwarmPing, Caller> for Operations {
+    async fn handle(&self, request: PeerRequest, _: Caller) -> Result<RoundTrip, Failure> {
+        self.swarm()?.ping(request.peer).await
+    }
+}
+
+impl Handles<ops::RoutingClosest, Caller> for Operations {
+    async fn handle(&self, request: PeerRequest, _: Caller) -> Result<ClosestPeers, Failure> {
+        Ok(ClosestPeers { items: self.swarm()?.closest_peers(request.peer).await? })
+    }
+}
+
 impl Handles<ops::RoutingFindPeer, Caller> for Operations {
     async fn handle(&self, request: PeerRequest, _: Caller) -> Result<PeerAddrs, Failure> {
         self.swarm()?.find_peer(request.peer).await
@@ -106,6 +118,13 @@ impl Handles<ops::RoutingProvide, Caller> for Operations {
 impl Handles<ops::BitswapStat, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<BitswapStats, Failure> {
         self.swarm()?.bitswap_stats().await
+    }
+}
+
+impl Handles<ops::BitswapWantlist, Caller> for Operations {
+    async fn handle(&self, request: WantlistRequest, _: Caller) -> Result<Wantlist, Failure> {
+        let wanted = self.swarm()?.wantlist(request.peer).await?;
+        Ok(Wantlist { items: wanted.into_iter().map(Into::into).collect() })
     }
 }
 

@@ -7,7 +7,9 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::ipns::Name;
-use ipfs_kit_core::ops::{Announced, BitswapStats, PeerAddrs, SwarmInfo, SwarmPeer, TopicMessage};
+use ipfs_kit_core::ops::{
+    Announced, BitswapStats, PeerAddrs, RoundTrip, SwarmInfo, SwarmPeer, TopicMessage,
+};
 
 use crate::api::Failure;
 
@@ -22,12 +24,16 @@ pub trait Swarm: Send + Sync {
     fn connect(&self, peer: String) -> Answer<'_, PeerAddrs>;
     /// Closes the connections to a peer; an error if there are none.
     fn disconnect(&self, peer: String) -> Answer<'_, PeerAddrs>;
+    /// Connects to a peer if necessary, and measures one round trip.
+    fn ping(&self, peer: String) -> Answer<'_, RoundTrip>;
     /// The connected peers.
     fn peers(&self) -> Answer<'_, Vec<SwarmPeer>>;
     /// Up to `limit` peers that announce a block; an error if there is nobody to ask.
     fn find_providers(&self, cid: Cid, limit: usize) -> Answer<'_, Vec<PeerAddrs>>;
     /// The addresses of a peer; an error if it is not found.
     fn find_peer(&self, peer: String) -> Answer<'_, PeerAddrs>;
+    /// The DHT peers closest to a peer ID that responded to a lookup of it; an error if none did.
+    fn closest_peers(&self, peer: String) -> Answer<'_, Vec<PeerAddrs>>;
     /// Announces a block; an error if no peer got that.
     fn provide(&self, cid: Cid) -> Answer<'_, Announced>;
     /// Announces many blocks with few lookups; an error if no peer got any. Returns whether the public DHT got some.
@@ -40,6 +46,8 @@ pub trait Swarm: Send + Sync {
     fn put_name(&self, name: Name, record: Bytes) -> Answer<'_, usize>;
     /// What bitswap has exchanged.
     fn bitswap_stats(&self) -> Answer<'_, BitswapStats>;
+    /// The blocks that a peer wants from this node; without one, those that this node wants.
+    fn wantlist(&self, peer: Option<String>) -> Answer<'_, Vec<Cid>>;
     /// Starts to fetch related blocks, and dials `origins` for them.
     fn session(&self, origins: Vec<String>) -> Answer<'_, Box<dyn Session>>;
     /// Sends a message to a topic's subscribers.

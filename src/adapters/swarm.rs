@@ -14,7 +14,7 @@ use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::ipns::Name;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{
-    Announced, BitswapStats, NetworkMode, PeerAddrs, Reachability, SwarmInfo, SwarmPeer,
+    Announced, BitswapStats, NetworkMode, PeerAddrs, Reachability, RoundTrip, SwarmInfo, SwarmPeer,
     TopicMessage,
 };
 use ipfs_kit_ipfs::{
@@ -48,7 +48,9 @@ fn failure(error: Error) -> Failure {
             (Code::NotReady, "try again; `actors` shows its last error")
         }
         Error::Disabled(_) => (Code::NotRunning, "see the ipfs settings"),
-        Error::Dial { .. } => (Code::Unavailable, "check the address, and that the peer is up"),
+        Error::Dial { .. } | Error::Ping { .. } => {
+            (Code::Unavailable, "check the address, and that the peer is up")
+        }
         Error::InvalidRecord(_) | Error::OutdatedRecord => (Code::Content, "nothing was changed"),
         Error::Limit { .. } => (Code::TooLarge, "nothing was changed"),
         Error::Pubsub(_) => (Code::Busy, "try again in a moment"),
@@ -187,6 +189,16 @@ impl Swarm for Libp2pSwarm {
         })
     }
 
+    fn ping(&self, peer: String) -> Answer<'_, RoundTrip> {
+        self.ask(|handle| async move {
+            let target = parse(&peer)?;
+            let peer = target.peer;
+            handle.connect(target).await.map_err(failure)?;
+            let time = handle.ping(peer).await.map_err(failure)?;
+            Ok(RoundTrip { peer: peer.to_string(), time_ns: time.as_nanos() as u64 })
+        })
+    }
+
     fn peers(&self) -> Answer<'_, Vec<SwarmPeer>> {
         self.ask(|handle| async move {
             Ok(handle.peers().await.map_err(failure)?.into_iter().map(connected).collect())
@@ -217,6 +229,15 @@ impl Swarm for Libp2pSwarm {
             self.check_dht("the peer can't be looked up").await?;
             Err(Failure::new(Code::NotFound, format!("the DHT has no address of {peer}"))
                 .hint("the peer may be down, or not on this network"))
+        })
+    }
+
+    fn closest_peers(&self, peer: String) -> Answer<'_, Vec<PeerAddrs>> {
+        self.ask(|handle| async move {
+            let peer = parse(&peer)?.peer;
+            let found = handle.closest_peers(peer).await.map_err(failure)?;
+            let found: Vec<PeerAddrs> = found.iter().map(described).collect();
+            if found.is_empty() { Err(no_dht_peer("the lookup failed")) } else { Ok(found) }
         })
     }
 
@@ -305,6 +326,13 @@ impl Swarm for Libp2pSwarm {
                 dropped_wants: stat.dropped_wants,
                 peers: stat.peers.len(),
             })
+        })
+    }
+
+    fn wantlist(&self, peer: Option<String>) -> Answer<'_, Vec<Cid>> {
+        self.ask(|handle| async move {
+            let peer = peer.as_deref().map(parse).transpose()?.map(|it| it.peer);
+            handle.wantlist(peer).await.map_err(failure)
         })
     }
 

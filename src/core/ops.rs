@@ -55,7 +55,10 @@ mod time;
 pub use cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, CachedBlock};
 pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};
 pub use content::{Ack, AddEvent, AddOptions, Added, ByteRange};
-pub use dag::{BlockInfo, BlockRemoved, CollectReport, DagFigures, ScrubFigures, StoreFigures};
+pub use dag::{
+    BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CollectReport, DagFigures, ScrubFigures,
+    StoreFigures,
+};
 pub use declare::{
     Declared, Handles, Opens, Operation, Packing, Streamed, Visitor, pack, pack_request, unpack,
 };
@@ -77,7 +80,8 @@ pub use index::{
     TablePageRequest, TableQuery,
 };
 pub use keys::{
-    IpnsKey, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyList, KeyRequest,
+    IpnsKey, KeyExportRequest, KeyExported, KeyFormat, KeyImportRequest, KeyList, KeyRenameRequest,
+    KeyRenamed, KeyRequest,
 };
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{
@@ -115,9 +119,10 @@ pub use settings::{
 };
 pub use status::{ClusterStatus, NodeStatus, PinSummary};
 pub use swarm::{
-    Announced, Announcing, BitswapStats, NetworkMode, PeerAddrs, PeerRequest, ProviderList,
-    ProvidersRequest, Reachability, SwarmInfo, SwarmPeer, SwarmPeerList, TopicLine, TopicList,
-    TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest,
+    Announced, Announcing, BitswapStats, ClosestPeers, NetworkMode, PeerAddrs, PeerRequest,
+    ProviderList, ProvidersRequest, Reachability, RoundTrip, SwarmInfo, SwarmPeer, SwarmPeerList,
+    TopicLine, TopicList, TopicMessage, TopicPeers, TopicPublishRequest, TopicRequest, Wantlist,
+    WantlistRequest,
 };
 pub use table::*;
 pub use tasks::{

@@ -16,7 +16,7 @@ use crate::pubsub::{Message, Topics};
 use crate::session::Session;
 use crate::state::Source;
 use crate::status::{PeerInfo, Status};
-use crate::{bitswap, routing};
+use crate::{bitswap, ping, routing};
 
 /// Messages that may wait for one subscriber. Further ones are dropped.
 const SUBSCRIPTION_QUEUE: usize = 128;
@@ -66,6 +66,11 @@ impl Handle {
         self.client.ask(move |state| state.swarm.disconnect_peer_id(peer).is_ok()).await
     }
 
+    /// Measures one round trip to a connected peer.
+    pub async fn ping(&self, peer: PeerId) -> Result<Duration, Error> {
+        ping::ping(&self.client, peer).await
+    }
+
     /// The connected peers, ordered by ID.
     pub async fn peers(&self) -> Result<Vec<PeerInfo>, Error> {
         self.client.ask(|state| state.peers.list()).await
@@ -84,6 +89,11 @@ impl Handle {
     /// The addresses of a peer, from its connection or the DHTs.
     pub async fn find_peer(&self, peer: PeerId) -> Result<Option<PeerAddr>, Error> {
         routing::find_peer(&self.client, peer).await
+    }
+
+    /// The DHT peers closest to a peer ID that responded to a lookup of it.
+    pub async fn closest_peers(&self, peer: PeerId) -> Result<Vec<PeerAddr>, Error> {
+        routing::closest_peers(self.dht()?, peer).await
     }
 
     /// Announces this node as a provider on each DHT for which it has an address. Reaching no peer is not an error;
@@ -134,6 +144,12 @@ impl Handle {
     /// Bitswap's counters.
     pub async fn bitswap_stat(&self) -> Result<bitswap::Stat, Error> {
         self.client.ask(|state| state.swarm.behaviour().bitswap.stat()).await
+    }
+
+    /// The blocks that a peer wants from this node. For `None` or the node's own ID, those that it wants itself.
+    pub async fn wantlist(&self, peer: Option<PeerId>) -> Result<Vec<Cid>, Error> {
+        let peer = peer.filter(|peer| *peer != self.id());
+        self.client.ask(move |state| state.swarm.behaviour().bitswap.wantlist(peer)).await
     }
 
     /// Opens a bitswap session. `origins` are dialled in the background, and again while blocks are missing.

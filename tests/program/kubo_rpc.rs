@@ -6,6 +6,12 @@ use serde_json::{Value, json};
 use super::harness::{Node, PATIENCE, Place};
 
 const LISTEN: (&str, &str) = ("IPFS_KIT_KUBO_LISTEN", "127.0.0.1:0");
+const NETWORK: [(&str, &str); 4] = [
+    LISTEN,
+    ("IPFS_KIT_IPFS_NETWORK", "local"),
+    ("IPFS_KIT_IPFS_LISTEN", "/ip4/127.0.0.1/tcp/0"),
+    ("IPFS_KIT_IPFS_LOOPBACK_DHT", "true"),
+];
 const HELLO: &str = "QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o";
 const EMPTY_DIRECTORY: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
 
@@ -117,4 +123,86 @@ async fn a_member_keeps_one_claim_for_this_api() {
     assert_eq!(claims().await, ["native"]);
     assert_eq!(call(&node, &format!("pin/rm?arg={HELLO}"), &[]).await.0, 500);
     node.stop().await;
+}
+
+#[tokio::test]
+async fn a_peer_answers_pings_until_it_is_shut_down() {
+    let place = Place::new();
+    let a = Node::up(&place.node("a", &[]).await.stopped().await, &NETWORK).await;
+    let b = Node::up(&place.node("b", &[]).await.stopped().await, &NETWORK).await;
+    let info = b.json(&["id"]).await;
+    let (id, address) = (info["id"].as_str().unwrap(), info["addrs"][0].as_str().unwrap());
+    let events = lines(&a, &format!("ping?arg={address}&count=2"), &[]).await;
+    assert_eq!(events.len(), 4, "{events:?}");
+    assert_eq!(events[0], json!({ "Success": true, "Time": 0, "Text": format!("PING {id}.") }));
+    for pong in &events[1..3] {
+        assert!(pong["Text"] == "" && pong["Time"].as_u64().unwrap() > 0, "{pong}");
+    }
+    assert!(events[3]["Text"].as_str().unwrap().starts_with("Average latency: "));
+    assert_eq!(error(&b, &format!("ping?arg={id}")).await, "error: can't ping self");
+
+    assert_eq!(call(&b, "shutdown", &[]).await, (200, String::new()));
+    let (status, log) = b.ended().await;
+    assert!(status.success(), "{status}: {log}");
+    a.until(&["id"], |info| info["peers"] == 0).await;
+    let gone = error(&a, &format!("ping?arg={id}")).await;
+    assert!(gone.as_str().unwrap().starts_with("peer lookup failed: "), "{gone}");
+    a.stop().await;
+}
+
+#[tokio::test]
+async fn garbage_collection_names_the_blocks_that_leave_the_listing() {
+    let place = Place::new();
+    let node = Node::up(&place.node("a", &[]).await.stopped().await, &[LISTEN]).await;
+    let put = async |command: &str, content: &str| {
+        lines(&node, command, &[("", Some(content))]).await[0]["Key"].clone()
+    };
+    let (kept, garbage) = (put("block/put?pin=true", "kept").await, put("block/put", "not").await);
+    let local = async || -> Vec<Value> {
+        lines(&node, "refs/local", &[]).await.iter().map(|line| line["Ref"].clone()).collect()
+    };
+    let before = local().await;
+    assert!(before.contains(&kept) && before.contains(&garbage), "{before:?}");
+    assert_eq!(lines(&node, "repo/gc", &[]).await, [json!({ "Key": { "/": garbage } })]);
+    let after = local().await;
+    assert!(after.contains(&kept) && !after.contains(&garbage), "{after:?}");
+    let empty_node = put("block/put?format=dag-pb&version=0", "").await;
+    assert_eq!(empty_node, "QmdfTbBqBPQ7VNxZEYEj14VmRuZBkqFbiwReogJgS1zR1n");
+    node.stop().await;
+}
+
+/// Repeats a command until its first line is as wanted.
+async fn until(node: &Node, command: &str, is_wanted: impl Fn(&Value) -> bool) {
+    let polling = async {
+        while !lines(node, command, &[]).await.first().is_some_and(&is_wanted) {
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("{command}"));
+}
+
+#[tokio::test]
+async fn peers_find_each_other_and_list_a_want() {
+    let place = Place::new();
+    let settings = [&NETWORK[..], &[("IPFS_KIT_IPFS_TIMEOUT", "50s")]].concat();
+    let a = Node::up(&place.node("a", &[]).await.stopped().await, &settings).await;
+    let b = Node::up(&place.node("b", &[]).await.stopped().await, &NETWORK).await;
+    let info = a.json(&["id"]).await;
+    let (id, address) = (info["id"].as_str().unwrap(), info["addrs"][0].as_str().unwrap());
+    lines(&b, &format!("swarm/connect?arg={address}"), &[]).await;
+    b.until(&["id"], |info| info["lan_dht_peers"] == 1).await;
+    let events = lines(&b, &format!("dht/query?arg={id}"), &[]).await;
+    assert!(events.len() == 2 && events.iter().all(|event| event["ID"] == id), "{events:?}");
+    let is_listed = |line: &Value| line["Keys"] == json!([{ "/": HELLO }]);
+    let listing = async {
+        until(&a, "bitswap/wantlist", is_listed).await;
+        until(&b, &format!("bitswap/wantlist?peer={id}"), is_listed).await;
+    };
+    let get = format!("block/get?arg={HELLO}");
+    tokio::select! {
+        response = call(&a, &get, &[]) => panic!("{response:?}"),
+        () = listing => {}
+    }
+    a.stop().await;
+    b.stop().await;
 }

@@ -2,7 +2,9 @@
 //! the manual's list of endpoints with it.
 
 use crate::call::Command;
-use crate::commands::{add, blocks, dag, files, names, network, node, pins, pubsub, read};
+use crate::commands::{
+    add, blocks, dag, files, names, network, node, ping, pins, pubsub, read, shutdown, store,
+};
 use crate::declare::{Argument, Parameter, arg, file, flag, int, text};
 use crate::error::Error;
 
@@ -50,6 +52,7 @@ commands! {
         PROVIDE_ROOT, PROVIDE_WAIT,
     ];
     "bitswap/stat" | "stats/bitswap" => network::bitswap_stat, [], [VERBOSE, flag("human").accepted()];
+    "bitswap/wantlist" => network::wantlist, [], [text("peer p")];
     // kubo-rpc-client follows `path` itself, and passes its options on to each read.
     "block/get" => blocks::get, [arg("cid").stdin()], [text("path").accepted(), flag("local-resolve").accepted()];
     "block/put" => blocks::put, [file("data")], [
@@ -77,6 +80,7 @@ commands! {
     ];
     "dag/resolve" => dag::resolve, [arg("ref").stdin()], [text("path").accepted()];
     "dag/stat" => dag::stat, [arg("root").repeated().stdin()], [PROGRESS];
+    "dht/query" => network::query, [arg("peerID")], [VERBOSE];
     "files/chmod" => files::chmod, [arg("mode"), arg("path")], [FLUSH];
     "files/cp" => files::cp, [arg("source"), arg("dest")], [flag("force"), flag("parents p"), FLUSH];
     "files/flush" => files::flush, [arg("path").optional()], [FLUSH];
@@ -107,6 +111,7 @@ commands! {
         text("format f").or("libp2p-protobuf-cleartext"), flag("allow-any-key-type").only("false"), IPNS_BASE,
     ];
     "key/ls" | "key/list" => names::key_ls, [], [flag("l").accepted(), IPNS_BASE];
+    "key/rename" => names::key_rename, [arg("name"), arg("newName")], [flag("force f"), IPNS_BASE];
     "key/rm" => names::key_rm, [arg("name").repeated().stdin()], [flag("l").accepted(), IPNS_BASE];
     "ls" => read::ls, [PATHS], [
         flag("headers v").accepted(), flag("resolve-type").or("true"), flag("size").or("true"), flag("stream s"),
@@ -134,6 +139,7 @@ commands! {
     "pin/rm" => pins::rm, [PATHS], [flag("recursive r").or("true")];
     "pin/update" => pins::update, [arg("from-path"), arg("to-path")], [flag("unpin").or("true")];
     "pin/verify" => pins::verify, [], [flag("verbose"), flag("quiet q")];
+    "ping" => ping::ping, [arg("peer ID").stdin()], [int("count n").or("10")];
     "pubsub/ls" => pubsub::ls, [], [];
     "pubsub/peers" => pubsub::peers, [arg("topic").optional()], [];
     "pubsub/pub" => pubsub::publish, [arg("topic"), file("data")], [];
@@ -141,13 +147,15 @@ commands! {
     "refs" => read::refs, [PATHS], [
         text("format").or("<dst>"), flag("edges e"), flag("unique u"), flag("recursive r"), int("max-depth"),
     ];
-    "repo/gc" => node::repo_gc, [], [
-        flag("stream-errors").accepted(), flag("quiet q").accepted(), flag("silent").accepted(),
+    "refs/local" | "repo/ls" => store::refs_local, [], [];
+    "repo/gc" => store::repo_gc, [], [
+        flag("stream-errors").accepted(), flag("quiet q").accepted(), flag("silent"),
     ];
     "repo/stat" | "stats/repo" => node::repo_stat, [], [flag("size-only s"), flag("human H").accepted()];
     "repo/verify" => node::repo_verify, [], [
         flag("drop").only("false"), flag("heal").only("false"), text("heal-timeout").only("30s"),
     ];
+    "repo/version" => node::repo_version, [], [flag("quiet q").accepted()];
     "resolve" => read::resolve, [arg("name").stdin()], [
         flag("recursive r").or("true"), int("dht-record-count dhtrc").refused(), text("dht-timeout dhtt").refused(),
     ];
@@ -155,7 +163,8 @@ commands! {
     "routing/findprovs" => network::find_providers, [arg("key")], [int("num-providers n").or("20"), VERBOSE, STREAM];
     "routing/get" => names::routing_get, [arg("key")], [];
     "routing/provide" => network::provide, [arg("key").repeated().stdin()], [VERBOSE, flag("recursive r").only("false")];
-    "routing/put" => names::routing_put, [arg("key"), file("value-file")], [flag("allow-offline")];
+    "routing/put" => names::routing_put, [arg("key"), file("value-file")], [flag("allow-offline"), VERBOSE, STREAM];
+    "shutdown" => shutdown::shutdown, [], [];
     "stats/bw" => network::bandwidth, [], [
         text("peer p"), flag("poll"), text("interval i").or("1s"), text("proto t").refused(),
     ];
@@ -173,7 +182,7 @@ commands! {
 
 /// Kubo's other commands, each with those below it, and what to do instead.
 pub(crate) static ABSENT: &[(&[&str], &str)] = &[
-    (&["bitswap/ledger", "bitswap/wantlist"], "`ipfs-kit bitswap stat` shows the totals"),
+    (&["bitswap/ledger"], "`ipfs-kit bitswap stat` shows the totals"),
     (&["bootstrap/add", "bootstrap/rm"], "use the setting `ipfs.bootstrap`"),
     (&["cid", "multibase", "name/inspect"], "`ipfs` runs it without a daemon"),
     (&["config/profile", "config/replace"], "the configuration is read-only here"),
@@ -181,18 +190,15 @@ pub(crate) static ABSENT: &[(&[&str], &str)] = &[
     (&["diag", "log"], "see `ipfs-kit status`, the metrics and the node's log"),
     (&["files/chcid"], "pass `--cid-version` when you create a directory"),
     (&["filestore"], "content is always copied into the block store"),
-    (&["key/export", "key/rename"], "use `ipfs-kit key export`, `key import` and `key rm`"),
+    (&["key/export"], "use `ipfs-kit key export`"),
     (&["key/sign", "key/verify"], "keys sign only IPNS records"),
     (&["mount", "p2p", "name/pubsub", "pubsub/reset"], "there is no such feature"),
     (&["pin/remote"], "a pin is replicated by the cluster itself"),
-    (&["ping"], "`swarm/peers` with `latency` shows the round-trip time"),
     (
         &["provide", "bitswap/reprovide", "routing/reprovide", "stats/provide", "stats/reprovide"],
         "the setting `ipfs.announce` chooses what is announced",
     ),
-    (&["refs/local", "repo/ls"], "the block store can't be listed"),
-    (&["repo/version", "version/check", "version/deps"], "it describes Kubo itself"),
-    (&["shutdown"], "stop the node with SIGTERM or its service manager"),
+    (&["version/check", "version/deps"], "it describes Kubo itself"),
     (
         &["stats/dht", "swarm/addrs/autonat", "swarm/addrs/listen"],
         "`ipfs-kit id` shows addresses, reachability and the DHT",

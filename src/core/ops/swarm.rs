@@ -99,6 +99,15 @@ pub struct PeerAddrs {
     pub addrs: Vec<String>,
 }
 
+/// An answered ping.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct RoundTrip {
+    /// The ID of the peer that answered.
+    pub peer: String,
+    /// From sending the ping to receiving its echo, in nanoseconds.
+    pub time_ns: u64,
+}
+
 /// A connected IPFS peer.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct SwarmPeer {
@@ -143,6 +152,13 @@ pub struct ProviderList {
     pub items: Vec<PeerAddrs>,
 }
 
+/// The result of a lookup in the DHT.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct ClosestPeers {
+    /// Up to 20 peers of each DHT, all of which responded.
+    pub items: Vec<PeerAddrs>,
+}
+
 /// Where a block was announced.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 pub struct Announced {
@@ -179,6 +195,22 @@ pub struct BitswapStats {
     pub dropped_wants: u64,
     /// Connected peers that may speak bitswap.
     pub peers: usize,
+}
+
+/// Whose wants to list.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WantlistRequest {
+    /// An IPFS peer's ID; by default this node.
+    #[serde(default)]
+    pub peer: Option<String>,
+}
+
+/// Blocks that are wanted through bitswap.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct Wantlist {
+    /// For a peer, only the wants that this node has queued.
+    pub items: Vec<Cid>,
 }
 
 /// A pubsub topic.

@@ -17,30 +17,34 @@ use super::index::{
     DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
     ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
 };
-use super::keys::{IpnsKey, KeyExportRequest, KeyExported, KeyImportRequest, KeyList, KeyRequest};
+use super::keys::{
+    IpnsKey, KeyExportRequest, KeyExported, KeyImportRequest, KeyList, KeyRenameRequest,
+    KeyRenamed, KeyRequest,
+};
 use super::names::{
     NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
     NameResolveRequest, NameResolved,
 };
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
 use super::swarm::{
-    Announced, BitswapStats, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest, SwarmInfo,
-    SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
+    Announced, BitswapStats, ClosestPeers, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest,
+    RoundTrip, SwarmInfo, SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
+    Wantlist, WantlistRequest,
 };
 use super::{
-    Assignment, BlockInfo, BlockRemoved, CidRequest, ClockAnswer, CollectReport, ConfigHistory,
-    ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo, CopyChecked, DagFigures,
-    Explanation, ItemPage, Joined, KindList, LeaderInfo, LeaderTransferRequest, LogPart, LsPage,
-    LsRequest, Moving, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, NodeRequest,
-    NodeRoleRequest, NodeSketch, NodeStatus, Nothing, PathRequest, PinAddRequest, PinCheckRequest,
-    PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved, PinRmRequest, PinSummary,
-    PinWaitRequest, PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo, PinsStatusRequest,
-    ProbeAnswer, ProbeRequest, ProgramList, RaftLogPage, RaftLogRequest, RaftPeers, RaftSnapshot,
-    ReachList, RoleAdvice, RoleForecast, RoleHistory, RoleList, RolePlan, RoleShowRequest,
-    StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest, TaskLogsRequest,
-    TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest, TasksSubmitRequest,
-    TimeConfirmRequest, TimeInfo, TokenCreateRequest, TokenCreated, TokenInfo, TokenList,
-    TokenRequest,
+    Assignment, BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CidRequest, ClockAnswer,
+    CollectReport, ConfigHistory, ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo,
+    CopyChecked, DagFigures, Explanation, ItemPage, Joined, KindList, LeaderInfo,
+    LeaderTransferRequest, LogPart, LsPage, LsRequest, Moving, NodeInfo, NodeJoinRequest, NodeList,
+    NodeRemoved, NodeRequest, NodeRoleRequest, NodeSketch, NodeStatus, Nothing, PathRequest,
+    PinAddRequest, PinCheckRequest, PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved,
+    PinRmRequest, PinSummary, PinWaitRequest, PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo,
+    PinsStatusRequest, ProbeAnswer, ProbeRequest, ProgramList, RaftLogPage, RaftLogRequest,
+    RaftPeers, RaftSnapshot, ReachList, RoleAdvice, RoleForecast, RoleHistory, RoleList, RolePlan,
+    RoleShowRequest, StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest,
+    TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest,
+    TasksSubmitRequest, TimeConfirmRequest, TimeInfo, TokenCreateRequest, TokenCreated, TokenInfo,
+    TokenList, TokenRequest,
 };
 use crate::cache::figures::{Amount, CacheFigures};
 use crate::health::NodeHealth;
@@ -74,6 +78,9 @@ crate::operations! {
         /// show the blocks exchanged with IPFS peers
         BitswapStat = "bitswap.stat" [Everyone, Ipfs, Local]:
             Nothing => BitswapStats, "{}";
+        /// list the blocks that this node, or an IPFS peer, is waiting for
+        BitswapWantlist = "bitswap.wantlist" [Everyone, Ipfs, Local]:
+            WantlistRequest => Wantlist, "{}";
         /// delete an unreferenced block from this node
         BlockRm = "block.rm" [Everyone, Ipfs, Local]:
             CidRequest => BlockRemoved, CID;
@@ -251,6 +258,9 @@ crate::operations! {
         /// list this node's IPNS keys
         KeyLs = "key.ls" [Everyone, Ipfs, Local]:
             Nothing => KeyList, "{}";
+        /// change the name under which this node stores an IPNS key
+        KeyRename = "key.rename" [Everyone, Ipfs, Local]:
+            KeyRenameRequest => KeyRenamed, r#"{"from":"site","to":"blog"}"#;
         /// delete an IPNS key
         KeyRm = "key.rm" [Everyone, Ipfs, Local]:
             KeyRequest => IpnsKey, KEY;
@@ -410,6 +420,9 @@ crate::operations! {
         /// show members' resources and the roles they are eligible for
         RoleShow = "role.show" [Everyone, Cluster, Leader]:
             RoleShowRequest => RoleList, r#"{"node":"n2"}"#;
+        /// find the DHT peers that are closest to a peer ID
+        RoutingClosest = "routing.closest" [Everyone, Ipfs, Local]:
+            PeerRequest => ClosestPeers, PEER;
         /// look up an IPFS peer's addresses
         RoutingFindPeer = "routing.findpeer" [Everyone, Ipfs, Local]:
             PeerRequest => PeerAddrs, PEER;
@@ -434,6 +447,9 @@ crate::operations! {
         /// run garbage collection now
         StoreGc = "store.gc" [Everyone, Ipfs, Local]:
             Nothing => CollectReport, "{}";
+        /// list this node's blocks (paginated)
+        StoreLs = "store.ls" [Everyone, Ipfs, Local]:
+            BlockPageRequest => BlockPage, "{}";
         /// show block store statistics
         StoreStat = "store.stat" [Everyone, Ipfs, Local]:
             Nothing => StoreFigures, "{}";
@@ -446,6 +462,9 @@ crate::operations! {
         /// list the connected IPFS peers
         SwarmPeers = "swarm.peers" [Everyone, Ipfs, Local]:
             Nothing => SwarmPeerList, "{}";
+        /// measure one round trip to an IPFS peer
+        SwarmPing = "swarm.ping" [Everyone, Ipfs, Local]:
+            PeerRequest => RoundTrip, PEER;
         /// cancel a task and stop its jobs
         TaskCancel = "task.cancel" [Everyone, Cluster, Leader]:
             TaskRequest => TaskInfo, TASK;

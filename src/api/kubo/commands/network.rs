@@ -9,7 +9,7 @@ use ipfs_kit_content::ipns::Name;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, CidRequest, Nothing, PeerAddrs, PeerRequest, ProvidersRequest, SwarmPeer,
+    self, CidRequest, Nothing, PeerAddrs, PeerRequest, ProvidersRequest, SwarmPeer, WantlistRequest,
 };
 use serde_json::{Value, json};
 
@@ -20,6 +20,7 @@ use crate::reply::{Outcome, Reply};
 
 const AGENT: &str = concat!("ipfs-kit/", env!("CARGO_PKG_VERSION"));
 /// Types of routing events.
+const PEER_RESPONSE_EVENT: u8 = 1;
 const FINAL_PEER_EVENT: u8 = 2;
 const PROVIDER_EVENT: u8 = 4;
 /// The most providers that one search returns.
@@ -119,7 +120,7 @@ pub(crate) async fn local_addrs(call: Call) -> Outcome {
 }
 
 /// A peer's address as operations take it, and its ID.
-fn peer_address(text: &str) -> (PeerRequest, &str) {
+pub(super) fn peer_address(text: &str) -> (PeerRequest, &str) {
     let id = text.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     let peer = text.replace("/ipfs/", "/p2p/");
     let is_only_id = peer.strip_prefix("/p2p/") == Some(id);
@@ -170,6 +171,19 @@ pub(crate) async fn find_peer(call: Call) -> Outcome {
     Ok(Reply::values([event(FINAL_PEER_EVENT, &found)]))
 }
 
+/// Each of the closest peers has responded, and is a result. What it responded with is not known.
+pub(crate) async fn query(call: Call) -> Outcome {
+    let request = PeerRequest { peer: call.argument(0).to_owned() };
+    let peers = call.run::<ops::RoutingClosest>(request).await?.items;
+    let mut events = Vec::new();
+    for kind in [PEER_RESPONSE_EVENT, FINAL_PEER_EVENT] {
+        for peer in &peers {
+            events.push(json!({ "Type": kind, "ID": peer.peer, "Extra": "", "Responses": null }));
+        }
+    }
+    Ok(Reply::values(events))
+}
+
 pub(crate) async fn find_providers(call: Call) -> Outcome {
     let too_few = "number of providers must be greater than 0";
     let limit: Option<usize> = call.number("num-providers", too_few)?;
@@ -196,11 +210,23 @@ pub(crate) async fn provide(call: Call) -> Outcome {
     Ok(Reply::Empty)
 }
 
+/// The wants of the peer that the caller named, or of this node.
+async fn wants(call: &Call) -> Result<Vec<Value>, Error> {
+    let request = WantlistRequest { peer: call.text("peer").map(str::to_owned) };
+    Ok(call.run::<ops::BitswapWantlist>(request).await?.items.iter().map(formats::link).collect())
+}
+
+pub(crate) async fn wantlist(call: Call) -> Outcome {
+    let keys = wants(&call).await?;
+    Ok(Reply::Value(json!({ "Keys": keys })))
+}
+
 pub(crate) async fn bitswap_stat(call: Call) -> Outcome {
+    let wantlist = wants(&call).await?;
     let stats = call.run::<ops::BitswapStat>(Nothing {}).await?;
     let peers: Vec<String> = connected(&call).await?.into_iter().map(|it| it.peer).collect();
     Ok(Reply::Value(json!({
-        "Wantlist": [],
+        "Wantlist": wantlist,
         "Peers": peers,
         "BlocksReceived": stats.blocks_received,
         "DataReceived": stats.bytes_received,
