@@ -201,15 +201,14 @@ impl Operations {
 
     async fn judge_lease(&self, line: Line<PinInfo>) -> LeaseVerdict {
         match line {
-            // Its replicas do not have what the lease keeps.
-            Line::Done(pin) if pin.direct => LeaseVerdict::NoPin,
             // A standalone node has a pin only once it holds it.
-            Line::Done(_) if self.parts.cluster.is_none() => LeaseVerdict::Done,
             Line::Done(pin)
-                if pin.durable_copies() >= pin.replicas_min
-                    && self.holders_show(&pin).await == Shown::All =>
+                if self.parts.cluster.is_none()
+                    || (pin.durable_copies() >= pin.replicas_min
+                        && self.holders_show(&pin).await == Shown::All) =>
             {
-                LeaseVerdict::Done
+                // The replicas of a direct pin lack the children, for which a recursive claim may still be committed.
+                if pin.direct { LeaseVerdict::NoPin } else { LeaseVerdict::Done }
             }
             Line::Failed { error } if error.code == Code::NotFound => LeaseVerdict::NoPin,
             Line::Done(_) | Line::Failed { .. } => LeaseVerdict::Needed,

@@ -21,17 +21,17 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 /// Between two looks whether there is room for leases.
 const ROOM_PAUSE: Duration = Duration::from_millis(500);
 
-fn kept_by(pin: &PinAddRequest) -> Cid {
-    direct::scope(&pin.cid, pin.direct)
-}
-
 impl Operations {
     /// Leases the local content that a user's request pins until the pins have their replicas; returns the request.
     pub(super) async fn protect_local_content(&self, request: Erased) -> Result<Erased, Failure> {
-        if let Some(root) = request.downcast_ref::<PinAddRequest>().map(kept_by) {
-            self.protect_root(root).await?;
+        // A direct pin is leased by its own CID too, because the review of leases looks the pin up by it.
+        let roots_of =
+            |pin: &PinAddRequest| (pin.cid.to_cid(), direct::scope(&pin.cid, pin.direct));
+        if let Some((root, scope)) = request.downcast_ref::<PinAddRequest>().map(roots_of) {
+            self.check_links(scope).await?;
+            self.keep_present(vec![root]).await?;
         } else if let Some(PinsAddRequest { pins }) = request.downcast_ref() {
-            let roots = pins.iter().map(kept_by).collect();
+            let roots = pins.iter().map(|pin| pin.cid.to_cid()).collect();
             self.keep_present(roots).await?;
         }
         Ok(request)
