@@ -126,7 +126,7 @@ impl Holdings {
 
     /// Everything held for the cluster, in order, after everything that was said before this call.
     pub fn assigned(&self) -> impl Future<Output = Result<Vec<Held>, String>> + use<> {
-        self.look(|table| table.assigned().collect())
+        self.look(Table::all_assigned)
     }
 
     /// At most `limit` pins of this node's own user behind a root whose names contain `part`, in order, after everything
@@ -304,12 +304,11 @@ impl Inner {
                         let root = entry.cid();
                         let now = ahead.get(root).copied();
                         let now = now.unwrap_or_else(|| self.table.granted(root));
-                        let is_direct = self.table.is_direct(root);
                         let is_assigned = matches!(entry, Entry::Held(_) | Entry::Direct(_));
                         // Whoever asked may be gone.
                         if is_assigned && whole.is_none() && now.is_none() {
                             let _ = written.send(Err(format!("{root} is not held")));
-                        } else if let Some(entry) = entry.over(now, is_direct) {
+                        } else if let Some(entry) = self.table.admit(entry, now) {
                             ahead.insert(entry.cid().clone(), entry.leaves());
                             batch.push(Writing { entry, written, _whole: whole });
                         } else {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin_tracker::Held;
 
-use super::records::Entry;
+use super::records::{Entry, Table};
 use super::{Holdings, lock};
 use crate::content::guard::Whole;
 
@@ -21,7 +21,7 @@ impl Holdings {
 
     /// The roots that are held without their links, after everything that was said before this call.
     pub fn direct(&self) -> impl Future<Output = Result<BTreeSet<Cid>, String>> + use<> {
-        self.look(|table| table.direct().clone())
+        self.look(Table::direct)
     }
 
     /// The first of these roots that is held with everything below it.

@@ -61,6 +61,9 @@ pub(super) struct Table {
     labels: BTreeMap<Cid, Label>,
     /// Those of which only the root block is held.
     direct: BTreeSet<Cid>,
+    /// Assignments of roots that are recursive own pins, written when the own pin ends. Until then its record keeps
+    /// the blocks, and after a restart the tracker finds them and records the assignment again.
+    deferred: BTreeMap<Cid, Entry>,
 }
 
 impl Entry {
@@ -91,7 +94,7 @@ impl Entry {
     ///
     /// A history that lets go of what an earlier one had assigned may never have heard of it, and this may be the only
     /// copy. It becomes an own pin, and so is offered to the cluster.
-    pub fn over(self, now: Option<u64>, is_direct: bool) -> Option<Self> {
+    fn over(self, now: Option<u64>, is_direct: bool) -> Option<Self> {
         match (self, now) {
             (Self::Released(cid), Some(Held::FORMER)) => {
                 let metadata = direct::marked(BTreeMap::new(), is_direct);
@@ -155,6 +158,29 @@ impl Entry {
 }
 
 impl Table {
+    /// What there is to write for an entry, with its root held for `now` before.
+    ///
+    /// An assignment may be direct or temporary, so it does not replace a recursive pin that is still to be offered.
+    pub fn admit(&mut self, entry: Entry, now: Option<u64>) -> Option<Entry> {
+        let cid = entry.cid().clone();
+        let is_direct = self.is_direct(&cid);
+        match (entry, now) {
+            (entry @ (Entry::Held(_) | Entry::Direct(_)), Some(OWN)) if !is_direct => {
+                self.deferred.insert(cid, entry);
+                None
+            }
+            (entry @ Entry::Direct(_), Some(Held::FORMER)) if !is_direct => {
+                self.deferred.insert(cid.clone(), entry);
+                Entry::Released(cid).over(now, is_direct)
+            }
+            (entry @ Entry::Disowned(_), Some(OWN)) => self.deferred.remove(&cid).or(Some(entry)),
+            (entry, _) => {
+                self.deferred.remove(&cid);
+                entry.over(now, is_direct)
+            }
+        }
+    }
+
     pub fn apply(&mut self, entry: Entry) {
         let cid = entry.cid().clone();
         self.labels.remove(&cid);
@@ -190,8 +216,20 @@ impl Table {
         self.direct.contains(cid)
     }
 
-    pub fn direct(&self) -> &BTreeSet<Cid> {
-        &self.direct
+    /// The direct roots as the tracker knows them, which includes deferred assignments.
+    pub fn direct(&self) -> BTreeSet<Cid> {
+        let deferred = self.deferred.values().filter(|entry| matches!(entry, Entry::Direct(_)));
+        self.direct.iter().chain(deferred.map(Entry::cid)).cloned().collect()
+    }
+
+    /// Written and deferred assignments, by root.
+    pub fn all_assigned(&self) -> Vec<Held> {
+        let deferred = self.deferred.iter().filter_map(|(cid, entry)| {
+            entry.leaves().map(|granted| Held { cid: cid.clone(), granted })
+        });
+        let mut all: Vec<Held> = self.assigned().chain(deferred).collect();
+        all.sort_by(|one, other| one.cid.cmp(&other.cid));
+        all
     }
 
     pub fn roots(&self) -> impl Iterator<Item = &Cid> {

@@ -298,3 +298,26 @@ fn very_many_long_labels_are_written_and_written_anew() {
     let holdings = Holdings::open_within(TIGHT, disk, Arc::new(Inline), [7; 16]).unwrap();
     assert_eq!(own(&holdings).len(), 100);
 }
+
+#[test]
+fn a_direct_or_temporary_assignment_leaves_a_pin_that_is_not_offered_yet() {
+    let disk = Arc::new(SimDisk::new(1));
+    let open = || Holdings::open_within(TIGHT, disk.clone(), Arc::new(Inline), [7; 16]).unwrap();
+    let (mine, former, holdings) = (cid(1), cid(2), open());
+    now(holdings.hold_own(label("a", 1), whole(&mine))).unwrap();
+    now(holdings.hold(Held::FORMER, whole(&former))).unwrap();
+    now(holdings.hold(8, whole(&mine))).unwrap();
+    now(holdings.release(&mine)).unwrap();
+    assert!(!table(&holdings).contains_key(&mine));
+    for root in [&mine, &former] {
+        now(holdings.hold_direct(Held { cid: root.clone(), granted: 9 }, None)).unwrap();
+    }
+    assert_eq!(own(&holdings).len(), 2);
+    assert_eq!(holdings.scopes(), [(mine.clone(), false), (former.clone(), false)]);
+
+    now(holdings.disown(&mine)).unwrap();
+    drop(holdings);
+    let holdings = open();
+    assert_eq!(table(&holdings), Assigned::from([(mine.clone(), 9)]));
+    assert_eq!(holdings.scopes(), [(mine, true), (former, false)]);
+}
