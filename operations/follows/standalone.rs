@@ -1,7 +1,7 @@
 //! The pins of follows on a standalone node, which has one pin for each root.
 //!
 //! A pin belongs to the follow whose claim name it has. A follow relies on any other pin of its root without changing
-//! it, and a user who pins the root again takes the pin over.
+//! it, and a user who pins the root again takes the pin over. A direct pin keeps too little, so a follow replaces it.
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::{Look, Whole};
@@ -20,6 +20,15 @@ impl Operations {
         Ok(label.map_err(|reason| failure(Code::Busy, reason))?.map(|label| label.name))
     }
 
+    /// The name of this node's own pin of a root, if that pin is recursive.
+    pub(super) async fn recursive_pin_name(&self, cid: &Cid) -> Result<Option<String>, Failure> {
+        let complete = self.parts.holdings.first_complete(vec![cid.clone()]).await;
+        if complete.map_err(|reason| failure(Code::Busy, reason))?.is_none() {
+            return Ok(None);
+        }
+        self.own_pin_name(cid).await
+    }
+
     fn own_follows(&self) -> Vec<Follow> {
         self.parts.records.read(|records| {
             let rows = records.after(TableId::FOLLOWS, "");
@@ -27,23 +36,23 @@ impl Operations {
         })
     }
 
-    /// Pins a root, unless it has a pin with another name.
+    /// Pins a root, unless it has a recursive pin with another name.
     pub(super) async fn hold_unless_pinned(
         &self,
         pin: PinAddRequest,
         whole: Whole,
     ) -> Result<(), Failure> {
         let _alone = self.own_labels.write().await;
-        if self.own_pin_name(&pin.cid).await?.is_some_and(|name| name != pin.name) {
+        if self.recursive_pin_name(&pin.cid).await?.is_some_and(|name| name != pin.name) {
             return Ok(());
         }
         self.write_own_pin(whole, pin.name, pin.metadata).await
     }
 
-    /// Gives a root a pin that no follow releases, unless a user has made one.
+    /// Gives a root a pin that no follow releases, unless a user has made a recursive one.
     pub(super) async fn keep_own(&self, pin: PinAddRequest, whole: Whole) -> Result<(), Failure> {
         let _alone = self.own_labels.write().await;
-        let name = self.own_pin_name(&pin.cid).await?;
+        let name = self.recursive_pin_name(&pin.cid).await?;
         if name.is_some_and(|name| self.own_follows().iter().all(|it| it.claim_name() != name)) {
             return Ok(());
         }

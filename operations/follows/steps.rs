@@ -38,7 +38,7 @@ impl Operations {
         Follow::decode(&row.value).ok()
     }
 
-    /// The state of one of a follow's versions. On a standalone node, any pin of the root counts.
+    /// The state of one of a follow's versions. On a standalone node, any recursive pin of the root counts.
     pub(super) async fn replication(
         &self,
         follow: &Follow,
@@ -49,7 +49,7 @@ impl Operations {
             let name = follow.claim_name();
             return Ok(consensus.state.read(|state| Replication::of(state, cid, &name)));
         }
-        let is_pinned = self.own_pin_name(cid).await?.is_some();
+        let is_pinned = self.recursive_pin_name(cid).await?.is_some();
         Ok(if is_pinned { Replication::Complete } else { Replication::Absent })
     }
 
