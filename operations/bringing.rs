@@ -77,7 +77,11 @@ impl Operations {
             after = Some(last.clone());
             let own: BTreeMap<Cid, Label> = own.into_iter().collect();
             // Whatever becomes of the pins, and whoever has asked for them first: the blocks stay until there are copies.
-            self.keep_present(own.keys().map(Cid::to_cid).collect()).await?;
+            let roots = own
+                .iter()
+                .map(|(cid, label)| (cid.clone(), direct::is_direct(&label.metadata)))
+                .collect();
+            self.keep_present(roots).await?;
             for (cid, taken) in self.offer(cluster, own).await? {
                 match taken {
                     Ok(()) => self.disown(&cid).await?,

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id;
 use ipfs_kit_core::ops::{Erased, PinAddRequest, PinsAddRequest};
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::LeaseError;
@@ -24,14 +25,12 @@ const ROOM_PAUSE: Duration = Duration::from_millis(500);
 impl Operations {
     /// Leases the local content that a user's request pins until the pins have their replicas; returns the request.
     pub(super) async fn protect_local_content(&self, request: Erased) -> Result<Erased, Failure> {
-        // A direct pin is leased by its own CID too, because the review of leases looks the pin up by it.
-        let roots_of =
-            |pin: &PinAddRequest| (pin.cid.to_cid(), direct::scope(&pin.cid, pin.direct));
-        if let Some((root, scope)) = request.downcast_ref::<PinAddRequest>().map(roots_of) {
-            self.check_links(scope).await?;
-            self.keep_present(vec![root]).await?;
+        let kept_by = |pin: &PinAddRequest| (pin.cid.clone(), pin.direct);
+        if let Some((root, is_direct)) = request.downcast_ref::<PinAddRequest>().map(kept_by) {
+            self.check_links(direct::scope(&root, is_direct)).await?;
+            self.keep_present(vec![(root, is_direct)]).await?;
         } else if let Some(PinsAddRequest { pins }) = request.downcast_ref() {
-            let roots = pins.iter().map(|pin| pin.cid.to_cid()).collect();
+            let roots = pins.iter().map(kept_by).collect();
             self.keep_present(roots).await?;
         }
         Ok(request)
@@ -40,7 +39,7 @@ impl Operations {
     /// The same for the root of one pin.
     pub(super) async fn protect_root(&self, root: Cid) -> Result<(), Failure> {
         self.check_links(root).await?;
-        self.keep_present(vec![root]).await
+        self.keep_present(vec![(root.into(), false)]).await
     }
 
     /// Refuses a root whose block is here and links to what could never be kept. What lies deeper its holders
@@ -59,15 +58,18 @@ impl Operations {
     }
 
     /// Leases what is here of some roots, like an import; the store's shell ends the leases. Waits for room
-    /// where very many pins wait for their copies.
-    pub(super) async fn keep_present(&self, mut roots: Vec<Cid>) -> Result<(), Failure> {
+    /// where very many pins wait for their copies. Each root comes with whether its pin is direct.
+    pub(super) async fn keep_present(
+        &self,
+        mut roots: Vec<(id::Cid, bool)>,
+    ) -> Result<(), Failure> {
         if self.parts.cluster.is_none() {
             // Without a cluster a pin is acknowledged when its root is written down, under a guard.
             return Ok(());
         }
         let blocks = &self.parts.blocks;
-        roots.retain(|root| ipfs_kit_content::cid::identity_data(root).is_none());
-        roots.retain(|root| blocks.has(root));
+        roots.retain(|(root, _)| ipfs_kit_content::cid::identity_data(&root.to_cid()).is_none());
+        roots.retain(|(root, _)| blocks.has(root.to_cid()));
         if roots.is_empty() {
             return Ok(());
         }
@@ -97,7 +99,9 @@ impl Operations {
             // It may know nothing of the leases, and asks no more once it sweeps.
             let guards = self.parts.guards.clone();
             let job = move || {
-                roots.into_iter().try_for_each(|root| match guards.guard(root).keep_present() {
+                let mut scopes =
+                    roots.iter().map(|(root, is_direct)| direct::scope(root, *is_direct));
+                scopes.try_for_each(|root| match guards.guard(root).keep_present() {
                     // Nothing can be below what can't be walked.
                     Ok(()) | Err(LookError::Walk(_)) => Ok(()),
                     Err(error) => Err(failure(Code::Store, error.to_string()).hint(DISK_FAILED)),

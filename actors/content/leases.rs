@@ -4,14 +4,18 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::BoxFuture;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_core::id;
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::{BlockStore, Key, Lease, LeaseError, LeaseId};
 
 /// What the lease of an import says before its root.
 const IMPORT_LEASE: &str = "import ";
+/// The same for a lease that keeps only the root block.
+const DIRECT_LEASE: &str = "direct ";
 
 /// Says what the leases of some roots are good for, in their order.
 pub type LeaseJudge =
-    Arc<dyn Fn(Vec<ipfs_kit_core::id::Cid>) -> BoxFuture<'static, Vec<LeaseVerdict>> + Send + Sync>;
+    Arc<dyn Fn(Vec<id::Cid>) -> BoxFuture<'static, Vec<LeaseVerdict>> + Send + Sync>;
 
 /// What the lease of a root is good for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,16 +61,27 @@ pub fn lease_import(blocks: &BlockStore, root: &Cid) -> Result<LeaseId, LeaseErr
 }
 
 /// Keeps roots that are here and asked for as if they had just been imported: all of them, durable on return,
-/// or none.
-pub fn lease_present(blocks: &BlockStore, roots: &[Cid]) -> Result<(), LeaseError> {
-    let reasons: Vec<_> = roots.iter().map(|root| format!("{IMPORT_LEASE}{root}")).collect();
-    let keys: Vec<_> = roots.iter().map(|root| [Key::from(root)]).collect();
+/// or none. Each comes with whether its pin is direct.
+pub fn lease_present(blocks: &BlockStore, roots: &[(id::Cid, bool)]) -> Result<(), LeaseError> {
+    let reason = |(root, is_direct): &(id::Cid, bool)| {
+        format!("{}{}", if *is_direct { DIRECT_LEASE } else { IMPORT_LEASE }, root.to_cid())
+    };
+    let reasons: Vec<_> = roots.iter().map(reason).collect();
+    let keys: Vec<_> = roots.iter().map(|(root, _)| [Key::from(&root.to_cid())]).collect();
     let wanted: Vec<(&str, &[Key])> =
         reasons.iter().zip(&keys).map(|(reason, key)| (reason.as_str(), &key[..])).collect();
     blocks.lease_each(&wanted, None).map(drop)
 }
 
-/// The root of an import's lease.
+/// The root of the pin that a lease waits for.
+pub fn leased_pin(lease: &Lease) -> Option<Cid> {
+    let reason = &lease.reason;
+    reason.strip_prefix(IMPORT_LEASE).or_else(|| reason.strip_prefix(DIRECT_LEASE))?.parse().ok()
+}
+
+/// The CID to walk for the blocks that a lease keeps.
 pub fn leased_import(lease: &Lease) -> Option<Cid> {
-    lease.reason.strip_prefix(IMPORT_LEASE)?.parse().ok()
+    let root = leased_pin(lease)?;
+    let is_direct = lease.reason.starts_with(DIRECT_LEASE);
+    Some(if is_direct { direct::scope(&id::Cid::from(root), true) } else { root })
 }

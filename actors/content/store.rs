@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::content::guard::Guards;
 use crate::content::holdings::Holdings;
-use crate::content::leases::{Flights, LeaseJudge, LeaseVerdict, leased_import};
+use crate::content::leases::{Flights, LeaseJudge, LeaseVerdict, leased_import, leased_pin};
 use crate::ports::{Executor, WorkLane, work};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{Answer, Ctx, supervised};
@@ -197,7 +197,7 @@ impl StoreActor {
         let (deps, absent) = (self.deps.clone(), Rc::clone(&self.absent));
         ctx.task("review-leases", None, async move {
             let leases: Vec<(LeaseId, Cid)> =
-                leases.iter().filter_map(|lease| Some((lease.id, leased_import(lease)?))).collect();
+                leases.iter().filter_map(|lease| Some((lease.id, leased_pin(lease)?))).collect();
             for leases in leases.chunks(JUDGED_AT_ONCE) {
                 let roots = leases.iter().map(|(_, root)| root.into()).collect();
                 let verdicts = judge(roots).await.into_iter().map(|verdict| match verdict {
