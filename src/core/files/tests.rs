@@ -87,8 +87,26 @@ fn a_recursive_claim_makes_the_holders_of_a_direct_pin_fetch_again() {
     assert_eq!(claim(&mut world, "two", true), (true, first));
     let (is_direct, second) = claim(&mut world, "three", false);
     assert!(!is_direct && second > first);
+    // Refused: the recursive claim stays until it is removed.
+    assert_eq!(claim(&mut world, "three", true), (false, second));
+    let which = Which::Named("three".into());
+    world.run(Op::Release { cid: root.clone(), owner: OWNER, which });
     assert_eq!(claim(&mut world, "three", true), (true, second));
     assert_eq!(invariant::check_state(&world.state), []);
+}
+
+#[test]
+fn a_direct_claim_does_not_replace_the_only_recursive_one() {
+    let mut world = world();
+    let mut claim = |is_direct| -> Outcome {
+        let metadata = direct::marked(Default::default(), is_direct);
+        let spec = PinSpec { metadata, ..pin_spec(1, 1, 2) };
+        world.run(Op::Claim { owner: Owner::Cluster, claims: vec![placed(spec)] })
+    };
+    claim(false);
+    let refused = format!("{:?}", claim(true));
+    assert!(refused.contains("already pinned recursively"), "{refused}");
+    assert!(!direct::is_direct(&world.state.pins()[&cid(1)].read().spec.metadata));
 }
 
 #[test]

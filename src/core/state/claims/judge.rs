@@ -9,7 +9,7 @@ use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
 use crate::member::Liveness;
-use crate::pin::PinSpec;
+use crate::pin::{PinSpec, direct};
 use crate::setting::LeecherLimits;
 use crate::state::ClusterState;
 use crate::state::judge::out_of_bounds;
@@ -25,6 +25,7 @@ impl ClusterState {
         let PlacedClaim { placed, constraint } = wanted;
         check_pin(&placed.spec, &placed.holders)?;
         self.check_origin(&placed.spec)?;
+        self.check_direct(owner, &placed.spec)?;
         if let Owner::Node(node) = owner {
             self.check_limits(node, &placed.spec)?;
         }
@@ -52,6 +53,23 @@ impl ClusterState {
         if self.claims.text_bytes >= limits::CLAIM_TEXTS_BYTES_MAX && grows() {
             let rule = "at most 128 MiB of names and metadata in all; end some";
             return Err(out_of_bounds("claims", rule));
+        }
+        Ok(())
+    }
+
+    /// A direct claim must not replace a recursive one, whose children would then be collected.
+    fn check_direct(&self, owner: Owner, spec: &PinSpec) -> Result<(), Refusal> {
+        let is_recursive = |old: &Claim| {
+            old.owner == owner && old.name == spec.name && !direct::is_direct(&old.metadata)
+        };
+        if direct::is_direct(&spec.metadata)
+            && self.with_claims(&spec.cid, |claims| claims.iter().any(is_recursive))
+        {
+            let reason = format!(
+                "{} is already pinned recursively with this name; remove that claim first, or use another name",
+                spec.cid
+            );
+            return Err(Refusal::Config { reason });
         }
         Ok(())
     }
