@@ -20,6 +20,9 @@ mod core;
 #[path = "targets/index.rs"]
 mod index;
 #[cfg(feature = "program")]
+#[path = "targets/leveldb.rs"]
+mod leveldb;
+#[cfg(feature = "program")]
 #[path = "targets/multipart.rs"]
 mod multipart;
 #[path = "targets/names.rs"]
@@ -93,6 +96,8 @@ pub const TARGETS: &[Target] = &[
     #[cfg(feature = "program")]
     target("join_exchange", net::join, net::join_seeds),
     target("join_token", core::token, core::token_seeds),
+    #[cfg(feature = "program")]
+    target("leveldb", leveldb::database, leveldb::database_seeds),
     #[cfg(feature = "program")]
     target("member_call", net::call, net::call_seeds),
     #[cfg(feature = "program")]

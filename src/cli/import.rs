@@ -33,6 +33,9 @@ mod settings;
 mod source;
 mod walk;
 
+// Public for its fuzz target.
+pub use leveldb::scan as scan_leveldb;
+
 /// Selects the node when `--api` names Kubo.
 const API_VARIABLE: &str = "IPFS_KIT_API";
 /// How long a call is retried, so that an election does not end a long import.

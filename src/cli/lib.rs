@@ -79,6 +79,8 @@ mod time;
 pub mod up;
 mod usage;
 
+pub use import::scan_leveldb;
+
 /// Threads of a client command: one for the network, one for the disk.
 const WORKER_THREADS: usize = 2;
 /// Bytes of standard output that are written at once.
