@@ -21,6 +21,7 @@ mod layout;
 mod leaves;
 mod path;
 mod pool;
+mod rolling;
 mod tree;
 
 #[cfg(test)]

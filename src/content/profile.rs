@@ -10,11 +10,13 @@ use crate::limits::{MAX_BLOCK_LEN_BYTES, MAX_DIGEST_LEN_BYTES, MAX_LINKS_PER_NOD
 use crate::protobuf::bytes_field_len;
 use crate::unixfs::{Attributes, Data, DataType};
 
+mod chunker;
 #[cfg(test)]
 mod tests;
 
-/// Most content of a leaf: 256 bytes are more than the envelope of a wrapped one.
-const CHUNK_LEN_BYTES_MAX: usize = MAX_BLOCK_LEN_BYTES - 256;
+use chunker::CHUNK_LEN_BYTES_MAX;
+pub(crate) use chunker::RABIN_WINDOW_LEN_BYTES;
+pub use chunker::{Boundaries, Chunker, UnknownChunker};
 
 /// Subtrees of one depth in a trickle node before the next ones are deeper.
 pub(crate) const TRICKLE_REPEAT: u32 = 4;
@@ -49,6 +51,7 @@ impl Profile {
             hash: Hash::Sha2_256,
             inline_limit_bytes: None,
             chunk_len_bytes: 1024 * 1024,
+            boundaries: Boundaries::Fixed,
             layout: Layout::Balanced,
             max_links_per_node: 1024,
             leaves: LeafFormat::Raw,
@@ -95,33 +98,6 @@ impl FromStr for Profile {
     fn from_str(name: &str) -> Result<Self, UnknownProfile> {
         let known = Self::ALL.into_iter().find(|profile| profile.name() == name);
         known.ok_or_else(|| UnknownProfile { name: name.to_owned() })
-    }
-}
-
-/// How files are cut where the profile's way is not wanted: `size-BYTES`, as Kubo writes it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Chunker {
-    /// Bytes of content in each leaf but the last.
-    pub chunk_len_bytes: usize,
-}
-
-/// A way of cutting files that does not exist, or a size that no block may have.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown chunker {text:?}; use size-BYTES, with 1 to {CHUNK_LEN_BYTES_MAX} bytes")]
-pub struct UnknownChunker {
-    /// The text given.
-    pub text: String,
-}
-
-impl FromStr for Chunker {
-    type Err = UnknownChunker;
-
-    fn from_str(text: &str) -> Result<Self, UnknownChunker> {
-        let size = text.strip_prefix("size-").and_then(|size| size.parse().ok());
-        match size {
-            Some(chunk_len_bytes @ 1..=CHUNK_LEN_BYTES_MAX) => Ok(Self { chunk_len_bytes }),
-            _ => Err(UnknownChunker { text: text.to_owned() }),
-        }
     }
 }
 
@@ -200,8 +176,10 @@ pub struct ImportParams {
     pub hash: Hash,
     /// Blocks of up to this many bytes get an identity CID, which contains them; `None` inlines nothing.
     pub inline_limit_bytes: Option<usize>,
-    /// Bytes of content in each leaf but the last.
+    /// Most bytes of content in a leaf. With fixed boundaries, each leaf but the last has this many.
     pub chunk_len_bytes: usize,
+    /// Where a leaf ends earlier.
+    pub boundaries: Boundaries,
     /// How leaves are joined.
     pub layout: Layout,
     /// Most links of a file's inner node.
@@ -275,6 +253,10 @@ impl ImportParams {
         if !(1..=CHUNK_LEN_BYTES_MAX).contains(&self.chunk_len_bytes) {
             return bad("chunk_len_bytes", self.chunk_len_bytes as u64, "1 to 2 MiB - 256");
         }
+        if !self.boundaries.fit(self.chunk_len_bytes) {
+            let rule = "above the Rabin average, which must be above a minimum of at least 16";
+            return bad("chunk_len_bytes", self.chunk_len_bytes as u64, rule);
+        }
         if !(2..=MAX_LINKS_PER_NODE).contains(&self.max_links_per_node) {
             return bad("max_links_per_node", self.max_links_per_node as u64, "2 to 65,536");
         }
@@ -339,6 +321,7 @@ impl ImportOverrides {
         params.inline_limit_bytes = self.inline_limit_bytes.or(params.inline_limit_bytes);
         if let Some(chunker) = self.chunker {
             params.chunk_len_bytes = chunker.chunk_len_bytes;
+            params.boundaries = chunker.boundaries;
         }
         params.validate()?;
         Ok(params)

@@ -165,7 +165,7 @@ async fn a_chunker_decides_the_blocks_of_files() {
         node.says(&["cat", root, "--offset", "999998"]).await.as_bytes(),
         &content[999_998..]
     );
-    for wrong in ["size-0", "rabin"] {
+    for wrong in ["size-0", "rabin-15-32-64"] {
         let refused = node.run(&["add", "--chunker", wrong, file]).await;
         assert_eq!(refused.status.code(), Some(2), "{refused:?}");
         assert!(refused.stderr.contains("use size-BYTES, with 1 to 2096896 bytes"), "{refused:?}");

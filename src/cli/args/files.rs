@@ -33,8 +33,8 @@ pub struct AddArgs {
     /// How to split files into blocks: unixfs-v1-2025 or unixfs-v0-2015 [default: set by the node]
     #[arg(long, value_parser = profile)]
     pub profile: Option<ImportProfile>,
-    /// Block size for files, overriding the profile: size-BYTES
-    #[arg(short, long, value_name = "size-BYTES", value_parser = chunker)]
+    /// Chunker for files, overriding the profile: size-BYTES, rabin, rabin-AVG, rabin-MIN-AVG-MAX or buzhash
+    #[arg(short, long, value_parser = chunker)]
     pub chunker: Option<String>,
     /// CID version, overriding the profile; version 1 stores leaves as raw blocks
     #[arg(long, value_name = "0|1", value_parser = clap::value_parser!(u8).range(0..=1))]

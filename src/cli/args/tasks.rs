@@ -131,7 +131,7 @@ pub struct TaskRunArgs {
     /// Number of replicas of the results [default: set by the cluster]
     #[arg(long, value_name = "N")]
     pub replicas: Option<u16>,
-    /// Chunker for result files, as size-BYTES
+    /// Chunker for result files: size-BYTES, rabin, rabin-AVG, rabin-MIN-AVG-MAX or buzhash
     #[arg(long, value_parser = chunker)]
     pub chunker: Option<String>,
     /// Run even if an identical task already has a result

@@ -104,7 +104,7 @@ impl<'s, C: Consumer> Assembly<'s, C> {
         leaf: &Leaf,
         next_leaf: &mut impl FnMut(&mut Chunker) -> Result<Leaf, ImportError>,
     ) -> Result<Option<Leaf>, ImportError> {
-        if !self.chunker.is_full(leaf) {
+        if leaf.is_last {
             return Ok(None);
         }
         next_leaf(&mut self.chunker).map(|next| (next.content_len_bytes > 0).then_some(next))

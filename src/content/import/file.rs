@@ -36,7 +36,7 @@ impl FileImporter {
         Self { params, hashing }
     }
 
-    /// Reads `reader` to its end and gives its blocks to `sink`, in constant memory: one chunk, the
+    /// Reads `reader` to its end and gives its blocks to `sink`, in constant memory: up to four chunks, the
     /// leaves being hashed (about 1 MiB for each of `2 * threads + 2` batches) and the open nodes.
     ///
     /// # Errors

@@ -1,6 +1,7 @@
 //! Published vectors, determinism, refusals and shapes of imports.
 
 mod attributes;
+mod chunkers;
 mod overrides;
 mod support;
 mod tree;

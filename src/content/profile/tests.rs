@@ -32,10 +32,32 @@ fn parameters_out_of_range_are_named() {
 
 #[test]
 fn a_chunker_is_a_size_that_a_block_can_hold() {
-    assert_eq!("size-262144".parse(), Ok(Chunker { chunk_len_bytes: 262_144 }));
-    assert_eq!("size-2096896".parse(), Ok(Chunker { chunk_len_bytes: 2_096_896 }));
-    for wrong in ["", "size-", "size-0", "size-2096897", "size--1", "size-1k", "rabin", "262144"] {
+    let fixed = |chunk_len_bytes| Chunker { chunk_len_bytes, boundaries: Boundaries::Fixed };
+    assert_eq!("size-262144".parse(), Ok(fixed(262_144)));
+    assert_eq!("size-2096896".parse(), Ok(fixed(2_096_896)));
+    for wrong in ["", "size-", "size-0", "size-2096897", "size--1", "size-1k", "262144"] {
         let error = wrong.parse::<Chunker>().unwrap_err();
         assert!(error.to_string().contains("size-BYTES, with 1 to 2096896 bytes"), "{error}");
     }
+}
+
+#[test]
+fn rabin_sizes_have_the_limits_of_kubo() {
+    let rabin = |min_len_bytes, avg_len_bytes, chunk_len_bytes| Chunker {
+        chunk_len_bytes,
+        boundaries: Boundaries::Rabin { min_len_bytes, avg_len_bytes },
+    };
+    assert_eq!("rabin".parse(), Ok(rabin(87_381, 262_144, 393_216)));
+    assert_eq!("rabin-48".parse(), Ok(rabin(16, 48, 72)));
+    assert_eq!("rabin-1397931".parse(), Ok(rabin(465_977, 1_397_931, 2_096_896)));
+    assert_eq!("rabin-16-avg:17-2096896".parse(), Ok(rabin(16, 17, 2_096_896)));
+    let wrong = "rabin- rabin-0 rabin-47 rabin-1397932 rabin-18446744073709551615 rabin-avg:100 \
+        rabin-16-32 rabin-15-32-64 rabin-16-16-64 rabin-16-32-32 rabin-16-32-2096897 \
+        rabin-avg:16-32-64 rabin-16-32-64-128 buzhash-1";
+    for text in wrong.split(' ') {
+        assert!(text.parse::<Chunker>().is_err(), "{text}");
+    }
+    let unparsed =
+        ImportOverrides { chunker: Some(rabin(15, 32, 64)), ..ImportOverrides::default() };
+    assert_eq!(unparsed.apply(ImportParams::default()).unwrap_err().name, "chunk_len_bytes");
 }

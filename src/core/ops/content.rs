@@ -28,7 +28,7 @@ pub struct AddOptions {
     /// The import profile, by name. Default: the node's setting.
     #[serde(default)]
     pub profile: Option<String>,
-    /// The chunker, as `size-BYTES`. Default: the profile's.
+    /// The chunker: `size-BYTES`, `rabin`, `rabin-AVG`, `rabin-MIN-AVG-MAX` or `buzhash`. Default: the profile's.
     #[serde(default)]
     pub chunker: Option<String>,
     /// Preserve the modes of files and directories.

@@ -147,7 +147,7 @@ pub struct Results {
     pub keep_ms: u64,
     /// Number of replicas. Default: the cluster setting.
     pub replicas: Option<u16>,
-    /// The chunker for result files, as `size-BYTES`.
+    /// The chunker for result files: `size-BYTES`, `rabin`, `rabin-AVG`, `rabin-MIN-AVG-MAX` or `buzhash`.
     pub chunker: Option<String>,
     /// Whether to reuse the result of an identical task instead of running this one, if its kind is deterministic.
     pub reuse: bool,

@@ -85,7 +85,10 @@ impl Plan {
         let options = AddOptions {
             name: claims::claim_name(call.text("pin-name").unwrap_or_default())?,
             profile: Some(PROFILE.to_owned()),
-            chunker: call.text("chunker").filter(|it| !it.is_empty()).map(str::to_owned),
+            chunker: call
+                .text("chunker")
+                .filter(|it| !matches!(*it, "" | "default"))
+                .map(str::to_owned),
             preserve_mode: preserves_mode || fixed.mode.is_some(),
             preserve_mtime: preserves_mtime || fixed.mtime.is_some(),
             only_hash: call.flag("only-hash"),

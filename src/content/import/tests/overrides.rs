@@ -55,7 +55,7 @@ fn small_blocks_are_inlined() {
 #[test]
 fn the_chunker_and_the_layout_apply() {
     let content = b"aoeuidhtns".repeat(200);
-    let chunker = Some(Chunker { chunk_len_bytes: 4 });
+    let chunker = Some("size-4".parse::<Chunker>().unwrap());
     let balanced = ImportOverrides { chunker, ..ImportOverrides::default() };
     assert_eq!(cid(balanced, &content), "QmRo11d4QJrST47aaiGVJYwPhoNA4ihRpJ5WaxBWjWDwbX");
     let trickle = ImportOverrides { layout: Some(Layout::Trickle), ..balanced };
