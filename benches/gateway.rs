@@ -7,10 +7,10 @@ use ipfs_kit_client::{folder, wire};
 
 use crate::Scale;
 use crate::figure::{Figure, Goal};
-use crate::program::{Node, Program, wait};
+use crate::program::{Node, Program};
 use crate::sample;
 
-mod http;
+pub mod http;
 pub mod load;
 mod peers;
 mod wrk;
@@ -193,14 +193,7 @@ fn with_gateway(program: &Program) -> Program {
 }
 
 fn gateway_address(node: &Node<'_>) -> Result<String> {
-    let mut address = String::new();
-    wait("the gateway listens", || {
-        address = std::fs::read_to_string(node.folder.join(folder::GATEWAY_ADDRESS_FILE))?
-            .trim()
-            .to_owned();
-        Ok(!address.is_empty())
-    })?;
-    Ok(address)
+    node.listener_address(folder::GATEWAY_ADDRESS_FILE)
 }
 
 /// A file through the native API.

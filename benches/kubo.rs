@@ -18,7 +18,7 @@ pub struct Kubo {
     binary: PathBuf,
 }
 
-/// An initialized repository.
+/// The `ipfs` command with its repository.
 pub struct Repo {
     binary: PathBuf,
     pub directory: PathBuf,
@@ -38,8 +38,13 @@ impl Kubo {
         Ok(None)
     }
 
+    /// Runs commands that have `--api`. Nothing is created in `directory`; it keeps the user's repository out of use.
+    pub fn client(&self, directory: &Path) -> Repo {
+        Repo { binary: self.binary.clone(), directory: directory.to_path_buf() }
+    }
+
     pub fn init(&self, directory: &Path) -> Result<Repo> {
-        let repo = Repo { binary: self.binary.clone(), directory: directory.to_path_buf() };
+        let repo = self.client(directory);
         // The test profile listens on loopback only, and turns off bootstrap peers, mDNS and AutoConf.
         repo.run(&["init", "--profile=test"])?;
         repo.run(&["config", "--json", "Bootstrap", "[]"])?;
@@ -49,7 +54,8 @@ impl Kubo {
 }
 
 impl Repo {
-    fn command(&self, args: &[&str]) -> Command {
+    /// A command without input, whose output is discarded.
+    pub fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.binary);
         command.env("IPFS_PATH", &self.directory).env("IPFS_TELEMETRY", "off");
         command.args(args).stdin(Stdio::null()).stdout(Stdio::null());

@@ -254,13 +254,21 @@ impl Node<'_> {
 
     /// Seconds for which its threads have run.
     pub fn cpu_s(&self) -> Result<f64> {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id()))?;
-        // Behind the name, which may hold anything, the 12th and the 13th field count hundredths of a second.
-        let fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
-        let ticks: Vec<f64> =
-            fields.skip(11).take(2).filter_map(|text| text.parse().ok()).collect();
-        ensure!(ticks.len() == 2, "the kernel does not tell how long the node has run");
-        Ok(ticks.iter().sum::<f64>() / 100.0)
+        Ok(cpu_seconds(self.pid())?.own)
+    }
+
+    pub fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// Waits until a listener has written its address to `file` in the data directory.
+    pub fn listener_address(&self, file: &str) -> Result<String> {
+        let mut address = String::new();
+        wait(&format!("{file} has an address"), || {
+            address = std::fs::read_to_string(self.folder.join(file))?.trim().to_owned();
+            Ok(!address.is_empty())
+        })?;
+        Ok(address)
     }
 }
 
@@ -271,6 +279,29 @@ impl Drop for Node<'_> {
             eprintln!("a node can't be killed: {error}");
         }
     }
+}
+
+/// User and system time of a process.
+pub struct CpuSeconds {
+    /// Of its threads.
+    pub own: f64,
+    /// Of the child processes that it has waited for.
+    pub children: f64,
+}
+
+/// The CPU time that a process has used so far.
+pub fn cpu_seconds(pid: u32) -> Result<CpuSeconds> {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    // After the name, which may hold anything, the 12th to 15th fields count hundredths of a second.
+    let fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
+    let ticks: Vec<f64> = fields.skip(11).take(4).filter_map(|text| text.parse().ok()).collect();
+    let [user, system, children_user, children_system] = ticks[..] else {
+        bail!("the kernel does not report the CPU time of process {pid}");
+    };
+    Ok(CpuSeconds {
+        own: (user + system) / 100.0,
+        children: (children_user + children_system) / 100.0,
+    })
 }
 
 /// A memory field of a process, such as `VmRSS:`, in bytes.

@@ -10,7 +10,7 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 const PIECE_BYTES: usize = 1 << 20;
 /// Files in one folder.
-const FOLDER_FILES: u64 = 500;
+pub const FOLDER_FILES: u64 = 500;
 
 /// A file of so many bytes, in the page cache afterwards and on the disk.
 pub fn file(path: &Path, seed: u64, len_bytes: u64) -> Result<()> {

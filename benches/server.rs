@@ -31,6 +31,15 @@ impl Server {
         Ok(server)
     }
 
+    pub fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// Waits until a server that was asked to stop has exited.
+    pub fn wait_for_exit(mut self) -> Result<()> {
+        wait("the server exits", || Ok(self.child.try_wait()?.is_some()))
+    }
+
     pub fn resident_bytes(&self) -> Result<u64> {
         status_bytes(&self.child, "VmRSS:")
     }

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// The target of a GET request.
+/// The target of a request.
 #[derive(Clone)]
 pub struct Url {
     /// `HOST:PORT`.
@@ -30,22 +30,40 @@ impl Url {
         Self { header: Some(header), ..self }
     }
 
-    /// Connects and sends the request.
+    /// Connects and sends a GET request.
     pub fn request(&self) -> Result<TcpStream> {
+        self.send("GET", &[])
+    }
+
+    fn send(&self, method: &str, body: &[u8]) -> Result<TcpStream> {
         let mut stream = TcpStream::connect(&self.address)?;
         stream.set_read_timeout(Some(READ_TIMEOUT))?;
         let header = self.header.as_ref().map(|header| format!("{header}\r\n")).unwrap_or_default();
+        let length = match body.len() {
+            0 => String::new(),
+            len_bytes => format!("Content-Length: {len_bytes}\r\n"),
+        };
         let head = format!(
-            "GET {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{header}\r\n",
+            "{method} {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{header}{length}\r\n",
             self.path, self.address
         );
-        stream.write_all(head.as_bytes())?;
+        // One write, so that the body does not wait for the acknowledgement of the head.
+        stream.write_all(&[head.as_bytes(), body].concat())?;
         Ok(stream)
     }
 
     /// Copies the body of a 200 response, and returns its length in bytes.
     pub fn copy_to(&self, out: &mut dyn Write) -> Result<u64> {
-        let mut response = BufReader::with_capacity(BUFFER_BYTES, self.request()?);
+        self.receive(BufReader::with_capacity(BUFFER_BYTES, self.request()?), out)
+    }
+
+    /// Sends a POST request, and discards the body of its 200 response.
+    pub fn post(&self, body: &[u8]) -> Result<()> {
+        self.receive(BufReader::new(self.send("POST", body)?), &mut io::sink())?;
+        Ok(())
+    }
+
+    fn receive(&self, mut response: BufReader<TcpStream>, out: &mut dyn Write) -> Result<u64> {
         let copied = match read_head(&mut response, "200").with_context(|| self.to_string())? {
             Framing::Chunked => copy_chunks(&mut response, out),
             Framing::UntilClosed => Ok(io::copy(&mut response, out)?),
