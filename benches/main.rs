@@ -26,6 +26,7 @@ mod forward;
 mod gateway;
 mod index;
 mod kubo;
+mod kubo_rpc;
 mod limits;
 mod load;
 mod memory;
@@ -56,25 +57,27 @@ struct Args {
     /// Which benches; all without a name
     names: Vec<String>,
     /// Prints one JSON object a line
-    #[arg(long)]
+    #[arg(long, global = true)]
     json: bool,
     /// Prints the names and what they measure
     #[arg(long)]
     list: bool,
     /// Measures this binary instead of building the one that packages carry (profile `dist`)
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, global = true, value_name = "FILE")]
     binary: Option<PathBuf>,
     /// Part of the full amount of work, in percent: for a quick look
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=100))]
+    #[arg(long, global = true, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=100))]
     percent: u64,
 }
 
-/// What a bench runs in a process of its own.
+/// Benchmarks that have options, and what a benchmark runs in a process of its own.
 #[derive(clap::Subcommand)]
 enum Part {
     /// Sends requests
     #[command(hide = true)]
     Load(load::Load),
+    /// Compares the Kubo RPC API and `import kubo` with Kubo
+    KuboRpc(kubo_rpc::Options),
 }
 
 /// One bench: a name, what it measures, and how.
@@ -152,6 +155,11 @@ const BENCHES: &[Bench] = &[
         name: "bitswap",
         what: "1 GiB and 50,000 small files from Kubo and to Kubo, and memory while fetching and with 50 idle peers, compared with Kubo",
         run: bitswap::bitswap,
+    },
+    Bench {
+        name: "kubo-rpc",
+        what: "add, cat and files write through Kubo's RPC API, compared with Kubo; import kubo, compared with cp",
+        run: |program, scale| kubo_rpc::Options::default().run(program, scale),
     },
     Bench {
         name: "failover",
@@ -264,6 +272,10 @@ fn run(args: &Args) -> Result<bool> {
     let program = Program::new(args.binary.clone())?;
     eprintln!("measuring a program of profile {}", program.profile());
     let scale = Scale { percent: args.percent };
+    if let Some(Part::KuboRpc(options)) = &args.part {
+        let figures = options.run(&program, &scale).context("kubo-rpc")?;
+        return Ok(report(&figures, &program, args.json));
+    }
     let mut all_reached = true;
     for bench in BENCHES {
         if !args.names.is_empty() && !args.names.iter().any(|name| name == bench.name) {
@@ -271,11 +283,15 @@ fn run(args: &Args) -> Result<bool> {
         }
         eprintln!("{}: {}", bench.name, bench.what);
         let figures = (bench.run)(&program, &scale).with_context(|| bench.name.to_owned())?;
-        for figure in figures {
-            all_reached &= figure.is_reached();
-            let profile = program.profile();
-            println!("{}", if args.json { figure.to_json(profile) } else { figure.to_string() });
-        }
+        all_reached &= report(&figures, &program, args.json);
     }
     Ok(all_reached)
+}
+
+/// Prints the figures, and returns whether all reached their goals.
+fn report(figures: &[Figure], program: &Program, json: bool) -> bool {
+    for figure in figures {
+        println!("{}", if json { figure.to_json(program.profile()) } else { figure.to_string() });
+    }
+    figures.iter().all(Figure::is_reached)
 }
