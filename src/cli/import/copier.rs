@@ -14,11 +14,13 @@ use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::{Client, Unsent};
 use ipfs_kit_content::car;
 use ipfs_kit_content::cid::Cid as ParsedCid;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{
     self, Ack, AddEvent, CarOptions, Nothing, PinAddRequest, PinStatusKind, PinWaitRequest,
 };
+use ipfs_kit_core::rights;
 
 use super::checkpoint::{self, Checkpoint};
 use super::report::refusal;
@@ -49,6 +51,8 @@ pub struct Copier {
     pub client: Client,
     /// Its member number; `None` on a standalone node.
     pub member: Option<NodeId>,
+    /// The owner of the claims that the import makes; `None` on a standalone node.
+    pub owner: Option<Owner>,
     /// Whether blocks are only read and verified.
     pub dry_run: bool,
     /// Shows the bytes sent.
@@ -112,11 +116,13 @@ impl Copier {
         folder: &Path,
         dry_run: bool,
     ) -> Result<Self, CliError> {
-        let member = client.run::<ops::Status>(&Nothing {}).await?.node;
+        let status = client.run::<ops::Status>(&Nothing {}).await?;
+        let member = status.node;
+        let owner = member.map(|node| rights::owner(node, status.role));
         let checkpoint = folder.join(checkpoint::FILE);
         let resume = Checkpoint::load(&checkpoint).filter(|_| !dry_run);
         let walker = Arc::new(Mutex::new(Walker::new(source, dry_run, resume)));
-        Ok(Self { client, member, dry_run, progress, walker, checkpoint })
+        Ok(Self { client, member, owner, dry_run, progress, walker, checkpoint })
     }
 
     /// Runs `work` on a thread that may block.

@@ -1,7 +1,7 @@
 //! Imports the pins that the node does not have yet.
 
 use ipfs_kit_client::Client;
-use ipfs_kit_core::claim::kubo;
+use ipfs_kit_core::claim::{Owner, kubo};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{self, CidRequest, Line, PinInfo, PinStatusKind, PinsStatusRequest};
 
@@ -40,8 +40,12 @@ pub fn covers(info: &PinInfo, pin: &Pin) -> bool {
         && (pin.direct || !info.direct)
 }
 
-fn has_name(info: &PinInfo, pin: &Pin) -> bool {
-    info.name == pin.name || info.claims.iter().any(|claim| claim.name == pin.name)
+/// Whether the node has the pin that the import would make. Any other claim may be removed by its owner.
+fn is_own(info: &PinInfo, pin: &Pin, owner: Option<Owner>) -> bool {
+    let Some(owner) = owner else { return info.name == pin.name };
+    // A claim beyond those shown is made again, which is harmless.
+    info.claim(owner, &pin.name)
+        .is_some_and(|claim| claim.expires_ms.is_none() && (pin.direct || !claim.direct))
 }
 
 fn describe(pin: &Pin) -> String {
@@ -77,7 +81,7 @@ pub async fn import(
     for chunk in pins.chunks(LOOKUP_MAX) {
         for (pin, info) in chunk.iter().zip(look_up(&copier.client, chunk).await?) {
             match info.filter(|info| covers(info, pin)) {
-                Some(info) if has_name(&info, pin) => present.push(pin.clone()),
+                Some(info) if is_own(&info, pin, copier.owner) => present.push(pin.clone()),
                 // A standalone node has one name for each root, and the operator's is not replaced.
                 Some(_) if copier.member.is_none() => {
                     if !pin.name.is_empty() {
