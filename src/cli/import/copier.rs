@@ -90,6 +90,12 @@ fn car_start(roots: &[Pin]) -> Result<(CarOptions, Vec<u8>), CliError> {
     Ok((options, header))
 }
 
+/// Whether garbage collection may have caused the refusal. For a direct pin, the node searches for the missing block.
+fn may_be_collected(pin: &Pin, error: &CliError) -> bool {
+    error.code() == Code::Incomplete
+        || (pin.direct && matches!(error.code(), Code::NotFound | Code::Replication))
+}
+
 /// Groups the pins that one request can create.
 fn batches(pins: Vec<Pin>) -> Vec<Vec<Pin>> {
     let mut batches = Vec::new();
@@ -158,7 +164,7 @@ impl Copier {
             }
             for (pin, result) in self.pin_all(complete).await? {
                 match result {
-                    Err(error) if error.code() == Code::Incomplete => collected.push(pin),
+                    Err(error) if may_be_collected(&pin, &error) => collected.push(pin),
                     result => outcomes.push((pin, result.map_err(|error| error.summary()))),
                 }
             }
