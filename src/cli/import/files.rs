@@ -16,13 +16,12 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::pin::ContentKind;
 
 use super::copier::{CONCURRENCY, Copier};
-use super::pins::{covers, look_up};
+use super::pins::{TEMPORARY_PIN, covers, look_up};
 use super::report::{Kind, Report, refusal};
 use super::source::{Attempt, Pin};
 use super::walk::Walker;
 use crate::error::CliError;
 
-const TEMPORARY_PIN: &str = "import-kubo-temporary";
 /// Most entries and shards of one directory.
 const ENTRIES_MAX: usize = 4_000_000;
 const CONFLICT: &str =

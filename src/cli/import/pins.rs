@@ -10,6 +10,8 @@ use super::report::{Kind, Report};
 use super::source::Pin;
 use crate::error::CliError;
 
+/// The name of the pins that protect mutable files until they are linked. Every run ends by removing them.
+pub const TEMPORARY_PIN: &str = "import-kubo-temporary";
 /// Pins that one request looks up; few enough that the response is never cut short.
 const LOOKUP_MAX: usize = 128;
 
@@ -82,8 +84,8 @@ pub async fn import(
         for (pin, info) in chunk.iter().zip(look_up(&copier.client, chunk).await?) {
             match info.filter(|info| covers(info, pin)) {
                 Some(info) if is_own(&info, pin, copier.owner) => present.push(pin.clone()),
-                // A standalone node has one name for each root, and the operator's is not replaced.
-                Some(_) if copier.member.is_none() => {
+                // A standalone node has one name for each root. The operator's is kept; an interrupted run's is not.
+                Some(info) if copier.member.is_none() && info.name != TEMPORARY_PIN => {
                     if !pin.name.is_empty() {
                         let reason =
                             "the node has already pinned it, and keeps its own name for it";
