@@ -11,7 +11,7 @@ use ipfs_kit_content::unixfs::{Data, DataType};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, FileStat, FilesCpRequest, FilesPathRequest, PinLsRequest, PinRmRequest,
+    self, FileStat, FilesCpRequest, FilesPathRequest, PinInfo, PinLsRequest, PinRmRequest,
 };
 use ipfs_kit_core::pin::ContentKind;
 
@@ -187,16 +187,25 @@ async fn link(copier: &Copier, entries: Vec<Entry>, report: &mut Report) -> Resu
     Ok(())
 }
 
+/// The listing also has names that only contain the temporary one, and a node without claims unpins whatever the name.
+fn may_be_temporary(pin: &PinInfo) -> bool {
+    if pin.claims.is_empty() {
+        return pin.name == TEMPORARY_PIN;
+    }
+    pin.claim_count > pin.claims.len() as u64
+        || pin.claims.iter().any(|claim| claim.name == TEMPORARY_PIN)
+}
+
 /// Removes the temporary pins, including those of an interrupted run.
 async fn release(client: &Client) -> Result<(), CliError> {
     let name = Some(TEMPORARY_PIN.to_owned());
     let mut request = PinLsRequest { name: name.clone(), ..PinLsRequest::default() };
     loop {
         let page = client.run::<ops::PinLs>(&request).await?;
-        for pin in page.items.into_iter().filter(|pin| pin.name == TEMPORARY_PIN) {
+        for pin in page.items.into_iter().filter(may_be_temporary) {
             let removal = PinRmRequest { name: name.clone(), ..PinRmRequest::of(pin.cid) };
             match client.run::<ops::PinRm>(&removal).await {
-                // It belongs to another owner's import.
+                // It belongs to another owner's import, or only has a similar name.
                 Err(error) if error.code() == Code::NotFound => {}
                 removed => drop(removed?),
             }
