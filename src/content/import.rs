@@ -22,6 +22,7 @@ mod leaves;
 mod path;
 mod pool;
 mod rolling;
+mod symlink;
 mod tree;
 
 #[cfg(test)]

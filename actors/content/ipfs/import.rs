@@ -280,7 +280,25 @@ impl ImportSink for Intake<'_, '_> {
         attributes: Attributes,
         target: &[u8],
     ) -> Result<(), ImportError> {
-        self.tree()?.add_symlink_with(path, attributes, target).map_err(import_error)
+        let is_root = path.is_empty() && self.tree.is_none() && self.single.is_none();
+        if !is_root {
+            return self.tree()?.add_symlink_with(path, attributes, target).map_err(import_error);
+        }
+        let importer = FileImporter::new(self.params, self.hashing);
+        let link = importer.import_symlink(target, attributes, self.sink).map_err(import_error)?;
+        if let Some(events) = self.entries {
+            report_entry(events, "", link.cid.into(), link.dag_size_bytes);
+        }
+        self.single = Some(Imported {
+            root: Cid::from(&link.cid),
+            kind: ContentKind::Symlink,
+            files: 0,
+            directories: 0,
+            symlinks: 1,
+            bytes: 0,
+            blocks: link.blocks,
+        });
+        Ok(())
     }
 }
 

@@ -5,7 +5,7 @@ use std::io::Read;
 
 use super::assembly::{Assembly, Consumer};
 use super::emit::Emitter;
-use super::{BlockSink, Child, Hashing, ImportError};
+use super::{BlockSink, Child, Hashing, ImportError, symlink};
 use crate::cid::Cid;
 use crate::profile::ImportParams;
 use crate::unixfs::Attributes;
@@ -69,6 +69,28 @@ impl FileImporter {
             cid: file.cid,
             size_bytes: file.content_len_bytes,
             dag_size_bytes: file.tsize,
+            blocks: assembly.out.blocks,
+        })
+    }
+
+    /// Imports a symbolic link as a root. It gets the CID that it would have in a tree.
+    ///
+    /// # Errors
+    /// [`ImportError::Params`], [`ImportError::SymlinkTarget`], or the sink's.
+    pub fn import_symlink(
+        &self,
+        target: &[u8],
+        attributes: Attributes,
+        sink: &dyn BlockSink,
+    ) -> Result<ImportedFile, ImportError> {
+        symlink::check_target(b"", target)?;
+        let mut assembly: Assembly<'_, Root> = Assembly::new(self.params, Hashing::Inline, sink)?;
+        let link = symlink::emit(target, self.params.kept(attributes), &mut assembly.out)?;
+        assembly.out.flush()?;
+        Ok(ImportedFile {
+            cid: link.cid,
+            size_bytes: link.content_len_bytes,
+            dag_size_bytes: link.tsize,
             blocks: assembly.out.blocks,
         })
     }

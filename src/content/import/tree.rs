@@ -5,12 +5,11 @@ use std::io::Read;
 use super::assembly::{Assembly, Consumer};
 use super::directory::{self, Entries, Entry};
 use super::emit::Emitter;
-use super::path;
 use super::{BlockSink, Child, EntryKind, Hashing, ImportError};
+use super::{path, symlink};
 use crate::cid::Cid;
-use crate::limits::MAX_SYMLINK_TARGET_LEN_BYTES;
 use crate::profile::{ImportParams, Inclusion};
-use crate::unixfs::{Attributes, Data, DataType};
+use crate::unixfs::Attributes;
 
 /// A finished entry of the tree. Files and symlinks are told in the order of the walk, a directory
 /// after everything in it, the root last with an empty path.
@@ -208,12 +207,8 @@ impl<'s> TreeBuilder<'s> {
         target: &[u8],
     ) -> Result<(), ImportError> {
         let (parents, name) = path::split(path)?;
-        if !(1..=MAX_SYMLINK_TARGET_LEN_BYTES).contains(&target.len()) || target.contains(&0) {
-            let path = String::from_utf8_lossy(path).into_owned();
-            return Err(ImportError::SymlinkTarget { path });
-        }
+        symlink::check_target(path, target)?;
         self.enter(&parents)?;
-        let attributes = Attributes { mode: None, ..attributes };
         let step = Step::Symlink { name: name.to_owned(), target: target.into(), attributes };
         self.assembly.other(step, &mut self.state)
     }
@@ -307,13 +302,7 @@ impl Consumer for TreeState<'_> {
             }
             Step::Close => self.close(out),
             Step::Symlink { name, target, attributes } => {
-                let attributes = self.params.kept(attributes);
-                let message = Data { data: Some(&target), ..Data::new(DataType::Symlink) };
-                let message = message.with_attributes(attributes);
-                let block = message.encode_node();
-                let tsize = block.len() as u64;
-                let content_len_bytes = target.len() as u64;
-                let child = Child { cid: out.node(block)?, tsize, content_len_bytes };
+                let child = symlink::emit(&target, self.params.kept(attributes), out)?;
                 self.totals.symlinks += 1;
                 self.add(&name, EntryKind::Symlink, child)
             }
