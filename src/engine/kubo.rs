@@ -51,8 +51,14 @@ pub(super) async fn listen(
     };
     let service = Service {
         name: "kubo",
-        // No write timeout: `ipfs cat | less` may pause for as long as it likes.
-        transport: Transport { tls, sends_trailers: true, ..Transport::default() },
+        // An `add` whose output is not read would block garbage collection. The timeout runs only while a write waits,
+        // so a subscription without messages stays open.
+        transport: Transport {
+            tls,
+            write_idle: Some(node.api.body_idle),
+            sends_trailers: true,
+            ..Transport::default()
+        },
         limits: Limits {
             requests: settings.requests,
             client_requests: 0,
