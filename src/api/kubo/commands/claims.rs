@@ -32,7 +32,7 @@ pub(super) fn shown_name(pin: &PinInfo) -> &str {
 /// A claim that the caller has made through this API.
 pub(super) struct Own {
     /// `None` stands for the one pin of a standalone node.
-    name: Option<String>,
+    pub(super) name: Option<String>,
     pub(super) is_direct: bool,
 }
 
@@ -48,8 +48,29 @@ async fn owner(call: &Call) -> Result<Owner, Error> {
     Ok(status.node.map_or(Owner::Cluster, |node| rights::owner(node, status.role)))
 }
 
-/// The caller's claims on a pin: at most one, unless a change of name was interrupted.
+/// Whether the pin has more claims than it shows.
+fn is_cut_short(pin: &PinInfo) -> bool {
+    !pin.claims.is_empty() && pin.claim_count > pin.claims.len() as u64
+}
+
+fn not_shown(pin: &PinInfo) -> Error {
+    failed(format!(
+        "cannot tell how {} was pinned through this API, because only {} of its {} claims are listed; \
+         use `ipfs-kit pin add` or `ipfs-kit pin rm` with the claim's name, `kubo` or `kubo:NAME`",
+        pin.cid,
+        pin.claims.len(),
+        pin.claim_count
+    ))
+}
+
+/// The caller's claims on a pin: at most one, unless a change of name was interrupted. Fails if that is unknown.
 pub(super) async fn own(call: &Call, pin: &PinInfo) -> Result<Vec<Own>, Error> {
+    let claims = own_shown(call, pin).await?;
+    if claims.is_empty() && is_cut_short(pin) { Err(not_shown(pin)) } else { Ok(claims) }
+}
+
+/// The caller's claims among those that the pin shows.
+async fn own_shown(call: &Call, pin: &PinInfo) -> Result<Vec<Own>, Error> {
     if pin.claims.is_empty() {
         return Ok(vec![Own { name: None, is_direct: pin.direct }]);
     }
@@ -69,10 +90,10 @@ async fn release(call: &Call, cid: &Cid, name: Option<String>) -> Result<bool, E
     }
 }
 
-/// Removes the caller's claims that have another name than `kept`.
+/// Removes the caller's claims that have another name than `kept`, as far as the pin shows them.
 pub(super) async fn remove_others(call: &Call, cid: &Cid, kept: &str) -> Result<(), Error> {
     let Some(pin) = status(call, cid).await? else { return Ok(()) };
-    for claim in own(call, &pin).await? {
+    for claim in own_shown(call, &pin).await? {
         if claim.name.as_deref().is_some_and(|name| name != kept) {
             release(call, cid, claim.name).await?;
         }
@@ -84,6 +105,7 @@ pub(super) async fn remove_others(call: &Call, cid: &Cid, kept: &str) -> Result<
 pub(super) async fn pin(call: &Call, cid: &Cid, name: &str, direct: bool) -> Result<(), Error> {
     if direct
         && let Some(pin) = status(call, cid).await?
+        && !pin.direct
         && own(call, &pin).await?.iter().any(|claim| !claim.is_direct)
     {
         return Err(failed(format!("{cid} already pinned recursively")));
@@ -121,10 +143,12 @@ pub(super) async fn unpin(call: &Call, cid: &Cid, recursive: bool) -> Result<(),
     // ipfs-cluster and others match this text.
     let not_pinned = || failed("not pinned or pinned indirectly");
     let pin = status(call, cid).await?.ok_or_else(not_pinned)?;
-    let mut claims = own(call, &pin).await?;
-    if claims.is_empty() && pin.claim_count > pin.claims.len() as u64 {
-        // A pin shows only its oldest claims.
-        claims.push(Own { name: Some(UNNAMED.to_owned()), is_direct: pin.direct });
+    let claims = own_shown(call, &pin).await?;
+    if claims.is_empty() && is_cut_short(&pin) {
+        // Only the claim of an unnamed pin can be removed without being shown.
+        let is_removed =
+            (recursive || pin.direct) && release(call, cid, Some(UNNAMED.to_owned())).await?;
+        return if is_removed { Ok(()) } else { Err(not_shown(&pin)) };
     }
     if !recursive && claims.iter().any(|claim| !claim.is_direct) {
         return Err(failed(format!("{cid} is pinned recursively")));

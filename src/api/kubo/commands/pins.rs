@@ -75,14 +75,13 @@ pub(crate) async fn rm(call: Call) -> Outcome {
 pub(crate) async fn update(call: Call) -> Outcome {
     let from = call.resolve_text(call.argument(0)).await?;
     let to = call.resolve_text(call.argument(1)).await?;
-    let old = own_recursive(&call, &from).await?;
-    let old = old.ok_or_else(|| failed("'from' cid was not recursively pinned already"))?;
+    let name = own_recursive(&call, &from).await?;
+    let name = name.ok_or_else(|| failed("'from' cid was not recursively pinned already"))?;
     if from != to {
         if own_recursive(&call, &to).await?.is_some() {
             return Err(failed("'to' cid was already recursively pinned"));
         }
         call.block(&to).await?;
-        let name = claims::claim_name(claims::shown_name(&old))?;
         claims::pin(&call, &to, &name, false).await?;
         if call.flag("unpin") {
             claims::unpin(&call, &from, true).await?;
@@ -91,11 +90,14 @@ pub(crate) async fn update(call: Call) -> Outcome {
     Ok(Reply::Value(json!({ "Pins": [call.cid_text(&from), call.cid_text(&to)] })))
 }
 
-/// The pin, if the caller has a recursive claim on it.
-async fn own_recursive(call: &Call, cid: &Cid) -> Result<Option<PinInfo>, Error> {
+/// The name of the caller's recursive claim, if there is one.
+async fn own_recursive(call: &Call, cid: &Cid) -> Result<Option<String>, Error> {
     let Some(pin) = claims::status(call, cid).await? else { return Ok(None) };
-    let is_recursive = claims::own(call, &pin).await?.iter().any(|claim| !claim.is_direct);
-    Ok(is_recursive.then_some(pin))
+    let own = claims::own(call, &pin).await?.into_iter().find(|claim| !claim.is_direct);
+    match own.map(|claim| claim.name) {
+        Some(None) => claims::claim_name(claims::shown_name(&pin)).map(Some),
+        name => Ok(name.flatten()),
+    }
 }
 
 /// Reads all pins, a page at a time.

@@ -88,6 +88,20 @@ async fn pinning_waits_for_its_replicas_and_unpinning_leaves_other_claims() {
 }
 
 #[tokio::test]
+async fn a_claim_that_may_be_beyond_those_shown_is_an_error() {
+    let (api, root) = (Api::start().await, cid("a"));
+    let mut crowded = pin(&[(&json!("cluster"), "backups")], 2);
+    crowded["claim_count"] = json!(17);
+    api.node.answer("pin.status", Ok(crowded));
+    for command in
+        [format!("pin/rm?arg={root}&recursive=false"), format!("pin/update?arg={root}&arg={root}")]
+    {
+        let error = api.post(&command).await.error();
+        assert!(error.contains("of its 17 claims are listed"), "{command}: {error}");
+    }
+}
+
+#[tokio::test]
 async fn commands_lists_the_table() {
     let tree = Api::start().await.post("commands").await.lines().remove(0);
     let child = |parent: &Value, name: &str| -> Value {
