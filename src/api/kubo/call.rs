@@ -75,8 +75,7 @@ impl Call {
         query: &str,
         mut upload: Upload,
     ) -> Result<Self, Error> {
-        let (given, options) = parse_query(command, query)?;
-        let mut arguments: Vec<String> = in_path.into_iter().chain(given).collect();
+        let (mut arguments, options) = parse_query(command, in_path, query)?;
         if let Some(last) = command.arguments.last()
             && last.takes_stdin
             && upload.is_multipart()
@@ -165,8 +164,9 @@ impl Call {
 
 type Query = (Vec<String>, BTreeMap<&'static str, String>);
 
-fn parse_query(command: &Command, query: &str) -> Result<Query, Error> {
-    let (mut arguments, mut options) = (Vec::new(), BTreeMap::new());
+fn parse_query(command: &Command, in_path: Option<String>, query: &str) -> Result<Query, Error> {
+    let mut arguments: Vec<String> = in_path.into_iter().collect();
+    let (mut options, mut copies) = (BTreeMap::new(), BTreeMap::new());
     let declared = || command.options.iter().chain(GLOBAL);
     for (key, given) in url::form_urlencoded::parse(query.as_bytes()) {
         if key == "arg" {
@@ -188,6 +188,9 @@ fn parse_query(command: &Command, query: &str) -> Result<Query, Error> {
                 return Err(unsupported(&format!(" with any value but {only}")));
             }
             Support::Only(_) | Support::Accepted => {}
+            Support::CopyOf(original) => {
+                copies.insert(original, unsupported(&format!(" without {original:?}")));
+            }
             Support::Used => {
                 if options.insert(option.name(), value).is_some() {
                     let message =
@@ -195,6 +198,13 @@ fn parse_query(command: &Command, query: &str) -> Result<Query, Error> {
                     return Err(Error::Request(message));
                 }
             }
+        }
+    }
+    for (original, refusal) in copies {
+        let is_given =
+            if original == "arg" { !arguments.is_empty() } else { options.contains_key(original) };
+        if !is_given {
+            return Err(refusal);
         }
     }
     for option in declared() {

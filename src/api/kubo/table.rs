@@ -88,7 +88,7 @@ commands! {
     "files/mkdir" => files::mkdir, [arg("path")], [flag("parents p"), CID_VERSION, text("hash"), FLUSH];
     "files/mv" => files::mv, [arg("source"), arg("dest")], [FLUSH];
     // kubo-rpc-client sends its `length` as `count` too.
-    "files/read" => files::read, [arg("path")], [int("offset o"), int("count n"), int("length").accepted(), FLUSH];
+    "files/read" => files::read, [arg("path")], [int("offset o"), int("count n"), int("length").copy_of("count"), FLUSH];
     "files/rm" => files::rm, [arg("path").repeated()], [
         flag("recursive r"), flag("force"), flag("flush f").or("true"),
     ];
@@ -98,13 +98,13 @@ commands! {
     "files/touch" => files::touch, [arg("path")], [int("mtime"), int("mtime-nsecs"), FLUSH];
     "files/write" => files::write, [arg("path"), file("data")], [
         int("offset o"), flag("create e"), flag("parents p"), flag("truncate t"), int("count n"),
-        int("length").accepted(), flag("raw-leaves"), CID_VERSION, text("hash"), FLUSH,
+        int("length").copy_of("count"), flag("raw-leaves"), CID_VERSION, text("hash"), FLUSH,
     ];
     "get" => read::get, [PATH], [
         text("output o").accepted(), flag("archive a"), flag("compress C"), int("compression-level l"), PROGRESS,
     ];
     "id" => network::id, [arg("peerid").optional()], [
-        text("format f").accepted(), text("peerid-base").or("b58mh"), text("peer-id").accepted(),
+        text("format f").accepted(), text("peerid-base").or("b58mh"), text("peer-id").copy_of("arg"),
     ];
     "key/gen" => names::key_gen, [arg("name")], [text("type t").only("ed25519"), int("size s").refused(), IPNS_BASE];
     "key/import" => names::key_import, [arg("name"), file("key")], [
@@ -134,7 +134,7 @@ commands! {
     // kubo-rpc-client sends its `paths` as arguments too.
     "pin/ls" => pins::ls, [arg("ipfs-path").optional().repeated()], [
         text("type t").or("all"), flag("quiet q").accepted(), text("name n"), flag("stream s"), flag("names"),
-        text("paths").accepted(),
+        text("paths").copy_of("arg"),
     ];
     "pin/rm" => pins::rm, [PATHS], [flag("recursive r").or("true")];
     "pin/update" => pins::update, [arg("from-path"), arg("to-path")], [flag("unpin").or("true")];

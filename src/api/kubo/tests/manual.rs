@@ -29,7 +29,7 @@ fn every_endpoint_has_its_row() {
         let limited = command.options.iter().filter_map(|option| match option.support {
             Support::Refused => Some(format!("`{}`", option.name())),
             Support::Only(value) => Some(format!("`{}` (except {value})", option.name())),
-            Support::Used | Support::Accepted => None,
+            Support::Used | Support::Accepted | Support::CopyOf(_) => None,
         });
         assert_eq!(row[3], limited.collect::<Vec<_>>().join(", "), "{row:?}");
     }
