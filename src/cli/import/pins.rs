@@ -3,7 +3,9 @@
 use ipfs_kit_client::Client;
 use ipfs_kit_core::claim::{Owner, kubo};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{self, CidRequest, Line, PinInfo, PinStatusKind, PinsStatusRequest};
+use ipfs_kit_core::ops::{
+    self, CidRequest, Line, PinInfo, PinRmRequest, PinStatusKind, PinsStatusRequest,
+};
 
 use super::copier::Copier;
 use super::report::{Kind, Report};
@@ -92,6 +94,16 @@ pub async fn import(
                         report.note(Kind::Pin, describe(pin), reason);
                     }
                     present.push(pin.clone());
+                }
+                // A standalone node refuses a direct pin while it has the recursive temporary one.
+                Some(_) if copier.member.is_none() && pin.direct && !copier.dry_run => {
+                    let name = Some(TEMPORARY_PIN.to_owned());
+                    let removal = PinRmRequest { name, ..PinRmRequest::of(pin.cid.clone()) };
+                    match copier.client.run::<ops::PinRm>(&removal).await {
+                        Err(error) if error.code() == Code::NotFound => {}
+                        removed => drop(removed?),
+                    }
+                    missing.push(pin.clone());
                 }
                 _ => missing.push(pin.clone()),
             }
