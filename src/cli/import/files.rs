@@ -206,7 +206,7 @@ async fn release(client: &Client) -> Result<(), CliError> {
             let removal = PinRmRequest { name: name.clone(), ..PinRmRequest::of(pin.cid) };
             match client.run::<ops::PinRm>(&removal).await {
                 // It belongs to another owner's import, or only has a similar name.
-                Err(error) if error.code() == Code::NotFound => {}
+                Err(error) if matches!(error.code(), Code::NotFound | Code::NotPermitted) => {}
                 removed => drop(removed?),
             }
         }

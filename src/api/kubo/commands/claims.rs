@@ -146,9 +146,15 @@ pub(super) async fn unpin(call: &Call, cid: &Cid, recursive: bool) -> Result<(),
     let claims = own_shown(call, &pin).await?;
     if claims.is_empty() && is_cut_short(&pin) {
         // Only the claim of an unnamed pin can be removed without being shown.
-        let is_removed =
-            (recursive || pin.direct) && release(call, cid, Some(UNNAMED.to_owned())).await?;
-        return if is_removed { Ok(()) } else { Err(not_shown(&pin)) };
+        if !recursive && !pin.direct {
+            return Err(not_shown(&pin));
+        }
+        return match release(call, cid, Some(UNNAMED.to_owned())).await {
+            Ok(true) => Ok(()),
+            // `NotPermitted` says that the caller has no claim of this name.
+            Err(error) if !error.is(Code::NotPermitted) => Err(error),
+            Ok(false) | Err(_) => Err(not_shown(&pin)),
+        };
     }
     if !recursive && claims.iter().any(|claim| !claim.is_direct) {
         return Err(failed(format!("{cid} is pinned recursively")));
