@@ -1,15 +1,19 @@
 //! Imports the pins that the node does not have yet.
 
 use ipfs_kit_client::Client;
-use ipfs_kit_core::claim::kubo;
+use ipfs_kit_core::claim::{Owner, kubo};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{self, CidRequest, Line, PinInfo, PinStatusKind, PinsStatusRequest};
+use ipfs_kit_core::ops::{
+    self, CidRequest, Line, PinInfo, PinRmRequest, PinStatusKind, PinsStatusRequest,
+};
 
 use super::copier::Copier;
 use super::report::{Kind, Report};
 use super::source::Pin;
 use crate::error::CliError;
 
+/// The name of the pins that protect mutable files until they are linked. Every run ends by removing them.
+pub const TEMPORARY_PIN: &str = "import-kubo-temporary";
 /// Pins that one request looks up; few enough that the response is never cut short.
 const LOOKUP_MAX: usize = 128;
 
@@ -40,8 +44,12 @@ pub fn covers(info: &PinInfo, pin: &Pin) -> bool {
         && (pin.direct || !info.direct)
 }
 
-fn has_name(info: &PinInfo, pin: &Pin) -> bool {
-    info.name == pin.name || info.claims.iter().any(|claim| claim.name == pin.name)
+/// Whether the node has the pin that the import would make. Any other claim may be removed by its owner.
+fn is_own(info: &PinInfo, pin: &Pin, owner: Option<Owner>) -> bool {
+    let Some(owner) = owner else { return info.name == pin.name };
+    // A claim beyond those shown is made again, which is harmless.
+    info.claim(owner, &pin.name)
+        .is_some_and(|claim| claim.expires_ms.is_none() && (pin.direct || !claim.direct))
 }
 
 fn describe(pin: &Pin) -> String {
@@ -77,15 +85,25 @@ pub async fn import(
     for chunk in pins.chunks(LOOKUP_MAX) {
         for (pin, info) in chunk.iter().zip(look_up(&copier.client, chunk).await?) {
             match info.filter(|info| covers(info, pin)) {
-                Some(info) if has_name(&info, pin) => present.push(pin.clone()),
-                // A standalone node has one name for each root, and the operator's is not replaced.
-                Some(_) if copier.member.is_none() => {
+                Some(info) if is_own(&info, pin, copier.owner) => present.push(pin.clone()),
+                // A standalone node has one name for each root. The operator's is kept; an interrupted run's is not.
+                Some(info) if copier.member.is_none() && info.name != TEMPORARY_PIN => {
                     if !pin.name.is_empty() {
                         let reason =
                             "the node has already pinned it, and keeps its own name for it";
                         report.note(Kind::Pin, describe(pin), reason);
                     }
                     present.push(pin.clone());
+                }
+                // A standalone node refuses a direct pin while it has the recursive temporary one.
+                Some(_) if copier.member.is_none() && pin.direct && !copier.dry_run => {
+                    let name = Some(TEMPORARY_PIN.to_owned());
+                    let removal = PinRmRequest { name, ..PinRmRequest::of(pin.cid.clone()) };
+                    match copier.client.run::<ops::PinRm>(&removal).await {
+                        Err(error) if error.code() == Code::NotFound => {}
+                        removed => drop(removed?),
+                    }
+                    missing.push(pin.clone());
                 }
                 _ => missing.push(pin.clone()),
             }
