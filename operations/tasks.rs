@@ -5,6 +5,7 @@ use std::time::Duration;
 use ipfs_kit_actors::api::{AddOptions, Failure};
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_actors::tasks::scheduler::{Survey, TasksChanged, Tenure};
+use ipfs_kit_content::profile::{Boundaries, Chunker};
 use ipfs_kit_core::command::{Op, Outcome};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::level::Feature;
@@ -32,6 +33,11 @@ const WAIT_MS_MAX: u64 = 10_000;
 
 fn refused(refusal: TaskRefusal) -> Failure {
     refusal_failure(&refusal.into())
+}
+
+/// Whether a chunker cuts by content. Workers of earlier releases only know `size-BYTES`.
+fn is_rolling(chunker: &str) -> bool {
+    chunker.parse::<Chunker>().is_ok_and(|chunker| chunker.boundaries != Boundaries::Fixed)
 }
 
 impl Operations {
@@ -88,6 +94,10 @@ impl Operations {
         for spec in &mut specs {
             if let chunker @ Some(_) = spec.results.chunker.clone() {
                 self.plan(&AddOptions { chunker, ..AddOptions::default() })?;
+            }
+            if spec.results.chunker.as_deref().is_some_and(is_rolling) {
+                let what = "the rabin and buzhash chunkers in tasks";
+                self.check_level(Feature::RollingChunkers, what).await?;
             }
             if role == Role::Leecher {
                 // One share, however many names it thinks of.

@@ -69,6 +69,8 @@ pub enum Feature {
     Files,
     /// A claim may keep only its root block.
     DirectPins,
+    /// Tasks may use the Rabin and Buzhash chunkers.
+    RollingChunkers,
 }
 
 impl Level {
@@ -95,7 +97,7 @@ impl Level {
             | Feature::VolatileStorage
             | Feature::Records
             | Feature::GuardedTime => 7,
-            Feature::Files | Feature::DirectPins => 8,
+            Feature::Files | Feature::DirectPins | Feature::RollingChunkers => 8,
         };
         self.0 >= since
     }
