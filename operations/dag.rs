@@ -195,7 +195,7 @@ fn wrong_codec(message: &str) -> Failure {
         .hint("specify the data's actual codec; raw accepts any data")
 }
 
-const KNOWN_CODECS: &str = "supported codecs are raw, dag-pb, dag-cbor and dag-json";
+const KNOWN_CODECS: &str = "supported codecs are raw, dag-pb, dag-cbor, dag-json and dag-jose";
 
 fn nothing(cid: cid::Cid, path: &str) -> Failure {
     failure(Code::NotFound, format!("there is no {path} in {cid}"))

@@ -26,11 +26,14 @@ pub enum Codec {
     DagCbor,
     /// JSON with links and bytes.
     DagJson,
+    /// A signed or encrypted JOSE object, stored as dag-cbor.
+    DagJose,
 }
 
 impl Codec {
     /// All of them.
-    pub const ALL: [Self; 4] = [Self::Raw, Self::DagPb, Self::DagCbor, Self::DagJson];
+    pub const ALL: [Self; 5] =
+        [Self::Raw, Self::DagPb, Self::DagCbor, Self::DagJson, Self::DagJose];
 
     /// The multicodec number.
     pub const fn code(self) -> u64 {
@@ -39,6 +42,7 @@ impl Codec {
             Self::DagPb => 0x70,
             Self::DagCbor => 0x71,
             Self::DagJson => 0x0129,
+            Self::DagJose => 0x85,
         }
     }
 
@@ -49,6 +53,7 @@ impl Codec {
             Self::DagPb => "dag-pb",
             Self::DagCbor => "dag-cbor",
             Self::DagJson => "dag-json",
+            Self::DagJose => "dag-jose",
         }
     }
 
@@ -59,6 +64,7 @@ impl Codec {
             0x70 => Some(Self::DagPb),
             0x71 => Some(Self::DagCbor),
             0x0129 => Some(Self::DagJson),
+            0x85 => Some(Self::DagJose),
             _ => None,
         }
     }

@@ -1,4 +1,4 @@
-//! dag-cbor and dag-json: blocks as values of the IPLD data model, and the links in them.
+//! dag-cbor, dag-json and dag-jose: blocks as values of the IPLD data model, and the links in them.
 //!
 //! Scanning, values and JSON know each other: a value holds values, and a link is one in every form.
 //!
@@ -16,10 +16,12 @@ use crate::cid::{Cid, Codec};
 use crate::dag_pb::{self, DagPbError, PbLink};
 use crate::limits::{MAX_BLOCK_LEN_BYTES, MAX_IPLD_VALUES};
 
+use self::jose::Jose;
 use self::json::Json;
 use self::scan::Scan;
 use self::value::{Build, Form};
 
+mod jose;
 mod json;
 mod scan;
 #[cfg(test)]
@@ -68,8 +70,11 @@ pub enum IpldError {
     },
 }
 
-/// The links of a dag-cbor or dag-json block, in its order, with repetitions.
+/// The links of a dag-cbor, dag-json or dag-jose block, in its order, with repetitions.
 pub(crate) fn links(codec: Codec, block: &[u8]) -> Result<Vec<Cid>, IpldError> {
+    if codec == Codec::DagJose {
+        return Ok(decode_jose(block)?.link.into_iter().collect());
+    }
     scan(codec, block).map(|scan| scan.links)
 }
 
@@ -84,6 +89,7 @@ pub fn decode(codec: Codec, block: &[u8]) -> Result<Ipld, IpldError> {
             Ok(Ipld::Bytes(block.to_vec()))
         }
         Codec::DagPb => dag_pb_to_value(block),
+        Codec::DagJose => decode_jose(block).map(Jose::into_value),
         Codec::DagCbor | Codec::DagJson => {
             let values = scan(codec, block)?.values;
             if values > MAX_IPLD_VALUES {
@@ -115,6 +121,10 @@ pub fn encode(codec: Codec, value: &Ipld) -> Result<Vec<u8>, IpldError> {
         (Codec::DagPb, _) => dag_pb_from_value(value)?,
         (Codec::DagCbor, _) => {
             serde_ipld_dagcbor::to_vec(value).map_err(|error| failed(error.to_string()))?
+        }
+        (Codec::DagJose, _) => {
+            let stored = Jose::parse(value.clone()).map_err(failed)?.into_stored();
+            serde_ipld_dagcbor::to_vec(&stored).map_err(|error| failed(error.to_string()))?
         }
         (Codec::DagJson, _) => {
             serde_json::to_vec(&Json(value)).map_err(|error| failed(error.to_string()))?
@@ -159,6 +169,15 @@ pub fn follow<'a>(value: &'a Ipld, names: &[String]) -> Found<'a> {
     Found::Value(here)
 }
 
+fn decode_jose(block: &[u8]) -> Result<Jose, IpldError> {
+    let invalid = |reason| IpldError::Decode { codec: Codec::DagJose, reason };
+    match decode(Codec::DagCbor, block) {
+        Ok(value) => Jose::parse(value).map_err(invalid),
+        Err(IpldError::Decode { reason, .. }) => Err(invalid(reason)),
+        Err(error) => Err(error),
+    }
+}
+
 fn check_len(block: &[u8]) -> Result<(), IpldError> {
     if block.len() > MAX_BLOCK_LEN_BYTES {
         return Err(IpldError::TooLarge { len_bytes: block.len() });
@@ -169,7 +188,7 @@ fn check_len(block: &[u8]) -> Result<(), IpldError> {
 fn scan(codec: Codec, block: &[u8]) -> Result<Scan, IpldError> {
     check_len(block)?;
     let scanned = match codec {
-        Codec::DagCbor => scan::dag_cbor(block),
+        Codec::DagCbor | Codec::DagJose => scan::dag_cbor(block),
         Codec::DagJson => scan::dag_json(block),
         Codec::Raw | Codec::DagPb => Err("it has another codec".to_owned()),
     };

@@ -70,8 +70,10 @@ pub fn links(cid: &Cid, block: &[u8]) -> Result<Vec<Cid>, LinksError> {
                 .map_err(|source| LinksError::DagPb { cid: Box::new(*cid), source })?;
             Ok(cids)
         }
-        Some(codec @ (Codec::DagCbor | Codec::DagJson)) => crate::ipld::links(codec, block)
-            .map_err(|source| LinksError::Ipld { cid: Box::new(*cid), source }),
+        Some(codec @ (Codec::DagCbor | Codec::DagJson | Codec::DagJose)) => {
+            crate::ipld::links(codec, block)
+                .map_err(|source| LinksError::Ipld { cid: Box::new(*cid), source })
+        }
         None => check_followable(cid).map(|()| Vec::new()),
     }
 }

@@ -14,6 +14,43 @@ fn hex(text: &str) -> Vec<u8> {
     (0..text.len()).step_by(2).map(digits).collect()
 }
 
+/// The blocks and values are those of Kubo 0.40.
+#[test]
+fn dag_jose_is_read_and_written_as_in_kubo() {
+    let json = |text: &str| decode(Codec::DagJson, text.as_bytes()).unwrap();
+    let jws = hex("a2677061796c6f6164460155000268696a7369676e61747572657381\
+                   a26970726f746563746564427b7d697369676e617475726543010203");
+    let value = json(
+        r#"{"link":{"/":"bafkqaatine"},"payload":"AVUAAmhp",
+            "signatures":[{"protected":"e30","signature":"AQID"}]}"#,
+    );
+    let flattened = json(r#"{"payload":"AVUAAmhp","protected":"e30","signature":"AQID"}"#);
+    assert_eq!(decode(Codec::DagJose, &jws).unwrap(), value);
+    assert_eq!(encode(Codec::DagJose, &value).unwrap(), jws);
+    assert_eq!(encode(Codec::DagJose, &flattened).unwrap(), jws);
+    let cid = sha2_256_cid(Version::V1, Codec::DagJose, &jws);
+    assert_eq!(cid.to_string(), "bagcqceramz6p37hi7hgylhatfi4x3j6n6c7diykvdpn332kkxv6yq3e2oeka");
+    assert_eq!(block_links(&cid, &jws).unwrap(), ["bafkqaatine".parse::<Cid>().unwrap()]);
+
+    let value = json(r#"{"ciphertext":"AQ","recipients":[{"encrypted_key":"BA"}]}"#);
+    let jwe = encode(Codec::DagJose, &value).unwrap();
+    assert_eq!(decode(Codec::DagJose, &jwe).unwrap(), value);
+    assert_eq!(links(Codec::DagJose, &jwe).unwrap(), []);
+
+    for invalid in [
+        r#"{"a":1}"#,
+        r#"{"payload":"e30"}"#,
+        r#"{"payload":"AVUAAmhp","link":{"/":"bafkqaaa"}}"#,
+        r#"{"payload":"AVUAAmhp","signatures":[{}]}"#,
+        r#"{"ciphertext":"AQ","x":1}"#,
+        r#"{"ciphertext":"AQ","unprotected":{"a":{"/":"bafkqaaa"}}}"#,
+    ] {
+        assert!(encode(Codec::DagJose, &json(invalid)).is_err(), "{invalid}");
+        let block = encode(Codec::DagCbor, &json(invalid)).unwrap();
+        assert!(links(Codec::DagJose, &block).is_err(), "{invalid}");
+    }
+}
+
 #[test]
 fn a_key_that_stands_twice_is_refused() {
     let cbor = hex("a3636261720363666f6f0163666f6f02");

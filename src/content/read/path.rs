@@ -69,7 +69,7 @@ impl<'a> PathWalk<'a> {
                 self.place = place;
                 next
             }
-            Some(codec @ (Codec::DagCbor | Codec::DagJson)) => {
+            Some(codec @ (Codec::DagCbor | Codec::DagJson | Codec::DagJose)) => {
                 let value =
                     ipld::decode(codec, &block).map_err(|e| ReadError::undecodable(cid, &e))?;
                 let keys: Vec<String> =
