@@ -199,8 +199,27 @@ pub(crate) async fn write(call: Call) -> Outcome {
     upload.first_file().await?;
     let content = stream::try_unfold(upload, next_content).boxed();
     let written = api::open::<ops::FilesWrite>(call.node(), (options, content)).await;
-    written.map_err(|failure| of_file(failure.into(), &path))?;
+    written.map_err(|failure| {
+        below_file(&failure, &path, call.flag("parents"))
+            .unwrap_or_else(|| of_file(failure.into(), &path))
+    })?;
     Ok(Reply::Empty)
+}
+
+/// Kubo's text if a write failed because `path` continues below a file.
+fn below_file(failure: &Failure, path: &str, parents: bool) -> Option<Error> {
+    let file = failure.message.strip_suffix(" is not a directory")?;
+    let depth = file.matches('/').count();
+    let names: Vec<&str> = path.split('/').filter(|name| !name.is_empty()).collect();
+    let accessed = names.get(..=depth)?;
+    Some(failed(if !parents {
+        format!("cannot access {}: Not a directory", accessed.join("/"))
+    } else if accessed.len() == names.len() {
+        "file already exists".to_owned()
+    } else {
+        // Kubo names the directory that contains the file.
+        format!("{} was not a directory", names.get(..depth.checked_sub(1)?)?.join("/"))
+    }))
 }
 
 async fn next_content(mut upload: Upload) -> Result<Option<(Bytes, Upload)>, Failure> {
