@@ -83,8 +83,8 @@ fn links_failure(error: &LinksError, message: String) -> Failure {
     }
 }
 
-const FOLLOWED_CODECS: &str = "the blocks it links to could not be pinned; links are followed in dag-pb, dag-cbor \
-     and dag-json, and raw, cbor and json have none";
+const FOLLOWED_CODECS: &str = "the blocks it links to could not be pinned; links are followed in dag-pb, dag-cbor, \
+     dag-json and dag-jose, and raw, cbor and json have none";
 
 pub(super) fn needs_cluster(message: &str) -> Failure {
     failure(Code::NotRunning, message.into())

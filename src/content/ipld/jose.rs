@@ -116,11 +116,10 @@ impl Schema {
                     let bytes = BASE64URL_NOPAD.decode(text.as_bytes());
                     *value = Ipld::Bytes(bytes.map_err(|_| format!("{key} is not base64url"))?);
                 }
-                (Ipld::Map(header), _) if is_header => {
-                    if header.values().any(has_link) {
-                        return Err(format!("{key} contains a link"));
-                    }
+                (Ipld::Map(header), _) if is_header && header.values().any(has_link) => {
+                    return Err(format!("{key} contains a link"));
                 }
+                (Ipld::Map(_), _) if is_header => {}
                 (Ipld::List(items), Some((_, schema))) => {
                     for item in items {
                         let Ipld::Map(item) = item else {
