@@ -22,6 +22,7 @@ const AGENT: &str = concat!("ipfs-kit/", env!("CARGO_PKG_VERSION"));
 /// Types of routing events.
 const PEER_RESPONSE_EVENT: u8 = 1;
 const FINAL_PEER_EVENT: u8 = 2;
+const QUERY_ERROR_EVENT: u8 = 3;
 const PROVIDER_EVENT: u8 = 4;
 /// The most providers that one search returns.
 const PROVIDERS_MAX: usize = 100;
@@ -164,11 +165,20 @@ fn parse_cid(text: &str) -> Result<Cid, Error> {
 
 pub(crate) async fn find_peer(call: Call) -> Outcome {
     let request = PeerRequest { peer: call.argument(0).to_owned() };
-    let found = call.run::<ops::RoutingFindPeer>(request).await?;
-    if found.addrs.is_empty() {
-        return Err(failed("routing: not found"));
+    match call.run::<ops::RoutingFindPeer>(request).await {
+        Ok(found) if !found.addrs.is_empty() => {
+            Ok(Reply::values([event(FINAL_PEER_EVENT, &found)]))
+        }
+        Err(error) if !error.is(Code::NotFound) => Err(error),
+        // Kubo reports this twice: as an event, and in the trailer.
+        _ => {
+            Ok(Reply::lines(|out| async move {
+                let text = "routing: not found";
+                out.send(json!({ "Type": QUERY_ERROR_EVENT, "ID": "", "Extra": text, "Responses": null })).await;
+                Err(failed(text))
+            }))
+        }
     }
-    Ok(Reply::values([event(FINAL_PEER_EVENT, &found)]))
 }
 
 /// Each of the closest peers has responded, and is a result. What it responded with is not known.
