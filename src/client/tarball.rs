@@ -85,6 +85,25 @@ pub fn entry_header_with(
     kind: &EntryKind,
     attributes: Attributes,
 ) -> Vec<u8> {
+    entry_header_in(DirectoryNames::WithSlash, path, kind, attributes)
+}
+
+/// How the name of a directory ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DirectoryNames {
+    /// In a slash, as `tar` writes it.
+    WithSlash,
+    /// Without one; `ipfs get` refuses any other.
+    Plain,
+}
+
+/// The same, with a choice of directory names.
+pub fn entry_header_in(
+    directories: DirectoryNames,
+    path: &[impl AsRef<[u8]>],
+    kind: &EntryKind,
+    attributes: Attributes,
+) -> Vec<u8> {
     let mut name = match path {
         [] => ROOT_NAME.to_vec(),
         names => names.iter().map(AsRef::as_ref).collect::<Vec<_>>().join(&b'/'),
@@ -103,7 +122,9 @@ pub fn entry_header_with(
             header.set_size(0);
         }
         EntryKind::Directory => {
-            name.push(b'/');
+            if directories == DirectoryNames::WithSlash {
+                name.push(b'/');
+            }
             header.set_entry_type(EntryType::Directory);
             header.set_mode(0o755);
             header.set_size(0);

@@ -6,7 +6,7 @@ use futures_util::{Stream, StreamExt};
 use ipfs_kit_actors::api::{ByteRange, Failure, Node, WalkEntry, WalkKind, Walked};
 use ipfs_kit_client::left_out::LeftOut;
 use ipfs_kit_client::pipe::{Gathering, Gone, PipeSender};
-use ipfs_kit_client::tarball::{self, EntryKind};
+use ipfs_kit_client::tarball::{self, DirectoryNames, EntryKind};
 use ipfs_kit_content::name;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
@@ -24,10 +24,11 @@ pub async fn write(
     node: &dyn Node,
     entries: impl Stream<Item = Result<Walked, Failure>>,
     root_name: Option<Vec<u8>>,
+    directories: DirectoryNames,
     sender: &PipeSender,
 ) -> Result<LeftOut, Failure> {
     let (out, left_out) = (sender.gathering(), LeftOut::default());
-    let mut archive = Archive { node, root_name, out, left_out };
+    let mut archive = Archive { node, root_name, directories, out, left_out };
     // The walk goes on while what it has found is written.
     let mut batches = std::pin::pin!(entries.ready_chunks(BATCH));
     while let Some(batch) = batches.next().await {
@@ -45,6 +46,7 @@ pub async fn write(
 struct Archive<'a> {
     node: &'a dyn Node,
     root_name: Option<Vec<u8>>,
+    directories: DirectoryNames,
     out: Gathering<'a>,
     left_out: LeftOut,
 }
@@ -67,7 +69,7 @@ impl Archive<'_> {
             WalkKind::Directory => (EntryKind::Directory, None),
             WalkKind::Symlink { target } => (EntryKind::Symlink { target }, None),
         };
-        let header = tarball::entry_header_with(&path, &kind, attributes);
+        let header = tarball::entry_header_in(self.directories, &path, &kind, attributes);
         let EntryKind::File { size_bytes } = kind else {
             return self.out.push_slice(&header).await.map_err(cancelled);
         };

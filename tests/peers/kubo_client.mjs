@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto'
 import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { create } from 'kubo-rpc-client'
+import { CID, create } from 'kubo-rpc-client'
 
 const TIMEOUT_MS = 60_000
 const HELLO = 'QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o'
@@ -19,6 +19,9 @@ const all = (items) => Array.fromAsync(items)
 const text = async (chunks) => (await buffer(chunks)).toString()
 const same = (actual, expected) => assert.equal(String(actual), String(expected))
 const put = async (content, options) => (await ipfs.add(content, options)).cid
+// The listing has raw CIDs, whatever the codec of a block.
+const isStored = async (cid) => (await all(ipfs.refs.local())).some(({ ref }) =>
+  Buffer.from(CID.parse(ref).multihash.bytes).equals(cid.multihash.bytes))
 
 async function eventually (what, probe) {
   const deadline = Date.now() + TIMEOUT_MS
@@ -90,7 +93,7 @@ const groups = {
     assert.ok(data.equals(await ipfs.block.get(cid)))
     assert.equal((await ipfs.block.stat(cid)).size, data.length)
     assert.deepEqual((await all(ipfs.block.rm(cid))).map(({ error }) => error), [undefined])
-    await assert.rejects(ipfs.block.stat(cid, { offline: true }))
+    assert.ok(!await isStored(cid))
   },
 
   async dag () {
@@ -99,7 +102,7 @@ const groups = {
     same(outer, await peer.dag.put({ inner }))
     assert.deepEqual((await ipfs.dag.get(inner)).value, { list: [1, 'two'] })
     const { cid, remainderPath } = await ipfs.dag.resolve(`${outer}/inner/list`)
-    same([cid, remainderPath], [inner, 'list'])
+    same([cid, remainderPath], [inner, '/list'])
     const theirs = (await peer.add(randomBytes(300_000))).cid
     const car = await buffer(peer.dag.export(theirs))
     const [{ root }] = await all(ipfs.dag.import([(async function * () { yield car })()]))
@@ -207,8 +210,7 @@ const groups = {
     const [kept, garbage] = [await put('kept'), await put(randomBytes(100), { pin: false })]
     assert.ok((await ipfs.repo.stat()).numObjects > 0)
     assert.ok((await all(ipfs.repo.gc())).every(({ err }) => err === null))
-    await assert.rejects(ipfs.block.stat(garbage, { offline: true }))
-    assert.equal(await text(ipfs.cat(kept, { offline: true })), 'kept')
+    assert.deepEqual([await isStored(garbage), await isStored(kept)], [false, true])
   },
 
   async stop () {

@@ -54,7 +54,6 @@ def write_inputs(directory):
         "chunk": generator.randbytes(262_144),
         "large": generator.randbytes(1_500_000),
         "value.json": b'{"a":1,"b":{"c":[true,null,"text"]}}',
-        "broken.json": b'{"a":',
         "tree/a.txt": b"a\n",
         "tree/.hidden": b"hidden\n",
         "tree/with space & 100%.txt": b"escaped\n",

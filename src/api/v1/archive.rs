@@ -8,6 +8,7 @@ use axum::response::IntoResponse;
 use futures_util::StreamExt;
 use ipfs_kit_actors::api::Walked;
 use ipfs_kit_client::pipe::pipe;
+use ipfs_kit_client::tarball::DirectoryNames;
 use ipfs_kit_client::wire::{self, ArchiveEnd};
 use ipfs_kit_content::name;
 use ipfs_kit_http::answers::Answer;
@@ -55,7 +56,7 @@ pub async fn get(
         let result = tokio::select! {
             biased;
             () = sender.gone() => return,
-            result = tar_writer::write(&*api.node, entries, root_name, &sender) => result,
+            result = tar_writer::write(&*api.node, entries, root_name, DirectoryNames::WithSlash, &sender) => result,
         };
         match result {
             Ok(left_out) => {

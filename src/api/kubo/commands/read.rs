@@ -11,6 +11,7 @@ use flate2::write::GzEncoder;
 use futures_util::{StreamExt, TryStreamExt, future, stream};
 use ipfs_kit_actors::api::{self, ByteRange, Items, OpenFile};
 use ipfs_kit_client::pipe::pipe;
+use ipfs_kit_client::tarball::DirectoryNames;
 use ipfs_kit_content::cid::Codec;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
@@ -101,7 +102,9 @@ fn tar(call: &Call, path: &ContentPath) -> Chunks {
     let (node, entries) = (Arc::clone(&call.shared.node), call.node().walk(path.escaped()));
     let (sender, receiver) = pipe();
     let writing = async move {
-        let left_out = tar_writer::write(&*node, entries, Some(root_name), &sender).await?;
+        let left_out =
+            tar_writer::write(&*node, entries, Some(root_name), DirectoryNames::Plain, &sender)
+                .await?;
         if left_out.is_empty() { Ok(()) } else { Err(Error::Node(left_out.to_failure())) }
     };
     // The pipe's only error is that the writer has gone, whose result says why.
