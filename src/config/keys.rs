@@ -130,7 +130,12 @@ pub static KEYS: &[Key] = &[
         "256",
         "Requests in progress on api.listen; api.sock has a separate limit.",
     ),
-    key("api.body_idle", Form::Duration(SECOND_MS, DAY_MS), "5m", "Idle timeout of uploads."),
+    key(
+        "api.body_idle",
+        Form::Duration(SECOND_MS, DAY_MS),
+        "5m",
+        "Idle timeout of uploads, and of unread responses of the Kubo RPC API.",
+    ),
     key(
         "gateway.listen",
         Form::Api,

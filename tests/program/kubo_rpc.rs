@@ -200,6 +200,7 @@ async fn peers_find_each_other_and_list_a_want() {
     };
     let get = format!("block/get?arg={HELLO}");
     tokio::select! {
+        biased;
         response = call(&a, &get, &[]) => panic!("{response:?}"),
         () = listing => {}
     }

@@ -91,7 +91,7 @@ impl Call {
         let upload = Mutex::new(Some(upload));
         let mut call = Self { shared, arguments, options, cids: CidStyle::default(), upload };
         if (call.flag("offline") || call.flag("local")) && !call.shared.config.is_offline {
-            let message = "ipfs-kit supports the option \"offline\" only on a node that has \
+            let message = "this node supports the option \"offline\" only on a node that has \
                            ipfs.network off and no gateways";
             return Err(Error::Request(message.to_owned()));
         }
@@ -176,7 +176,7 @@ fn parse_query(command: &Command, in_path: Option<String>, query: &str) -> Resul
         let unsupported = |detail: &str| {
             let path = command.paths[0];
             Error::Request(format!(
-                "ipfs-kit does not support the option {key:?} of {path}{detail}"
+                "this node does not support the option {key:?} of {path}{detail}"
             ))
         };
         let option = declared().find(|option| option.names().any(|name| key == name));

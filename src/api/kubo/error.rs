@@ -16,7 +16,7 @@ pub(crate) enum Error {
     #[error("{0}")]
     Request(String),
     /// A command of Kubo that this API does not have.
-    #[error("ipfs-kit does not support {path}: {reason}")]
+    #[error("this node does not support {path}: {reason}")]
     Absent { path: String, reason: &'static str },
     /// The command failed. Clients match some of these texts, so they are Kubo's wherever it has one.
     #[error("{0}")]

@@ -93,7 +93,7 @@ fn car_start(roots: &[Pin]) -> Result<(CarOptions, Vec<u8>), CliError> {
 /// Whether garbage collection may have caused the refusal. For a direct pin, the node searches for the missing block.
 fn may_be_collected(pin: &Pin, error: &CliError) -> bool {
     error.code() == Code::Incomplete
-        || (pin.direct && matches!(error.code(), Code::NotFound | Code::Replication))
+        || (pin.direct && matches!(error.code().known(), Some(Code::NotFound | Code::Replication)))
 }
 
 /// Groups the pins that one request can create.

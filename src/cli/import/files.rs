@@ -206,7 +206,11 @@ async fn release(client: &Client) -> Result<(), CliError> {
             let removal = PinRmRequest { name: name.clone(), ..PinRmRequest::of(pin.cid) };
             match client.run::<ops::PinRm>(&removal).await {
                 // It belongs to another owner's import, or only has a similar name.
-                Err(error) if matches!(error.code(), Code::NotFound | Code::NotPermitted) => {}
+                Err(error)
+                    if matches!(
+                        error.code().known(),
+                        Some(Code::NotFound | Code::NotPermitted)
+                    ) => {}
                 removed => drop(removed?),
             }
         }

@@ -271,7 +271,7 @@ impl Import<'_> {
             };
             if part.path.is_empty() {
                 return Err(failed(
-                    "ipfs-kit cannot put an unnamed file into a directory; pass --stdin-name",
+                    "this node cannot put an unnamed file into a directory; pass --stdin-name",
                 ));
             }
             is_open = self.feed_part(&part, upload, &pieces).await?;

@@ -65,7 +65,7 @@ fn put_options(call: &Call) -> Result<(PutOptions, bool), Error> {
         .ok_or_else(|| failed(format!("unrecognized multihash function: {name}")))?;
     if call.int("mhlen").is_some_and(|length| length != -1 && length != hash.len_bytes() as i64) {
         return Err(failed(
-            "ipfs-kit does not support the option \"mhlen\" with a truncated digest",
+            "this node does not support the option \"mhlen\" with a truncated digest",
         ));
     }
     // kubo-rpc-client asks for a CIDv0 with `version`.

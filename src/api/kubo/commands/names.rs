@@ -174,7 +174,7 @@ pub(crate) async fn resolve(call: Call) -> Outcome {
 pub(super) async fn resolve_once(call: &Call, path: &ContentPath) -> Result<String, Error> {
     if Name::parse(&path.root).is_none() {
         return Err(failed(
-            "ipfs-kit does not support the option \"recursive\" with false for DNSLink",
+            "this node does not support the option \"recursive\" with false for DNSLink",
         ));
     }
     let found = lookup(call, &path.root).await;
