@@ -1,9 +1,8 @@
 //! Mutable files, direct pins and `refs`, on a standalone node and in a cluster.
 
-use std::time::Instant;
-
 use futures_util::future::join_all;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::harness::{Node, PATIENCE, Place};
 

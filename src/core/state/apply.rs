@@ -79,12 +79,7 @@ impl ClusterState {
                 self.done()
             }
             Op::Join { token, spec, .. } => self.join(*token, spec, out),
-            Op::Register { node, spec } => self.edit_member(*node, out, |member| {
-                let (role, cordon) = (member.spec.role, member.cordon());
-                member.spec = spec.clone();
-                member.spec.role = role;
-                member.spec.hold = spec.hold.with_cordon(cordon);
-            }),
+            Op::Register { node, spec } => self.register(*node, spec, out),
             Op::SetLiveness { node, liveness } => self.set_liveness(*node, *liveness, out),
             Op::SetRole { node, role } => {
                 self.edit_member(*node, out, |member| member.spec.role = *role)
@@ -130,6 +125,15 @@ impl ClusterState {
             Op::StageFiles { claim, .. } => self.stage(claim, out),
             Op::SwapFiles(swap) => self.swap_files(swap, out),
         }
+    }
+
+    fn register(&mut self, node: NodeId, spec: &MemberSpec, out: &mut Vec<Change>) -> Executed {
+        self.edit_member(node, out, |member| {
+            let (role, cordon) = (member.spec.role, member.cordon());
+            member.spec = spec.clone();
+            member.spec.role = role;
+            member.spec.hold = spec.hold.with_cordon(cordon);
+        })
     }
 
     fn set_liveness(&mut self, node: NodeId, to: Liveness, out: &mut Vec<Change>) -> Executed {
