@@ -207,7 +207,7 @@ const groups = {
   },
 
   async repo () {
-    const [kept, garbage] = [await put('kept'), await put(randomBytes(100), { pin: false })]
+    const [kept, garbage] = [await put('kept'), await ipfs.block.put(randomBytes(100))]
     assert.ok((await ipfs.repo.stat()).numObjects > 0)
     assert.ok((await all(ipfs.repo.gc())).every(({ err }) => err === null))
     assert.deepEqual([await isStored(garbage), await isStored(kept)], [false, true])

@@ -133,6 +133,8 @@ def difference(invocation, kubo, own):
             return "the script is wrong about Kubo's message"
         if expected not in own.stderr or "Error: " not in own.stderr:
             return "the error message differs"
+        if "support the option" in own.stderr or "supports the option" in own.stderr:
+            return "it fails only because an option is refused"
     if mode == "fields":
         types = [field_types(result, expected.split()) for result in (kubo, own)]
         return None if types[0] and types[0] == types[1] else f"the fields differ: {types}"
