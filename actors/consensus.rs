@@ -192,16 +192,25 @@ pub async fn run(deps: Deps, ctx: TaskCtx) -> Result<(), ConsensusError> {
     let (inbox, inputs) = mpsc::channel(INBOX_MAX);
     let mut task = recovery::recover(deps, ctx)?;
     task.deps.handle.connect(inbox);
-    let _connected = Connected(task.deps.handle.clone());
+    let on_leadership = Arc::clone(&task.deps.on_leadership);
+    let _connected = Connected { handle: task.deps.handle.clone(), on_leadership };
     task.run(inputs).await
 }
 
 /// Tells callers that nothing runs, however the task ends.
-struct Connected(ConsensusHandle);
+struct Connected {
+    handle: ConsensusHandle,
+    on_leadership: Arc<dyn Fn(LeadershipChanged) -> bool + Send + Sync>,
+}
 
 impl Drop for Connected {
     fn drop(&mut self) {
-        self.0.disconnect();
+        let (term, was_leading) = self.handle.status.read(|status| (status.term, status.leading));
+        self.handle.disconnect();
+        // A demoted leader may be stopped before it has seen its successor, and then no later run would tell the actors.
+        if was_leading {
+            (self.on_leadership)(LeadershipChanged { term, leader: None, leading: false });
+        }
     }
 }
 
