@@ -8,6 +8,7 @@ use ipfs_kit_actors::api::{self, Node};
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::Operation;
+use ipfs_kit_http::parts::Upload;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -15,7 +16,6 @@ use crate::declare::{Argument, GLOBAL, Kind, Parameter, Support};
 use crate::error::{Error, failed};
 use crate::formats::{self, CidStyle};
 use crate::reply::Outcome;
-use crate::upload::Upload;
 
 /// The limit on arguments that come as lines of standard input: about 70,000 CIDs.
 const STDIN_BYTES_MAX: usize = 4 << 20;

@@ -13,5 +13,4 @@ pub(crate) mod pins;
 pub(crate) mod pubsub;
 pub(crate) mod read;
 pub(crate) mod shutdown;
-mod source;
 pub(crate) mod store;

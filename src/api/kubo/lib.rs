@@ -19,6 +19,7 @@ use axum::response::{IntoResponse, Response};
 use ipfs_kit_actors::api::Node;
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_http::limits::Limiter;
+use ipfs_kit_http::parts::Upload;
 use ipfs_kit_http::{Handler, Tokens, proxy};
 use tokio_util::sync::CancellationToken;
 
@@ -33,14 +34,12 @@ mod reply;
 mod table;
 #[cfg(test)]
 mod tests;
-mod upload;
 
 pub use call::NodeConfig;
 
 use access::Access;
 use call::{Call, Shared};
 use error::{Error, failed};
-use upload::Upload;
 
 /// The settings of the API.
 #[derive(Clone)]

@@ -3,22 +3,17 @@
 //! A stream that fails before its first item gets an error status. After that, the error is in the `X-Stream-Error`
 //! trailer.
 
-use std::fmt::Write;
-use std::io;
-use std::task::Poll;
-
 use axum::body::Body;
 use axum::http::header::{CONTENT_TYPE, TE, TRAILER};
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
-use futures_util::{Stream, StreamExt, TryStreamExt};
-use http_body_util::StreamBody;
-use hyper::body::Frame;
+use futures_util::{StreamExt, TryStreamExt};
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_http::chunked::{self, line};
+pub(crate) use ipfs_kit_http::chunked::{Lines, driven};
 use serde_json::Value;
-use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::error::{Error, failed};
@@ -26,10 +21,6 @@ use crate::error::{Error, failed};
 const JSON: &str = "application/json";
 /// What Kubo calls bytes of no particular type, so that a browser does not interpret them.
 pub(crate) const TEXT: &str = "text/plain";
-/// Lines that wait for a slow client.
-const LINES_MAX: usize = 256;
-/// Go's client refuses trailers beyond 4 KiB.
-const TRAILER_BYTES_MAX: usize = 2048;
 
 pub(crate) type Chunks = BoxStream<'static, Result<Bytes, Error>>;
 
@@ -49,61 +40,13 @@ pub(crate) enum Reply {
     },
 }
 
-/// Where a handler writes JSON lines.
-pub(crate) struct Lines(mpsc::Sender<Vec<u8>>);
-
-fn line(value: &Value) -> Vec<u8> {
-    let mut text = serde_json::to_vec(value).unwrap_or_default();
-    text.push(b'\n');
-    text
-}
-
-impl Lines {
-    /// Waits while the client is behind.
-    pub(crate) async fn send(&self, value: Value) {
-        // The receiver is dropped together with the future that sends.
-        let _ = self.0.send(line(&value)).await;
-    }
-
-    /// Sends the response's head without waiting for the first line.
-    pub(crate) async fn begin(&self) {
-        // As in `send`.
-        let _ = self.0.send(Vec::new()).await;
-    }
-}
-
-/// The items of `output`, and then the error of `work`, if any. `work` runs while the stream is polled, so it is
-/// cancelled when the client leaves. `output` must end when `work` is dropped.
-pub(crate) fn driven(
-    work: impl Future<Output = Result<(), Error>> + Send + 'static,
-    output: impl Stream<Item = Bytes> + Send + 'static,
-) -> Chunks {
-    let (mut work, mut output) = (Some(Box::pin(work)), output.fuse().boxed());
-    let mut error = None;
-    stream::poll_fn(move |context| {
-        if let Some(Poll::Ready(result)) = work.as_mut().map(|work| work.as_mut().poll(context)) {
-            (work, error) = (None, result.err());
-        }
-        match output.poll_next_unpin(context) {
-            Poll::Ready(Some(bytes)) => Poll::Ready(Some(Ok(bytes))),
-            Poll::Ready(None) if work.is_none() => Poll::Ready(error.take().map(Err)),
-            Poll::Ready(None) | Poll::Pending => Poll::Pending,
-        }
-    })
-    .boxed()
-}
-
 impl Reply {
     /// The lines that `write` sends. Those that are ready together go out in one chunk.
     pub(crate) fn lines<F>(write: impl FnOnce(Lines) -> F) -> Self
     where
         F: Future<Output = Result<(), Error>> + Send + 'static,
     {
-        let (sender, mut receiver) = mpsc::channel(LINES_MAX);
-        let lines = stream::poll_fn(move |context| receiver.poll_recv(context));
-        let batches =
-            lines.ready_chunks(LINES_MAX).map(|batch: Vec<Vec<u8>>| Bytes::from(batch.concat()));
-        Self::Lines(driven(write(Lines(sender)), batches))
+        Self::Lines(chunked::lines(write))
     }
 
     /// Values that are all known.
@@ -140,15 +83,13 @@ impl Reply {
             }
         };
         let first = until(deadline, chunks.try_next()).await?;
-        let rest = first.is_some().then_some(chunks);
+        let rest = stream::try_unfold(chunks, move |chunks| next_chunk(chunks, deadline));
         let has_trailers = request.get_all(TE).iter().any(|value| value == "trailers");
-        let frames = stream::unfold(rest, move |chunks| next_frame(chunks, deadline, has_trailers));
-        let first = first.map(|bytes| Ok::<_, io::Error>(Frame::data(bytes)));
-        let body = Body::new(StreamBody::new(stream::iter(first).chain(frames)));
+        let body = chunked::body(first, rest.boxed(), has_trailers);
         let mut response = response(body, media_type);
         let headers = response.headers_mut();
         headers.insert(marker, HeaderValue::from_static("1"));
-        headers.insert(TRAILER, HeaderValue::from_static("X-Stream-Error"));
+        headers.insert(TRAILER, HeaderValue::from_static(chunked::ERROR_TRAILER));
         if let Some(length_bytes) = length_bytes {
             headers.insert("x-content-length", HeaderValue::from(length_bytes));
         }
@@ -162,38 +103,12 @@ fn response(body: Body, media_type: &'static str) -> Response {
     response
 }
 
-async fn next_frame(
-    chunks: Option<Chunks>,
+async fn next_chunk(
+    mut chunks: Chunks,
     deadline: Option<Instant>,
-    has_trailers: bool,
-) -> Option<(io::Result<Frame<Bytes>>, Option<Chunks>)> {
-    let mut chunks = chunks?;
-    let next = until(deadline, chunks.try_next()).await;
-    match next {
-        Ok(Some(bytes)) => Some((Ok(Frame::data(bytes)), Some(chunks))),
-        Ok(None) => None,
-        Err(error) if has_trailers => Some((Ok(Frame::trailers(trailers(&error))), None)),
-        // Only a broken connection tells such a client that it has not got everything.
-        Err(error) => Some((Err(io::Error::other(error.to_string())), None)),
-    }
-}
-
-fn trailers(error: &Error) -> HeaderMap {
-    let mut text = String::new();
-    for character in error.to_string().chars() {
-        if text.len() >= TRAILER_BYTES_MAX {
-            break;
-        } else if character.is_control() {
-            // Writing to a `String` can't fail.
-            let _ = write!(text, "{}", character.escape_default());
-        } else {
-            text.push(character);
-        }
-    }
-    let value = HeaderValue::from_bytes(text.as_bytes());
-    let mut trailers = HeaderMap::new();
-    trailers.insert("x-stream-error", value.unwrap_or(HeaderValue::from_static("failed")));
-    trailers
+) -> Result<Option<(Bytes, Chunks)>, Error> {
+    let next = until(deadline, chunks.try_next()).await?;
+    Ok(next.map(|bytes| (bytes, chunks)))
 }
 
 /// Runs `work` until the deadline of the `timeout` option.

@@ -52,7 +52,7 @@ impl Heads {
         None
     }
 
-    /// Returns the offset in `bytes` at which the request line of an HTTP/1.1 `POST` ends, if it ends in them.
+    /// Returns the offset in `bytes` at which the request line of an HTTP/1.1 `GET` or `POST` ends, if it ends in them.
     fn hear(&self, bytes: &[u8]) -> Option<usize> {
         let mut kept = self.kept();
         let head = kept.as_mut()?;
@@ -60,8 +60,9 @@ impl Heads {
         head.extend_from_slice(&bytes[..bytes.len().min(HEAD_LEN_BYTES_MAX - before)]);
         let end = before + head[before..].iter().position(|byte| *byte == b'\n')?;
         let line = &head[..end];
-        let is_post = line.starts_with(b"POST ") && line.ends_with(b" HTTP/1.1\r");
-        (is_post && !line.contains(&b'\n')).then_some(end + 1 - before)
+        let may_stream = line.starts_with(b"POST ") || line.starts_with(b"GET ");
+        (may_stream && line.ends_with(b" HTTP/1.1\r") && !line.contains(&b'\n'))
+            .then_some(end + 1 - before)
     }
 
     fn kept(&self) -> MutexGuard<'_, Option<Vec<u8>>> {

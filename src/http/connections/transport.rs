@@ -36,8 +36,8 @@ pub struct Transport {
     /// Limits what the kernel queues for a TCP client beyond the bytes in flight. By default that grows to megabytes, and
     /// a few hundred slow clients use up the machine's TCP memory.
     pub unsent_bytes: Option<u32>,
-    /// Sends the trailers of a response to `POST` even if the client has not sent `TE: trailers`. Handlers then see that
-    /// header on every request whose response can have trailers.
+    /// Sends the trailers of a response to `GET` or `POST` even if the client has not sent `TE: trailers`. Handlers then
+    /// see that header on every request whose response can have trailers.
     pub sends_trailers: bool,
 }
 

@@ -3,15 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::TryStreamExt;
-use futures_util::future::try_join3;
 use ipfs_kit_actors::api::{self, Ack, CarImported, CarOptions, PutOptions};
-use ipfs_kit_client::pipe::pipe;
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, CidRequest, RefsOptions};
+use ipfs_kit_http::parts::Upload;
 use serde_json::json;
-use tokio::sync::mpsc;
 
 use super::{blocks, claims};
 use crate::call::Call;
@@ -19,7 +17,6 @@ use crate::error::{Error, failed};
 use crate::formats::link;
 use crate::paths::ContentPath;
 use crate::reply::{Outcome, Reply, TEXT};
-use crate::upload::Upload;
 
 pub(crate) async fn get(call: Call) -> Outcome {
     let path = ContentPath::parse(call.argument(0))?;
@@ -94,26 +91,7 @@ async fn import_one(call: &Call, upload: &mut Upload, name: &str) -> Result<CarI
         constraint: Constraint::default(),
         ack: Ack::Replicated,
     };
-    let (sender, receiver) = pipe();
-    let (events, mut received) = mpsc::channel(1);
-    let importing = call.node().import_car(Box::new(receiver.into_blocking()), options, events);
-    let feeding = async move {
-        while let Some(data) = upload.data().await? {
-            if sender.send(data).await.is_err() {
-                break;
-            }
-        }
-        // An importer that has stopped reading reports why.
-        let _ = sender.end().await;
-        Ok::<(), api::Failure>(())
-    };
-    // The import is cancelled if nobody takes its events.
-    let listening = async move {
-        while received.recv().await.is_some() {}
-        Ok::<(), api::Failure>(())
-    };
-    let ((), (), imported) = try_join3(feeding, listening, importing).await?;
-    Ok(imported)
+    Ok(upload.import_car(call.node(), options).await?)
 }
 
 pub(crate) async fn stat(call: Call) -> Outcome {

@@ -10,6 +10,7 @@ use ipfs_kit_core::ops::{
     FilesPathRequest, FilesRmRequest, FilesTouchRequest, FilesWriteOptions,
 };
 use ipfs_kit_core::pin::ContentKind;
+use ipfs_kit_http::parts::Upload;
 use serde_json::{Value, json};
 
 use super::read;
@@ -18,7 +19,6 @@ use crate::error::{Error, failed};
 use crate::formats;
 use crate::paths::{clean, unescaped};
 use crate::reply::{Outcome, Reply, TEXT};
-use crate::upload::Upload;
 
 /// An absolute path without `.` and `..`. A slash at the end is kept, because it means "into this directory".
 pub(super) fn checked_path(path: &str) -> Result<String, Error> {

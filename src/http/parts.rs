@@ -1,4 +1,4 @@
-//! A request's body, read part by part as it arrives.
+//! A multipart body in Kubo's format, read part by part as it arrives, and its import as a tree or as a CAR.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,15 +9,23 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue};
 use bytes::Bytes;
 use futures_util::StreamExt;
-use ipfs_kit_actors::api::Failure;
+use futures_util::future::try_join3;
+use ipfs_kit_actors::api::{CarImported, CarOptions, Failure, Node};
+use ipfs_kit_client::pipe::pipe;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_http::body::{self, Unread};
-use ipfs_kit_http::multipart::{Event, Multipart, MultipartError, Part, PartKind};
+use tokio::sync::mpsc;
+
+use crate::body::{self, Unread};
+use crate::multipart::{Event, Multipart, MultipartError, Part, PartKind};
+
+mod source;
+pub mod tree;
 
 /// How long the rest of an abandoned upload is read, so that its client gets the error and not a reset.
 const DRAIN: Duration = Duration::from_secs(5);
 
-pub(crate) struct Upload {
+/// The body of one request. If it is dropped early, the rest is read and discarded for a while.
+pub struct Upload {
     /// `None` once the body has ended or failed.
     body: Option<BodyDataStream>,
     /// `None` if the body is not multipart.
@@ -37,7 +45,8 @@ fn no_file() -> Failure {
 }
 
 impl Upload {
-    pub(crate) fn new(headers: &HeaderMap, body: Body, idle: Duration) -> Self {
+    /// Reading fails once nothing has arrived for `idle`.
+    pub fn new(headers: &HeaderMap, body: Body, idle: Duration) -> Self {
         let content_type = headers.get(CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
         let is_empty = body.is_end_stream();
         Self {
@@ -50,28 +59,29 @@ impl Upload {
     }
 
     /// A flag that is set once the whole body has been read.
-    pub(crate) fn is_read(&self) -> Arc<AtomicBool> {
+    pub fn is_read(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.is_read)
     }
 
-    pub(crate) fn is_multipart(&self) -> bool {
+    /// Whether the request declares a multipart body, valid or not.
+    pub fn is_multipart(&self) -> bool {
         !matches!(self.parser, Ok(None))
     }
 
     /// The next part, without beginning it. The rest of the current one is skipped.
-    pub(crate) async fn peek(&mut self) -> Result<Option<&Part>, Failure> {
+    pub async fn peek(&mut self) -> Result<Option<&Part>, Failure> {
         while self.data().await?.is_some() {}
         Ok(self.next.as_ref())
     }
 
     /// Begins the next part; `None` after the last.
-    pub(crate) async fn part(&mut self) -> Result<Option<Part>, Failure> {
+    pub async fn part(&mut self) -> Result<Option<Part>, Failure> {
         self.peek().await?;
         Ok(self.next.take())
     }
 
     /// Begins the next part, which must be a file; `false` after the last.
-    pub(crate) async fn next_file(&mut self) -> Result<bool, Failure> {
+    pub async fn next_file(&mut self) -> Result<bool, Failure> {
         match self.part().await? {
             Some(part) if part.kind != PartKind::File => Err(no_file()),
             part => Ok(part.is_some()),
@@ -79,12 +89,12 @@ impl Upload {
     }
 
     /// Begins the first file.
-    pub(crate) async fn first_file(&mut self) -> Result<(), Failure> {
+    pub async fn first_file(&mut self) -> Result<(), Failure> {
         if self.next_file().await? { Ok(()) } else { Err(no_file()) }
     }
 
     /// Checks that no part follows the current one.
-    pub(crate) async fn finish(&mut self) -> Result<(), Failure> {
+    pub async fn finish(&mut self) -> Result<(), Failure> {
         match self.peek().await? {
             Some(_) => Err(Failure::new(Code::Usage, "the command takes only one file")),
             None => Ok(()),
@@ -92,7 +102,7 @@ impl Upload {
     }
 
     /// The next bytes of the current part; `None` at its end.
-    pub(crate) async fn data(&mut self) -> Result<Option<Bytes>, Failure> {
+    pub async fn data(&mut self) -> Result<Option<Bytes>, Failure> {
         while self.next.is_none() {
             let event = self.parser()?.next_event().map_err(malformed)?;
             let is_end = match event {
@@ -114,7 +124,7 @@ impl Upload {
     }
 
     /// The rest of the current part, which `what` names in an error.
-    pub(crate) async fn whole(&mut self, what: &str, max_bytes: usize) -> Result<Bytes, Failure> {
+    pub async fn whole(&mut self, what: &str, max_bytes: usize) -> Result<Bytes, Failure> {
         let mut bytes = Vec::new();
         while let Some(data) = self.data().await? {
             if bytes.len() + data.len() > max_bytes {
@@ -126,15 +136,39 @@ impl Upload {
     }
 
     /// The content of a body that has one file.
-    pub(crate) async fn only_file(
-        mut self,
-        what: &str,
-        max_bytes: usize,
-    ) -> Result<Bytes, Failure> {
+    pub async fn only_file(mut self, what: &str, max_bytes: usize) -> Result<Bytes, Failure> {
         self.first_file().await?;
         let bytes = self.whole(what, max_bytes).await?;
         self.finish().await?;
         Ok(bytes)
+    }
+
+    /// Imports the current part as a CAR.
+    pub async fn import_car(
+        &mut self,
+        node: &dyn Node,
+        options: CarOptions,
+    ) -> Result<CarImported, Failure> {
+        let (sender, receiver) = pipe();
+        let (events, mut received) = mpsc::channel(1);
+        let importing = node.import_car(Box::new(receiver.into_blocking()), options, events);
+        let feeding = async move {
+            while let Some(data) = self.data().await? {
+                if sender.send(data).await.is_err() {
+                    break;
+                }
+            }
+            // An importer that has stopped reading reports why.
+            let _ = sender.end().await;
+            Ok::<(), Failure>(())
+        };
+        // The import is cancelled if nobody takes its events.
+        let listening = async move {
+            while received.recv().await.is_some() {}
+            Ok::<(), Failure>(())
+        };
+        let ((), (), imported) = try_join3(feeding, listening, importing).await?;
+        Ok(imported)
     }
 
     fn parser(&mut self) -> Result<&mut Multipart, Failure> {

@@ -1,0 +1,235 @@
+//! Imports one top-level entry of an upload with everything below it, and reports the entries in Kubo's order.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use futures_util::future::try_join;
+use ipfs_kit_actors::api::{AddEvent, AddOptions, Added, Attributes, Failure, Node};
+use ipfs_kit_content::limits::MAX_SYMLINK_TARGET_LEN_BYTES;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use tokio::sync::{mpsc, oneshot};
+
+use super::Upload;
+use super::source::{Piece, source};
+use crate::multipart::{Part, PartKind};
+
+/// Bytes of a file between two progress reports.
+const PROGRESS_BYTES: u64 = 1 << 20;
+const EVENTS_MAX: usize = 256;
+
+/// The root of one import.
+pub struct Top {
+    /// Its path has one name or none.
+    pub part: Part,
+    /// Whether it is a directory without a part of its own.
+    is_implied: bool,
+    /// Empty for a wrapping directory or an unnamed file.
+    pub name: String,
+}
+
+/// An entry that has its CID.
+pub struct Entry {
+    /// Names from the root down; empty for the root.
+    pub path: String,
+    /// The root of the entry's DAG.
+    pub cid: Cid,
+    /// Cumulative size of that DAG.
+    pub dag_size_bytes: u64,
+}
+
+/// The result of an import, with the entries that the observer has not seen.
+pub struct Imported {
+    /// The node's response.
+    pub added: Added,
+    /// By name, each directory after those below it.
+    pub directories: Vec<Entry>,
+    /// It is pinned by now, unless the options ask for no pin.
+    pub root: Entry,
+}
+
+/// The API's part in an import.
+pub trait Observer: Sync {
+    /// The mode and time to store for a part.
+    fn attributes(&self, part: &Part) -> Attributes;
+    /// This many bytes of the file at `path` have been read.
+    fn progress(&self, path: &str, read_bytes: u64) -> impl Future<Output = ()> + Send;
+    /// A file or link below the root has its CID.
+    fn file(&self, entry: Entry) -> impl Future<Output = ()> + Send;
+}
+
+impl Top {
+    /// The root that `first` belongs to. With `wraps`, that is a new directory for all remaining parts.
+    pub fn of(first: Part, wraps: bool) -> Self {
+        let is_implied = wraps || first.path.len() > 1;
+        let mut part = first;
+        if is_implied {
+            part.path.truncate(usize::from(!wraps));
+            part = Part { path: part.path, kind: PartKind::Directory, mode: 0, mtime: None };
+        }
+        let name = String::from_utf8_lossy(&part.path.concat()).into_owned();
+        Self { part, is_implied, name }
+    }
+
+    fn contains(&self, part: &Part) -> bool {
+        // An unnamed part below an unnamed root is taken in, to be refused there.
+        let is_below = self.part.path.is_empty() || part.path.len() > 1;
+        self.part.kind == PartKind::Directory && is_below && part.path.starts_with(&self.part.path)
+    }
+
+    /// The name under which an entry is reported.
+    pub fn name_of(&self, path: &str) -> String {
+        let separator = if self.name.is_empty() || path.is_empty() { "" } else { "/" };
+        format!("{}{separator}{path}", self.name)
+    }
+
+    /// Imports the parts that belong to this root. The first must have been peeked at, but not begun.
+    pub async fn import<O: Observer>(
+        &self,
+        node: &dyn Node,
+        upload: &mut Upload,
+        options: AddOptions,
+        observer: &O,
+    ) -> Result<Imported, Failure> {
+        let import = Import { top: self, observer, directories: Mutex::default() };
+        let (source, pieces, has_started) = source();
+        let (events, mut received) = mpsc::channel(EVENTS_MAX);
+        let options = AddOptions { entries: true, ..options };
+        let mut importing = node.add(Box::new(source), options, events);
+        let mut held: Vec<Entry> = Vec::new();
+        let reporting = async {
+            let result = loop {
+                let event = tokio::select! {
+                    biased;
+                    Some(event) = received.recv() => event,
+                    result = &mut importing => break result,
+                };
+                import.report(event, &mut held).await;
+            };
+            while let Ok(event) = received.try_recv() {
+                import.report(event, &mut held).await;
+            }
+            result
+        };
+        let ((), added): ((), Added) =
+            try_join(import.feed(upload, pieces, has_started), reporting).await?;
+        let root = held.pop_if(|entry| entry.path.is_empty());
+        held.sort_by_cached_key(|entry| post_order(&entry.path));
+        let dag_size_bytes = root.map_or(added.bytes, |root| root.dag_size_bytes);
+        let root = Entry { path: String::new(), cid: added.root.clone(), dag_size_bytes };
+        Ok(Imported { added, directories: held, root })
+    }
+}
+
+struct Import<'a, O> {
+    top: &'a Top,
+    observer: &'a O,
+    /// The paths of the directories so far. The node's events do not say what an entry is.
+    directories: Mutex<BTreeSet<String>>,
+}
+
+impl<O: Observer> Import<'_, O> {
+    fn directories(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.directories.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reports a file at once, and keeps a directory and the root for later.
+    async fn report(&self, event: AddEvent, held: &mut Vec<Entry>) {
+        let AddEvent::Entry { path, cid, dag_size_bytes } = event else { return };
+        let is_held = path.is_empty() || self.directories().remove(&path);
+        let entry = Entry { path, cid, dag_size_bytes };
+        if is_held {
+            held.push(entry);
+        } else {
+            self.observer.file(entry).await;
+        }
+    }
+
+    /// Passes on the parts of this import. If the importer stops reading, its own error says why.
+    async fn feed(
+        &self,
+        upload: &mut Upload,
+        pieces: mpsc::Sender<Piece>,
+        has_started: oneshot::Receiver<()>,
+    ) -> Result<(), Failure> {
+        // No progress line may turn a refusal of the options into a trailer, which some clients do not read.
+        let mut is_open = has_started.await.is_ok();
+        if is_open {
+            if !self.top.is_implied {
+                upload.part().await?;
+            }
+            is_open = self.feed_part(&self.top.part, upload, &pieces).await?;
+        }
+        while is_open {
+            let has_next = upload.peek().await?.is_some_and(|part| self.top.contains(part));
+            let next = if has_next { upload.part().await? } else { None };
+            let Some(part) = next else {
+                // The importer has failed if nobody receives this.
+                let _ = pieces.send(Piece::End).await;
+                break;
+            };
+            if part.path.is_empty() {
+                let message = "ipfs-kit cannot put an unnamed file into a directory";
+                let hint = "give it a file name, as Kubo's --stdin-name does";
+                return Err(Failure::new(Code::Usage, message).hint(hint));
+            }
+            is_open = self.feed_part(&part, upload, &pieces).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the importer still reads.
+    async fn feed_part(
+        &self,
+        part: &Part,
+        upload: &mut Upload,
+        pieces: &mpsc::Sender<Piece>,
+    ) -> Result<bool, Failure> {
+        let path = part.path[self.top.part.path.len()..].join(&b'/');
+        let text = String::from_utf8_lossy(&path).into_owned();
+        self.note_directories(&text, part.kind);
+        let attributes = self.observer.attributes(part);
+        let first = match part.kind {
+            PartKind::File => Piece::File(path, attributes),
+            PartKind::Directory => Piece::Directory(path, attributes),
+            PartKind::Symlink => {
+                let target = upload.whole("a link's target", MAX_SYMLINK_TARGET_LEN_BYTES).await?;
+                Piece::Symlink(path, attributes, target)
+            }
+        };
+        let is_open = pieces.send(first).await.is_ok();
+        if !is_open || part.kind != PartKind::File {
+            return Ok(is_open);
+        }
+        let (mut read_bytes, mut reported_bytes) = (0, 0);
+        while let Some(data) = upload.data().await? {
+            read_bytes += data.len() as u64;
+            if pieces.send(Piece::Data(data)).await.is_err() {
+                return Ok(false);
+            }
+            if read_bytes - reported_bytes >= PROGRESS_BYTES {
+                self.observer.progress(&text, read_bytes).await;
+                reported_bytes = read_bytes;
+            }
+        }
+        self.observer.progress(&text, read_bytes).await;
+        Ok(pieces.send(Piece::EndOfFile).await.is_ok())
+    }
+
+    fn note_directories(&self, path: &str, kind: PartKind) {
+        let mut directories = self.directories();
+        let own = (kind == PartKind::Directory).then_some(path);
+        for directory in own.into_iter().chain(path.rmatch_indices('/').map(|(at, _)| &path[..at]))
+        {
+            if directories.contains(directory) {
+                break;
+            }
+            directories.insert(directory.to_owned());
+        }
+    }
+}
+
+/// A key by which paths sort by name, and a directory after everything below it.
+fn post_order(path: &str) -> Vec<(bool, String)> {
+    path.split('/').map(|name| (false, name.to_owned())).chain([(true, String::new())]).collect()
+}
