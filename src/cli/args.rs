@@ -11,6 +11,7 @@ mod files;
 mod follows;
 mod gateway;
 mod globals;
+mod import;
 mod index;
 mod keys;
 mod local;
@@ -35,6 +36,7 @@ pub use files::{AckArg, AddArgs, CatArgs, GetArgs, LsArgs};
 pub use follows::{FollowArgs, UnfollowArgs};
 pub use gateway::{DenyCommand, NameCommand};
 pub use globals::Globals;
+pub use import::{ImportClusterArgs, ImportCommand, ImportKuboArgs};
 pub use index::{IndexCommand, IndexExportArgs, QueryArgs};
 pub use keys::{KeyCommand, KeyFormatArg};
 pub use local::{ConfigCommand, HelpArgs};
@@ -107,9 +109,9 @@ pub enum ClientCommand {
     /// Read, write, export and import DAGs
     #[command(subcommand)]
     Dag(DagCommand),
-    /// Take over the content and keys of another IPFS node
+    /// Take over a Kubo node or the pins of an ipfs-cluster
     #[command(subcommand)]
-    Import(crate::import_args::ImportCommand),
+    Import(ImportCommand),
     /// Read and write single blocks
     #[command(subcommand)]
     Block(BlockCommand),

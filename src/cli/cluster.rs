@@ -19,7 +19,7 @@ use super::moves;
 use super::output::{Column, Format, Show, identifier, text};
 use super::progress::Verbosity;
 use super::session::Session;
-use super::{raft, recovery};
+use super::{export, raft, recovery};
 
 static PROGRAMS: &[Column] = &[
     Column::shown("NODE", "/node", Show::Custom(node_id)),
@@ -170,6 +170,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: ClusterCommand) ->
         ClusterCommand::Leader(command) => return raft::leader(session, command).await,
         ClusterCommand::Raft(command) => return raft::raft(session, command).await,
         ClusterCommand::Time { confirm } => return super::time::run(session, confirm).await,
+        ClusterCommand::Export { everywhere } => return export::run(session, everywhere).await,
         ClusterCommand::Backup(args) => return recovery::backup(session, args).await,
         ClusterCommand::Restore(_) | ClusterCommand::Recover | ClusterCommand::Rejoin { .. } => {
             unreachable!("they ran before a node was looked for")

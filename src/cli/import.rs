@@ -2,7 +2,7 @@
 //!
 //! A [`source::Source`] is a stopped [`repository`] or a running [`daemon`]. [`walk`] turns its DAGs into CARs, and
 //! [`copier`] uploads and pins them. Every step first asks the node what it already has, so running the command again
-//! resumes it.
+//! resumes it. `import ipfs-cluster` copies no content, and is all in [`ipfs_cluster`].
 
 use std::io::Write;
 use std::time::Duration;
@@ -10,9 +10,8 @@ use std::time::Duration;
 use ipfs_kit_config as config;
 use ipfs_kit_core::error_code::Code;
 
-use super::args::Globals;
+use super::args::{Globals, ImportCommand, ImportKuboArgs};
 use super::error::{CliError, VerbResult};
-use super::import_args::{ImportCommand, ImportKuboArgs};
 use super::output::Output;
 use super::session::{Session, apart};
 use copier::Copier;
@@ -24,6 +23,7 @@ mod copier;
 mod daemon;
 mod files;
 mod identity;
+mod ipfs_cluster;
 mod keys;
 mod leveldb;
 mod pins;
@@ -47,7 +47,14 @@ pub async fn run<W: Write>(
     output: Output<W>,
     command: ImportCommand,
 ) -> VerbResult {
-    let ImportCommand::Kubo(args) = command;
+    let args = match command {
+        ImportCommand::Kubo(args) => args,
+        ImportCommand::IpfsCluster(args) => {
+            let mut session = Session::open(globals, output)?;
+            let client = session.client.clone().patient(PATIENCE);
+            return ipfs_cluster::run(&mut session, &client, args).await;
+        }
+    };
     let globals = destination(globals, &args)?;
     let folder =
         config::load(&globals.sources(Vec::new())).map_err(CliError::from)?.settings.folder;

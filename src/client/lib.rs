@@ -13,6 +13,7 @@ pub mod connection;
 mod error;
 pub mod folder;
 pub mod handover;
+pub mod ipfs_cluster;
 pub mod left_out;
 pub mod link;
 pub mod open_folder;

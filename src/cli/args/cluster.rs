@@ -131,6 +131,15 @@ pub enum ClusterCommand {
     ///
     /// The backup excludes content, join tokens and keys. The command lists the members that hold the content.
     Backup(BackupArgs),
+    /// Print all pins in the format of ipfs-cluster's state export
+    ///
+    /// Each line is a JSON object for one CID, with the union of its claims. Both ipfs-kit import ipfs-cluster and
+    /// ipfs-cluster-service state import read it. It has no owners, placement constraints or allocations.
+    Export {
+        /// Write the replication factor -1, with which every ipfs-cluster peer pins everything
+        #[arg(long)]
+        everywhere: bool,
+    },
     /// Restore the pins and settings of a backup into a new cluster
     ///
     /// Run this on a stopped node created with ipfs-kit init --role master. Surviving workers then return with their

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
+use super::values::Replicas;
+
 /// `import …`.
 #[derive(Debug, Subcommand)]
 pub enum ImportCommand {
@@ -13,6 +15,22 @@ pub enum ImportCommand {
     /// result lists everything that was not carried over. The exit code is 4 if that includes a
     /// pin, a file, a key or an IPNS record.
     Kubo(ImportKuboArgs),
+    /// Pin everything in the output of ipfs-cluster-service state export
+    ///
+    /// Pins keep their name, metadata, replication factors, expiry, origins and mode. The members
+    /// then fetch the content from the IPFS network. The result lists everything that was not
+    /// carried over. The exit code is 4 if that includes a pin.
+    IpfsCluster(ImportClusterArgs),
+}
+
+/// `import ipfs-cluster`.
+#[derive(Debug, Args)]
+pub struct ImportClusterArgs {
+    /// The exported file; - reads standard input
+    pub file: PathBuf,
+    /// Replicas of every pin, as N or MIN-MAX [default: its replication factors in the file]
+    #[arg(long, value_name = "N|MIN-MAX")]
+    pub replicas: Option<Replicas>,
 }
 
 /// `import kubo`.
