@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 pub use ipfs_kit_content::unixfs::{Attributes, Mtime};
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
@@ -47,6 +48,13 @@ pub trait Node: Send + Sync {
         name: &'static str,
         input: Box<dyn Any + Send>,
     ) -> BoxFuture<'static, Result<Box<dyn Any + Send>, Failure>>;
+
+    /// A handle for the caller who has presented `credential`. Each of its operations verifies the credential again,
+    /// and fails with `E_NOT_PERMITTED` if it lacks the scope.
+    ///
+    /// # Errors
+    /// `E_UNAUTHORISED` if the token is unknown, revoked or expired.
+    fn acting_as(self: Arc<Self>, credential: Credential) -> Result<Arc<dyn Node>, Failure>;
 
     /// Reads blocks like `block.get`, without the cost of an operation for each. Keep it: it has a cache of its own.
     fn reader(&self) -> Result<Arc<dyn Reader>, Failure> {

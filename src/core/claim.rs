@@ -29,6 +29,23 @@ impl ClaimId {
     pub const FIRST: Self = Self(0);
 }
 
+/// What the name of a claim begins with if it stands for a request of the Pinning Service API. These claims, and all
+/// claims of named users, are indexed by their creation time, which is unique for each owner.
+pub const REQUEST_PREFIX: &str = "pinning:";
+
+/// A named user's number. It is never reused.
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug, JsonSchema,
+)]
+#[serde(transparent)]
+pub struct UserId(pub u64);
+
+impl fmt::Display for UserId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "u{}", self.0)
+    }
+}
+
 /// A claim's owner. New kinds are added at the end.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug, JsonSchema,
@@ -43,6 +60,8 @@ pub enum Owner {
     Index,
     /// The namespaces of mutable files, for their roots.
     Files,
+    /// A named user.
+    User(UserId),
 }
 
 impl fmt::Display for Owner {
@@ -52,6 +71,7 @@ impl fmt::Display for Owner {
             Self::Node(node) => node.fmt(f),
             Self::Index => f.write_str("the index"),
             Self::Files => f.write_str("the mutable files"),
+            Self::User(user) => user.fmt(f),
         }
     }
 }

@@ -24,6 +24,7 @@
 //! exchange of blocks with IPFS peers, [`following`] the pins that follow a name, and [`files`] the commits of mutable
 //! files.
 
+pub mod access;
 mod address;
 pub mod announced;
 pub mod audit;

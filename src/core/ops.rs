@@ -9,6 +9,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::access::Need;
 use crate::error_code::Code;
 use crate::id::Cid;
 use crate::member::Role;
@@ -16,6 +17,7 @@ use crate::member::Role;
 mod as_text;
 mod cache;
 mod cars;
+mod claims;
 mod content;
 mod dag;
 pub mod declare;
@@ -51,9 +53,13 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 mod time;
+mod users;
 
 pub use cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, CachedBlock};
 pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};
+pub use claims::{
+    ClaimList, ClaimLsRequest, OwnClaim, PinClaimsRequest, PinUpdateRequest, TextFilter,
+};
 pub use content::{Ack, AddEvent, AddOptions, Added, ByteRange};
 pub use dag::{
     BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CollectReport, DagFigures, ScrubFigures,
@@ -131,6 +137,7 @@ pub use tasks::{
     TaskSubmitted, TaskWaitRequest, TasksSubmitRequest, WorkerFit,
 };
 pub use time::{TimeConfirmRequest, TimeInfo};
+pub use users::CallerInfo;
 
 /// What stands in the registry for one operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
@@ -151,6 +158,8 @@ pub struct OpInfo {
     pub shape: Shape,
     /// Who it is meant for.
     pub audience: Audience,
+    /// What it requires of its caller.
+    pub need: Need,
 }
 
 /// Who an operation is meant for.

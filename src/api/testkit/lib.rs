@@ -16,6 +16,7 @@ use ipfs_kit_actors::api::{
     ImportError, ImportSink, ImportSource, Io, Node, OpenFile, Put, PutOptions, VerifyLine,
     WalkEntry, WalkKind, Walked,
 };
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
@@ -188,6 +189,14 @@ impl Visitor<FakeNode, ()> for Erased {
 }
 
 impl Node for Shared {
+    /// It has no named tokens, and does not restrict the anonymous caller.
+    fn acting_as(self: Arc<Self>, credential: Credential) -> Result<Arc<dyn Node>, Failure> {
+        match credential {
+            Credential::Anonymous => Ok(self),
+            Credential::Token(_) => Err(Failure::new(Code::Unauthorised, "the token is not valid")),
+        }
+    }
+
     fn call(&self, name: String, json: Bytes) -> BoxFuture<'static, Result<Bytes, Failure>> {
         // Like a node: no body at all is the empty request.
         let json: &[u8] = if json.is_empty() { b"{}" } else { &json };

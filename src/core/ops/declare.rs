@@ -154,8 +154,8 @@ pub fn by_name(mut operations: Vec<OpInfo>) -> Vec<OpInfo> {
 }
 
 /// Declares a registry. Each operation has a comment, which is its line of help, a name, its types, and in brackets
-/// who may run it, what must be running for it, where it runs, and `Internal` if it is not meant for users; then a
-/// request that works, as JSON.
+/// who may run it, what must be running for it, where it runs, and `Internal` if it is not meant for users; then what
+/// it requires of its caller, which is `Admin` if omitted; then a request that works, as JSON.
 ///
 /// `also_streamed` lists unary operations that can be opened as a stream too, under the same name and checks.
 ///
@@ -166,12 +166,12 @@ macro_rules! operations {
     (
         unary {$(
             #[doc = $summary:literal]
-            $op:ident = $name:literal [$roles:ident, $component:ident, $site:ident $(, $audience:ident)?]:
+            $op:ident = $name:literal [$roles:ident, $component:ident, $site:ident $(, $audience:ident)?] $($need:ident)?:
                 $request:ty => $response:ty, $example:expr;
         )*}
         streamed {$(
             #[doc = $stream_summary:literal]
-            $stream:ident = $stream_name:literal [$stream_roles:ident, $stream_component:ident]:
+            $stream:ident = $stream_name:literal [$stream_roles:ident, $stream_component:ident] $($stream_need:ident)?:
                 $stream_example:expr;
         )*}
         $(also_streamed {$($both:ident;)*})?
@@ -191,6 +191,7 @@ macro_rules! operations {
                     site: $crate::ops::Site::$site,
                     shape: $crate::ops::Shape::Unary,
                     audience: [$($crate::ops::Audience::$audience,)? $crate::ops::Audience::Public][0],
+                    need: [$($crate::access::Need::$need,)? $crate::access::Need::Admin][0],
                 };
             }
 
@@ -214,6 +215,7 @@ macro_rules! operations {
                     site: $crate::ops::Site::Local,
                     shape: $crate::ops::Shape::Stream,
                     audience: $crate::ops::Audience::Public,
+                    need: [$($crate::access::Need::$stream_need,)? $crate::access::Need::Admin][0],
                 };
             }
         )*

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
+use super::claims::{ClaimList, ClaimLsRequest, PinClaimsRequest, PinUpdateRequest};
 use super::deny::{DenyChanged, DenyPage, DenyRequest, KeyPageRequest};
 use super::files::{
     FileStat, FilesChanged, FilesChmodRequest, FilesCpRequest, FilesFlushed, FilesMkdirRequest,
@@ -31,6 +32,7 @@ use super::swarm::{
     RoundTrip, SwarmInfo, SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
     Wantlist, WantlistRequest,
 };
+use super::users::CallerInfo;
 use super::{
     Assignment, BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CidRequest, ClockAnswer,
     CollectReport, ConfigHistory, ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo,
@@ -73,37 +75,40 @@ const SPEC: &str = r#"{"run":{"kind":"noop"}}"#;
 crate::operations! {
     unary {
         /// show the live supervision tree
-        Actors = "actors" [Everyone, Node, Local]:
+        Actors = "actors" [Everyone, Node, Local] Read:
             Nothing => Value, "{}";
         /// show the blocks exchanged with IPFS peers
-        BitswapStat = "bitswap.stat" [Everyone, Ipfs, Local]:
+        BitswapStat = "bitswap.stat" [Everyone, Ipfs, Local] Read:
             Nothing => BitswapStats, "{}";
         /// list the blocks that this node, or an IPFS peer, is waiting for
-        BitswapWantlist = "bitswap.wantlist" [Everyone, Ipfs, Local]:
+        BitswapWantlist = "bitswap.wantlist" [Everyone, Ipfs, Local] Local:
             WantlistRequest => Wantlist, "{}";
         /// delete an unreferenced block from this node
-        BlockRm = "block.rm" [Everyone, Ipfs, Local]:
+        BlockRm = "block.rm" [Everyone, Ipfs, Local] Pin:
             CidRequest => BlockRemoved, CID;
         /// show a block's size
-        BlockStat = "block.stat" [Everyone, Ipfs, Local]:
+        BlockStat = "block.stat" [Everyone, Ipfs, Local] Read:
             CidRequest => BlockInfo, CID;
         /// evict a DAG, or everything, from this node's cache
-        CacheEvict = "cache.evict" [Everyone, Ipfs, Local]:
+        CacheEvict = "cache.evict" [Everyone, Ipfs, Local] Nodes:
             CacheEvictRequest => Amount, CID;
         /// list the hottest blocks in this node's cache
         CacheLs = "cache.ls" [Everyone, Ipfs, Local]:
             CacheLsRequest => CacheList, r#"{"tier":"disk","limit":100}"#;
         /// move a DAG's cached blocks between memory and disk
-        CacheMove = "cache.move" [Everyone, Ipfs, Local]:
+        CacheMove = "cache.move" [Everyone, Ipfs, Local] Nodes:
             CachePlaceRequest => Amount, CID;
         /// show this node's cache statistics
-        CacheStats = "cache.stats" [Everyone, Ipfs, Local]:
+        CacheStats = "cache.stats" [Everyone, Ipfs, Local] Read:
             Nothing => CacheFigures, "{}";
         /// fetch a DAG into this node's cache
-        CacheWarm = "cache.warm" [Everyone, Ipfs, Local]:
+        CacheWarm = "cache.warm" [Everyone, Ipfs, Local] Nodes:
             CachePlaceRequest => Amount, CID;
+        /// list the caller's claims, newest first (paginated)
+        ClaimLs = "claim.ls" [Everyone, Ipfs, Master] Read:
+            ClaimLsRequest => ClaimList, r#"{"limit":10}"#;
         /// show the cluster configuration
-        ClusterConfig = "cluster.config" [Everyone, Cluster, Master]:
+        ClusterConfig = "cluster.config" [Everyone, Cluster, Master] Read:
             Nothing => ConfigInfo, "{}";
         /// list configuration revisions and who made them
         ClusterConfigHistory = "cluster.config.history" [Everyone, Cluster, Master]:
@@ -115,31 +120,31 @@ crate::operations! {
         ClusterConfigSet = "cluster.config.set" [Masters, Cluster, Leader]:
             ConfigSetRequest => ConfigInfo, r#"{"values":{"members.repair_grace":"5m"}}"#;
         /// show the current leader
-        LeaderShow = "cluster.leader.show" [Everyone, Cluster, Leader]:
+        LeaderShow = "cluster.leader.show" [Everyone, Cluster, Leader] Read:
             Nothing => LeaderInfo, "{}";
         /// transfer leadership to another master
-        LeaderTransfer = "cluster.leader.transfer" [Masters, Cluster, Leader]:
+        LeaderTransfer = "cluster.leader.transfer" [Masters, Cluster, Leader] Nodes:
             LeaderTransferRequest => LeaderInfo, r#"{"node":"n2"}"#;
         /// show the pin limits for users of leechers
-        ClusterLimits = "cluster.limits" [Everyone, Cluster, Master]:
+        ClusterLimits = "cluster.limits" [Everyone, Cluster, Master] Read:
             Nothing => LeecherLimits, "{}";
         /// change the pin limits for users of leechers
         ClusterLimitsSet = "cluster.limits.set" [Masters, Cluster, Leader]:
             LeecherLimits => LeecherLimits, r#"{"replicas_max":2,"bytes_max":1000000000}"#;
         /// show each member's version and the cluster version
-        ClusterPrograms = "cluster.programs" [Everyone, Cluster, Leader]:
+        ClusterPrograms = "cluster.programs" [Everyone, Cluster, Leader] Read:
             Nothing => ProgramList, "{}";
         /// show the latest entries of a master's Raft log
         RaftLog = "cluster.raft.log" [Masters, Cluster, AnyMaster]:
             RaftLogRequest => RaftLogPage, r#"{"limit":20}"#;
         /// show each master's Raft replication progress
-        RaftPeersShow = "cluster.raft.peers" [Everyone, Cluster, Leader]:
+        RaftPeersShow = "cluster.raft.peers" [Everyone, Cluster, Leader] Read:
             Nothing => RaftPeers, "{}";
         /// make a master checkpoint the cluster state now
         RaftSnapshotTake = "cluster.raft.snapshot" [Masters, Cluster, AnyMaster]:
             Nothing => RaftSnapshot, "{}";
         /// show cluster time, and any unconfirmed jump of the masters' clocks
-        ClusterTime = "cluster.time" [Everyone, Cluster, Leader]:
+        ClusterTime = "cluster.time" [Everyone, Cluster, Leader] Read:
             Nothing => TimeInfo, "{}";
         /// set cluster time to the masters' clocks after a jump
         ClusterTimeConfirm = "cluster.time.confirm" [Masters, Cluster, Leader]:
@@ -154,7 +159,7 @@ crate::operations! {
         TokenRevoke = "cluster.token.revoke" [Masters, Cluster, Leader]:
             TokenRequest => TokenInfo, r#"{"id":"0011223344556677"}"#;
         /// show a DAG's block count and size
-        DagStat = "dag.stat" [Everyone, Ipfs, Local]:
+        DagStat = "dag.stat" [Everyone, Ipfs, Local] Read:
             CidRequest => DagFigures, CID;
         /// add rules to the denylist
         DenyAdd = "deny.add" [Everyone, Ipfs, Leader]:
@@ -166,67 +171,67 @@ crate::operations! {
         DenyRm = "deny.rm" [Everyone, Ipfs, Leader]:
             DenyRequest => DenyChanged, RULES;
         /// set the permissions of a mutable file or directory
-        FilesChmod = "files.chmod" [Everyone, Ipfs, Local]:
+        FilesChmod = "files.chmod" [Everyone, Ipfs, Local] Files:
             FilesChmodRequest => FilesChanged, r#"{"path":"/docs","mode":493}"#;
         /// make a staged root the current one, and end the calling member's turn
         FilesCommit = "files.commit" [Everyone, Cluster, Leader, Internal]:
             FilesCommitRequest => Nothing, r#"{"owner":"cluster","from":0,"root":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","commit":1}"#;
         /// copy content into the mutable file system, or within it
-        FilesCp = "files.cp" [Everyone, Ipfs, Local]:
+        FilesCp = "files.cp" [Everyone, Ipfs, Local] Files:
             FilesCpRequest => FilesChanged, FROM_TO;
         /// show the CID of a mutable path
-        FilesFlush = "files.flush" [Everyone, Ipfs, Local]:
+        FilesFlush = "files.flush" [Everyone, Ipfs, Local] Read:
             FilesPathRequest => FilesFlushed, FILE;
         /// read the caller's namespace with every acknowledged change
-        FilesHeadShow = "files.head" [Everyone, Ipfs, Master, Internal]:
+        FilesHeadShow = "files.head" [Everyone, Ipfs, Master, Internal] Read:
             Nothing => FilesHead, "{}";
         /// list the latest roots of the mutable file system
-        FilesHistory = "files.history" [Everyone, Ipfs, Leader]:
+        FilesHistory = "files.history" [Everyone, Ipfs, Leader] Read:
             Nothing => FilesRevisions, "{}";
         /// list a mutable directory
-        FilesLs = "files.ls" [Everyone, Ipfs, Local]:
+        FilesLs = "files.ls" [Everyone, Ipfs, Local] Read:
             LsRequest => LsPage, FILE;
         /// create a mutable directory
-        FilesMkdir = "files.mkdir" [Everyone, Ipfs, Local]:
+        FilesMkdir = "files.mkdir" [Everyone, Ipfs, Local] Files:
             FilesMkdirRequest => FilesChanged, FILE;
         /// move a mutable file or directory
-        FilesMv = "files.mv" [Everyone, Ipfs, Local]:
+        FilesMv = "files.mv" [Everyone, Ipfs, Local] Files:
             FilesMvRequest => FilesChanged, FROM_TO;
         /// end the calling member's turn without a commit
         FilesRelease = "files.release" [Everyone, Cluster, Leader, Internal]:
             Nothing => Nothing, "{}";
         /// remove a mutable file or directory
-        FilesRm = "files.rm" [Everyone, Ipfs, Local]:
+        FilesRm = "files.rm" [Everyone, Ipfs, Local] Files:
             FilesRmRequest => FilesChanged, FILE;
         /// claim a new root of the mutable file system until it is committed
         FilesStage = "files.stage" [Everyone, Cluster, Leader, Internal]:
             FilesStageRequest => PinInfo, r#"{"owner":"cluster","root":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","dag_size_bytes":4}"#;
         /// show the CID, type and size of a mutable path
-        FilesStat = "files.stat" [Everyone, Ipfs, Local]:
+        FilesStat = "files.stat" [Everyone, Ipfs, Local] Read:
             FilesPathRequest => FileStat, FILE;
         /// set the modification time of a mutable file or directory
-        FilesTouch = "files.touch" [Everyone, Ipfs, Local]:
+        FilesTouch = "files.touch" [Everyone, Ipfs, Local] Files:
             FilesTouchRequest => FilesChanged, FILE;
         /// wait for the calling member's turn to commit
         FilesTurn = "files.turn" [Everyone, Cluster, Leader, Internal]:
             Nothing => FilesTurnResult, "{}";
         /// report whether this node is live and ready
-        Health = "health" [Everyone, Node, Local]:
+        Health = "health" [Everyone, Node, Local] Read:
             Nothing => NodeHealth, "{}";
         /// show this node's identity and addresses on the IPFS network
-        Id = "id" [Everyone, Ipfs, Local]:
+        Id = "id" [Everyone, Ipfs, Local] Read:
             Nothing => SwarmInfo, "{}";
         /// extract index metadata from roots that a member holds
         IndexDescribe = "index.describe" [Members, Index, Any, Internal]:
             DescribeRequest => Descriptions, r#"{"questions":[]}"#;
         /// search the index by words and filters (paginated)
-        IndexFind = "index.find" [Everyone, Ipfs, Local]:
+        IndexFind = "index.find" [Everyone, Ipfs, Local] Read:
             TableQuery => IndexPage, r#"{"words":"report","where":"size_bytes > 1MiB"}"#;
         /// index new content and write it to segments now
         IndexFlush = "index.flush" [Members, Cluster, Local]:
             FlushRequest => IndexStats, "{}";
         /// read a page of any table in Arrow format
-        IndexPageOf = "index.page" [Everyone, Cluster, Master, Internal]:
+        IndexPageOf = "index.page" [Everyone, Cluster, Master, Internal] Read:
             TablePageRequest => TablePage, r#"{"table":"nodes"}"#;
         /// pin a snapshot of the index as standard Parquet files
         IndexPublish = "index.publish" [Members, Cluster, Local]:
@@ -238,10 +243,10 @@ crate::operations! {
         IndexShard = "index.shard" [Members, Cluster, Leader, Internal]:
             ShardRequest => ShardInfo, r#"{"shard":0,"work":"flush"}"#;
         /// show a CID's index records, as a root and in directories
-        IndexShow = "index.show" [Everyone, Ipfs, Local]:
+        IndexShow = "index.show" [Everyone, Ipfs, Local] Read:
             CidRequest => IndexPage, CID;
         /// show statistics of the index shards
-        IndexStatsShow = "index.stats" [Everyone, Cluster, Leader]:
+        IndexStatsShow = "index.stats" [Everyone, Cluster, Leader] Read:
             Nothing => IndexStats, "{}";
         /// verify every index segment against the claims
         IndexVerify = "index.verify" [Members, Cluster, Local]:
@@ -250,94 +255,94 @@ crate::operations! {
         KeyExport = "key.export" [Everyone, Ipfs, Local]:
             KeyExportRequest => KeyExported, KEY;
         /// generate an Ed25519 key for an IPNS name
-        KeyGen = "key.gen" [Everyone, Ipfs, Local]:
+        KeyGen = "key.gen" [Everyone, Ipfs, Local] Local:
             KeyRequest => IpnsKey, KEY;
         /// import a private IPNS key
-        KeyImport = "key.import" [Everyone, Ipfs, Local]:
+        KeyImport = "key.import" [Everyone, Ipfs, Local] Local:
             KeyImportRequest => IpnsKey, r#"{"name":"site","key":"CAESQA=="}"#;
         /// list this node's IPNS keys
-        KeyLs = "key.ls" [Everyone, Ipfs, Local]:
+        KeyLs = "key.ls" [Everyone, Ipfs, Local] Local:
             Nothing => KeyList, "{}";
         /// change the name under which this node stores an IPNS key
-        KeyRename = "key.rename" [Everyone, Ipfs, Local]:
+        KeyRename = "key.rename" [Everyone, Ipfs, Local] Local:
             KeyRenameRequest => KeyRenamed, r#"{"from":"site","to":"blog"}"#;
         /// delete an IPNS key
-        KeyRm = "key.rm" [Everyone, Ipfs, Local]:
+        KeyRm = "key.rm" [Everyone, Ipfs, Local] Local:
             KeyRequest => IpnsKey, KEY;
         /// list a directory's entries
-        ContentLs = "ls" [Everyone, Ipfs, Local]:
+        ContentLs = "ls" [Everyone, Ipfs, Local] Read:
             LsRequest => LsPage, PATH;
         /// show this node's metrics
-        Metrics = "metrics" [Everyone, Node, Local]:
+        Metrics = "metrics" [Everyone, Node, Local] Read:
             Nothing => NodeMetrics, "{}";
         /// validate and store a signed IPNS record
-        NameImport = "name.import" [Everyone, Ipfs, Leader]:
+        NameImport = "name.import" [Everyone, Ipfs, Leader] Local:
             NameImportRequest => NameInfo, r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8","record":"QgBKAA=="}"#;
         /// find the newest IPNS record of a name, also in the DHT
-        NameLookup = "name.lookup" [Everyone, Ipfs, Local, Internal]:
+        NameLookup = "name.lookup" [Everyone, Ipfs, Local, Internal] Read:
             NameRequest => NameInfo, NAME;
         /// list the stored IPNS records
-        NameLs = "name.ls" [Everyone, Ipfs, Master]:
+        NameLs = "name.ls" [Everyone, Ipfs, Master] Local:
             KeyPageRequest => NamePage, "{}";
         /// point an IPNS name to a path, and keep republishing it
-        NamePublish = "name.publish" [Everyone, Ipfs, Local]:
+        NamePublish = "name.publish" [Everyone, Ipfs, Local] Local:
             NamePublishRequest => NamePublished, PATH;
         /// resolve an IPNS name or a DNSLink domain to a path
-        NameResolve = "name.resolve" [Everyone, Ipfs, Local]:
+        NameResolve = "name.resolve" [Everyone, Ipfs, Local] Read:
             NameResolveRequest => NameResolved, NAME;
         /// remove a stored IPNS record
-        NameRm = "name.rm" [Everyone, Ipfs, Leader]:
+        NameRm = "name.rm" [Everyone, Ipfs, Leader] Local:
             NameRequest => NameInfo, NAME;
         /// show an IPNS record as this node has it
-        NameShow = "name.show" [Everyone, Ipfs, Local]:
+        NameShow = "name.show" [Everyone, Ipfs, Local] Read:
             NameRequest => NameInfo, NAME;
         /// read this node's wall clock
         NodeClock = "node.clock" [Everyone, Cluster, Any, Internal]:
             Nothing => ClockAnswer, "{}";
         /// stop placing new replicas on a member; existing ones stay
-        NodeCordon = "node.cordon" [Everyone, Cluster, Leader]:
+        NodeCordon = "node.cordon" [Everyone, Cluster, Leader] Nodes:
             NodeRequest => NodeInfo, NODE;
         /// cordon a member and move its pins to others
-        NodeDrain = "node.drain" [Everyone, Cluster, Leader]:
+        NodeDrain = "node.drain" [Everyone, Cluster, Leader] Nodes:
             NodeRequest => NodeInfo, NODE;
         /// preview the effects of changing a member's role
-        NodeForecast = "node.forecast" [Everyone, Cluster, Leader]:
+        NodeForecast = "node.forecast" [Everyone, Cluster, Leader] Nodes:
             NodeRoleRequest => RoleForecast, r#"{"node":"n2","role":"worker"}"#;
         /// join this standalone node to a cluster
         NodeJoin = "node.join" [Everyone, Node, Local]:
             NodeJoinRequest => Joined, r#"{"token":"ipfskit1…"}"#;
         /// list members from this node's last known state
-        NodeKnown = "node.known" [Everyone, Cluster, Local]:
+        NodeKnown = "node.known" [Everyone, Cluster, Local] Read:
             Nothing => NodeList, "{}";
         /// move a member's pins to others, then remove it
-        NodeLeave = "node.leave" [Everyone, Cluster, Leader]:
+        NodeLeave = "node.leave" [Everyone, Cluster, Leader] Nodes:
             NodeRequest => NodeInfo, NODE;
         /// list all members
-        NodeLs = "node.ls" [Everyone, Cluster, Leader]:
+        NodeLs = "node.ls" [Everyone, Cluster, Leader] Read:
             Nothing => NodeList, "{}";
         /// show the replicas still to be moved off a member, and any that are stuck
-        NodeMoving = "node.moving" [Everyone, Cluster, Leader]:
+        NodeMoving = "node.moving" [Everyone, Cluster, Leader] Nodes:
             NodeRequest => Moving, NODE;
         /// dial every address of a member from this node
         NodeProbe = "node.probe" [Everyone, Cluster, Any, Internal]:
             ProbeRequest => ProbeAnswer, r#"{"node":2}"#;
         /// check connectivity between this node and the other members
-        NodeReach = "node.reach" [Everyone, Cluster, Local]:
+        NodeReach = "node.reach" [Everyone, Cluster, Local] Nodes:
             Nothing => ReachList, "{}";
         /// remove a member immediately and permanently
-        NodeRm = "node.rm" [Masters, Cluster, Leader]:
+        NodeRm = "node.rm" [Masters, Cluster, Leader] Nodes:
             NodeRequest => NodeRemoved, NODE;
         /// change a member's role
         NodeRole = "node.role" [Masters, Cluster, Leader]:
             NodeRoleRequest => NodeInfo, r#"{"node":"n2","role":"worker"}"#;
         /// show one member
-        NodeShow = "node.show" [Everyone, Cluster, Leader]:
+        NodeShow = "node.show" [Everyone, Cluster, Leader] Read:
             NodeRequest => NodeInfo, NODE;
         /// cancel the cordon or drain of a member
-        NodeUncordon = "node.uncordon" [Everyone, Cluster, Leader]:
+        NodeUncordon = "node.uncordon" [Everyone, Cluster, Leader] Nodes:
             NodeRequest => NodeInfo, NODE;
         /// pin a CID in the cluster, or locally on a standalone node
-        PinAdd = "pin.add" [Everyone, Ipfs, Leader]:
+        PinAdd = "pin.add" [Everyone, Ipfs, Leader] Pin:
             PinAddRequest => PinInfo, CID;
         /// transfer the claims of a leecher's users to the cluster
         PinAdopt = "pin.adopt" [Masters, Cluster, Leader]:
@@ -351,6 +356,9 @@ crate::operations! {
         /// verify that a holder has the replica it reports
         PinCheck = "pin.check" [Everyone, Cluster, Leader, Internal]:
             PinCheckRequest => CopyChecked, r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","node":2}"#;
+        /// list the caller's claims on a root, oldest first
+        PinClaims = "pin.claims" [Everyone, Ipfs, Leader] Read:
+            PinClaimsRequest => ClaimList, CID;
         /// show how far a member is with fetching a root
         PinFetching = "pin.fetching" [Everyone, Cluster, Any, Internal]:
             CidRequest => HolderFetch, CID;
@@ -373,22 +381,25 @@ crate::operations! {
         PinHurry = "pin.hurry" [Everyone, Cluster, Any, Internal]:
             CidRequest => Nothing, CID;
         /// list pins from a master's last known state (paginated)
-        PinKnown = "pin.known" [Everyone, Cluster, AnyMaster]:
+        PinKnown = "pin.known" [Everyone, Cluster, AnyMaster] Read:
             PinKnownRequest => PinPage, r#"{"page":{"limit":100}}"#;
         /// list pins (paginated)
-        PinLs = "pin.ls" [Everyone, Ipfs, Master]:
+        PinLs = "pin.ls" [Everyone, Ipfs, Master] Read:
             PinLsRequest => PinPage, r#"{"limit":100}"#;
         /// show the bytes that the incomplete replicas of a pin have fetched
-        PinProgress = "pin.progress" [Everyone, Ipfs, Local]:
+        PinProgress = "pin.progress" [Everyone, Ipfs, Local] Read:
             CidRequest => ProgressList, CID;
         /// make a holder check again whether it should announce a root
         PinRecheck = "pin.recheck" [Everyone, Cluster, Any, Internal]:
             CidRequest => Nothing, CID;
+        /// retry the failed replicas of a pin now
+        PinRecover = "pin.recover" [Everyone, Ipfs, Leader] Pin:
+            CidRequest => PinInfo, CID;
         /// remove a claim on a root; it stays pinned while other claims exist
-        PinRm = "pin.rm" [Everyone, Ipfs, Leader]:
+        PinRm = "pin.rm" [Everyone, Ipfs, Leader] Pin:
             PinRmRequest => PinRemoved, CID;
         /// show a pin and its replicas
-        PinStatus = "pin.status" [Everyone, Ipfs, Leader]:
+        PinStatus = "pin.status" [Everyone, Ipfs, Leader] Read:
             CidRequest => PinInfo, CID;
         /// count all pins by state
         PinSummarize = "pin.summary" [Everyone, Cluster, AnyMaster, Internal]:
@@ -396,154 +407,160 @@ crate::operations! {
         /// stop following a path, and remove its claims or keep the current version
         PinUnfollow = "pin.unfollow" [Everyone, Ipfs, Leader]:
             PinUnfollowRequest => PinUnfollowed, FOLLOWED;
+        /// pin a root with the options of the caller's claim on another
+        PinUpdate = "pin.update" [Everyone, Ipfs, Local] Pin:
+            PinUpdateRequest => PinInfo, r#"{"from":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","to":"bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku"}"#;
         /// wait for a pin or its replicas to change
-        PinWait = "pin.wait" [Everyone, Ipfs, Local]:
+        PinWait = "pin.wait" [Everyone, Ipfs, Local] Read:
             PinWaitRequest => PinInfo, r#"{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","status":"pinning","within_ms":1000}"#;
         /// add or update many pins, with a result for each
-        PinsAdd = "pins.add" [Everyone, Ipfs, Leader]:
+        PinsAdd = "pins.add" [Everyone, Ipfs, Leader] Pin:
             PinsAddRequest => PinsAdded, r#"{"pins":[{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e"}]}"#;
         /// show many pins and their replicas
-        PinsStatus = "pins.status" [Everyone, Ipfs, Leader]:
+        PinsStatus = "pins.status" [Everyone, Ipfs, Leader] Read:
             PinsStatusRequest => PinsInfo, r#"{"pins":[{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e"}]}"#;
         /// list the pubsub topics that this node subscribes to
-        PubsubLs = "pubsub.ls" [Everyone, Ipfs, Local]:
+        PubsubLs = "pubsub.ls" [Everyone, Ipfs, Local] Local:
             Nothing => TopicList, "{}";
         /// list the connected IPFS peers that subscribe to a topic
-        PubsubPeers = "pubsub.peers" [Everyone, Ipfs, Local]:
+        PubsubPeers = "pubsub.peers" [Everyone, Ipfs, Local] Local:
             TopicRequest => TopicPeers, TOPIC;
         /// publish a message to a pubsub topic
-        PubsubPub = "pubsub.pub" [Everyone, Ipfs, Local]:
+        PubsubPub = "pubsub.pub" [Everyone, Ipfs, Local] Local:
             TopicPublishRequest => TopicPeers, r#"{"topic":"news","data":"aGVsbG8="}"#;
         /// recommend a role for a machine that is about to join
-        RoleAdvised = "role.advise" [Everyone, Cluster, Leader]:
+        RoleAdvised = "role.advise" [Everyone, Cluster, Leader] Nodes:
             NodeSketch => RoleAdvice, r#"{"memory_bytes":8589934592,"disk_bytes":1000000000000}"#;
         /// show members' resources and the roles they are eligible for
-        RoleShow = "role.show" [Everyone, Cluster, Leader]:
+        RoleShow = "role.show" [Everyone, Cluster, Leader] Read:
             RoleShowRequest => RoleList, r#"{"node":"n2"}"#;
         /// find the DHT peers that are closest to a peer ID
-        RoutingClosest = "routing.closest" [Everyone, Ipfs, Local]:
+        RoutingClosest = "routing.closest" [Everyone, Ipfs, Local] Read:
             PeerRequest => ClosestPeers, PEER;
         /// look up an IPFS peer's addresses
-        RoutingFindPeer = "routing.findpeer" [Everyone, Ipfs, Local]:
+        RoutingFindPeer = "routing.findpeer" [Everyone, Ipfs, Local] Read:
             PeerRequest => PeerAddrs, PEER;
         /// find the IPFS peers that announce a block
-        RoutingFindProviders = "routing.findprovs" [Everyone, Ipfs, Local]:
+        RoutingFindProviders = "routing.findprovs" [Everyone, Ipfs, Local] Read:
             ProvidersRequest => ProviderList, CID;
         /// announce a stored block on the IPFS network, once
-        RoutingProvide = "routing.provide" [Everyone, Ipfs, Local]:
+        RoutingProvide = "routing.provide" [Everyone, Ipfs, Local] Local:
             CidRequest => Announced, CID;
         /// show the type and size of a path
-        ContentStat = "stat" [Everyone, Ipfs, Local]:
+        ContentStat = "stat" [Everyone, Ipfs, Local] Read:
             PathRequest => ContentInfo, PATH;
         /// list role changes with their time and reason
-        RolesDecided = "role.history" [Everyone, Cluster, Master]:
+        RolesDecided = "role.history" [Everyone, Cluster, Master] Read:
             Nothing => RoleHistory, "{}";
         /// show the planned automatic role changes
-        RolesPlanned = "role.plan" [Everyone, Cluster, Leader]:
+        RolesPlanned = "role.plan" [Everyone, Cluster, Leader] Read:
             Nothing => RolePlan, "{}";
         /// show a summary of this node's status
-        Status = "status" [Everyone, Node, Local]:
+        Status = "status" [Everyone, Node, Local] Read:
             Nothing => NodeStatus, "{}";
         /// run garbage collection now
-        StoreGc = "store.gc" [Everyone, Ipfs, Local]:
+        StoreGc = "store.gc" [Everyone, Ipfs, Local] Pin:
             Nothing => CollectReport, "{}";
         /// list this node's blocks (paginated)
-        StoreLs = "store.ls" [Everyone, Ipfs, Local]:
+        StoreLs = "store.ls" [Everyone, Ipfs, Local] Local:
             BlockPageRequest => BlockPage, "{}";
         /// show block store statistics
-        StoreStat = "store.stat" [Everyone, Ipfs, Local]:
+        StoreStat = "store.stat" [Everyone, Ipfs, Local] Read:
             Nothing => StoreFigures, "{}";
         /// connect to an IPFS peer
-        SwarmConnect = "swarm.connect" [Everyone, Ipfs, Local]:
+        SwarmConnect = "swarm.connect" [Everyone, Ipfs, Local] Local:
             PeerRequest => PeerAddrs, PEER;
         /// close the connections to an IPFS peer
-        SwarmDisconnect = "swarm.disconnect" [Everyone, Ipfs, Local]:
+        SwarmDisconnect = "swarm.disconnect" [Everyone, Ipfs, Local] Local:
             PeerRequest => PeerAddrs, PEER;
         /// list the connected IPFS peers
-        SwarmPeers = "swarm.peers" [Everyone, Ipfs, Local]:
+        SwarmPeers = "swarm.peers" [Everyone, Ipfs, Local] Local:
             Nothing => SwarmPeerList, "{}";
         /// measure one round trip to an IPFS peer
-        SwarmPing = "swarm.ping" [Everyone, Ipfs, Local]:
+        SwarmPing = "swarm.ping" [Everyone, Ipfs, Local] Local:
             PeerRequest => RoundTrip, PEER;
         /// cancel a task and stop its jobs
-        TaskCancel = "task.cancel" [Everyone, Cluster, Leader]:
+        TaskCancel = "task.cancel" [Everyone, Cluster, Leader] Tasks:
             TaskRequest => TaskInfo, TASK;
         /// validate a task and show who could run it, without storing or submitting it
-        TaskCheck = "task.check" [Everyone, Cluster, Local]:
+        TaskCheck = "task.check" [Everyone, Cluster, Local] Read:
             TaskSpec => Explanation, SPEC;
         /// wait for task changes and return the changed tasks
-        TaskChanges = "task.events" [Everyone, Cluster, Master]:
+        TaskChanges = "task.events" [Everyone, Cluster, Master] Read:
             TaskEventsRequest => TaskEvents, "{}";
         /// explain why a task is waiting, or where it was scheduled and why
-        TaskExplain = "task.explain" [Everyone, Cluster, Leader]:
+        TaskExplain = "task.explain" [Everyone, Cluster, Leader] Read:
             TaskRequest => Explanation, TASK;
         /// show who could run a task whose fan-out is already expanded
-        TaskForecast = "task.forecast" [Everyone, Cluster, Leader, Internal]:
+        TaskForecast = "task.forecast" [Everyone, Cluster, Leader, Internal] Read:
             TaskSpec => Explanation, SPEC;
         /// list a task's items and their results (paginated)
-        TaskItems = "task.items" [Everyone, Cluster, Master]:
+        TaskItems = "task.items" [Everyone, Cluster, Master] Read:
             TaskItemsRequest => ItemPage, TASK;
         /// list the task kinds and who can run them
-        TaskKinds = "task.kinds" [Everyone, Cluster, Leader]:
+        TaskKinds = "task.kinds" [Everyone, Cluster, Leader] Read:
             Nothing => KindList, "{}";
         /// read a task's log, one chunk at a time
-        TaskLogs = "task.logs" [Everyone, Cluster, Master]:
+        TaskLogs = "task.logs" [Everyone, Cluster, Master] Read:
             TaskLogsRequest => LogPart, TASK;
         /// list tasks (paginated)
-        TaskLs = "task.ls" [Everyone, Cluster, Master]:
+        TaskLs = "task.ls" [Everyone, Cluster, Master] Read:
             TaskLsRequest => TaskPage, r#"{"state":"failed"}"#;
         /// requeue the unsuccessful items of a finished task
-        TaskRetry = "task.retry" [Everyone, Cluster, Leader]:
+        TaskRetry = "task.retry" [Everyone, Cluster, Leader] Tasks:
             TaskRequest => TaskInfo, TASK;
         /// submit a task
-        TaskRun = "task.run" [Everyone, Cluster, Local]:
+        TaskRun = "task.run" [Everyone, Cluster, Local] Tasks:
             TaskSpec => TaskSubmitted, SPEC;
         /// show one task
-        TaskShow = "task.show" [Everyone, Cluster, Master]:
+        TaskShow = "task.show" [Everyone, Cluster, Master] Read:
             TaskRequest => TaskInfo, TASK;
         /// show a task's specification
-        TaskSpecShow = "task.spec" [Everyone, Cluster, Master]:
+        TaskSpecShow = "task.spec" [Everyone, Cluster, Master] Read:
             TaskRequest => TaskSpec, TASK;
         /// wait for a task to change or finish
-        TaskWait = "task.wait" [Everyone, Cluster, Leader]:
+        TaskWait = "task.wait" [Everyone, Cluster, Leader] Read:
             TaskWaitRequest => TaskInfo, r#"{"id":1,"within_ms":1000}"#;
         /// submit many tasks atomically
-        TasksSubmit = "tasks.submit" [Everyone, Cluster, Leader]:
+        TasksSubmit = "tasks.submit" [Everyone, Cluster, Leader] Tasks:
             TasksSubmitRequest => TaskSubmitted, r#"{"tasks":[{"run":{"kind":"noop"}}]}"#;
+        /// show the caller's user, token and scopes
+        Whoami = "whoami" [Everyone, Node, Local] Read:
+            Nothing => CallerInfo, "{}";
     }
     streamed {
         /// import files and pin them
-        Add = "add" [Everyone, Ipfs]: r#"{"path":"photos"}"#;
+        Add = "add" [Everyone, Ipfs] Pin: r#"{"path":"photos"}"#;
         /// read a block's bytes
-        BlockGet = "block.get" [Everyone, Ipfs]: CID;
+        BlockGet = "block.get" [Everyone, Ipfs] Read: CID;
         /// store a block
-        BlockPut = "block.put" [Everyone, Ipfs]: r#"{"bytes":"aGVsbG8="}"#;
+        BlockPut = "block.put" [Everyone, Ipfs] Pin: r#"{"bytes":"aGVsbG8="}"#;
         /// read a file's bytes
-        Cat = "cat" [Everyone, Ipfs]: PATH;
+        Cat = "cat" [Everyone, Ipfs] Read: PATH;
         /// back up the cluster state to a file, without blocks
         ClusterBackup = "cluster.backup" [Masters, Cluster]: r#"{"to":"cluster.backup"}"#;
         /// export a DAG as a CAR
-        DagExport = "dag.export" [Everyone, Ipfs]: EXPORT;
+        DagExport = "dag.export" [Everyone, Ipfs] Read: EXPORT;
         /// read a value in a DAG
-        DagGet = "dag.get" [Everyone, Ipfs]: PATH;
+        DagGet = "dag.get" [Everyone, Ipfs] Read: PATH;
         /// import a CAR and pin its roots
-        DagImport = "dag.import" [Everyone, Ipfs]: r#"{"path":"dag.car"}"#;
+        DagImport = "dag.import" [Everyone, Ipfs] Pin: r#"{"path":"dag.car"}"#;
         /// store a value as a block
-        DagPut = "dag.put" [Everyone, Ipfs]: r#"{"value":{"a":1}}"#;
+        DagPut = "dag.put" [Everyone, Ipfs] Pin: r#"{"value":{"a":1}}"#;
         /// read a mutable file's bytes
-        FilesRead = "files.read" [Everyone, Ipfs]: r#"{"path":"/docs/a.txt"}"#;
+        FilesRead = "files.read" [Everyone, Ipfs] Read: r#"{"path":"/docs/a.txt"}"#;
         /// write bytes to a mutable file
-        FilesWrite = "files.write" [Everyone, Ipfs]: r#"{"path":"/a.txt","create":true,"bytes":"aGVsbG8="}"#;
+        FilesWrite = "files.write" [Everyone, Ipfs] Files: r#"{"path":"/a.txt","create":true,"bytes":"aGVsbG8="}"#;
         /// download a file or directory
-        Get = "get" [Everyone, Ipfs]: GET;
+        Get = "get" [Everyone, Ipfs] Read: GET;
         /// export the index or another table as Arrow, Parquet, CSV or JSON lines
-        IndexExport = "index.export" [Everyone, Ipfs]: r#"{"format":"parquet","to":"content.parquet"}"#;
+        IndexExport = "index.export" [Everyone, Ipfs] Read: r#"{"format":"parquet","to":"content.parquet"}"#;
         /// receive the messages of a pubsub topic
-        PubsubSub = "pubsub.sub" [Everyone, Ipfs]: TOPIC;
+        PubsubSub = "pubsub.sub" [Everyone, Ipfs] Local: TOPIC;
         /// list the links of a block or a DAG
-        Refs = "refs" [Everyone, Ipfs]: PATH;
+        Refs = "refs" [Everyone, Ipfs] Read: PATH;
         /// read and verify every block
-        StoreVerify = "store.verify" [Everyone, Ipfs]: "{}";
+        StoreVerify = "store.verify" [Everyone, Ipfs] Local: "{}";
     }
     also_streamed {
         ContentLs;
