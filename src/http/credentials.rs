@@ -80,7 +80,8 @@ pub(crate) fn node_with_token(
     Arc::clone(node).acting_as(Credential::Token(secret))
 }
 
-fn token_of(headers: &HeaderMap) -> Option<Cow<'_, [u8]>> {
+/// The token in a request, which is not checked.
+pub fn token_of(headers: &HeaderMap) -> Option<Cow<'_, [u8]>> {
     let header = headers.get(AUTHORIZATION).filter(|it| it.len() <= HEADER_BYTES_MAX)?;
     let (scheme, value) = header.to_str().ok()?.split_once(' ')?;
     let value = value.trim().as_bytes();

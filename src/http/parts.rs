@@ -143,6 +143,18 @@ impl Upload {
         Ok(bytes)
     }
 
+    /// All of a body that is not multipart, which `what` names in an error.
+    pub async fn raw(&mut self, what: &str, max_bytes: usize) -> Result<Vec<u8>, Failure> {
+        let mut bytes = Vec::new();
+        while let Some(data) = self.receive().await? {
+            if bytes.len() + data.len() > max_bytes {
+                return Err(Unread::TooLarge.failure(what, max_bytes));
+            }
+            bytes.extend_from_slice(&data);
+        }
+        Ok(bytes)
+    }
+
     /// Imports the current part as a CAR.
     pub async fn import_car(
         &mut self,

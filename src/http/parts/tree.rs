@@ -8,10 +8,12 @@ use ipfs_kit_actors::api::{AddEvent, AddOptions, Added, Attributes, Failure, Nod
 use ipfs_kit_content::limits::MAX_SYMLINK_TARGET_LEN_BYTES;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
+use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 
 use super::Upload;
 use super::source::{Piece, source};
+use crate::chunked::Lines;
 use crate::multipart::{Part, PartKind};
 
 /// Bytes of a file between two progress reports.
@@ -48,14 +50,14 @@ pub struct Imported {
     pub root: Entry,
 }
 
-/// The API's part in an import.
+/// What differs between the APIs.
 pub trait Observer: Sync {
     /// The mode and time to store for a part.
     fn attributes(&self, part: &Part) -> Attributes;
-    /// This many bytes of the file at `path` have been read.
-    fn progress(&self, path: &str, read_bytes: u64) -> impl Future<Output = ()> + Send;
-    /// A file or link below the root has its CID.
-    fn file(&self, entry: Entry) -> impl Future<Output = ()> + Send;
+    /// The line, if any, which says that this many bytes of the file at `path` have been read.
+    fn progress(&self, path: &str, read_bytes: u64) -> Option<Value>;
+    /// The line, if any, for a file or link below the root.
+    fn file(&self, entry: &Entry) -> Option<Value>;
 }
 
 impl Top {
@@ -84,14 +86,15 @@ impl Top {
     }
 
     /// Imports the parts that belong to this root. The first must have been peeked at, but not begun.
-    pub async fn import<O: Observer>(
+    pub async fn import(
         &self,
         node: &dyn Node,
         upload: &mut Upload,
         options: AddOptions,
-        observer: &O,
+        observer: &dyn Observer,
+        out: &Lines,
     ) -> Result<Imported, Failure> {
-        let import = Import { top: self, observer, directories: Mutex::default() };
+        let import = Import { top: self, observer, out, directories: Mutex::default() };
         let (source, pieces, has_started) = source();
         let (events, mut received) = mpsc::channel(EVENTS_MAX);
         let options = AddOptions { entries: true, ..options };
@@ -121,14 +124,21 @@ impl Top {
     }
 }
 
-struct Import<'a, O> {
+struct Import<'a> {
     top: &'a Top,
-    observer: &'a O,
+    observer: &'a dyn Observer,
+    out: &'a Lines,
     /// The paths of the directories so far. The node's events do not say what an entry is.
     directories: Mutex<BTreeSet<String>>,
 }
 
-impl<O: Observer> Import<'_, O> {
+impl Import<'_> {
+    async fn send(&self, line: Option<Value>) {
+        if let Some(line) = line {
+            self.out.send(line).await;
+        }
+    }
+
     fn directories(&self) -> MutexGuard<'_, BTreeSet<String>> {
         self.directories.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -141,7 +151,7 @@ impl<O: Observer> Import<'_, O> {
         if is_held {
             held.push(entry);
         } else {
-            self.observer.file(entry).await;
+            self.send(self.observer.file(&entry)).await;
         }
     }
 
@@ -208,11 +218,11 @@ impl<O: Observer> Import<'_, O> {
                 return Ok(false);
             }
             if read_bytes - reported_bytes >= PROGRESS_BYTES {
-                self.observer.progress(&text, read_bytes).await;
+                self.send(self.observer.progress(&text, read_bytes)).await;
                 reported_bytes = read_bytes;
             }
         }
-        self.observer.progress(&text, read_bytes).await;
+        self.send(self.observer.progress(&text, read_bytes)).await;
         Ok(pieces.send(Piece::EndOfFile).await.is_ok())
     }
 

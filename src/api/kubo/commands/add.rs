@@ -114,17 +114,13 @@ impl Observer for Import<'_> {
         self.plan.attributes(part)
     }
 
-    async fn progress(&self, path: &str, read_bytes: u64) {
-        if self.call.flag("progress") {
-            let line = json!({ "Name": self.top.name_of(path), "Bytes": read_bytes });
-            self.out.send(line).await;
-        }
+    fn progress(&self, path: &str, read_bytes: u64) -> Option<Value> {
+        let line = || json!({ "Name": self.top.name_of(path), "Bytes": read_bytes });
+        self.call.flag("progress").then(line)
     }
 
-    async fn file(&self, entry: Entry) {
-        if !self.call.flag("silent") {
-            self.out.send(self.line(&entry)).await;
-        }
+    fn file(&self, entry: &Entry) -> Option<Value> {
+        (!self.call.flag("silent")).then(|| self.line(entry))
     }
 }
 
@@ -133,7 +129,7 @@ impl Import<'_> {
     async fn run(&self, upload: &mut Upload, position: usize) -> Result<(), Error> {
         let options = self.plan.options.clone();
         let Imported { added, directories, root } =
-            self.top.import(self.call.node(), upload, options, self).await?;
+            self.top.import(self.call.node(), upload, options, self, self.out).await?;
         if added.claims_beside > 0 {
             claims::remove_others(self.call, &added.root, &self.plan.options.name).await?;
         }
