@@ -248,6 +248,42 @@ pub static KEYS: &[Key] = &[
         "Kubo RPC requests in progress; more get status 429.",
     ),
     key(
+        "cluster_api.listen",
+        Form::Api,
+        "",
+        "Address of the ipfs-cluster REST API, such as 127.0.0.1:9094; empty means off. Any address but loopback requires a token.",
+    ),
+    key(
+        "cluster_api.require_token",
+        Form::Switch,
+        "false",
+        "Whether the ipfs-cluster REST API requires a token on loopback too; set it behind a proxy.",
+    ),
+    key(
+        "cluster_api.origins",
+        Form::Texts("origins"),
+        "",
+        "Further origins whose scripts may call the ipfs-cluster REST API; * means all.",
+    ),
+    key(
+        "cluster_api.tls_certificate",
+        Form::File,
+        "",
+        "Certificate chain in PEM format; the ipfs-cluster REST API then speaks only HTTPS. It is reloaded when it changes.",
+    ),
+    key(
+        "cluster_api.tls_key",
+        Form::File,
+        "",
+        "Private key of cluster_api.tls_certificate, in PEM format.",
+    ),
+    key(
+        "cluster_api.requests",
+        Form::Count(1, 1 << 20),
+        "1024",
+        "ipfs-cluster REST requests in progress; more get status 429.",
+    ),
+    key(
         "ipfs.network",
         Form::Choice(&["off", "local", "public"]),
         "off",

@@ -17,6 +17,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 pub use address::{ApiAddress, GatewayUrl, HostPort};
+pub use cluster_api::ClusterApiSettings;
 pub use edit::with_setting;
 pub use error::{ConfigError, Problem};
 pub use file::yaml_message;
@@ -31,6 +32,7 @@ pub use origin::Origin;
 pub use write::{file_without, help_text, initial_file};
 
 pub mod address;
+mod cluster_api;
 mod edit;
 mod error;
 mod file;
@@ -72,6 +74,8 @@ pub struct Settings {
     pub gateway: GatewaySettings,
     /// The Kubo RPC API.
     pub kubo: KuboSettings,
+    /// ipfs-cluster's REST API.
+    pub cluster_api: ClusterApiSettings,
     /// The IPFS swarm.
     pub ipfs: IpfsSettings,
     /// Disk.

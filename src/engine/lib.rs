@@ -32,6 +32,7 @@ use ipfs_kit_store::folder::Folder;
 use tokio_util::sync::CancellationToken;
 
 mod addresses;
+mod cluster_api;
 mod entering;
 mod error;
 mod exposure;
@@ -218,7 +219,8 @@ async fn interfaces(
     let gateway = gateway::listen(settings).await?;
     let url = gateway.as_ref().map(OwnListener::url);
     let kubo = kubo::listen(settings, Arc::clone(&tokens), shutdown.clone()).await?;
-    let listeners: Vec<OwnListener> = gateway.into_iter().chain(kubo).collect();
+    let mut listeners: Vec<OwnListener> = gateway.into_iter().chain(kubo).collect();
+    listeners.extend(cluster_api::listen(settings, Arc::clone(&tokens)).await?);
     let meters = listeners.iter().map(|listener| listener.meter.clone()).collect();
     let api = interface::api_interface(settings, Rc::clone(front), tokens, meters);
     Ok((listeners.into_iter().map(OwnListener::interface).chain([api]).collect(), url))

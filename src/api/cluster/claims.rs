@@ -1,0 +1,127 @@
+//! The one claim that this API keeps for each caller and CID.
+//!
+//! Pinning under a new name makes a new claim and then removes the earlier one. No other claim is ever touched.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_client::ipfs_cluster::{self, Pin, Time, UNNAMED, pin_name};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{
+    self, OwnClaim, PinClaimsRequest, PinInfo, PinRmRequest, PinUpdateRequest,
+};
+
+use crate::call::Call;
+use crate::directory::Peers;
+use crate::options::PinOptions;
+
+/// The caller's claims, oldest first. There are several only during a change of name, or after an interrupted one.
+async fn own(call: &Call, cid: &Cid) -> Result<Vec<OwnClaim>, Failure> {
+    let request = PinClaimsRequest { cid: cid.clone(), prefix: UNNAMED.to_owned() };
+    let mut claims = call.find::<ops::PinClaims>(request).await?.unwrap_or_default().items;
+    claims.retain(|own| pin_name(&own.claim.name).is_some());
+    claims.sort_by_key(|own| own.claim.id);
+    Ok(claims)
+}
+
+fn not_own(cid: &Cid) -> Failure {
+    Failure::new(Code::NotFound, format!("{cid} was not pinned through this API by this caller"))
+        .hint("`pin.status` shows its claims, if it has any")
+}
+
+async fn release(call: &Call, own: OwnClaim) -> Result<(), Failure> {
+    let request = PinRmRequest { name: Some(own.claim.name), ..PinRmRequest::of(own.cid.clone()) };
+    let Err(failure) = call.find::<ops::PinRm>(request).await else { return Ok(()) };
+    // The same code means a missing scope, and that another request has removed the claim while others remain.
+    if failure.code == Code::NotPermitted {
+        let left = self::own(call, &own.cid).await?;
+        if left.iter().all(|it| it.claim.id != own.claim.id) {
+            return Ok(());
+        }
+    }
+    Err(failure)
+}
+
+/// Removes the caller's claims that are older than the one named `kept`. Newer ones stay, or two concurrent requests
+/// could remove each other's.
+pub(crate) async fn remove_older(call: &Call, cid: &Cid, kept: &str) -> Result<(), Failure> {
+    let mut claims = own(call, cid).await?;
+    claims.truncate(claims.iter().position(|own| own.claim.name == kept).unwrap_or(0));
+    for claim in claims {
+        release(call, claim).await?;
+    }
+    Ok(())
+}
+
+/// Makes or updates the caller's claim. It is committed when this returns, and its replicas follow.
+pub(crate) async fn pin(call: &Call, cid: &Cid, options: PinOptions) -> Result<PinInfo, Failure> {
+    if options.is_direct && own(call, cid).await?.iter().any(|own| !own.claim.direct) {
+        return Err(Failure::new(Code::Conflict, format!("{cid} is already pinned recursively"))
+            .hint("unpin it first"));
+    }
+    let name = options.name.clone();
+    let info = call.run::<ops::PinAdd>(options.into_request(cid.clone())).await?;
+    if info.claim_count > 1 {
+        remove_older(call, cid, &name).await?;
+    }
+    Ok(info)
+}
+
+/// Pins `to` with the options of the caller's claim on `from`, which stays.
+pub(crate) async fn update(
+    call: &Call,
+    from: &Cid,
+    to: &Cid,
+    options: &PinOptions,
+) -> Result<PinInfo, Failure> {
+    options.check_for_update()?;
+    let earlier = own(call, from).await?.pop().ok_or_else(|| not_own(from))?.claim.name;
+    let name = if options.name == UNNAMED { earlier.clone() } else { options.name.clone() };
+    let request = PinUpdateRequest {
+        from: from.clone(),
+        to: to.clone(),
+        name: Some(earlier),
+        new_name: Some(name.clone()),
+        expires_in_ms: options.expires_in_ms,
+        unpin: false,
+    };
+    let info = call.run::<ops::PinUpdate>(request).await?;
+    if info.claim_count > 1 {
+        remove_older(call, to, &name).await?;
+    }
+    Ok(info)
+}
+
+/// Removes the caller's claim.
+pub(crate) async fn unpin(call: &Call, cid: &Cid) -> Result<(), Failure> {
+    let claims = own(call, cid).await?;
+    if claims.is_empty() {
+        return Err(not_own(cid));
+    }
+    for claim in claims {
+        release(call, claim).await?;
+    }
+    Ok(())
+}
+
+/// A pin with the options of the caller's claim or, if there is none, with the union of all claims.
+pub(crate) async fn describe(call: &Call, peers: &Peers, info: &PinInfo) -> Result<Pin, Failure> {
+    let mut pin = Pin::of(info);
+    let may_have_own = info.claim_count > info.claims.len() as u64
+        || info.claims.iter().any(|claim| pin_name(&claim.name).is_some());
+    // With one claim, the union is that claim.
+    if info.claim_count > 1 && may_have_own {
+        let newest = own(call, &info.cid).await?.pop();
+        if let Some(OwnClaim { claim, metadata, .. }) = newest {
+            pin.name = pin_name(&claim.name).unwrap_or_default().to_owned();
+            (pin.replication_factor_min, pin.replication_factor_max) =
+                ipfs_cluster::factors(claim.replicas_min, claim.replicas_max);
+            (pin.expire_at, pin.timestamp) = (Time(claim.expires_ms), Time(Some(claim.created_ms)));
+            pin.set_direct(claim.direct);
+            pin.set_metadata(metadata);
+        }
+    }
+    if !pin.is_everywhere() {
+        pin.allocations = Some(peers.holders(info));
+    }
+    Ok(pin)
+}

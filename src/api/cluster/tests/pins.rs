@@ -1,0 +1,124 @@
+//! How pins, claims and replicas are translated.
+
+use ipfs_kit_api_testkit::{Item, cid, failure};
+use ipfs_kit_core::error_code::Code;
+use serde_json::{Value, json};
+
+use super::{Api, claim, own_claims, pin};
+
+fn states(status: &Value) -> Value {
+    let peers = status["peer_map"].as_object().unwrap().iter();
+    peers.map(|(peer, entry)| (peer.clone(), entry["status"].clone())).collect()
+}
+
+#[tokio::test]
+async fn a_new_pin_takes_one_operation_and_keeps_its_options() {
+    let api = Api::start().await;
+    api.node.answer("pin.add", Ok(pin("a", &[claim(0, "ipfs-cluster:site")])));
+    let query =
+        "name=site&replication=-1&expire-in=1m30s&meta-team=web&origins=/p2p/a,/p2p/b&shard-size=0";
+    let response = api.send(&format!("POST /pins/ipfs/{}?{query}", cid("a"))).await.json();
+    assert_eq!(response["name"], "site");
+    assert_eq!(response["allocations"], json!(["p1", "p2"]));
+    assert_eq!(response["expire_at"], "0001-01-01T00:00:00Z");
+    let request = api.calls("pin.add").remove(0);
+    assert_eq!(request["name"], "ipfs-cluster:site");
+    assert_eq!(json!([request["replicas_min"], request["replicas_max"]]), json!([1, 64]));
+    assert_eq!(request["expires_in_ms"], 90_000);
+    assert_eq!(request["metadata"], json!({ "team": "web", "ipfs-kit.origins": "/p2p/a /p2p/b" }));
+    assert!(api.calls("pin.claims").is_empty());
+
+    api.send(&format!("POST /pins/{}?user-allocations=p2,p3", cid("a"))).await;
+    let request = api.calls("pin.add").remove(1);
+    assert_eq!(request["constraint"]["nodes"], json!([2, 3]));
+    assert_eq!(request["replicas_max"], 2);
+}
+
+#[tokio::test]
+async fn an_invalid_option_is_named_and_nothing_is_pinned() {
+    let api = Api::start().await;
+    let cases = [
+        ("replicas=2", "replicas"),
+        ("mode=shallow", "mode"),
+        ("replication-min=two", "replication-min"),
+        ("replication-min=3&replication-max=2", "replication factors"),
+        ("expire-in=10ms", "expire-in"),
+        ("expire-at=1970-01-01T00:00:01Z", "expire-at"),
+        ("user-allocations=p9", "user-allocations"),
+        ("user-allocations=p2&replication=2", "user-allocations"),
+    ];
+    for (query, named) in cases {
+        let response = api.send(&format!("POST /pins/{}?{query}", cid("a"))).await;
+        assert_eq!(response.status, 400, "{query}");
+        assert!(response.body.contains(named), "{}", response.body);
+    }
+    assert!(api.calls("pin.add").is_empty());
+}
+
+#[tokio::test]
+async fn a_new_name_removes_only_the_older_claims_of_this_api() {
+    let api = Api::start().await;
+    let claims = [
+        claim(0, "ipfs-clusters"),
+        claim(3, "ipfs-cluster:old"),
+        claim(4, "ipfs-cluster:new"),
+        claim(5, "ipfs-cluster:concurrent"),
+    ];
+    api.node.answer("pin.add", Ok(pin("a", &claims)));
+    api.node.answer("pin.claims", Ok(own_claims(&claims)));
+    api.node.answer("pin.rm", Ok(json!({ "cid": cid("a"), "index": 8, "claims_left": 3 })));
+    let response = api.send(&format!("POST /pins/{}?name=new", cid("a"))).await;
+    assert_eq!(response.json()["metadata"], json!({ "own": "yes" }));
+    assert_eq!(api.calls("pin.rm"), [json!({ "cid": cid("a"), "name": "ipfs-cluster:old" })]);
+}
+
+#[tokio::test]
+async fn unpinning_needs_a_claim_of_this_api_and_the_right_to_remove_it() {
+    let api = Api::start().await;
+    let request = format!("DELETE /pins/{}", cid("a"));
+    api.node.answer("pin.status", Ok(pin("a", &[claim(0, "backup")])));
+    api.node.answer("pin.claims", Ok(own_claims(&[])));
+    api.node.answer("pin.claims", Ok(own_claims(&[claim(1, "ipfs-cluster")])));
+    assert_eq!(api.send(&request).await.status, 404);
+    assert!(api.calls("pin.rm").is_empty());
+    api.node.answer("pin.rm", Err(failure(Code::NotPermitted)));
+    assert_eq!(api.send(&request).await.status, 403);
+}
+
+#[tokio::test]
+async fn a_status_has_a_word_for_each_peer_that_passes_the_filter() {
+    let api = Api::start().await;
+    let page = json!({ "items": [pin("a", &[claim(0, "ipfs-cluster")])], "next": null });
+    api.node.answer("pin.ls", Ok(page));
+    let all = api.send("GET /pins?local=false&filter=").await.json();
+    assert_eq!(states(&all), json!({ "p1": "pinned", "p2": "pin_error", "p3": "remote" }));
+    assert_eq!(all["peer_map"]["p2"]["error"], "disk full");
+    let errors = api.send("GET /pins?filter=error").await.json();
+    assert_eq!(states(&errors), json!({ "p2": "pin_error" }));
+    assert_eq!(api.send("GET /pins?filter=error&local=true").await.status, 204);
+    assert_eq!(api.send("GET /pins?filter=pinned,lost").await.status, 400);
+
+    api.node.answer("pin.status", Err(failure(Code::NotFound)));
+    let absent = api.send(&format!("GET /pins/{}?local=true", cid("b"))).await.json();
+    assert_eq!(states(&absent), json!({ "p1": "unpinned" }));
+    assert_eq!(api.send(&format!("GET /allocations/{}", cid("b"))).await.status, 404);
+}
+
+#[tokio::test]
+async fn add_uses_ipfs_clusters_defaults_and_can_respond_with_an_array() {
+    let api = Api::start().await;
+    api.node.answer("pin.status", Ok(pin("root", &[claim(0, "ipfs-cluster:docs")])));
+    let headers = "Content-Type: multipart/form-data; boundary=b\r\n";
+    let body = "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.txt\"\r\n\r\nhello\r\n--b--\r\n";
+    let added = api.send_with("POST /add?name=docs&stream-channels=false", headers, body).await;
+    let root =
+        json!({ "name": "a.txt", "cid": cid("root"), "size": 5, "allocations": ["p1", "p2"] });
+    assert_eq!(added.json(), json!([root]));
+    assert_eq!(api.node.items()["root"], Item::File(b"hello".to_vec()));
+    let options = api.node.added_with.lock().unwrap().clone().unwrap();
+    assert_eq!(options.name, "ipfs-cluster:docs");
+    assert_eq!(options.profile.as_deref(), Some("unixfs-v0-2015"));
+
+    let car = api.send_with("POST /add?format=car", headers, body).await.json();
+    assert_eq!((&car["cid"], &car["bytes"]), (&json!(cid("root")), &json!(5)));
+}
