@@ -1,16 +1,19 @@
 #!/usr/bin/env bash
-# Prints the path of a real peer's binary, and installs the peer first if it is not cached.
+# Prints the path of a real peer's binary or JavaScript module, and installs the peer first if it is not cached.
 #
 # Usage: tests/peers/install.sh NAME
 #
 # Peers are installed from conda-forge with micromamba, under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers. Without
-# micromamba, Kubo is built with Go 1.26 or newer. If the peer can't be installed, the script prints "SKIPPED: why" to
-# stderr and exits 77.
+# micromamba, Kubo is built with Go 1.26 or newer. ipfs-cluster is always built with Go, and a name that begins with @
+# comes from npm. If the peer can't be installed, the script prints "SKIPPED: why" to stderr and exits 77.
 set -euo pipefail
 
-# The conda-forge package, its exact version, and its binary.
+# The package, its exact version, and its binary or module.
 peers='
 kubo 0.40.1 ipfs
+ipfs-cluster-ctl 1.1.6 ipfs-cluster-ctl
+ipfs-cluster-service 1.1.6 ipfs-cluster-service
+@nftstorage/ipfs-cluster 5.0.1 src/index.js
 '
 kubo_module_version=v0.42.0
 
@@ -26,17 +29,31 @@ from_conda_forge() { # DIRECTORY
     skip "micromamba could not install $name $version from conda-forge"
 }
 
-kubo_from_source() ( # DIRECTORY
-  # Kubo's go.mod has replacements, which `go install` of a version refuses; a module around it does not.
-  cd "$1.tmp"
-  printf '//go:build tools\n\npackage tools\n\nimport _ "github.com/ipfs/kubo/cmd/ipfs"\n' >tools.go
-  go mod init kubo-wrapper &&
-    go mod edit -require "github.com/ipfs/kubo@$kubo_module_version" &&
-    GOFLAGS=-mod=mod go build -o "$1/bin/$binary" github.com/ipfs/kubo/cmd/ipfs ||
-    skip "micromamba is not installed, and Go could not build Kubo $kubo_module_version"
+go_build() ( # DIRECTORY MODULE VERSION
+  # These modules have replacements, which `go install` of a version refuses; a module around them does not.
+  cd "$1.tmp" &&
+    printf '//go:build tools\n\npackage tools\n\nimport _ "%s"\n' "$2/cmd/$binary" >tools.go &&
+    go mod init wrapper &&
+    go mod edit -require "$2@$3" &&
+    GOFLAGS=-mod=mod go build -o "$1/$file" "$2/cmd/$binary"
 )
 
-is_installed() { [ -e "$1/installed" ] && [ -x "$1/bin/$binary" ]; }
+kubo_from_source() { # DIRECTORY
+  go_build "$1" github.com/ipfs/kubo "$kubo_module_version" ||
+    skip "micromamba is not installed, and Go could not build Kubo $kubo_module_version"
+}
+
+cluster_from_source() { # DIRECTORY
+  go_build "$1" github.com/ipfs-cluster/ipfs-cluster "v$version" || skip "$name needs Go 1.26 or newer to build"
+}
+
+# Only for packages without dependencies, whose versions this would not fix.
+from_npm() { # DIRECTORY
+  npm install --prefix "$1" --ignore-scripts --no-audit --no-fund --no-update-notifier --loglevel error \
+    "$name@$version" || skip "npm could not install $name $version"
+}
+
+is_installed() { [ -e "$1/installed" ] && [ -f "$1/$file" ]; }
 
 # A conda environment contains its own path, so it can't be built elsewhere and renamed. It is installed in place under
 # a lock, and a marker is written last. The installer inherits the lock, so it holds it even if this script is killed.
@@ -51,11 +68,11 @@ provide() { # DIRECTORY INSTALLER
       mkdir "$1.tmp"
       "$2" "$1" >&2
       rm -rf "$1.tmp"
-      [ -x "$1/bin/$binary" ] || { echo "install.sh: $name has no binary named $binary" >&2; exit 1; }
+      [ -f "$1/$file" ] || { echo "install.sh: $name has no file $file" >&2; exit 1; }
       touch "$1/installed"
     fi
   fi
-  echo "$1/bin/$binary"
+  echo "$1/$file"
 }
 
 while read -r name version binary && [[ -z $name || $name != "${1:-}" ]]; do :; done <<<"$peers"
@@ -69,9 +86,15 @@ trap 'exit 130' INT
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers
 [[ $cache == /* ]] || cache=$PWD/$cache
-prebuilt=$cache/$name-$version
+file=bin/$binary
+prebuilt=$cache/${name/\//-}-$version
 built=$cache/kubo-$kubo_module_version
-if is_installed "$prebuilt" || command -v micromamba >/dev/null; then
+if [[ $name == @* ]]; then
+  file=node_modules/$name/$binary
+  provide "$prebuilt" from_npm
+elif [[ $name == ipfs-cluster-* ]]; then
+  provide "$prebuilt" cluster_from_source
+elif is_installed "$prebuilt" || command -v micromamba >/dev/null; then
   provide "$prebuilt" from_conda_forge
 elif [ "$name" != kubo ]; then
   skip "$name needs micromamba, which is not installed"

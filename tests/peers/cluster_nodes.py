@@ -1,0 +1,167 @@
+"""ipfs-kit and ipfs-cluster as servers of ipfs-cluster's REST API, for the cluster_*.sh scripts."""
+
+import http.client
+import json
+import socket
+import subprocess
+from contextlib import closing
+from urllib.parse import urlencode
+
+from compare_nodes import TIMEOUT_SECONDS, Node, wait_for
+from swarm_nodes import OwnPeer
+
+BOUNDARY = "cluster-tests-8d2b6e4a1f7c3095"
+
+
+class Rest:
+    """The REST API on a loopback port."""
+
+    def __init__(self, port):
+        self.port = port
+        self.multiaddr = f"/ip4/127.0.0.1/tcp/{port}"
+
+    def send(self, method, path, query=None, body=None, headers=None):
+        """Returns the status, and the JSON values in the body."""
+        with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_SECONDS)) as connection:
+            connection.request(method, f"{path}?{urlencode(query or {})}", body, headers or {})
+            response = connection.getresponse()
+            return response.status, [json.loads(line) for line in response.read().splitlines()]
+
+    def values(self, method, path, *arguments):
+        status, values = self.send(method, path, *arguments)
+        assert status in (200, 204), (method, path, status, values)
+        return values
+
+    def add(self, data, query):
+        """Adds a file, and returns its CID."""
+        head = f'--{BOUNDARY}\r\nContent-Disposition: form-data; name="file"; filename="file"\r\n'
+        head += "Content-Type: application/octet-stream\r\n\r\n"
+        body = head.encode() + data + f"\r\n--{BOUNDARY}--\r\n".encode()
+        headers = {"Content-Type": f"multipart/form-data; boundary={BOUNDARY}"}
+        # Only in this form does ipfs-cluster report every failure with a status.
+        (entries,) = self.values("POST", "/add", query | {"stream-channels": "false"}, body, headers)
+        return entries[-1]["cid"]
+
+    def pins(self):
+        return {pin["cid"]: pin for pin in self.values("GET", "/allocations")}
+
+    def is_complete(self):
+        """Whether every holder of every pin has its replica."""
+        peers = (peer for status in self.values("GET", "/pins") for peer in status["peer_map"].values())
+        return all(peer["status"] in ("pinned", "remote") for peer in peers)
+
+
+def free_port():
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        return free.getsockname()[1]
+
+
+class Member(OwnPeer):
+    """An ipfs-kit node that serves the REST API. `rest` is None while it is killed."""
+
+    def __init__(self, network, *init, port=0):
+        address = f"127.0.0.1:{free_port()}"
+        super().__init__(network.options.program, network.path(), "--listen", address, "--advertise", address, *init)
+        self.environment["IPFS_KIT_CLUSTER_API_LISTEN"] = f"127.0.0.1:{port}"
+        self.rest = None
+        network.keep(self)
+
+    def up(self, **settings):
+        address = self.directory / "cluster_api.addr"
+        address.unlink(missing_ok=True)
+        super().up(**settings)
+        wait_for("the REST API listens", address.exists)
+        self.rest = Rest(int(address.read_text().rpartition(":")[2]))
+        return self
+
+    def kill(self):
+        self.rest = None
+        self.process.kill()
+        self.process.wait()
+
+    def token(self):
+        return (self.directory / "api.token").read_text().strip()
+
+
+def own_cluster(network, roles, init=(), port=0, **settings):
+    """Starts a member for each role, named m0, m1 and so on. The first is a master, and gets `init` and `port`."""
+    first = Member(network, "--role", "master", "--name", "m0", *init, port=port).up(**settings)
+    members = [first]
+    for number, role in enumerate(roles[1:], 1):
+        token = first.text("-q", "cluster", "token", "create", "--role", role)
+        member = Member(network, "--join", token, "--role", role, "--name", f"m{number}").up(**settings)
+        wait_for(f"m{number} joins", lambda member=member: member.json("status")["node"] is not None)
+        members.append(member)
+
+    def is_formed():
+        nodes = json.loads(first.run("--output", "json", "call", "node.ls"))["items"]
+        return sum(node["raft"] == "voter" for node in nodes) == roles.count("master")
+
+    wait_for("every master votes", is_formed)
+    for member in members:
+        wait_for("all peers are listed", lambda rest=member.rest: len(rest.values("GET", "/peers")) == len(roles))
+    return members
+
+
+class ClusterPeer(Node):
+    """`ipfs-cluster-service` in CRDT mode. It asks the local network for port mappings, which no setting turns off,
+    so it must run in a network namespace."""
+
+    def __init__(self, network, kubo):
+        directory = network.path()
+        super().__init__([str(network.options.service)], directory)
+        kept = {name: value for name, value in self.environment.items() if not name.startswith("CLUSTER_")}
+        self.environment = kept | {"IPFS_CLUSTER_PATH": str(directory), "CLUSTER_SECRET": "3c" * 32}
+        self.run("init", "--consensus", "crdt")
+        self.rest = Rest(free_port())
+        listen = f"/ip4/127.0.0.1/tcp/{free_port()}"
+        self.multiaddr = f"{listen}/p2p/{json.loads((directory / 'identity.json').read_text())['id']}"
+        config = json.loads((directory / "service.json").read_text())
+        config["cluster"] |= {"listen_multiaddress": listen, "mdns_interval": "0s"}
+        config["ipfs_connector"]["ipfshttp"]["node_multiaddress"] = (kubo.directory / "api").read_text().strip()
+        # An API without a section is off.
+        config["api"] = {"restapi": config["api"]["restapi"] | {"http_listen_multiaddress": self.rest.multiaddr}}
+        (directory / "service.json").write_text(json.dumps(config))
+        network.keep(self)
+
+    def up(self, *arguments):
+        def responds():
+            try:
+                return self.rest.send("GET", "/id")[0] == 200
+            except OSError:
+                return False
+
+        self.start(["--loglevel", "error", "daemon", *arguments], {}, responds)
+        return self
+
+
+class Ctl:
+    """`ipfs-cluster-ctl`, pointed at one member."""
+
+    def __init__(self, binary, member):
+        self.command = [str(binary), "--host", member.rest.multiaddr]
+        self.environment = {name: value for name, value in member.environment.items() if name != "CLUSTER_CREDENTIALS"}
+        self.history = []
+
+    def text(self, *arguments, status=0):
+        arguments = [str(argument) for argument in arguments]
+        self.history.append(" ".join(arguments))
+        done = subprocess.run(
+            [*self.command, *arguments],
+            capture_output=True,
+            text=True,
+            env=self.environment,
+            timeout=2 * TIMEOUT_SECONDS,
+            check=False,
+        )
+        assert done.returncode == status, (arguments, done.returncode, done.stdout, done.stderr)
+        return done.stdout.strip()
+
+    def json(self, *arguments, status=0):
+        """Returns the values that a command prints."""
+        rest, values = self.text("--enc", "json", *arguments, status=status), []
+        while rest:
+            value, end = json.JSONDecoder().raw_decode(rest)
+            values.append(value)
+            rest = rest[end:].lstrip()
+        return values
