@@ -42,7 +42,7 @@ impl Plan {
             ("pin-update", pin.update.is_some(), "add the content first, then update the pin"),
         ];
         if let Some((name, _, hint)) = unsupported.into_iter().find(|(_, is_given, _)| *is_given) {
-            return Err(usage(format!("ipfs-kit does not support {name} in add")).hint(hint));
+            return Err(usage(format!("this node does not support {name} in add")).hint(hint));
         }
         let is_car = match query.text("format") {
             None | Some("unixfs") => false,

@@ -179,7 +179,7 @@ impl Import<'_> {
                 break;
             };
             if part.path.is_empty() {
-                let message = "ipfs-kit cannot put an unnamed file into a directory";
+                let message = "this node cannot put an unnamed file into a directory";
                 let hint = "give it a file name, as Kubo's --stdin-name does";
                 return Err(Failure::new(Code::Usage, message).hint(hint));
             }
