@@ -138,7 +138,7 @@ impl Operations {
             for wish in wishes {
                 // Whoever gave the wish has put or looked at every block during the flight.
                 let guard = self.parts.guards.guard(wish.cid.to_cid());
-                self.hold(guard.imported(&flight), wish.name, wish.metadata).await?;
+                self.hold_for(guard.imported(&flight), wish.name, wish.metadata, caller).await?;
             }
             for lease in leases {
                 self.release(lease).await;

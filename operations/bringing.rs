@@ -66,6 +66,7 @@ impl Operations {
 
     /// Offers every own pin once; the last refusal, if any was refused.
     async fn bring_once(&self, cluster: &Cluster) -> Result<Option<Failure>, Failure> {
+        self.dissolve_own_users().await?;
         let mut refused = None;
         let mut after = None;
         loop {

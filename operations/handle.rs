@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{self, Failure};
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::ops::{Dispatcher, Erased};
 
 use crate::reader::NodeReader;
@@ -23,7 +24,10 @@ struct Handle {
 impl api::Node for Handle {
     fn call(&self, name: String, json: Bytes) -> BoxFuture<'static, Result<Bytes, Failure>> {
         let (operations, caller) = (Arc::clone(&self.operations), self.caller);
-        Box::pin(async move { operations.call(&name, &json, caller).await })
+        Box::pin(async move {
+            let caller = operations.authorise_client(caller, &name)?;
+            operations.call(&name, &json, caller).await
+        })
     }
 
     fn ask(
@@ -32,7 +36,10 @@ impl api::Node for Handle {
         request: Erased,
     ) -> BoxFuture<'static, Result<Erased, Failure>> {
         let (operations, caller) = (Arc::clone(&self.operations), self.caller);
-        Box::pin(async move { operations.ask_erased(name, request, caller).await })
+        Box::pin(async move {
+            let caller = operations.authorise_client(caller, name)?;
+            operations.ask_erased(name, request, caller).await
+        })
     }
 
     fn open(
@@ -40,7 +47,15 @@ impl api::Node for Handle {
         name: &'static str,
         input: Erased,
     ) -> BoxFuture<'static, Result<Erased, Failure>> {
-        Box::pin(Arc::clone(&self.operations).open_erased(name, input, self.caller))
+        match self.operations.authorise_client(self.caller, name) {
+            Ok(caller) => Box::pin(Arc::clone(&self.operations).open_erased(name, input, caller)),
+            Err(failure) => Box::pin(std::future::ready(Err(failure))),
+        }
+    }
+
+    fn acting_as(self: Arc<Self>, credential: Credential) -> Result<Arc<dyn api::Node>, Failure> {
+        let caller = self.operations.authenticate(self.caller.presenting(credential))?;
+        Ok(node(Arc::clone(&self.operations), caller))
     }
 
     fn reader(&self) -> Result<Arc<dyn api::Reader>, Failure> {

@@ -1,7 +1,12 @@
 //! The index and the other tables. Masters answer pages in Arrow; a user's own node turns them into what was asked for.
 
+use std::collections::BTreeSet;
+
 use futures_util::future::try_join_all;
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::access::{Scope, Visibility};
+use ipfs_kit_core::accounts::Accounts;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::limits;
@@ -10,6 +15,7 @@ use ipfs_kit_core::ops::{
     TableQuery,
 };
 use ipfs_kit_core::rights::Right;
+use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_index::tables::{Source, StateQuery};
 use ipfs_kit_index::{Query, formats};
 
@@ -27,25 +33,33 @@ const PAGE_DEFAULT: usize = 100;
 
 impl Operations {
     /// A page of a table from a master, unless the query is for this node's part or that is all there is.
-    async fn table_page(&self, request: TablePageRequest) -> Result<TablePage, Failure> {
+    async fn table_page(
+        &self,
+        request: TablePageRequest,
+        caller: Caller,
+    ) -> Result<TablePage, Failure> {
         let is_alone = self.parts.cluster.is_none();
         if request.table == Table::Content && (request.query.local || is_alone) {
             let query = Query::new(&request.query).map_err(index_failure)?;
-            let own = self.own_part().await?;
+            if !is_alone {
+                // A holder does not know whose the claims on its pins are.
+                caller.check_scope(Scope::Admin, "search this node's part of the index")?;
+            }
+            let own = self.own_part(caller).await?;
             return self.index_work(move || query.page(&[own])).await;
         }
         if is_alone {
             return Err(no_cluster());
         }
-        self.ask::<ops::IndexPageOf>(request).await
+        self.ask_for::<ops::IndexPageOf>(request, caller).await
     }
 
-    async fn find_records(&self, query: TableQuery) -> Result<IndexPage, Failure> {
+    async fn find_records(&self, query: TableQuery, caller: Caller) -> Result<IndexPage, Failure> {
         let limit = Some(query.limit.unwrap_or(PAGE_DEFAULT).min(limits::PAGE_MAX));
         let has_default_columns = query.columns.is_empty();
         let request =
             TablePageRequest { table: Table::Content, query: TableQuery { limit, ..query } };
-        let TablePage { arrow, next, undescribed } = self.table_page(request).await?;
+        let TablePage { arrow, next, undescribed } = self.table_page(request, caller).await?;
         let items = self.index_work(move || {
             let mut items: Vec<_> = formats::objects(&formats::unpack(&arrow)?).collect();
             if has_default_columns {
@@ -58,22 +72,45 @@ impl Operations {
     }
 }
 
+/// A query of the content table without the records that a caller may not see.
+fn restricted(query: Query, state: &ClusterState, visibility: Visibility) -> Query {
+    let users = match visibility {
+        Visibility::All => return query,
+        Visibility::Only(user) => vec![user],
+        Visibility::Shared => Accounts(state.records()).users().iter().map(|it| it.id).collect(),
+    };
+    // One user is shown its own records, and the others everything but those of users.
+    let keeps = visibility != Visibility::Shared;
+    let roots = users.iter().flat_map(|user| state.roots_of(Owner::User(*user)));
+    let roots: BTreeSet<String> = roots
+        .filter(|root| keeps || !state.claims(root).iter().any(|it| visibility.shows(it.owner)))
+        .map(|root| root.to_string())
+        .collect();
+    query.restricted(keeps, users.iter().map(ToString::to_string).collect(), roots)
+}
+
 impl Handles<ops::IndexPageOf, Caller> for Operations {
     async fn handle(
         &self,
         request: TablePageRequest,
         caller: Caller,
     ) -> Result<TablePage, Failure> {
+        let visibility = caller.principal.visibility();
         if let Some(query) =
             StateQuery::new(request.table, &request.query).map_err(index_failure)?
         {
             let (away, (node, role)) = (self.away(), self.standing(caller)?);
-            let specs_of = Right::ManageAllTasks.check(role).is_err().then_some(node);
+            let has_right =
+                Right::ManageAllTasks.check(role).is_ok() && visibility == Visibility::All;
+            // A user is shown no tasks but its own, whichever member received them.
+            let sees_all = has_right || matches!(visibility, Visibility::Only(_));
+            let specs_of = (!sees_all).then_some(node);
             let state = self.parts.consensus().ok_or_else(no_cluster)?.state.clone();
             self.linearizable(|_| ()).await?;
             let page = move || {
-                query
-                    .page(state.read(|state| query.slice(&Source { state, away: &away, specs_of })))
+                query.page(state.read(|state| {
+                    query.slice(&Source { state, away: &away, specs_of, visibility })
+                }))
             };
             return self.index_work(page).await;
         }
@@ -86,13 +123,16 @@ impl Handles<ops::IndexPageOf, Caller> for Operations {
                 .hint("try again when its holders are back, or do without them: `index.rebuild`"));
         }
         let shards: Vec<_> = loaded.into_iter().map(|loaded| loaded.current).collect();
+        // After the shards, so that it knows the owner of every record in them.
+        let state = &self.parts.consensus().ok_or_else(no_cluster)?.state;
+        let query = state.read(|state| restricted(query, state, visibility));
         self.index_work(move || query.page(&shards)).await
     }
 }
 
 impl Handles<ops::IndexFind, Caller> for Operations {
-    async fn handle(&self, query: TableQuery, _: Caller) -> Result<IndexPage, Failure> {
-        self.find_records(query).await
+    async fn handle(&self, query: TableQuery, caller: Caller) -> Result<IndexPage, Failure> {
+        self.find_records(query, caller).await
     }
 }
 
@@ -100,10 +140,10 @@ impl Handles<ops::IndexShow, Caller> for Operations {
     async fn handle(
         &self,
         CidRequest { cid }: CidRequest,
-        _: Caller,
+        caller: Caller,
     ) -> Result<IndexPage, Failure> {
         let query = TableQuery { filter: format!("cid == {cid}"), ..TableQuery::default() };
-        let page = self.find_records(query).await?;
+        let page = self.find_records(query, caller).await?;
         if page.items.is_empty() {
             return Err(failure(Code::NotFound, format!("the index has no record of {cid}")).hint(
                 "what is in a folder has records if its pin asks for them, after `index.flush`",

@@ -25,12 +25,15 @@ use tallies::Tallies;
 
 mod adding;
 mod announcing;
+mod audit;
+mod authentication;
 mod backup;
 mod blocks;
 mod bringing;
 mod cache;
 mod callers;
 mod cars;
+mod claims;
 mod committed;
 mod completeness;
 mod content;
@@ -57,6 +60,7 @@ mod own_pins;
 mod pin_progress;
 mod pins;
 mod proofs;
+mod quotas;
 mod raft;
 mod reach;
 mod reader;
@@ -76,6 +80,8 @@ mod tallies;
 mod tasks;
 mod time;
 mod tokens;
+mod user_claims;
+mod users;
 
 pub use callers::Caller;
 pub use service::over;
@@ -125,6 +131,8 @@ pub struct Operations {
     follow_lock: Mutex<()>,
     /// Wakes the task that drives the follows.
     follows_changed: Notify,
+    /// Held from reading users, tokens, or a standalone node's claims and audit log, until they are changed.
+    accounts_lock: Mutex<()>,
     /// The queue of edits to mutable files, and the turns to commit them.
     files: files::queue::Files,
 }
@@ -149,6 +157,7 @@ impl Operations {
             name_published: Notify::new(),
             follow_lock: Mutex::new(()),
             follows_changed: Notify::new(),
+            accounts_lock: Mutex::new(()),
             files: files::queue::Files::default(),
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::codec;
 use ipfs_kit_core::command::{Op, Outcome, PlacedClaim};
 use ipfs_kit_core::constraint::Constraint;
@@ -18,7 +19,7 @@ use ipfs_kit_core::placement::Fleet;
 use ipfs_kit_core::query;
 use ipfs_kit_core::state::ClusterState;
 
-use super::pins::{PassedOver, place};
+use super::pins::{PassedOver, check_leecher_limits, place};
 use super::refusals::not_pinned;
 use super::{Caller, NOT_LEADER, Operations, failure, no_cluster, not_leader};
 use ipfs_kit_actors::api::Failure;
@@ -41,10 +42,12 @@ impl Operations {
     ) -> Result<PinsAdded, Failure> {
         check_count(PinsAdd::NAME, request.pins.len())?;
         let Some(consensus) = self.parts.consensus() else {
-            return Ok(self.own_pins_add(request).await);
+            return Ok(self.own_pins_add(request, caller).await);
         };
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let member = caller.member.unwrap_or(cluster.node);
+        self.measure_for_caller(caller).await;
+        let leecher = self.limiting_leecher(caller)?;
         let _place = cluster.right_of_way.queue(member, request.pins.len()).await;
         let _time_base = self.time_base.read().await;
         let mut items: Vec<Option<Line<PinCommitted>>> = Vec::new();
@@ -62,7 +65,9 @@ impl Operations {
             let placed = consensus.state.read(|state| {
                 let mut fleet = Fleet::of(state);
                 let place = |(at, request)| {
-                    let wanted = self.wanted(request, state, now_ms);
+                    let wanted = self.wanted(request, state, now_ms).and_then(|wanted| {
+                        check_leecher_limits(state, leecher, &wanted.0).map(|()| wanted)
+                    });
                     (at, wanted.and_then(|wanted| placed(state, &mut fleet, wanted, &avoid)))
                 };
                 slice.into_iter().map(place).collect::<Vec<_>>()
@@ -135,10 +140,10 @@ impl Operations {
     }
 
     /// Without a cluster there is nothing to commit: each root is fetched and held in its turn.
-    async fn own_pins_add(&self, request: PinsAddRequest) -> PinsAdded {
+    async fn own_pins_add(&self, request: PinsAddRequest, caller: Caller) -> PinsAdded {
         let mut items = Vec::with_capacity(request.pins.len());
         for pin in request.pins {
-            let added = self.own_pin_add(pin).await;
+            let added = self.standalone_pin_add(pin, caller).await;
             items.push(added.map(|info| PinCommitted { cid: info.cid, index: 0 }).into());
         }
         Each { items }
@@ -147,19 +152,21 @@ impl Operations {
     pub(super) async fn pins_status(
         &self,
         request: PinsStatusRequest,
+        caller: Caller,
     ) -> Result<PinsInfo, Failure> {
         check_count(PinsStatus::NAME, request.pins.len())?;
         if self.parts.cluster.is_none() {
             let mut items = Vec::with_capacity(request.pins.len());
             for pin in request.pins {
-                items.push(self.own_pin_status(pin).await.into());
+                items.push(self.standalone_pin_status(pin, caller).await.into());
             }
             return Ok(Each { items });
         }
-        let away = self.away();
+        let (away, visibility) = (self.away(), caller.principal.visibility());
         let look = |state: &ClusterState| {
             let mut left_bytes = ANSWER_BYTES;
-            let info = |pin: &CidRequest| details(state, &away, pin, &mut left_bytes).into();
+            let info =
+                |pin: &CidRequest| details(state, &away, pin, visibility, &mut left_bytes).into();
             Each { items: request.pins.iter().map(info).collect() }
         };
         self.linearizable(look).await
@@ -167,8 +174,12 @@ impl Operations {
 }
 
 impl Handles<ops::PinsStatus, Caller> for Operations {
-    async fn handle(&self, request: PinsStatusRequest, _: Caller) -> Result<PinsInfo, Failure> {
-        self.pins_status(request).await
+    async fn handle(
+        &self,
+        request: PinsStatusRequest,
+        caller: Caller,
+    ) -> Result<PinsInfo, Failure> {
+        self.pins_status(request, caller).await
     }
 }
 
@@ -182,6 +193,7 @@ fn details(
     state: &ClusterState,
     away: &BTreeSet<NodeId>,
     request: &CidRequest,
+    visibility: Visibility,
     left_bytes: &mut usize,
 ) -> Result<PinInfo, Failure> {
     let pin = state.pins().get(&request.cid).ok_or_else(|| not_pinned(&request.cid))?;
@@ -193,7 +205,7 @@ fn details(
         failure(Code::TooLarge, "the combined response is too large".into())
             .hint("request fewer pins at once")
     })?;
-    Ok(query::pin_info(state, away, &pin))
+    query::visible_pin(state, away, &pin, visibility).ok_or_else(|| not_pinned(&request.cid))
 }
 
 /// Claims of one command.

@@ -126,7 +126,7 @@ impl Operations {
     }
 
     /// A pin has failed while its root block, or a block that was found missing below it, is not stored.
-    fn own_pin_info(&self, cid: Cid, label: Label) -> PinInfo {
+    pub(super) fn own_pin_info(&self, cid: Cid, label: Label) -> PinInfo {
         let missing = self.incomplete.read(|known| known.get(&cid).cloned());
         let is_stored = |block: &Cid| self.parts.blocks.has(block.to_cid());
         if is_stored(&cid) && missing.as_ref().is_none_or(is_stored) {

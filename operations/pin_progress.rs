@@ -42,7 +42,10 @@ impl Handles<ops::PinProgress, Caller> for Operations {
                     items: vec![ReplicaProgress { node: None, fetch: Some(fetch) }],
                 });
             }
-            return self.pin_status(request).await.map(|_| ProgressList { items: Vec::new() });
+            return self
+                .pin_status(request, caller)
+                .await
+                .map(|_| ProgressList { items: Vec::new() });
         };
         let pin = self.ask_for::<ops::PinStatus>(request.clone(), caller).await?;
         let (request, mut asked) = (&request, Vec::new());

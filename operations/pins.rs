@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use ipfs_kit_core::claim::Which;
+use ipfs_kit_core::access::Visibility;
+use ipfs_kit_core::claim::{Claim, Which};
 use ipfs_kit_core::command::{Op, Outcome, Placed, PlacedClaim};
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
@@ -125,20 +126,31 @@ impl Operations {
         PassedOver { distrusted: self.distrusted(), away: self.away() }
     }
 
-    pub(super) async fn pin_status(&self, request: CidRequest) -> Result<PinInfo, Failure> {
+    pub(super) async fn pin_status(
+        &self,
+        request: CidRequest,
+        caller: Caller,
+    ) -> Result<PinInfo, Failure> {
         if self.parts.cluster.is_none() {
-            return self.own_pin_status(request).await;
+            return self.standalone_pin_status(request, caller).await;
         }
         let away = self.away();
-        let pin = self.linearizable(|state| pin_of(state, &away, &request.cid)).await?;
+        let pin = self
+            .linearizable(|state| pin_of(state, &away, &request.cid, caller.principal.visibility()))
+            .await?;
         pin.ok_or_else(|| not_pinned(&request.cid))
     }
 
     /// The pin as soon as it is not as the request knows it, or when its time is up.
-    pub(super) async fn pin_wait(&self, request: PinWaitRequest) -> Result<PinInfo, Failure> {
+    pub(super) async fn pin_wait(
+        &self,
+        request: PinWaitRequest,
+        caller: Caller,
+    ) -> Result<PinInfo, Failure> {
         let news = self.pin_news(&request.cid);
         let begun = Instant::now();
-        let look = || self.ask::<ops::PinStatus>(CidRequest { cid: request.cid.clone() });
+        let look =
+            || self.ask_for::<ops::PinStatus>(CidRequest { cid: request.cid.clone() }, caller);
         let mut pin = look().await?;
         let Some(news) = news else { return Ok(pin) };
         while request.knows(&pin) && begun.elapsed() < request.within() {
@@ -195,9 +207,9 @@ impl Operations {
     fn pin_here(&self, cid: &Cid, index: u64) -> Option<PinInfo> {
         let consensus = self.parts.consensus()?;
         let away = self.away();
-        consensus
-            .state
-            .read(|state| (state.index() >= index).then(|| pin_of(state, &away, cid)).flatten())
+        consensus.state.read(|state| {
+            (state.index() >= index).then(|| pin_of(state, &away, cid, Visibility::All)).flatten()
+        })
     }
 
     /// Ends when this master's state has a copy more. During a bulk its view, and so the news, lags far behind that.
@@ -275,51 +287,71 @@ impl Handles<ops::PinAssigned, Caller> for Operations {
     }
 }
 
-fn pin_of(state: &ClusterState, away: &BTreeSet<NodeId>, cid: &Cid) -> Option<PinInfo> {
+fn pin_of(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    cid: &Cid,
+    visibility: Visibility,
+) -> Option<PinInfo> {
     let pin = state.pins().get(cid)?.read();
-    Some(query::pin_info(state, away, &pin))
+    query::visible_pin(state, away, &pin, visibility)
+}
+
+/// How many claims on a root a caller may see.
+fn visible_count(state: &ClusterState, cid: &Cid, visibility: Visibility) -> u64 {
+    let count = match state.pins().get(cid) {
+        Some(pin) if visibility != Visibility::All => {
+            state.claims_where(&pin.read(), |claim: &Claim| visibility.shows(claim.owner)).len()
+        }
+        _ => state.claim_count(cid),
+    };
+    count as u64
 }
 
 impl Handles<ops::PinWait, Caller> for Operations {
-    async fn handle(&self, request: PinWaitRequest, _: Caller) -> Result<PinInfo, Failure> {
-        self.pin_wait(request).await
+    async fn handle(&self, request: PinWaitRequest, caller: Caller) -> Result<PinInfo, Failure> {
+        self.pin_wait(request, caller).await
     }
 }
 
 impl Handles<ops::PinStatus, Caller> for Operations {
-    async fn handle(&self, request: CidRequest, _: Caller) -> Result<PinInfo, Failure> {
-        self.pin_status(request).await
+    async fn handle(&self, request: CidRequest, caller: Caller) -> Result<PinInfo, Failure> {
+        self.pin_status(request, caller).await
     }
 }
 
 impl Handles<ops::PinKnown, Caller> for Operations {
     /// What this master last knew, also where nothing can be decided.
-    async fn handle(&self, request: PinKnownRequest, _: Caller) -> Result<PinPage, Failure> {
+    async fn handle(&self, request: PinKnownRequest, caller: Caller) -> Result<PinPage, Failure> {
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
-        let away = self.away();
+        let (away, visibility) = (self.away(), caller.principal.visibility());
         Ok(consensus.state.read(|state| match &request.cid {
-            None => query::pin_page(state, &away, &request.page),
-            Some(cid) => {
-                PinPage { items: pin_of(state, &away, cid).into_iter().collect(), next: None }
-            }
+            None => query::visible_page(state, &away, &request.page, visibility),
+            Some(cid) => PinPage {
+                items: pin_of(state, &away, cid, visibility).into_iter().collect(),
+                next: None,
+            },
         }))
     }
 }
 
 impl Handles<ops::PinLs, Caller> for Operations {
-    async fn handle(&self, request: PinLsRequest, _: Caller) -> Result<PinPage, Failure> {
+    async fn handle(&self, request: PinLsRequest, caller: Caller) -> Result<PinPage, Failure> {
         if self.parts.cluster.is_none() {
-            return self.own_pin_ls(request).await;
+            return self.standalone_pin_ls(request, caller).await;
         }
         let away = self.away();
-        self.linearizable(|state| query::pin_page(state, &away, &request)).await
+        self.linearizable(|state| {
+            query::visible_page(state, &away, &request, caller.principal.visibility())
+        })
+        .await
     }
 }
 
 impl Handles<ops::PinRm, Caller> for Operations {
     async fn handle(&self, request: PinRmRequest, caller: Caller) -> Result<PinRemoved, Failure> {
         let Some(consensus) = self.parts.consensus() else {
-            return self.own_pin_rm(request).await;
+            return self.standalone_pin_rm(request, caller).await;
         };
         let PinRmRequest { cid, name, all } = request;
         if all {
@@ -335,13 +367,19 @@ impl Handles<ops::PinRm, Caller> for Operations {
         } else {
             Op::Unpin { cid: cid.clone() }
         };
-        match self.submit(op, caller).await? {
-            Outcome::Done { index } => {
-                // Where another leads by now, this master may not know yet.
-                let left = |state: &ClusterState| state.claim_count(&cid) as u64;
-                let claims_left = consensus.state.read(left);
-                Ok(PinRemoved { cid, index, claims_left })
-            }
+        let (submitted, visibility) =
+            (self.submit(op, caller).await, caller.principal.visibility());
+        // Where another leads by now, this master may not know yet.
+        let claims_left = consensus.state.read(|state| visible_count(state, &cid, visibility));
+        // That refusal names the owners of the other claims.
+        let is_hidden = claims_left == 0 || matches!(visibility, Visibility::Only(_));
+        let outcome =
+            submitted.map_err(|error| match error.code == Code::NotPermitted && is_hidden {
+                true => not_pinned(&cid),
+                false => error,
+            })?;
+        match outcome {
+            Outcome::Done { index } => Ok(PinRemoved { cid, index, claims_left }),
             other => {
                 Err(failure(Code::Protocol, format!("unexpected outcome of unpinning: {other:?}")))
             }
@@ -352,7 +390,7 @@ impl Handles<ops::PinRm, Caller> for Operations {
 impl Handles<ops::PinAdd, Caller> for Operations {
     async fn handle(&self, request: PinAddRequest, caller: Caller) -> Result<PinInfo, Failure> {
         let Some(consensus) = self.parts.consensus() else {
-            return self.own_pin_add(request).await;
+            return self.standalone_pin_add(request, caller).await;
         };
         if let Some(cluster) = &self.parts.cluster
             && request.origin.is_some()
@@ -362,12 +400,15 @@ impl Handles<ops::PinAdd, Caller> for Operations {
         }
         let cid = request.cid.clone();
         self.check_not_denied(&cid)?;
+        self.measure_for_caller(caller).await;
+        let leecher = self.limiting_leecher(caller)?;
         let _time_base = self.time_base.read().await;
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
         let is_marked_later = request.metadata.contains_key(PUBLIC_KEY)
             && consensus.state.read(|state| state.pins().contains_key(&cid));
         let claim = consensus.state.read(|state| {
             let (spec, constraint) = self.wanted(request, state, now_ms)?;
+            check_leecher_limits(state, leecher, &spec)?;
             place(state, &Fleet::of(state), spec, constraint, &avoid)
         })?;
         let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
@@ -378,7 +419,8 @@ impl Handles<ops::PinAdd, Caller> for Operations {
         };
         self.submit_to_see(op, caller).await?;
         let away = self.away();
-        let pin = consensus.state.read(|state| pin_of(state, &away, &cid));
+        let pin =
+            consensus.state.read(|state| pin_of(state, &away, &cid, caller.principal.visibility()));
         // Ended by somebody else meanwhile.
         let pin = pin.ok_or_else(|| not_pinned(&cid))?;
         if is_marked_later {
@@ -386,6 +428,16 @@ impl Handles<ops::PinAdd, Caller> for Operations {
         }
         Ok(pin)
     }
+}
+
+/// See [`Operations::limiting_leecher`].
+pub(super) fn check_leecher_limits(
+    state: &ClusterState,
+    leecher: Option<NodeId>,
+    spec: &PinSpec,
+) -> Result<(), Failure> {
+    let checked = leecher.map_or(Ok(()), |node| state.check_through_leecher(node, spec));
+    checked.map_err(|refusal| refusal_failure(&refusal))
 }
 
 /// A claim with new holders for what it lacks, of those passed over only if the others are too few; fewer than the

@@ -3,10 +3,10 @@
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_actors::node::own_records::WriteError;
-use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::limits;
+use ipfs_kit_core::member::Role;
 use ipfs_kit_core::records::{Record, Records, TableId, Write};
 
 use super::refusals::stopping;
@@ -56,7 +56,7 @@ impl Operations {
         if self.parts.cluster.is_none() {
             return self.write_own_records(table, writes).await;
         }
-        if self.owner(caller)? != Owner::Cluster {
+        if self.standing(caller)?.1 == Role::Leecher {
             return Err(failure(
                 Code::NotPermitted,
                 "users of a leecher can't change this for the cluster".into(),

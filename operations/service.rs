@@ -11,6 +11,7 @@ use ipfs_kit_actors::node::service::Service;
 use ipfs_kit_actors::node::{Cluster, Parts};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_actors::tasks::runner::Job;
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::member::Role;
@@ -66,6 +67,15 @@ impl Dispatcher for Operations {
         let request = self.protect_local_content(request).await?;
         self.route_request(route, request, caller).await
     }
+
+    async fn run_here(
+        &self,
+        route: &Route<Self, Caller>,
+        request: Erased,
+        caller: Caller,
+    ) -> Result<Erased, Failure> {
+        self.handle_and_audit(route, request, caller).await
+    }
 }
 
 impl Service for Operations {
@@ -79,11 +89,16 @@ impl Service for Operations {
     }
 
     fn serve_member(&self, from: NodeId, name: String, asked: Bytes) -> BoxFuture<'_, Response> {
-        Box::pin(async move { self.serve(from, &name, &asked, None).await })
+        Box::pin(async move { self.serve(from, &name, &asked, None, None).await })
     }
 
-    fn serve_forwarded(&self, from: NodeId, forwarded: Forwarded) -> BoxFuture<'_, Response> {
-        Box::pin(self.run_forwarded(from, forwarded))
+    fn serve_forwarded(
+        &self,
+        from: NodeId,
+        forwarded: Forwarded,
+        credential: Option<Credential>,
+    ) -> BoxFuture<'_, Response> {
+        Box::pin(self.run_forwarded(from, forwarded, credential))
     }
 
     fn judge_leases(&self, roots: Vec<Cid>) -> BoxFuture<'_, Vec<LeaseVerdict>> {

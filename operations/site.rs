@@ -6,10 +6,11 @@ use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::{Coordination, Forward, ForwardError, no_quorum_now};
 use ipfs_kit_actors::cluster::rpc::RpcError;
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::command::RequestId;
 use ipfs_kit_core::follow::View;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::level::Level;
+use ipfs_kit_core::level::{Feature, Level};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
     self, Dispatcher, Erased, Handles, OpInfo, Operation, Packing, Route, Site,
@@ -72,7 +73,7 @@ impl Operations {
         loop {
             if self.runs_here(info) {
                 let request = route.clone_request(&*request)?;
-                match route.handle(self, request, caller).await {
+                match self.handle_and_audit(route, request, caller).await {
                     Err(failure) if failure.code == NOT_LEADER => {
                         if Instant::now() >= until {
                             return Err(nobody_leads(failure.message));
@@ -125,7 +126,12 @@ impl Operations {
 
     /// [`Operations::serve`], for a member that asks whoever leads or was asked to pass it on. It is passed on here,
     /// if at all, in the name of the member that it came from.
-    pub(super) async fn run_forwarded(&self, from: NodeId, forwarded: Forwarded) -> Response {
+    pub(super) async fn run_forwarded(
+        &self,
+        from: NodeId,
+        forwarded: Forwarded,
+        credential: Option<Credential>,
+    ) -> Response {
         let owner = forwarded.request.node;
         let is_here = ops::find(&forwarded.name)
             .is_none_or(|info| info.site != Site::Leader || self.runs_here(info) || from != owner);
@@ -137,8 +143,8 @@ impl Operations {
                     && leader != from
                     && forwarded.term == cluster.guide.term() =>
             {
-                let passed_on =
-                    cluster.guide.ask(leader, &Request::Forwarded(forwarded), WITHIN).await;
+                let request = Request::forwarding(forwarded, credential);
+                let passed_on = cluster.guide.ask(leader, &request, WITHIN).await;
                 passed_on.unwrap_or_else(|error| match error {
                     RpcError::NotLeader { leader, .. } => Response::NotLeader { leader },
                     RpcError::Refused { reason, .. } => Response::Refused { reason },
@@ -146,7 +152,8 @@ impl Operations {
                 })
             }
             _ => {
-                self.serve(owner, &forwarded.name, &forwarded.asked, Some(forwarded.request)).await
+                let Forwarded { request, name, asked, .. } = forwarded;
+                self.serve(owner, &name, &asked, Some(request), credential).await
             }
         }
     }
@@ -158,8 +165,10 @@ impl Operations {
         name: &str,
         asked: &[u8],
         request: Option<RequestId>,
+        credential: Option<Credential>,
     ) -> Response {
-        let caller = Caller { request, member: Some(from), is_elsewhere: true };
+        let caller =
+            Caller { request, member: Some(from), is_elsewhere: true, ..self.local_caller() };
         let Some(info) = ops::find(name) else {
             return Response::Refused { reason: format!("there is no operation {name:?}") };
         };
@@ -167,7 +176,16 @@ impl Operations {
             let leader = self.parts.consensus().and_then(|consensus| consensus.leader());
             return Response::NotLeader { leader };
         }
-        match self.serve_packed(name, asked, caller).await {
+        let served = async {
+            let caller = match credential {
+                Some(it) => {
+                    self.authorise_forwarded(caller.presenting(it), info.need, name).await?
+                }
+                None => caller,
+            };
+            self.serve_packed(name, asked, caller).await
+        };
+        match served.await {
             Err(failure) if failure.code == NOT_LEADER => {
                 let leader = self.parts.consensus().and_then(|consensus| consensus.leader());
                 Response::NotLeader { leader }
@@ -207,6 +225,10 @@ impl Operations {
             asked,
             within,
             attempt,
+            // Before there are named users, the anonymous caller sees and owns what the operator does.
+            credential: caller
+                .credential
+                .filter(|it| *it != Credential::Anonymous || self.level().has(Feature::Users)),
         };
         let patience = within + (ASK_WITHIN - WITHIN);
         let passed_on = self.coordination()?.ask_within(forward, patience).await;

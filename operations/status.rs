@@ -8,6 +8,7 @@ use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::{Liveness, Member, Role};
 use ipfs_kit_core::ops::{self, ClusterStatus, Handles, NodeStatus, Nothing, PinSummary};
 use ipfs_kit_core::quantity::format_duration;
+use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::restored::{NEXT_WAIT_MS, Restored};
 use ipfs_kit_core::time::Jump;
 
@@ -71,7 +72,7 @@ impl Operations {
     /// What this member still has of its time as a standalone node.
     fn not_taken_over(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        if !self.parts.records.files().is_ok_and(|files| files.root().is_none()) {
+        if !self.parts.records.keys(TableId::FILES).is_empty() {
             let warning = "the mutable files from before this node joined are not in /imported yet; they are \
                  kept locally, see the log for the reason";
             warnings.push(warning.into());

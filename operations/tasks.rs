@@ -1,11 +1,14 @@
 //! Tasks: the leader takes them and explains them, any master shows them.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::{AddOptions, Failure};
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_actors::tasks::scheduler::{Survey, TasksChanged, Tenure};
 use ipfs_kit_content::profile::{Boundaries, Chunker};
+use ipfs_kit_core::access::{Scope, task_namespace, task_owner};
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::command::{Op, Outcome};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::level::Feature;
@@ -19,7 +22,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::task::messages::TaskOp;
-use ipfs_kit_core::task::spec::TaskSpec;
+use ipfs_kit_core::task::spec::{Kind, TaskSpec};
 use ipfs_kit_core::task::table::{Entry, Tasks};
 use ipfs_kit_core::task::{TaskId, TaskRefusal};
 
@@ -40,16 +43,42 @@ fn is_rolling(chunker: &str) -> bool {
     chunker.parse::<Chunker>().is_ok_and(|chunker| chunker.boundaries != Boundaries::Fixed)
 }
 
+fn is_visible(entry: &Entry, caller: Caller) -> bool {
+    caller.principal.visibility().shows(task_owner(&entry.needs.namespace))
+}
+
+/// Workers run jobs with the cluster's rights, so a task must not do what its caller could not do directly.
+fn check_kinds(spec: &TaskSpec, caller: Caller) -> Result<(), Failure> {
+    for kind in spec.steps().map(|step| step.kind) {
+        let scope = match kind {
+            Kind::Pin | Kind::Unpin if caller.principal.user().is_none() => Scope::Pin,
+            Kind::Pin | Kind::Unpin | Kind::Exec => Scope::Admin,
+            _ => continue,
+        };
+        caller.check_scope(scope, &format!("run tasks of the kind {kind}"))?;
+    }
+    Ok(())
+}
+
 impl Operations {
-    /// Looks at a task as it is after everything that was acknowledged.
-    async fn task<R>(&self, id: TaskId, look: impl FnOnce(&Entry) -> R) -> Result<R, Failure> {
-        self.linearizable(|state| state.tasks().get(id).map(look)).await?.map_err(refused)
+    /// Looks at a task as it is after everything that was acknowledged. One that the caller may not see is unknown.
+    async fn task<R>(
+        &self,
+        id: TaskId,
+        caller: Caller,
+        look: impl FnOnce(&Entry) -> R,
+    ) -> Result<R, Failure> {
+        let find = |state: &ClusterState| {
+            state.tasks().get(id).ok().filter(|entry| is_visible(entry, caller)).map(look)
+        };
+        self.linearizable(find).await?.ok_or_else(|| refused(TaskRefusal::Unknown { task: id }))
     }
 
     /// Whether the caller has submitted a task, or may manage everybody's.
     async fn check_own_task(&self, id: TaskId, caller: Caller) -> Result<(), Failure> {
-        let by = self.task(id, |entry| entry.task.by).await?;
-        if caller.member == Some(by) {
+        let whose = |entry: &Entry| (entry.task.by, task_owner(&entry.needs.namespace));
+        let (by, owner) = self.task(id, caller, whose).await?;
+        if caller.member == Some(by) || caller.principal.user().map(Owner::User) == Some(owner) {
             Ok(())
         } else {
             self.check_right(Right::ManageAllTasks, caller)
@@ -99,7 +128,20 @@ impl Operations {
                 let what = "the rabin and buzhash chunkers in tasks";
                 self.check_level(Feature::RollingChunkers, what).await?;
             }
-            if role == Role::Leecher {
+            check_kinds(spec, caller)?;
+            if !caller.principal.has(Scope::Admin) {
+                let earlier: BTreeSet<TaskId> = spec.references().collect();
+                for id in earlier {
+                    self.task(id, caller, |_| ()).await?;
+                }
+            }
+            if let Some(user) = caller.principal.user() {
+                spec.schedule.namespace = task_namespace(user);
+            } else if task_owner(&spec.schedule.namespace) != Owner::Cluster {
+                let message =
+                    format!("the namespace {} belongs to a user", spec.schedule.namespace);
+                return Err(failure(Code::Usage, message).hint("choose another namespace"));
+            } else if role == Role::Leecher {
                 // One share, however many names it thinks of.
                 spec.schedule.namespace = by.to_string();
             }
@@ -124,7 +166,7 @@ impl Operations {
     ) -> Result<TaskInfo, Failure> {
         self.check_own_task(id, caller).await?;
         self.change_tasks(op, caller).await?;
-        self.task(id, |entry| TaskInfo::of(id, entry)).await
+        self.task(id, caller, |entry| TaskInfo::of(id, entry)).await
     }
 
     async fn survey(&self) -> Result<Tenure, Failure> {
@@ -177,6 +219,8 @@ impl Handles<ops::TaskRetry, Caller> for Operations {
         TaskRequest { id }: TaskRequest,
         caller: Caller,
     ) -> Result<TaskInfo, Failure> {
+        let spec = self.task(id, caller, |entry| entry.task.spec.clone()).await?;
+        check_kinds(&spec, caller)?;
         let is_stopping = |entry: &Entry| entry.task.end.is_some() && entry.leased > 0;
         self.until_tasks(WAIT_MS_MAX, |tasks| !tasks.get(id).is_ok_and(is_stopping)).await;
         self.manage_task(id, TaskOp::Retry(id), caller).await
@@ -187,9 +231,9 @@ impl Handles<ops::TaskShow, Caller> for Operations {
     async fn handle(
         &self,
         TaskRequest { id }: TaskRequest,
-        _: Caller,
+        caller: Caller,
     ) -> Result<TaskInfo, Failure> {
-        self.task(id, |entry| TaskInfo::of(id, entry)).await
+        self.task(id, caller, |entry| TaskInfo::of(id, entry)).await
     }
 }
 
@@ -200,30 +244,38 @@ impl Handles<ops::TaskSpecShow, Caller> for Operations {
         caller: Caller,
     ) -> Result<TaskSpec, Failure> {
         self.check_own_task(id, caller).await?;
-        self.task(id, |entry| entry.task.spec.clone()).await
+        self.task(id, caller, |entry| entry.task.spec.clone()).await
     }
 }
 
 impl Handles<ops::TaskWait, Caller> for Operations {
-    async fn handle(&self, request: TaskWaitRequest, _: Caller) -> Result<TaskInfo, Failure> {
+    async fn handle(&self, request: TaskWaitRequest, caller: Caller) -> Result<TaskInfo, Failure> {
         let TaskWaitRequest { id, after, within_ms } = request;
         let is_same = |Entry { task, .. }: &Entry| {
             task.end.is_none() && after.is_none_or(|after| task.revision <= after)
         };
         self.until_tasks(within_ms, |tasks| !tasks.get(id).is_ok_and(is_same)).await;
-        self.task(id, |entry| TaskInfo::of(id, entry)).await
+        self.task(id, caller, |entry| TaskInfo::of(id, entry)).await
     }
 }
 
 impl Handles<ops::TaskChanges, Caller> for Operations {
-    async fn handle(&self, request: TaskEventsRequest, _: Caller) -> Result<TaskEvents, Failure> {
+    async fn handle(
+        &self,
+        request: TaskEventsRequest,
+        caller: Caller,
+    ) -> Result<TaskEvents, Failure> {
         let known = (request.revision, request.id);
         self.until_tasks(request.within_ms, |tasks| tasks.changed_after(known).next().is_some())
             .await;
         self.linearizable(|state| {
-            let changed = state.tasks().changed_after(known).take(limits::PAGE_MAX);
-            let items: Vec<_> = changed.map(|(id, entry)| TaskInfo::of(id, entry)).collect();
-            let (revision, id) = items.last().map_or(known, |last| (last.revision, last.id));
+            let changed: Vec<_> =
+                state.tasks().changed_after(known).take(limits::PAGE_MAX).collect();
+            // The cursor passes the tasks of others too.
+            let (revision, id) =
+                changed.last().map_or(known, |(id, entry)| (entry.task.revision, *id));
+            let visible = changed.into_iter().filter(|(_, entry)| is_visible(entry, caller));
+            let items = visible.map(|(id, entry)| TaskInfo::of(id, entry)).collect();
             TaskEvents { items, next: TaskEventsRequest { revision, id, ..request } }
         })
         .await
@@ -231,10 +283,11 @@ impl Handles<ops::TaskChanges, Caller> for Operations {
 }
 
 impl Handles<ops::TaskLs, Caller> for Operations {
-    async fn handle(&self, request: TaskLsRequest, _: Caller) -> Result<TaskPage, Failure> {
+    async fn handle(&self, request: TaskLsRequest, caller: Caller) -> Result<TaskPage, Failure> {
         let limit = request.limit.unwrap_or(limits::PAGE_MAX).clamp(1, limits::PAGE_MAX);
         let is_wanted = |(_, entry): &(TaskId, &Entry)| {
-            request.state.is_none_or(|state| state == entry.state())
+            is_visible(entry, caller)
+                && request.state.is_none_or(|state| state == entry.state())
                 && request.namespace.as_ref().is_none_or(|name| *name == entry.needs.namespace)
         };
         self.linearizable(|state| {
@@ -249,8 +302,8 @@ impl Handles<ops::TaskLs, Caller> for Operations {
 }
 
 impl Handles<ops::TaskItems, Caller> for Operations {
-    async fn handle(&self, request: TaskItemsRequest, _: Caller) -> Result<ItemPage, Failure> {
-        self.task(request.id, |Entry { task, .. }| {
+    async fn handle(&self, request: TaskItemsRequest, caller: Caller) -> Result<ItemPage, Failure> {
+        self.task(request.id, caller, |Entry { task, .. }| {
             let mut rest = (0..).zip(&task.items).skip(request.from as usize);
             let page = rest.by_ref().take(limits::PAGE_MAX);
             ItemPage {
@@ -267,9 +320,9 @@ impl Handles<ops::TaskExplain, Caller> for Operations {
     async fn handle(
         &self,
         TaskRequest { id }: TaskRequest,
-        _: Caller,
+        caller: Caller,
     ) -> Result<Explanation, Failure> {
-        self.task(id, |_| ()).await?;
+        self.task(id, caller, |_| ()).await?;
         self.survey().await?.explain(id).map_err(refused)
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use actix::{Actor, Handler, Message};
 use bytes::Bytes;
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::command::{Command, Op, Outcome, Refusal, RequestId};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
@@ -103,6 +104,8 @@ pub struct Forward {
     pub within: Duration,
     /// How often it was tried before; another member is asked each time.
     pub attempt: u32,
+    /// What its caller has presented, unless that is the operator.
+    pub credential: Option<Credential>,
 }
 
 /// Why an operation has no result.
@@ -263,9 +266,9 @@ impl Deps {
     }
 
     async fn forward(&self, forward: Forward) -> Result<Bytes, ForwardError> {
-        let Forward { request, name, asked, within, attempt, .. } = forward;
+        let Forward { request, name, asked, within, attempt, credential, .. } = forward;
         let forwarded = Forwarded { request, term: self.guide.term(), name, asked };
-        let request = Request::Forwarded(forwarded);
+        let request = Request::forwarding(forwarded, credential);
         let target = match forward.site {
             Site::Leader => self.guide.for_leader(attempt),
             Site::Master | Site::AnyMaster | Site::Local | Site::Any => {
@@ -400,6 +403,9 @@ pub fn refusal_failure(refusal: &Refusal) -> OperationFailure {
         Refusal::Task(TaskRefusal::Untimely { .. }) => {
             (Code::Conflict, Some("`task.show` shows its state"))
         }
+        Refusal::Quota { .. } | Refusal::Task(TaskRefusal::Quota { .. }) => {
+            (Code::Quota, Some(QUOTA_HINT))
+        }
         Refusal::OutOfBounds { .. } => (Code::Usage, None),
         Refusal::NameTaken { .. } => {
             (Code::Conflict, Some("choose another name, or remove the other member first"))
@@ -412,3 +418,6 @@ pub fn refusal_failure(refusal: &Refusal) -> OperationFailure {
         None => failure,
     }
 }
+
+const QUOTA_HINT: &str =
+    "remove pins or files, wait for unfinished work, or ask an administrator to run `user.quota`";

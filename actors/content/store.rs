@@ -40,8 +40,8 @@ const ABSENT_FOR: Duration = Duration::from_secs(90);
 /// Leases whose roots are asked after together.
 const JUDGED_AT_ONCE: usize = 256;
 
-/// Reads the current root of a namespace, if it has one.
-pub type FilesRoot = Arc<dyn Fn() -> Result<Option<Cid>, String> + Send + Sync>;
+/// Reads the roots that a standalone node's tables refer to: mutable files, and the claims of named users.
+pub type FilesRoot = Arc<dyn Fn() -> Result<Vec<Cid>, String> + Send + Sync>;
 
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::accounts::standalone::UserClaim;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Refusal;
-use ipfs_kit_core::files::{self, Namespace};
+use ipfs_kit_core::files::Namespace;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::records::{Records, TableId, Write};
 use ipfs_kit_core::setting::Setting;
@@ -56,16 +56,33 @@ impl OwnRecords {
         self.rows.read(|rows| look(Records(rows)))
     }
 
-    /// The mutable files; an error says why their row cannot be decoded.
-    pub fn files(&self) -> Result<Namespace, String> {
-        let read = self.read(|records| Namespace::read(records, &files::key(Owner::Cluster)));
+    /// The mutable files in the row `key`; an error says why it cannot be decoded.
+    pub fn files(&self, key: &str) -> Result<Namespace, String> {
+        let read = self.read(|records| Namespace::read(records, key));
         read.map_err(|error| format!("the root of the mutable files cannot be decoded: {error}"))
     }
 
-    /// Their root, for garbage collection.
+    /// The keys of all rows of a table.
+    pub fn keys(&self, table: TableId) -> Vec<String> {
+        self.read(|records| records.after(table, "").map(|row| row.key.clone()).collect())
+    }
+
+    /// The claims of named users whose keys begin with `prefix`; an error says why one cannot be decoded.
+    pub fn user_claims(&self, prefix: &str) -> Result<Vec<UserClaim>, String> {
+        let read = self.read(|records| UserClaim::read_all(records, prefix));
+        read.map_err(|error| format!("a user's claim cannot be decoded: {error}"))
+    }
+
+    /// The roots of all mutable files and users' claims, for garbage collection.
     pub fn files_root(&self) -> FilesRoot {
         let records = self.clone();
-        Arc::new(move || records.files().map(|files| files.root().map(|root| root.to_cid())))
+        Arc::new(move || {
+            let mut roots: Vec<_> = records.user_claims("")?.iter().map(UserClaim::scope).collect();
+            for key in records.keys(TableId::FILES) {
+                roots.extend(records.files(&key)?.root().map(|root| root.to_cid()));
+            }
+            Ok(roots)
+        })
     }
 
     /// Whether no table has a row.

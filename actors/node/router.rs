@@ -224,7 +224,10 @@ impl Router {
                 in_time(self.service.serve_member(from, name, asked)).await
             }
             Request::Forwarded(forwarded) => {
-                in_time(self.service.serve_forwarded(from, forwarded)).await
+                in_time(self.service.serve_forwarded(from, forwarded, None)).await
+            }
+            Request::Delegated(forwarded, credential) => {
+                in_time(self.service.serve_forwarded(from, forwarded, Some(credential))).await
             }
             Request::CheckIn(check_in) => {
                 asked(self.scheduler.ask_within(CheckInCame(check_in), OPERATION_DEADLINE).await)

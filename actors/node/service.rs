@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::index::ShardId;
 use ipfs_kit_core::member::Role;
@@ -35,7 +36,12 @@ pub trait Service: Send + Sync {
     fn serve_member(&self, from: NodeId, name: String, asked: Bytes) -> BoxFuture<'_, Response>;
 
     /// [`Service::serve_member`], for a member that asks whoever leads or was asked to pass it on.
-    fn serve_forwarded(&self, from: NodeId, forwarded: Forwarded) -> BoxFuture<'_, Response>;
+    fn serve_forwarded(
+        &self,
+        from: NodeId,
+        forwarded: Forwarded,
+        credential: Option<Credential>,
+    ) -> BoxFuture<'_, Response>;
 
     /// What the leases of some roots are good for, in their order.
     fn judge_leases(&self, roots: Vec<Cid>) -> BoxFuture<'_, Vec<LeaseVerdict>>;

@@ -60,7 +60,7 @@ impl Operations {
         }
         let edit = Arc::new(Edit::Put(to, Box::new(cid.to_cid()), options));
         self.replicate_ahead(Arc::clone(&edit), caller).await?;
-        self.edit_files(edit, Some(guard)).await
+        self.edit_files(edit, Some(guard), caller).await
     }
 }
 
@@ -79,7 +79,7 @@ impl Handles<ops::FilesCp, Caller> for Operations {
         let mut to = parse_path(&request.to)?;
         if !request.from.starts_with("/ipfs/") {
             let edit = Edit::Copy(parse_path(&request.from)?, to, options);
-            return self.edit_files(Arc::new(edit), None).await;
+            return self.edit_files(Arc::new(edit), None, caller).await;
         }
         if to.ends_with_slash() && !request.replace {
             let name = request.from.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
@@ -91,39 +91,66 @@ impl Handles<ops::FilesCp, Caller> for Operations {
 }
 
 impl Handles<ops::FilesMkdir, Caller> for Operations {
-    async fn handle(&self, request: FilesMkdirRequest, _: Caller) -> Result<FilesChanged, Failure> {
+    async fn handle(
+        &self,
+        request: FilesMkdirRequest,
+        caller: Caller,
+    ) -> Result<FilesChanged, Failure> {
         let format = cid_format(request.cid_version, request.hash.as_deref())?;
         let options = MkdirOptions { parents: request.parents, format };
-        self.edit_files(Arc::new(Edit::Mkdir(parse_path(&request.path)?, options)), None).await
+        self.edit_files(Arc::new(Edit::Mkdir(parse_path(&request.path)?, options)), None, caller)
+            .await
     }
 }
 
 impl Handles<ops::FilesMv, Caller> for Operations {
-    async fn handle(&self, request: FilesMvRequest, _: Caller) -> Result<FilesChanged, Failure> {
+    async fn handle(
+        &self,
+        request: FilesMvRequest,
+        caller: Caller,
+    ) -> Result<FilesChanged, Failure> {
         let edit = Edit::Move(parse_path(&request.from)?, parse_path(&request.to)?);
-        self.edit_files(Arc::new(edit), None).await
+        self.edit_files(Arc::new(edit), None, caller).await
     }
 }
 
 impl Handles<ops::FilesRm, Caller> for Operations {
-    async fn handle(&self, request: FilesRmRequest, _: Caller) -> Result<FilesChanged, Failure> {
+    async fn handle(
+        &self,
+        request: FilesRmRequest,
+        caller: Caller,
+    ) -> Result<FilesChanged, Failure> {
         let options = RemoveOptions { recursive: request.recursive, force: request.force };
-        self.edit_files(Arc::new(Edit::Remove(parse_path(&request.path)?, options)), None).await
+        self.edit_files(Arc::new(Edit::Remove(parse_path(&request.path)?, options)), None, caller)
+            .await
     }
 }
 
 impl Handles<ops::FilesChmod, Caller> for Operations {
-    async fn handle(&self, request: FilesChmodRequest, _: Caller) -> Result<FilesChanged, Failure> {
+    async fn handle(
+        &self,
+        request: FilesChmodRequest,
+        caller: Caller,
+    ) -> Result<FilesChanged, Failure> {
         if request.mode > MODE_MAX {
             let message = format!("the mode {:o} has bits other than permissions", request.mode);
             return Err(failure(Code::Usage, message).hint("use a mode from 0 to 7777 in octal"));
         }
-        self.edit_files(Arc::new(Edit::Chmod(parse_path(&request.path)?, request.mode)), None).await
+        self.edit_files(
+            Arc::new(Edit::Chmod(parse_path(&request.path)?, request.mode)),
+            None,
+            caller,
+        )
+        .await
     }
 }
 
 impl Handles<ops::FilesTouch, Caller> for Operations {
-    async fn handle(&self, request: FilesTouchRequest, _: Caller) -> Result<FilesChanged, Failure> {
+    async fn handle(
+        &self,
+        request: FilesTouchRequest,
+        caller: Caller,
+    ) -> Result<FilesChanged, Failure> {
         let nanoseconds = request.mtime_ns.filter(|it| *it > 0);
         let mtime = match (request.mtime_s, nanoseconds) {
             (None, None) => self.mtime_now(),
@@ -133,6 +160,7 @@ impl Handles<ops::FilesTouch, Caller> for Operations {
                 return Err(failure(Code::Usage, message.into()));
             }
         };
-        self.edit_files(Arc::new(Edit::Touch(parse_path(&request.path)?, mtime)), None).await
+        self.edit_files(Arc::new(Edit::Touch(parse_path(&request.path)?, mtime)), None, caller)
+            .await
     }
 }

@@ -15,6 +15,8 @@ use ipfs_kit_content::unixfs::Mtime;
 use ipfs_kit_core::ops::FilesChanged;
 use tokio::sync::oneshot;
 
+use crate::Caller;
+
 /// A call of one of the editing methods of [`Tree`].
 pub(super) enum Edit {
     Mkdir(MfsPath, MkdirOptions),
@@ -51,6 +53,8 @@ impl Edit {
 /// An edit that waits for its commit.
 pub(super) struct Queued {
     pub(super) edit: Arc<Edit>,
+    /// For whom it is committed: a named user, or this node.
+    pub(super) caller: Caller,
     /// Keeps the content that the edit links, even if its caller stops waiting.
     pub(super) _content: Option<Guard>,
     pub(super) reply: oneshot::Sender<Result<FilesChanged, Failure>>,

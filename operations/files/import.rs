@@ -1,4 +1,4 @@
-//! Moving the files of a node that was standalone to `/imported/NODE`.
+//! Moving the files of a node that was standalone to `/imported/NODE`, and those of its users beside them.
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_content::mfs::{PutOptions, Tree};
@@ -15,20 +15,30 @@ use crate::{Operations, failure};
 const NAMES_MAX: u32 = 100;
 
 impl Operations {
-    /// Links this node's own root into its new namespace, and then forgets it. It can be repeated after any failure.
+    /// Links this node's own roots into its new namespace, and then forgets them. It can be repeated after any failure.
     pub(crate) async fn bring_files(&self) -> Result<(), Failure> {
-        let Some(root) = self.own_files()?.root().cloned() else { return Ok(()) };
+        for key in self.parts.records.keys(TableId::FILES) {
+            self.bring_namespace(key).await?;
+        }
+        Ok(())
+    }
+
+    async fn bring_namespace(&self, key: String) -> Result<(), Failure> {
+        let namespace = self.parts.records.files(&key);
+        let namespace = namespace.map_err(|reason| failure(Code::Corrupt, reason))?;
+        let Some(root) = namespace.root().cloned() else { return Ok(()) };
         let workspace = self.workspace(Vec::new());
         let stat = workspace.run(root.to_cid(), |root, local| Tree::stat_cid(*root, local)).await?;
         if stat.1?.links > 0 {
-            self.link_imported(root).await?;
+            self.link_imported(root, &key).await?;
         }
-        let removal = Write { key: files::key(Owner::Cluster), value: None, expected: None };
+        let removal = Write { key, value: None, expected: None };
         self.write_own_records(TableId::FILES, vec![removal]).await
     }
 
-    async fn link_imported(&self, root: Cid) -> Result<(), Failure> {
-        let (name, caller) = (self.parts.spec.read(|spec| spec.name.clone()), self.local_caller());
+    async fn link_imported(&self, root: Cid, key: &str) -> Result<(), Failure> {
+        let (node, caller) = (self.parts.spec.read(|spec| spec.name.clone()), self.local_caller());
+        let name = if key == files::key(Owner::Cluster) { node } else { format!("{node}-{key}") };
         for number in 1..=NAMES_MAX {
             let suffix = if number == 1 { String::new() } else { format!("-{number}") };
             let path = parse_path(&format!("/imported/{name}{suffix}"))?;

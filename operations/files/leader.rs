@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
+use ipfs_kit_core::accounts::Accounts;
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::command::{FilesSwap, Op, PlacedClaim};
 use ipfs_kit_core::error_code::Code;
@@ -15,13 +16,13 @@ use ipfs_kit_core::ops::{
     self, FilesCommitRequest, FilesHead, FilesRevision, FilesRevisions, FilesStageRequest,
     FilesTurnResult, Handles, Nothing, PinAddRequest, PinInfo,
 };
-use ipfs_kit_core::pin::{ContentKind, ReplicaState, SharedPin, direct};
+use ipfs_kit_core::pin::{ContentKind, PinSpec, ReplicaState, SharedPin, direct};
 use ipfs_kit_core::placement::Fleet;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::{index, query};
 use tokio::time::Instant;
 
-use crate::pins::{PassedOver, place_beside};
+use crate::pins::{PassedOver, check_leecher_limits, place_beside};
 use crate::refusals::not_pinned;
 use crate::{Caller, Operations, failure, no_cluster};
 
@@ -29,17 +30,19 @@ use crate::{Caller, Operations, failure, no_cluster};
 const TURN_POLL: Duration = Duration::from_secs(1);
 
 impl Operations {
-    /// The namespace that this node wrote while it was standalone.
-    pub(super) fn own_files(&self) -> Result<Namespace, Failure> {
-        self.parts.records.files().map_err(|reason| failure(Code::Corrupt, reason))
+    /// A namespace that this node wrote while it was standalone.
+    pub(crate) fn own_files(&self, owner: Owner) -> Result<Namespace, Failure> {
+        self.parts
+            .records
+            .files(&files::key(owner))
+            .map_err(|reason| failure(Code::Corrupt, reason))
     }
 
     async fn files_head(&self, caller: Caller) -> Result<FilesHead, Failure> {
-        if self.parts.cluster.is_none() {
-            let namespace = self.own_files()?;
-            return Ok(FilesHead { owner: Owner::Cluster, namespace, holders: Vec::new() });
-        }
         let owner = self.owner(caller)?;
+        if self.parts.cluster.is_none() {
+            return Ok(FilesHead { owner, namespace: self.own_files(owner)?, holders: Vec::new() });
+        }
         self.linearizable(|state| head_of(state, owner)).await?
     }
 
@@ -64,18 +67,21 @@ impl Operations {
         request: FilesStageRequest,
         now_ms: u64,
         avoid: &PassedOver,
+        leecher: Option<NodeId>,
     ) -> Result<PlacedClaim, Failure> {
         let FilesStageRequest { owner, root, dag_size_bytes } = request;
         let namespace = state.namespace(owner).map_err(|refusal| refusal_failure(&refusal))?;
         let mut metadata = index::unlisted();
         metadata.insert(NAMESPACE_KEY.to_owned(), files::key(owner));
-        let is_leecher = matches!(owner, Owner::Node(_));
+        let is_leecher = matches!(owner, Owner::Node(_)) || leecher.is_some();
+        let has_quota = matches!(owner, Owner::User(user)
+            if Accounts(state.records()).user(user).is_some_and(|user| user.quota.bytes.is_some()));
         let wanted = PinAddRequest {
             name: files::staged_claim(owner),
             metadata,
             expires_in_ms: Some(STAGED_MS),
             // A size would put each small change of a large tree into the holders' slow queue.
-            size_bytes: is_leecher.then_some(dag_size_bytes),
+            size_bytes: (is_leecher || has_quota).then_some(dag_size_bytes),
             kind: ContentKind::Directory,
             ..PinAddRequest::of(root.clone())
         };
@@ -84,6 +90,8 @@ impl Operations {
             spec.replicas_max = spec.replicas_max.min(max);
             spec.replicas_min = spec.replicas_min.min(max);
         }
+        // As the claim will be once it is committed.
+        check_leecher_limits(state, leecher, &PinSpec { expires_ms: None, ..spec.clone() })?;
         // The holders of the current root lack only the changed blocks.
         let like = if state.pins().contains_key(&root) { Some(&root) } else { namespace.root() };
         let kept = like.map(|like| usable_holders(state, like, avoid)).unwrap_or_default();
@@ -140,7 +148,7 @@ impl Handles<ops::FilesHistory, Caller> for Operations {
             let owner = self.owner(caller)?;
             return self.linearizable(|state| history_of(state, owner)).await?;
         }
-        let (namespace, mut items) = (self.own_files()?, Vec::new());
+        let (namespace, mut items) = (self.own_files(self.owner(caller)?)?, Vec::new());
         for revision in &namespace.revisions {
             let pinned = self.parts.holdings.first_complete(vec![revision.root.clone()]).await;
             let is_pinned = pinned.map_err(|reason| failure(Code::Busy, reason))?.is_some();
@@ -184,10 +192,13 @@ impl Handles<ops::FilesStage, Caller> for Operations {
         let (owner, root) = (request.owner, request.root.clone());
         self.check_files_owner(owner, caller)?;
         cluster.right_of_way.note_waiter();
+        self.measure_for_caller(caller).await;
+        let leecher = self.limiting_leecher(caller)?;
         let _time_base = self.time_base.read().await;
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
         let state = &cluster.consensus.state;
-        let mut claim = state.read(|state| self.place_root(state, request, now_ms, &avoid))?;
+        let mut claim =
+            state.read(|state| self.place_root(state, request, now_ms, &avoid, leecher))?;
         claim.placed.spec.origin = Some(self.standing(caller)?.0);
         self.submit_to_see(Op::StageFiles { owner, claim: Box::new(claim) }, caller).await?;
         let away = self.away();

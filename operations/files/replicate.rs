@@ -53,7 +53,12 @@ impl Operations {
     }
 
     /// Stages a root, and waits for as long as its holders keep fetching.
-    pub(super) async fn replicate_root(&self, owner: Owner, built: &Built) -> Result<(), Failure> {
+    pub(super) async fn replicate_root(
+        &self,
+        owner: Owner,
+        built: &Built,
+        caller: Caller,
+    ) -> Result<(), Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let root = Cid::from(built.root.root());
         let news = cluster.pin_news.wait_for(&root);
@@ -61,7 +66,7 @@ impl Operations {
         let request = FilesStageRequest { owner, root, dag_size_bytes: built.dag_size_bytes };
         let (events, _nobody_listens) = mpsc::channel(1);
         loop {
-            let pin = self.ask::<ops::FilesStage>(request.clone()).await?;
+            let pin = self.ask_for::<ops::FilesStage>(request.clone(), caller).await?;
             claim.news.knows(pin.revision);
             let waiting = self.wait_for_true_copies(pin, &claim, &events);
             if let Ok(waited) = tokio::time::timeout(RENEW_EVERY, waiting).await {
@@ -82,7 +87,7 @@ impl Operations {
         let snapshot = self.latest_files(caller).await?;
         let mut built = self.build_root(&snapshot, vec![edit]).await?;
         built.results.pop().unwrap_or(Ok(()))?;
-        self.replicate_root(snapshot.head.owner, &built).await
+        self.replicate_root(snapshot.head.owner, &built, self.files_caller(caller)).await
     }
 }
 

@@ -59,7 +59,7 @@ impl Operations {
         drop(flight);
         let edit = Arc::new(Edit::FinishWrite(Box::new(written)));
         self.replicate_ahead(Arc::clone(&edit), caller).await?;
-        self.edit_files(edit, Some(guard)).await
+        self.edit_files(edit, Some(guard), caller).await
     }
 }
 
@@ -82,7 +82,9 @@ impl Opens<ops::FilesWrite, Io, Caller> for Operations {
         };
         let (first, is_all) = next_piece(&mut bytes).await?;
         if is_all {
-            return self.edit_files(Arc::new(Edit::Write(path, options, first)), None).await;
+            return self
+                .edit_files(Arc::new(Edit::Write(path, options, first)), None, caller)
+                .await;
         }
         self.write_large((path, options), first, bytes, caller).await
     }

@@ -1,4 +1,4 @@
-//! The task that commits this node's edits. Edits that arrive during one commit share the next.
+//! The task that commits this node's edits. Edits of one namespace that arrive during a commit share the next.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use super::edit::{Edit, Queued};
 use super::replicate::Built;
 use crate::cars::put_failure;
 use crate::refusals::stopping;
-use crate::{Operations, failure};
+use crate::{Caller, Operations, failure};
 
 /// Edits in one commit.
 const BATCH_MAX: usize = 256;
@@ -48,14 +48,20 @@ pub(crate) fn task(operations: Arc<Operations>) -> ChildSpec {
 }
 
 impl Operations {
+    /// Who commits a caller's edits. The leader must verify a named user; everybody else shares this node's namespace.
+    pub(super) fn files_caller(&self, caller: Caller) -> Caller {
+        if caller.principal.user().is_some() { caller } else { self.local_caller() }
+    }
+
     /// Queues an edit, and waits until it is durable and visible through every member.
     pub(super) async fn edit_files(
         &self,
         edit: Arc<Edit>,
         content: Option<Guard>,
+        caller: Caller,
     ) -> Result<FilesChanged, Failure> {
         let (reply, replied) = oneshot::channel();
-        let queued = Queued { edit, _content: content, reply };
+        let queued = Queued { edit, caller: self.files_caller(caller), _content: content, reply };
         // Covers the batch before this edit's, and a writer that is not running.
         let waiting = tokio::time::timeout(4 * WAIT_MAX, async {
             self.files.edits.send(queued).await.ok()?;
@@ -67,9 +73,17 @@ impl Operations {
 
     async fn commit_edits(&self) {
         let mut queue = self.files.queue.lock().await;
-        while let Some(first) = queue.recv().await {
+        // An edit that was taken from the queue, and belongs to the next batch.
+        let mut next: Option<Queued> = None;
+        loop {
+            let first = match next.take() {
+                Some(first) => Some(first),
+                None => queue.recv().await,
+            };
+            let Some(first) = first else { return };
+            let caller = first.caller;
             let mut batch = vec![first];
-            let committed = self.commit_batch(&mut batch, &mut queue).await;
+            let committed = self.commit_batch(caller, &mut batch, &mut next, &mut queue).await;
             for (at, queued) in batch.into_iter().enumerate() {
                 let result = match &committed {
                     Ok((changed, results)) => results[at].clone().map(|()| changed.clone()),
@@ -83,21 +97,28 @@ impl Operations {
 
     async fn commit_batch(
         &self,
+        caller: Caller,
         batch: &mut Vec<Queued>,
+        next: &mut Option<Queued>,
         queue: &mut mpsc::Receiver<Queued>,
     ) -> Result<Committed, Failure> {
         let until = Instant::now() + WAIT_MAX;
         while Instant::now() < until {
             // Before the root is read, so that it is current for every edit of the batch.
             while batch.len() < BATCH_MAX
-                && let Ok(next) = queue.try_recv()
+                && next.is_none()
+                && let Ok(queued) = queue.try_recv()
             {
-                batch.push(next);
+                if queued.caller.credential == caller.credential {
+                    batch.push(queued);
+                } else {
+                    *next = Some(queued);
+                }
             }
-            let Some(head) = self.take_turn().await? else { continue };
+            let Some(head) = self.take_turn(caller).await? else { continue };
             batch.retain(|queued| !queued.reply.is_closed());
             let edits = batch.iter().map(|queued| Arc::clone(&queued.edit)).collect();
-            match self.attempt_commit(head, edits).await {
+            match self.attempt_commit(head, edits, caller).await {
                 Ok(Some(committed)) => return Ok(committed),
                 Ok(None) => {}
                 Err(error) => {
@@ -110,11 +131,11 @@ impl Operations {
             .hint("nothing was changed; try again"))
     }
 
-    async fn take_turn(&self) -> Result<Option<FilesHead>, Failure> {
+    async fn take_turn(&self, caller: Caller) -> Result<Option<FilesHead>, Failure> {
         if self.parts.cluster.is_none() {
-            return self.ask::<ops::FilesHeadShow>(Nothing {}).await.map(Some);
+            return self.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await.map(Some);
         }
-        Ok(self.ask::<ops::FilesTurn>(Nothing {}).await?.head)
+        Ok(self.ask_for::<ops::FilesTurn>(Nothing {}, caller).await?.head)
     }
 
     async fn end_turn(&self) {
@@ -130,6 +151,7 @@ impl Operations {
         &self,
         head: FilesHead,
         edits: Vec<Arc<Edit>>,
+        caller: Caller,
     ) -> Result<Option<Committed>, Failure> {
         let snapshot = self.snapshot(head).await?;
         let built = self.build_root(&snapshot, edits).await?;
@@ -140,13 +162,14 @@ impl Operations {
         }
         if self.parts.cluster.is_none() {
             self.commit_standalone(&snapshot.head, root.clone()).await?;
-        } else if !self.commit_replicated(&snapshot.head, &built).await? {
+        } else if !self.commit_replicated(&snapshot.head, &built, caller).await? {
             return Ok(None);
         }
         Ok(Some((FilesChanged { root, revision: revision + 1 }, built.results)))
     }
 
     async fn commit_standalone(&self, head: &FilesHead, root: Cid) -> Result<(), Failure> {
+        self.check_standalone_files(head.owner, &root).await?;
         let blocks = self.parts.blocks.clone();
         let synced = work(&*self.parts.executor, WorkLane::Bulk, move || blocks.sync()).await;
         synced.map_err(|_| stopping())?.map_err(|error| put_failure(&error))?;
@@ -155,9 +178,15 @@ impl Operations {
     }
 
     /// Whether the root was committed; `false` if it never can be.
-    async fn commit_replicated(&self, head: &FilesHead, built: &Built) -> Result<bool, Failure> {
+    async fn commit_replicated(
+        &self,
+        head: &FilesHead,
+        built: &Built,
+        caller: Caller,
+    ) -> Result<bool, Failure> {
         let (owner, from) = (head.owner, head.namespace.revision());
-        let replicated = tokio::time::timeout(WAIT_MAX, self.replicate_root(owner, built)).await;
+        let replicated =
+            tokio::time::timeout(WAIT_MAX, self.replicate_root(owner, built, caller)).await;
         replicated.map_err(|_| {
             failure(Code::Unavailable, "the change did not get its replicas in time".into())
                 .hint("nothing was changed; `node.ls` shows whether the holders are up")
@@ -166,9 +195,11 @@ impl Operations {
         self.parts.entropy.fill(&mut random);
         let (root, commit) = (Cid::from(built.root.root()), u64::from_le_bytes(random));
         let request = FilesCommitRequest { owner, from, root, commit };
-        let Err(error) = self.ask::<ops::FilesCommit>(request).await else { return Ok(true) };
+        let Err(error) = self.ask_for::<ops::FilesCommit>(request, caller).await else {
+            return Ok(true);
+        };
         // Only the history can tell: even a refusal may answer the repetition of a commit that took effect.
-        let now = self.ask::<ops::FilesHeadShow>(Nothing {}).await;
+        let now = self.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await;
         let now = now.ok().filter(|now| now.owner == owner);
         match now.map_or(Verdict::Unknown, |now| now.namespace.verdict(from, commit)) {
             Verdict::Applied => Ok(true),

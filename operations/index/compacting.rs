@@ -194,7 +194,7 @@ impl Operations {
         }
         let (root, version) = (manifest.as_ref().map(|it| it.placed.spec.cid.clone()), new.version);
         // Never passed on to another leader, who has a compactor of its own.
-        let fenced = Caller { request: None, member: None, is_elsewhere: true };
+        let fenced = Caller { member: None, is_elsewhere: true, ..self.local_caller() };
         self.submit(Op::Swap(Box::new(Swap { shard, from, manifest, version, pending })), fenced)
             .await?;
         Ok(Head { manifest: root, version, pending })

@@ -23,19 +23,19 @@ impl Opens<ops::IndexExport, Io, Caller> for Operations {
     async fn open(
         self: Arc<Self>,
         (request, output): Input<ops::IndexExport>,
-        _: Caller,
+        caller: Caller,
     ) -> Result<Items<Bytes>, Failure> {
-        Ok(Export { request, output, writer: None }.bytes(self))
+        Ok(Export { request, output, writer: None }.bytes(self, caller))
     }
 }
 
 impl Export {
-    fn bytes(self, operations: Arc<Operations>) -> Items<Bytes> {
+    fn bytes(self, operations: Arc<Operations>, caller: Caller) -> Items<Bytes> {
         let next = move |export: Option<Self>| {
             let operations = Arc::clone(&operations);
             async move {
                 let Some(export) = export else { return Ok(None) };
-                let page = operations.table_page(export.request.clone()).await?;
+                let page = operations.table_page(export.request.clone(), caller).await?;
                 operations.index_work(move || export.write(page)).await.map(Some)
             }
         };

@@ -15,7 +15,7 @@ use ipfs_kit_index::{Error, File, Manifest, Segment, Shard};
 use tokio::time::Instant;
 
 use crate::refusals::stopping;
-use crate::{Operations, failure, no_cluster};
+use crate::{Caller, Operations, failure, no_cluster};
 
 /// How long a query waits for segments.
 const READ_WITHIN: Duration = Duration::from_secs(10);
@@ -102,14 +102,14 @@ impl Operations {
     }
 
     /// Records of the pins that this node is to hold, each under the one name that it knows.
-    pub(super) async fn own_part(&self) -> Result<Shard, Failure> {
+    pub(super) async fn own_part(&self, caller: Caller) -> Result<Shard, Failure> {
         let mut pins: Vec<SharedPin> = Vec::new();
         if let Some(view) = self.parts.view() {
             view.read(|view| pins.extend(view.pins().values().cloned()));
         } else {
             let mut request = PinLsRequest { limit: Some(limits::PAGE_MAX), ..Default::default() };
             loop {
-                let page = self.ask::<ops::PinLs>(request.clone()).await?;
+                let page = self.ask_for::<ops::PinLs>(request.clone(), caller).await?;
                 pins.extend(page.items.into_iter().map(own_pin));
                 let Some(next) = page.next else { break };
                 request.after = Some(next);

@@ -73,7 +73,7 @@ impl Operations {
                     format!("{} is pinned, but has {copies} of {needed} replicas", pin.cid);
                 return Err(failure(Code::Replication, message));
             }
-            pin = self.pin_wait(PinWaitRequest::after(&pin)).await?;
+            pin = self.pin_wait(PinWaitRequest::after(&pin), self.local_caller()).await?;
         }
     }
 

@@ -26,7 +26,7 @@ impl Handles<ops::TaskLogs, Caller> for Operations {
     async fn handle(&self, request: TaskLogsRequest, caller: Caller) -> Result<LogPart, Failure> {
         self.check_own_task(request.id, caller).await?;
         let id = ItemId { task: request.id, number: request.item };
-        let (item, has_ended) = self.logged_item(id).await?;
+        let (item, has_ended) = self.logged_item(id, caller).await?;
         let offset = if request.attempt == item.attempts { request.offset } else { 0 };
         let running = item.lease().filter(|lease| lease.runner.is_some());
         let stored = item.last.as_ref().and_then(|last| last.ending.log.as_ref());
@@ -74,11 +74,15 @@ fn without_cut_end(bytes: &[u8]) -> &[u8] {
 
 impl Operations {
     /// An item, and whether its task has ended.
-    async fn logged_item(&self, ItemId { task, number }: ItemId) -> Result<(Item, bool), Failure> {
+    async fn logged_item(
+        &self,
+        ItemId { task, number }: ItemId,
+        caller: Caller,
+    ) -> Result<(Item, bool), Failure> {
         let look = |entry: &Entry| {
             Some((entry.task.items.get(number as usize)?.clone(), entry.task.end.is_some()))
         };
-        self.task(task, look).await?.ok_or_else(|| {
+        self.task(task, caller, look).await?.ok_or_else(|| {
             failure(Code::NotFound, format!("task {task} has no item {number}"))
                 .hint("`task.items` shows them")
         })

@@ -25,11 +25,11 @@ use crate::{Caller, Operations, failure};
 const ENTRIES_MAX: u32 = 10_000_000;
 
 impl Handles<ops::TaskRun, Caller> for Operations {
-    async fn handle(&self, mut spec: TaskSpec, _: Caller) -> Result<TaskSubmitted, Failure> {
+    async fn handle(&self, mut spec: TaskSpec, caller: Caller) -> Result<TaskSubmitted, Failure> {
         let (lists, skipped_symlinks) = self.prepare(&mut spec).await?;
         if !lists.is_empty() {
             // Nothing is stored for a task that is refused.
-            self.ask::<ops::TaskForecast>(spec.clone()).await?;
+            self.ask_for::<ops::TaskForecast>(spec.clone(), caller).await?;
         }
         let life_ms = match self.role() {
             Role::Leecher => spec.keep_ms(0),
@@ -46,14 +46,17 @@ impl Handles<ops::TaskRun, Caller> for Operations {
             self.store(Box::new(list), options).await?;
         }
         let request = TasksSubmitRequest { tasks: vec![spec] };
-        Ok(TaskSubmitted { skipped_symlinks, ..self.ask::<ops::TasksSubmit>(request).await? })
+        Ok(TaskSubmitted {
+            skipped_symlinks,
+            ..self.ask_for::<ops::TasksSubmit>(request, caller).await?
+        })
     }
 }
 
 impl Handles<ops::TaskCheck, Caller> for Operations {
-    async fn handle(&self, mut spec: TaskSpec, _: Caller) -> Result<Explanation, Failure> {
+    async fn handle(&self, mut spec: TaskSpec, caller: Caller) -> Result<Explanation, Failure> {
         let (_, symlinks) = self.prepare(&mut spec).await?;
-        let mut explanation = self.ask::<ops::TaskForecast>(spec).await?;
+        let mut explanation = self.ask_for::<ops::TaskForecast>(spec, caller).await?;
         if symlinks > 0 {
             explanation.reasons.push(format!("symbolic links that get no item: {symlinks}"));
         }

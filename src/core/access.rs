@@ -1,6 +1,6 @@
 //! What a caller of an API may do: scopes, what each operation requires, and whose data is visible.
 //!
-//! [`accounts`] has the users and tokens that grant these rights, and [`log`] the record of administrative changes.
+//! [`crate::accounts`] has the users and tokens that grant these rights.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -212,7 +212,8 @@ impl Principal {
 pub enum Visibility {
     /// Everybody's.
     All,
-    /// All but those of named users.
+    /// Those of callers without a named user. The claims of the index and of mutable files are left out, because
+    /// their roots lead to the data of named users.
     Shared,
     /// Those of one named user.
     Only(UserId),
@@ -223,8 +224,22 @@ impl Visibility {
     pub fn shows(self, owner: Owner) -> bool {
         match self {
             Self::All => true,
-            Self::Shared => !matches!(owner, Owner::User(_)),
+            Self::Shared => matches!(owner, Owner::Cluster | Owner::Node(_)),
             Self::Only(user) => owner == Owner::User(user),
         }
     }
+}
+
+/// What the task namespace of a named user begins with.
+const USER_NAMESPACE: &str = "user+";
+
+/// The namespace of a user's tasks, which marks them as the user's and gives them their own share of the workers.
+pub fn task_namespace(user: UserId) -> String {
+    format!("{USER_NAMESPACE}{}", user.0)
+}
+
+/// Whose the tasks in a namespace are, as far as [`Visibility`] tells owners apart.
+pub fn task_owner(namespace: &str) -> Owner {
+    let user = namespace.strip_prefix(USER_NAMESPACE).and_then(|number| number.parse().ok());
+    user.map_or(Owner::Cluster, |number| Owner::User(UserId(number)))
 }

@@ -33,6 +33,11 @@ impl ClaimId {
 /// claims of named users, are indexed by their creation time, which is unique for each owner.
 pub const REQUEST_PREFIX: &str = "pinning:";
 
+/// Whether an owner's claims with this name, or with any name that begins with it, are indexed by creation time.
+pub fn is_indexed(owner: Owner, name: &str) -> bool {
+    matches!(owner, Owner::User(_)) || name.starts_with(REQUEST_PREFIX)
+}
+
 /// A named user's number. It is never reused.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug, JsonSchema,

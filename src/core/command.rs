@@ -1,8 +1,9 @@
 //! What the Raft log says: entries of commands, and what each command led to.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::claim::{Owner, Which};
+use crate::claim::{Owner, UserId, Which};
 use crate::constraint::Constraint;
 use crate::id::{Cid, ClusterId, Incarnation, NodeId, TokenId};
 use crate::index::{Head, ShardId};
@@ -243,6 +244,32 @@ pub enum Op {
     },
     /// Makes a staged root the current one.
     SwapFiles(Box<FilesSwap>),
+    /// Records the sizes that holders have measured.
+    Measure {
+        /// Roots that are no longer pinned are skipped.
+        sizes: Vec<Measured>,
+    },
+    /// One step of removing a named user; it is repeated until the user's row is gone.
+    RemoveUser {
+        /// The user.
+        user: UserId,
+    },
+    /// Appends to the audit log.
+    Audit {
+        /// The entry as JSON.
+        entry: Bytes,
+    },
+}
+
+/// The size of a pin, as a holder has counted it from verified blocks.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Measured {
+    /// The root.
+    pub cid: Cid,
+    /// Whether only the root block was counted.
+    pub is_direct: bool,
+    /// The sum of the distinct blocks.
+    pub size_bytes: u64,
 }
 
 /// Moves the root of a namespace and its claim. Refused unless the namespace is still at `from` and the root has its
@@ -492,4 +519,10 @@ pub enum Refusal {
     /// A row is not as the command expected; read it again.
     #[error("the entry was changed concurrently")]
     StaleRecord,
+    /// A named user's quota would be exceeded.
+    #[error("{reason}")]
+    Quota {
+        /// Which limit, and by what.
+        reason: String,
+    },
 }

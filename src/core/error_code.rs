@@ -177,7 +177,7 @@ codes! {
     NotAFile: "E_NOT_A_FILE", Usage, "the path is not a file";
     NotFound: "E_NOT_FOUND", NotFound, "not found on this node or any reachable member";
     NotLeader: "E_NOT_LEADER", NoQuorum, later, "the node is no longer the leader";
-    NotPermitted: "E_NOT_PERMITTED", Role, "the node's role does not permit the operation";
+    NotPermitted: "E_NOT_PERMITTED", Role, "the node's role or the token's scopes do not permit the operation";
     NotReady: "E_NOT_READY", NoQuorum, later, "the node is still starting or joining";
     NotRunning: "E_NOT_RUNNING", Role, "a required component of the node is not running";
     NotUnixfs: "E_NOT_UNIXFS", Failure, "the block is not a UnixFS file or directory";
@@ -186,6 +186,7 @@ codes! {
     Path: "E_PATH", NotFound, "no such local file or directory";
     PortInUse: "E_PORT_IN_USE", Conflict, "the address is in use by another process";
     Protocol: "E_PROTOCOL", Failure, "the node's response could not be parsed; versions may differ";
+    Quota: "E_QUOTA", Conflict, "the user's quota would be exceeded";
     Read: "E_READ", Failure, "the upload ended prematurely";
     Replication: "E_REPLICATION", Degraded, later, "committed, but too few replicas could be created";
     Source: "E_SOURCE", Failure, "a local file changed or became unreadable after it was listed";

@@ -110,10 +110,11 @@ impl Namespace {
     }
 }
 
-/// The key of an owner's row. A standalone node uses that of [`Owner::Cluster`].
+/// The key of an owner's row. On a standalone node, callers without a named user have that of [`Owner::Cluster`].
 pub fn key(owner: Owner) -> String {
     match owner {
         Owner::Node(node) => node.to_string(),
+        Owner::User(user) => user.to_string(),
         Owner::Cluster | Owner::Index | Owner::Files => "cluster".to_owned(),
     }
 }

@@ -71,13 +71,17 @@ pub enum Feature {
     DirectPins,
     /// Tasks may use the Rabin and Buzhash chunkers.
     RollingChunkers,
+    /// There are named users and tokens, measured sizes and an audit log; forwarded operations carry a credential.
+    Users,
+    /// A pin has the origins of all its claims.
+    MergedOrigins,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(8);
+    pub const KNOWN: Self = Self(9);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -98,6 +102,7 @@ impl Level {
             | Feature::Records
             | Feature::GuardedTime => 7,
             Feature::Files | Feature::DirectPins | Feature::RollingChunkers => 8,
+            Feature::Users | Feature::MergedOrigins => 9,
         };
         self.0 >= since
     }

@@ -25,6 +25,7 @@
 //! files.
 
 pub mod access;
+pub mod accounts;
 mod address;
 pub mod announced;
 pub mod audit;

@@ -2,7 +2,7 @@
 //!
 //! The command line, the HTTP API and Python are renderings of this table. There are exactly
 //! three refusals before an operation runs: it is unknown, the node's role may not run it, or the
-//! component that would run it is not running.
+//! component that would run it is not running. The scopes of a caller with a token are checked before those.
 //!
 //! `declare` and `route` know each other: a route is made from a declaration, and the declaring macro makes the routes.
 
@@ -137,7 +137,7 @@ pub use tasks::{
     TaskSubmitted, TaskWaitRequest, TasksSubmitRequest, WorkerFit,
 };
 pub use time::{TimeConfirmRequest, TimeInfo};
-pub use users::CallerInfo;
+pub use users::{ApiTokenCreateRequest, ApiTokenCreated, ApiTokenInfo, ApiTokenList, ApiTokenRequest, ApiTokenStoreRequest, AuditList, CallerInfo, UserInfo, UserList, UserRequest, UserRmRequest};
 
 /// What stands in the registry for one operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
@@ -160,6 +160,29 @@ pub struct OpInfo {
     pub audience: Audience,
     /// What it requires of its caller.
     pub need: Need,
+    /// Whether the audit log records it.
+    pub audit: Audit,
+}
+
+impl OpInfo {
+    /// What it requires of a client that calls it by itself. An internal step that changes something trusts its
+    /// request, so `need` applies only where a node runs that step on the client's behalf.
+    pub fn need_of_clients(&self) -> Need {
+        match (self.audience, self.need) {
+            (Audience::Public, need) | (Audience::Internal, need @ Need::Read) => need,
+            (Audience::Internal, _) => Need::Admin,
+        }
+    }
+}
+
+/// Whether the audit log records an operation when it succeeds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Audit {
+    /// It does, with the request, which must not hold a secret.
+    Audited,
+    /// It does not.
+    Off,
 }
 
 /// Who an operation is meant for.

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::access::Credential;
 use crate::command::{Command, Outcome, RequestId};
 use crate::delta::{Beacon, Delta};
 use crate::error_code::{AnyCode, Reason};
@@ -118,6 +119,9 @@ pub enum Request {
     },
     /// [`Request::Measured`] for a probe with [`Probe::volatile`] set; needs [`Feature::VolatileStorage`].
     MeasuredVolatile(Heartbeat, Probe),
+    /// [`Request::Forwarded`] for a caller who is not the member's operator; needs [`Feature::Users`]. The receiver
+    /// verifies the credential itself, so a member cannot act as a user whose token it has not been given.
+    Delegated(Forwarded, Credential),
 }
 
 /// What shows that a block is there: its bytes, hashed with a key that the one who asks has just drawn.
@@ -126,6 +130,14 @@ pub fn proof_of(nonce: &[u8; 32], block: &[u8]) -> [u8; 32] {
 }
 
 impl Request {
+    /// The request that forwards an operation, with its caller's credential if there is one.
+    pub fn forwarding(forwarded: Forwarded, credential: Option<Credential>) -> Self {
+        match credential {
+            Some(credential) => Self::Delegated(forwarded, credential),
+            None => Self::Forwarded(forwarded),
+        }
+    }
+
     /// Whether it tells that a member lives, or asks: it must get through whatever else is asked.
     #[must_use]
     pub fn is_pulse(&self) -> bool {

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::claim::{Claim, Placement};
+use crate::access::Visibility;
+use crate::claim::{self, Claim, Placement};
 use crate::constraint::Constraint;
 use crate::id::{NodeId, TokenId};
 use crate::limits;
@@ -14,10 +15,12 @@ use crate::ops::{
 use crate::pin::{Pin, Replica, ReplicaState, SharedPin, direct};
 use crate::state::{ClusterState, TokenRecord};
 
+mod claims;
 mod find;
 #[cfg(test)]
 mod tests;
 
+pub use claims::{claim_list, claims_by_time, claims_on, newest_matching};
 pub use find::{FindError, find_member};
 
 /// Items in a page when the caller does not say.
@@ -169,8 +172,41 @@ pub fn pin_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> Pin
     }
 }
 
+/// [`pin_info`] without the claims, names and metadata that the caller may not see; `None` if that leaves no claim.
+/// The replicas and their status are those of the whole pin.
+pub fn visible_pin(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    pin: &Pin,
+    visibility: Visibility,
+) -> Option<PinInfo> {
+    if visibility == Visibility::All {
+        return Some(pin_info(state, away, pin));
+    }
+    let claims = state.claims_where(pin, |claim| visibility.shows(claim.owner));
+    let (created_ms, constraint) = claims.first().map(|it| (it.created_ms, it.constraint.clone()))?;
+    let own = claim::union(&pin.spec.cid, &claims, &pin.spec);
+    let claim_count = claims.len() as u64;
+    let shown = claims.into_iter().take(limits::CLAIMS_SHOWN_MAX);
+    Some(PinInfo {
+        name: own.name,
+        created_ms,
+        expires_ms: own.expires_ms,
+        metadata: direct::marked(own.metadata, false),
+        constraint,
+        claims: shown.map(|claim| claim_info(state, away, pin, claim)).collect(),
+        claim_count,
+        ..pin_info(state, away, pin)
+    })
+}
+
 /// A page of a state's pins; `away` as in [`pin_status`].
 pub fn pin_page(state: &ClusterState, away: &BTreeSet<NodeId>, request: &PinLsRequest) -> PinPage {
+    visible_page(state, away, request, Visibility::All)
+}
+
+/// [`pin_page`], as far as a caller may see it.
+pub fn visible_page(state: &ClusterState, away: &BTreeSet<NodeId>, request: &PinLsRequest, visibility: Visibility) -> PinPage {
     let limit = request.limit.unwrap_or(PAGE_DEFAULT).clamp(1, limits::PAGE_MAX);
     let part = request.name.as_deref().unwrap_or_default();
     let mut items = Vec::new();
@@ -181,12 +217,18 @@ pub fn pin_page(state: &ClusterState, away: &BTreeSet<NodeId>, request: &PinLsRe
         }
         last = Some(pin);
         let pin = pin.read();
-        let is_called = || !state.claims_called(&pin, |name| name.contains(part)).is_empty();
+        let is_called = || match visibility {
+            Visibility::All => !state.claims_called(&pin, |name| name.contains(part)).is_empty(),
+            _ => {
+                let wanted = |it: &Claim| visibility.shows(it.owner) && it.name.contains(part);
+                !state.claims_where(&pin, wanted).is_empty()
+            }
+        };
         let is_asked_for = (part.is_empty() || is_called())
             && !state.is_internal(&pin.spec.cid)
             && request.status.is_none_or(|status| pin_status(state, away, &pin).0 == status);
         if is_asked_for {
-            items.push(pin_info(state, away, &pin));
+            items.extend(visible_pin(state, away, &pin, visibility));
         }
     }
     PinPage { items, next: None }

@@ -100,7 +100,7 @@ impl<'a> Records<'a> {
         let all_bytes = self.bytes() - before.bytes + head.bytes;
         if head.bytes > before.bytes && all_bytes > limits::RECORDS_BYTES_MAX as u64 {
             return Err(too_large(
-                "the size of all denylist rules, names and follows",
+                "the size of all denylist rules, names, follows and accounts",
                 limits::RECORDS_BYTES_MAX,
             ));
         }

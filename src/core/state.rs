@@ -35,6 +35,7 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 mod time;
+mod users;
 mod versions;
 mod window;
 

@@ -111,4 +111,10 @@ pub enum TaskRefusal {
         /// What.
         what: String,
     },
+    /// A named user's quota would be exceeded.
+    #[error("{reason}")]
+    Quota {
+        /// Which limit, and by what.
+        reason: String,
+    },
 }

@@ -2,6 +2,7 @@
 //! asked the same of the same rows gives the same answer.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use arrow_array::Array;
@@ -65,6 +66,17 @@ enum Test {
 impl Filter {
     /// Lets every row pass.
     pub const NONE: Self = Self::All(Vec::new());
+
+    /// Passes the rows whose text in a column is one of these, or with `false` is another. Null passes neither.
+    pub(crate) fn one_of(truth: bool, column: usize, texts: BTreeSet<String>) -> Self {
+        let test = Test::In(texts.into_iter().map(Value::String).collect());
+        Self::Is(truth, Term { column, member: None, test })
+    }
+
+    /// Passes the rows that have no value in a column.
+    pub(crate) fn null(column: usize) -> Self {
+        Self::Is(true, Term { column, member: None, test: Test::IsNull })
+    }
 
     fn negated(self) -> Self {
         match self {

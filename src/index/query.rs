@@ -1,5 +1,7 @@
 //! Queries: checked against a table's columns, and answered a page at a time.
 
+use std::collections::BTreeSet;
+
 use arrow_array::RecordBatch;
 use arrow_schema::Fields;
 use arrow_select::concat::concat_batches;
@@ -14,7 +16,7 @@ use crate::error::{Error, wrong};
 use crate::filter::{self, Filter, column_place};
 use crate::formats;
 use crate::group::GROUP_ROWS;
-use crate::record::SCHEMA;
+use crate::record::{ROOT, SCHEMA, place};
 use crate::scan::{By, Hit, Scan, gather};
 use crate::shard::Shard;
 
@@ -39,6 +41,21 @@ impl Query {
     /// What is wrong with it, in words for whoever wrote it.
     pub fn new(asked: &TableQuery) -> Result<Self, Error> {
         Self::of(asked, SCHEMA.fields())
+    }
+
+    /// Keeps only the claims of these owners and the entries below these roots, or with `false` only all others.
+    #[must_use]
+    pub fn restricted(
+        self,
+        keeps: bool,
+        owners: BTreeSet<String>,
+        roots: BTreeSet<String>,
+    ) -> Self {
+        let owner = place("owner");
+        // Entries belong to their root, and have no owner.
+        let entries = Filter::All(vec![Filter::null(owner), Filter::one_of(keeps, ROOT, roots)]);
+        let visible = Filter::Any(vec![Filter::one_of(keeps, owner, owners), entries]);
+        Self { filter: Filter::All(vec![visible, self.filter]), ..self }
     }
 
     pub(crate) fn of(asked: &TableQuery, fields: &Fields) -> Result<Self, Error> {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use arrow_array::{BooleanArray, RecordBatch};
 use arrow_buffer::BooleanBuffer;
 use arrow_select::filter::filter_record_batch;
+use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::ops::{Table, TablePage, TableQuery};
 use ipfs_kit_core::state::ClusterState;
@@ -36,6 +37,8 @@ pub struct Source<'a> {
     pub away: &'a BTreeSet<NodeId>,
     /// Specifications may hold secrets, so only those of this member's tasks are shown; `None`: all.
     pub specs_of: Option<NodeId>,
+    /// Whose claims and tasks are shown.
+    pub visibility: Visibility,
 }
 
 /// Consecutive rows of a table.
@@ -93,8 +96,12 @@ impl StateQuery {
             Table::Tasks => tasks::tasks,
             Table::Events => events::events,
         };
-        let nothing =
-            Source { state: &ClusterState::default(), away: &BTreeSet::new(), specs_of: None };
+        let nothing = Source {
+            state: &ClusterState::default(),
+            away: &BTreeSet::new(),
+            specs_of: None,
+            visibility: Visibility::All,
+        };
         let query = Query::of(asked, slicer(&nothing, None).batch.schema_ref().fields())?;
         if asked.local || !query.order.is_empty() {
             return Err(wrong("only the content table supports sorting and local queries"));

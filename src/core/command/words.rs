@@ -58,6 +58,9 @@ impl Op {
                 format!("stage {} for the files of {owner}{}", placed.spec.cid, on(&placed.holders))
             }
             Self::SwapFiles(swap) => format!("the files of {} become {}", swap.owner, swap.root),
+            Self::Measure { sizes } => format!("record the sizes of {} roots", sizes.len()),
+            Self::RemoveUser { user } => format!("remove the user {user}"),
+            Self::Audit { .. } => "append to the audit log".to_owned(),
             Self::Task(op) => op.in_words(),
             Self::WriteRecords { table, writes } => {
                 format!("write {} rows of {table:?}", writes.len())

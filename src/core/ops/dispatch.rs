@@ -41,6 +41,16 @@ pub trait Dispatcher: Send + Sync + Sized + 'static {
         by: Self::By,
     ) -> impl Future<Output = Result<Erased, Failure>> + Send;
 
+    /// Runs an operation's handler on this node, whoever has asked for it.
+    fn run_here(
+        &self,
+        route: &Route<Self, Self::By>,
+        request: Erased,
+        by: Self::By,
+    ) -> impl Future<Output = Result<Erased, Failure>> + Send {
+        route.handle(self, request, by)
+    }
+
     /// Refuses what is unknown, not for this node's role, or without what would run it. Nothing was changed.
     fn admit(&self, name: &str) -> Result<&'static OpInfo, Failure> {
         let admitted = super::admit(Self::find, name, self.role(), |part| self.is_running(part));
@@ -105,7 +115,7 @@ pub trait Dispatcher: Send + Sync + Sized + 'static {
     ) -> impl Future<Output = Result<Bytes, Failure>> + Send {
         async move {
             let route = Self::route(name).ok_or_else(|| undeclared(name))?;
-            let response = route.handle(self, route.unpack_request(asked)?, by).await?;
+            let response = self.run_here(&route, route.unpack_request(asked)?, by).await?;
             route.pack_response(Packing::of(asked), &*response)
         }
     }

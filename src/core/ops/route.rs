@@ -11,10 +11,10 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::Site;
 use super::declare::{
     Handles, Opens, Operation, Packing, Streamed, Visitor, pack, pack_request, unpack,
 };
+use super::{Audit, Site};
 use crate::codec;
 use crate::error_code::Code;
 use crate::hint::Step;
@@ -33,9 +33,20 @@ pub struct Route<H, By> {
     handle: for<'a> fn(&'a H, Erased, By) -> Option<Running<'a>>,
     clone_request: fn(&dyn Any) -> Option<Erased>,
     request_from_json: fn(&[u8]) -> serde_json::Result<Erased>,
-    response_to_json: fn(&dyn Any) -> Option<serde_json::Result<Vec<u8>>>,
+    response_to_json: ToJson,
     /// `None` for an operation that never leaves its node, whose binary encodings are then not compiled.
     wire: Option<Wire>,
+    /// `None` for an operation that the audit log does not record.
+    request_to_json: Option<ToJson>,
+}
+
+type ToJson = fn(&dyn Any) -> Option<serde_json::Result<Vec<u8>>>;
+
+const fn audited_as<O: Operation>() -> Option<ToJson> {
+    match O::INFO.audit {
+        Audit::Audited => Some(to_json::<O::Request>),
+        Audit::Off => None,
+    }
 }
 
 /// The encodings between members.
@@ -79,6 +90,7 @@ impl<H, By: 'static> Route<H, By> {
             request_from_json: from_json::<O::Request>,
             response_to_json: to_json::<O::Response>,
             wire: const { Wire::of::<O>() },
+            request_to_json: const { audited_as::<O>() },
         }
     }
 
@@ -99,6 +111,11 @@ impl<H, By: 'static> Route<H, By> {
             Failure::new(Code::Usage, format!("the request of {} is not valid: {error}", self.name))
                 .hint(Step::ListOperations.words())
         })
+    }
+
+    /// A request as JSON, if the audit log records this operation.
+    pub fn audited_request(&self, request: &dyn Any) -> Option<String> {
+        String::from_utf8((self.request_to_json?)(request)?.ok()?).ok()
     }
 
     /// Renders a response for a user.

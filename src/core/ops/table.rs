@@ -32,7 +32,7 @@ use super::swarm::{
     RoundTrip, SwarmInfo, SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
     Wantlist, WantlistRequest,
 };
-use super::users::CallerInfo;
+use super::users::{ApiTokenCreateRequest, ApiTokenCreated, ApiTokenInfo, ApiTokenList, ApiTokenRequest, ApiTokenStoreRequest, AuditList, CallerInfo, UserInfo, UserList, UserRequest, UserRmRequest};
 use super::{
     Assignment, BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CidRequest, ClockAnswer,
     CollectReport, ConfigHistory, ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo,
@@ -69,6 +69,7 @@ const FOLLOWED: &str = r#"{"path":"/ipns/example.com"}"#;
 const NODE: &str = r#"{"node":"n2"}"#;
 const PEER: &str = r#"{"peer":"12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"}"#;
 const TOPIC: &str = r#"{"topic":"news"}"#;
+const USER: &str = r#"{"name":"alice"}"#;
 const TASK: &str = r#"{"id":1}"#;
 const SPEC: &str = r#"{"run":{"kind":"noop"}}"#;
 
@@ -77,6 +78,21 @@ crate::operations! {
         /// show the live supervision tree
         Actors = "actors" [Everyone, Node, Local] Read:
             Nothing => Value, "{}";
+        /// create a named API token
+        ApiTokenCreate = "api.token.create" [Everyone, Node, Local]:
+            ApiTokenCreateRequest => ApiTokenCreated, r#"{"name":"ci","scopes":["pin"]}"#;
+        /// list the named API tokens
+        ApiTokenLs = "api.token.ls" [Everyone, Node, Master]:
+            Nothing => ApiTokenList, "{}";
+        /// revoke a named API token
+        ApiTokenRevoke = "api.token.revoke" [Everyone, Node, Leader] Admin + Audited:
+            ApiTokenRequest => ApiTokenInfo, r#"{"name":"ci"}"#;
+        /// store the hash of a new API token
+        ApiTokenStore = "api.token.store" [Everyone, Node, Leader, Internal] Admin + Audited:
+            ApiTokenStoreRequest => ApiTokenInfo, r#"{"token":{"name":"ci","scopes":["pin"]},"hash":"00"}"#;
+        /// list the latest administrative changes, and who made them
+        AuditLs = "audit.ls" [Everyone, Node, Master]:
+            Nothing => AuditList, "{}";
         /// show the blocks exchanged with IPFS peers
         BitswapStat = "bitswap.stat" [Everyone, Ipfs, Local] Read:
             Nothing => BitswapStats, "{}";
@@ -114,22 +130,22 @@ crate::operations! {
         ClusterConfigHistory = "cluster.config.history" [Everyone, Cluster, Master]:
             Nothing => ConfigHistory, "{}";
         /// restore an earlier configuration revision
-        ClusterConfigRollback = "cluster.config.rollback" [Masters, Cluster, Leader]:
+        ClusterConfigRollback = "cluster.config.rollback" [Masters, Cluster, Leader] Admin + Audited:
             ConfigRollbackRequest => ConfigInfo, r#"{"revision":1}"#;
         /// change cluster settings
-        ClusterConfigSet = "cluster.config.set" [Masters, Cluster, Leader]:
+        ClusterConfigSet = "cluster.config.set" [Masters, Cluster, Leader] Admin + Audited:
             ConfigSetRequest => ConfigInfo, r#"{"values":{"members.repair_grace":"5m"}}"#;
         /// show the current leader
         LeaderShow = "cluster.leader.show" [Everyone, Cluster, Leader] Read:
             Nothing => LeaderInfo, "{}";
         /// transfer leadership to another master
-        LeaderTransfer = "cluster.leader.transfer" [Masters, Cluster, Leader] Nodes:
+        LeaderTransfer = "cluster.leader.transfer" [Masters, Cluster, Leader] Nodes + Audited:
             LeaderTransferRequest => LeaderInfo, r#"{"node":"n2"}"#;
         /// show the pin limits for users of leechers
         ClusterLimits = "cluster.limits" [Everyone, Cluster, Master] Read:
             Nothing => LeecherLimits, "{}";
         /// change the pin limits for users of leechers
-        ClusterLimitsSet = "cluster.limits.set" [Masters, Cluster, Leader]:
+        ClusterLimitsSet = "cluster.limits.set" [Masters, Cluster, Leader] Admin + Audited:
             LeecherLimits => LeecherLimits, r#"{"replicas_max":2,"bytes_max":1000000000}"#;
         /// show each member's version and the cluster version
         ClusterPrograms = "cluster.programs" [Everyone, Cluster, Leader] Read:
@@ -147,34 +163,34 @@ crate::operations! {
         ClusterTime = "cluster.time" [Everyone, Cluster, Leader] Read:
             Nothing => TimeInfo, "{}";
         /// set cluster time to the masters' clocks after a jump
-        ClusterTimeConfirm = "cluster.time.confirm" [Masters, Cluster, Leader]:
+        ClusterTimeConfirm = "cluster.time.confirm" [Masters, Cluster, Leader] Admin + Audited:
             TimeConfirmRequest => TimeInfo, r#"{"ahead_ms":2592000000}"#;
         /// create a join token
-        TokenCreate = "cluster.token.create" [Members, Cluster, Leader]:
+        TokenCreate = "cluster.token.create" [Members, Cluster, Leader] Admin + Audited:
             TokenCreateRequest => TokenCreated, r#"{"role":"worker","expires_in_ms":3600000}"#;
         /// list join tokens
         TokenLs = "cluster.token.ls" [Members, Cluster, Master]:
             Nothing => TokenList, "{}";
         /// revoke a join token
-        TokenRevoke = "cluster.token.revoke" [Masters, Cluster, Leader]:
+        TokenRevoke = "cluster.token.revoke" [Masters, Cluster, Leader] Admin + Audited:
             TokenRequest => TokenInfo, r#"{"id":"0011223344556677"}"#;
         /// show a DAG's block count and size
         DagStat = "dag.stat" [Everyone, Ipfs, Local] Read:
             CidRequest => DagFigures, CID;
         /// add rules to the denylist
-        DenyAdd = "deny.add" [Everyone, Ipfs, Leader]:
+        DenyAdd = "deny.add" [Everyone, Ipfs, Leader] Admin + Audited:
             DenyRequest => DenyChanged, RULES;
         /// list the rules of the denylist
         DenyLs = "deny.ls" [Everyone, Ipfs, Master]:
             KeyPageRequest => DenyPage, "{}";
         /// remove rules from the denylist
-        DenyRm = "deny.rm" [Everyone, Ipfs, Leader]:
+        DenyRm = "deny.rm" [Everyone, Ipfs, Leader] Admin + Audited:
             DenyRequest => DenyChanged, RULES;
         /// set the permissions of a mutable file or directory
         FilesChmod = "files.chmod" [Everyone, Ipfs, Local] Files:
             FilesChmodRequest => FilesChanged, r#"{"path":"/docs","mode":493}"#;
         /// make a staged root the current one, and end the calling member's turn
-        FilesCommit = "files.commit" [Everyone, Cluster, Leader, Internal]:
+        FilesCommit = "files.commit" [Everyone, Cluster, Leader, Internal] Files:
             FilesCommitRequest => Nothing, r#"{"owner":"cluster","from":0,"root":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","commit":1}"#;
         /// copy content into the mutable file system, or within it
         FilesCp = "files.cp" [Everyone, Ipfs, Local] Files:
@@ -198,13 +214,13 @@ crate::operations! {
         FilesMv = "files.mv" [Everyone, Ipfs, Local] Files:
             FilesMvRequest => FilesChanged, FROM_TO;
         /// end the calling member's turn without a commit
-        FilesRelease = "files.release" [Everyone, Cluster, Leader, Internal]:
+        FilesRelease = "files.release" [Everyone, Cluster, Leader, Internal] Files:
             Nothing => Nothing, "{}";
         /// remove a mutable file or directory
         FilesRm = "files.rm" [Everyone, Ipfs, Local] Files:
             FilesRmRequest => FilesChanged, FILE;
         /// claim a new root of the mutable file system until it is committed
-        FilesStage = "files.stage" [Everyone, Cluster, Leader, Internal]:
+        FilesStage = "files.stage" [Everyone, Cluster, Leader, Internal] Files:
             FilesStageRequest => PinInfo, r#"{"owner":"cluster","root":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e","dag_size_bytes":4}"#;
         /// show the CID, type and size of a mutable path
         FilesStat = "files.stat" [Everyone, Ipfs, Local] Read:
@@ -213,7 +229,7 @@ crate::operations! {
         FilesTouch = "files.touch" [Everyone, Ipfs, Local] Files:
             FilesTouchRequest => FilesChanged, FILE;
         /// wait for the calling member's turn to commit
-        FilesTurn = "files.turn" [Everyone, Cluster, Leader, Internal]:
+        FilesTurn = "files.turn" [Everyone, Cluster, Leader, Internal] Files:
             Nothing => FilesTurnResult, "{}";
         /// report whether this node is live and ready
         Health = "health" [Everyone, Node, Local] Read:
@@ -246,7 +262,7 @@ crate::operations! {
         IndexShow = "index.show" [Everyone, Ipfs, Local] Read:
             CidRequest => IndexPage, CID;
         /// show statistics of the index shards
-        IndexStatsShow = "index.stats" [Everyone, Cluster, Leader] Read:
+        IndexStatsShow = "index.stats" [Everyone, Cluster, Leader]:
             Nothing => IndexStats, "{}";
         /// verify every index segment against the claims
         IndexVerify = "index.verify" [Members, Cluster, Local]:
@@ -300,10 +316,10 @@ crate::operations! {
         NodeClock = "node.clock" [Everyone, Cluster, Any, Internal]:
             Nothing => ClockAnswer, "{}";
         /// stop placing new replicas on a member; existing ones stay
-        NodeCordon = "node.cordon" [Everyone, Cluster, Leader] Nodes:
+        NodeCordon = "node.cordon" [Everyone, Cluster, Leader] Nodes + Audited:
             NodeRequest => NodeInfo, NODE;
         /// cordon a member and move its pins to others
-        NodeDrain = "node.drain" [Everyone, Cluster, Leader] Nodes:
+        NodeDrain = "node.drain" [Everyone, Cluster, Leader] Nodes + Audited:
             NodeRequest => NodeInfo, NODE;
         /// preview the effects of changing a member's role
         NodeForecast = "node.forecast" [Everyone, Cluster, Leader] Nodes:
@@ -315,7 +331,7 @@ crate::operations! {
         NodeKnown = "node.known" [Everyone, Cluster, Local] Read:
             Nothing => NodeList, "{}";
         /// move a member's pins to others, then remove it
-        NodeLeave = "node.leave" [Everyone, Cluster, Leader] Nodes:
+        NodeLeave = "node.leave" [Everyone, Cluster, Leader] Nodes + Audited:
             NodeRequest => NodeInfo, NODE;
         /// list all members
         NodeLs = "node.ls" [Everyone, Cluster, Leader] Read:
@@ -327,25 +343,25 @@ crate::operations! {
         NodeProbe = "node.probe" [Everyone, Cluster, Any, Internal]:
             ProbeRequest => ProbeAnswer, r#"{"node":2}"#;
         /// check connectivity between this node and the other members
-        NodeReach = "node.reach" [Everyone, Cluster, Local] Nodes:
+        NodeReach = "node.reach" [Everyone, Cluster, Local] Read:
             Nothing => ReachList, "{}";
         /// remove a member immediately and permanently
-        NodeRm = "node.rm" [Masters, Cluster, Leader] Nodes:
+        NodeRm = "node.rm" [Masters, Cluster, Leader] Nodes + Audited:
             NodeRequest => NodeRemoved, NODE;
         /// change a member's role
-        NodeRole = "node.role" [Masters, Cluster, Leader]:
+        NodeRole = "node.role" [Masters, Cluster, Leader] Admin + Audited:
             NodeRoleRequest => NodeInfo, r#"{"node":"n2","role":"worker"}"#;
         /// show one member
         NodeShow = "node.show" [Everyone, Cluster, Leader] Read:
             NodeRequest => NodeInfo, NODE;
         /// cancel the cordon or drain of a member
-        NodeUncordon = "node.uncordon" [Everyone, Cluster, Leader] Nodes:
+        NodeUncordon = "node.uncordon" [Everyone, Cluster, Leader] Nodes + Audited:
             NodeRequest => NodeInfo, NODE;
         /// pin a CID in the cluster, or locally on a standalone node
         PinAdd = "pin.add" [Everyone, Ipfs, Leader] Pin:
             PinAddRequest => PinInfo, CID;
         /// transfer the claims of a leecher's users to the cluster
-        PinAdopt = "pin.adopt" [Masters, Cluster, Leader]:
+        PinAdopt = "pin.adopt" [Masters, Cluster, Leader] Admin + Audited:
             NodeRequest => PinsAdopted, NODE;
         /// select the roots that a holder should announce to the IPFS network
         PinAnnounced = "pin.announced" [Everyone, Cluster, Master, Internal]:
@@ -386,6 +402,9 @@ crate::operations! {
         /// list pins (paginated)
         PinLs = "pin.ls" [Everyone, Ipfs, Master] Read:
             PinLsRequest => PinPage, r#"{"limit":100}"#;
+        /// count the blocks and bytes of a root on one of its holders
+        PinMeasure = "pin.measure" [Masters, Cluster, Any, Internal]:
+            CidRequest => DagFigures, CID;
         /// show the bytes that the incomplete replicas of a pin have fetched
         PinProgress = "pin.progress" [Everyone, Ipfs, Local] Read:
             CidRequest => ProgressList, CID;
@@ -524,6 +543,18 @@ crate::operations! {
         /// submit many tasks atomically
         TasksSubmit = "tasks.submit" [Everyone, Cluster, Leader] Tasks:
             TasksSubmitRequest => TaskSubmitted, r#"{"tasks":[{"run":{"kind":"noop"}}]}"#;
+        /// add a named user
+        UserAdd = "user.add" [Everyone, Node, Leader] Admin + Audited:
+            UserRequest => UserInfo, USER;
+        /// list the named users, with their quotas and usage
+        UserLs = "user.ls" [Everyone, Node, Master]:
+            Nothing => UserList, "{}";
+        /// replace a user's quota
+        UserQuota = "user.quota" [Everyone, Node, Leader] Admin + Audited:
+            UserRequest => UserInfo, r#"{"name":"alice","quota":{"pins":1000}}"#;
+        /// remove a user and revoke its tokens
+        UserRm = "user.rm" [Everyone, Node, Leader] Admin + Audited:
+            UserRmRequest => UserInfo, USER;
         /// show the caller's user, token and scopes
         Whoami = "whoami" [Everyone, Node, Local] Read:
             Nothing => CallerInfo, "{}";

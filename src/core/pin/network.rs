@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::claim::{Claim, Owner};
+use crate::limits;
 use crate::task::is_task_claim;
 
 #[cfg(test)]
@@ -55,6 +56,29 @@ impl Announce {
 pub fn origins(metadata: &Metadata) -> Vec<String> {
     let listed = metadata.get(ORIGINS_KEY).map_or("", String::as_str);
     listed.split_whitespace().take(ORIGINS_MAX).map(str::to_owned).collect()
+}
+
+/// Gives a pin the origins of all its claims, as far as they fit. The claims take turns, newest first, so that a long
+/// list does not displace the others.
+pub(crate) fn merge_origins(metadata: &mut Metadata, claims: &[Claim]) {
+    let lists = claims.iter().rev().map(|claim| origins(&claim.metadata));
+    let lists: Vec<Vec<String>> = lists.filter(|list| !list.is_empty()).collect();
+    let has_room = metadata.len() < limits::PIN_METADATA_MAX || metadata.contains_key(ORIGINS_KEY);
+    // The pin's metadata is all that is stored of an only claim.
+    if claims.len() < 2 || lists.is_empty() || !has_room {
+        return;
+    }
+    let (mut merged, mut len_bytes) = (Vec::<&str>::new(), 0);
+    for at in 0..ORIGINS_MAX {
+        for origin in lists.iter().filter_map(|list| list.get(at)) {
+            let fits = len_bytes + origin.len() <= limits::PIN_METADATA_LEN_BYTES_MAX;
+            if fits && merged.len() < ORIGINS_MAX && !merged.contains(&origin.as_str()) {
+                len_bytes += origin.len() + 1;
+                merged.push(origin);
+            }
+        }
+    }
+    metadata.insert(ORIGINS_KEY.to_owned(), merged.join(" "));
 }
 
 /// Why a value of one of this module's keys would be ignored.

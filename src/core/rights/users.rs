@@ -1,6 +1,7 @@
 //! What the users of a node may do to what is not theirs alone. Which operations they may ask for at all stands in the
 //! registry; here is what depends on what they ask.
 
+use crate::access::Scope;
 use crate::claim::Owner;
 use crate::id::NodeId;
 use crate::member::Role;
@@ -18,6 +19,8 @@ pub enum Right {
     ManageAllTasks,
     /// Make join tokens that admit up to this role.
     Admit(Role),
+    /// List or change named users and their tokens, or read the audit log.
+    ManageUsers,
 }
 
 /// A user lacks a right. Nothing was changed.
@@ -39,7 +42,8 @@ impl Right {
             Self::EndAllClaims
             | Self::LetOthersLeave
             | Self::CordonOthers
-            | Self::ManageAllTasks => Role::Master,
+            | Self::ManageAllTasks
+            | Self::ManageUsers => Role::Master,
             Self::Admit(Role::Leecher) => Role::Worker,
             Self::Admit(Role::Worker | Role::Master) => Role::Master,
         }
@@ -54,12 +58,22 @@ impl Right {
         if role >= least { Ok(()) } else { Err(Missing { right: self, role, least }) }
     }
 
-    fn words(self) -> &'static str {
+    /// The scope that a token needs for it, besides that of the operation.
+    pub fn scope(self) -> Scope {
+        match self {
+            Self::LetOthersLeave | Self::CordonOthers => Scope::Nodes,
+            Self::EndAllClaims | Self::ManageAllTasks | Self::Admit(_) | Self::ManageUsers => Scope::Admin,
+        }
+    }
+
+    /// What it allows, to follow "may".
+    pub fn words(self) -> &'static str {
         match self {
             Self::EndAllClaims => "remove the claims of others",
             Self::LetOthersLeave => "make another member leave",
             Self::CordonOthers => "cordon or drain another member",
             Self::ManageAllTasks => "manage the tasks of other members' users",
+            Self::ManageUsers => "manage users and API tokens, or read the audit log",
             Self::Admit(Role::Leecher) => "create join tokens",
             Self::Admit(Role::Worker) => "create join tokens for workers",
             Self::Admit(Role::Master) => "create join tokens for masters",

@@ -17,6 +17,12 @@ impl TableId {
     pub const FOLLOWS: Self = Self(3);
     /// The roots of mutable files, by owner.
     pub const FILES: Self = Self(4);
+    /// Named users and API tokens.
+    pub const ACCOUNTS: Self = Self(5);
+    /// The audit log.
+    pub const AUDIT: Self = Self(6);
+    /// The claims of named users on a standalone node.
+    pub const USER_CLAIMS: Self = Self(7);
 }
 
 /// One row.

@@ -11,7 +11,7 @@ use crate::constraint::Constraint;
 use crate::delta::{Change, SetHash};
 use crate::id::{Cid, NodeId, TokenId};
 use crate::limits;
-use crate::member::{Liveness, Member, MemberSpec, RaftStanding};
+use crate::member::{Liveness, Member, MemberSpec, RaftStanding, Role};
 use crate::pin::{Pin, PinSpec, Replica, ReplicaReport, ReplicaState, Replicas, SharedPin};
 use crate::setting::Setting;
 use crate::table::Edit;
@@ -68,9 +68,7 @@ impl ClusterState {
                 self.admit(first, RaftStanding::Voter, out)
             }
             Op::CreateToken { token, secret_hash, role_cap, expires_ms } => {
-                let (secret_hash, role_cap, expires_ms) = (*secret_hash, *role_cap, *expires_ms);
-                let record = TokenRecord { secret_hash, role_cap, expires_ms, used_by: None };
-                self.tokens.insert(*token, record);
+                self.tokens.insert(*token, unused_token(*secret_hash, *role_cap, *expires_ms));
                 self.done()
             }
             Op::RevokeToken { token } => {
@@ -105,9 +103,7 @@ impl ClusterState {
             }
             Op::Decide { decision } => self.decide(decision, out),
             Op::CreateSharedToken { token, secret_hash, role_cap, expires_ms, uses } => {
-                let (secret_hash, role_cap, expires_ms) = (*secret_hash, *role_cap, *expires_ms);
-                let record = TokenRecord { secret_hash, role_cap, expires_ms, used_by: None };
-                self.tokens.insert(*token, record);
+                self.tokens.insert(*token, unused_token(*secret_hash, *role_cap, *expires_ms));
                 self.shared_tokens.insert(*token, Shared { uses: *uses, used_by: BTreeSet::new() });
                 self.done()
             }
@@ -124,6 +120,9 @@ impl ClusterState {
             Op::WriteRecords { table, writes } => self.write_records(*table, writes, out),
             Op::StageFiles { claim, .. } => self.stage(claim, out),
             Op::SwapFiles(swap) => self.swap_files(swap, out),
+            Op::Measure { sizes } => self.record_sizes(sizes),
+            Op::RemoveUser { user } => self.remove_user(*user, out),
+            Op::Audit { entry } => self.append_to_audit_log(entry, out),
         }
     }
 
@@ -309,6 +308,10 @@ impl ClusterState {
                 None => return,
             },
         };
+        if form.is_none() {
+            // The slot will be given to another root.
+            self.claims.sizes.remove(&slot);
+        }
         if old == form {
             return;
         }
@@ -342,4 +345,8 @@ impl ClusterState {
 
 pub(super) fn assigned(index: u64) -> Replica {
     Replica { granted: index, state: ReplicaState::Assigned }
+}
+
+fn unused_token(secret_hash: [u8; 32], role_cap: Role, expires_ms: u64) -> TokenRecord {
+    TokenRecord { secret_hash, role_cap, expires_ms, used_by: None }
 }

@@ -12,8 +12,9 @@ use crate::command::{Outcome, Placed, PlacedClaim};
 use crate::constraint::Constraint;
 use crate::delta::Change;
 use crate::id::{Cid, NodeId};
+use crate::level::Feature;
 use crate::limits;
-use crate::pin::{Pin, PinSpec, Replicas, SharedPin, direct};
+use crate::pin::{Pin, PinSpec, Replicas, SharedPin, direct, network};
 
 /// Who claims a root, where it is not the cluster alone.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -52,6 +53,20 @@ pub(crate) struct Claims {
     pub(super) text_bytes: usize,
     /// Derived: what the users of leechers claim.
     pub(super) usage: BTreeMap<NodeId, Usage>,
+    /// The sizes that holders have measured.
+    pub(super) sizes: BTreeMap<Slot, u64>,
+    /// Derived: the claims that are indexed by time.
+    pub(super) ledgers: BTreeMap<Owner, Ledger>,
+}
+
+/// The indexed claims of one owner.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+pub(super) struct Ledger {
+    pub(super) by_time: BTreeMap<(u64, ClaimId), Slot>,
+    /// Those whose root has no measured size.
+    pub(super) unmeasured: BTreeSet<(ClaimId, Slot)>,
+    /// The sum of the others' sizes. It cannot overflow, whatever holders report.
+    pub(super) bytes: u128,
 }
 
 /// What one leecher's users claim.
@@ -65,17 +80,20 @@ pub(super) struct Usage {
 impl Claims {
     /// All of a root, which nothing notes meanwhile.
     fn take(&mut self, slot: Slot, pin: &Pin) -> Vec<Claim> {
-        match self.roots.remove(&slot) {
+        let claims = match self.roots.remove(&slot) {
             None => vec![Claim::only(pin, Owner::Cluster, ClaimId::FIRST, None)],
             Some(Claimed::Once { id, owner, constraint }) => {
                 vec![Claim::only(pin, owner, id, constraint.as_deref())]
             }
             Some(Claimed::Often(claims)) => claims,
-        }
+        };
+        self.note(slot, &claims, false);
+        claims
     }
 
     /// Notes them again.
     fn put(&mut self, slot: Slot, mut claims: Vec<Claim>) {
+        self.note(slot, &claims, true);
         if claims.len() > 1 {
             self.roots.insert(slot, Claimed::Often(claims));
         } else if let Some(Claim { id, owner, constraint, .. }) = claims.pop() {
@@ -87,11 +105,15 @@ impl Claims {
     }
 
     /// Notes what was saved of a root.
-    pub(super) fn restore(&mut self, slot: Slot, claimed: Claimed, spec: &PinSpec) {
-        let size_bytes = spec.size_bytes;
+    pub(super) fn restore(&mut self, slot: Slot, claimed: Claimed, pin: &Pin) {
+        let (spec, size_bytes) = (&pin.spec, pin.spec.size_bytes);
         match &claimed {
-            Claimed::Once { owner, .. } => self.count(*owner, size_bytes),
+            Claimed::Once { id, owner, .. } => {
+                self.note(slot, &[Claim::only(pin, *owner, *id, None)], true);
+                self.count(*owner, size_bytes);
+            }
             Claimed::Often(claims) => {
+                self.note(slot, claims, true);
                 for claim in claims {
                     self.index(&spec.cid, claim);
                     self.count(claim.owner, size_bytes);
@@ -204,6 +226,8 @@ impl ClusterState {
     /// Makes a claim, or changes the one that its owner has by this name.
     pub(super) fn claim(&mut self, owner: Owner, wanted: &PlacedClaim, out: &mut Vec<Change>) {
         let Placed { spec, holders } = &wanted.placed;
+        // Before the root is opened, which takes its claims out of the ledgers.
+        let created_ms = self.creation_ms(owner, &spec.name);
         let Some((root, mut claims)) = self.open(&spec.cid) else {
             return self.claim_first(owner, wanted, out);
         };
@@ -226,7 +250,7 @@ impl ClusterState {
                 &wanted.constraint,
                 owner,
                 self.claims.next_id(),
-                self.clock_ms,
+                created_ms,
             ));
             self.claims.count(owner, root.pin.spec.size_bytes);
             let news = if was_one { &claims[..] } else { &claims[claims.len() - 1..] };
@@ -253,15 +277,13 @@ impl ClusterState {
     /// Makes the claim by which a root begins to be kept.
     fn claim_first(&mut self, owner: Owner, wanted: &PlacedClaim, out: &mut Vec<Change>) {
         let Placed { spec, holders } = &wanted.placed;
-        let created_ms = self.clock_ms;
-        let id = match owner {
-            Owner::Cluster => ClaimId::FIRST,
-            Owner::Node(_) | Owner::Index | Owner::Files => self.claims.next_id(),
-        };
+        let created_ms = self.creation_ms(owner, &spec.name);
+        let is_plain = owner == Owner::Cluster && !self.is_timed(owner, &spec.name);
+        let id = if is_plain { ClaimId::FIRST } else { self.claims.next_id() };
         let replicas = self.joined(Replicas::default(), holders, limits::ALLOCATIONS_MAX);
         let pin = Pin { spec: spec.clone(), created_ms, revision: self.index, replicas };
         self.put_pin(&spec.cid, Some(pin), out);
-        if owner == Owner::Cluster && wanted.constraint.is_anywhere() {
+        if is_plain && wanted.constraint.is_anywhere() {
             // Its pin says all of it.
             return;
         }
@@ -345,7 +367,13 @@ impl ClusterState {
         let Root { slot, pin: before, placements } = root;
         let cid = &known.cid;
         let is_moved = claim::placements(claims.iter()) != placements;
-        let spec = claim::union(cid, &claims, known);
+        let mut spec = claim::union(cid, &claims, known);
+        if self.level().has(Feature::MergedOrigins) {
+            network::merge_origins(&mut spec.metadata, &claims);
+        }
+        if direct::is_direct(&before.spec.metadata) != direct::is_direct(&spec.metadata) {
+            self.claims.sizes.remove(&slot);
+        }
         let created_ms = claims.first().map_or(before.created_ms, |claim| claim.created_ms);
         self.claims.put(slot, claims);
         let mut replicas = self.joined(before.replicas.clone(), holders, limits::ALLOCATIONS_MAX);
@@ -475,7 +503,8 @@ impl ClusterState {
 
     /// What is wrong with the claims, in words.
     pub(crate) fn broken_claims(&self) -> Vec<String> {
-        let (mut broken, mut noted) = (Vec::new(), Claims::default());
+        let mut broken = Vec::new();
+        let mut noted = Claims { sizes: self.claims.sizes.clone(), ..Claims::default() };
         for (slot, claimed) in &self.claims.roots {
             let Some(pin) = self.pins.at(*slot).map(SharedPin::read) else {
                 broken.push(format!("{claimed:?} is on nothing"));
@@ -490,18 +519,22 @@ impl ClusterState {
                 {
                     broken.push(format!("{cid} is claimed by {claims:?}"));
                 }
-                if claim::union(cid, claims, &pin.spec) != pin.spec {
+                // Origins are merged when a claim changes, so pins from earlier cluster versions lack them.
+                let mut merged = claim::union(cid, claims, &pin.spec);
+                let is_plain_union = merged == pin.spec;
+                network::merge_origins(&mut merged.metadata, claims);
+                if !is_plain_union && merged != pin.spec {
                     broken.push(format!(
                         "{cid} is kept as {:?}, and claimed as {claims:?}",
                         pin.spec
                     ));
                 }
             }
-            noted.restore(*slot, claimed.clone(), &pin.spec);
+            noted.restore(*slot, claimed.clone(), &pin);
         }
         let derived =
             |claims: &Claims| (claims.ends.clone(), claims.text_bytes, claims.usage.clone());
-        if derived(&noted) != derived(&self.claims) {
+        if derived(&noted) != derived(&self.claims) || noted.ledgers != self.claims.ledgers {
             broken.push("the ends, sizes or owners of claims differ from what is noted".into());
         }
         broken
@@ -541,5 +574,6 @@ fn is_meant(claim: &Claim, owner: Owner, which: &Which) -> bool {
 }
 
 mod judge;
+mod ledger;
 #[cfg(test)]
 mod tests;

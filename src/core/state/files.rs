@@ -59,6 +59,9 @@ impl ClusterState {
             // As the claim will be once it is committed.
             self.check_limits(node, &PinSpec { expires_ms: None, ..spec.clone() })?;
         }
+        if let Owner::User(user) = owner {
+            self.check_files_quota(user, spec)?;
+        }
         self.judge_claim(Owner::Files, claim)
     }
 

@@ -67,6 +67,8 @@ pub(crate) enum Piece {
         stamps: Vec<Stamp>,
     },
     Shard(ShardId, Shard),
+    /// Before the claims, whose ledgers are derived from them.
+    Sizes(Vec<(Cid, u64)>),
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -139,6 +141,9 @@ impl ClusterState {
     fn save_claims<E>(&self, put: &mut impl FnMut(&Piece) -> Result<(), E>) -> Result<(), E> {
         let last = self.claims.last;
         let cid = |slot: &Slot| self.pins.at(*slot).map(SharedPin::cid);
+        let sizes = self.claims.sizes.iter().filter_map(|(slot, size)| Some((cid(slot)?, *size)));
+        let sizes: BTreeMap<Cid, u64> = sizes.collect();
+        put_chunks(sizes.into_iter(), PIECE_ITEMS_MAX, Piece::Sizes, &mut *put)?;
         let roots = self.claims.roots.iter().filter_map(|(slot, of)| Some((cid(slot)?, of)));
         let roots: BTreeMap<Cid, &Claimed> = roots.collect();
         let (mut piece, mut claims) = (Vec::new(), 0);
@@ -321,7 +326,7 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
             state.claims.last = last;
             for (cid, claimed) in roots {
                 if let Some((slot, pin)) = state.pin_at(&cid) {
-                    state.claims.restore(slot, claimed, &pin.spec);
+                    state.claims.restore(slot, claimed, &pin);
                     state.touch(slot, &cid, Some(&pin), Some(&pin));
                 }
             }
@@ -338,6 +343,11 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
             }
         }
         Piece::Shard(id, shard) => state.versions.restore(id, shard),
+        Piece::Sizes(sizes) => {
+            let known = |(cid, size): (Cid, u64)| Some((state.pins.slot(&cid)?, size));
+            let sizes: Vec<(Slot, u64)> = sizes.into_iter().filter_map(known).collect();
+            state.claims.sizes.extend(sizes);
+        }
         Piece::End { .. } => {}
     }
 }

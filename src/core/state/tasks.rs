@@ -35,12 +35,14 @@ impl ClusterState {
         match op {
             TaskOp::Submit { by, specs } => {
                 self.tasks.judge_submit(*by, specs)?;
+                self.check_task_quota(specs)?;
                 self.judge_leecher(*by, specs)
             }
             TaskOp::Cancel(task) => self.tasks.judge_cancel(*task),
             TaskOp::Retry(task) => {
                 self.tasks.judge_retry(*task)?;
                 let task = &self.tasks.get(*task)?.task;
+                self.check_task_quota(std::slice::from_ref(&task.spec))?;
                 self.judge_leecher(task.by, std::slice::from_ref(&task.spec))
             }
             TaskOp::Round(_) => Ok(()),

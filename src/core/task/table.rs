@@ -120,6 +120,12 @@ impl Tasks {
         self.unfinished.get(&node).map_or(0, |by_needs| by_needs.values().sum())
     }
 
+    /// Items of the unfinished tasks in a namespace.
+    pub fn unfinished_in(&self, namespace: &str) -> u64 {
+        let all = self.unfinished.values().flatten();
+        all.filter(|(needs, _)| needs.namespace == namespace).map(|(_, items)| items).sum()
+    }
+
     /// The newest task with this key that has succeeded.
     pub(crate) fn reusable(&self, key: ReuseKey) -> Option<TaskId> {
         let mut equal = self.reusable.range((key, TaskId(0))..=(key, TaskId(u64::MAX)));

@@ -1,5 +1,6 @@
 //! The table `events`. There is no journal: it shows what the state remembers with a time, kind by kind.
 
+use ipfs_kit_core::access::task_owner;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{ConfigHistory, TaskInfo};
 use ipfs_kit_core::role::decision::Decisions;
@@ -21,7 +22,10 @@ struct Event {
     detail: String,
 }
 
-pub(super) fn events(&Source { state, .. }: &Source<'_>, after: Option<&Position>) -> Slice {
+pub(super) fn events(
+    &Source { state, visibility, .. }: &Source<'_>,
+    after: Option<&Position>,
+) -> Slice {
     let event = |at_ms, kind, node, detail| Event { at_ms, kind, node, task: None, detail };
     let members = state.members().values().map(|it| {
         ((None, MEMBERS, it.id.0), event(it.since_ms, "liveness", it.id, it.liveness.to_string()))
@@ -36,7 +40,9 @@ pub(super) fn events(&Source { state, .. }: &Source<'_>, after: Option<&Position
         ((None, CONFIG, it.revision), event(it.at_ms, "config", it.by, it.changes.join("; ")))
     });
     let done = after.map_or(0, |(_, place, _)| place.saturating_sub(TASKS + 1));
-    let tasks = state.tasks().after(TaskId(done)).flat_map(|(id, entry)| {
+    let later = state.tasks().after(TaskId(done));
+    let visible = later.filter(|(_, entry)| visibility.shows(task_owner(&entry.needs.namespace)));
+    let tasks = visible.flat_map(|(id, entry)| {
         let task = TaskInfo::of(id, entry);
         let steps = [
             (Some(task.queued_ms), "queued".to_owned()),

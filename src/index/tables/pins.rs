@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::codec::sealed_len;
 use ipfs_kit_core::pin::{Pin, ReplicaState};
 use ipfs_kit_core::query::pin_status;
@@ -18,12 +19,17 @@ fn pins_from(state: &ClusterState, after: Option<&Position>) -> impl Iterator<It
     pins.map(|pin| Rc::new(pin.read()))
 }
 
-pub(super) fn claims(&Source { state, away, .. }: &Source<'_>, after: Option<&Position>) -> Slice {
+pub(super) fn claims(
+    &Source { state, away, visibility, .. }: &Source<'_>,
+    after: Option<&Position>,
+) -> Slice {
     let rows = pins_from(state, after).flat_map(|pin| {
         let status = pin_status(state, away, &pin);
-        state.claims_of(&pin, usize::MAX).0.into_iter().map(move |claim| {
-            ((Some(pin.spec.cid.clone()), claim.id.0, 0), (Rc::clone(&pin), claim, status))
-        })
+        state.claims_where(&pin, |claim| visibility.shows(claim.owner)).into_iter().map(
+            move |claim| {
+                ((Some(pin.spec.cid.clone()), claim.id.0, 0), (Rc::clone(&pin), claim, status))
+            },
+        )
     });
     Slice::of(
         rows,
@@ -58,8 +64,15 @@ pub(super) fn claims(&Source { state, away, .. }: &Source<'_>, after: Option<&Po
     )
 }
 
-pub(super) fn placements(&Source { state, .. }: &Source<'_>, after: Option<&Position>) -> Slice {
-    let rows = pins_from(state, after).flat_map(|pin| {
+pub(super) fn placements(
+    &Source { state, visibility, .. }: &Source<'_>,
+    after: Option<&Position>,
+) -> Slice {
+    let is_visible = |pin: &Rc<Pin>| {
+        visibility == Visibility::All
+            || !state.claims_where(pin, |claim| visibility.shows(claim.owner)).is_empty()
+    };
+    let rows = pins_from(state, after).filter(is_visible).flat_map(|pin| {
         let copies = pin.replicas.iter().map(|(node, copy)| {
             ((Some(pin.spec.cid.clone()), node.0, 0), (Rc::clone(&pin), *node, copy.clone()))
         });

@@ -1,5 +1,6 @@
 //! The table `tasks`.
 
+use ipfs_kit_core::access::task_owner;
 use ipfs_kit_core::codec::sealed_len;
 use ipfs_kit_core::ops::TaskInfo;
 use ipfs_kit_core::task::TaskId;
@@ -7,10 +8,12 @@ use ipfs_kit_core::task::TaskId;
 use super::{Position, Slice, Source};
 
 pub(super) fn tasks(
-    &Source { state, specs_of, .. }: &Source<'_>,
+    &Source { state, specs_of, visibility, .. }: &Source<'_>,
     after: Option<&Position>,
 ) -> Slice {
-    let rows = state.tasks().after(TaskId(after.map_or(0, |(_, id, _)| *id))).map(|(id, entry)| {
+    let later = state.tasks().after(TaskId(after.map_or(0, |(_, id, _)| *id)));
+    let visible = later.filter(|(_, entry)| visibility.shows(task_owner(&entry.needs.namespace)));
+    let rows = visible.map(|(id, entry)| {
         let is_shown = specs_of.is_none_or(|node| node == entry.task.by);
         ((None, id.0, 0), (TaskInfo::of(id, entry), is_shown.then_some(&entry.task.spec)))
     });

@@ -135,7 +135,12 @@ fn tables_of_the_state_have_every_row_once() {
     let mut world = filled(7);
     ["b", "c", "d", "e"].iter().for_each(|name| _ = world.claim(2, name, &[]));
     world.copy(2);
-    let source = Source { state: &world.state, away: &[].into(), specs_of: None };
+    let source = Source {
+        state: &world.state,
+        away: &[].into(),
+        specs_of: None,
+        visibility: ipfs_kit_core::access::Visibility::All,
+    };
     let counts = [
         (Table::Pins, "", 11),
         (Table::Pins, "status == pinned", 5),

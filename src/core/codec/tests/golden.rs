@@ -37,6 +37,8 @@ macro_rules! samples {
 
 fn current() -> Samples {
     samples![
+        access::Credential,
+        access::Scope,
         cache::figures::LocalTier,
         cache::figures::Pattern,
         cache::figures::Tier,

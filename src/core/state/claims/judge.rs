@@ -29,6 +29,9 @@ impl ClusterState {
         if let Owner::Node(node) = owner {
             self.check_limits(node, &placed.spec)?;
         }
+        if let Owner::User(user) = owner {
+            self.check_quota(user, &placed.spec)?;
+        }
         if !constraint.is_anywhere() {
             self.check_constraint(owner, wanted)?;
         }
@@ -118,7 +121,7 @@ impl ClusterState {
     }
 
     /// Looks at a root's claims, of which there may be very many.
-    fn with_claims<T>(&self, cid: &Cid, look: impl FnOnce(&[Claim]) -> T) -> T {
+    pub(in crate::state) fn with_claims<T>(&self, cid: &Cid, look: impl FnOnce(&[Claim]) -> T) -> T {
         let slot = self.pins.slot(cid);
         match slot.and_then(|slot| self.claims.roots.get(&slot)) {
             Some(Claimed::Often(claims)) => look(claims),

@@ -1,0 +1,114 @@
+//! Measuring users' content. The state machine enforces quotas; before it does, the leader has holders count the bytes
+//! of the pins that were completed since the user's last request.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_core::accounts::Accounts;
+use ipfs_kit_core::claim::UserId;
+use ipfs_kit_core::command::{Measured, Op};
+use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::member::{Member, Role};
+use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles};
+use ipfs_kit_core::pin::{Pin, direct};
+use ipfs_kit_core::state::ClusterState;
+use tokio::time::Instant;
+
+use super::reach::ask;
+use super::{Caller, Operations};
+
+/// How long a request of the user waits for measurements. What takes longer stays an unfinished pin.
+const MEASURE_WITHIN: Duration = Duration::from_secs(5);
+/// Roots that are measured concurrently, and recorded by one command.
+const MEASURED_AT_ONCE: usize = 16;
+/// Unmeasured pins that one request looks through for complete ones.
+const SEARCHED_MAX: usize = 4096;
+
+/// A root, whether only its first block counts, and a member that has it.
+type Survey = (Cid, bool, NodeId);
+
+fn surveys(state: &ClusterState, away: &BTreeSet<NodeId>, user: UserId) -> Vec<Survey> {
+    if !Accounts(state.records()).user(user).is_some_and(|user| user.quota.needs_sizes()) {
+        return Vec::new();
+    }
+    let is_up = |node: &NodeId| {
+        !away.contains(node) && state.members().get(node).is_some_and(Member::is_present)
+    };
+    let survey = |pin: Pin| {
+        let holder = pin.pinned_on().find(is_up)?;
+        Some((pin.spec.cid.clone(), direct::is_direct(&pin.spec.metadata), holder))
+    };
+    state.unmeasured(user).take(SEARCHED_MAX).filter_map(survey).collect()
+}
+
+impl Operations {
+    /// The leecher whose limits apply to a named user, because the request came through it.
+    pub(super) fn limiting_leecher(&self, caller: Caller) -> Result<Option<NodeId>, Failure> {
+        if caller.principal.user().is_none() {
+            return Ok(None);
+        }
+        self.standing(caller).map(|(node, role)| (role == Role::Leecher).then_some(node))
+    }
+
+    /// [`Operations::measure_for`] the caller, if that is a named user.
+    pub(super) async fn measure_for_caller(&self, caller: Caller) {
+        if let Some(user) = caller.principal.user() {
+            // Boxed, so that the futures of other callers' requests do not have room for it.
+            Box::pin(self.measure_for(user)).await;
+        }
+    }
+
+    /// On the leader: records the sizes of a user's complete pins, if the user's quota needs them.
+    pub(super) async fn measure_for(&self, user: UserId) {
+        let Some(cluster) = &self.parts.cluster else { return };
+        let (away, until) = (self.away(), Instant::now() + MEASURE_WITHIN);
+        let surveys = cluster.consensus.state.read(|state| surveys(state, &away, user));
+        for some in surveys.chunks(MEASURED_AT_ONCE) {
+            let mut asked = Vec::new();
+            for survey in some {
+                asked.push(self.measure(cluster, survey, until));
+            }
+            let sizes: Vec<Measured> = join_all(asked).await.into_iter().flatten().collect();
+            // If this node no longer leads, the next leader measures again.
+            let fenced = Caller { is_elsewhere: true, ..self.local_caller() };
+            let is_lost = !sizes.is_empty()
+                && self.submit_to_see(Op::Measure { sizes }, fenced).await.is_err();
+            if is_lost || Instant::now() >= until {
+                return;
+            }
+        }
+    }
+
+    async fn measure(
+        &self,
+        cluster: &Cluster,
+        survey: &Survey,
+        until: Instant,
+    ) -> Option<Measured> {
+        let (cid, is_direct, holder) = survey.clone();
+        let request = CidRequest { cid: direct::scope(&cid, is_direct).into() };
+        let counted = async {
+            match holder == cluster.node {
+                true => self.ask::<ops::DagStat>(request).await.map_err(|error| error.message),
+                false => ask::<ops::PinMeasure>(cluster, holder, &request, MEASURE_WITHIN).await,
+            }
+        };
+        let counted = tokio::time::timeout_at(until, counted).await;
+        match counted.unwrap_or_else(|elapsed| Err(elapsed.to_string())) {
+            Ok(DagFigures { size_bytes, .. }) => Some(Measured { cid, is_direct, size_bytes }),
+            Err(reason) => {
+                tracing::debug!(%cid, %holder, %reason, "a user's pin was not measured");
+                None
+            }
+        }
+    }
+}
+
+impl Handles<ops::PinMeasure, Caller> for Operations {
+    async fn handle(&self, request: CidRequest, _: Caller) -> Result<DagFigures, Failure> {
+        self.ask::<ops::DagStat>(request).await
+    }
+}

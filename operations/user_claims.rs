@@ -1,0 +1,245 @@
+//! Pins on a standalone node, for any caller. A named user's are claims in a table; all others share the node's own
+//! pins (`own_pins`).
+
+use std::collections::BTreeMap;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::cluster::coordination::refusal_failure;
+use ipfs_kit_actors::content::guard::Whole;
+use ipfs_kit_core::access::Visibility;
+use ipfs_kit_core::accounts::standalone::{UserClaim, prefix};
+use ipfs_kit_core::accounts::{self, Quota, QuotaUsage};
+use ipfs_kit_core::claim::{ClaimId, Owner, UserId};
+use ipfs_kit_core::command::Refusal;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::limits;
+use ipfs_kit_core::ops::{self, CidRequest, PinAddRequest, PinInfo, PinRemoved, PinRmRequest};
+use ipfs_kit_core::pin::direct;
+use ipfs_kit_core::records::TableId;
+use ipfs_kit_core::rights::Right;
+
+use super::refusals::{check_own, check_pinnable, not_pinned};
+use super::{Caller, Operations, failure};
+
+mod listing;
+
+type Metadata = BTreeMap<String, String>;
+
+fn over_quota(reason: String) -> Failure {
+    refusal_failure(&Refusal::Quota { reason })
+}
+
+impl Operations {
+    /// The claims whose keys begin with `prefix`, oldest first.
+    pub(super) fn user_claims(&self, prefix: &str) -> Result<Vec<UserClaim>, Failure> {
+        self.parts.records.user_claims(prefix).map_err(|reason| failure(Code::Corrupt, reason))
+    }
+
+    /// The claims of named users that a caller may see, on one root or on all.
+    fn visible_user_claims(
+        &self,
+        cid: Option<&Cid>,
+        visibility: Visibility,
+    ) -> Result<Vec<UserClaim>, Failure> {
+        let mut claims = match visibility {
+            Visibility::Shared => Vec::new(),
+            Visibility::Only(user) => self.user_claims(&prefix(user, cid))?,
+            Visibility::All => self.user_claims("")?,
+        };
+        claims.retain(|claim| cid.is_none_or(|cid| *cid == claim.cid));
+        Ok(claims)
+    }
+
+    pub(super) async fn remove_user_claims(&self, claims: &[UserClaim]) -> Result<(), Failure> {
+        let writes: Vec<_> = claims.iter().map(|claim| accounts::remove(claim.key())).collect();
+        if writes.is_empty() {
+            return Ok(());
+        }
+        self.write_own_records(TableId::USER_CLAIMS, writes).await
+    }
+
+    /// A user's claims. Mutable files are not included, because their size is not stored.
+    pub(super) fn standalone_usage(&self, user: UserId) -> Result<QuotaUsage, Failure> {
+        let claims = self.user_claims(&prefix(user, None))?;
+        let bytes = claims.iter().map(|claim| claim.size_bytes).sum();
+        Ok(QuotaUsage { pins: claims.len() as u64, bytes, ..QuotaUsage::default() })
+    }
+
+    fn standalone_quota(&self, user: UserId) -> Result<Quota, Failure> {
+        let account = self.known_accounts(|accounts| accounts.user(user));
+        let removed = || failure(Code::Unauthorised, format!("the user {user} was removed"));
+        account.map(|account| account.quota).ok_or_else(removed)
+    }
+
+    async fn stored_bytes(&self, root: Option<Cid>) -> Result<u64, Failure> {
+        let Some(cid) = root else { return Ok(0) };
+        Ok(self.ask::<ops::DagStat>(CidRequest { cid }).await?.size_bytes)
+    }
+
+    /// [`Operations::standalone_usage`] with the mutable files, where the quota limits bytes.
+    async fn usage_for_quota(&self, user: UserId, quota: &Quota) -> Result<QuotaUsage, Failure> {
+        let root = self.own_files(Owner::User(user))?.root().cloned();
+        let files_bytes = self.stored_bytes(root.filter(|_| quota.bytes.is_some())).await?;
+        let usage = self.standalone_usage(user)?;
+        Ok(QuotaUsage { bytes: usage.bytes + files_bytes, ..usage })
+    }
+
+    /// Whether an owner's mutable files may have a new root. One that is no larger is always accepted.
+    pub(super) async fn check_standalone_files(
+        &self,
+        owner: Owner,
+        root: &Cid,
+    ) -> Result<(), Failure> {
+        let Owner::User(user) = owner else { return Ok(()) };
+        let quota = self.standalone_quota(user)?;
+        if quota.bytes.is_none() {
+            return Ok(());
+        }
+        let old_root = self.own_files(owner)?.root().cloned();
+        let old_bytes = self.stored_bytes(old_root).await?;
+        let growth = self.stored_bytes(Some(root.clone())).await?.saturating_sub(old_bytes);
+        if growth == 0 {
+            return Ok(());
+        }
+        quota
+            .admit_bytes(self.standalone_usage(user)?.bytes + old_bytes, growth)
+            .map_err(over_quota)
+    }
+
+    /// Pins content that is stored and durable, for the caller.
+    pub(super) async fn hold_for(
+        &self,
+        whole: Whole,
+        name: String,
+        metadata: Metadata,
+        caller: Caller,
+    ) -> Result<(), Failure> {
+        match caller.principal.user() {
+            // The guard in `whole` protects the blocks until the claim does.
+            Some(user) => self.write_user_claim(user, whole.root().into(), name, metadata).await,
+            None => self.hold(whole, name, metadata).await,
+        }
+    }
+
+    async fn write_user_claim(
+        &self,
+        user: UserId,
+        cid: Cid,
+        name: String,
+        metadata: Metadata,
+    ) -> Result<(), Failure> {
+        let is_direct = direct::is_direct(&metadata);
+        let size_bytes = self.stored_bytes(Some(direct::scope(&cid, is_direct).into())).await?;
+        let _exclusive = self.accounts_lock.lock().await;
+        let (quota, claims) =
+            (self.standalone_quota(user)?, self.user_claims(&prefix(user, None))?);
+        let usage = self.usage_for_quota(user, &quota).await?;
+        let (id, created_ms) = match claims.iter().find(|old| old.cid == cid && old.name == name) {
+            Some(old) if is_direct && !direct::is_direct(&old.metadata) => {
+                let message = format!("{cid} is already pinned recursively with this name");
+                return Err(
+                    failure(Code::Conflict, message).hint("remove that pin first: `pin.rm`")
+                );
+            }
+            Some(old) => {
+                if size_bytes > old.size_bytes {
+                    quota
+                        .admit_bytes(usage.bytes, size_bytes - old.size_bytes)
+                        .map_err(over_quota)?;
+                }
+                (old.id, old.created_ms)
+            }
+            None => {
+                quota.admit_pin(&usage, size_bytes, true).map_err(over_quota)?;
+                let head = self.parts.records.read(|records| records.head(TableId::USER_CLAIMS));
+                let next_ms = claims.iter().map(|old| old.created_ms + 1).max().unwrap_or(0);
+                (ClaimId(head.revision + 1), next_ms.max(self.parts.clock.wall_ms()))
+            }
+        };
+        let claim = UserClaim { user, cid, name, id, metadata, created_ms, size_bytes };
+        self.write_own_records(TableId::USER_CLAIMS, vec![accounts::put(claim.key(), &claim)]).await
+    }
+
+    pub(super) async fn standalone_pin_add(
+        &self,
+        request: PinAddRequest,
+        caller: Caller,
+    ) -> Result<PinInfo, Failure> {
+        let Some(user) = caller.principal.user() else { return self.own_pin_add(request).await };
+        let PinAddRequest { cid, name, metadata, replicas_min, replicas_max, .. } = request;
+        let ends = request.expires_in_ms.or(request.expires_ms).is_some();
+        check_own(&name, &metadata, replicas_max.or(replicas_min), ends, &request.constraint)?;
+        check_pinnable(&cid)?;
+        self.check_not_denied(&cid)?;
+        // Before anything is fetched for a user who has no room for it.
+        let claims = self.user_claims(&prefix(user, Some(&cid)))?;
+        if claims.iter().all(|old| old.name != name) {
+            let usage = self.standalone_usage(user)?;
+            self.standalone_quota(user)?.admit_pin(&usage, 0, true).map_err(over_quota)?;
+        }
+        let _whole =
+            self.fetch_whole(&direct::scope(&cid, request.direct).into(), &metadata).await?;
+        let metadata = direct::marked(metadata, request.direct);
+        self.write_user_claim(user, cid.clone(), name, metadata).await?;
+        self.user_pin(&cid, Visibility::Only(user)).await
+    }
+
+    pub(super) async fn standalone_pin_rm(
+        &self,
+        request: PinRmRequest,
+        caller: Caller,
+    ) -> Result<PinRemoved, Failure> {
+        let (cid, visibility) = (request.cid.clone(), caller.principal.visibility());
+        if request.all {
+            caller.check_scope(Right::EndAllClaims.scope(), Right::EndAllClaims.words())?;
+            let claims = self.visible_user_claims(Some(&cid), visibility)?;
+            self.remove_user_claims(&claims).await?;
+            return match self.own_pin_rm(request).await {
+                Err(error) if error.code == Code::NotFound && !claims.is_empty() => {
+                    Ok(PinRemoved { cid, index: 0, claims_left: 0 })
+                }
+                removed => removed,
+            };
+        }
+        if let Some(user) = caller.principal.user() {
+            let mut claims = self.user_claims(&prefix(user, Some(&cid)))?;
+            claims.retain(|claim| request.name.as_ref().is_none_or(|name| *name == claim.name));
+            if claims.is_empty() {
+                return Err(not_pinned(&cid));
+            }
+            if claims.len() > 1 {
+                let names = claims.into_iter().take(limits::CLAIMS_SHOWN_MAX).map(|it| it.name);
+                return Err(refusal_failure(&Refusal::SeveralClaims {
+                    cid,
+                    names: names.collect(),
+                }));
+            }
+            self.remove_user_claims(&claims).await?;
+        } else {
+            self.own_pin_rm(request).await?;
+        }
+        let claims_left = self.visible_user_claims(Some(&cid), visibility)?.len() as u64;
+        Ok(PinRemoved { cid, index: 0, claims_left })
+    }
+
+    /// After joining a cluster, which has users of its own: makes the users' claims the node's own pins, which the
+    /// cluster then takes over, and forgets the users, their tokens and the audit log.
+    pub(super) async fn dissolve_own_users(&self) -> Result<(), Failure> {
+        for claim in self.user_claims("")? {
+            let guard = self.parts.guards.guard(claim.cid.to_cid());
+            let recursive = self.parts.holdings.first_complete(vec![claim.cid.clone()]).await;
+            if recursive.map_err(|reason| failure(Code::Busy, reason))?.is_none() {
+                self.hold(guard.whole(), claim.name, claim.metadata).await?;
+            }
+        }
+        for table in [TableId::USER_CLAIMS, TableId::ACCOUNTS, TableId::AUDIT] {
+            let rows: Vec<_> =
+                self.parts.records.keys(table).into_iter().map(accounts::remove).collect();
+            if !rows.is_empty() {
+                self.write_own_records(table, rows).await?;
+            }
+        }
+        Ok(())
+    }
+}

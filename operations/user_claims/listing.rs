@@ -1,0 +1,155 @@
+//! What a caller sees of the pins and users' claims of a standalone node.
+
+use std::collections::BTreeMap;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::holdings::Label;
+use ipfs_kit_core::access::Visibility;
+use ipfs_kit_core::accounts::standalone::{UserClaim, prefix};
+use ipfs_kit_core::claim::{ClaimId, Owner};
+use ipfs_kit_core::constraint::Constraint;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::limits;
+use ipfs_kit_core::ops::{CidRequest, ClaimInfo, OwnClaim, PinInfo, PinLsRequest, PinPage};
+use ipfs_kit_core::pin::direct;
+
+use crate::refusals::not_pinned;
+use crate::{Caller, Operations, failure};
+
+/// A pin of this node as its only claim.
+fn claim_info(id: ClaimId, owner: Owner, pin: &PinInfo) -> ClaimInfo {
+    ClaimInfo {
+        id,
+        owner,
+        name: pin.name.clone(),
+        replicas_min: 1,
+        replicas_max: 1,
+        copies: pin.replicas_live,
+        status: pin.status,
+        constraint: Constraint::default(),
+        expires_ms: None,
+        created_ms: pin.created_ms,
+        direct: pin.direct,
+    }
+}
+
+fn own_claim(id: ClaimId, owner: Owner, pin: PinInfo) -> OwnClaim {
+    let claim = claim_info(id, owner, &pin);
+    let PinInfo { cid, metadata, size_bytes, .. } = pin;
+    OwnClaim { cid, claim, metadata, size_bytes, holders: Vec::new() }
+}
+
+impl Operations {
+    fn pin_of_claim(&self, claim: &UserClaim) -> PinInfo {
+        let UserClaim { cid, name, metadata, created_ms, size_bytes, .. } = claim.clone();
+        let pin = self.own_pin_info(cid, Label { name, metadata, created_ms });
+        PinInfo { size_bytes: Some(size_bytes), ..pin }
+    }
+
+    /// The union of users' claims on one root; `None` if there are none.
+    fn pin_of_claims(&self, claims: &[UserClaim]) -> Option<PinInfo> {
+        let info = |it: &UserClaim| claim_info(it.id, Owner::User(it.user), &self.pin_of_claim(it));
+        Some(PinInfo {
+            claims: claims.iter().take(limits::CLAIMS_SHOWN_MAX).map(info).collect(),
+            claim_count: claims.len() as u64,
+            direct: claims.iter().all(|claim| direct::is_direct(&claim.metadata)),
+            ..self.pin_of_claim(claims.first()?)
+        })
+    }
+
+    /// A root as far as named users claim it.
+    pub(super) async fn user_pin(
+        &self,
+        cid: &Cid,
+        visibility: Visibility,
+    ) -> Result<PinInfo, Failure> {
+        let claims = self.visible_user_claims(Some(cid), visibility)?;
+        let pin = self.pin_of_claims(&claims).ok_or_else(|| not_pinned(cid))?;
+        let (kind, size_bytes) = self.kind_and_size(cid).await;
+        Ok(PinInfo { kind, size_bytes: size_bytes.or(pin.size_bytes), ..pin })
+    }
+
+    /// Where the node has its own pin of a root, that is shown in place of users' claims.
+    pub(crate) async fn standalone_pin_status(
+        &self,
+        request: CidRequest,
+        caller: Caller,
+    ) -> Result<PinInfo, Failure> {
+        let visibility = caller.principal.visibility();
+        if visibility.shows(Owner::Cluster) {
+            match self.own_pin_status(request.clone()).await {
+                Err(error) if error.code == Code::NotFound => {}
+                own => return own,
+            }
+        }
+        self.user_pin(&request.cid, visibility).await
+    }
+
+    pub(crate) async fn standalone_pin_ls(
+        &self,
+        request: PinLsRequest,
+        caller: Caller,
+    ) -> Result<PinPage, Failure> {
+        let visibility = caller.principal.visibility();
+        let own = match visibility.shows(Owner::Cluster) {
+            true => self.own_pin_ls(request.clone()).await?,
+            false => PinPage { items: Vec::new(), next: None },
+        };
+        let mut claimed: BTreeMap<Cid, Vec<UserClaim>> = BTreeMap::new();
+        for claim in self.visible_user_claims(None, visibility)? {
+            let is_on_page = request.after.as_ref().is_none_or(|after| claim.cid > *after)
+                && own.next.as_ref().is_none_or(|last| claim.cid <= *last);
+            if is_on_page {
+                claimed.entry(claim.cid.clone()).or_default().push(claim);
+            }
+        }
+        if claimed.is_empty() {
+            return Ok(own);
+        }
+        let part = request.name.unwrap_or_default();
+        let named =
+            claimed.values().filter(|claims| claims.iter().any(|it| it.name.contains(&part)));
+        let pins = named.filter_map(|claims| self.pin_of_claims(claims));
+        let pins = pins.filter(|pin| request.status.is_none_or(|status| status == pin.status));
+        let all: BTreeMap<Cid, PinInfo> =
+            pins.chain(own.items).map(|it| (it.cid.clone(), it)).collect();
+        let limit = request.limit.unwrap_or(limits::PAGE_MAX).clamp(1, limits::PAGE_MAX);
+        let next = if all.len() > limit { all.keys().nth(limit - 1).cloned() } else { own.next };
+        Ok(PinPage { items: all.into_values().take(limit).collect(), next })
+    }
+
+    /// The caller's claims on one root or on all.
+    pub(crate) async fn standalone_claims(
+        &self,
+        cid: Option<&Cid>,
+        caller: Caller,
+    ) -> Result<Vec<OwnClaim>, Failure> {
+        if let Some(user) = caller.principal.user() {
+            let own = |it: &UserClaim| own_claim(it.id, Owner::User(user), self.pin_of_claim(it));
+            return Ok(self.user_claims(&prefix(user, cid))?.iter().map(own).collect());
+        }
+        let labels: Vec<(Cid, Label)> = match cid {
+            Some(cid) => {
+                let label = self.parts.holdings.label(cid).await;
+                let label = label.map_err(|reason| failure(Code::Busy, reason))?;
+                label.into_iter().map(|label| (cid.clone(), label)).collect()
+            }
+            None => self.all_own_pins().await?,
+        };
+        let pins = labels.into_iter().map(|(cid, label)| self.own_pin_info(cid, label));
+        Ok(pins.map(|pin| own_claim(ClaimId::FIRST, Owner::Cluster, pin)).collect())
+    }
+
+    async fn all_own_pins(&self) -> Result<Vec<(Cid, Label)>, Failure> {
+        let mut all: Vec<(Cid, Label)> = Vec::new();
+        loop {
+            let after = all.last().map(|(cid, _)| cid.clone());
+            let page = self.own_pins_behind(after, limits::PAGE_MAX).await?;
+            if page.is_empty() {
+                return Ok(all);
+            }
+            all.extend(page);
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Listings of a caller's own claims.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use super::{PAGE_DEFAULT, claim_info};
+use crate::claim::{self, Claim, Owner};
+use crate::id::NodeId;
+use crate::limits;
+use crate::ops::{ClaimList, ClaimLsRequest, OwnClaim, PinClaimsRequest, TextFilter};
+use crate::pin::{Pin, SharedPin, direct};
+use crate::state::ClusterState;
+
+/// Bytes of names and metadata in one list.
+const LIST_BYTES_MAX: usize = limits::RESPONSE_BYTES_MAX / 4;
+
+fn own_claim(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: Claim) -> OwnClaim {
+    OwnClaim {
+        cid: pin.spec.cid.clone(),
+        metadata: direct::marked(claim.metadata.clone(), false),
+        claim: claim_info(state, away, pin, claim),
+        size_bytes: state.measured_bytes(&pin.spec.cid).or(pin.spec.size_bytes),
+        holders: pin.replicas.keys().copied().collect(),
+    }
+}
+
+/// An owner's claims on one root, oldest first.
+pub fn claims_on(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    owner: Owner,
+    request: &PinClaimsRequest,
+) -> ClaimList {
+    let Some(pin) = state.pins().get(&request.cid).map(SharedPin::read) else {
+        return ClaimList::default();
+    };
+    let claims =
+        state.claims_where(&pin, |it| it.owner == owner && it.name.starts_with(&request.prefix));
+    claim_list(claims.into_iter().map(|claim| own_claim(state, away, &pin, claim)), limits::PAGE_MAX)
+}
+
+/// An owner's claims, newest first. Other pins are read only for claims that are not indexed ([`claim::is_indexed`]).
+pub fn claims_by_time(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    owner: Owner,
+    request: &ClaimLsRequest,
+) -> ClaimList {
+    let own = |(pin, claim): (Pin, Claim)| own_claim(state, away, &pin, claim);
+    if request.cids.is_empty() && claim::is_indexed(owner, &request.prefix) {
+        let claims = state.indexed_claims(owner, request.after_ms, request.before_ms);
+        let matching = claims.map(own).filter(|claim| is_match(request, claim));
+        return claim_list(matching, request.limit.unwrap_or(PAGE_DEFAULT));
+    }
+    let named: BTreeSet<_> = request.cids.iter().collect();
+    let pins = named.into_iter().filter_map(|cid| state.pins().get(cid));
+    let all = request.cids.is_empty().then(|| state.pins().values());
+    let claims = pins.chain(all.into_iter().flatten()).map(SharedPin::read).flat_map(|pin| {
+        let wanted = |it: &Claim| it.owner == owner && it.name.starts_with(&request.prefix);
+        let claims = state.claims_where(&pin, wanted).into_iter();
+        claims.map(move |claim| own_claim(state, away, &pin, claim))
+    });
+    newest_matching(claims, request)
+}
+
+/// The answer to a request from claims in any order.
+pub fn newest_matching(claims: impl Iterator<Item = OwnClaim>, request: &ClaimLsRequest) -> ClaimList {
+    let limit = request.limit.unwrap_or(PAGE_DEFAULT).clamp(1, limits::PAGE_MAX);
+    let (mut newest, mut count) = (Vec::new(), 0);
+    let cut = |claims: &mut Vec<OwnClaim>| {
+        claims.sort_by_key(|it| Reverse((it.claim.created_ms, it.claim.id)));
+        claims.truncate(limit);
+    };
+    for claim in claims.filter(|claim| is_match(request, claim)) {
+        count += 1;
+        newest.push(claim);
+        if newest.len() == 2 * limits::PAGE_MAX {
+            cut(&mut newest);
+        }
+    }
+    cut(&mut newest);
+    ClaimList { count, ..claim_list(newest.into_iter(), limit) }
+}
+
+/// Lists the first claims and counts all.
+pub fn claim_list(claims: impl Iterator<Item = OwnClaim>, limit: usize) -> ClaimList {
+    let (mut list, mut bytes) = (ClaimList::default(), 0);
+    for claim in claims {
+        list.count += 1;
+        if list.items.len() < limit.clamp(1, limits::PAGE_MAX) && bytes < LIST_BYTES_MAX {
+            let metadata = claim.metadata.iter().map(|(key, value)| key.len() + value.len());
+            bytes += claim.claim.name.len() + metadata.sum::<usize>();
+            list.items.push(claim);
+        }
+    }
+    list
+}
+
+fn is_match(request: &ClaimLsRequest, own: &OwnClaim) -> bool {
+    let claim = &own.claim;
+    claim.name.starts_with(&request.prefix)
+        && (request.cids.is_empty() || request.cids.contains(&own.cid))
+        && (request.statuses.is_empty() || request.statuses.contains(&claim.status))
+        && request.before_ms.is_none_or(|at_ms| claim.created_ms < at_ms)
+        && request.after_ms.is_none_or(|at_ms| claim.created_ms > at_ms)
+        && request.metadata.iter().all(|(key, value)| own.metadata.get(key) == Some(value))
+        && request.name.as_ref().is_none_or(|filter| has_text(filter, own))
+}
+
+fn has_text(filter: &TextFilter, own: &OwnClaim) -> bool {
+    let text = match &filter.key {
+        Some(key) => own.metadata.get(key).map_or("", String::as_str),
+        None => own.claim.name.as_str(),
+    };
+    let compare = |text: &str, wanted: &str| match filter.partial {
+        true => text.contains(wanted),
+        false => text == wanted,
+    };
+    match filter.ignore_case {
+        true => compare(&text.to_lowercase(), &filter.text.to_lowercase()),
+        false => compare(text, &filter.text),
+    }
+}

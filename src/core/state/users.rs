@@ -1,0 +1,139 @@
+//! What named users have in the state: their quotas, their removal, and the audit log.
+
+use bytes::Bytes;
+
+use super::ClusterState;
+use super::apply::Executed;
+use crate::access::{task_namespace, task_owner};
+use crate::accounts::{self, Accounts, Quota, QuotaUsage, log};
+use crate::claim::{Claim, Owner, UserId};
+use crate::command::Refusal;
+use crate::delta::Change;
+use crate::files;
+use crate::id::{Cid, NodeId};
+use crate::limits;
+use crate::pin::{Pin, PinSpec, SharedPin};
+use crate::records::TableId;
+use crate::task::TaskRefusal;
+use crate::task::spec::TaskSpec;
+
+#[cfg(test)]
+mod tests;
+
+fn exceeded(reason: String) -> Refusal {
+    Refusal::Quota { reason }
+}
+
+impl ClusterState {
+    fn quota(&self, user: UserId) -> Result<Quota, Refusal> {
+        let account = Accounts(self.records()).user(user);
+        let removed = || Refusal::Config { reason: format!("the user {user} was removed") };
+        account.map(|account| account.quota).ok_or_else(removed)
+    }
+
+    /// The current root of a user's mutable files.
+    pub fn files_root(&self, user: UserId) -> Option<Cid> {
+        self.namespace(Owner::User(user)).ok()?.root().cloned()
+    }
+
+    fn files_bytes(&self, user: UserId) -> u64 {
+        self.files_root(user).and_then(|root| self.measured_bytes(&root)).unwrap_or(0)
+    }
+
+    /// What counts against a user's quota.
+    pub fn quota_usage(&self, user: UserId) -> QuotaUsage {
+        let ledger = self.claims.ledgers.get(&Owner::User(user));
+        let bytes = ledger.map_or(0, |it| u64::try_from(it.bytes).unwrap_or(u64::MAX));
+        QuotaUsage {
+            pins: ledger.map_or(0, |it| it.by_time.len() as u64),
+            bytes: bytes.saturating_add(self.files_bytes(user)),
+            unfinished_pins: ledger.map_or(0, |it| it.unmeasured.len() as u64),
+            tasks: self.tasks.unfinished_in(&task_namespace(user)),
+        }
+    }
+
+    /// A user's pins that have no measured size: the root of the mutable files, then the oldest claims.
+    pub fn unmeasured(&self, user: UserId) -> impl Iterator<Item = Pin> {
+        let root = self.files_root(user).filter(|root| self.measured_bytes(root).is_none());
+        let files = root.and_then(|root| self.pins.get(&root));
+        let ledger = self.claims.ledgers.get(&Owner::User(user)).into_iter();
+        let claimed =
+            ledger.flat_map(|it| &it.unmeasured).filter_map(move |(_, slot)| self.pins.at(*slot));
+        files.into_iter().chain(claimed).map(SharedPin::read)
+    }
+
+    /// Whether a user may make a claim. A stated size can only cause a refusal; it never counts as usage.
+    pub(super) fn check_quota(&self, user: UserId, spec: &PinSpec) -> Result<(), Refusal> {
+        let quota = self.quota(user)?;
+        let is_same = |old: &Claim| old.owner == Owner::User(user) && old.name == spec.name;
+        if quota == Quota::default()
+            || self.with_claims(&spec.cid, |claims| claims.iter().any(is_same))
+        {
+            return Ok(());
+        }
+        let measured = self.measured_bytes(&spec.cid);
+        let size_bytes = measured.or(spec.size_bytes).unwrap_or(0);
+        quota.admit_pin(&self.quota_usage(user), size_bytes, measured.is_some()).map_err(exceeded)
+    }
+
+    /// Whether a user's mutable files may get a new root. One that is no larger is always accepted, so that a user who
+    /// is over quota can remove files.
+    pub(super) fn check_files_quota(&self, user: UserId, spec: &PinSpec) -> Result<(), Refusal> {
+        let quota = self.quota(user)?;
+        let new_bytes = spec.size_bytes.unwrap_or(0);
+        let old_bytes = match self.files_root(user) {
+            Some(root) => self.pins.get(&root).and_then(|pin| pin.read().spec.size_bytes),
+            None => Some(0),
+        };
+        let growth = old_bytes.map_or(0, |old_bytes| new_bytes.saturating_sub(old_bytes));
+        if growth == 0 {
+            return Ok(());
+        }
+        quota.admit_bytes(self.quota_usage(user).bytes, growth).map_err(exceeded)
+    }
+
+    /// Whether the user in whose namespace these tasks are may have them too.
+    pub(super) fn check_task_quota(&self, specs: &[TaskSpec]) -> Result<(), TaskRefusal> {
+        let Some(namespace) = specs.first().map(|spec| &spec.schedule.namespace) else {
+            return Ok(());
+        };
+        let Owner::User(user) = task_owner(namespace) else { return Ok(()) };
+        let items = specs.iter().map(|spec| u64::from(spec.item_count())).sum();
+        let quota = self.quota(user).unwrap_or_default();
+        let admitted = quota.admit_tasks(self.tasks.unfinished_in(namespace), items);
+        admitted.map_err(|reason| TaskRefusal::Quota { reason })
+    }
+
+    /// Whether a claim is within the limits of the leecher through which a named user makes it.
+    ///
+    /// # Errors
+    /// It is not.
+    pub fn check_through_leecher(&self, node: NodeId, spec: &PinSpec) -> Result<(), Refusal> {
+        self.check_limits(node, spec)
+    }
+
+    /// Revokes a user's tokens and ends one page of its claims. After the last page its files and its row go too.
+    pub(super) fn remove_user(&mut self, user: UserId, out: &mut Vec<Change>) -> Executed {
+        let owner = Owner::User(user);
+        let tokens = Accounts(self.records()).revoke_tokens_of(user);
+        self.write_records(TableId::ACCOUNTS, &tokens, out)?;
+        let roots: Vec<Cid> = self.roots_of(owner).take(limits::PAGE_MAX).collect();
+        for root in &roots {
+            self.end_claims(root, |claim| claim.owner == owner, out);
+        }
+        if self.claims.ledgers.contains_key(&owner) {
+            return self.done();
+        }
+        let (namespace, name) = (self.namespace(owner)?, files::root_claim(owner));
+        for root in namespace.retained() {
+            self.end_claims(root, |claim| claim.owner == Owner::Files && claim.name == name, out);
+        }
+        self.write_records(TableId::FILES, &[accounts::remove(files::key(owner))], out)?;
+        self.write_records(TableId::ACCOUNTS, &[accounts::remove_user(user)], out)
+    }
+
+    pub(super) fn append_to_audit_log(&mut self, entry: &Bytes, out: &mut Vec<Change>) -> Executed {
+        let writes = log::append(self.records(), entry.clone());
+        self.write_records(TableId::AUDIT, &writes, out)
+    }
+}
