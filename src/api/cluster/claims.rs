@@ -7,7 +7,7 @@ use ipfs_kit_client::ipfs_cluster::{self, Pin, Time, UNNAMED, pin_name};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, OwnClaim, PinClaimsRequest, PinInfo, PinRmRequest, PinUpdateRequest,
+    self, ClaimInfo, OwnClaim, PinClaimsRequest, PinInfo, PinRmRequest, PinUpdateRequest,
 };
 
 use crate::call::Call;
@@ -108,15 +108,13 @@ pub(crate) async fn describe(call: &Call, peers: &Peers, info: &PinInfo) -> Resu
     let mut pin = Pin::of(info);
     let may_have_own = info.claim_count > info.claims.len() as u64
         || info.claims.iter().any(|claim| pin_name(&claim.name).is_some());
-    // With one claim, the union is that claim.
-    if info.claim_count > 1 && may_have_own {
+    if let [only] = info.claims.as_slice() {
+        // The pin has this claim's metadata, but its other options include those of claims that the caller may not see.
+        take_options(&mut pin, only);
+    } else if info.claim_count > 1 && may_have_own {
         let newest = own(call, &info.cid).await?.pop();
         if let Some(OwnClaim { claim, metadata, .. }) = newest {
-            pin.name = pin_name(&claim.name).unwrap_or_default().to_owned();
-            (pin.replication_factor_min, pin.replication_factor_max) =
-                ipfs_cluster::factors(claim.replicas_min, claim.replicas_max);
-            (pin.expire_at, pin.timestamp) = (Time(claim.expires_ms), Time(Some(claim.created_ms)));
-            pin.set_direct(claim.direct);
+            take_options(&mut pin, &claim);
             pin.set_metadata(metadata);
         }
     }
@@ -124,4 +122,12 @@ pub(crate) async fn describe(call: &Call, peers: &Peers, info: &PinInfo) -> Resu
         pin.allocations = Some(peers.holders(info));
     }
     Ok(pin)
+}
+
+fn take_options(pin: &mut Pin, claim: &ClaimInfo) {
+    pin.name = pin_name(&claim.name).unwrap_or(&claim.name).to_owned();
+    (pin.replication_factor_min, pin.replication_factor_max) =
+        ipfs_cluster::factors(claim.replicas_min, claim.replicas_max);
+    (pin.expire_at, pin.timestamp) = (Time(claim.expires_ms), Time(Some(claim.created_ms)));
+    pin.set_direct(claim.direct);
 }

@@ -102,8 +102,8 @@ pub async fn run<W: Write>(
     let printed = report.print(session);
     if !is_standalone && report.imported > 0 {
         session.say(
-            "The members now fetch the content. Keep the old cluster running until ipfs-kit pin ls shows no pin as \
-             pinning or failed.",
+            "The members now fetch the content. Keep the old cluster's Kubo nodes running until ipfs-kit pin ls shows \
+             no pin as pinning or failed.",
         );
     }
     // A closed pipe counts as success, which must not hide a loss.
