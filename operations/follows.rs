@@ -191,7 +191,7 @@ impl Handles<ops::PinFollowStart, Caller> for Operations {
             error.hint("the path is followed, and the pin is retried; `pin.follows` shows it")
         })?;
         drop(lock);
-        self.pin_status(CidRequest { cid }).await
+        self.pin_status(CidRequest { cid }, caller).await
     }
 }
 

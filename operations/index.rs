@@ -86,7 +86,8 @@ fn restricted(query: Query, state: &ClusterState, visibility: Visibility) -> Que
         .filter(|root| keeps || !state.claims(root).iter().any(|it| visibility.shows(it.owner)))
         .map(|root| root.to_string())
         .collect();
-    query.restricted(keeps, users.iter().map(ToString::to_string).collect(), roots)
+    let internal = [Owner::Index, Owner::Files].into_iter().filter(|_| !keeps);
+    query.restricted(keeps, users.into_iter().map(Owner::User).chain(internal), roots)
 }
 
 impl Handles<ops::IndexPageOf, Caller> for Operations {

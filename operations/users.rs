@@ -95,6 +95,7 @@ impl Operations {
             }
             return Ok(());
         }
+        let _exclusive = self.accounts_lock.lock().await;
         let tokens = self.known_accounts(|accounts| accounts.revoke_tokens_of(user));
         self.write_own_records(TableId::ACCOUNTS, tokens).await?;
         let claims = self.user_claims(&standalone::prefix(user, None))?;

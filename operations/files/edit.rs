@@ -12,10 +12,9 @@ use ipfs_kit_content::mfs::{
 };
 use ipfs_kit_content::read::BlockSource;
 use ipfs_kit_content::unixfs::Mtime;
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::ops::FilesChanged;
 use tokio::sync::oneshot;
-
-use crate::Caller;
 
 /// A call of one of the editing methods of [`Tree`].
 pub(super) enum Edit {
@@ -53,8 +52,8 @@ impl Edit {
 /// An edit that waits for its commit.
 pub(super) struct Queued {
     pub(super) edit: Arc<Edit>,
-    /// For whom it is committed: a named user, or this node.
-    pub(super) caller: Caller,
+    /// The token of the named user whose files it changes; `None` for the files that other callers share.
+    pub(super) credential: Option<Credential>,
     /// Keeps the content that the edit links, even if its caller stops waiting.
     pub(super) _content: Option<Guard>,
     pub(super) reply: oneshot::Sender<Result<FilesChanged, Failure>>,

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Guard;
 use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{self, Verdict};
 use ipfs_kit_core::id::Cid;
@@ -61,7 +62,12 @@ impl Operations {
         caller: Caller,
     ) -> Result<FilesChanged, Failure> {
         let (reply, replied) = oneshot::channel();
-        let queued = Queued { edit, caller: self.files_caller(caller), _content: content, reply };
+        let queued = Queued {
+            edit,
+            credential: self.files_caller(caller).credential,
+            _content: content,
+            reply,
+        };
         // Covers the batch before this edit's, and a writer that is not running.
         let waiting = tokio::time::timeout(4 * WAIT_MAX, async {
             self.files.edits.send(queued).await.ok()?;
@@ -81,9 +87,9 @@ impl Operations {
                 None => queue.recv().await,
             };
             let Some(first) = first else { return };
-            let caller = first.caller;
+            let credential = first.credential;
             let mut batch = vec![first];
-            let committed = self.commit_batch(caller, &mut batch, &mut next, &mut queue).await;
+            let committed = self.commit_batch(credential, &mut batch, &mut next, &mut queue).await;
             for (at, queued) in batch.into_iter().enumerate() {
                 let result = match &committed {
                     Ok((changed, results)) => results[at].clone().map(|()| changed.clone()),
@@ -97,11 +103,13 @@ impl Operations {
 
     async fn commit_batch(
         &self,
-        caller: Caller,
+        credential: Option<Credential>,
         batch: &mut Vec<Queued>,
         next: &mut Option<Queued>,
         queue: &mut mpsc::Receiver<Queued>,
     ) -> Result<Committed, Failure> {
+        let node = self.local_caller();
+        let caller = self.authenticate(credential.map_or(node, |it| node.presenting(it)))?;
         let until = Instant::now() + WAIT_MAX;
         while Instant::now() < until {
             // Before the root is read, so that it is current for every edit of the batch.
@@ -109,7 +117,7 @@ impl Operations {
                 && next.is_none()
                 && let Ok(queued) = queue.try_recv()
             {
-                if queued.caller.credential == caller.credential {
+                if queued.credential == credential {
                     batch.push(queued);
                 } else {
                     *next = Some(queued);

@@ -22,6 +22,7 @@ mod recovery;
 mod roles;
 mod swarm;
 mod tasks;
+mod users;
 mod values;
 
 pub use api::{ApiCommand, ApiTokenCommand, CallArgs};
@@ -40,12 +41,13 @@ pub use keys::{KeyCommand, KeyFormatArg};
 pub use local::{ConfigCommand, HelpArgs};
 pub use mutable::{FilesCommand, FilesWriteArgs, RefsArgs};
 pub use nodes::{DemoArgs, InitArgs, UpArgs};
-pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, WaitArgs, WaitFor};
+pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinUpdateArgs, WaitArgs, WaitFor};
 pub use raft::{LeaderCommand, RaftCommand};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
 pub use swarm::{BitswapCommand, PubsubCommand, RoutingCommand, SwarmCommand};
 pub use tasks::{TaskCommand, TaskRunArgs};
+pub use users::{AuditCommand, UserCommand};
 pub use values::millis;
 pub use values::{PlaceArgs, Replicas, RootArg};
 
@@ -160,6 +162,14 @@ pub enum ClientCommand {
     /// Manage access to the node's API
     #[command(subcommand)]
     Api(ApiCommand),
+    /// Manage named users and their quotas
+    #[command(subcommand)]
+    User(UserCommand),
+    /// Show who made administrative changes, and when
+    #[command(subcommand)]
+    Audit(AuditCommand),
+    /// Show the user, token and scopes that commands run with
+    Whoami,
     /// Search pinned content and export the cluster's tables
     #[command(subcommand)]
     Index(IndexCommand),

@@ -19,7 +19,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::task::job::CHILD_VERB;
 use ipfs_kit_engine::DiskMaker;
 
-use args::{ApiCommand, Cli, ClientCommand, Command, Globals, MemberCommand};
+use args::{ApiCommand, AuditCommand, Cli, ClientCommand, Command, Globals, MemberCommand};
 use error::{CliError, Done, VerbResult, finish};
 use output::Output;
 use session::Session;
@@ -78,6 +78,7 @@ pub mod task;
 mod time;
 pub mod up;
 mod usage;
+mod users;
 
 pub use import::scan_leveldb;
 
@@ -209,6 +210,9 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Role(command) => roles::run(session, command).await,
         ClientCommand::Index(command) => index::run(session, command).await,
         ClientCommand::Api(ApiCommand::Token(command)) => api::token(session, command).await,
+        ClientCommand::User(command) => users::run(session, command).await,
+        ClientCommand::Audit(AuditCommand::Ls) => users::audit(session).await,
+        ClientCommand::Whoami => users::whoami(session).await,
         ClientCommand::Actors => status::actors(session).await,
         ClientCommand::Call(args) => call::run(session, args).await,
         ClientCommand::Config(_)

@@ -10,13 +10,14 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     CidRequest, NodeRequest, PinAddRequest, PinAdopt, PinInfo, PinKnown, PinKnownRequest, PinLs,
-    PinLsRequest, PinPage, PinRm, PinRmRequest, PinStatus, PinStatusKind, PinWait, PinWaitRequest,
+    PinLsRequest, PinPage, PinRecover, PinRm, PinRmRequest, PinStatus, PinStatusKind, PinUpdate,
+    PinUpdateRequest, PinWait, PinWaitRequest,
 };
 use ipfs_kit_core::pin::network::ORIGINS_KEY;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::args::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, WaitArgs, WaitFor};
+use super::args::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinUpdateArgs, WaitArgs, WaitFor};
 use super::error::{CliError, Done, VerbResult, ended};
 use super::output::{Column, Show, display_time, text};
 use super::session::{Session, to_value};
@@ -115,9 +116,10 @@ fn claim(claim: &Value) -> String {
         None | Some("") => "no name".to_owned(),
         Some(_) => text(&claim["name"]),
     };
-    let owner = match claim["owner"]["node"].as_u64() {
-        Some(node) => format!("n{node}"),
-        None => "cluster".to_owned(),
+    let owner = match (claim["owner"]["node"].as_u64(), claim["owner"]["user"].as_u64()) {
+        (Some(node), _) => format!("n{node}"),
+        (_, Some(user)) => format!("u{user}"),
+        (None, None) => "cluster".to_owned(),
     };
     let (min, max) = (&claim["replicas_min"], &claim["replicas_max"]);
     let copies = if min == max { max.to_string() } else { format!("{min}-{max}") };
@@ -140,6 +142,12 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: PinCommand) -> Ver
     match command {
         PinCommand::Add(args) => add(session, args).await,
         PinCommand::Rm(args) => rm(session, args).await,
+        PinCommand::Update(args) => update(session, args).await,
+        PinCommand::Recover { cid } => {
+            let info = session.client.run::<PinRecover>(&CidRequest { cid }).await?;
+            session.print(&info, FIELDS, "/status")?;
+            Ok(Done::Fully)
+        }
         PinCommand::Adopt { node } => {
             let adopted = session.client.run::<PinAdopt>(&NodeRequest { node }).await?;
             session.print(&adopted, ADOPTED, "/index")?;
@@ -213,6 +221,16 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
     let pinned = super::follows::pin(&session.client, args.cid, args.follow, request);
     let info = progress::shown(session, &cid, pinned).await?;
     settle(session, info, args.wait).await
+}
+
+async fn update<W: Write>(session: &mut Session<W>, args: PinUpdateArgs) -> VerbResult {
+    let PinUpdateArgs { from, to, name, rename, expire, keep } = args;
+    let expires_in_ms = expire.map(super::args::millis);
+    let request =
+        PinUpdateRequest { from, to, name, new_name: rename, expires_in_ms, unpin: !keep };
+    let info = session.client.run::<PinUpdate>(&request).await?;
+    session.print(&info, FIELDS, "/status")?;
+    Ok(Done::Fully)
 }
 
 /// Ends a claim on each CID. What is not pinned keeps none of the others, and is the error in the end; at any other

@@ -71,8 +71,11 @@ impl Client {
         let Target { folder, address, token_file } = target;
         let address = address.map_or_else(|| find_address(&folder), Ok)?;
         let token = match &address {
-            // The kernel says who is who.
-            ApiAddress::Unix(_) => None,
+            // The kernel says who is who, unless the caller wants to act as the bearer of a named token.
+            ApiAddress::Unix(_) => {
+                let given = token_file.map(|file| ApiToken::read(&file)).transpose();
+                given.map_err(|source| Error::Token { source })?.filter(ApiToken::is_named)
+            }
             ApiAddress::Tcp(_) => {
                 let file = token_file.unwrap_or_else(|| folder.join(folder::TOKEN_FILE));
                 Some(ApiToken::read(&file).map_err(|error| no_token(error, &folder))?)

@@ -94,6 +94,11 @@ impl ApiToken {
         std::hint::black_box(difference) == 0
     }
 
+    /// Whether it is a named token, of which a node has only a hash, rather than the node's own.
+    pub fn is_named(&self) -> bool {
+        self.0.starts_with(ipfs_kit_core::access::Secret::PREFIX)
+    }
+
     /// Its bytes, for what is made of them.
     pub fn secret(&self) -> &[u8] {
         self.0.as_bytes()

@@ -15,7 +15,7 @@ use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
-use hyper::header::{CONTENT_TYPE, HOST};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue};
 use hyper::{Request, Response, StatusCode, Uri};
 use hyper_util::client::legacy;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -111,20 +111,34 @@ pub fn whole(bytes: impl Into<Bytes>) -> Body {
 #[derive(Clone, Debug)]
 pub struct Link {
     pool: legacy::Client<Connector, Body>,
+    /// The `Authorization` header of a named token.
+    bearer: Option<HeaderValue>,
 }
 
 impl Link {
     /// Nothing is connected yet. The token is needed wherever the address is no unix socket.
     pub fn new(address: ApiAddress, token: Option<ApiToken>) -> Self {
+        let named = token.as_ref().filter(|token| token.is_named());
+        // A token has only visible ASCII characters, so it is a valid header.
+        let mut bearer = named.and_then(|token| HeaderValue::try_from(token.authorization()).ok());
+        if let Some(bearer) = &mut bearer {
+            bearer.set_sensitive(true);
+        }
         let connector = Connector { address: Arc::new(address), token };
         let pool = legacy::Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .build(connector);
-        Self { pool }
+        Self { pool, bearer }
     }
 
     /// Sends a request; its URL has to have a host, which says nothing about where to.
-    pub async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, legacy::Error> {
+    pub async fn send(
+        &self,
+        mut request: Request<Body>,
+    ) -> Result<Response<Incoming>, legacy::Error> {
+        if let Some(bearer) = &self.bearer {
+            request.headers_mut().insert(AUTHORIZATION, bearer.clone());
+        }
         self.pool.request(request).await
     }
 }
@@ -183,6 +197,10 @@ async fn connect_tcp(
     let _ = stream.set_nodelay(true);
     let Some(token) = token else { return Err(ConnectError::Unproven) };
     let io = TokioIo::new(Connection::Tcp(stream));
+    if token.is_named() {
+        // The node has only its hash, so it cannot prove that it knows the token.
+        return Ok(io);
+    }
     let (mut sender, connection) = http1::handshake(io).await.map_err(foreign)?;
     let greeted = async move {
         greet(&mut sender, token).await

@@ -231,7 +231,13 @@ pub static KEYS: &[Key] = &[
         "kubo.listen",
         Form::Api,
         "",
-        "Address of the Kubo RPC API, such as 127.0.0.1:5001; empty means off. Any address but loopback requires the API token.",
+        "Address of the Kubo RPC API, such as 127.0.0.1:5001; empty means off. Any address but loopback requires an API token.",
+    ),
+    key(
+        "kubo.require_token",
+        Form::Switch,
+        "false",
+        "Whether the Kubo RPC API requires a token on loopback and unix sockets too.",
     ),
     key(
         "kubo.origins",

@@ -13,6 +13,8 @@ pub struct KuboSettings {
     /// `None` switches it off.
     #[serde(with = "address::or_none")]
     pub listen: Option<ApiAddress>,
+    /// Whether callers on loopback need a token too.
+    pub require_token: bool,
     /// Origins that may call it, besides its own.
     pub origins: Vec<String>,
     /// Empty without TLS.

@@ -92,6 +92,7 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "labels" => ["gpu", "arm64,gpu", "ssd"][variant],
         "kubo.origins" => ["a", "b,c", "d"][variant],
         "kubo.tls_certificate" | "kubo.tls_key" => ["/a", "/b", "/c"][variant],
+        "kubo.require_token" => ["true", "false", "true"][variant],
         "kubo.requests" => ["1", "2", "3"][variant],
         "gateway.listen" | "kubo.listen" => ["127.0.0.1:1", "unix:/s", "0.0.0.0:3"][variant],
         "api.origins" | "gateway.domains" | "gateway.dnslink" | "gateway.origins"

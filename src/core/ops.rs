@@ -137,7 +137,10 @@ pub use tasks::{
     TaskSubmitted, TaskWaitRequest, TasksSubmitRequest, WorkerFit,
 };
 pub use time::{TimeConfirmRequest, TimeInfo};
-pub use users::{ApiTokenCreateRequest, ApiTokenCreated, ApiTokenInfo, ApiTokenList, ApiTokenRequest, ApiTokenStoreRequest, AuditList, CallerInfo, UserInfo, UserList, UserRequest, UserRmRequest};
+pub use users::{
+    ApiTokenCreateRequest, ApiTokenCreated, ApiTokenInfo, ApiTokenList, ApiTokenRequest,
+    ApiTokenStoreRequest, AuditList, CallerInfo, UserInfo, UserList, UserRequest, UserRmRequest,
+};
 
 /// What stands in the registry for one operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]

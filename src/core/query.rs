@@ -184,7 +184,8 @@ pub fn visible_pin(
         return Some(pin_info(state, away, pin));
     }
     let claims = state.claims_where(pin, |claim| visibility.shows(claim.owner));
-    let (created_ms, constraint) = claims.first().map(|it| (it.created_ms, it.constraint.clone()))?;
+    let (created_ms, constraint) =
+        claims.first().map(|it| (it.created_ms, it.constraint.clone()))?;
     let own = claim::union(&pin.spec.cid, &claims, &pin.spec);
     let claim_count = claims.len() as u64;
     let shown = claims.into_iter().take(limits::CLAIMS_SHOWN_MAX);
@@ -206,7 +207,12 @@ pub fn pin_page(state: &ClusterState, away: &BTreeSet<NodeId>, request: &PinLsRe
 }
 
 /// [`pin_page`], as far as a caller may see it.
-pub fn visible_page(state: &ClusterState, away: &BTreeSet<NodeId>, request: &PinLsRequest, visibility: Visibility) -> PinPage {
+pub fn visible_page(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    request: &PinLsRequest,
+    visibility: Visibility,
+) -> PinPage {
     let limit = request.limit.unwrap_or(PAGE_DEFAULT).clamp(1, limits::PAGE_MAX);
     let part = request.name.as_deref().unwrap_or_default();
     let mut items = Vec::new();

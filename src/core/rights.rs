@@ -151,7 +151,8 @@ pub fn authorise(
         }
         Request::Operation { name, .. } => may_run(role, name),
         // Masters pass these on too, and lend nobody their own rights.
-        Request::Forwarded(Forwarded { request, name, .. }) | Request::Delegated(Forwarded { request, name, .. }, _) => {
+        Request::Forwarded(Forwarded { request, name, .. })
+        | Request::Delegated(Forwarded { request, name, .. }, _) => {
             if role != Role::Master {
                 own_name(from, request.node)?;
             }

@@ -38,6 +38,7 @@ pub(super) async fn listen(
     let options = Options {
         origins: settings.origins.clone(),
         tokens,
+        requires_token: settings.require_token,
         shutdown,
         body_idle: node.api.body_idle,
         config: NodeConfig {

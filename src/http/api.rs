@@ -27,6 +27,12 @@ pub trait Api: Send + Sync {
         Access::Token(Purpose::Api)
     }
 
+    /// Whether named tokens are accepted. Its handlers must then use the handle of [`crate::Acting`] where a request
+    /// has one, because that of the [`Context`] has every right.
+    fn accepts_named_tokens(&self) -> bool {
+        false
+    }
+
     /// The token that comes with a request, if there is one.
     fn token<'a>(&self, headers: &'a HeaderMap) -> Option<Cow<'a, [u8]>> {
         let (scheme, token) =

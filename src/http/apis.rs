@@ -10,12 +10,14 @@ use axum::middleware::{self, Next};
 use axum::response::Response;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
-use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::api::{Failure, Node};
+use ipfs_kit_core::access::{Credential, Secret};
 use ipfs_kit_core::error_code::Code;
 
 use super::access::{Caller, Tokens};
 use super::answers::{failure_response, no_route};
 use super::api::{Access, Api, Context};
+use super::credentials::Acting;
 use super::meter::{self, Meter};
 use super::watch::{MetricsAccess, Watch};
 
@@ -34,7 +36,7 @@ impl Apis {
         meter.listeners.clone_from(&context.listeners);
         let watch = Watch::new(Arc::clone(&context.node), meter.clone(), metrics);
         let serve = |api: Arc<dyn Api>| {
-            let gate = (Arc::clone(&context.tokens), Arc::clone(&api));
+            let gate = (Arc::clone(&context.tokens), Arc::clone(&api), Arc::clone(&context.node));
             let counted = (meter.clone(), Arc::clone(&api));
             let router = api
                 .routes()
@@ -73,14 +75,25 @@ impl Apis {
     }
 }
 
+type Gate = (Arc<Tokens>, Arc<dyn Api>, Arc<dyn Node>);
+
 async fn authenticate(
-    State((tokens, api)): State<(Arc<Tokens>, Arc<dyn Api>)>,
-    request: Request,
+    State((tokens, api, node)): State<Gate>,
+    mut request: Request,
     next: Next,
 ) -> Response {
     let Access::Token(purpose) = api.access(request.uri().path()) else {
         return next.run(request).await;
     };
+    let named = api.token(request.headers()).and_then(|given| Secret::parse(&given));
+    // Also on the socket, so that a client which sends a named token never gets more than its rights.
+    if let Some(secret) = named.filter(|_| api.accepts_named_tokens()) {
+        match node.acting_as(Credential::Token(secret)) {
+            Ok(node) => drop(request.extensions_mut().insert(Acting(node))),
+            Err(failure) => return challenge(&*api, &failure),
+        }
+        return next.run(request).await;
+    }
     let given = api.token(request.headers());
     let caller = request.extensions().get::<Arc<Caller>>();
     if caller.is_some_and(|caller| tokens.allow(caller, given.as_deref(), purpose)) {
@@ -92,8 +105,12 @@ async fn authenticate(
         None => "a token is required",
     };
     let hint = "api.sock in the data directory needs no token; on other addresses, send the content of \
-        api.token from that directory as a bearer token";
-    let mut response = api.refusal(&Failure::new(Code::Unauthorised, message).hint(hint));
+        api.token from that directory, or a named token, as a bearer token";
+    challenge(&*api, &Failure::new(Code::Unauthorised, message).hint(hint))
+}
+
+fn challenge(api: &dyn Api, failure: &Failure) -> Response {
+    let mut response = api.refusal(failure);
     let scheme = response.headers_mut().entry(WWW_AUTHENTICATE);
     scheme.or_insert(HeaderValue::from_static("Bearer"));
     response

@@ -34,6 +34,10 @@ impl Anonymous {
     }
 }
 
+/// An extension of a request to an [`crate::Api`] that came with a named token: the handle that acts as its bearer.
+#[derive(Clone)]
+pub struct Acting(pub Arc<dyn Node>);
+
 /// Authenticates the requests of one listener.
 #[derive(Clone)]
 pub struct Authenticator {
@@ -67,7 +71,7 @@ impl Authenticator {
 }
 
 /// The handle for the bearer of `api.token` or of a named token.
-pub(crate) fn node_with_token(
+fn node_with_token(
     node: &Arc<dyn Node>,
     tokens: &Tokens,
     token: &[u8],

@@ -37,7 +37,7 @@ pub use access::{Purpose, Tokens};
 pub use api::{Access, Api, Context};
 pub use apis::Apis;
 pub use connections::{CONNECTIONS_MAX, Handler, Transport, serve, serve_limited, serve_queued};
-pub use credentials::{Anonymous, Authenticator};
+pub use credentials::{Acting, Anonymous, Authenticator};
 pub use door::Door;
 pub use listener::{ACCEPT_PAUSE, BindError, Exposure, Listener};
 pub use listener_meter::ListenerMeter;

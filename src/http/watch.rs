@@ -57,6 +57,11 @@ impl Api for Watch {
         }
     }
 
+    /// Every token may read the metrics.
+    fn accepts_named_tokens(&self) -> bool {
+        true
+    }
+
     fn is_early(&self, _: &str) -> bool {
         true
     }

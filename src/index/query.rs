@@ -6,6 +6,7 @@ use arrow_array::RecordBatch;
 use arrow_schema::Fields;
 use arrow_select::concat::concat_batches;
 use data_encoding::BASE64URL_NOPAD;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{TablePage, TableQuery};
 use serde::Serialize;
@@ -16,7 +17,7 @@ use crate::error::{Error, wrong};
 use crate::filter::{self, Filter, column_place};
 use crate::formats;
 use crate::group::GROUP_ROWS;
-use crate::record::{ROOT, SCHEMA, place};
+use crate::record::{ROOT, SCHEMA, owner_name, place};
 use crate::scan::{By, Hit, Scan, gather};
 use crate::shard::Shard;
 
@@ -48,10 +49,11 @@ impl Query {
     pub fn restricted(
         self,
         keeps: bool,
-        owners: BTreeSet<String>,
+        owners: impl Iterator<Item = Owner>,
         roots: BTreeSet<String>,
     ) -> Self {
-        let owner = place("owner");
+        let (owner, owners) =
+            (place("owner"), owners.map(|it| owner_name(it).into_owned()).collect());
         // Entries belong to their root, and have no owner.
         let entries = Filter::All(vec![Filter::null(owner), Filter::one_of(keeps, ROOT, roots)]);
         let visible = Filter::Any(vec![Filter::one_of(keeps, owner, owners), entries]);

@@ -104,6 +104,8 @@ mod typed;
 #[cfg(test)]
 mod undecided;
 #[cfg(test)]
+mod users;
+#[cfg(test)]
 mod verbs;
 #[cfg(test)]
 mod watched;

@@ -20,3 +20,4 @@ mod raft;
 mod removed;
 mod rights;
 mod silent;
+mod tokens;

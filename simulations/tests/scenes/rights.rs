@@ -34,11 +34,11 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// A worker.
 const WORKER: HostId = HostId(3);
 
-fn node(stage: &Stage, host: HostId) -> NodeId {
+pub(super) fn node(stage: &Stage, host: HostId) -> NodeId {
     stage.cluster.borrow().machine(host).node().expect("it has joined")
 }
 
-fn leader(stage: &Stage) -> (HostId, Handle) {
+pub(super) fn leader(stage: &Stage) -> (HostId, Handle) {
     stage.cluster.borrow().leader().expect("somebody leads")
 }
 
@@ -85,7 +85,7 @@ fn a_raft_message_of_a_member_that_is_no_master_moves_nothing() {
 }
 
 /// What a member answers when another one asks for an operation, without asking its own node first.
-async fn asked<O: Operation>(
+pub(super) async fn asked<O: Operation>(
     stage: &mut Stage,
     from: HostId,
     to: NodeId,

@@ -6,39 +6,43 @@ use axum::http::header::{ALLOW, AUTHORIZATION, ORIGIN, REFERER, USER_AGENT};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
+use ipfs_kit_actors::api::{self, Node};
 use ipfs_kit_client::address::ApiAddress;
-use ipfs_kit_http::Tokens;
+use ipfs_kit_core::access::Scope;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::ops::{Nothing, Whoami};
 use ipfs_kit_http::cors::Cors;
-use ipfs_kit_http::proxy;
+use ipfs_kit_http::{Authenticator, proxy};
 
 use crate::error::{Error, failed, plain};
 
 const REQUEST_HEADERS: &str = "Accept, Authorization, Content-Type, Origin, X-Requested-With";
 const EXPOSED_HEADERS: &str = "X-Stream-Output, X-Chunked-Output, X-Content-Length";
-const NO_TOKEN: &str = "Kubo RPC Access Denied: this address requires the node's API token; \
-                        send it as `Authorization: Bearer TOKEN`, or pass --api-auth";
+const HOW_TO_AUTHENTICATE: &str =
+    "send an API token as `Authorization: Bearer TOKEN`, or pass --api-auth";
 
 pub(crate) struct Access {
     origins: Vec<String>,
-    /// `None` if only this machine can connect.
-    tokens: Option<Arc<Tokens>>,
+    authenticator: Authenticator,
     pub(crate) cors: Cors,
 }
 
 impl Access {
-    pub(crate) fn new(address: &ApiAddress, origins: Vec<String>, tokens: Arc<Tokens>) -> Self {
+    pub(crate) fn new(
+        address: &ApiAddress,
+        origins: Vec<String>,
+        authenticator: Authenticator,
+    ) -> Self {
         let mut origins: Vec<String> =
             origins.iter().map(|it| it.trim_end_matches('/').to_ascii_lowercase()).collect();
-        let mut is_local = true;
         if let ApiAddress::Tcp(address) = address {
-            is_local = address.is_loopback();
             for host in ["127.0.0.1", "[::1]", "localhost"] {
                 let own = |scheme: &str| format!("{scheme}://{host}:{}", address.port);
                 origins.extend([own("http"), own("https")]);
             }
         }
         let cors = Cors::new(&origins, "POST", REQUEST_HEADERS, EXPOSED_HEADERS);
-        Self { origins, tokens: (!is_local).then_some(tokens), cors }
+        Self { origins, authenticator, cors }
     }
 
     /// The response to a preflight, or to a request that may not run a command.
@@ -51,15 +55,37 @@ impl Access {
             response.headers_mut().insert(ALLOW, HeaderValue::from_static("OPTIONS, POST"));
             return Some(response);
         }
-        if !self.allows_origin(&head.headers) {
-            return Some(plain(StatusCode::FORBIDDEN, "403 - Forbidden"));
+        (!self.allows_origin(&head.headers))
+            .then(|| plain(StatusCode::FORBIDDEN, "403 - Forbidden"))
+    }
+
+    /// The handle that acts as a request's caller, or the response that refuses its credentials.
+    pub(crate) fn node_for(&self, head: &Parts) -> Result<Arc<dyn Node>, Box<Response>> {
+        self.authenticator.node_for(&head.headers).map_err(|failure| {
+            let (status, next) = match failure.code == Code::Unauthorised {
+                true => (StatusCode::FORBIDDEN, HOW_TO_AUTHENTICATE),
+                false => (StatusCode::SERVICE_UNAVAILABLE, "try again in a moment"),
+            };
+            let text = format!("Kubo RPC Access Denied: {}; {next}", failure.message);
+            Box::new(plain(status, &text))
+        })
+    }
+
+    /// Refuses `shutdown`, which is not an operation, to a token without the `admin` scope.
+    pub(crate) async fn check_token(
+        head: &Parts,
+        path: &str,
+        node: &dyn Node,
+    ) -> Result<(), Error> {
+        if path != "shutdown" || !head.headers.contains_key(AUTHORIZATION) {
+            return Ok(());
         }
-        let tokens = self.tokens.as_ref()?;
-        let header = head.headers.get(AUTHORIZATION).map_or(&[][..], HeaderValue::as_bytes);
-        let is_valid = header.split_at_checked("Bearer ".len()).is_some_and(|(scheme, token)| {
-            scheme.eq_ignore_ascii_case(b"Bearer ") && tokens.is_api_token(token)
-        });
-        (!is_valid).then(|| plain(StatusCode::FORBIDDEN, NO_TOKEN))
+        match api::run::<Whoami>(node, Nothing {}).await?.scopes.contains(&Scope::Admin) {
+            true => Ok(()),
+            false => {
+                Err(failed("this token lacks the admin scope, which is required for shutdown"))
+            }
+        }
     }
 
     /// Refuses `shutdown` to a caller on another machine, who could not start the node again.

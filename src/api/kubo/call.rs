@@ -39,7 +39,6 @@ pub struct NodeConfig {
 
 /// What all requests of a listener have in common.
 pub(crate) struct Shared {
-    pub(crate) node: Arc<dyn Node>,
     pub(crate) address: ApiAddress,
     pub(crate) config: NodeConfig,
     pub(crate) shutdown: CancellationToken,
@@ -57,6 +56,8 @@ pub(crate) struct Command {
 
 pub(crate) struct Call {
     pub(crate) shared: Arc<Shared>,
+    /// Acts as this request's caller.
+    pub(crate) node: Arc<dyn Node>,
     /// Every required one is there.
     pub(crate) arguments: Vec<String>,
     /// By their first names, with defaults. Booleans are `true` or `false`, and integers are decimal.
@@ -70,6 +71,7 @@ impl Call {
     /// `in_path` is a first argument that was given as the last segment of the URL's path.
     pub(crate) async fn parse(
         shared: Arc<Shared>,
+        node: Arc<dyn Node>,
         command: &'static Command,
         in_path: Option<String>,
         query: &str,
@@ -89,7 +91,7 @@ impl Call {
         }
         check_arguments(command, arguments.len(), upload.is_multipart())?;
         let upload = Mutex::new(Some(upload));
-        let mut call = Self { shared, arguments, options, cids: CidStyle::default(), upload };
+        let mut call = Self { shared, node, arguments, options, cids: CidStyle::default(), upload };
         if (call.flag("offline") || call.flag("local")) && !call.shared.config.is_offline {
             let message = "this node supports the option \"offline\" only on a node that has \
                            ipfs.network off and no gateways";
@@ -103,7 +105,7 @@ impl Call {
     }
 
     pub(crate) fn node(&self) -> &dyn Node {
-        &*self.shared.node
+        &*self.node
     }
 
     /// Runs a unary operation.

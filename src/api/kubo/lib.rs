@@ -19,7 +19,7 @@ use axum::response::{IntoResponse, Response};
 use ipfs_kit_actors::api::Node;
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_http::limits::Limiter;
-use ipfs_kit_http::{Handler, Tokens, proxy};
+use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, proxy};
 use tokio_util::sync::CancellationToken;
 
 mod access;
@@ -47,8 +47,10 @@ use upload::Upload;
 pub struct Options {
     /// Origins that may call it, besides its own; `*` means all.
     pub origins: Vec<String>,
-    /// Has the API token, which callers need unless the listener is on loopback or a unix socket.
+    /// Has `api.token`. Callers need it or a named token, unless the listener is on loopback or a unix socket.
     pub tokens: Arc<Tokens>,
+    /// Whether they need one there too.
+    pub requires_token: bool,
     /// How long an upload may stall.
     pub body_idle: Duration,
     /// The node's settings that some commands report.
@@ -71,10 +73,10 @@ pub fn handler(
     options: Options,
     limiter: Limiter,
 ) -> Handler {
-    let Options { origins, tokens, body_idle, config, shutdown } = options;
-    let shared =
-        Shared { node, address: address.clone(), config, shutdown, commands: table::COMMANDS };
-    let access = Access::new(address, origins, tokens);
+    let Options { origins, tokens, requires_token, body_idle, config, shutdown } = options;
+    let shared = Shared { address: address.clone(), config, shutdown, commands: table::COMMANDS };
+    let anonymous = if requires_token { Anonymous::Refused } else { Anonymous::if_local(address) };
+    let access = Access::new(address, origins, Authenticator::new(node, tokens, anonymous));
     let served = Arc::new(Served { shared: Arc::new(shared), access, body_idle, limiter });
     Arc::new(move |request| Box::pin(Arc::clone(&served).respond(request)))
 }
@@ -85,9 +87,14 @@ impl Served {
         let upload = Upload::new(&head.headers, body, self.body_idle);
         let is_read = upload.is_read();
         let answer = async {
-            match self.access.intercept(&head) {
-                Some(response) => response,
-                None => self.run(&head, upload).await.unwrap_or_else(Error::into_response),
+            if let Some(response) = self.access.intercept(&head) {
+                return response;
+            }
+            match self.access.node_for(&head) {
+                Ok(node) => {
+                    self.run(node, &head, upload).await.unwrap_or_else(Error::into_response)
+                }
+                Err(response) => *response,
             }
         };
         let client = proxy::client_of(&head, &[]);
@@ -100,14 +107,21 @@ impl Served {
         response
     }
 
-    async fn run(&self, head: &Parts, upload: Upload) -> Result<Response, Error> {
+    async fn run(
+        &self,
+        node: Arc<dyn Node>,
+        head: &Parts,
+        upload: Upload,
+    ) -> Result<Response, Error> {
         if self.shared.shutdown.is_cancelled() {
             return Err(failed("the node is shutting down"));
         }
         let (command, argument) = table::find(head.uri.path())?;
         Access::check_command(head, command.paths[0])?;
+        Access::check_token(head, command.paths[0], &*node).await?;
         let query = head.uri.query().unwrap_or_default();
-        let call = Call::parse(Arc::clone(&self.shared), command, argument, query, upload).await?;
+        let call =
+            Call::parse(Arc::clone(&self.shared), node, command, argument, query, upload).await?;
         let deadline = call.deadline()?;
         let reply = reply::until(deadline, (command.run)(call)).await?;
         reply.into_response(&head.headers, deadline).await

@@ -53,6 +53,7 @@ impl Api {
         let options = Options {
             origins: vec!["https://App.example/".to_owned()],
             tokens: Tokens::open(directory.path()).unwrap(),
+            requires_token: false,
             body_idle: PATIENCE,
             config: NodeConfig::default(),
             shutdown: shutdown.clone(),

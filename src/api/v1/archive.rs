@@ -1,7 +1,7 @@
 //! `GET /get`: everything at and below a path as TAR.
 
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue, Uri};
 use axum::response::IntoResponse;
@@ -32,12 +32,7 @@ pub struct ArchiveQuery {
 }
 
 /// `GET /get?path=PATH`, or `/get/PATH`: everything at and below a path as TAR, with `.` or `root` as its root.
-pub async fn get(
-    State(api): State<V1>,
-    path: Option<Path<String>>,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Answer {
+pub async fn get(api: V1, path: Option<Path<String>>, uri: Uri, headers: HeaderMap) -> Answer {
     let query: ArchiveQuery = asked::query(&uri, "the query is")?;
     let path = asked::path(path, query.path)?;
     let root_name = query.root.map(|root| name::parse(&root));

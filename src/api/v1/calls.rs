@@ -2,8 +2,9 @@
 
 use std::convert::Infallible;
 
+use axum::Extension;
 use axum::body::{Body, Bytes};
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::stream;
@@ -14,12 +15,21 @@ use ipfs_kit_core::ops::{self, Operation};
 use ipfs_kit_http::answers::{Answer, in_json, json_response};
 use ipfs_kit_http::asked::usage;
 use ipfs_kit_http::leaving::Leaving;
-use ipfs_kit_http::{Purpose, body};
+use ipfs_kit_http::{Acting, Purpose, body};
 
 use super::shared::V1;
 
 /// `POST /tokens/{api|metrics}`: a new token in the place of the old one. It is in the folder, and in no answer.
-pub async fn rotate(State(api): State<V1>, Path(purpose): Path<String>) -> Answer {
+pub async fn rotate(
+    api: V1,
+    acting: Option<Extension<Acting>>,
+    Path(purpose): Path<String>,
+) -> Answer {
+    if acting.is_some() {
+        let message = "a named token cannot rotate the node's own tokens";
+        let hint = "use the node's socket, or api.token";
+        return Err(Failure::new(Code::NotPermitted, message).hint(hint).into());
+    }
     let purpose = match purpose.as_str() {
         "api" => Purpose::Api,
         "metrics" => Purpose::Metrics,
@@ -38,7 +48,7 @@ pub async fn operations() -> Response {
 }
 
 /// `POST /handover`: how large files come in without going through here.
-pub async fn handover(State(api): State<V1>) -> Answer {
+pub async fn handover(api: V1) -> Answer {
     let offer = api.handovers.offer().ok_or_else(|| {
         let message = "this node cannot accept file descriptors right now";
         Failure::new(Code::NotFound, message).hint("upload the file's content instead")
@@ -55,12 +65,7 @@ pub async fn hold(leaving: Leaving) -> Response {
     Response::new(Body::from_stream(stream::once(until_left)))
 }
 
-pub async fn call(
-    State(api): State<V1>,
-    leaving: Leaving,
-    Path(name): Path<String>,
-    body: Body,
-) -> Answer {
+pub async fn call(api: V1, leaving: Leaving, Path(name): Path<String>, body: Body) -> Answer {
     let request = body::whole(body, wire::REQUEST_BYTES_MAX, api.body_idle)
         .await
         .map_err(|unread| unread.failure("the request", wire::REQUEST_BYTES_MAX))?;
@@ -77,7 +82,7 @@ pub async fn call(
 }
 
 /// Why a stream broke off, for the client that saw it end too early.
-pub async fn failure_of(State(api): State<V1>, Path(request): Path<String>) -> Answer {
+pub async fn failure_of(api: V1, Path(request): Path<String>) -> Answer {
     let forgotten = || {
         let end = api.archives.find(&request).filter(|end| !end.complete);
         end.map(|_| Failure::new(Code::LeftOut, "some entries; the node no longer has their names"))
@@ -90,7 +95,7 @@ pub async fn failure_of(State(api): State<V1>, Path(request): Path<String>) -> A
 }
 
 /// Whether an archive had all its entries. Unlike an absent failure, this cannot be mistaken for a forgotten one.
-pub async fn archive_end(State(api): State<V1>, Path(request): Path<String>) -> Answer {
+pub async fn archive_end(api: V1, Path(request): Path<String>) -> Answer {
     let end = api
         .archives
         .find(&request)
@@ -99,7 +104,7 @@ pub async fn archive_end(State(api): State<V1>, Path(request): Path<String>) -> 
 }
 
 /// The blocks that a `cat` has touched, for the client that asked for them to be counted.
-pub async fn figures_of(State(api): State<V1>, Path(request): Path<String>) -> Answer {
+pub async fn figures_of(api: V1, Path(request): Path<String>) -> Answer {
     let figures = api
         .reads
         .find(&request)

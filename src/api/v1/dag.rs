@@ -1,7 +1,7 @@
 //! DAGs of any codec over HTTP: CARs and blocks in and out, values, the check of the store.
 
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::header::{CONTENT_TYPE, ETAG};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 use super::shared::V1;
 
 /// `GET /dag/export/CID`: a DAG as CARv1.
-pub async fn export(State(api): State<V1>, Path(cid): Path<String>, headers: HeaderMap) -> Answer {
+pub async fn export(api: V1, Path(cid): Path<String>, headers: HeaderMap) -> Answer {
     let car = begun(api.node.export_car(parse(&cid)?)).await?;
     let value = |text: String| HeaderValue::try_from(text).expect("a CID is ASCII");
     let answer = [
@@ -34,7 +34,7 @@ pub async fn export(State(api): State<V1>, Path(cid): Path<String>, headers: Hea
 }
 
 /// `PUT /dag/import`: a CAR in, events out, the last of which says how it ended.
-pub async fn import(State(api): State<V1>, uri: Uri, headers: HeaderMap, body: Body) -> Answer {
+pub async fn import(api: V1, uri: Uri, headers: HeaderMap, body: Body) -> Answer {
     let options: CarOptions = asked::query(&uri, "the options are")?;
     let answer = upload::answer(&headers, body, api.body_idle, |car, events| {
         api.node.import_car(Box::new(car), options, events)
@@ -55,7 +55,7 @@ pub struct ValueQuery {
 }
 
 /// `GET /dag/value?path=PATH`, or `/dag/value/PATH`: the value there, as dag-json unless `codec` names another one.
-pub async fn value(State(api): State<V1>, path: Option<Path<String>>, uri: Uri) -> Answer {
+pub async fn value(api: V1, path: Option<Path<String>>, uri: Uri) -> Answer {
     let query: ValueQuery = asked::query(&uri, "the query is")?;
     let path = asked::path(path, query.path)?;
     let codec = query.codec.unwrap_or_else(|| "dag-json".into());
@@ -69,14 +69,14 @@ pub async fn value(State(api): State<V1>, path: Option<Path<String>>, uri: Uri) 
 }
 
 /// `GET /block/CID`: a block's bytes.
-pub async fn block(State(api): State<V1>, Path(cid): Path<String>) -> Answer {
+pub async fn block(api: V1, Path(cid): Path<String>) -> Answer {
     let bytes = api.node.block(parse(&cid)?).await?;
     let raw = HeaderValue::from_static("application/vnd.ipld.raw");
     Ok(([(CONTENT_TYPE, raw)], bytes).into_response())
 }
 
 /// `PUT /block`: the body becomes a block.
-pub async fn put_block(State(api): State<V1>, uri: Uri, body: Body) -> Answer {
+pub async fn put_block(api: V1, uri: Uri, body: Body) -> Answer {
     let options: PutOptions = asked::query(&uri, "the options are")?;
     let data = body::whole(body, BLOCK_BYTES_MAX, api.body_idle).await.map_err(|unread| {
         let failure = unread.failure("the upload", BLOCK_BYTES_MAX);
@@ -90,7 +90,7 @@ pub async fn put_block(State(api): State<V1>, uri: Uri, body: Body) -> Answer {
 }
 
 /// `GET /store/verify`: what is found, as lines.
-pub async fn verify(State(api): State<V1>) -> Response {
+pub async fn verify(api: V1) -> Response {
     let (lines, answer) = mpsc::channel(LINES_MAX);
     tokio::spawn(async move {
         let mut found = api.node.verify();

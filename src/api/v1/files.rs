@@ -3,7 +3,6 @@
 use std::io::{self, Read};
 
 use axum::body::{Body, Bytes};
-use axum::extract::State;
 use axum::http::{HeaderMap, Uri};
 use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::{self, ByteRange, Failure, Items, OpenFile};
@@ -42,7 +41,7 @@ pub struct ReadQuery {
 }
 
 /// `GET /files/read?path=PATH`: a mutable file's bytes.
-pub async fn read(State(api): State<V1>, uri: Uri, headers: HeaderMap) -> Answer {
+pub async fn read(api: V1, uri: Uri, headers: HeaderMap) -> Answer {
     let ReadQuery { path, offset, length } = asked::query(&uri, "the query is")?;
     let range = ByteRange { offset, length };
     let OpenFile { cid, size_bytes, bytes, figures } =
@@ -52,7 +51,7 @@ pub async fn read(State(api): State<V1>, uri: Uri, headers: HeaderMap) -> Answer
 }
 
 /// `PUT /files/write?path=PATH`: the body is written to a mutable file. The only line has the result.
-pub async fn write(State(api): State<V1>, uri: Uri, headers: HeaderMap, body: Body) -> Answer {
+pub async fn write(api: V1, uri: Uri, headers: HeaderMap, body: Body) -> Answer {
     let options: FilesWriteOptions = asked::query(&uri, "the options are")?;
     let answer = upload::answer(&headers, body, api.body_idle, |reader, _| {
         api::open::<FilesWrite>(api.node.as_ref(), (options, pieces(reader)))
@@ -78,7 +77,7 @@ fn pieces(reader: BlockingReader) -> Items<Bytes> {
 }
 
 /// `GET /refs?path=PATH`: links as lines.
-pub async fn refs(State(api): State<V1>, uri: Uri) -> Answer {
+pub async fn refs(api: V1, uri: Uri) -> Answer {
     let options: RefsOptions = asked::query(&uri, "the query is")?;
     let links = api::open::<Refs>(api.node.as_ref(), options).await?;
     let links = begun(links).await?;

@@ -48,6 +48,10 @@ impl Api for V1 {
             .with_state(self.clone())
     }
 
+    fn accepts_named_tokens(&self) -> bool {
+        true
+    }
+
     fn is_early(&self, path: &str) -> bool {
         EARLY.contains(&path)
     }

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
-use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use futures_util::stream::FuturesOrdered;
@@ -40,24 +39,14 @@ const REST_WITHIN: Duration = Duration::from_secs(1);
 
 /// `POST /pins/add`: each line is a request of `pin.add`; its answer is the root and the log index at
 /// which it is committed.
-pub async fn add(
-    State(api): State<V1>,
-    leaving: Leaving,
-    headers: HeaderMap,
-    body: Body,
-) -> Answer {
+pub async fn add(api: V1, leaving: Leaving, headers: HeaderMap, body: Body) -> Answer {
     let body = body::invited(&headers, body, api.body_idle).await?;
     let ask = move |pins| ask::<PinsAdd>(&api.node, PinsAddRequest { pins });
     Ok(respond(body, leaving, ask))
 }
 
 /// `POST /pins/status`: each line is a request of `pin.status`, and so is its answer.
-pub async fn status(
-    State(api): State<V1>,
-    leaving: Leaving,
-    headers: HeaderMap,
-    body: Body,
-) -> Answer {
+pub async fn status(api: V1, leaving: Leaving, headers: HeaderMap, body: Body) -> Answer {
     let body = body::invited(&headers, body, api.body_idle).await?;
     let ask = move |pins| ask::<PinsStatus>(&api.node, PinsStatusRequest { pins });
     Ok(respond(body, leaving, ask))

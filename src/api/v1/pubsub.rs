@@ -1,6 +1,5 @@
 //! Subscriptions to pubsub topics.
 
-use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
 use futures_util::StreamExt;
@@ -15,7 +14,7 @@ use tokio::sync::mpsc;
 use super::shared::V1;
 
 /// `GET /pubsub/sub?topic=TOPIC`: each message as a line, until the client leaves or the node stops.
-pub async fn subscribe(State(api): State<V1>, leaving: Leaving, uri: Uri) -> Response {
+pub async fn subscribe(api: V1, leaving: Leaving, uri: Uri) -> Response {
     let opening = async {
         let TopicRequest { topic } = asked::query(&uri, "the query is")?;
         api::open::<PubsubSub>(api.node.as_ref(), topic).await

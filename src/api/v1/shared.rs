@@ -1,18 +1,21 @@
 //! What every handler has.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::body::Bytes;
+use axum::extract::FromRequestParts;
 use axum::http::HeaderMap;
+use axum::http::request::Parts;
 use futures_util::{Stream, StreamExt};
 use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_client::wire::{self, ArchiveEnd};
 use ipfs_kit_core::cache::figures::ReadFigures;
-use ipfs_kit_http::{Context, Tokens};
+use ipfs_kit_http::{Acting, Context, Tokens};
 
 use super::handover::Handovers;
 
@@ -31,6 +34,16 @@ pub struct V1 {
     pub(crate) failures: Arc<Remembered<Failure>>,
     pub(crate) archives: Arc<Remembered<ArchiveEnd, ARCHIVES_MAX>>,
     pub(crate) reads: Arc<Remembered<Shared<ReadFigures>>>,
+}
+
+/// Handlers take it as an extractor, never as `State`, so that `node` acts as the request's caller.
+impl FromRequestParts<V1> for V1 {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, state: &V1) -> Result<Self, Infallible> {
+        let node = parts.extensions.get::<Acting>().map_or(&state.node, |acting| &acting.0);
+        Ok(Self { node: Arc::clone(node), ..state.clone() })
+    }
 }
 
 impl V1 {

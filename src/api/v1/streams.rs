@@ -3,7 +3,7 @@
 use std::io;
 
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::header::{ACCEPT_RANGES, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, RANGE};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
@@ -33,7 +33,7 @@ const BATCH: usize = 256;
 const BATCHES_MAX: usize = 8;
 
 /// `PUT /add`: an archive, or the bytes of one file, in; events out, the last of which says how it ended.
-pub async fn add(State(api): State<V1>, uri: Uri, headers: HeaderMap, body: Body) -> Answer {
+pub async fn add(api: V1, uri: Uri, headers: HeaderMap, body: Body) -> Answer {
     // First, so that a client which is refused hears that nobody takes its files.
     let handed = handed(&api, &headers);
     let options: AddOptions = asked::query(&uri, "the options are")?;
@@ -53,7 +53,7 @@ pub async fn add(State(api): State<V1>, uri: Uri, headers: HeaderMap, body: Body
 }
 
 /// `GET /cluster/backup`: the cluster's state, without blocks.
-pub async fn backup(State(api): State<V1>, headers: HeaderMap) -> Answer {
+pub async fn backup(api: V1, headers: HeaderMap) -> Answer {
     let backup = begun(api.node.backup()).await?;
     let octets = [(CONTENT_TYPE, HeaderValue::from_static(wire::OCTETS))];
     Ok((octets, Body::from_stream(api.remembering(headers, backup))).into_response())
@@ -91,12 +91,7 @@ pub struct RangeQuery {
 
 /// `GET /cat?path=PATH`, or `/cat/PATH`: a file's bytes, or the range that the header or the query asks for. They go to
 /// the output that the client has handed over, if it has.
-pub async fn cat(
-    State(api): State<V1>,
-    path: Option<Path<String>>,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Answer {
+pub async fn cat(api: V1, path: Option<Path<String>>, uri: Uri, headers: HeaderMap) -> Answer {
     let output = handed(&api, &headers);
     let (file, range, partial) = open_range(&api, path, &uri, &headers).await?;
     let OpenFile { cid, size_bytes, bytes, figures } = file;
@@ -192,7 +187,7 @@ pub struct ListQuery {
 }
 
 /// `GET /ls?path=PATH`, or `/ls/PATH`: a folder's entries as lines, however many there are.
-pub async fn ls(State(api): State<V1>, path: Option<Path<String>>, uri: Uri) -> Answer {
+pub async fn ls(api: V1, path: Option<Path<String>>, uri: Uri) -> Answer {
     let query: ListQuery = asked::query(&uri, "the query is")?;
     let path = asked::path(path, query.path)?;
     let entries = begun(api.node.list(path, query.names_only)).await?;

@@ -1,7 +1,7 @@
 //! The cluster's tables over HTTP.
 
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, Uri};
 use axum::response::IntoResponse;
@@ -33,12 +33,7 @@ pub struct Parameters {
 }
 
 /// `GET /tables/NAME?where=…&columns=…`. The format is said by `?format=`, as in `NAME.parquet`, or by `Accept`.
-pub async fn table(
-    State(api): State<V1>,
-    Path(name): Path<String>,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Answer {
+pub async fn table(api: V1, Path(name): Path<String>, uri: Uri, headers: HeaderMap) -> Answer {
     let pairs = uri.query().unwrap_or_default().split('&');
     let format = pairs.clone().find_map(|pair| pair.strip_prefix(FORMAT));
     let exact = pairs.clone().find_map(|pair| pair.strip_prefix(EXACT)).map(str::parse);

@@ -1,6 +1,11 @@
 //! `api …` and `call`: the node's own API, and operations by name.
 
+use std::time::Duration;
+
 use clap::{Args, Subcommand};
+use ipfs_kit_core::access::Scope;
+
+use super::values::duration;
 
 /// `api …`
 #[derive(Debug, Subcommand)]
@@ -13,6 +18,27 @@ pub enum ApiCommand {
 /// `api token …`
 #[derive(Debug, Subcommand)]
 pub enum ApiTokenCommand {
+    /// Create a named token and print its secret, which is not shown again
+    Create {
+        /// Name of the token
+        name: String,
+        /// What it may do, separated by commas: read, pin, files, tasks, nodes or admin. Each includes read
+        #[arg(long, required = true, value_delimiter = ',')]
+        scope: Vec<Scope>,
+        /// User that it acts as [default: none; it shares the operator's pins, tasks and files]
+        #[arg(long)]
+        user: Option<String>,
+        /// Expire after this time, such as 90d [default: never]
+        #[arg(long, value_name = "DURATION", value_parser = duration)]
+        expire: Option<Duration>,
+    },
+    /// List the named tokens
+    Ls,
+    /// Revoke a named token on every member
+    Revoke {
+        /// Name of the token
+        name: String,
+    },
     /// Replace the API token; the old one stops working immediately
     Rotate {
         /// Replace the token for /metrics instead

@@ -28,7 +28,7 @@ pub struct Globals {
     /// [default: api.sock in the data directory, or the address in api.addr there]
     #[arg(long, global = true, value_name = "ADDRESS")]
     pub api: Option<String>,
-    /// File with the API token, for addresses of the form host:port [default: api.token in the data directory]
+    /// File with a named token, or with the API token for addresses of the form host:port [default: api.token in the data directory]
     #[arg(long, global = true, value_name = "FILE", env = "IPFS_KIT_TOKEN_FILE")]
     pub token_file: Option<PathBuf>,
     /// Give up after this time, such as 30s or 5m

@@ -16,6 +16,13 @@ pub enum PinCommand {
     Add(PinAddArgs),
     /// Remove your claims on CIDs; other owners' claims are kept. Asks for confirmation if there are several CIDs
     Rm(PinRmArgs),
+    /// Pin a CID with the options of an existing pin, then remove the old one
+    Update(PinUpdateArgs),
+    /// Retry the failed replicas of a pin now
+    Recover {
+        /// CID of the pin
+        cid: Cid,
+    },
     /// Transfer the claims of a leecher's users to the cluster, for example after the leecher is lost
     Adopt {
         /// Number (n3), peer ID or name of the leecher
@@ -63,6 +70,27 @@ pub struct PinAddArgs {
     /// Wait for replication
     #[command(flatten)]
     pub wait: WaitArgs,
+}
+
+/// Arguments of `pin update`.
+#[derive(Clone, Debug, Args)]
+pub struct PinUpdateArgs {
+    /// CID that is pinned now
+    pub from: Cid,
+    /// CID to pin in its place
+    pub to: Cid,
+    /// Name of the claim to update, if you have several on the old CID
+    #[arg(long)]
+    pub name: Option<String>,
+    /// Name of the new claim [default: that of the old one]
+    #[arg(long, value_name = "NAME")]
+    pub rename: Option<String>,
+    /// Remove the new pin after this time [default: when the old one expires]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub expire: Option<Duration>,
+    /// Keep the old pin, and do not wait for the replicas of the new one
+    #[arg(long)]
+    pub keep: bool,
 }
 
 /// Arguments of `pin rm`.

@@ -20,7 +20,6 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{
     self, Ack, AddEvent, CarOptions, Nothing, PinAddRequest, PinStatusKind, PinWaitRequest,
 };
-use ipfs_kit_core::rights;
 
 use super::checkpoint::{self, Checkpoint};
 use super::report::refusal;
@@ -124,7 +123,8 @@ impl Copier {
     ) -> Result<Self, CliError> {
         let status = client.run::<ops::Status>(&Nothing {}).await?;
         let member = status.node;
-        let owner = member.map(|node| rights::owner(node, status.role));
+        let caller = client.run::<ops::Whoami>(&Nothing {}).await?;
+        let owner = member.map(|_| caller.owner);
         let checkpoint = folder.join(checkpoint::FILE);
         let resume = Checkpoint::load(&checkpoint).filter(|_| !dry_run);
         let walker = Arc::new(Mutex::new(Walker::new(source, dry_run, resume)));

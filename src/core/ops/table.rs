@@ -5,34 +5,15 @@ use serde_json::Value;
 use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
 use super::claims::{ClaimList, ClaimLsRequest, PinClaimsRequest, PinUpdateRequest};
 use super::deny::{DenyChanged, DenyPage, DenyRequest, KeyPageRequest};
-use super::files::{
-    FileStat, FilesChanged, FilesChmodRequest, FilesCpRequest, FilesFlushed, FilesMkdirRequest,
-    FilesMvRequest, FilesPathRequest, FilesRevisions, FilesRmRequest, FilesTouchRequest,
-};
+use super::files::*;
 use super::files_commit::{FilesCommitRequest, FilesHead, FilesStageRequest, FilesTurnResult};
-use super::follows::{
-    FollowImportRequest, FollowPage, FollowResolveRequest, FollowResolved, FollowStartRequest,
-    PinFollowRequest, PinUnfollowRequest, PinUnfollowed,
-};
-use super::index::{
-    DescribeRequest, Descriptions, FlushRequest, IndexPage, IndexStats, PublishRequest, Published,
-    ShardInfo, ShardRequest, ShardsRequest, TablePage, TablePageRequest, TableQuery,
-};
-use super::keys::{
-    IpnsKey, KeyExportRequest, KeyExported, KeyImportRequest, KeyList, KeyRenameRequest,
-    KeyRenamed, KeyRequest,
-};
-use super::names::{
-    NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
-    NameResolveRequest, NameResolved,
-};
+use super::follows::*;
+use super::index::*;
+use super::keys::*;
+use super::names::*;
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
-use super::swarm::{
-    Announced, BitswapStats, ClosestPeers, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest,
-    RoundTrip, SwarmInfo, SwarmPeerList, TopicList, TopicPeers, TopicPublishRequest, TopicRequest,
-    Wantlist, WantlistRequest,
-};
-use super::users::{ApiTokenCreateRequest, ApiTokenCreated, ApiTokenInfo, ApiTokenList, ApiTokenRequest, ApiTokenStoreRequest, AuditList, CallerInfo, UserInfo, UserList, UserRequest, UserRmRequest};
+use super::swarm::*;
+use super::users::*;
 use super::{
     Assignment, BlockInfo, BlockPage, BlockPageRequest, BlockRemoved, CidRequest, ClockAnswer,
     CollectReport, ConfigHistory, ConfigInfo, ConfigRollbackRequest, ConfigSetRequest, ContentInfo,

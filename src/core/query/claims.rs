@@ -36,7 +36,10 @@ pub fn claims_on(
     };
     let claims =
         state.claims_where(&pin, |it| it.owner == owner && it.name.starts_with(&request.prefix));
-    claim_list(claims.into_iter().map(|claim| own_claim(state, away, &pin, claim)), limits::PAGE_MAX)
+    claim_list(
+        claims.into_iter().map(|claim| own_claim(state, away, &pin, claim)),
+        limits::PAGE_MAX,
+    )
 }
 
 /// An owner's claims, newest first. Other pins are read only for claims that are not indexed ([`claim::is_indexed`]).
@@ -64,7 +67,10 @@ pub fn claims_by_time(
 }
 
 /// The answer to a request from claims in any order.
-pub fn newest_matching(claims: impl Iterator<Item = OwnClaim>, request: &ClaimLsRequest) -> ClaimList {
+pub fn newest_matching(
+    claims: impl Iterator<Item = OwnClaim>,
+    request: &ClaimLsRequest,
+) -> ClaimList {
     let limit = request.limit.unwrap_or(PAGE_DEFAULT).clamp(1, limits::PAGE_MAX);
     let (mut newest, mut count) = (Vec::new(), 0);
     let cut = |claims: &mut Vec<OwnClaim>| {

@@ -62,7 +62,9 @@ impl Right {
     pub fn scope(self) -> Scope {
         match self {
             Self::LetOthersLeave | Self::CordonOthers => Scope::Nodes,
-            Self::EndAllClaims | Self::ManageAllTasks | Self::Admit(_) | Self::ManageUsers => Scope::Admin,
+            Self::EndAllClaims | Self::ManageAllTasks | Self::Admit(_) | Self::ManageUsers => {
+                Scope::Admin
+            }
         }
     }
 

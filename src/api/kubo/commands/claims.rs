@@ -9,9 +9,9 @@ use ipfs_kit_core::claim::kubo::{self, UNNAMED, pin_name};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, CidRequest, Nothing, PinAddRequest, PinInfo, PinRmRequest, PinStatusKind, PinWaitRequest,
+    self, CidRequest, ClaimInfo, Nothing, PinAddRequest, PinClaimsRequest, PinInfo, PinRmRequest,
+    PinStatusKind, PinWaitRequest,
 };
-use ipfs_kit_core::rights;
 
 use crate::call::Call;
 use crate::error::{Error, failed};
@@ -44,42 +44,28 @@ pub(super) async fn status(call: &Call, cid: &Cid) -> Result<Option<PinInfo>, Er
 }
 
 async fn owner(call: &Call) -> Result<Owner, Error> {
-    let status = call.run::<ops::Status>(Nothing {}).await?;
-    Ok(status.node.map_or(Owner::Cluster, |node| rights::owner(node, status.role)))
+    Ok(call.run::<ops::Whoami>(Nothing {}).await?.owner)
 }
 
-/// Whether the pin has more claims than it shows.
-fn is_cut_short(pin: &PinInfo) -> bool {
-    !pin.claims.is_empty() && pin.claim_count > pin.claims.len() as u64
-}
-
-fn not_shown(pin: &PinInfo) -> Error {
-    failed(format!(
-        "cannot tell how {} was pinned through this API, because only {} of its {} claims are listed; \
-         use `ipfs-kit pin add` or `ipfs-kit pin rm` with the claim's name, `kubo` or `kubo:NAME`",
-        pin.cid,
-        pin.claims.len(),
-        pin.claim_count
-    ))
-}
-
-/// The caller's claims on a pin: at most one, unless a change of name was interrupted. Fails if that is unknown.
+/// The caller's claims on a pin: at most one, unless a change of name was interrupted.
 pub(super) async fn own(call: &Call, pin: &PinInfo) -> Result<Vec<Own>, Error> {
-    let claims = own_shown(call, pin).await?;
-    if claims.is_empty() && is_cut_short(pin) { Err(not_shown(pin)) } else { Ok(claims) }
-}
-
-/// The caller's claims among those that the pin shows.
-async fn own_shown(call: &Call, pin: &PinInfo) -> Result<Vec<Own>, Error> {
     if pin.claims.is_empty() {
         return Ok(vec![Own { name: None, is_direct: pin.direct }]);
     }
-    if pin.claims.iter().all(|claim| pin_name(&claim.name).is_none()) {
-        return Ok(Vec::new());
-    }
-    let owner = owner(call).await?;
-    let claims = pin.claims.iter().filter(|it| it.owner == owner && pin_name(&it.name).is_some());
-    Ok(claims.map(|it| Own { name: Some(it.name.clone()), is_direct: it.direct }).collect())
+    let is_kubos = |claim: &ClaimInfo| pin_name(&claim.name).is_some();
+    let claims: Vec<ClaimInfo> = if pin.claim_count > pin.claims.len() as u64 {
+        // The pin shows only its oldest claims.
+        let request = PinClaimsRequest { cid: pin.cid.clone(), prefix: UNNAMED.to_owned() };
+        let listed = call.run::<ops::PinClaims>(request).await?;
+        listed.items.into_iter().map(|own| own.claim).collect()
+    } else if pin.claims.iter().any(is_kubos) {
+        let owner = owner(call).await?;
+        pin.claims.iter().filter(|claim| claim.owner == owner).cloned().collect()
+    } else {
+        Vec::new()
+    };
+    let claims = claims.into_iter().filter(is_kubos);
+    Ok(claims.map(|claim| Own { name: Some(claim.name), is_direct: claim.direct }).collect())
 }
 
 /// Removes a claim; `false` if it does not exist.
@@ -90,10 +76,10 @@ async fn release(call: &Call, cid: &Cid, name: Option<String>) -> Result<bool, E
     }
 }
 
-/// Removes the caller's claims that have another name than `kept`, as far as the pin shows them.
+/// Removes the caller's claims that have another name than `kept`.
 pub(super) async fn remove_others(call: &Call, cid: &Cid, kept: &str) -> Result<(), Error> {
     let Some(pin) = status(call, cid).await? else { return Ok(()) };
-    for claim in own_shown(call, &pin).await? {
+    for claim in own(call, &pin).await? {
         if claim.name.as_deref().is_some_and(|name| name != kept) {
             release(call, cid, claim.name).await?;
         }
@@ -143,19 +129,7 @@ pub(super) async fn unpin(call: &Call, cid: &Cid, recursive: bool) -> Result<(),
     // ipfs-cluster and others match this text.
     let not_pinned = || failed("not pinned or pinned indirectly");
     let pin = status(call, cid).await?.ok_or_else(not_pinned)?;
-    let claims = own_shown(call, &pin).await?;
-    if claims.is_empty() && is_cut_short(&pin) {
-        // Only the claim of an unnamed pin can be removed without being shown.
-        if !recursive && !pin.direct {
-            return Err(not_shown(&pin));
-        }
-        return match release(call, cid, Some(UNNAMED.to_owned())).await {
-            Ok(true) => Ok(()),
-            // `NotPermitted` says that the caller has no claim of this name.
-            Err(error) if !error.is(Code::NotPermitted) => Err(error),
-            Ok(false) | Err(_) => Err(not_shown(&pin)),
-        };
-    }
+    let claims = own(call, &pin).await?;
     if !recursive && claims.iter().any(|claim| !claim.is_direct) {
         return Err(failed(format!("{cid} is pinned recursively")));
     }

@@ -99,7 +99,7 @@ pub(crate) async fn get(call: Call) -> Outcome {
 
 fn tar(call: &Call, path: &ContentPath) -> Chunks {
     let root_name = path.names.last().unwrap_or(&path.root).clone().into_bytes();
-    let (node, entries) = (Arc::clone(&call.shared.node), call.node().walk(path.escaped()));
+    let (node, entries) = (Arc::clone(&call.node), call.node().walk(path.escaped()));
     let (sender, receiver) = pipe();
     let writing = async move {
         let left_out =

@@ -88,17 +88,19 @@ async fn pinning_waits_for_its_replicas_and_unpinning_leaves_other_claims() {
 }
 
 #[tokio::test]
-async fn a_claim_that_may_be_beyond_those_shown_is_an_error() {
-    let (api, root) = (Api::start().await, cid("a"));
-    let mut crowded = pin(&[(&json!("cluster"), "backups")], 2);
+async fn a_claim_beyond_those_that_the_pin_shows_is_found() {
+    let (api, root, cluster) = (Api::start().await, cid("a"), json!("cluster"));
+    let mut crowded = pin(&[(&cluster, "backups")], 2);
     crowded["claim_count"] = json!(17);
     api.node.answer("pin.status", Ok(crowded));
-    for command in
-        [format!("pin/rm?arg={root}&recursive=false"), format!("pin/update?arg={root}&arg={root}")]
-    {
-        let error = api.post(&command).await.error();
-        assert!(error.contains("of its 17 claims are listed"), "{command}: {error}");
-    }
+    let claim = pin(&[(&cluster, "kubo:x")], 2)["claims"][0].clone();
+    let own = json!({ "cid": root, "claim": claim, "metadata": {}, "holders": [] });
+    api.node.answer("pin.claims", Ok(json!({ "items": [own], "count": 1 })));
+    api.node.answer("pin.rm", Ok(json!({ "cid": root, "index": 2 })));
+    let removed = api.post(&format!("pin/rm?arg={root}")).await;
+    assert_eq!(removed.lines(), [json!({ "Pins": [root] })]);
+    let (name, request) = api.node.calls.lock().unwrap().pop().unwrap();
+    assert_eq!((name.as_str(), &request["name"]), ("pin.rm", &json!("kubo:x")));
 }
 
 #[tokio::test]

@@ -121,7 +121,11 @@ impl ClusterState {
     }
 
     /// Looks at a root's claims, of which there may be very many.
-    pub(in crate::state) fn with_claims<T>(&self, cid: &Cid, look: impl FnOnce(&[Claim]) -> T) -> T {
+    pub(in crate::state) fn with_claims<T>(
+        &self,
+        cid: &Cid,
+        look: impl FnOnce(&[Claim]) -> T,
+    ) -> T {
         let slot = self.pins.slot(cid);
         match slot.and_then(|slot| self.claims.roots.get(&slot)) {
             Some(Claimed::Often(claims)) => look(claims),

@@ -15,8 +15,9 @@ use crate::state::pins::Slot;
 impl Claims {
     /// Adds a root's claims to the ledgers, or removes them. Its size must not change in between.
     pub(super) fn note(&mut self, slot: Slot, claims: &[Claim], is_in: bool) {
-        let is_noted =
-            |claim: &&Claim| claim.id != ClaimId::FIRST && claim::is_indexed(claim.owner, &claim.name);
+        let is_noted = |claim: &&Claim| {
+            claim.id != ClaimId::FIRST && claim::is_indexed(claim.owner, &claim.name)
+        };
         for claim in claims.iter().filter(is_noted) {
             let size = self.sizes.get(&slot).map_or(0, |size| u128::from(*size));
             let is_measured = self.sizes.contains_key(&slot);
@@ -61,7 +62,8 @@ impl ClusterState {
     ) -> impl Iterator<Item = (Pin, Claim)> {
         let end = before_ms.map_or(Bound::Unbounded, |at| Bound::Excluded((at, ClaimId::FIRST)));
         let ledger = self.claims.ledgers.get(&owner).into_iter();
-        let newest_first = ledger.flat_map(move |it| it.by_time.range((Bound::Unbounded, end)).rev());
+        let newest_first =
+            ledger.flat_map(move |it| it.by_time.range((Bound::Unbounded, end)).rev());
         newest_first
             .take_while(move |((at_ms, _), _)| after_ms.is_none_or(|after| *at_ms > after))
             .filter_map(move |((_, id), slot)| self.numbered_claim(*slot, *id))

@@ -1,0 +1,105 @@
+//! Users' claims: quotas, creation times, visibility, origins and removal.
+
+use std::collections::BTreeSet;
+
+use super::*;
+use crate::access::Visibility;
+use crate::command::{Measured, Op, Outcome, Placed, PlacedClaim};
+use crate::constraint::Constraint;
+use crate::fixture::{World, cid, pin_spec};
+use crate::level::Level;
+use crate::ops::ClaimLsRequest;
+use crate::pin::network::{ORIGINS_KEY, origins};
+use crate::query;
+use crate::setting::Setting;
+
+fn world_with(quota: Quota) -> (World, UserId) {
+    let mut world = World::with_workers(1);
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    let added = Accounts(world.state.records()).add_user("alice".into(), quota, 0);
+    let (user, writes) = added.unwrap();
+    world.run(Op::WriteRecords { table: TableId::ACCOUNTS, writes });
+    (world, user.id)
+}
+
+/// Whether the claim was made; a refusal must be for the quota.
+fn claim(world: &mut World, owner: Owner, spec: PinSpec) -> bool {
+    let placed = Placed { spec, holders: vec![NodeId(2)] };
+    let claims = vec![PlacedClaim { placed, constraint: Constraint::default() }];
+    match world.run(Op::Claim { owner, claims }) {
+        Outcome::Each { refused, .. } if refused.is_empty() => true,
+        Outcome::Refused(Refusal::Quota { .. }) => false,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_quota_counts_measured_bytes_and_not_stated_ones() {
+    let quota = Quota { bytes: Some(1000), unfinished_pins: Some(1), ..Quota::default() };
+    let (mut world, user) = world_with(quota);
+    let owner = Owner::User(user);
+    assert!(claim(&mut world, owner, pin_spec(1, 1, 1)));
+    assert!(!claim(&mut world, owner, pin_spec(2, 1, 1)), "the first one is unfinished");
+
+    let sizes = vec![Measured { cid: cid(1), is_direct: false, size_bytes: 1000 }];
+    world.run(Op::Measure { sizes });
+    let used = QuotaUsage { pins: 1, bytes: 1000, ..QuotaUsage::default() };
+    assert_eq!(world.state.quota_usage(user), used);
+    assert_eq!(ClusterState::from_bytes(&world.state.to_bytes()).unwrap().quota_usage(user), used);
+    assert!(!claim(&mut world, owner, pin_spec(2, 1, 1)));
+    assert!(claim(&mut world, owner, pin_spec(1, 1, 1)), "an existing claim can be changed");
+
+    world.run(Op::Release { cid: cid(1), owner, which: crate::claim::Which::Only });
+    assert!(claim(&mut world, owner, pin_spec(2, 1, 1)));
+    assert_eq!(world.state.quota_usage(user).bytes, 0, "a new root does not inherit a size");
+    assert_eq!(world.state.broken_claims(), Vec::<String>::new());
+}
+
+#[test]
+fn claims_of_one_millisecond_are_paged_without_gaps() {
+    let (mut world, user) = world_with(Quota::default());
+    for owner in [Owner::User(user), Owner::Cluster] {
+        let names: Vec<String> = (0..7).map(|n| format!("pinning:{n}")).collect();
+        for (n, name) in (0..).zip(&names) {
+            claim(&mut world, owner, PinSpec { name: name.clone(), ..pin_spec(n / 3, 1, 1) });
+        }
+        let mut request =
+            ClaimLsRequest { prefix: "pinning:".into(), limit: Some(2), ..Default::default() };
+        let mut listed = Vec::new();
+        while listed.len() < names.len() {
+            let page = query::claims_by_time(&world.state, &BTreeSet::new(), owner, &request);
+            assert_eq!(page.count as usize, names.len() - listed.len());
+            request.before_ms = page.items.last().map(|own| own.claim.created_ms);
+            listed.extend(page.items.into_iter().map(|own| own.claim.name));
+        }
+        listed.reverse();
+        assert_eq!(listed, names);
+    }
+    assert_eq!(world.state.broken_claims(), Vec::<String>::new());
+}
+
+#[test]
+fn a_shared_root_has_all_origins_and_shows_each_caller_its_own() {
+    let (mut world, user) = world_with(Quota::default());
+    let from = |peer: &str| PinSpec {
+        name: peer.into(),
+        metadata: [(ORIGINS_KEY.to_owned(), format!("/p2p/{peer}"))].into(),
+        ..pin_spec(1, 1, 1)
+    };
+    claim(&mut world, Owner::Cluster, from("shared"));
+    claim(&mut world, Owner::User(user), from("private"));
+    let pin = world.state.pins()[&cid(1)].read();
+    assert_eq!(origins(&pin.spec.metadata), ["/p2p/private", "/p2p/shared"]);
+    let seen = |visibility| {
+        let info = query::visible_pin(&world.state, &BTreeSet::new(), &pin, visibility)?;
+        Some((info.name, info.claim_count, info.metadata[ORIGINS_KEY].clone()))
+    };
+    assert_eq!(seen(Visibility::Only(user)), Some(("private".into(), 1, "/p2p/private".into())));
+    assert_eq!(seen(Visibility::Shared), Some(("shared".into(), 1, "/p2p/shared".into())));
+    assert_eq!(seen(Visibility::Only(UserId(99))), None);
+
+    world.run(Op::RemoveUser { user });
+    assert_eq!(Accounts(world.state.records()).user(user), None);
+    assert_eq!(origins(&world.state.pins()[&cid(1)].read().spec.metadata), ["/p2p/shared"]);
+    assert_eq!(world.state.broken_claims(), Vec::<String>::new());
+}
