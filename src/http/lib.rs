@@ -41,7 +41,7 @@ pub use access::{Purpose, Tokens};
 pub use api::{Access, Api, Context};
 pub use apis::Apis;
 pub use connections::{CONNECTIONS_MAX, Handler, Transport, serve, serve_limited, serve_queued};
-pub use credentials::{Anonymous, Authenticator, token_of};
+pub use credentials::{Acting, Anonymous, Authenticator, token_of};
 pub use door::Door;
 pub use listener::{ACCEPT_PAUSE, BindError, Exposure, Listener};
 pub use listener_meter::ListenerMeter;
