@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::http::header::{ALLOW, AUTHORIZATION, ORIGIN, REFERER, USER_AGENT};
+use axum::http::header::{ALLOW, AUTHORIZATION};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use ipfs_kit_actors::api::{self, Node};
 use ipfs_kit_client::address::ApiAddress;
@@ -12,6 +12,7 @@ use ipfs_kit_core::access::Scope;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{Nothing, Whoami};
 use ipfs_kit_http::cors::Cors;
+use ipfs_kit_http::origins::Origins;
 use ipfs_kit_http::{Authenticator, proxy};
 
 use crate::error::{Error, failed, plain};
@@ -22,7 +23,7 @@ const HOW_TO_AUTHENTICATE: &str =
     "send an API token as `Authorization: Bearer TOKEN`, or pass --api-auth";
 
 pub(crate) struct Access {
-    origins: Vec<String>,
+    origins: Origins,
     authenticator: Authenticator,
     pub(crate) cors: Cors,
 }
@@ -33,15 +34,8 @@ impl Access {
         origins: Vec<String>,
         authenticator: Authenticator,
     ) -> Self {
-        let mut origins: Vec<String> =
-            origins.iter().map(|it| it.trim_end_matches('/').to_ascii_lowercase()).collect();
-        if let ApiAddress::Tcp(address) = address {
-            for host in ["127.0.0.1", "[::1]", "localhost"] {
-                let own = |scheme: &str| format!("{scheme}://{host}:{}", address.port);
-                origins.extend([own("http"), own("https")]);
-            }
-        }
-        let cors = Cors::new(&origins, "POST", REQUEST_HEADERS, EXPOSED_HEADERS);
+        let origins = Origins::new(address, &origins);
+        let cors = Cors::new(origins.all(), "POST", REQUEST_HEADERS, EXPOSED_HEADERS);
         Self { origins, authenticator, cors }
     }
 
@@ -55,7 +49,7 @@ impl Access {
             response.headers_mut().insert(ALLOW, HeaderValue::from_static("OPTIONS, POST"));
             return Some(response);
         }
-        (!self.allows_origin(&head.headers))
+        (!self.origins.admits(&head.headers))
             .then(|| plain(StatusCode::FORBIDDEN, "403 - Forbidden"))
     }
 
@@ -98,29 +92,4 @@ impl Access {
         }
         Ok(())
     }
-
-    fn allows_origin(&self, headers: &HeaderMap) -> bool {
-        let text = |name: HeaderName| {
-            let value = headers.get(name).filter(|value| !value.is_empty());
-            value.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
-        };
-        let (origin, referer) = (text(ORIGIN), text(REFERER));
-        if origin.is_none() && referer.is_none() {
-            // A browser that hides where a request comes from. Electron applications are local programs.
-            let agent = text(USER_AGENT).unwrap_or_default();
-            return !agent.starts_with("Mozilla") || agent.contains("Electron");
-        }
-        origin.is_none_or(|origin| self.allows(&origin))
-            && referer.is_none_or(|referer| self.allows(origin_of(&referer)))
-    }
-
-    fn allows(&self, origin: &str) -> bool {
-        self.origins.iter().any(|allowed| allowed == "*" || allowed == origin)
-    }
-}
-
-/// A URL's scheme and authority.
-fn origin_of(url: &str) -> &str {
-    let start = url.find("://").map_or(0, |at| at + 3);
-    url[start..].find(['/', '?', '#']).map_or(url, |end| &url[..start + end])
 }
