@@ -11,6 +11,7 @@ mod files;
 mod follows;
 mod gateway;
 mod globals;
+mod import;
 mod index;
 mod keys;
 mod local;
@@ -22,6 +23,7 @@ mod recovery;
 mod roles;
 mod swarm;
 mod tasks;
+mod users;
 mod values;
 
 pub use api::{ApiCommand, ApiTokenCommand, CallArgs};
@@ -35,17 +37,19 @@ pub use files::{AckArg, AddArgs, CatArgs, GetArgs, LsArgs};
 pub use follows::{FollowArgs, UnfollowArgs};
 pub use gateway::{DenyCommand, NameCommand};
 pub use globals::Globals;
+pub use import::{ImportClusterArgs, ImportCommand, ImportKuboArgs};
 pub use index::{IndexCommand, IndexExportArgs, QueryArgs};
 pub use keys::{KeyCommand, KeyFormatArg};
 pub use local::{ConfigCommand, HelpArgs};
 pub use mutable::{FilesCommand, FilesWriteArgs, RefsArgs};
 pub use nodes::{DemoArgs, InitArgs, UpArgs};
-pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, WaitArgs, WaitFor};
+pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinUpdateArgs, WaitArgs, WaitFor};
 pub use raft::{LeaderCommand, RaftCommand};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
 pub use swarm::{BitswapCommand, PubsubCommand, RoutingCommand, SwarmCommand};
 pub use tasks::{TaskCommand, TaskRunArgs};
+pub use users::{AuditCommand, UserCommand};
 pub use values::millis;
 pub use values::{PlaceArgs, Replicas, RootArg};
 
@@ -107,9 +111,9 @@ pub enum ClientCommand {
     /// Read, write, export and import DAGs
     #[command(subcommand)]
     Dag(DagCommand),
-    /// Take over the content and keys of another IPFS node
+    /// Take over a Kubo node or the pins of an ipfs-cluster
     #[command(subcommand)]
-    Import(crate::import_args::ImportCommand),
+    Import(ImportCommand),
     /// Read and write single blocks
     #[command(subcommand)]
     Block(BlockCommand),
@@ -160,6 +164,14 @@ pub enum ClientCommand {
     /// Manage access to the node's API
     #[command(subcommand)]
     Api(ApiCommand),
+    /// Manage named users and their quotas
+    #[command(subcommand)]
+    User(UserCommand),
+    /// Show who made administrative changes, and when
+    #[command(subcommand)]
+    Audit(AuditCommand),
+    /// Show the user, token and scopes that commands run with
+    Whoami,
     /// Search pinned content and export the cluster's tables
     #[command(subcommand)]
     Index(IndexCommand),

@@ -24,6 +24,8 @@
 //! exchange of blocks with IPFS peers, [`following`] the pins that follow a name, and [`files`] the commits of mutable
 //! files.
 
+pub mod access;
+pub mod accounts;
 mod address;
 pub mod announced;
 pub mod audit;

@@ -1,9 +1,12 @@
 //! Queries: checked against a table's columns, and answered a page at a time.
 
+use std::collections::BTreeSet;
+
 use arrow_array::RecordBatch;
 use arrow_schema::Fields;
 use arrow_select::concat::concat_batches;
 use data_encoding::BASE64URL_NOPAD;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{TablePage, TableQuery};
 use serde::Serialize;
@@ -14,7 +17,7 @@ use crate::error::{Error, wrong};
 use crate::filter::{self, Filter, column_place};
 use crate::formats;
 use crate::group::GROUP_ROWS;
-use crate::record::SCHEMA;
+use crate::record::{ROOT, SCHEMA, owner_name, place};
 use crate::scan::{By, Hit, Scan, gather};
 use crate::shard::Shard;
 
@@ -39,6 +42,22 @@ impl Query {
     /// What is wrong with it, in words for whoever wrote it.
     pub fn new(asked: &TableQuery) -> Result<Self, Error> {
         Self::of(asked, SCHEMA.fields())
+    }
+
+    /// Keeps only the claims of these owners and the entries below these roots, or with `false` only all others.
+    #[must_use]
+    pub fn restricted(
+        self,
+        keeps: bool,
+        owners: impl Iterator<Item = Owner>,
+        roots: BTreeSet<String>,
+    ) -> Self {
+        let (owner, owners) =
+            (place("owner"), owners.map(|it| owner_name(it).into_owned()).collect());
+        // Entries belong to their root, and have no owner.
+        let entries = Filter::All(vec![Filter::null(owner), Filter::one_of(keeps, ROOT, roots)]);
+        let visible = Filter::Any(vec![Filter::one_of(keeps, owner, owners), entries]);
+        Self { filter: Filter::All(vec![visible, self.filter]), ..self }
     }
 
     pub(crate) fn of(asked: &TableQuery, fields: &Fields) -> Result<Self, Error> {
