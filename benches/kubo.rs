@@ -7,11 +7,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 
 use crate::program::free_address;
-use crate::server::Server;
-
-const INSTALLER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/peers/install.sh");
-/// The installer's exit code for a peer that it can't install.
-const UNAVAILABLE: i32 = 77;
+use crate::server::{Server, install};
 
 /// An installed Kubo.
 pub struct Kubo {
@@ -27,15 +23,7 @@ pub struct Repo {
 impl Kubo {
     /// `None`, reported as skipped, if Kubo can't be installed.
     pub fn install() -> Result<Option<Self>> {
-        if Path::new(INSTALLER).is_file() {
-            let output = Command::new(INSTALLER).arg("kubo").stderr(Stdio::inherit()).output()?;
-            if output.status.code() != Some(UNAVAILABLE) {
-                ensure!(output.status.success(), "installing Kubo: {}", output.status);
-                return Ok(Some(Self { binary: String::from_utf8(output.stdout)?.trim().into() }));
-            }
-        }
-        eprintln!("SKIPPED: the comparison with Kubo, which can't be installed");
-        Ok(None)
+        Ok(install("kubo")?.map(|binary| Self { binary }))
     }
 
     /// Runs commands that have `--api`. Nothing is created in `directory`; it keeps the user's repository out of use.

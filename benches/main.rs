@@ -16,6 +16,7 @@ use clap::Parser;
 
 mod bitswap;
 mod cache;
+mod cluster_api;
 mod commit;
 mod content;
 mod crowd;
@@ -78,6 +79,11 @@ enum Part {
     Load(load::Load),
     /// Compares the Kubo RPC API and `import kubo` with Kubo
     KuboRpc(kubo_rpc::Options),
+    /// Compares the ipfs-cluster REST API with ipfs-cluster
+    ClusterApi(cluster_api::Options),
+    /// Measures one of the clusters of `cluster-api`
+    #[command(hide = true)]
+    ClusterApiSide(cluster_api::side::Side),
 }
 
 /// One bench: a name, what it measures, and how.
@@ -160,6 +166,11 @@ const BENCHES: &[Bench] = &[
         name: "kubo-rpc",
         what: "add, cat and files write through Kubo's RPC API, compared with Kubo; import kubo, compared with cp",
         run: |program, scale| kubo_rpc::Options::default().run(program, scale),
+    },
+    Bench {
+        name: "cluster-api",
+        what: "pins from 1 and 256 clients, and the status of 100,000 with its memory, on 3 peers, compared with ipfs-cluster",
+        run: |program, scale| cluster_api::Options::default().run(program, scale),
     },
     Bench {
         name: "failover",
@@ -270,10 +281,18 @@ fn run(args: &Args) -> Result<bool> {
         bail!("there is no bench {unknown}; --list shows all");
     }
     let program = Program::new(args.binary.clone())?;
+    if let Some(Part::ClusterApiSide(side)) = &args.part {
+        println!("{}", serde_json::to_string(&side.run(&program)?)?);
+        return Ok(true);
+    }
     eprintln!("measuring a program of profile {}", program.profile());
     let scale = Scale { percent: args.percent };
     if let Some(Part::KuboRpc(options)) = &args.part {
         let figures = options.run(&program, &scale).context("kubo-rpc")?;
+        return Ok(report(&figures, &program, args.json));
+    }
+    if let Some(Part::ClusterApi(options)) = &args.part {
+        let figures = options.run(&program, &scale).context("cluster-api")?;
         return Ok(report(&figures, &program, args.json));
     }
     let mut all_reached = true;

@@ -244,12 +244,12 @@ impl Node<'_> {
 
     /// Its resident memory, in bytes.
     pub fn resident_bytes(&self) -> Result<u64> {
-        status_bytes(&self.child, "VmRSS:")
+        status_bytes(self.pid(), "VmRSS:")
     }
 
     /// The most that its resident memory ever was, in bytes.
     pub fn peak_bytes(&self) -> Result<u64> {
-        status_bytes(&self.child, "VmHWM:")
+        status_bytes(self.pid(), "VmHWM:")
     }
 
     /// Seconds for which its threads have run.
@@ -305,8 +305,8 @@ pub fn cpu_seconds(pid: u32) -> Result<CpuSeconds> {
 }
 
 /// A memory field of a process, such as `VmRSS:`, in bytes.
-pub fn status_bytes(child: &Child, field: &str) -> Result<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", child.id()))?;
+pub fn status_bytes(pid: u32, field: &str) -> Result<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
     let line = status.lines().find_map(|line| line.strip_prefix(field));
     let kib = line.and_then(|line| line.trim().strip_suffix(" kB")?.parse::<u64>().ok());
     Ok(kib.context("the kernel does not tell the resident memory")? * 1024)

@@ -1,13 +1,30 @@
-//! The process of another project's server, which a benchmark compares with.
+//! Another project's server, which a benchmark compares with: its installation and its process.
 
 use std::fs::File;
 use std::net::TcpStream;
-use std::path::Path;
-use std::process::{Child, Command};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 
 use crate::program::{status_bytes, wait};
+
+const INSTALLER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/peers/install.sh");
+/// The installer's exit code for a peer that it can't install.
+const UNAVAILABLE: i32 = 77;
+
+/// The path of a peer's binary; `None`, reported as skipped, if it can't be installed.
+pub fn install(name: &str) -> Result<Option<PathBuf>> {
+    if Path::new(INSTALLER).is_file() {
+        let output = Command::new(INSTALLER).arg(name).stderr(Stdio::inherit()).output()?;
+        if output.status.code() != Some(UNAVAILABLE) {
+            ensure!(output.status.success(), "installing {name}: {}", output.status);
+            return Ok(Some(String::from_utf8(output.stdout)?.trim().into()));
+        }
+    }
+    eprintln!("SKIPPED: the comparison with {name}, which can't be installed");
+    Ok(None)
+}
 
 /// A running server; killed when dropped.
 pub struct Server {
@@ -41,12 +58,12 @@ impl Server {
     }
 
     pub fn resident_bytes(&self) -> Result<u64> {
-        status_bytes(&self.child, "VmRSS:")
+        status_bytes(self.pid(), "VmRSS:")
     }
 
     /// The peak of its resident memory since it started.
     pub fn peak_bytes(&self) -> Result<u64> {
-        status_bytes(&self.child, "VmHWM:")
+        status_bytes(self.pid(), "VmHWM:")
     }
 }
 

@@ -1,0 +1,84 @@
+//! Three peers of ipfs-cluster in Raft mode. Apart from addresses and logging, they have its default settings.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+
+use super::client::Client;
+use super::stub;
+use crate::program::{free_address, wait};
+use crate::server::Server;
+
+pub(super) const PEERS: usize = 3;
+
+/// Starts the peers, whose addresses are those of their REST APIs. The first has elected itself before the others join.
+pub(super) fn start(service: &Path, place: &Path) -> Result<Vec<Server>> {
+    let (mut peers, mut first) = (Vec::<Server>::new(), None::<String>);
+    for number in 1..=PEERS {
+        let directory = place.join(format!("peer{number}"));
+        let init = command(service, &directory).args(["init", "--consensus", "raft"]).output()?;
+        ensure!(init.status.success(), "init: {}", String::from_utf8_lossy(&init.stderr));
+        let api = free_address()?;
+        let own = configure(&directory, &api)?;
+        let mut daemon = command(service, &directory);
+        // At its default level it logs several lines for each pin.
+        daemon.args(["--loglevel", "error", "daemon"]);
+        if let Some(first) = &first {
+            daemon.args(["--bootstrap", first.as_str()]);
+        }
+        peers.push(Server::start(&mut daemon, &directory, api).context("ipfs-cluster")?);
+        first = first.or(Some(own));
+        for peer in &peers {
+            wait("ipfs-cluster's peers know each other", || Ok(healthy(peer)? == number))?;
+        }
+    }
+    Ok(peers)
+}
+
+fn command(service: &Path, directory: &Path) -> Command {
+    let mut command = Command::new(service);
+    // The user's `CLUSTER_*` variables would override the settings.
+    command.env_clear().env("HOME", directory).env("IPFS_CLUSTER_PATH", directory);
+    command.env("CLUSTER_SECRET", "5a".repeat(32));
+    command.stdin(Stdio::null()).stdout(Stdio::null());
+    command
+}
+
+fn multiaddr(address: &str) -> String {
+    format!("/ip4/{}", address.replace(':', "/tcp/"))
+}
+
+fn read_json(file: &Path) -> Result<Value> {
+    Ok(serde_json::from_slice(&std::fs::read(file)?)?)
+}
+
+/// Gives a new peer its addresses and its Kubo stub, and returns the multiaddr that other peers dial.
+fn configure(directory: &Path, api: &str) -> Result<String> {
+    let identity = read_json(&directory.join("identity.json"))?;
+    let id = identity["id"].as_str().context("identity.json has no id")?;
+    let (file, listen) = (directory.join("service.json"), multiaddr(&free_address()?));
+    let mut config = read_json(&file)?;
+    config["cluster"]["listen_multiaddress"] = json!(listen);
+    config["cluster"]["mdns_interval"] = json!("0s");
+    let kubo = multiaddr(&stub::start(id)?);
+    config["ipfs_connector"]["ipfshttp"]["node_multiaddress"] = json!(kubo);
+    // An API without a section is off.
+    let mut rest = config["api"]["restapi"].take();
+    rest["http_listen_multiaddress"] = json!(multiaddr(api));
+    config["api"] = json!({ "restapi": rest });
+    std::fs::write(file, config.to_string())?;
+    Ok(format!("{listen}/p2p/{id}"))
+}
+
+/// The number of peers that this one lists without an error.
+fn healthy(peer: &Server) -> Result<usize> {
+    let response = Client::connect(&peer.address)?.send("GET", "/peers")?.successful()?;
+    let mut count = 0;
+    for line in std::str::from_utf8(&response.body)?.lines() {
+        let listed: Value = serde_json::from_str(line)?;
+        count += usize::from(listed["error"].as_str().is_none_or(str::is_empty));
+    }
+    Ok(count)
+}
