@@ -77,7 +77,6 @@ impl Side {
             return self.measure(&peers[usize::from(self.follower)].address, &pids);
         }
         let program = program.with("IPFS_KIT_CLUSTER_API_LISTEN", "127.0.0.1:0");
-        let program = program.with("IPFS_KIT_CLUSTER_API_REQUESTS", "1024");
         let nodes = program.cluster(place.path(), (PEERS, 0, 0))?;
         let (leader, other) = leader_and_other(&nodes)?;
         let node = &nodes[if self.follower { other } else { leader }];

@@ -228,6 +228,42 @@ pub static KEYS: &[Key] = &[
     ),
     key("gateway.access_log", Form::Switch, "false", "Whether every gateway request is logged."),
     key(
+        "pinning.listen",
+        Form::Api,
+        "",
+        "Address of the Pinning Service API, such as 127.0.0.1:9097; empty means off. Every request requires a token.",
+    ),
+    key(
+        "pinning.delegates",
+        Form::Texts("multiaddrs"),
+        "",
+        "IPFS addresses of the nodes that store pins, which clients connect to; each ends in /p2p/PEER_ID. Empty means this node's.",
+    ),
+    key(
+        "pinning.origins",
+        Form::Texts("origins"),
+        "",
+        "Web origins whose scripts may call the Pinning Service API; * means all.",
+    ),
+    key(
+        "pinning.tls_certificate",
+        Form::File,
+        "",
+        "Certificate chain in PEM format; the Pinning Service API then speaks only HTTPS. It is reloaded when it changes.",
+    ),
+    key(
+        "pinning.tls_key",
+        Form::File,
+        "",
+        "Private key of pinning.tls_certificate, in PEM format.",
+    ),
+    key(
+        "pinning.requests",
+        Form::Count(1, 1 << 20),
+        "256",
+        "Pinning Service requests in progress; more get status 429.",
+    ),
+    key(
         "kubo.listen",
         Form::Api,
         "",

@@ -28,6 +28,7 @@ pub use kubo::KuboSettings;
 pub use load::{Entry, Flag, JOIN_VARIABLE, Loaded, Sources, load};
 pub use log_filter::{LogFilter, LogLevel};
 pub use origin::Origin;
+pub use pinning::PinningSettings;
 pub use write::{file_without, help_text, initial_file};
 
 pub mod address;
@@ -42,6 +43,7 @@ mod kubo;
 mod load;
 mod log_filter;
 mod origin;
+mod pinning;
 pub use ipfs_kit_core::quantity;
 mod suggest;
 mod validate;
@@ -70,6 +72,8 @@ pub struct Settings {
     pub api: ApiSettings,
     /// The HTTP gateway.
     pub gateway: GatewaySettings,
+    /// The Pinning Service API.
+    pub pinning: PinningSettings,
     /// The Kubo RPC API.
     pub kubo: KuboSettings,
     /// The IPFS swarm.

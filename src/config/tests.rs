@@ -67,6 +67,17 @@ fn defaults_are_canonical_and_come_back_from_the_struct() {
     assert_eq!(loaded.settings.folder, folder.path().join(".ipfs-kit"));
 }
 
+/// The samples of the keys that the APIs with their own listener have.
+fn listener(path: &str) -> [&'static str; 3] {
+    match path.rsplit('.').next().unwrap() {
+        "listen" => ["127.0.0.1:1", "unix:/s", "0.0.0.0:3"],
+        "origins" | "delegates" => ["a", "b,c", "d"],
+        "tls_certificate" | "tls_key" => ["/a", "/b", "/c"],
+        "requests" => ["1", "2", "3"],
+        _ => panic!("no sample for {path}"),
+    }
+}
+
 /// A text for each key that is valid, no default, and different for each `variant`.
 fn sample(path: &str, variant: usize) -> &'static str {
     match path {
@@ -90,10 +101,8 @@ fn sample(path: &str, variant: usize) -> &'static str {
             ["https://a", "http://b:1/c,https://d", "https://e"][variant]
         }
         "labels" => ["gpu", "arm64,gpu", "ssd"][variant],
-        "kubo.origins" => ["a", "b,c", "d"][variant],
-        "kubo.tls_certificate" | "kubo.tls_key" => ["/a", "/b", "/c"][variant],
-        "kubo.requests" => ["1", "2", "3"][variant],
-        "gateway.listen" | "kubo.listen" => ["127.0.0.1:1", "unix:/s", "0.0.0.0:3"][variant],
+        _ if path.starts_with("kubo.") || path.starts_with("pinning.") => listener(path)[variant],
+        "gateway.listen" => listener(path)[variant],
         "api.origins" | "gateway.domains" | "gateway.dnslink" | "gateway.origins"
         | "gateway.proxies" => ["a", "b,c", "d"][variant],
         "gateway.fetch" | "gateway.routing" | "gateway.dns" | "gateway.access_log" => {

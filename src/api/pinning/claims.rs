@@ -1,0 +1,64 @@
+//! The operations on the claim of one request, run as its caller.
+
+use ipfs_kit_actors::api::{self, Failure, Node};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{
+    self, ClaimList, ClaimLsRequest, OwnClaim, PinAddRequest, PinClaimsRequest, PinRmRequest,
+};
+
+use crate::error::no_such_request;
+use crate::objects::RequestId;
+
+pub(crate) async fn add(node: &dyn Node, request: PinAddRequest) -> Result<OwnClaim, Failure> {
+    let id = RequestId { cid: request.cid.clone(), name: request.name.clone() };
+    let metadata = request.metadata.clone();
+    let pin = api::run::<ops::PinAdd>(node, request).await?;
+    let holders = pin.replicas.iter().map(|replica| replica.node).collect();
+    match pin.claims.into_iter().find(|claim| claim.name == id.name) {
+        Some(claim) => {
+            Ok(OwnClaim { cid: id.cid, claim, metadata, size_bytes: pin.size_bytes, holders })
+        }
+        // A pin shows only its oldest claims.
+        None => get(node, &id).await,
+    }
+}
+
+/// Fails with `E_NOT_FOUND` if the caller has no such request.
+pub(crate) async fn get(node: &dyn Node, id: &RequestId) -> Result<OwnClaim, Failure> {
+    let request = PinClaimsRequest { cid: id.cid.clone(), prefix: id.name.clone() };
+    let claims = match api::run::<ops::PinClaims>(node, request).await {
+        Err(failure) if failure.code == Code::NotFound => Vec::new(),
+        found => found?.items,
+    };
+    claims.into_iter().find(|own| own.claim.name == id.name).ok_or_else(no_such_request)
+}
+
+pub(crate) async fn list(
+    node: &dyn Node,
+    request: Option<ClaimLsRequest>,
+) -> Result<ClaimList, Failure> {
+    match request {
+        Some(request) => api::run::<ops::ClaimLs>(node, request).await,
+        None => Ok(ClaimList::default()),
+    }
+}
+
+/// Fails with `E_NOT_FOUND` if the caller has no such request.
+pub(crate) async fn remove(node: &dyn Node, id: &RequestId) -> Result<(), Failure> {
+    match release(node, &id.cid, &id.name).await {
+        Err(failure) if failure.code == Code::NotFound => Err(no_such_request()),
+        // Either the token lacks the scope, or only others have claims on the root.
+        Err(failure) if failure.code == Code::NotPermitted => {
+            get(node, id).await?;
+            Err(failure)
+        }
+        other => other,
+    }
+}
+
+/// Removes the caller's claim of this name.
+pub(crate) async fn release(node: &dyn Node, cid: &Cid, name: &str) -> Result<(), Failure> {
+    let request = PinRmRequest { name: Some(name.to_owned()), ..PinRmRequest::of(cid.clone()) };
+    api::run::<ops::PinRm>(node, request).await.map(drop)
+}
