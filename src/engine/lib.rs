@@ -218,9 +218,9 @@ async fn interfaces(
 ) -> Result<(Vec<node::Interface>, Option<String>), EngineError> {
     let gateway = gateway::listen(settings).await?;
     let url = gateway.as_ref().map(OwnListener::url);
-    let pinning = pinning::listen(settings, Arc::clone(&tokens)).await?;
     let kubo = kubo::listen(settings, Arc::clone(&tokens), shutdown.clone()).await?;
-    let listeners: Vec<OwnListener> = gateway.into_iter().chain(kubo).chain(pinning).collect();
+    let mut listeners: Vec<OwnListener> = gateway.into_iter().chain(kubo).collect();
+    listeners.extend(pinning::listen(settings, Arc::clone(&tokens)).await?);
     let meters = listeners.iter().map(|listener| listener.meter.clone()).collect();
     let api = interface::api_interface(settings, Rc::clone(front), tokens, meters);
     Ok((listeners.into_iter().map(OwnListener::interface).chain([api]).collect(), url))
