@@ -1,0 +1,121 @@
+"""The cases of pinning_kubo.sh. What Kubo's commands can't express is sent as plain HTTP."""
+
+import json
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+from compare_nodes import wait_for
+from kubo_nodes import parser_of
+from pinning_nodes import ALL_STATUSES, on_both, restarted
+from swarm_runner import run
+
+# More than three of Kubo's pages.
+BURST = 35
+
+
+class Remote:
+    """A Kubo daemon that knows the service."""
+
+    def __init__(self, network, service):
+        self.kubo = network.kubo()
+        self.kubo.run("pin", "remote", "service", "add", "kit", service.url, service.token)
+
+    def run(self, command, *arguments):
+        output = self.kubo.text("pin", "remote", command, "--service=kit", "--enc=json", *arguments)
+        return [json.loads(line) for line in output.splitlines()]
+
+    def names(self, *filters):
+        return [pin["Name"] for pin in self.run("ls", *filters)]
+
+    def stat(self):
+        listed = json.loads(self.kubo.run("pin", "remote", "service", "ls", "--stat", "--enc=json"))
+        return {service["Service"]: service["Stat"] for service in listed["RemoteServices"]}
+
+
+def commands(network, service):
+    remote = Remote(network, service)
+    file, other = network.file(700_000), network.file(100)
+    cid, other_cid = remote.kubo.add(file), remote.kubo.text("add", "-Q", "--fast-provide-root=false", other)
+    # Without --background, the command returns when the status is pinned.
+    assert remote.run("add", "--name=first", cid) == [{"Status": "pinned", "Cid": cid, "Name": "first"}]
+    remote.run("add", "--name=second", "--background", cid)
+    remote.run("add", "--name=second", other_cid)
+    wait_for("all three are pinned", lambda: remote.names() == ["second", "second", "first"])
+    assert remote.names(f"--cid={cid}") == ["second", "first"]
+    assert remote.names("--name=first") == ["first"]
+    assert remote.names("--name=firs") == remote.names("--status=queued,pinning,failed") == []
+
+    remote.kubo.run("pin", "remote", "service", "add", "wrong", service.url, "wrong-token")
+    assert "E_UNAUTHORISED" in remote.kubo.error("pin", "remote", "ls", "--service=wrong")
+    counts = {"Queued": 0, "Pinning": 0, "Pinned": 3, "Failed": 0}
+    assert remote.stat() == {"kit": {"Status": "valid", "PinCount": counts}, "wrong": {"Status": "invalid"}}
+
+    # The node's own pin of the same CID is a separate claim.
+    service.node.run("pin", "add", other_cid)
+    assert "--force" in remote.kubo.error("pin", "remote", "rm", "--service=kit", "--name=second")
+    remote.run("rm", "--name=second", "--force")
+    assert remote.names(f"--status={ALL_STATUSES}") == ["first"]
+    remote.kubo.stop()
+    service.node.run("store", "gc")
+    assert service.node.run("cat", cid) == file.read_bytes()
+    assert service.node.json("pin", "status", other_cid)["claim_count"] == 1
+    assert service.node.run("cat", other_cid) == other.read_bytes()
+
+
+def paging(network, service):
+    remote = Remote(network, service)
+    cid = remote.kubo.add(network.file(100))
+
+    def add(number):
+        return service.add(cid, name=f"Burst-{number}", meta={"parity": str(number % 2)})
+
+    with ThreadPoolExecutor(BURST) as pool:
+        requests = sorted(pool.map(add, range(BURST)), key=lambda request: request["created"], reverse=True)
+    assert len({request["created"] for request in requests}) == BURST
+    assert remote.names(f"--status={ALL_STATUSES}") == [request["pin"]["name"] for request in requests]
+    assert service.find(meta=json.dumps({"parity": "1"}))["count"] == BURST // 2
+    assert service.find(name="ST-3", match="ipartial")["count"] == 1 + BURST - 30
+    between = service.find(before=requests[3]["created"], after=requests[9]["created"], limit=2)
+    assert between["count"] == 5
+    assert [it["requestid"] for it in between["results"]] == [it["requestid"] for it in requests[4:6]]
+    remote.run("rm", f"--status={ALL_STATUSES}", "--force")
+    assert service.find() == {"count": 0, "results": []}
+
+
+def delegates_after_a_restart(network, service):
+    """A request without origins waits, also across a restart, until the client connects to a delegate."""
+    kubo, file = network.kubo(), network.file(700_000)
+    request = service.add(kubo.add(file), name="waiting")
+    assert request["status"] == "pinning"
+    service = restarted(service.node)
+    wait_for("the request is served again", lambda: service.send("GET", "/pins")[0] == 200)
+    again = service.show(request)
+    assert (again["created"], again["pin"]) == (request["created"], request["pin"])
+    kubo.run("swarm", "connect", *again["delegates"])
+    service.wait_until_pinned(request)
+    kubo.stop()
+    assert service.node.run("cat", request["pin"]["cid"]) == file.read_bytes()
+
+
+def replacing(network, service):
+    """Kubo has only the root of the new DAG, so the rest must survive from the old one."""
+    kubo, file = network.kubo(), network.file(700_000)
+    cid = kubo.add(file)
+    old = service.add(cid, origins=[kubo.address()])
+    service.wait_until_pinned(old)
+    kubo.stop()
+    late = network.kubo()
+    root = late.text("dag", "put", stdin=json.dumps({"file": {"/": cid}}).encode())
+
+    new = service.add(root, replaces=old)
+    service.show(old, expected=404)
+    assert [it["requestid"] for it in service.find()["results"]] == [new["requestid"]]
+    service.node.run("store", "gc")
+    late.run("swarm", "connect", *new["delegates"])
+    service.wait_until_pinned(new)
+    wait_for("the old root is unpinned", lambda: service.node.run("pin", "status", cid, check=False) is None)
+    assert service.node.run("cat", cid) == file.read_bytes()
+
+
+if __name__ == "__main__":
+    sys.exit(run(parser_of("pinning_kubo.sh"), on_both(commands, paging, delegates_after_a_restart, replacing)))

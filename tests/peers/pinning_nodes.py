@@ -1,0 +1,81 @@
+"""ipfs-kit as a pinning service, standalone or in a cluster, for the pinning_*.sh scripts."""
+
+import http.client
+import json
+from contextlib import closing
+from urllib.parse import urlencode
+
+from compare_nodes import TIMEOUT_SECONDS, wait_for
+
+ALL_STATUSES = "queued,pinning,pinned,failed"
+
+
+class Service:
+    """The Pinning Service API of a node, as one token sees it."""
+
+    def __init__(self, node, token=None):
+        address = node.directory / "pinning.addr"
+        wait_for("the Pinning Service API listens", address.exists)
+        self.node, self.address = node, address.read_text().strip()
+        self.url = f"http://{self.address}"
+        self.token = token or (node.directory / "api.token").read_text().strip()
+
+    def send(self, method, path, pin=None):
+        """Returns the status and the parsed body."""
+        headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
+        with closing(http.client.HTTPConnection(self.address, timeout=TIMEOUT_SECONDS)) as connection:
+            connection.request(method, path, pin and json.dumps(pin), headers)
+            response = connection.getresponse()
+            return response.status, json.loads(response.read() or "null")
+
+    def expect(self, expected, method, path, pin=None):
+        status, body = self.send(method, path, pin)
+        assert status == expected, f"{method} {path}: {status} {body}"
+        return body
+
+    def add(self, cid, replaces=None, **fields):
+        path = f"/pins/{replaces['requestid']}" if replaces else "/pins"
+        return self.expect(202, "POST", path, {"cid": cid, **fields})
+
+    def show(self, request, expected=200):
+        return self.expect(expected, "GET", f"/pins/{request['requestid']}")
+
+    def find(self, **filters):
+        return self.expect(200, "GET", f"/pins?{urlencode({'status': ALL_STATUSES} | filters)}")
+
+    def wait_until_pinned(self, request):
+        wait_for(f"{request['pin']['cid']} is pinned", lambda: self.show(request)["status"] == "pinned")
+
+
+def restarted(node):
+    """Starts a node again with the API on."""
+    node.stop()
+    node.environment["IPFS_KIT_PINNING_LISTEN"] = "127.0.0.1:0"
+    return Service(node.up())
+
+
+def standalone(network):
+    return restarted(network.own())
+
+
+def cluster(network):
+    """A worker serves the API, so that every request is forwarded to the master."""
+    master = network.member("--role", "master", "--name", "m1")
+    token = master.text("-q", "cluster", "token", "create", "--role", "worker")
+    worker = network.member("--join", token, "--role", "worker", "--name", "w1")
+    service = restarted(worker)
+    wait_for("both members are up", lambda: [it["liveness"] for it in worker.json("node", "ls")] == ["alive"] * 2)
+    return service
+
+
+def on_both(*checks):
+    """Makes a standalone case and a cluster case of each `check(network, service)`."""
+
+    def case_of(check, start):
+        def case(network):
+            check(network, start(network))
+
+        case.__name__ = f"{check.__name__}_{start.__name__}"
+        return case
+
+    return [case_of(check, start) for check in checks for start in (standalone, cluster)]
