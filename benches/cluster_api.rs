@@ -68,8 +68,7 @@ impl Options {
             eprintln!("SKIPPED: the comparison with ipfs-cluster, which needs a network namespace");
             return Ok(Vec::new());
         }
-        let Some(installed) = install("ipfs-cluster")? else { return Ok(Vec::new()) };
-        let service = installed.with_file_name("ipfs-cluster-service");
+        let Some(service) = install("ipfs-cluster-service")? else { return Ok(Vec::new()) };
         let (mut own, mut baseline) = (Vec::new(), Vec::new());
         for round in 1..=self.rounds {
             let is_own_first = round % 2 == 1;
