@@ -4,11 +4,28 @@ use ipfs_kit_actors::api::{self, Failure, Node};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, ClaimList, ClaimLsRequest, OwnClaim, PinAddRequest, PinClaimsRequest, PinRmRequest,
+    self, ClaimList, ClaimLsRequest, Nothing, OwnClaim, PinAddRequest, PinClaimsRequest,
+    PinRmRequest,
 };
 
 use crate::error::no_such_request;
 use crate::objects::RequestId;
+
+/// Fails unless the caller can have several claims on a root. On a standalone node, callers without a named user share
+/// one pin for each root, which a request would rename and its removal would unpin.
+pub(crate) async fn check_has_claims(node: &dyn Node) -> Result<(), Failure> {
+    if api::run::<ops::Whoami>(node, Nothing {}).await?.user.is_some() {
+        return Ok(());
+    }
+    match api::run::<ops::NodeKnown>(node, Nothing {}).await {
+        Err(failure) if failure.code == Code::NotRunning => {
+            let message = "a standalone node accepts pin requests only from named users";
+            Err(Failure::new(Code::NotPermitted, message)
+                .hint("create a user with `user.add`, and a token for it with `api.token.create`"))
+        }
+        members => members.map(drop),
+    }
+}
 
 pub(crate) async fn add(node: &dyn Node, request: PinAddRequest) -> Result<OwnClaim, Failure> {
     let id = RequestId { cid: request.cid.clone(), name: request.name.clone() };
@@ -16,9 +33,7 @@ pub(crate) async fn add(node: &dyn Node, request: PinAddRequest) -> Result<OwnCl
     let pin = api::run::<ops::PinAdd>(node, request).await?;
     let holders = pin.replicas.iter().map(|replica| replica.node).collect();
     match pin.claims.into_iter().find(|claim| claim.name == id.name) {
-        Some(claim) => {
-            Ok(OwnClaim { cid: id.cid, claim, metadata, size_bytes: pin.size_bytes, holders })
-        }
+        Some(claim) => Ok(OwnClaim { cid: id.cid, claim, metadata, size_bytes: None, holders }),
         // A pin shows only its oldest claims.
         None => get(node, &id).await,
     }

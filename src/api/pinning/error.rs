@@ -4,7 +4,7 @@ use axum::http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::Response;
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_http::answers::json_response;
 use serde_json::json;
 
@@ -29,10 +29,14 @@ pub(crate) fn too_many_requests() -> Response {
 
 /// A response has `Retry-After` exactly if the same request may succeed later.
 pub(crate) fn response(failure: &Failure) -> Response {
-    let Failure { code, message, hint, .. } = failure;
+    let Failure { code, message, hint, reason, .. } = failure;
     let status = match code.known() {
         // The specification's "insufficient funds".
         Some(Code::Quota) => StatusCode::CONFLICT,
+        // 404 would say that the request to replace does not exist.
+        Some(Code::NotFound) if *reason == Some(Reason::MissingBlock) => {
+            StatusCode::UNPROCESSABLE_ENTITY
+        }
         _ => StatusCode::from_u16(code.http_status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
     };
     let details = match hint {

@@ -113,6 +113,7 @@ impl Served {
             }
             ("POST", replaced) => {
                 let request = self.read_pin(body).await?;
+                claims::check_has_claims(&*node).await?;
                 // First, so that no failure follows a pin that was made.
                 let delegates = self.delegates.get().await?;
                 let claim = match replaced {

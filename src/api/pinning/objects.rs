@@ -178,7 +178,7 @@ impl<'a> PinStatus<'a> {
             details += "; the content could not be fetched or stored";
         }
         let mut info = BTreeMap::from([("status_details", details)]);
-        info.extend(own.size_bytes.map(|bytes| ("raw_size", bytes.to_string())));
+        info.extend(own.size_bytes.map(|bytes| ("dag_size", bytes.to_string())));
         info.extend(claim.expires_ms.map(|ms| ("pinned_until", timestamp(ms))));
         let (requestid, created) = (RequestId::of(&own).text(), timestamp(claim.created_ms));
         Self { requestid, status, created, pin: Pin::of(own.cid, own.metadata), delegates, info }

@@ -17,10 +17,10 @@ use crate::claims;
 use crate::objects::{RequestId, Status};
 
 /// What the name of a temporary claim begins with.
-pub(crate) const TEMPORARY_PREFIX: &str = "pinning-replaced:";
+const TEMPORARY_PREFIX: &str = "pinning-replaced:";
 const TEMPORARY_TTL: Duration = Duration::from_secs(24 * 3600);
 const WAITING_MAX: usize = 1024;
-/// Between two waits for a pin. A standalone node answers them at once.
+/// Between two waits for a pin, which may fail at once.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Has the tasks that remove temporary claims. They end when it is dropped.

@@ -1,7 +1,8 @@
 //! Tokens, routes, limits and the form of failures.
 
+use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::access::Secret;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::error_code::{Code, Reason};
 use serde_json::json;
 
 use super::{A, Api, B};
@@ -42,6 +43,24 @@ async fn operations_run_as_the_caller() {
     assert_eq!(listed.json, json!({ "count": 0, "results": [] }));
     assert_eq!(api.send_with("POST", "/pins", &headers, &pin).await.status, 202);
     assert_eq!(api.node.roots(), [A]);
+}
+
+#[tokio::test]
+async fn a_standalone_node_accepts_requests_only_from_named_users() {
+    let api = Api::new();
+    api.node.fail("node.known", 0, Code::NotRunning);
+    assert_eq!(api.post("/pins", json!({ "cid": A })).await.failure(), (403, "E_NOT_PERMITTED"));
+    assert!(api.node.roots().is_empty());
+
+    api.node.fail("node.known", 0, Code::NotRunning);
+    api.node.state().user = Some("alice".to_owned());
+    assert_eq!(api.post("/pins", json!({ "cid": A })).await.status, 202);
+}
+
+#[test]
+fn missing_content_is_not_reported_as_a_missing_request() {
+    let failure = Failure::new(Code::NotFound, "no such block").reason(Reason::MissingBlock);
+    assert_eq!(crate::error::response(&failure).status().as_u16(), 422);
 }
 
 #[tokio::test]

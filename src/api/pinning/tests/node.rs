@@ -1,7 +1,7 @@
 //! A node with the claims of one owner. It lists them without filtering, and records the filters.
 
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use axum::body::Bytes;
@@ -14,8 +14,9 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::CLAIMS_SHOWN_MAX;
 use ipfs_kit_core::ops::{
-    ClaimInfo, ClaimList, ClaimLsRequest, NetworkMode, OwnClaim, PinAddRequest, PinClaimsRequest,
-    PinInfo, PinRemoved, PinRmRequest, PinStatusKind, PinWaitRequest, Reachability, SwarmInfo,
+    CallerInfo, ClaimInfo, ClaimList, ClaimLsRequest, NetworkMode, NodeList, OwnClaim,
+    PinAddRequest, PinClaimsRequest, PinInfo, PinRemoved, PinRmRequest, PinStatusKind,
+    PinWaitRequest, Reachability, SwarmInfo,
 };
 use ipfs_kit_core::pin::ContentKind;
 
@@ -32,6 +33,8 @@ pub(super) struct State {
     pub(super) claims: Vec<OwnClaim>,
     pub(super) added: Vec<PinAddRequest>,
     pub(super) listed: Vec<ClaimLsRequest>,
+    /// The caller's named user.
+    pub(super) user: Option<String>,
     /// The node's IPFS addresses.
     pub(super) addrs: Vec<String>,
     /// For an operation, the outcomes of its next calls, last first; `None` runs it.
@@ -96,6 +99,13 @@ impl State {
                 self.listed.push(request);
                 Ok(list(items))
             }
+            "whoami" => Ok(erased(CallerInfo {
+                owner: Owner::Cluster,
+                user: self.user.clone(),
+                token: None,
+                scopes: BTreeSet::new(),
+            })),
+            "node.known" => Ok(erased(NodeList { items: Vec::new() })),
             "id" => Ok(erased(SwarmInfo {
                 id: "Own".to_owned(),
                 addrs: self.addrs.clone(),
