@@ -10,6 +10,7 @@ set -euo pipefail
 
 # The conda-forge package, its exact version, and its binary.
 peers='
+@ipfs-shipyard/pinning-service-compliance 1.8.1 package.json
 kubo 0.40.1 ipfs
 '
 kubo_module_version=v0.42.0

@@ -13,7 +13,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from pinning_nodes import on_both
+from pinning_nodes import cluster
 from swarm_runner import run
 
 CHECKS = 9
@@ -58,7 +58,7 @@ def guard_refuses_other_addresses(network):
     assert targets == {address}
 
 
-def compliance(network, service):
+def check(network, service):
     copy = private_copy(network)
     output, targets = run_guarded(copy, service.address, "dist/src/index.js", "-s", service.url, service.token)
     assert targets == {service.address}, f"the suite tried to reach {targets}"
@@ -68,8 +68,13 @@ def compliance(network, service):
     assert report == {"total": CHECKS, "passed": CHECKS, "failed": 0, "success": True}, f"{report}\n{output}"
 
 
+def compliance(network):
+    """The suite pins content that does not exist, which a standalone node refuses."""
+    check(network, cluster(network))
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(prog="pinning_compliance.sh")
     for option in ("--package", "--specification"):
         parser.add_argument(option, required=True, type=Path, help=argparse.SUPPRESS)
-    sys.exit(run(parser, [guard_refuses_other_addresses, *on_both(compliance)]))
+    sys.exit(run(parser, [guard_refuses_other_addresses, compliance]))

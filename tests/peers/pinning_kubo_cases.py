@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from compare_nodes import wait_for
 from kubo_nodes import parser_of
-from pinning_nodes import ALL_STATUSES, on_both, restarted
+from pinning_nodes import ALL_STATUSES, Service, cases_of, cluster, served, standalone, token_of_new_user
 from swarm_runner import run
 
 # More than three of Kubo's pages.
@@ -64,7 +64,7 @@ def commands(network, service):
 
 def paging(network, service):
     remote = Remote(network, service)
-    cid = remote.kubo.add(network.file(100))
+    cid = service.node.add(network.file(100))
 
     def add(number):
         return service.add(cid, name=f"Burst-{number}", meta={"parity": str(number % 2)})
@@ -82,13 +82,44 @@ def paging(network, service):
     assert service.find() == {"count": 0, "results": []}
 
 
+def users(network, service):
+    cid = service.node.add(network.file(100))
+    other = Service(service.node, token_of_new_user(service.admin, "bob", pins=1))
+    wait_for("the API accepts the token", lambda: other.send("GET", "/pins")[0] == 200)
+    mine, theirs = service.add(cid), other.add(cid)
+    assert other.expect(409, "POST", "/pins", {"cid": cid})["error"]["reason"] == "E_QUOTA"
+    for method in ("GET", "POST", "DELETE"):
+        other.expect(404, method, f"/pins/{mine['requestid']}", {"cid": cid} if method == "POST" else None)
+    assert [it["requestid"] for it in other.find()["results"]] == [theirs["requestid"]]
+    other.expect(202, "DELETE", f"/pins/{theirs['requestid']}")
+    assert [it["requestid"] for it in service.find()["results"]] == [mine["requestid"]]
+
+
+def refusals_and_replacing(network, service):
+    """What a standalone node can't do fails without changing a pin, and replacing needs no temporary claim."""
+    kubo = network.kubo()
+    cid = service.node.add(network.file(100), "--name", "own")
+    operator = Service(service.node, (service.node.directory / "api.token").read_text().strip())
+    assert operator.expect(403, "POST", "/pins", {"cid": cid})["error"]["reason"] == "E_NOT_PERMITTED"
+    assert service.node.json("pin", "status", cid)["name"] == "own"
+
+    old = service.add(cid)
+    service.node.environment["IPFS_KIT_IPFS_TIMEOUT"] = "5s"
+    service = served(service.node, service.token)
+    remote = kubo.add(network.file(100))
+    service.expect(503, "POST", f"/pins/{old['requestid']}", {"cid": remote})
+    assert service.find()["results"] == [service.show(old)]
+    service.node.connect(kubo)
+    new = service.add(remote, replaces=old)
+    assert [(it["requestid"], it["status"]) for it in service.find()["results"]] == [(new["requestid"], "pinned")]
+
+
 def delegates_after_a_restart(network, service):
     """A request without origins waits, also across a restart, until the client connects to a delegate."""
     kubo, file = network.kubo(), network.file(700_000)
     request = service.add(kubo.add(file), name="waiting")
     assert request["status"] == "pinning"
-    service = restarted(service.node)
-    wait_for("the request is served again", lambda: service.send("GET", "/pins")[0] == 200)
+    service = served(service.node, service.token)
     again = service.show(request)
     assert (again["created"], again["pin"]) == (request["created"], request["pin"])
     kubo.run("swarm", "connect", *again["delegates"])
@@ -118,4 +149,7 @@ def replacing(network, service):
 
 
 if __name__ == "__main__":
-    sys.exit(run(parser_of("pinning_kubo.sh"), on_both(commands, paging, delegates_after_a_restart, replacing)))
+    cases = cases_of([standalone, cluster], commands, paging, users)
+    cases += cases_of([standalone], refusals_and_replacing)
+    cases += cases_of([cluster], delegates_after_a_restart, replacing)
+    sys.exit(run(parser_of("pinning_kubo.sh"), cases))

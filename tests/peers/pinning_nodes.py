@@ -13,12 +13,14 @@ ALL_STATUSES = "queued,pinning,pinned,failed"
 class Service:
     """The Pinning Service API of a node, as one token sees it."""
 
-    def __init__(self, node, token=None):
+    def __init__(self, node, token):
         address = node.directory / "pinning.addr"
         wait_for("the Pinning Service API listens", address.exists)
         self.node, self.address = node, address.read_text().strip()
         self.url = f"http://{self.address}"
-        self.token = token or (node.directory / "api.token").read_text().strip()
+        self.token = token
+        # A node that can manage users.
+        self.admin = node
 
     def send(self, method, path, pin=None):
         """Returns the status and the parsed body."""
@@ -47,15 +49,23 @@ class Service:
         wait_for(f"{request['pin']['cid']} is pinned", lambda: self.show(request)["status"] == "pinned")
 
 
-def restarted(node):
-    """Starts a node again with the API on."""
+def token_of_new_user(node, name, **quota):
+    node.run("call", "user.add", json.dumps({"name": name, "quota": quota}))
+    return node.json("call", "api.token.create", json.dumps({"name": name, "user": name, "scopes": ["pin"]}))["token"]
+
+
+def served(node, token):
+    """Restarts a node with the API on, and waits until it accepts the token."""
     node.stop()
     node.environment["IPFS_KIT_PINNING_LISTEN"] = "127.0.0.1:0"
-    return Service(node.up())
+    service = Service(node.up(), token)
+    wait_for("the API accepts the token", lambda: service.send("GET", "/pins")[0] == 200)
+    return service
 
 
 def standalone(network):
-    return restarted(network.own())
+    node = network.own()
+    return served(node, token_of_new_user(node, "alice"))
 
 
 def cluster(network):
@@ -63,13 +73,14 @@ def cluster(network):
     master = network.member("--role", "master", "--name", "m1")
     token = master.text("-q", "cluster", "token", "create", "--role", "worker")
     worker = network.member("--join", token, "--role", "worker", "--name", "w1")
-    service = restarted(worker)
+    service = served(worker, token_of_new_user(master, "alice"))
     wait_for("both members are up", lambda: [it["liveness"] for it in worker.json("node", "ls")] == ["alive"] * 2)
+    service.admin = master
     return service
 
 
-def on_both(*checks):
-    """Makes a standalone case and a cluster case of each `check(network, service)`."""
+def cases_of(starts, *checks):
+    """Makes a case of each `check(network, service)` with each function in `starts`."""
 
     def case_of(check, start):
         def case(network):
@@ -78,4 +89,4 @@ def on_both(*checks):
         case.__name__ = f"{check.__name__}_{start.__name__}"
         return case
 
-    return [case_of(check, start) for check in checks for start in (standalone, cluster)]
+    return [case_of(check, start) for check in checks for start in starts]
