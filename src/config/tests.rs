@@ -74,6 +74,7 @@ fn listener(path: &str) -> [&'static str; 3] {
         "origins" | "delegates" => ["a", "b,c", "d"],
         "tls_certificate" | "tls_key" => ["/a", "/b", "/c"],
         "requests" => ["1", "2", "3"],
+        "require_token" => ["true", "false", "true"],
         _ => panic!("no sample for {path}"),
     }
 }
