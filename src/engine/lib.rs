@@ -48,6 +48,7 @@ mod kubo;
 mod naming;
 mod own_listener;
 mod own_runtime;
+mod pinning;
 pub mod secrets;
 mod settings;
 mod swarm;
@@ -221,6 +222,7 @@ async fn interfaces(
     let kubo = kubo::listen(settings, Arc::clone(&tokens), shutdown.clone()).await?;
     let mut listeners: Vec<OwnListener> = gateway.into_iter().chain(kubo).collect();
     listeners.extend(cluster_api::listen(settings, Arc::clone(&tokens)).await?);
+    listeners.extend(pinning::listen(settings, Arc::clone(&tokens)).await?);
     let meters = listeners.iter().map(|listener| listener.meter.clone()).collect();
     let api = interface::api_interface(settings, Rc::clone(front), tokens, meters);
     Ok((listeners.into_iter().map(OwnListener::interface).chain([api]).collect(), url))

@@ -10,6 +10,7 @@ set -euo pipefail
 
 # The package, its exact version, and its binary or module.
 peers='
+@ipfs-shipyard/pinning-service-compliance 1.8.1 package.json
 kubo 0.40.1 ipfs
 ipfs-cluster-ctl 1.1.6 ipfs-cluster-ctl
 ipfs-cluster-service 1.1.6 ipfs-cluster-service
