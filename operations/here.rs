@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::cid::{Cid, identity_data};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id;
@@ -53,7 +53,12 @@ impl Operations {
                 _ => Ok(()),
             }
         };
-        let looked = work(&*self.parts.executor, WorkLane::Files, job).await;
+        // Most roots are not on this disk, and a change of thread costs more than the check.
+        let is_on_disk = identity_data(&root).is_none() && self.parts.blocks.has(root);
+        let looked = match is_on_disk {
+            true => work(&*self.parts.executor, WorkLane::Files, job).await,
+            false => Ok(job()),
+        };
         looked.map_err(|_| stopping())?.map_err(|error| walk_failure(&error))
     }
 
@@ -68,7 +73,7 @@ impl Operations {
             return Ok(());
         }
         let blocks = &self.parts.blocks;
-        roots.retain(|(root, _)| ipfs_kit_content::cid::identity_data(&root.to_cid()).is_none());
+        roots.retain(|(root, _)| identity_data(&root.to_cid()).is_none());
         roots.retain(|(root, _)| blocks.has(root.to_cid()));
         if roots.is_empty() {
             return Ok(());
