@@ -42,6 +42,8 @@ mod status;
 #[cfg(test)]
 mod tests;
 
+pub use route::ROUTES;
+
 use call::Call;
 use directory::Directory;
 use pins::Listing;

@@ -72,50 +72,64 @@ pub(crate) enum Route {
     Health,
 }
 
+/// Declares each route once, so that none is served without being in `ROUTES`.
+macro_rules! routes {
+    ($($method:literal $path:literal, $segments:pat => $route:expr;)*) => {
+        /// The method and path of every route.
+        pub static ROUTES: &[(&str, &str)] = &[$(($method, $path)),*];
+
+        fn route_of(method: &str, segments: &[&str]) -> Option<Route> {
+            Some(match (method, segments) {
+                $(($method, $segments) => $route,)*
+                _ => return None,
+            })
+        }
+    };
+}
+
+routes! {
+    "GET" "/id", ["id"] => Route::Id;
+    "GET" "/version", ["version"] => Route::Version;
+    "GET" "/peers", ["peers"] => Route::Peers;
+    "POST" "/peers", ["peers"] => Route::PeerAdd;
+    "DELETE" "/peers/{peer}", ["peers", peer] => Route::PeerRemove(decoded(peer));
+    "POST" "/add", ["add"] => Route::Add;
+    "GET" "/allocations", ["allocations"] => Route::Allocations;
+    "GET" "/allocations/{cid}", ["allocations", cid] => Route::Allocation(decoded(cid));
+    "GET" "/pins", ["pins"] => Route::StatusAll;
+    "GET" "/pins/{cid}", ["pins", cid] => Route::Status(decoded(cid));
+    "POST" "/pins/recover", ["pins", "recover"] => Route::RecoverAll;
+    "POST" "/pins/{cid}/recover", ["pins", cid, "recover"] => Route::Recover(decoded(cid));
+    "POST" "/pins/{cid}", ["pins", cid] => Route::Pin(content_path(&[*cid])?);
+    "POST" "/pins/{namespace}/{path}", ["pins", rest @ ..] => Route::Pin(content_path(rest)?);
+    "DELETE" "/pins/{cid}", ["pins", cid] => Route::Unpin(content_path(&[*cid])?);
+    "DELETE" "/pins/{namespace}/{path}", ["pins", rest @ ..] => Route::Unpin(content_path(rest)?);
+    "POST" "/ipfs/gc", ["ipfs", "gc"] => Route::Gc;
+    "GET" "/health/graph", ["health", "graph"] => Route::Graph;
+    "GET" "/health/alerts", ["health", "alerts"] => Route::Alerts;
+    "GET" "/health/bandwidth", ["health", "bandwidth"] => Route::Bandwidth;
+    "GET" "/monitor/metrics", ["monitor", "metrics"] => Route::MetricNames;
+    "GET" "/monitor/metrics/{name}", ["monitor", "metrics", name] => Route::Metrics(decoded(name));
+    "POST" "/token", ["token"] => Route::Token;
+    "GET" "/health", ["health"] => Route::Health;
+}
+
 impl Route {
     pub(crate) fn find(method: &Method, path: &str) -> Result<Self, Failure> {
         let segments: Vec<&str> = path.split('/').filter(|it| !it.is_empty()).collect();
         if segments.len() > MAX_RESOLVE_DEPTH {
             return Err(usage(format!("a path has at most {MAX_RESOLVE_DEPTH} names")));
         }
-        if let Some(route) = Self::of(method.as_str(), &segments) {
+        if let Some(route) = route_of(method.as_str(), &segments) {
             return Ok(route);
         }
         let methods = ["GET", "POST", "DELETE"].into_iter();
-        let allowed: Vec<&str> = methods.filter(|it| Self::of(it, &segments).is_some()).collect();
+        let allowed: Vec<&str> = methods.filter(|it| route_of(it, &segments).is_some()).collect();
         if allowed.is_empty() {
             return Err(Failure::new(Code::UnknownOperation, format!("no such route: {path}")));
         }
         let message = format!("{path} does not allow {method}");
         Err(Failure::new(Code::WrongMethod, message).hint(format!("use {}", allowed.join(" or "))))
-    }
-
-    fn of(method: &str, segments: &[&str]) -> Option<Self> {
-        Some(match (method, segments) {
-            ("GET", ["id"]) => Self::Id,
-            ("GET", ["version"]) => Self::Version,
-            ("GET", ["peers"]) => Self::Peers,
-            ("POST", ["peers"]) => Self::PeerAdd,
-            ("DELETE", ["peers", peer]) => Self::PeerRemove(decoded(peer)),
-            ("POST", ["add"]) => Self::Add,
-            ("GET", ["allocations"]) => Self::Allocations,
-            ("GET", ["allocations", cid]) => Self::Allocation(decoded(cid)),
-            ("GET", ["pins"]) => Self::StatusAll,
-            ("GET", ["pins", cid]) => Self::Status(decoded(cid)),
-            ("POST", ["pins", "recover"]) => Self::RecoverAll,
-            ("POST", ["pins", cid, "recover"]) => Self::Recover(decoded(cid)),
-            ("POST", ["pins", rest @ ..]) => Self::Pin(content_path(rest)?),
-            ("DELETE", ["pins", rest @ ..]) => Self::Unpin(content_path(rest)?),
-            ("POST", ["ipfs", "gc"]) => Self::Gc,
-            ("GET", ["health", "graph"]) => Self::Graph,
-            ("GET", ["health", "alerts"]) => Self::Alerts,
-            ("GET", ["health", "bandwidth"]) => Self::Bandwidth,
-            ("GET", ["monitor", "metrics"]) => Self::MetricNames,
-            ("GET", ["monitor", "metrics", name]) => Self::Metrics(decoded(name)),
-            ("POST", ["token"]) => Self::Token,
-            ("GET", ["health"]) => Self::Health,
-            _ => return None,
-        })
     }
 
     /// The names of the parameters that it accepts.

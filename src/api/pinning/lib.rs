@@ -43,6 +43,15 @@ use replace::Replacer;
 const BODY_BYTES_MAX: usize = 512 << 10;
 const METHODS: &str = "DELETE, GET, OPTIONS, POST";
 
+/// The method and path of every route.
+pub static ROUTES: &[(&str, &str)] = &[
+    ("GET", "/pins"),
+    ("POST", "/pins"),
+    ("GET", "/pins/{requestid}"),
+    ("POST", "/pins/{requestid}"),
+    ("DELETE", "/pins/{requestid}"),
+];
+
 /// The settings of the API.
 #[derive(Clone)]
 pub struct Options {
