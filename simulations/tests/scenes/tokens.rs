@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::access::{Credential, Need, Principal, Scope, Secret};
+use ipfs_kit_core::access::{Credential, Need, Scope, Secret};
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::RequestId;
 use ipfs_kit_core::id::Incarnation;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
     self, ApiTokenCreateRequest, ApiTokenRequest, ApiTokenRevoke, ApiTokenStore,
-    ApiTokenStoreRequest, Packing, Shape, Site,
+    ApiTokenStoreRequest, OpInfo, Packing, Shape, Site,
 };
 use ipfs_kit_core::proto::{Forwarded, Request, Response};
 use ipfs_kit_simulations::runner::play_scene;
@@ -33,11 +33,12 @@ fn follower(stage: &Stage) -> HostId {
 async fn token(
     stage: &mut Stage,
     byte: u8,
-    scope: Scope,
+    scopes: &[Scope],
     expires_in_ms: Option<u64>,
 ) -> Result<Credential, Broken> {
     let (secret, name) = (Secret([byte; 32]), byte.to_string());
-    let token = ApiTokenCreateRequest { name, user: None, scopes: [scope].into(), expires_in_ms };
+    let scopes = scopes.iter().copied().collect();
+    let token = ApiTokenCreateRequest { name, user: None, scopes, expires_in_ms };
     let hash = secret.hash().iter().map(|byte| format!("{byte:02x}")).collect();
     let (from, to) = (follower(stage), node(stage, leader(stage).0));
     let stored =
@@ -46,15 +47,26 @@ async fn token(
     Ok(Credential::Token(secret))
 }
 
-/// The leader's answer to an operation with the empty request, which a member forwards with a credential.
+/// The leader's answer to an operation that a member forwards with a credential. Its request is not valid, so that an
+/// operation which is permitted changes nothing.
 async fn forwarded(
     stage: &mut Stage,
     from: HostId,
     name: &str,
     credential: Credential,
 ) -> Result<Result<Bytes, Failure>, Broken> {
+    forwarded_with(stage, from, name, ops::pack(Packing::Names, &"?"), credential).await
+}
+
+/// The same with a packed request.
+async fn forwarded_with(
+    stage: &mut Stage,
+    from: HostId,
+    name: &str,
+    asked: Bytes,
+    credential: Credential,
+) -> Result<Result<Bytes, Failure>, Broken> {
     let request = RequestId { node: node(stage, from), incarnation: Incarnation(0), seq: 0 };
-    let asked = ops::pack(Packing::Names, &ops::Nothing {});
     let forwarded = Forwarded { request, term: 0, name: name.into(), asked };
     let request = codec::seal(Kind::Request, &Request::Delegated(forwarded, credential));
     let (peers, to) =
@@ -67,35 +79,64 @@ async fn forwarded(
     }
 }
 
+/// Every operation that a member can forward.
+fn forwardable() -> impl Iterator<Item = &'static OpInfo> {
+    ops::ALL.iter().filter(|it| it.shape == Shape::Unary && it.site != Site::Local)
+}
+
 #[test]
 fn every_forwarded_operation_is_refused_without_a_valid_token_that_has_its_scope() {
     play_scene(15, async |stage| {
         story::gather(stage).await?;
-        let admin = token(stage, 1, Scope::Admin, None).await?;
-        let reader = token(stage, 2, Scope::Read, None).await?;
-        let expired = token(stage, 3, Scope::Admin, Some(0)).await?;
-        let revoked = token(stage, 4, Scope::Admin, None).await?;
+        let expired = token(stage, 3, &[Scope::Admin], Some(0)).await?;
+        let revoked = token(stage, 4, &[Scope::Admin], None).await?;
         let (from, to) = (follower(stage), node(stage, leader(stage).0));
         let revoke = ApiTokenRequest { name: "4".into() };
         asked::<ApiTokenRevoke>(stage, from, to, revoke).await?.expect("it exists");
-
         let forged = Credential::Token(Secret([5; 32]));
-        for info in ops::ALL.iter().filter(|it| it.shape == Shape::Unary && it.site != Site::Local)
-        {
-            let mut cases = [forged, expired, revoked].map(|it| (it, "E_UNAUTHORISED")).to_vec();
-            cases.extend((info.need != Need::Read).then_some((reader, "E_NOT_PERMITTED")));
-            let is_closed = !Principal::Anonymous.meets(info.need);
-            cases.extend(is_closed.then_some((Credential::Anonymous, "E_NOT_PERMITTED")));
-            for (credential, code) in cases {
-                let refused =
-                    forwarded(stage, from, info.name, credential).await?.expect_err(info.name);
-                assert_eq!(refused.code, code, "{}: {}", info.name, refused.message);
+
+        for (at, scope) in (0..).zip(Scope::ALL) {
+            let mut others = Scope::ALL.to_vec();
+            others.retain(|it| ![scope, Scope::Admin].contains(it));
+            let lacking = token(stage, 10 + at, &others, None).await?;
+            let sufficient = token(stage, 20 + at, &[scope], None).await?;
+            for info in forwardable().filter(|info| info.need.scope() == scope) {
+                // Whether each valid credential is permitted. Every scope includes `read`.
+                let is_open =
+                    matches!(info.need, Need::Read | Need::Pin | Need::Files | Need::Local);
+                let valid = [
+                    (sufficient, true),
+                    (lacking, scope == Scope::Read),
+                    (Credential::Anonymous, is_open),
+                ];
+                for credential in [forged, expired, revoked] {
+                    let answer = forwarded(stage, from, info.name, credential).await?;
+                    assert_eq!(
+                        answer.expect_err(info.name).code,
+                        "E_UNAUTHORISED",
+                        "{}",
+                        info.name
+                    );
+                }
+                for (credential, is_permitted) in valid {
+                    let failure = forwarded(stage, from, info.name, credential).await?.err();
+                    let is_refused = failure.as_ref().is_some_and(|it| {
+                        assert_ne!(it.code, "E_UNAUTHORISED", "{}: {}", info.name, it.message);
+                        it.code == "E_NOT_PERMITTED"
+                            && it.message.contains(&format!("lacks the {scope} scope"))
+                    });
+                    assert_eq!(is_refused, !is_permitted, "{}: {failure:?}", info.name);
+                }
             }
         }
 
-        forwarded(stage, from, "api.token.ls", admin).await?.expect("it has the scope");
-        let refused =
-            forwarded(stage, LEECHER, "api.token.ls", admin).await?.expect_err("a leecher");
+        let admin = token(stage, 1, &[Scope::Admin], None).await?;
+        let list = ops::pack(Packing::Names, &ops::Nothing {});
+        let listed = forwarded_with(stage, from, "api.token.ls", list.clone(), admin).await?;
+        listed.expect("it has the scope");
+        let refused = forwarded_with(stage, LEECHER, "api.token.ls", list, admin).await?;
+        let refused = refused.expect_err("a leecher");
+        assert_eq!(refused.code, "E_NOT_PERMITTED");
         assert!(refused.message.contains("those of a master may"), "{}", refused.message);
         Ok(())
     });
