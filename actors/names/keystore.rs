@@ -35,7 +35,7 @@ pub enum KeystoreError {
     /// The label could not be a file name.
     #[error(
         "a key's name has 1 to {LABEL_LEN_MAX} letters, digits, dots, hyphens or underscores, \
-         and begins with a letter or digit"
+         and does not begin with a dot"
     )]
     Label,
     /// The label is [`SELF`].
@@ -95,7 +95,7 @@ pub struct Keystore {
 
 fn check_label(label: &str) -> Result<(), KeystoreError> {
     let is_valid = label.len() <= LABEL_LEN_MAX
-        && label.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && label.starts_with(|first: char| first != '.')
         && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
     match label {
         SELF => Err(KeystoreError::Reserved),

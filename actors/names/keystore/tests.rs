@@ -33,12 +33,23 @@ async fn publish(store: &Keystore, seen: Option<u64>) -> Result<u64, KeystoreErr
 }
 
 #[tokio::test]
+async fn a_label_may_begin_with_a_hyphen_or_an_underscore() {
+    let disk = disk();
+    let store = open(&disk);
+    store.add("-a".into(), key(1)).await.unwrap();
+    store.add("_a".into(), key(2)).await.unwrap();
+    let reopened = open(&disk);
+    assert_eq!(reopened.key("-a").unwrap().name(), key(1).name());
+    assert_eq!(reopened.key("_a").unwrap().name(), key(2).name());
+}
+
+#[tokio::test]
 async fn a_label_cannot_leave_the_directory_or_replace_a_key() {
     let disk = disk();
     let store = open(&disk);
     store.add("site".into(), key(1)).await.unwrap();
     let long = "a".repeat(LABEL_LEN_MAX + 1);
-    for label in ["", ".", "..", "../ipfs", "a/b", "/a", "a\0", "-a", SELF, "site", long.as_str()] {
+    for label in ["", ".", "..", "../ipfs", "a/b", "/a", "a\0", ".a", SELF, "site", long.as_str()] {
         assert!(store.add(label.into(), key(2)).await.is_err(), "{label:?}");
     }
     assert!(matches!(store.add("again".into(), key(1)).await, Err(KeystoreError::Exists(_))));
