@@ -19,6 +19,24 @@ use crate::reply::Outcome;
 
 /// The limit on arguments that come as lines of standard input: about 70,000 CIDs.
 const STDIN_BYTES_MAX: usize = 4 << 20;
+/// Commands that need nothing from outside the cluster, and so satisfy `offline` on any node.
+const WITHOUT_NETWORK: &[&str] = &[
+    "add",
+    "bootstrap/list",
+    "commands",
+    "config",
+    "config/show",
+    "key/gen",
+    "key/import",
+    "key/ls",
+    "key/rename",
+    "key/rm",
+    "refs/local",
+    "repo/gc",
+    "repo/stat",
+    "repo/version",
+    "version",
+];
 
 /// The node's settings that `config`, `bootstrap/list` and `repo/stat` report.
 #[derive(Clone, Debug, Default)]
@@ -58,7 +76,7 @@ pub(crate) struct Call {
     pub(crate) shared: Arc<Shared>,
     /// Acts as this request's caller.
     pub(crate) node: Arc<dyn Node>,
-    /// Every required one is there.
+    /// Includes every required argument.
     pub(crate) arguments: Vec<String>,
     /// By their first names, with defaults. Booleans are `true` or `false`, and integers are decimal.
     options: BTreeMap<&'static str, String>,
@@ -92,10 +110,13 @@ impl Call {
         check_arguments(command, arguments.len(), upload.is_multipart())?;
         let upload = Mutex::new(Some(upload));
         let mut call = Self { shared, node, arguments, options, cids: CidStyle::default(), upload };
-        if (call.flag("offline") || call.flag("local")) && !call.shared.config.is_offline {
-            let message = "this node supports the option \"offline\" only on a node that has \
-                           ipfs.network off and no gateways";
-            return Err(Error::Request(message.to_owned()));
+        let path = command.paths[0];
+        let may_fetch = !call.shared.config.is_offline && !WITHOUT_NETWORK.contains(&path);
+        if may_fetch && (call.flag("offline") || call.flag("local")) {
+            return Err(Error::Request(format!(
+                "this node supports the option \"offline\" of {path} only with ipfs.network off \
+                 and no gateways"
+            )));
         }
         let base =
             call.text("cid-base").filter(|it| !it.is_empty()).map(formats::base).transpose()?;

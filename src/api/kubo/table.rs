@@ -162,7 +162,7 @@ commands! {
     "routing/findpeer" => network::find_peer, [arg("peerID")], [VERBOSE, STREAM];
     "routing/findprovs" => network::find_providers, [arg("key")], [int("num-providers n").or("20"), VERBOSE, STREAM];
     "routing/get" => names::routing_get, [arg("key")], [];
-    "routing/provide" => network::provide, [arg("key").repeated().stdin()], [VERBOSE, flag("recursive r").only("false")];
+    "routing/provide" => network::provide, [arg("key").repeated().stdin()], [VERBOSE, flag("recursive r")];
     "routing/put" => names::routing_put, [arg("key"), file("value-file")], [flag("allow-offline"), VERBOSE, STREAM];
     "shutdown" => shutdown::shutdown, [], [];
     "stats/bw" => network::bandwidth, [], [

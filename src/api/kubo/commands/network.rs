@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use data_encoding::BASE64;
+use futures_util::TryStreamExt;
+use ipfs_kit_actors::api;
 use ipfs_kit_content::hash::IDENTITY;
 use ipfs_kit_content::ipns::Name;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, CidRequest, Nothing, PeerAddrs, PeerRequest, ProvidersRequest, SwarmPeer, WantlistRequest,
+    self, CidRequest, Nothing, PeerAddrs, PeerRequest, ProvidersRequest, RefsOptions, SwarmPeer,
+    WantlistRequest,
 };
 use serde_json::{Value, json};
 
@@ -89,6 +92,10 @@ pub(crate) async fn peers(call: Call) -> Outcome {
         }
         if shows("direction") {
             value["Direction"] = json!(2 - u8::from(peer.inbound));
+        }
+        if call.flag("verbose") {
+            // Streams are not tracked, but clients iterate over this field.
+            value["Streams"] = json!([]);
         }
         if shows("identify") {
             value["Identify"] = json!({ "ID": peer.peer, "AgentVersion": peer.agent });
@@ -208,16 +215,29 @@ pub(crate) async fn find_providers(call: Call) -> Outcome {
 
 pub(crate) async fn provide(call: Call) -> Outcome {
     for text in &call.arguments {
-        match call.run::<ops::RoutingProvide>(CidRequest { cid: parse_cid(text)? }).await {
-            Ok(announced) if announced.public_dht || announced.lan_dht => {}
-            Ok(_) => return Err(failed("cannot provide, no connected peers")),
-            Err(error) if error.is(Code::NotFound) => {
-                return Err(failed(format!("block {text} not found locally, cannot provide")));
+        let root = parse_cid(text)?;
+        provide_block(&call, root.clone()).await?;
+        if call.flag("recursive") {
+            let path = root.to_string();
+            let options = RefsOptions { path, recursive: true, unique: true, max_depth: None };
+            let mut links = api::open::<ops::Refs>(call.node(), options).await?;
+            while let Some(link) = links.try_next().await? {
+                provide_block(&call, link.cid).await?;
             }
-            Err(error) => return Err(error),
         }
     }
     Ok(Reply::Empty)
+}
+
+async fn provide_block(call: &Call, cid: Cid) -> Result<(), Error> {
+    match call.run::<ops::RoutingProvide>(CidRequest { cid: cid.clone() }).await {
+        Ok(announced) if announced.public_dht || announced.lan_dht => Ok(()),
+        Ok(_) => Err(failed("cannot provide, no connected peers")),
+        Err(error) if error.is(Code::NotFound) => {
+            Err(failed(format!("block {cid} not found locally, cannot provide")))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// The wants of the peer that the caller named, or of this node.

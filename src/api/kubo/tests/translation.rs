@@ -104,6 +104,19 @@ async fn a_claim_beyond_those_that_the_pin_shows_is_found() {
 }
 
 #[tokio::test]
+async fn only_a_verbose_listing_of_peers_has_streams() {
+    let api = Api::start().await;
+    let peer = json!({
+        "peer": "a", "addr": "/ip4/127.0.0.1/tcp/1", "inbound": true, "agent": null, "latency_ms": 3,
+        "received_bytes": 0, "sent_bytes": 0,
+    });
+    api.node.answer("swarm.peers", Ok(json!({ "items": [peer] })));
+    for (command, streams) in [("swarm/peers", Value::Null), ("swarm/peers?v=true", json!([]))] {
+        assert_eq!(api.post(command).await.lines()[0]["Peers"][0]["Streams"], streams);
+    }
+}
+
+#[tokio::test]
 async fn commands_lists_the_table() {
     let tree = Api::start().await.post("commands").await.lines().remove(0);
     let child = |parent: &Value, name: &str| -> Value {
