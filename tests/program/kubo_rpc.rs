@@ -68,6 +68,10 @@ async fn content_goes_in_and_out_with_kubos_cids_and_errors() {
     assert_eq!(added[2]["Hash"], EMPTY_DIRECTORY);
     let root = added[3]["Hash"].as_str().unwrap();
 
+    let wrapped = lines(&node, "add?w=true&n=true", &[("", Some("hello world\n"))]).await;
+    assert_eq!(wrapped[0]["Name"], HELLO);
+    assert_eq!(wrapped[1]["Hash"], "Qmdb5ca6qMr46LZPBwL6KJwPEh5TPWHBJh48koichY7swh");
+
     assert!(call(&node, &format!("cat?arg={root}/large"), &[]).await.1 == large);
     let listed = lines(&node, &format!("ls?arg={root}"), &[]).await;
     let hello = &listed[0]["Objects"][0]["Links"][1];

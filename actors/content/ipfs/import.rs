@@ -250,7 +250,9 @@ impl ImportSink for Intake<'_, '_> {
         bytes: &mut dyn Read,
     ) -> Result<(), ImportError> {
         let mut counted = Counted { inner: bytes, progress: self.progress };
-        if path.is_empty() {
+        if path.is_empty() && self.tree.is_some() {
+            self.tree()?.add_unnamed_file(attributes, &mut counted).map_err(import_error)?;
+        } else if path.is_empty() {
             let importer = FileImporter::new(self.params, self.hashing);
             let file = importer.import_with(&mut counted, attributes, self.sink);
             let file = file.map_err(import_error)?;

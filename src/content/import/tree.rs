@@ -188,6 +188,19 @@ impl<'s> TreeBuilder<'s> {
         self.assembly.file(&mut reader, path, attributes, name, &mut self.state)
     }
 
+    /// Adds a file to the root directory, with its CID as its name.
+    ///
+    /// # Errors
+    /// As [`Self::add_file`].
+    pub fn add_unnamed_file(
+        &mut self,
+        attributes: Attributes,
+        mut reader: impl Read,
+    ) -> Result<(), ImportError> {
+        self.leave_to(0)?;
+        self.assembly.file(&mut reader, &[], attributes, String::new(), &mut self.state)
+    }
+
     /// Adds a symbolic link to `target`, which is stored and not followed.
     ///
     /// # Errors
@@ -283,13 +296,14 @@ struct TreeState<'s> {
 }
 
 impl Consumer for TreeState<'_> {
-    /// The name of the file.
+    /// The name of the file; empty if it is named by its CID.
     type File = String;
     type Other = Step;
 
     fn file(&mut self, name: String, file: Child) -> Result<(), ImportError> {
         self.totals.files += 1;
         self.totals.file_bytes += file.content_len_bytes;
+        let name = if name.is_empty() { file.cid.to_string() } else { name };
         self.add(&name, EntryKind::File, file)
     }
 

@@ -74,7 +74,7 @@ impl Top {
     }
 
     fn contains(&self, part: &Part) -> bool {
-        // An unnamed part below an unnamed root is taken in, to be refused there.
+        // An unnamed part below an unnamed root is taken in: a file is named by its CID, and others are refused.
         let is_below = self.part.path.is_empty() || part.path.len() > 1;
         self.part.kind == PartKind::Directory && is_below && part.path.starts_with(&self.part.path)
     }
@@ -178,9 +178,9 @@ impl Import<'_> {
                 let _ = pieces.send(Piece::End).await;
                 break;
             };
-            if part.path.is_empty() {
-                let message = "this node cannot put an unnamed file into a directory";
-                let hint = "give it a file name, as Kubo's --stdin-name does";
+            if part.path.is_empty() && part.kind != PartKind::File {
+                let message = "this node cannot put an unnamed directory or link into a directory";
+                let hint = "give its part a file name";
                 return Err(Failure::new(Code::Usage, message).hint(hint));
             }
             is_open = self.feed_part(&part, upload, &pieces).await?;
