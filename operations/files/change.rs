@@ -11,8 +11,8 @@ use ipfs_kit_content::unixfs::Mtime;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, CidRequest, FilesChanged, FilesChmodRequest, FilesCpRequest, FilesMkdirRequest,
-    FilesMvRequest, FilesRmRequest, FilesTouchRequest, Handles,
+    self, CidRequest, FilesChanged, FilesChcidRequest, FilesChmodRequest, FilesCpRequest,
+    FilesMkdirRequest, FilesMvRequest, FilesRmRequest, FilesTouchRequest, Handles,
 };
 
 use super::edit::Edit;
@@ -122,6 +122,22 @@ impl Handles<ops::FilesRm, Caller> for Operations {
     ) -> Result<FilesChanged, Failure> {
         let options = RemoveOptions { recursive: request.recursive, force: request.force };
         self.edit_files(Arc::new(Edit::Remove(parse_path(&request.path)?, options)), None, caller)
+            .await
+    }
+}
+
+impl Handles<ops::FilesChcid, Caller> for Operations {
+    async fn handle(
+        &self,
+        request: FilesChcidRequest,
+        caller: Caller,
+    ) -> Result<FilesChanged, Failure> {
+        let format =
+            cid_format(request.cid_version, request.hash.as_deref())?.ok_or_else(|| {
+                failure(Code::Usage, "the request names no CID format".into())
+                    .hint("set cid_version or hash")
+            })?;
+        self.edit_files(Arc::new(Edit::Chcid(parse_path(&request.path)?, format)), None, caller)
             .await
     }
 }

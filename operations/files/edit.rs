@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Guard;
-use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::cid::{Cid, CidFormat};
 use ipfs_kit_content::import::BlockSink;
 use ipfs_kit_content::mfs::{
     MfsError, MfsPath, MkdirOptions, PutOptions, RemoveOptions, Tree, WriteOptions, WrittenFile,
@@ -23,6 +23,7 @@ pub(super) enum Edit {
     Copy(MfsPath, MfsPath, PutOptions),
     Move(MfsPath, MfsPath),
     Remove(MfsPath, RemoveOptions),
+    Chcid(MfsPath, CidFormat),
     Chmod(MfsPath, u32),
     Touch(MfsPath, Mtime),
     Write(MfsPath, WriteOptions, Bytes),
@@ -41,6 +42,7 @@ impl Edit {
             Self::Copy(from, to, options) => tree.copy(from, to, *options, local),
             Self::Move(from, to) => tree.rename(from, to, local),
             Self::Remove(path, options) => tree.remove(path, *options, local),
+            Self::Chcid(path, format) => tree.chcid(path, *format, local),
             Self::Chmod(path, mode) => tree.chmod(path, *mode, local),
             Self::Touch(path, mtime) => tree.touch(path, *mtime, local),
             Self::Write(path, options, data) => tree.write(path, *options, data, local, local),

@@ -71,9 +71,9 @@ pub use declare::{
 pub use deny::{DenyChanged, DenyPage, DenyRequest, DenyRule, KeyPageRequest};
 pub use dispatch::{Dispatcher, not_admitted};
 pub use files::{
-    BlockRef, FileStat, FilesChanged, FilesChmodRequest, FilesCpRequest, FilesFlushed,
-    FilesMkdirRequest, FilesMvRequest, FilesPathRequest, FilesRevision, FilesRevisions,
-    FilesRmRequest, FilesTouchRequest, FilesWriteOptions, RefsOptions,
+    BlockRef, FileStat, FilesChanged, FilesChcidRequest, FilesChmodRequest, FilesCpRequest,
+    FilesFlushed, FilesMkdirRequest, FilesMvRequest, FilesPathRequest, FilesRevision,
+    FilesRevisions, FilesRmRequest, FilesTouchRequest, FilesWriteOptions, RefsOptions,
 };
 pub use files_commit::{FilesCommitRequest, FilesHead, FilesStageRequest, FilesTurnResult};
 pub use follows::{

@@ -101,6 +101,31 @@ async fn content_goes_in_and_out_with_kubos_cids_and_errors() {
 }
 
 #[tokio::test]
+async fn a_directory_changes_its_cid_and_reports_its_stored_part() {
+    let place = Place::new();
+    let node = Node::up(&place.node("a", &[]).await.stopped().await, &[LISTEN]).await;
+    let stat = async |path: &str| {
+        lines(&node, &format!("files/stat?arg={path}&with-local=true"), &[]).await.remove(0)
+    };
+    lines(&node, "files/mkdir?arg=/d", &[]).await;
+    lines(&node, "files/chcid?arg=/d&cid-version=1", &[]).await;
+    let empty = stat("/d").await;
+    assert_eq!(empty["Hash"], "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354");
+
+    lines(&node, "files/cp?arg=/d&arg=/twin", &[]).await;
+    let root = stat("/").await;
+    assert_eq!((&root["Local"], &root["SizeLocal"]), (&json!(true), &root["CumulativeSize"]));
+
+    let link = json!({ "Hash": { "/": HELLO }, "Name": "absent", "Tsize": 20 });
+    let directory = json!({ "Data": { "/": { "bytes": "CAE" } }, "Links": [link] }).to_string();
+    let put = lines(&node, "dag/put?store-codec=dag-pb", &[("", Some(directory.as_str()))]).await;
+    let partial = stat(&format!("/ipfs/{}", put[0]["Cid"]["/"].as_str().unwrap())).await;
+    assert_eq!(partial["Local"], false);
+    assert_eq!(partial["CumulativeSize"], partial["SizeLocal"].as_u64().unwrap() + 20);
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn a_member_keeps_one_claim_for_this_api() {
     let place = Place::new();
     let node = Node::up(&place.master("m").await.stopped().await, &[LISTEN]).await;

@@ -81,6 +81,7 @@ commands! {
     "dag/resolve" => dag::resolve, [arg("ref").stdin()], [text("path").accepted()];
     "dag/stat" => dag::stat, [arg("root").repeated().stdin()], [PROGRESS];
     "dht/query" => network::query, [arg("peerID")], [VERBOSE];
+    "files/chcid" => files::chcid, [arg("path").optional()], [CID_VERSION, text("hash"), FLUSH];
     "files/chmod" => files::chmod, [arg("mode"), arg("path")], [FLUSH];
     "files/cp" => files::cp, [arg("source"), arg("dest")], [flag("force"), flag("parents p"), FLUSH];
     "files/flush" => files::flush, [arg("path").optional()], [FLUSH];
@@ -93,7 +94,7 @@ commands! {
         flag("recursive r"), flag("force"), flag("flush f").or("true"),
     ];
     "files/stat" => files::stat, [arg("path")], [
-        text("format"), flag("hash"), flag("size"), flag("with-local").only("false"), FLUSH,
+        text("format"), flag("hash"), flag("size"), flag("with-local"), FLUSH,
     ];
     "files/touch" => files::touch, [arg("path")], [int("mtime"), int("mtime-nsecs"), FLUSH];
     "files/write" => files::write, [arg("path"), file("data")], [
@@ -188,7 +189,6 @@ pub(crate) static ABSENT: &[(&[&str], &str)] = &[
     (&["config/profile", "config/replace"], "the configuration is read-only here"),
     (&["dht", "object"], "Kubo has deprecated it; use `routing`, `dag` or `files`"),
     (&["diag", "log"], "see `ipfs-kit status`, the metrics and the node's log"),
-    (&["files/chcid"], "pass `--cid-version` when you create a directory"),
     (&["filestore"], "content is always copied into the block store"),
     (&["key/export"], "use `ipfs-kit key export`"),
     (&["key/sign", "key/verify"], "keys sign only IPNS records"),

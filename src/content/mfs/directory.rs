@@ -52,6 +52,14 @@ impl Directory {
         Ok(Some(Self { builder: CidBuilder::like(&cid), attributes, entries }))
     }
 
+    /// Sets how the root block gets its CID. Entries and lower shards keep theirs.
+    pub(super) fn set_builder(&mut self, builder: CidBuilder) {
+        self.builder = builder;
+        if let Entries::Sharded(root) = &mut self.entries {
+            root.builder = builder;
+        }
+    }
+
     pub(super) fn find(&self, blocks: &Blocks<'_>, name: &[u8]) -> Result<Option<Link>, MfsError> {
         match &self.entries {
             Entries::Basic(entries) => {

@@ -197,6 +197,19 @@ impl Editor<'_> {
         self.set(location, Some(link))
     }
 
+    pub(super) fn change_format(
+        &mut self,
+        names: &[String],
+        format: CidFormat,
+    ) -> Result<(), MfsError> {
+        let location = self.locate(names, false, None)?;
+        let mut directory = Directory::load(&self.blocks, location.require()?)?
+            .ok_or_else(|| MfsError::NotADirectory { path: display(names) })?;
+        directory.set_builder(CidBuilder::new(format));
+        let link = directory.save(&mut self.blocks)?;
+        self.set(location, Some(link))
+    }
+
     /// The location of a file that may be written with these options.
     pub(super) fn locate_file<'p>(
         &self,

@@ -30,7 +30,7 @@ enum Slot {
 /// One decoded block of a HAMT.
 #[derive(Debug)]
 pub(super) struct Shard {
-    builder: CidBuilder,
+    pub(super) builder: CidBuilder,
     place: Place,
     slots: BTreeMap<usize, Slot>,
 }

@@ -10,7 +10,7 @@ use super::{
     FileWriter, Listed, MfsError, MfsPath, MkdirOptions, PutOptions, RemoveOptions, Stat,
     WriteOptions, WrittenFile,
 };
-use crate::cid::{Cid, is_inlined};
+use crate::cid::{Cid, CidFormat, is_inlined};
 use crate::import::BlockSink;
 use crate::profile::ImportParams;
 use crate::read::BlockSource;
@@ -203,6 +203,19 @@ impl Tree {
             Attributes { mode: (mode != 0).then_some(mode), ..earlier }
         };
         self.edit(source, |editor| editor.change_attributes(path.names(), change))
+    }
+
+    /// Gives a directory's root block another CID format, which new entries inherit.
+    ///
+    /// # Errors
+    /// [`MfsError::NotADirectory`].
+    pub fn chcid(
+        &mut self,
+        path: &MfsPath,
+        format: CidFormat,
+        source: &dyn BlockSource,
+    ) -> Result<(), MfsError> {
+        self.edit(source, |editor| editor.change_format(path.names(), format))
     }
 
     /// Sets the modification time.

@@ -121,6 +121,20 @@ pub struct FilesRmRequest {
     pub force: bool,
 }
 
+/// A new CID format for a directory. Its entries keep their CIDs.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FilesChcidRequest {
+    /// The directory's absolute path.
+    pub path: String,
+    /// The CID version, 0 or 1. Required unless `hash` is set.
+    #[serde(default)]
+    pub cid_version: Option<u8>,
+    /// The hash function, by name; implies CIDv1. Default: sha2-256.
+    #[serde(default)]
+    pub hash: Option<String>,
+}
+
 /// New permissions for an entry.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

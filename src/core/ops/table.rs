@@ -167,6 +167,9 @@ crate::operations! {
         /// remove rules from the denylist
         DenyRm = "deny.rm" [Everyone, Ipfs, Leader] Admin + Audited:
             DenyRequest => DenyChanged, RULES;
+        /// change the CID version or hash function of a mutable directory
+        FilesChcid = "files.chcid" [Everyone, Ipfs, Local] Files:
+            FilesChcidRequest => FilesChanged, r#"{"path":"/docs","cid_version":1}"#;
         /// set the permissions of a mutable file or directory
         FilesChmod = "files.chmod" [Everyone, Ipfs, Local] Files:
             FilesChmodRequest => FilesChanged, r#"{"path":"/docs","mode":493}"#;

@@ -6,14 +6,14 @@ use ipfs_kit_actors::api::{self, ByteRange, Failure};
 use ipfs_kit_content::cid::Hash;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::ops::{
-    self, FileStat, FilesChmodRequest, FilesCpRequest, FilesMkdirRequest, FilesMvRequest,
-    FilesPathRequest, FilesRmRequest, FilesTouchRequest, FilesWriteOptions,
+    self, FileStat, FilesChcidRequest, FilesChmodRequest, FilesCpRequest, FilesMkdirRequest,
+    FilesMvRequest, FilesPathRequest, FilesRmRequest, FilesTouchRequest, FilesWriteOptions,
 };
 use ipfs_kit_core::pin::ContentKind;
 use ipfs_kit_http::parts::Upload;
 use serde_json::{Value, json};
 
-use super::read;
+use super::{read, store};
 use crate::call::Call;
 use crate::error::{Error, failed};
 use crate::formats;
@@ -126,6 +126,12 @@ pub(crate) async fn stat(call: Call) -> Outcome {
     }
     if let Some(nanoseconds) = entry.mtime_ns.filter(|count| *count != 0) {
         value["MtimeNsecs"] = json!(nanoseconds);
+    }
+    if call.flag("with-local") {
+        let (is_complete, stored_bytes) = store::stored_part(&call, entry.cid.to_cid()).await?;
+        value["WithLocality"] = json!(true);
+        value["Local"] = json!(is_complete);
+        value["SizeLocal"] = json!(stored_bytes);
     }
     Ok(Reply::Value(value))
 }
@@ -319,6 +325,21 @@ pub(crate) async fn flush(call: Call) -> Outcome {
     let request = FilesPathRequest { path: path_or_root(&call)? };
     let flushed = call.run::<ops::FilesFlush>(request).await.map_err(in_kubo_words)?;
     Ok(Reply::Value(json!({ "Cid": call.cid_text(&flushed.cid) })))
+}
+
+pub(crate) async fn chcid(call: Call) -> Outcome {
+    let (cid_version, hash) = (cid_version(&call)?, hash(&call)?);
+    let path = path_or_root(&call)?;
+    if cid_version.is_none() && hash.is_none() {
+        return Ok(Reply::Empty);
+    }
+    match call.run::<ops::FilesChcid>(FilesChcidRequest { path, cid_version, hash }).await {
+        Ok(_) => Ok(Reply::Empty),
+        Err(error) if says(&error, " is not a directory") => {
+            Err(failed("can only update directories"))
+        }
+        Err(error) => Err(in_kubo_words(error)),
+    }
 }
 
 pub(crate) async fn chmod(call: Call) -> Outcome {

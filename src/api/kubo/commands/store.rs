@@ -1,11 +1,15 @@
-//! Commands that list this node's blocks: `refs/local` and `repo/gc`.
+//! What reports on this node's blocks: `refs/local`, `repo/gc`, and `with-local` of `files/stat`.
 
+use std::collections::BTreeMap;
+
+use ipfs_kit_content::cid::{Cid, Codec};
+use ipfs_kit_content::links::links;
 use ipfs_kit_core::ops::{self, BlockPageRequest};
 use ipfs_kit_http::garbage;
 use serde_json::json;
 
 use crate::call::Call;
-use crate::error::failed;
+use crate::error::{Error, failed};
 use crate::formats::link;
 use crate::reply::{Outcome, Reply};
 
@@ -34,4 +38,45 @@ pub(crate) async fn repo_gc(call: Call) -> Outcome {
         )
     })?;
     Ok(Reply::values(removed.iter().map(|cid| json!({ "Key": link(cid) }))))
+}
+
+/// Whether this node stores all blocks of a DAG, and the bytes of those that it stores. Nothing is fetched.
+///
+/// As in a cumulative size, a block counts once for each link to it.
+pub(super) async fn stored_part(call: &Call, root: Cid) -> Result<(bool, u64), Error> {
+    let reader = call.node().reader()?;
+    let (mut is_complete, mut total_bytes) = (true, 0u64);
+    // The totals of finished subtrees, so that each is walked once.
+    let mut subtrees: BTreeMap<Cid, u64> = BTreeMap::new();
+    // A block is pushed again below its children, with the total before it.
+    let mut stack: Vec<(Cid, Option<u64>)> = vec![(root, None)];
+    while let Some((cid, before)) = stack.pop() {
+        if let Some(before) = before {
+            subtrees.insert(cid, total_bytes - before);
+            continue;
+        }
+        let len_bytes = reader.stored_len(&cid);
+        let leaf_bytes = len_bytes.filter(|_| Codec::of(&cid) == Some(Codec::Raw));
+        if let Some(known) = subtrees.get(&cid).copied().or(leaf_bytes.map(|len| len as u64)) {
+            total_bytes = total_bytes.saturating_add(known);
+            continue;
+        }
+        let block = match len_bytes {
+            Some(len_bytes) => reader.stored_range(cid, 0..len_bytes).await?,
+            // An inlined block is in its CID.
+            None => reader.at_hand(&cid),
+        };
+        let Some(block) = block else {
+            is_complete = false;
+            continue;
+        };
+        stack.push((cid, Some(total_bytes)));
+        total_bytes = total_bytes.saturating_add(block.len() as u64);
+        let children =
+            links(&cid, &block).map_err(|error| failed(format!("cannot decode {cid}: {error}")))?;
+        stack.extend(children.into_iter().map(|child| (child, None)));
+        // Reads from the page cache never wait, and would occupy the thread.
+        tokio::task::yield_now().await;
+    }
+    Ok((is_complete, total_bytes))
 }
