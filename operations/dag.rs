@@ -106,6 +106,8 @@ impl Operations {
             };
             let (events, _nobody_listens) = mpsc::channel(1);
             self.keep(vec![wish], Ack::Replicated, flight, &events, caller).await?;
+        } else if options.lease {
+            self.lease(&cid.into()).await?;
         }
         Ok(Put { cid: cid.into(), size_bytes, pinned: options.pin })
     }

@@ -241,6 +241,7 @@ impl User {
             codec: "raw".into(),
             hash: "sha2-256".into(),
             pin: false,
+            lease: false,
         };
         let Ending::Answered(_) = in_time(client.put(bytes, &options)).await else { return Ok(()) };
         tokio::time::sleep(Duration::from_millis(self.rng.within(0..=LOOSE_MAX_MS))).await;

@@ -86,6 +86,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: BlockCommand) -> V
                 codec: args.cid_codec,
                 hash: args.put.hash,
                 pin: args.put.pin,
+                lease: false,
             };
             return put(session, &args.put.path, options).await;
         }

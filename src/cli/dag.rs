@@ -47,6 +47,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: DagCommand) -> Ver
                 codec: args.store_codec,
                 hash: args.put.hash,
                 pin: args.put.pin,
+                lease: false,
             };
             block::put(session, &args.put.path, options).await
         }

@@ -195,6 +195,11 @@ async fn garbage_collection_names_the_blocks_that_leave_the_listing() {
     assert_eq!(lines(&node, "repo/gc", &[]).await, [json!({ "Key": { "/": garbage } })]);
     let after = local().await;
     assert!(after.contains(&kept) && !after.contains(&garbage), "{after:?}");
+    // The pin fails on the missing child, which shows what keeps the block until it is pinned.
+    let value = json!({ "child": { "/": HELLO } }).to_string();
+    assert_eq!(call(&node, "dag/put?pin=true", &[("", Some(value.as_str()))]).await.0, 500);
+    lines(&node, "repo/gc", &[]).await;
+    assert_eq!(local().await.len(), after.len() + 1);
     let empty_node = put("block/put?format=dag-pb&version=0", "").await;
     assert_eq!(empty_node, "QmdfTbBqBPQ7VNxZEYEj14VmRuZBkqFbiwReogJgS1zR1n");
     node.stop().await;

@@ -219,5 +219,5 @@ async fn use_everything(stage: &mut Stage, host: HostId, cid: &Cid) -> Result<()
 }
 
 pub fn unpinned() -> PutOptions {
-    PutOptions { input_codec: None, codec: "raw".into(), hash: "sha2-256".into(), pin: false }
+    PutOptions::default()
 }

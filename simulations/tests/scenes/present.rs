@@ -24,6 +24,7 @@ async fn put(stage: &mut Stage, text: &'static str) -> Result<Cid, Broken> {
             codec: "raw".into(),
             hash: "sha2-256".into(),
             pin: false,
+            lease: false,
         };
         node.put(Bytes::from_static(text.as_bytes()), options).await
     };

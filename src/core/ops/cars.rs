@@ -26,11 +26,15 @@ pub struct PutOptions {
     /// Whether to pin the block; otherwise the next garbage collection removes it, unless it is referenced.
     #[serde(default)]
     pub pin: bool,
+    /// Without `pin`: keep the block from garbage collection until the caller has had time to pin it. Only for
+    /// interfaces within the node.
+    #[serde(skip)]
+    pub lease: bool,
 }
 
 impl Default for PutOptions {
     fn default() -> Self {
-        Self { input_codec: None, codec: raw(), hash: sha2_256(), pin: false }
+        Self { input_codec: None, codec: raw(), hash: sha2_256(), pin: false, lease: false }
     }
 }
 

@@ -82,6 +82,7 @@ fn put_options(call: &Call) -> Result<(PutOptions, bool), Error> {
             codec: codec.to_owned(),
             hash: name.to_owned(),
             pin: false,
+            lease: call.flag("pin"),
         },
         as_v0,
     ))

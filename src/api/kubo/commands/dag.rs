@@ -34,6 +34,7 @@ pub(crate) async fn put(call: Call) -> Outcome {
         codec: text("store-codec"),
         hash: text("hash"),
         pin: false,
+        lease: call.flag("pin"),
     };
     let mut upload = call.upload()?;
     Ok(Reply::lines(|out| async move {
