@@ -165,13 +165,25 @@ fn missing(cid: Cid) -> Failure {
     read_failure(&Error::Find(FindError::not_here(cid)))
 }
 
+/// Like `put_failure`, whose hint for a full store is about pins.
+pub(super) fn store_failure(error: &PutError) -> Failure {
+    let failure = put_failure(error);
+    if failure.code != Code::Full {
+        return failure;
+    }
+    failure.hint(
+        "the files were not changed; run `store.gc`, free disk space, or change storage.max or \
+         storage.reserve",
+    )
+}
+
 fn tree_failure(error: MfsError) -> Failure {
     let message = with_causes(&error);
     match error {
         MfsError::Missing { cid } => missing(cid),
         MfsError::Read(error) => read_failure(&Error::Content(*error)),
         MfsError::Sink(error) => match error.source.downcast_ref::<PutError>() {
-            Some(error) => put_failure(error),
+            Some(error) => store_failure(error),
             None => failure(Code::Store, message),
         },
         MfsError::NotFound { .. } | MfsError::NotADirectory { .. } => {

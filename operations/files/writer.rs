@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 use super::edit::{Edit, Queued};
 use super::replicate::Built;
-use crate::cars::put_failure;
+use super::tree::store_failure;
 use crate::refusals::stopping;
 use crate::{Caller, Operations, failure};
 
@@ -180,7 +180,7 @@ impl Operations {
         self.check_standalone_files(head.owner, &root).await?;
         let blocks = self.parts.blocks.clone();
         let synced = work(&*self.parts.executor, WorkLane::Bulk, move || blocks.sync()).await;
-        synced.map_err(|_| stopping())?.map_err(|error| put_failure(&error))?;
+        synced.map_err(|_| stopping())?.map_err(|error| store_failure(&error))?;
         let namespace = head.namespace.with(root, self.parts.clock.wall_ms(), 0);
         self.write_own_records(TableId::FILES, vec![namespace.write(files::key(head.owner))]).await
     }

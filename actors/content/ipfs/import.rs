@@ -312,8 +312,9 @@ fn report_entry(events: &mpsc::Sender<AddEvent>, path: &str, cid: Cid, dag_size_
 fn import_error(error: ContentError) -> ImportError {
     match error {
         ContentError::Read { path, source } => ImportError::Read { path: path.to_string(), source },
-        ContentError::Sink { .. } => {
-            ImportError::Store { code: Code::Store, reason: with_causes(&error) }
+        // The outer errors only say that storing failed, as `ImportError::Store` does.
+        ContentError::Sink { source } => {
+            ImportError::Store { code: Code::Store, reason: with_causes(&*source.source) }
         }
         other => ImportError::Invalid { path: String::new(), reason: with_causes(&other) },
     }

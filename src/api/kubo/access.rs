@@ -21,6 +21,8 @@ const REQUEST_HEADERS: &str = "Accept, Authorization, Content-Type, Origin, X-Re
 const EXPOSED_HEADERS: &str = "X-Stream-Output, X-Chunked-Output, X-Content-Length";
 const HOW_TO_AUTHENTICATE: &str =
     "send an API token as `Authorization: Bearer TOKEN`, or pass --api-auth";
+const FOREIGN_ORIGIN: &str =
+    "403 - Forbidden: a web page may call this API only if its origin is listed in kubo.origins";
 
 pub(crate) struct Access {
     origins: Origins,
@@ -49,8 +51,7 @@ impl Access {
             response.headers_mut().insert(ALLOW, HeaderValue::from_static("OPTIONS, POST"));
             return Some(response);
         }
-        (!self.origins.admits(&head.headers))
-            .then(|| plain(StatusCode::FORBIDDEN, "403 - Forbidden"))
+        (!self.origins.admits(&head.headers)).then(|| plain(StatusCode::FORBIDDEN, FOREIGN_ORIGIN))
     }
 
     /// The handle that acts as a request's caller, or the response that refuses its credentials.

@@ -89,7 +89,7 @@ pub enum FilesCommand {
     Sync {
         /// Local directory
         dir: PathBuf,
-        /// Absolute path; whatever is there is replaced
+        /// Absolute path; an existing file or directory is replaced
         path: String,
         /// Include hidden files
         #[arg(long)]

@@ -126,9 +126,14 @@ fn unreadable(path: &Path, error: &io::Error) -> CliError {
         .hint("give the directory of a Kubo repository, such as ~/.ipfs, that this user may read")
 }
 
+fn malformed(path: &Path, reason: &str) -> CliError {
+    CliError::new(Code::Config, format!("{} is malformed: {reason}", path.display()))
+        .hint("repair the file, or restore it from a backup of the Kubo repository")
+}
+
 fn read_json(path: &Path) -> Result<Value, CliError> {
     let bytes = read_limited(path, CONFIG_BYTES_MAX).map_err(|error| unreadable(path, &error))?;
-    serde_json::from_slice(&bytes).map_err(|error| unreadable(path, &io::Error::other(error)))
+    serde_json::from_slice(&bytes).map_err(|error| malformed(path, &error.to_string()))
 }
 
 /// The directory of the blocks, their sharding, and the directory of LevelDB.
@@ -217,8 +222,8 @@ fn inventory(path: &Path, database: &Path) -> Result<Inventory, CliError> {
             Err(reason) => left_out.push(LeftOut::lost(Kind::Key, label, reason)),
         }
     }
-    let own_name = peer_id(path)
-        .ok_or_else(|| unreadable(&config_path, &io::Error::other("it has no valid peer ID")))?;
+    let own_name =
+        peer_id(path).ok_or_else(|| malformed(&config_path, "it has no valid peer ID"))?;
     let own_key = key("self".to_owned(), own_name, secret(path, "self", own_name));
     Ok(Inventory { pins, files_root: files_root.flatten(), keys, own_key, left_out })
 }

@@ -8,7 +8,10 @@ use super::report::{Kind, LeftOut};
 
 /// Settings that are empty by default, with their counterparts.
 const SETTINGS: &[(&str, &str)] = &[
-    ("API.Authorizations", "create API tokens instead"),
+    (
+        "API.Authorizations",
+        "create a named token for each with ipfs-kit api token create, and set kubo.require_token",
+    ),
     ("API.HTTPHeaders", "set kubo.origins for cross-origin requests"),
     ("Addresses.Announce", "set ipfs.advertise"),
     ("Addresses.AppendAnnounce", "set ipfs.advertise"),

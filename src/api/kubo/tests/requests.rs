@@ -25,6 +25,8 @@ async fn a_web_page_cannot_call_it() {
     ] {
         assert_eq!(api.send("POST", "version", headers, "").await.status, status, "{headers}");
     }
+    let refused = api.send("POST", "version", "Origin: null\r\n", "").await;
+    assert!(refused.body.contains("kubo.origins"), "{}", refused.body);
     let get = api.send("GET", "version", "", "").await;
     assert!(get.status == 405 && get.head.contains("allow: options, post"), "{}", get.head);
     let granted = "access-control-allow-origin";

@@ -90,3 +90,12 @@ fn other_datastores_and_versions_are_refused() {
         assert!(format!("{error:?}").contains("--api"), "{error:?}");
     }
 }
+
+#[test]
+fn a_malformed_config_is_not_an_io_error() {
+    for text in ["{", "{}"] {
+        let directory = repository();
+        write(directory.path(), "config", text);
+        assert_eq!(open(directory.path()).err().unwrap().code(), Code::Config, "{text}");
+    }
+}
