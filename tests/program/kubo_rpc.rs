@@ -230,6 +230,7 @@ async fn peers_find_each_other_and_list_a_want() {
     let added = lines(&b, "add", &[("d", None), ("d/file", Some("provided"))]).await;
     let hash = |at: usize| added[at]["Hash"].as_str().unwrap().to_owned();
     lines(&b, &format!("routing/provide?arg={}&recursive=true", hash(1)), &[]).await;
+    a.until(&["id"], |info| info["lan_dht_peers"] == 1).await;
     until(&a, &format!("routing/findprovs?arg={}&n=1", hash(0)), |line| line["Type"] == 4).await;
     let is_listed = |line: &Value| line["Keys"] == json!([{ "/": HELLO }]);
     let listing = async {
