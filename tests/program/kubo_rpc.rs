@@ -68,6 +68,10 @@ async fn content_goes_in_and_out_with_kubos_cids_and_errors() {
     assert_eq!(added[2]["Hash"], EMPTY_DIRECTORY);
     let root = added[3]["Hash"].as_str().unwrap();
 
+    let wrapped = lines(&node, "add?w=true&n=true", &[("", Some("hello world\n"))]).await;
+    assert_eq!(wrapped[0]["Name"], HELLO);
+    assert_eq!(wrapped[1]["Hash"], "Qmdb5ca6qMr46LZPBwL6KJwPEh5TPWHBJh48koichY7swh");
+
     assert!(call(&node, &format!("cat?arg={root}/large"), &[]).await.1 == large);
     let listed = lines(&node, &format!("ls?arg={root}"), &[]).await;
     let hello = &listed[0]["Objects"][0]["Links"][1];
@@ -93,6 +97,31 @@ async fn content_goes_in_and_out_with_kubos_cids_and_errors() {
     );
     assert_eq!(error(&node, "files/stat?arg=/nothing").await, "file does not exist");
     assert_eq!(error(&node, "files/mkdir?arg=/docs").await, "file already exists");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_directory_changes_its_cid_and_reports_its_stored_part() {
+    let place = Place::new();
+    let node = Node::up(&place.node("a", &[]).await.stopped().await, &[LISTEN]).await;
+    let stat = async |path: &str| {
+        lines(&node, &format!("files/stat?arg={path}&with-local=true"), &[]).await.remove(0)
+    };
+    lines(&node, "files/mkdir?arg=/d", &[]).await;
+    lines(&node, "files/chcid?arg=/d&cid-version=1", &[]).await;
+    let empty = stat("/d").await;
+    assert_eq!(empty["Hash"], "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354");
+
+    lines(&node, "files/cp?arg=/d&arg=/twin", &[]).await;
+    let root = stat("/").await;
+    assert_eq!((&root["Local"], &root["SizeLocal"]), (&json!(true), &root["CumulativeSize"]));
+
+    let link = json!({ "Hash": { "/": HELLO }, "Name": "absent", "Tsize": 20 });
+    let directory = json!({ "Data": { "/": { "bytes": "CAE" } }, "Links": [link] }).to_string();
+    let put = lines(&node, "dag/put?store-codec=dag-pb", &[("", Some(directory.as_str()))]).await;
+    let partial = stat(&format!("/ipfs/{}", put[0]["Cid"]["/"].as_str().unwrap())).await;
+    assert_eq!(partial["Local"], false);
+    assert_eq!(partial["CumulativeSize"], partial["SizeLocal"].as_u64().unwrap() + 20);
     node.stop().await;
 }
 
@@ -166,6 +195,11 @@ async fn garbage_collection_names_the_blocks_that_leave_the_listing() {
     assert_eq!(lines(&node, "repo/gc", &[]).await, [json!({ "Key": { "/": garbage } })]);
     let after = local().await;
     assert!(after.contains(&kept) && !after.contains(&garbage), "{after:?}");
+    // The pin fails on the missing child, which shows what keeps the block until it is pinned.
+    let value = json!({ "child": { "/": HELLO } }).to_string();
+    assert_eq!(call(&node, "dag/put?pin=true", &[("", Some(value.as_str()))]).await.0, 500);
+    lines(&node, "repo/gc", &[]).await;
+    assert_eq!(local().await.len(), after.len() + 1);
     let empty_node = put("block/put?format=dag-pb&version=0", "").await;
     assert_eq!(empty_node, "QmdfTbBqBPQ7VNxZEYEj14VmRuZBkqFbiwReogJgS1zR1n");
     node.stop().await;
@@ -193,6 +227,11 @@ async fn peers_find_each_other_and_list_a_want() {
     b.until(&["id"], |info| info["lan_dht_peers"] == 1).await;
     let events = lines(&b, &format!("dht/query?arg={id}"), &[]).await;
     assert!(events.len() == 2 && events.iter().all(|event| event["ID"] == id), "{events:?}");
+    let added = lines(&b, "add", &[("d", None), ("d/file", Some("provided"))]).await;
+    let hash = |at: usize| added[at]["Hash"].as_str().unwrap().to_owned();
+    lines(&b, &format!("routing/provide?arg={}&recursive=true", hash(1)), &[]).await;
+    a.until(&["id"], |info| info["lan_dht_peers"] == 1).await;
+    until(&a, &format!("routing/findprovs?arg={}&n=1", hash(0)), |line| line["Type"] == 4).await;
     let is_listed = |line: &Value| line["Keys"] == json!([{ "/": HELLO }]);
     let listing = async {
         until(&a, "bitswap/wantlist", is_listed).await;

@@ -250,7 +250,9 @@ impl ImportSink for Intake<'_, '_> {
         bytes: &mut dyn Read,
     ) -> Result<(), ImportError> {
         let mut counted = Counted { inner: bytes, progress: self.progress };
-        if path.is_empty() {
+        if path.is_empty() && self.tree.is_some() {
+            self.tree()?.add_unnamed_file(attributes, &mut counted).map_err(import_error)?;
+        } else if path.is_empty() {
             let importer = FileImporter::new(self.params, self.hashing);
             let file = importer.import_with(&mut counted, attributes, self.sink);
             let file = file.map_err(import_error)?;
@@ -310,8 +312,9 @@ fn report_entry(events: &mpsc::Sender<AddEvent>, path: &str, cid: Cid, dag_size_
 fn import_error(error: ContentError) -> ImportError {
     match error {
         ContentError::Read { path, source } => ImportError::Read { path: path.to_string(), source },
-        ContentError::Sink { .. } => {
-            ImportError::Store { code: Code::Store, reason: with_causes(&error) }
+        // The outer errors only say that storing failed, as `ImportError::Store` does.
+        ContentError::Sink { source } => {
+            ImportError::Store { code: Code::Store, reason: with_causes(&*source.source) }
         }
         other => ImportError::Invalid { path: String::new(), reason: with_causes(&other) },
     }

@@ -25,6 +25,8 @@ async fn a_web_page_cannot_call_it() {
     ] {
         assert_eq!(api.send("POST", "version", headers, "").await.status, status, "{headers}");
     }
+    let refused = api.send("POST", "version", "Origin: null\r\n", "").await;
+    assert!(refused.body.contains("kubo.origins"), "{}", refused.body);
     let get = api.send("GET", "version", "", "").await;
     assert!(get.status == 405 && get.head.contains("allow: options, post"), "{}", get.head);
     let granted = "access-control-allow-origin";
@@ -71,7 +73,8 @@ async fn requests_that_do_not_fit_the_table_are_refused_by_name() {
         ("pin/ls?paths=a", 400, "\"paths\" of pin/ls without \"arg\""),
         ("id?peer-id=a", 400, "\"peer-id\" of id without \"arg\""),
         ("version?enc=xml", 400, "the option \"enc\""),
-        ("version?offline=true", 400, "the option \"offline\""),
+        ("cat?arg=a&offline=true", 400, "the option \"offline\" of cat"),
+        ("version?offline=true", 200, "Version"),
         ("cat?arg=a&o=x", 400, "could not convert value \"x\" to type \"int\""),
         ("cat?arg=a&o=1&offset=2", 400, "only a single value"),
         ("cat?arg=a", 500, "path does not have enough components"),
