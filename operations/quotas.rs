@@ -13,7 +13,7 @@ use ipfs_kit_core::command::{Measured, Op};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles};
-use ipfs_kit_core::pin::{Pin, direct};
+use ipfs_kit_core::pin::{Pin, SharedPin, direct};
 use ipfs_kit_core::state::ClusterState;
 use tokio::time::Instant;
 
@@ -30,7 +30,13 @@ const SEARCHED_MAX: usize = 4096;
 /// A root, whether only its first block counts, and a member that has it.
 type Survey = (Cid, bool, NodeId);
 
-fn surveys(state: &ClusterState, away: &BTreeSet<NodeId>, user: UserId) -> Vec<Survey> {
+/// The user's complete pins that have no size yet, after a `staged` root of the user's files.
+fn surveys(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    user: UserId,
+    staged: Option<&Cid>,
+) -> Vec<Survey> {
     if !Accounts(state.records()).user(user).is_some_and(|user| user.quota.needs_sizes()) {
         return Vec::new();
     }
@@ -41,7 +47,9 @@ fn surveys(state: &ClusterState, away: &BTreeSet<NodeId>, user: UserId) -> Vec<S
         let holder = pin.pinned_on().find(is_up)?;
         Some((pin.spec.cid.clone(), direct::is_direct(&pin.spec.metadata), holder))
     };
-    state.unmeasured(user).take(SEARCHED_MAX).filter_map(survey).collect()
+    let staged = staged.filter(|root| state.measured_bytes(root).is_none());
+    let staged = staged.and_then(|root| state.pins().get(root)).map(SharedPin::read);
+    staged.into_iter().chain(state.unmeasured(user)).take(SEARCHED_MAX).filter_map(survey).collect()
 }
 
 impl Operations {
@@ -57,15 +65,16 @@ impl Operations {
     pub(super) async fn measure_for_caller(&self, caller: Caller) {
         if let Some(user) = caller.principal.user() {
             // Boxed, so that the futures of other callers' requests do not have room for it.
-            Box::pin(self.measure_for(user)).await;
+            Box::pin(self.measure_for(user, None)).await;
         }
     }
 
-    /// On the leader: records the sizes of a user's complete pins, if the user's quota needs them.
-    pub(super) async fn measure_for(&self, user: UserId) {
+    /// On the leader: records the sizes of a user's complete pins and of a `staged` root of the user's files, if the
+    /// user's quota needs them.
+    pub(super) async fn measure_for(&self, user: UserId, staged: Option<&Cid>) {
         let Some(cluster) = &self.parts.cluster else { return };
         let (away, until) = (self.away(), Instant::now() + MEASURE_WITHIN);
-        let surveys = cluster.consensus.state.read(|state| surveys(state, &away, user));
+        let surveys = cluster.consensus.state.read(|state| surveys(state, &away, user, staged));
         for some in surveys.chunks(MEASURED_AT_ONCE) {
             let mut asked = Vec::new();
             for survey in some {

@@ -24,6 +24,9 @@ use super::{Caller, Operations, failure};
 
 mod listing;
 
+/// What users' claims may take of the node's tables. The rest is kept for files, tokens and the denylist.
+const CLAIMS_BYTES_MAX: u64 = limits::RECORDS_BYTES_MAX as u64 / 4 * 3;
+
 type Metadata = BTreeMap<String, String>;
 
 fn over_quota(reason: String) -> Failure {
@@ -135,6 +138,12 @@ impl Operations {
         let (quota, claims) =
             (self.standalone_quota(user)?, self.user_claims(&prefix(user, None))?);
         let usage = self.usage_for_quota(user, &quota).await?;
+        let head = self.parts.records.read(|records| records.head(TableId::USER_CLAIMS));
+        if head.bytes >= CLAIMS_BYTES_MAX {
+            let message = format!("the claims of all users have reached {CLAIMS_BYTES_MAX} bytes");
+            return Err(failure(Code::TooLarge, message)
+                .hint("remove some pins, or make this node the first master of a cluster"));
+        }
         let (id, created_ms) = match claims.iter().find(|old| old.cid == cid && old.name == name) {
             Some(old) if is_direct && !direct::is_direct(&old.metadata) => {
                 let message = format!("{cid} is already pinned recursively with this name");
@@ -152,7 +161,6 @@ impl Operations {
             }
             None => {
                 quota.admit_pin(&usage, size_bytes, true).map_err(over_quota)?;
-                let head = self.parts.records.read(|records| records.head(TableId::USER_CLAIMS));
                 let next_ms = claims.iter().map(|old| old.created_ms + 1).max().unwrap_or(0);
                 (ClaimId(head.revision + 1), next_ms.max(self.parts.clock.wall_ms()))
             }

@@ -128,7 +128,7 @@ impl Handles<ops::UserQuota, Caller> for Operations {
         };
         let (write, user) = self.read_accounts(change).await??;
         self.write_records(TableId::ACCOUNTS, vec![write], caller.anew()).await?;
-        self.measure_for(user.id).await;
+        self.measure_for(user.id, None).await;
         self.user_info(user)
     }
 }

@@ -217,6 +217,9 @@ impl Handles<ops::FilesCommit, Caller> for Operations {
     ) -> Result<Nothing, Failure> {
         let FilesCommitRequest { owner, from, root, commit } = request;
         self.check_files_owner(owner, caller)?;
+        if let Owner::User(user) = owner {
+            Box::pin(self.measure_for(user, Some(&root))).await;
+        }
         let swap = Box::new(FilesSwap { owner, from, root, commit });
         let committed = self.submit(Op::SwapFiles(swap), caller).await;
         self.release_turn(caller)?;

@@ -7,6 +7,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Guard;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::access::Credential;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{self, Verdict};
 use ipfs_kit_core::id::Cid;
@@ -177,6 +178,11 @@ impl Operations {
     }
 
     async fn commit_standalone(&self, head: &FilesHead, root: Cid) -> Result<(), Failure> {
+        // So that a user is not removed, and gets no further pin, between the check and the write.
+        let _exclusive = match head.owner {
+            Owner::User(_) => Some(self.accounts_lock.lock().await),
+            _ => None,
+        };
         self.check_standalone_files(head.owner, &root).await?;
         let blocks = self.parts.blocks.clone();
         let synced = work(&*self.parts.executor, WorkLane::Bulk, move || blocks.sync()).await;
@@ -206,6 +212,10 @@ impl Operations {
         let Err(error) = self.ask_for::<ops::FilesCommit>(request, caller).await else {
             return Ok(true);
         };
+        if error.code == Code::Quota {
+            // The revision is compared first, so this is not the answer to a repetition.
+            return Err(error);
+        }
         // Only the history can tell: even a refusal may answer the repetition of a commit that took effect.
         let now = self.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await;
         let now = now.ok().filter(|now| now.owner == owner);

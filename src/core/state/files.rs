@@ -90,6 +90,9 @@ impl ClusterState {
             let reason = format!("{root} has fewer than {} replicas", staged.replicas_min);
             return Err(Refusal::Config { reason });
         }
+        if let Owner::User(user) = owner {
+            self.check_measured_files(*user, root)?;
+        }
         let new = old.with(root.clone(), self.clock_ms, *commit);
         self.plan_records(TableId::FILES, &[new.write(files::key(*owner))])?;
         let spec = PinSpec {

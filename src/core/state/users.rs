@@ -12,7 +12,7 @@ use crate::delta::Change;
 use crate::files;
 use crate::id::{Cid, NodeId};
 use crate::limits;
-use crate::pin::{Pin, PinSpec, SharedPin};
+use crate::pin::{Pin, PinSpec, SharedPin, direct};
 use crate::records::TableId;
 use crate::task::TaskRefusal;
 use crate::task::spec::TaskSpec;
@@ -66,14 +66,35 @@ impl ClusterState {
     pub(super) fn check_quota(&self, user: UserId, spec: &PinSpec) -> Result<(), Refusal> {
         let quota = self.quota(user)?;
         let is_same = |old: &Claim| old.owner == Owner::User(user) && old.name == spec.name;
-        if quota == Quota::default()
-            || self.with_claims(&spec.cid, |claims| claims.iter().any(is_same))
-        {
+        if quota == Quota::default() {
             return Ok(());
         }
-        let measured = self.measured_bytes(&spec.cid);
+        let is_changed = self.with_claims(&spec.cid, |claims| claims.iter().any(is_same));
+        let pin = self.pins.get(&spec.cid).map(SharedPin::read);
+        // The size of a direct pin says nothing about the blocks below its root.
+        let is_widened = !direct::is_direct(&spec.metadata)
+            && pin.is_some_and(|pin| direct::is_direct(&pin.spec.metadata));
+        if is_changed && !is_widened {
+            return Ok(());
+        }
+        let measured = self.measured_bytes(&spec.cid).filter(|_| !is_widened);
         let size_bytes = measured.or(spec.size_bytes).unwrap_or(0);
-        quota.admit_pin(&self.quota_usage(user), size_bytes, measured.is_some()).map_err(exceeded)
+        let used = self.quota_usage(user);
+        let used = QuotaUsage { pins: used.pins.saturating_sub(is_changed.into()), ..used };
+        quota.admit_pin(&used, size_bytes, measured.is_some()).map_err(exceeded)
+    }
+
+    /// Whether a staged root may become a user's current one. Staging goes by the sizes in links, which the user can
+    /// forge, so this goes by measured ones.
+    pub(super) fn check_measured_files(&self, user: UserId, root: &Cid) -> Result<(), Refusal> {
+        let quota = self.quota(user)?;
+        let old_bytes = self.files_root(user).map_or(Some(0), |old| self.measured_bytes(&old));
+        match self.measured_bytes(root).zip(old_bytes) {
+            Some((new, old)) if new > old => {
+                quota.admit_bytes(self.quota_usage(user).bytes, new - old).map_err(exceeded)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Whether a user's mutable files may get a new root. One that is no larger is always accepted, so that a user who

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::access::Visibility;
-use crate::command::{Measured, Op, Outcome, Placed, PlacedClaim};
+use crate::command::{FilesSwap, Measured, Op, Outcome, Placed, PlacedClaim};
 use crate::constraint::Constraint;
 use crate::fixture::{World, cid, pin_spec};
 use crate::level::Level;
 use crate::ops::ClaimLsRequest;
+use crate::pin::ReplicaState;
 use crate::pin::network::{ORIGINS_KEY, origins};
 use crate::query;
 use crate::setting::Setting;
@@ -102,4 +103,50 @@ fn a_shared_root_has_all_origins_and_shows_each_caller_its_own() {
     assert_eq!(Accounts(world.state.records()).user(user), None);
     assert_eq!(origins(&world.state.pins()[&cid(1)].read().spec.metadata), ["/p2p/shared"]);
     assert_eq!(world.state.broken_claims(), Vec::<String>::new());
+}
+
+fn measure(world: &mut World, root: u64, is_direct: bool, size_bytes: u64) {
+    world.run(Op::Measure { sizes: vec![Measured { cid: cid(root), is_direct, size_bytes }] });
+}
+
+#[test]
+fn making_a_direct_pin_recursive_counts_as_an_unfinished_pin() {
+    let (mut world, user) = world_with(Quota { unfinished_pins: Some(1), ..Quota::default() });
+    let owner = Owner::User(user);
+    for root in [1, 2] {
+        let metadata = direct::marked(Default::default(), true);
+        assert!(claim(&mut world, owner, PinSpec { metadata, ..pin_spec(root, 1, 1) }));
+        measure(&mut world, root, true, 10);
+    }
+    assert!(claim(&mut world, owner, pin_spec(1, 1, 1)));
+    assert!(!claim(&mut world, owner, pin_spec(2, 1, 1)));
+    assert!(!claim(&mut world, owner, PinSpec { name: "other".into(), ..pin_spec(2, 1, 1) }));
+}
+
+/// Stages a root whose links state one byte, measures it, and commits it.
+fn commit_files(world: &mut World, user: UserId, root: u64, size_bytes: u64) -> Outcome {
+    let owner = Owner::User(user);
+    let spec = PinSpec {
+        name: files::staged_claim(owner),
+        expires_ms: Some(world.state.clock_ms() + files::STAGED_MS),
+        size_bytes: Some(1),
+        ..pin_spec(root, 1, 1)
+    };
+    let placed = Placed { spec, holders: vec![NodeId(2)] };
+    let claim = Box::new(PlacedClaim { placed, constraint: Constraint::default() });
+    assert!(world.run(Op::StageFiles { owner, claim }).index().is_some());
+    world.report(root, 2, ReplicaState::Pinned);
+    measure(world, root, false, size_bytes);
+    let from = world.state.namespace(owner).unwrap().revision();
+    world.run(Op::SwapFiles(Box::new(FilesSwap { owner, from, root: cid(root), commit: root })))
+}
+
+#[test]
+fn files_are_committed_by_their_measured_size() {
+    let (mut world, user) = world_with(Quota { bytes: Some(100), ..Quota::default() });
+    assert!(commit_files(&mut world, user, 1, 90).index().is_some());
+    let refused = commit_files(&mut world, user, 2, 101);
+    assert!(matches!(refused, Outcome::Refused(Refusal::Quota { .. })), "{refused:?}");
+    assert!(commit_files(&mut world, user, 3, 50).index().is_some());
+    assert_eq!(world.state.quota_usage(user).bytes, 50);
 }
