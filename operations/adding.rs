@@ -161,6 +161,8 @@ impl Operations {
         let mut kept = Vec::new();
         for ((pin, claim), lease) in pins.into_iter().zip(leases) {
             let index = Some(pin.revision);
+            // Now, because later looks at the pin include the claims that the caller may not see.
+            let claims_beside = pin.claim_count.saturating_sub(1);
             let (pin, shown) = match ack {
                 Ack::Replicated => self.wait_for_true_copies(pin, &claim, events).await?,
                 Ack::Local if pin.durable_copies() == 0 => (pin, Shown::NotAll(0)),
@@ -173,7 +175,6 @@ impl Operations {
             if shown == Shown::All {
                 self.release(lease).await;
             }
-            let claims_beside = pin.claim_count.saturating_sub(1);
             let (copies, (_, needed, _)) = (pin.durable_copies(), claim.stands(&pin));
             let unverified = match shown {
                 Shown::All => 0,

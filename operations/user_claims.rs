@@ -45,12 +45,18 @@ impl Operations {
         cid: Option<&Cid>,
         visibility: Visibility,
     ) -> Result<Vec<UserClaim>, Failure> {
-        let mut claims = match visibility {
+        let users: Vec<UserId> = match visibility {
             Visibility::Shared => Vec::new(),
-            Visibility::Only(user) => self.user_claims(&prefix(user, cid))?,
-            Visibility::All => self.user_claims("")?,
+            Visibility::Only(user) => vec![user],
+            Visibility::All => {
+                self.known_accounts(|all| all.users().iter().map(|user| user.id).collect())
+            }
         };
-        claims.retain(|claim| cid.is_none_or(|cid| *cid == claim.cid));
+        let mut claims = Vec::new();
+        for user in users {
+            claims.extend(self.user_claims(&prefix(user, cid))?);
+        }
+        claims.sort_by_key(|claim| claim.id);
         Ok(claims)
     }
 

@@ -217,7 +217,7 @@ pub fn visible_page(
     let part = request.name.as_deref().unwrap_or_default();
     let mut items = Vec::new();
     let mut last: Option<&SharedPin> = None;
-    for (scanned, pin) in state.pins_after(request.after.as_ref()).enumerate() {
+    for (scanned, pin) in state.pins_to_list(visibility, request.after.as_ref()).enumerate() {
         if items.len() == limit || scanned == SCAN_MAX {
             return PinPage { items, next: last.map(SharedPin::cid) };
         }

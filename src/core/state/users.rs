@@ -1,10 +1,12 @@
 //! What named users have in the state: their quotas, their removal, and the audit log.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 
 use super::ClusterState;
 use super::apply::Executed;
-use crate::access::{task_namespace, task_owner};
+use crate::access::{Visibility, task_namespace, task_owner};
 use crate::accounts::{self, Accounts, Quota, QuotaUsage, log};
 use crate::claim::{Claim, Owner, UserId};
 use crate::command::Refusal;
@@ -29,6 +31,26 @@ impl ClusterState {
         let account = Accounts(self.records()).user(user);
         let removed = || Refusal::Config { reason: format!("the user {user} was removed") };
         account.map(|account| account.quota).ok_or_else(removed)
+    }
+
+    /// The pins behind a root that a listing has to look at, in order. For a named user these are only the user's, so
+    /// that a page neither scans the pins of others nor returns one of their roots as its cursor.
+    pub fn pins_to_list(
+        &self,
+        visibility: Visibility,
+        after: Option<&Cid>,
+    ) -> impl Iterator<Item = &SharedPin> {
+        let (all, own) = match visibility {
+            Visibility::Only(user) => {
+                let roots = self.roots_of(Owner::User(user));
+                let behind = roots.filter(|root| after.is_none_or(|after| root > after));
+                (None, behind.collect::<BTreeSet<Cid>>())
+            }
+            Visibility::All | Visibility::Shared => (Some(self.pins.after(after)), BTreeSet::new()),
+        };
+        all.into_iter()
+            .flatten()
+            .chain(own.into_iter().filter_map(move |root| self.pins.get(&root)))
     }
 
     /// The current root of a user's mutable files.

@@ -12,10 +12,16 @@ use super::{Position, Slice, Source};
 use crate::record::{TIER, owner_name};
 
 /// The pin at a position, some of whose rows may be left, and those behind it.
-fn pins_from(state: &ClusterState, after: Option<&Position>) -> impl Iterator<Item = Rc<Pin>> {
+fn pins_from(
+    state: &ClusterState,
+    visibility: Visibility,
+    after: Option<&Position>,
+) -> impl Iterator<Item = Rc<Pin>> {
     let root = after.and_then(|(root, ..)| root.as_ref());
-    let pins =
-        root.and_then(|root| state.pins().get(root)).into_iter().chain(state.pins_after(root));
+    let pins = root
+        .and_then(|root| state.pins().get(root))
+        .into_iter()
+        .chain(state.pins_to_list(visibility, root));
     pins.map(|pin| Rc::new(pin.read()))
 }
 
@@ -23,7 +29,7 @@ pub(super) fn claims(
     &Source { state, away, visibility, .. }: &Source<'_>,
     after: Option<&Position>,
 ) -> Slice {
-    let rows = pins_from(state, after).flat_map(|pin| {
+    let rows = pins_from(state, visibility, after).flat_map(|pin| {
         let status = pin_status(state, away, &pin);
         state.claims_where(&pin, |claim| visibility.shows(claim.owner)).into_iter().map(
             move |claim| {
@@ -72,7 +78,7 @@ pub(super) fn placements(
         visibility == Visibility::All
             || !state.claims_where(pin, |claim| visibility.shows(claim.owner)).is_empty()
     };
-    let rows = pins_from(state, after).filter(is_visible).flat_map(|pin| {
+    let rows = pins_from(state, visibility, after).filter(is_visible).flat_map(|pin| {
         let copies = pin.replicas.iter().map(|(node, copy)| {
             ((Some(pin.spec.cid.clone()), node.0, 0), (Rc::clone(&pin), *node, copy.clone()))
         });

@@ -1,14 +1,11 @@
 //! Users' claims: quotas, creation times, visibility, origins and removal.
 
-use std::collections::BTreeSet;
-
 use super::*;
-use crate::access::Visibility;
 use crate::command::{FilesSwap, Measured, Op, Outcome, Placed, PlacedClaim};
 use crate::constraint::Constraint;
 use crate::fixture::{World, cid, pin_spec};
 use crate::level::Level;
-use crate::ops::ClaimLsRequest;
+use crate::ops::{ClaimLsRequest, PinLsRequest};
 use crate::pin::ReplicaState;
 use crate::pin::network::{ORIGINS_KEY, origins};
 use crate::query;
@@ -149,4 +146,22 @@ fn files_are_committed_by_their_measured_size() {
     assert!(matches!(refused, Outcome::Refused(Refusal::Quota { .. })), "{refused:?}");
     assert!(commit_files(&mut world, user, 3, 50).index().is_some());
     assert_eq!(world.state.quota_usage(user).bytes, 50);
+}
+
+#[test]
+fn a_user_lists_without_looking_at_the_pins_of_others() {
+    let (mut world, user) = world_with(Quota::default());
+    for root in 1..=6 {
+        let owner = if root % 3 == 0 { Owner::User(user) } else { Owner::Cluster };
+        claim(&mut world, owner, pin_spec(root, 1, 1));
+    }
+    let (visibility, away) = (Visibility::Only(user), BTreeSet::new());
+    assert_eq!(world.state.pins_to_list(visibility, None).count(), 2);
+    let request = PinLsRequest { limit: Some(1), ..Default::default() };
+    let first = query::visible_page(&world.state, &away, &request, visibility);
+    let request = PinLsRequest { after: first.next, ..request };
+    let second = query::visible_page(&world.state, &away, &request, visibility);
+    assert_eq!(second.next, None);
+    let listed = first.items.into_iter().chain(second.items).map(|pin| pin.cid);
+    assert_eq!(listed.collect::<BTreeSet<_>>(), BTreeSet::from([cid(3), cid(6)]));
 }
