@@ -1,11 +1,13 @@
-//! The audit log: an entry is written by the node that has carried out an administrative change.
+//! The audit log. The node that has carried out an administrative change commits its entry afterwards. A change of
+//! pins, files or tasks by a named token is recorded by its own command.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::accounts::activity::{Activity, Change};
 use ipfs_kit_core::accounts::log::{self, AuditEntry, REQUEST_BYTES_MAX};
-use ipfs_kit_core::command::Op;
+use ipfs_kit_core::command::{Author, Op};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{self, AuditList, Erased, Handles, Nothing, Route};
@@ -45,6 +47,21 @@ impl Operations {
         Ok(response)
     }
 
+    /// Who the caller is, if it has presented a named token. These exist only where [`Feature::Users`] does.
+    pub(super) fn author(&self, caller: Caller) -> Option<Author> {
+        // Without a credential, it is this node that acts for a user.
+        let (user, token) = caller.credential.map(|_| self.names_of(caller))?;
+        Some(Author { node: caller.member, user, token: token? })
+    }
+
+    /// On a standalone node: records a change by a named token, in memory.
+    pub(super) fn note_change(&self, caller: Caller, change: Change) {
+        if let Some(author) = self.author(caller) {
+            let entry = change.entry(author, self.parts.clock.wall_ms());
+            self.own_activity.write(|activity| activity.push(entry));
+        }
+    }
+
     async fn record(&self, entry: &AuditEntry) -> Result<(), Failure> {
         let json = serde_json::to_vec(entry);
         let entry = Bytes::from(json.map_err(|error| failure(Code::Internal, error.to_string()))?);
@@ -63,9 +80,15 @@ impl Operations {
 impl Handles<ops::AuditLs, Caller> for Operations {
     async fn handle(&self, _: Nothing, caller: Caller) -> Result<AuditList, Failure> {
         self.check_administrator(caller)?;
-        let items = self.read_records(log::entries).await?.map_err(|error| {
+        let mut items = self.read_records(log::entries).await?.map_err(|error| {
             failure(Code::Corrupt, format!("an entry of the audit log cannot be decoded: {error}"))
         })?;
+        let mut add = |activity: &Activity| items.extend(activity.entries().cloned());
+        match self.parts.consensus() {
+            Some(consensus) => consensus.state.read(|state| add(state.activity())),
+            None => self.own_activity.read(add),
+        }
+        items.sort_by_key(|entry| entry.at_ms);
         Ok(AuditList { items })
     }
 }

@@ -21,6 +21,10 @@ impl Operations {
     /// takes effect when they have long been answered elsewhere.
     pub(super) async fn submit(&self, op: Op, caller: Caller) -> Result<Outcome, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
+        let op = match self.author(caller) {
+            Some(author) => op.attributed_to(author),
+            None => op,
+        };
         let begun = Instant::now();
         let request = caller.request.unwrap_or_else(|| cluster.requests.next());
         let member = caller.member.unwrap_or(cluster.node);

@@ -12,6 +12,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::{SubmitError, no_quorum};
 use ipfs_kit_actors::node::Parts;
 use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_core::accounts::activity::Activity;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::{Cid, NodeId};
@@ -133,6 +134,8 @@ pub struct Operations {
     follows_changed: Notify,
     /// Held from reading users, tokens, or a standalone node's claims and audit log, until they are changed.
     accounts_lock: Mutex<()>,
+    /// What named tokens have changed on a standalone node since it started.
+    own_activity: Shared<Activity>,
     /// The queue of edits to mutable files, and the turns to commit them.
     files: files::queue::Files,
 }
@@ -158,6 +161,7 @@ impl Operations {
             follow_lock: Mutex::new(()),
             follows_changed: Notify::new(),
             accounts_lock: Mutex::new(()),
+            own_activity: Shared::default(),
             files: files::queue::Files::default(),
         }
     }

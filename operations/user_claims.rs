@@ -7,9 +7,10 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_actors::content::guard::Whole;
 use ipfs_kit_core::access::Visibility;
+use ipfs_kit_core::accounts::activity::Change;
 use ipfs_kit_core::accounts::standalone::{UserClaim, prefix};
 use ipfs_kit_core::accounts::{self, Quota, QuotaUsage};
-use ipfs_kit_core::claim::{ClaimId, Owner, UserId};
+use ipfs_kit_core::claim::{ClaimId, Owner, UserId, Which};
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
@@ -124,11 +125,15 @@ impl Operations {
         metadata: Metadata,
         caller: Caller,
     ) -> Result<(), Failure> {
+        let cid: Cid = whole.root().into();
+        let change = Change::pinned(&cid, &name);
         match caller.principal.user() {
             // The guard in `whole` protects the blocks until the claim does.
-            Some(user) => self.write_user_claim(user, whole.root().into(), name, metadata).await,
-            None => self.hold(whole, name, metadata).await,
+            Some(user) => self.write_user_claim(user, cid, name, metadata).await?,
+            None => self.hold(whole, name, metadata).await?,
         }
+        self.note_change(caller, change);
+        Ok(())
     }
 
     async fn write_user_claim(
@@ -180,7 +185,16 @@ impl Operations {
         request: PinAddRequest,
         caller: Caller,
     ) -> Result<PinInfo, Failure> {
-        let Some(user) = caller.principal.user() else { return self.own_pin_add(request).await };
+        let change = Change::pinned(&request.cid, &request.name);
+        let pin = match caller.principal.user() {
+            Some(user) => self.user_pin_add(request, user).await?,
+            None => self.own_pin_add(request).await?,
+        };
+        self.note_change(caller, change);
+        Ok(pin)
+    }
+
+    async fn user_pin_add(&self, request: PinAddRequest, user: UserId) -> Result<PinInfo, Failure> {
         let PinAddRequest { cid, name, metadata, replicas_min, replicas_max, .. } = request;
         let ends = request.expires_in_ms.or(request.expires_ms).is_some();
         check_own(&name, &metadata, replicas_max.or(replicas_min), ends, &request.constraint)?;
@@ -200,6 +214,21 @@ impl Operations {
     }
 
     pub(super) async fn standalone_pin_rm(
+        &self,
+        request: PinRmRequest,
+        caller: Caller,
+    ) -> Result<PinRemoved, Failure> {
+        let which = match request.name.clone() {
+            _ if request.all => Which::All,
+            Some(name) => Which::Named(name),
+            None => Which::Only,
+        };
+        let removed = self.remove_standalone_pin(request, caller).await?;
+        self.note_change(caller, Change::unpinned(&removed.cid, &which));
+        Ok(removed)
+    }
+
+    async fn remove_standalone_pin(
         &self,
         request: PinRmRequest,
         caller: Caller,

@@ -52,7 +52,7 @@ impl Edit {
 /// An edit that waits for its commit.
 pub(super) struct Queued {
     pub(super) edit: Arc<Edit>,
-    /// The token of the named user whose files it changes; `None` for the files that other callers share.
+    /// The named token that makes it; `None` for all other callers.
     pub(super) credential: Option<Credential>,
     /// Keeps the content that the edit links, even if its caller stops waiting.
     pub(super) _content: Option<Guard>,

@@ -7,6 +7,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Guard;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::access::Credential;
+use ipfs_kit_core::accounts::activity::Change;
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{self, Verdict};
@@ -50,9 +51,12 @@ pub(crate) fn task(operations: Arc<Operations>) -> ChildSpec {
 }
 
 impl Operations {
-    /// Who commits a caller's edits. The leader must verify a named user; everybody else shares this node's namespace.
+    /// Who commits a caller's edits. The leader verifies and records a named token; everybody else acts as this node.
     pub(super) fn files_caller(&self, caller: Caller) -> Caller {
-        if caller.principal.user().is_some() { caller } else { self.local_caller() }
+        match caller.credential {
+            Some(Credential::Token(_)) => caller,
+            Some(Credential::Anonymous) | None => self.local_caller(),
+        }
     }
 
     /// Queues an edit, and waits until it is durable and visible through every member.
@@ -171,6 +175,7 @@ impl Operations {
         }
         if self.parts.cluster.is_none() {
             self.commit_standalone(&snapshot.head, root.clone()).await?;
+            self.note_change(caller, Change::committed(&root));
         } else if !self.commit_replicated(&snapshot.head, &built, caller).await? {
             return Ok(None);
         }

@@ -1,7 +1,8 @@
 //! Named users, their quotas, and API tokens: rows of one key-value table, in a cluster or on a standalone node.
 //!
 //! Values are JSON, so that later versions can add fields. A row that cannot be decoded grants nothing. [`log`] is the
-//! record of administrative changes, and [`standalone`] has the claims of users on a node without a cluster.
+//! record of administrative changes, [`activity`] that of other changes, and [`standalone`] has the claims of users on a
+//! node without a cluster.
 
 use std::collections::BTreeSet;
 
@@ -14,6 +15,7 @@ use crate::claim::UserId;
 use crate::id::TokenId;
 use crate::records::{Records, TableId, Write};
 
+pub mod activity;
 pub mod log;
 pub mod standalone;
 #[cfg(test)]

@@ -15,7 +15,10 @@ use crate::setting::{Setting, config};
 use crate::task::messages::TaskOp;
 use crate::task::{TaskId, TaskRefusal};
 
+mod attributed;
 mod words;
+
+pub use attributed::{Author, ClientOp};
 
 /// One log entry: commands in order, and the leader's clock.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -258,6 +261,13 @@ pub enum Op {
     Audit {
         /// The entry as JSON.
         entry: Bytes,
+    },
+    /// A change by a named token, which the audit log records if it takes effect.
+    Attributed {
+        /// Who makes it.
+        author: Box<Author>,
+        /// The change.
+        op: Box<ClientOp>,
     },
 }
 

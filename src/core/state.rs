@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::accounts::activity::Activity;
 use crate::command::{Outcome, RequestId};
 use crate::delta::{Change, SetHash};
 use crate::id::{Cid, ClusterId, Incarnation, NodeId, PeerKey, TokenId};
@@ -103,6 +104,7 @@ pub struct ClusterState {
     pub(crate) tasks: Tasks,
     pub(crate) versions: versions::Versions,
     pub(crate) windows: BTreeMap<NodeId, Window>,
+    pub(crate) activity: Activity,
     pub(crate) hash: SetHash,
     /// Derived: what each member is asked to hold.
     pub(crate) holdings: BTreeMap<NodeId, Holdings>,

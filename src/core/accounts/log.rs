@@ -12,7 +12,7 @@ pub const ENTRIES_MAX: usize = 1000;
 /// Bytes of a request that an entry keeps.
 pub const REQUEST_BYTES_MAX: usize = 400;
 
-/// One administrative change that succeeded.
+/// One change that succeeded.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AuditEntry {
     /// When it was made, in milliseconds since the Unix epoch.
@@ -25,7 +25,7 @@ pub struct AuditEntry {
     pub token: Option<String>,
     /// The operation's name.
     pub operation: String,
-    /// Its request as JSON, cut off after 400 bytes.
+    /// Its request as JSON, or for pins, files and tasks what it changed; cut off after 400 bytes.
     pub request: String,
 }
 

@@ -61,6 +61,9 @@ impl Op {
             Self::Measure { sizes } => format!("record the sizes of {} roots", sizes.len()),
             Self::RemoveUser { user } => format!("remove the user {user}"),
             Self::Audit { .. } => "append to the audit log".to_owned(),
+            Self::Attributed { author, op } => {
+                format!("{}, by the token {}", op.to_op().in_words(), author.token)
+            }
             Self::Task(op) => op.in_words(),
             Self::WriteRecords { table, writes } => {
                 format!("write {} rows of {table:?}", writes.len())

@@ -71,7 +71,7 @@ crate::operations! {
         /// store the hash of a new API token
         ApiTokenStore = "api.token.store" [Everyone, Node, Leader, Internal] Admin + Audited:
             ApiTokenStoreRequest => ApiTokenInfo, r#"{"token":{"name":"ci","scopes":["pin"]},"hash":"00"}"#;
-        /// list the latest administrative changes, and who made them
+        /// list the latest changes, and who made them
         AuditLs = "audit.ls" [Everyone, Node, Master]:
             Nothing => AuditList, "{}";
         /// show the blocks exchanged with IPFS peers

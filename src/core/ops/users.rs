@@ -138,9 +138,9 @@ pub struct ApiTokenRequest {
     pub name: String,
 }
 
-/// The latest administrative changes.
+/// The latest changes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AuditList {
-    /// At most 1000, oldest first.
+    /// Oldest first: at most 1000 administrative ones, and 5000 of pins, files and tasks by named tokens.
     pub items: Vec<AuditEntry>,
 }

@@ -56,7 +56,12 @@ impl ClusterState {
     }
 
     /// Carries out what [`ClusterState::judge`] lets through.
-    fn execute(&mut self, op: &Op, standing: Standing, out: &mut Vec<Change>) -> Executed {
+    pub(super) fn execute(
+        &mut self,
+        op: &Op,
+        standing: Standing,
+        out: &mut Vec<Change>,
+    ) -> Executed {
         if let Some(outcome) = self.admitted_before(op) {
             return Ok(outcome);
         }
@@ -123,6 +128,7 @@ impl ClusterState {
             Op::Measure { sizes } => self.record_sizes(sizes),
             Op::RemoveUser { user } => self.remove_user(*user, out),
             Op::Audit { entry } => self.append_to_audit_log(entry, out),
+            Op::Attributed { author, op } => self.execute_attributed(author, op, standing, out),
         }
     }
 

@@ -107,6 +107,7 @@ impl ClusterState {
             Op::StageFiles { owner, claim } => self.judge_stage(*owner, claim),
             Op::SwapFiles(swap) => self.plan_files_swap(swap).map(drop),
             Op::Task(op) => Ok(self.judge_task(op)?),
+            Op::Attributed { op, .. } => self.judge(&op.to_op(), standing),
             Op::Report { .. } | Op::Expire => Ok(()),
             op => self.judge_pins(op),
         }

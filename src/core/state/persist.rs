@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::versions::{Shard, Stamp};
 use super::{Claimed, ClusterState, Shared, Slot, TokenRecord, Window};
+use crate::accounts::log::AuditEntry;
 use crate::claim::ClaimId;
 use crate::codec::{self, Kind};
 use crate::delta::SetHash;
@@ -69,6 +70,7 @@ pub(crate) enum Piece {
     Shard(ShardId, Shard),
     /// Before the claims, whose ledgers are derived from them.
     Sizes(Vec<(Cid, u64)>),
+    Activity(Vec<AuditEntry>),
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -133,6 +135,7 @@ impl ClusterState {
         )?;
         self.save_tasks(&mut put)?;
         self.save_versions(&mut put)?;
+        put_chunks(self.activity.entries().cloned(), PIECE_ITEMS_MAX, Piece::Activity, &mut put)?;
         let end = Piece::End { digest: *hasher.finalize().as_bytes() };
         write_piece(&codec::seal(Kind::State, &end), &mut sink)
     }
@@ -348,6 +351,7 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
             let sizes: Vec<(Slot, u64)> = sizes.into_iter().filter_map(known).collect();
             state.claims.sizes.extend(sizes);
         }
+        Piece::Activity(items) => items.into_iter().for_each(|entry| state.activity.push(entry)),
         Piece::End { .. } => {}
     }
 }

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::ClusterState;
-use super::apply::Executed;
+use super::apply::{Executed, Standing};
 use crate::access::{Visibility, task_namespace, task_owner};
+use crate::accounts::activity::{self, Activity};
 use crate::accounts::{self, Accounts, Quota, QuotaUsage, log};
 use crate::claim::{Claim, Owner, UserId};
-use crate::command::Refusal;
+use crate::command::{Author, ClientOp, Refusal};
 use crate::delta::Change;
 use crate::files;
 use crate::id::{Cid, NodeId};
@@ -173,6 +174,25 @@ impl ClusterState {
         }
         self.write_records(TableId::FILES, &[accounts::remove(files::key(owner))], out)?;
         self.write_records(TableId::ACCOUNTS, &[accounts::remove_user(user)], out)
+    }
+
+    pub(super) fn execute_attributed(
+        &mut self,
+        author: &Author,
+        op: &ClientOp,
+        standing: Standing,
+        out: &mut Vec<Change>,
+    ) -> Executed {
+        let outcome = self.execute(&op.to_op(), standing, out)?;
+        if let Some(change) = activity::Change::of(op, &outcome) {
+            self.activity.push(change.entry(author.clone(), self.clock_ms));
+        }
+        Ok(outcome)
+    }
+
+    /// The latest changes of pins, files and tasks by named tokens.
+    pub fn activity(&self) -> &Activity {
+        &self.activity
     }
 
     pub(super) fn append_to_audit_log(&mut self, entry: &Bytes, out: &mut Vec<Change>) -> Executed {

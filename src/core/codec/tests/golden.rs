@@ -44,6 +44,7 @@ fn current() -> Samples {
         cache::figures::Tier,
         claim::Owner,
         claim::Which,
+        command::ClientOp,
         command::Entry,
         command::Op,
         command::Outcome,

@@ -165,3 +165,34 @@ fn a_user_lists_without_looking_at_the_pins_of_others() {
     let listed = first.items.into_iter().chain(second.items).map(|pin| pin.cid);
     assert_eq!(listed.collect::<BTreeSet<_>>(), BTreeSet::from([cid(3), cid(6)]));
 }
+
+#[test]
+fn the_command_of_a_named_token_records_what_took_effect() {
+    let (mut world, user) = world_with(Quota { pins: Some(2), ..Quota::default() });
+    let author = Author { node: Some(NodeId(2)), user: Some("alice".into()), token: "ci".into() };
+    let (owner, which) = (Owner::User(user), crate::claim::Which::Only);
+    let placed = |root| Placed { spec: pin_spec(root, 1, 1), holders: vec![NodeId(2)] };
+    let wanted = |root| PlacedClaim { placed: placed(root), constraint: Constraint::default() };
+    let release = Op::Release { cid: cid(1), owner, which };
+    let claim = Op::Claim { owner, claims: (1..=3_u64).map(wanted).collect() };
+    // The third claim and the second release are refused.
+    for op in [claim, release.clone(), release] {
+        world.run(op.attributed_to(author.clone()));
+    }
+    let loaded = ClusterState::from_bytes(&world.state.to_bytes()).unwrap();
+    let entries: Vec<_> = loaded.activity().entries().collect();
+    let said: Vec<_> =
+        entries.iter().map(|it| format!("{} {}", it.operation, it.request)).collect();
+    let (one, two) = (cid(1), cid(2));
+    let added = format!(r#"pins.add {{"count":2,"cids":["{one}","{two}"]}}"#);
+    assert_eq!(said, [added, format!(r#"pin.rm {{"cid":"{one}"}}"#)]);
+    assert_eq!(
+        (entries[0].user.as_deref(), entries[0].token.as_deref()),
+        (Some("alice"), Some("ci"))
+    );
+
+    let mut full = loaded.activity().clone();
+    (0..activity::ENTRIES_MAX).for_each(|_| full.push(entries[1].clone()));
+    assert_eq!(full.entries().count(), activity::ENTRIES_MAX);
+    assert!(full.entries().all(|entry| entry.operation == "pin.rm"));
+}

@@ -1,0 +1,109 @@
+//! The part of the audit log that has the changes of pins, files and tasks by named tokens.
+//!
+//! They are frequent, so only masters keep them, and they have their own limit: they cannot push out the administrative
+//! changes of [`super::log`].
+
+use std::collections::VecDeque;
+
+use serde_json::Value;
+
+use super::log::{AuditEntry, REQUEST_BYTES_MAX};
+use crate::claim::Which;
+use crate::command::{Author, ClientOp, Outcome};
+use crate::id::Cid;
+use crate::task::messages::TaskOp;
+
+/// Entries that are kept.
+pub const ENTRIES_MAX: usize = 5000;
+/// Roots that the entry of a batch names.
+const ROOTS_NAMED: usize = 5;
+
+/// The latest entries.
+#[derive(Clone, Debug, Default)]
+pub struct Activity(VecDeque<AuditEntry>);
+
+impl Activity {
+    /// Adds an entry, and drops the oldest one beyond [`ENTRIES_MAX`].
+    pub fn push(&mut self, entry: AuditEntry) {
+        if self.0.len() >= ENTRIES_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(entry);
+    }
+
+    /// The entries, oldest first.
+    pub fn entries(&self) -> impl Iterator<Item = &AuditEntry> {
+        self.0.iter()
+    }
+}
+
+/// What an entry says was changed. Masters derive it when they apply a command, so other wording needs a new cluster
+/// version.
+#[derive(Debug)]
+pub struct Change {
+    operation: &'static str,
+    json: String,
+}
+
+impl Change {
+    /// A claim was made or changed.
+    pub fn pinned(cid: &Cid, name: &str) -> Self {
+        let json = format!(r#"{{"cid":"{cid}","name":{}}}"#, Value::from(name));
+        Self { operation: "pin.add", json }
+    }
+
+    /// Claims were removed.
+    pub fn unpinned(cid: &Cid, which: &Which) -> Self {
+        let json = match which {
+            Which::Named(name) => Self::pinned(cid, name).json,
+            Which::All => format!(r#"{{"cid":"{cid}","all":true}}"#),
+            Which::Only | Which::Numbered(_) => format!(r#"{{"cid":"{cid}"}}"#),
+        };
+        Self { operation: "pin.rm", json }
+    }
+
+    /// Mutable files got a new root.
+    pub fn committed(root: &Cid) -> Self {
+        Self { operation: "files.commit", json: format!(r#"{{"root":"{root}"}}"#) }
+    }
+
+    /// What a command has changed; `None` if nothing.
+    pub(crate) fn of(op: &ClientOp, outcome: &Outcome) -> Option<Self> {
+        let task = |operation, id: u64| Self { operation, json: format!(r#"{{"id":{id}}}"#) };
+        Some(match (op, outcome) {
+            (ClientOp::Claim(_, claims), Outcome::Each { refused, .. }) => {
+                let is_made = |at: &u32| refused.binary_search_by_key(at, |it| it.0).is_err();
+                let made = (0_u32..).zip(claims).filter(|(at, _)| is_made(at));
+                let made: Vec<_> = made.map(|(_, claim)| &claim.placed.spec).collect();
+                match made[..] {
+                    [] => return None,
+                    [spec] => Self::pinned(&spec.cid, &spec.name),
+                    _ => {
+                        let named = made.iter().take(ROOTS_NAMED).map(|spec| spec.cid.to_string());
+                        let (count, cids) = (made.len(), named.collect::<Value>());
+                        let json = format!(r#"{{"count":{count},"cids":{cids}}}"#);
+                        Self { operation: "pins.add", json }
+                    }
+                }
+            }
+            (ClientOp::Release(cid, _, which), _) => Self::unpinned(cid, which),
+            (ClientOp::SwapFiles(swap), _) => Self::committed(&swap.root),
+            // Not the specifications, which may hold secrets.
+            (ClientOp::Task(TaskOp::Submit { specs, .. }), Outcome::Submitted { first, .. }) => {
+                let json = format!(r#"{{"id":{},"count":{}}}"#, first.0, specs.len());
+                Self { operation: "tasks.submit", json }
+            }
+            (ClientOp::Task(TaskOp::Cancel(id)), _) => task("task.cancel", id.0),
+            (ClientOp::Task(TaskOp::Retry(id)), _) => task("task.retry", id.0),
+            _ => return None,
+        })
+    }
+
+    /// The entry that says who made it, and when.
+    pub fn entry(self, author: Author, at_ms: u64) -> AuditEntry {
+        let (Author { node, user, token }, mut request) = (author, self.json);
+        request.truncate(request.floor_char_boundary(REQUEST_BYTES_MAX));
+        let operation = self.operation.to_owned();
+        AuditEntry { at_ms, node, user, token: Some(token), operation, request }
+    }
+}
