@@ -66,8 +66,7 @@ impl Operations {
 
     /// Offers every own pin once; the last refusal, if any was refused.
     async fn bring_once(&self, cluster: &Cluster) -> Result<Option<Failure>, Failure> {
-        self.dissolve_own_users().await?;
-        let mut refused = None;
+        let mut refused = self.bring_users(cluster).await.err();
         let mut after = None;
         loop {
             let own = self.own_pins_behind(after, BROUGHT_AT_ONCE).await?;
@@ -122,7 +121,12 @@ impl Operations {
         Ok(answers)
     }
 
-    async fn request_of(&self, cluster: &Cluster, cid: Cid, mut label: Label) -> PinAddRequest {
+    pub(super) async fn request_of(
+        &self,
+        cluster: &Cluster,
+        cid: Cid,
+        mut label: Label,
+    ) -> PinAddRequest {
         // Older versions stored invalid depths and took them for the default. The cluster would refuse the pin for ever.
         label.metadata.retain(|key, value| key != DEPTH_KEY || is_depth(value));
         // What is no file and no folder can be kept as well.
@@ -139,9 +143,11 @@ impl Operations {
     }
 }
 
-/// Whether a pin of the cluster keeps what an own pin does. The claims of mutable files end with later commits.
+/// Whether a pin of the cluster keeps what an own pin does. The claims of mutable files end with later commits, and
+/// those of a named user whenever that user wants.
 fn replaces(pin: &PinInfo, label: &Label) -> bool {
     let is_direct = direct::is_direct(&label.metadata);
-    let mut lasting = pin.claims.iter().filter(|claim| claim.owner != Owner::Files);
+    let mut lasting =
+        pin.claims.iter().filter(|claim| !matches!(claim.owner, Owner::Files | Owner::User(_)));
     pin.claims.is_empty() || lasting.any(|claim| is_direct || !claim.direct)
 }

@@ -16,6 +16,14 @@ impl Handles<ops::NodeJoin, Caller> for Operations {
                 "a node can't change clusters; create another node to join a second cluster",
             ));
         }
+        let tokens = self.own_accounts(|own| own.tokens().len());
+        if tokens > 0 {
+            let message = format!(
+                "this node's named tokens ({tokens}) would stop working, and the pins and files of its users would become the cluster's"
+            );
+            return Err(failure(Code::Conflict, message)
+                .hint("nothing was changed; to accept that, remove them with `api.token.revoke`"));
+        }
         let token = JoinToken::from_text(&request.token).map_err(|error| {
             failure(Code::Token, format!("the join token can't be read: {error}"))
                 .hint("copy the whole line that `cluster.token.create` printed on a master")

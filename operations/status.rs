@@ -72,7 +72,11 @@ impl Operations {
     /// What this member still has of its time as a standalone node.
     fn not_taken_over(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        if !self.parts.records.keys(TableId::FILES).is_empty() {
+        if !self.parts.records.keys(TableId::ACCOUNTS).is_empty() {
+            let warning = "the users and tokens from before this node was in a cluster have not been moved yet; \
+                 their content is kept locally, see the log for the reason";
+            warnings.push(warning.into());
+        } else if !self.parts.records.keys(TableId::FILES).is_empty() {
             let warning = "the mutable files from before this node joined are not in /imported yet; they are \
                  kept locally, see the log for the reason";
             warnings.push(warning.into());

@@ -23,6 +23,7 @@ use ipfs_kit_core::rights::Right;
 use super::refusals::{check_own, check_pinnable, not_pinned};
 use super::{Caller, Operations, failure};
 
+mod joining;
 mod listing;
 
 /// What users' claims may take of the node's tables. The rest is kept for files, tokens and the denylist.
@@ -264,25 +265,5 @@ impl Operations {
         }
         let claims_left = self.visible_user_claims(Some(&cid), visibility)?.len() as u64;
         Ok(PinRemoved { cid, index: 0, claims_left })
-    }
-
-    /// After joining a cluster, which has users of its own: makes the users' claims the node's own pins, which the
-    /// cluster then takes over, and forgets the users, their tokens and the audit log.
-    pub(super) async fn dissolve_own_users(&self) -> Result<(), Failure> {
-        for claim in self.user_claims("")? {
-            let guard = self.parts.guards.guard(claim.cid.to_cid());
-            let recursive = self.parts.holdings.first_complete(vec![claim.cid.clone()]).await;
-            if recursive.map_err(|reason| failure(Code::Busy, reason))?.is_none() {
-                self.hold(guard.whole(), claim.name, claim.metadata).await?;
-            }
-        }
-        for table in [TableId::USER_CLAIMS, TableId::ACCOUNTS, TableId::AUDIT] {
-            let rows: Vec<_> =
-                self.parts.records.keys(table).into_iter().map(accounts::remove).collect();
-            if !rows.is_empty() {
-                self.write_own_records(table, rows).await?;
-            }
-        }
-        Ok(())
     }
 }

@@ -58,6 +58,8 @@ impl Operations {
 
     async fn check_may_change_accounts(&self, caller: Caller) -> Result<(), Failure> {
         self.check_administrator(caller)?;
+        // Before a new user can take the number of one that this node had when it created the cluster.
+        self.reserve_own_users().await?;
         match self.parts.cluster {
             Some(_) => self.check_level(Feature::Users, "named users and tokens").await,
             None => Ok(()),

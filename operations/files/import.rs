@@ -1,4 +1,5 @@
-//! Moving the files of a node that was standalone to `/imported/NODE`, and those of its users beside them.
+//! Moving the files of a node that was standalone to `/imported/NODE`. Those of its users go beside them, unless
+//! the cluster inherits the users.
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_content::mfs::{PutOptions, Tree};
@@ -6,10 +7,11 @@ use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::FilesHead;
 use ipfs_kit_core::records::{TableId, Write};
 
 use super::tree::parse_path;
-use crate::{Operations, failure};
+use crate::{Caller, Operations, failure};
 
 /// Names that are tried, for nodes of the same name that joined earlier.
 const NAMES_MAX: u32 = 100;
@@ -17,10 +19,38 @@ const NAMES_MAX: u32 = 100;
 impl Operations {
     /// Links this node's own roots into its new namespace, and then forgets them. It can be repeated after any failure.
     pub(crate) async fn bring_files(&self) -> Result<(), Failure> {
+        // A user who is still here may yet become one of the cluster, and keep its files.
+        let users = self.own_accounts(|own| own.users());
+        let waiting: Vec<String> =
+            users.iter().map(|user| files::key(Owner::User(user.id))).collect();
         for key in self.parts.records.keys(TableId::FILES) {
-            self.bring_namespace(key).await?;
+            if !waiting.contains(&key) {
+                self.bring_namespace(key).await?;
+            }
         }
         Ok(())
+    }
+
+    /// Makes the root that a user had on this node the first one that the user has in the cluster. It succeeds only
+    /// while this node leads, because `caller` has no token that another member could verify.
+    pub(crate) async fn pass_on_files(&self, caller: Caller) -> Result<(), Failure> {
+        let head = self.files_head(caller).await?;
+        let Some(root) = self.own_files(head.owner)?.root().cloned() else { return Ok(()) };
+        let is_moved = match head.namespace.root() {
+            Some(current) => *current == root,
+            None => {
+                let own = FilesHead { namespace: self.own_files(head.owner)?, ..head.clone() };
+                let snapshot = self.snapshot(own).await?;
+                let built = self.build_root(&snapshot, Vec::new()).await?;
+                self.commit_replicated(&head, &built, caller).await?
+            }
+        };
+        if !is_moved {
+            // The user has other files by now, so these go to `/imported`.
+            return Ok(());
+        }
+        let removal = Write { key: files::key(head.owner), value: None, expected: None };
+        self.write_own_records(TableId::FILES, vec![removal]).await
     }
 
     async fn bring_namespace(&self, key: String) -> Result<(), Failure> {

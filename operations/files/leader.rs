@@ -38,7 +38,7 @@ impl Operations {
             .map_err(|reason| failure(Code::Corrupt, reason))
     }
 
-    async fn files_head(&self, caller: Caller) -> Result<FilesHead, Failure> {
+    pub(super) async fn files_head(&self, caller: Caller) -> Result<FilesHead, Failure> {
         let owner = self.owner(caller)?;
         if self.parts.cluster.is_none() {
             return Ok(FilesHead { owner, namespace: self.own_files(owner)?, holders: Vec::new() });

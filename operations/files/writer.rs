@@ -197,7 +197,7 @@ impl Operations {
     }
 
     /// Whether the root was committed; `false` if it never can be.
-    async fn commit_replicated(
+    pub(super) async fn commit_replicated(
         &self,
         head: &FilesHead,
         built: &Built,

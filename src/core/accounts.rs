@@ -33,6 +33,8 @@ const USERS: &str = "user/";
 const TOKENS: &str = "token/";
 /// The row that holds the last user number. Every addition expects its revision, which keeps names unique.
 const SERIAL: &str = "serial";
+/// The row that says that a cluster's first users are those of the standalone node that created it.
+const INHERITED: &str = "inherited";
 
 /// A user's limits; an omitted one means no limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -261,6 +263,22 @@ impl<'a> Accounts<'a> {
         self.tokens().iter().filter(|token| token.user == Some(user)).map(revoke).collect()
     }
 
+    /// Whether no user or token was ever added.
+    pub fn is_unused(self) -> bool {
+        self.0.head(TableId::ACCOUNTS).revision == 0
+    }
+
+    /// The writes that reserve the numbers of these users in a cluster that has none yet.
+    pub fn reserve_in_new_cluster(self) -> Vec<Write> {
+        let serial = Write { expected: Some(0), ..put(SERIAL.to_owned(), &self.last_user()) };
+        vec![serial, put(INHERITED.to_owned(), &true)]
+    }
+
+    /// Whether the writes of [`Accounts::reserve_in_new_cluster`] were made here.
+    pub fn is_inherited(self) -> bool {
+        self.0.get(TableId::ACCOUNTS, INHERITED).is_some()
+    }
+
     fn last_user(self) -> u64 {
         self.get(SERIAL).unwrap_or(0)
     }
@@ -269,6 +287,16 @@ impl<'a> Accounts<'a> {
         let revision = self.0.get(TableId::ACCOUNTS, SERIAL).map_or(0, |row| row.revision);
         Write { expected: Some(revision), ..put(SERIAL.to_owned(), &last_user) }
     }
+}
+
+/// The write that stores a user as it is.
+pub fn put_user(user: &User) -> Write {
+    put(user_key(user.id), user)
+}
+
+/// The write that stores a token as it is.
+pub fn put_token(token: &ApiToken) -> Write {
+    put(token_key(token_id(&token.hash)), token)
 }
 
 /// The write that revokes a token.

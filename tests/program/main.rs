@@ -106,6 +106,8 @@ mod undecided;
 #[cfg(test)]
 mod users;
 #[cfg(test)]
+mod users_moved;
+#[cfg(test)]
 mod verbs;
 #[cfg(test)]
 mod watched;
