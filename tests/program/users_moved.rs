@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::harness::{Node, Place, free_address, kit};
 
-fn has(log: &Value, operation: &str, token: Value) -> bool {
+fn has(log: &Value, operation: &str, token: Option<&str>) -> bool {
     let mut entries = log.as_array().into_iter().flatten();
-    entries.any(|entry| entry["operation"] == operation && entry["token"] == token)
+    entries.any(|entry| entry["operation"] == operation && entry["token"].as_str() == token)
 }
 
 #[tokio::test]
@@ -18,12 +18,12 @@ async fn a_new_cluster_inherits_the_users_of_its_first_master() {
     let secret = node.json(&create).await["token"].as_str().unwrap().to_owned();
     let token = place.file("alice.token", secret).display().to_string();
     let alice = |args: &[&'static str]| [&["--token-file", token.as_str()][..], args].concat();
-    let file = place.file("diary", "dear diary".to_owned()).display().to_string();
+    let file = place.file("diary", "dear diary").display().to_string();
     let added = node.json(&["--token-file", &token, "add", "--name", "diary", &file]).await;
     let cid = added["root"].as_str().unwrap();
     node.json(&alice(&["files", "mkdir", "/private"])).await;
     let log = node.json(&["audit", "ls"]).await;
-    assert!(has(&log, "pin.add", json!("laptop")) && has(&log, "files.commit", json!("laptop")));
+    assert!(has(&log, "pin.add", Some("laptop")) && has(&log, "files.commit", Some("laptop")));
     let join = node.run(&["call", "node.join", r#"{"token":""}"#]).await;
     join.refused(8, "E_CONFLICT", &["named tokens"]);
 
@@ -43,5 +43,5 @@ async fn a_new_cluster_inherits_the_users_of_its_first_master() {
 
     master.says(&["--token-file", &token, "pin", "rm", cid]).await;
     let log = master.json(&["audit", "ls"]).await;
-    assert!(has(&log, "api.token.store", Value::Null) && has(&log, "pin.rm", json!("laptop")));
+    assert!(has(&log, "api.token.store", None) && has(&log, "pin.rm", Some("laptop")));
 }

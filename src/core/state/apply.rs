@@ -76,11 +76,7 @@ impl ClusterState {
                 self.tokens.insert(*token, unused_token(*secret_hash, *role_cap, *expires_ms));
                 self.done()
             }
-            Op::RevokeToken { token } => {
-                self.tokens.remove(token);
-                self.shared_tokens.remove(token);
-                self.done()
-            }
+            Op::RevokeToken { token } => self.revoke_token(*token),
             Op::Join { token, spec, .. } => self.join(*token, spec, out),
             Op::Register { node, spec } => self.register(*node, spec, out),
             Op::SetLiveness { node, liveness } => self.set_liveness(*node, *liveness, out),
@@ -130,6 +126,12 @@ impl ClusterState {
             Op::Audit { entry } => self.append_to_audit_log(entry, out),
             Op::Attributed { author, op } => self.execute_attributed(author, op, standing, out),
         }
+    }
+
+    fn revoke_token(&mut self, token: TokenId) -> Executed {
+        self.tokens.remove(&token);
+        self.shared_tokens.remove(&token);
+        self.done()
     }
 
     fn register(&mut self, node: NodeId, spec: &MemberSpec, out: &mut Vec<Change>) -> Executed {
