@@ -19,7 +19,8 @@ impl Handles<ops::NodeJoin, Caller> for Operations {
         let tokens = self.own_accounts(|own| own.tokens().len());
         if tokens > 0 {
             let message = format!(
-                "this node's named tokens ({tokens}) would stop working, and the pins and files of its users would become the cluster's"
+                "this node's named tokens ({tokens}) would stop working, and the pins and files of its users \
+                 would become the cluster's"
             );
             return Err(failure(Code::Conflict, message)
                 .hint("nothing was changed; to accept that, remove them with `api.token.revoke`"));
