@@ -7,9 +7,10 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_actors::content::guard::Whole;
 use ipfs_kit_core::access::Visibility;
+use ipfs_kit_core::accounts::activity::Change;
 use ipfs_kit_core::accounts::standalone::{UserClaim, prefix};
 use ipfs_kit_core::accounts::{self, Quota, QuotaUsage};
-use ipfs_kit_core::claim::{ClaimId, Owner, UserId};
+use ipfs_kit_core::claim::{ClaimId, Owner, UserId, Which};
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
@@ -22,7 +23,11 @@ use ipfs_kit_core::rights::Right;
 use super::refusals::{check_own, check_pinnable, not_pinned};
 use super::{Caller, Operations, failure};
 
+mod joining;
 mod listing;
+
+/// What users' claims may take of the node's tables. The rest is kept for files, tokens and the denylist.
+const CLAIMS_BYTES_MAX: u64 = limits::RECORDS_BYTES_MAX as u64 / 4 * 3;
 
 type Metadata = BTreeMap<String, String>;
 
@@ -42,12 +47,18 @@ impl Operations {
         cid: Option<&Cid>,
         visibility: Visibility,
     ) -> Result<Vec<UserClaim>, Failure> {
-        let mut claims = match visibility {
+        let users: Vec<UserId> = match visibility {
             Visibility::Shared => Vec::new(),
-            Visibility::Only(user) => self.user_claims(&prefix(user, cid))?,
-            Visibility::All => self.user_claims("")?,
+            Visibility::Only(user) => vec![user],
+            Visibility::All => {
+                self.known_accounts(|all| all.users().iter().map(|user| user.id).collect())
+            }
         };
-        claims.retain(|claim| cid.is_none_or(|cid| *cid == claim.cid));
+        let mut claims = Vec::new();
+        for user in users {
+            claims.extend(self.user_claims(&prefix(user, cid))?);
+        }
+        claims.sort_by_key(|claim| claim.id);
         Ok(claims)
     }
 
@@ -115,11 +126,15 @@ impl Operations {
         metadata: Metadata,
         caller: Caller,
     ) -> Result<(), Failure> {
+        let cid: Cid = whole.root().into();
+        let change = Change::pinned(&cid, &name);
         match caller.principal.user() {
             // The guard in `whole` protects the blocks until the claim does.
-            Some(user) => self.write_user_claim(user, whole.root().into(), name, metadata).await,
-            None => self.hold(whole, name, metadata).await,
+            Some(user) => self.write_user_claim(user, cid, name, metadata).await?,
+            None => self.hold(whole, name, metadata).await?,
         }
+        self.note_change(caller, change);
+        Ok(())
     }
 
     async fn write_user_claim(
@@ -135,6 +150,12 @@ impl Operations {
         let (quota, claims) =
             (self.standalone_quota(user)?, self.user_claims(&prefix(user, None))?);
         let usage = self.usage_for_quota(user, &quota).await?;
+        let head = self.parts.records.read(|records| records.head(TableId::USER_CLAIMS));
+        if head.bytes >= CLAIMS_BYTES_MAX {
+            let message = format!("the claims of all users have reached {CLAIMS_BYTES_MAX} bytes");
+            return Err(failure(Code::TooLarge, message)
+                .hint("remove some pins, or make this node the first master of a cluster"));
+        }
         let (id, created_ms) = match claims.iter().find(|old| old.cid == cid && old.name == name) {
             Some(old) if is_direct && !direct::is_direct(&old.metadata) => {
                 let message = format!("{cid} is already pinned recursively with this name");
@@ -152,7 +173,6 @@ impl Operations {
             }
             None => {
                 quota.admit_pin(&usage, size_bytes, true).map_err(over_quota)?;
-                let head = self.parts.records.read(|records| records.head(TableId::USER_CLAIMS));
                 let next_ms = claims.iter().map(|old| old.created_ms + 1).max().unwrap_or(0);
                 (ClaimId(head.revision + 1), next_ms.max(self.parts.clock.wall_ms()))
             }
@@ -166,7 +186,16 @@ impl Operations {
         request: PinAddRequest,
         caller: Caller,
     ) -> Result<PinInfo, Failure> {
-        let Some(user) = caller.principal.user() else { return self.own_pin_add(request).await };
+        let change = Change::pinned(&request.cid, &request.name);
+        let pin = match caller.principal.user() {
+            Some(user) => self.user_pin_add(request, user).await?,
+            None => self.own_pin_add(request).await?,
+        };
+        self.note_change(caller, change);
+        Ok(pin)
+    }
+
+    async fn user_pin_add(&self, request: PinAddRequest, user: UserId) -> Result<PinInfo, Failure> {
         let PinAddRequest { cid, name, metadata, replicas_min, replicas_max, .. } = request;
         let ends = request.expires_in_ms.or(request.expires_ms).is_some();
         check_own(&name, &metadata, replicas_max.or(replicas_min), ends, &request.constraint)?;
@@ -186,6 +215,21 @@ impl Operations {
     }
 
     pub(super) async fn standalone_pin_rm(
+        &self,
+        request: PinRmRequest,
+        caller: Caller,
+    ) -> Result<PinRemoved, Failure> {
+        let which = match request.name.clone() {
+            _ if request.all => Which::All,
+            Some(name) => Which::Named(name),
+            None => Which::Only,
+        };
+        let removed = self.remove_standalone_pin(request, caller).await?;
+        self.note_change(caller, Change::unpinned(&removed.cid, &which));
+        Ok(removed)
+    }
+
+    async fn remove_standalone_pin(
         &self,
         request: PinRmRequest,
         caller: Caller,
@@ -221,25 +265,5 @@ impl Operations {
         }
         let claims_left = self.visible_user_claims(Some(&cid), visibility)?.len() as u64;
         Ok(PinRemoved { cid, index: 0, claims_left })
-    }
-
-    /// After joining a cluster, which has users of its own: makes the users' claims the node's own pins, which the
-    /// cluster then takes over, and forgets the users, their tokens and the audit log.
-    pub(super) async fn dissolve_own_users(&self) -> Result<(), Failure> {
-        for claim in self.user_claims("")? {
-            let guard = self.parts.guards.guard(claim.cid.to_cid());
-            let recursive = self.parts.holdings.first_complete(vec![claim.cid.clone()]).await;
-            if recursive.map_err(|reason| failure(Code::Busy, reason))?.is_none() {
-                self.hold(guard.whole(), claim.name, claim.metadata).await?;
-            }
-        }
-        for table in [TableId::USER_CLAIMS, TableId::ACCOUNTS, TableId::AUDIT] {
-            let rows: Vec<_> =
-                self.parts.records.keys(table).into_iter().map(accounts::remove).collect();
-            if !rows.is_empty() {
-                self.write_own_records(table, rows).await?;
-            }
-        }
-        Ok(())
     }
 }

@@ -38,7 +38,7 @@ impl Operations {
             .map_err(|reason| failure(Code::Corrupt, reason))
     }
 
-    async fn files_head(&self, caller: Caller) -> Result<FilesHead, Failure> {
+    pub(super) async fn files_head(&self, caller: Caller) -> Result<FilesHead, Failure> {
         let owner = self.owner(caller)?;
         if self.parts.cluster.is_none() {
             return Ok(FilesHead { owner, namespace: self.own_files(owner)?, holders: Vec::new() });
@@ -217,6 +217,9 @@ impl Handles<ops::FilesCommit, Caller> for Operations {
     ) -> Result<Nothing, Failure> {
         let FilesCommitRequest { owner, from, root, commit } = request;
         self.check_files_owner(owner, caller)?;
+        if let Owner::User(user) = owner {
+            Box::pin(self.measure_for(user, Some(&root))).await;
+        }
         let swap = Box::new(FilesSwap { owner, from, root, commit });
         let committed = self.submit(Op::SwapFiles(swap), caller).await;
         self.release_turn(caller)?;

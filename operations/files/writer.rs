@@ -7,6 +7,8 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Guard;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::access::Credential;
+use ipfs_kit_core::accounts::activity::Change;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{self, Verdict};
 use ipfs_kit_core::id::Cid;
@@ -49,9 +51,12 @@ pub(crate) fn task(operations: Arc<Operations>) -> ChildSpec {
 }
 
 impl Operations {
-    /// Who commits a caller's edits. The leader must verify a named user; everybody else shares this node's namespace.
+    /// Who commits a caller's edits. The leader verifies and records a named token; everybody else acts as this node.
     pub(super) fn files_caller(&self, caller: Caller) -> Caller {
-        if caller.principal.user().is_some() { caller } else { self.local_caller() }
+        match caller.credential {
+            Some(Credential::Token(_)) => caller,
+            Some(Credential::Anonymous) | None => self.local_caller(),
+        }
     }
 
     /// Queues an edit, and waits until it is durable and visible through every member.
@@ -170,6 +175,7 @@ impl Operations {
         }
         if self.parts.cluster.is_none() {
             self.commit_standalone(&snapshot.head, root.clone()).await?;
+            self.note_change(caller, Change::committed(&root));
         } else if !self.commit_replicated(&snapshot.head, &built, caller).await? {
             return Ok(None);
         }
@@ -177,6 +183,11 @@ impl Operations {
     }
 
     async fn commit_standalone(&self, head: &FilesHead, root: Cid) -> Result<(), Failure> {
+        // So that a user is not removed, and gets no further pin, between the check and the write.
+        let _exclusive = match head.owner {
+            Owner::User(_) => Some(self.accounts_lock.lock().await),
+            _ => None,
+        };
         self.check_standalone_files(head.owner, &root).await?;
         let blocks = self.parts.blocks.clone();
         let synced = work(&*self.parts.executor, WorkLane::Bulk, move || blocks.sync()).await;
@@ -186,7 +197,7 @@ impl Operations {
     }
 
     /// Whether the root was committed; `false` if it never can be.
-    async fn commit_replicated(
+    pub(super) async fn commit_replicated(
         &self,
         head: &FilesHead,
         built: &Built,
@@ -206,6 +217,10 @@ impl Operations {
         let Err(error) = self.ask_for::<ops::FilesCommit>(request, caller).await else {
             return Ok(true);
         };
+        if error.code == Code::Quota {
+            // The revision is compared first, so this is not the answer to a repetition.
+            return Err(error);
+        }
         // Only the history can tell: even a refusal may answer the repetition of a commit that took effect.
         let now = self.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await;
         let now = now.ok().filter(|now| now.owner == owner);

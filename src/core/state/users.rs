@@ -1,18 +1,21 @@
 //! What named users have in the state: their quotas, their removal, and the audit log.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 
 use super::ClusterState;
-use super::apply::Executed;
-use crate::access::{task_namespace, task_owner};
+use super::apply::{Executed, Standing};
+use crate::access::{Visibility, task_namespace, task_owner};
+use crate::accounts::activity::{self, Activity};
 use crate::accounts::{self, Accounts, Quota, QuotaUsage, log};
 use crate::claim::{Claim, Owner, UserId};
-use crate::command::Refusal;
+use crate::command::{Author, ClientOp, Refusal};
 use crate::delta::Change;
 use crate::files;
 use crate::id::{Cid, NodeId};
 use crate::limits;
-use crate::pin::{Pin, PinSpec, SharedPin};
+use crate::pin::{Pin, PinSpec, SharedPin, direct};
 use crate::records::TableId;
 use crate::task::TaskRefusal;
 use crate::task::spec::TaskSpec;
@@ -29,6 +32,26 @@ impl ClusterState {
         let account = Accounts(self.records()).user(user);
         let removed = || Refusal::Config { reason: format!("the user {user} was removed") };
         account.map(|account| account.quota).ok_or_else(removed)
+    }
+
+    /// The pins behind a root that a listing has to look at, in order. For a named user these are only the user's, so
+    /// that a page neither scans the pins of others nor returns one of their roots as its cursor.
+    pub fn pins_to_list(
+        &self,
+        visibility: Visibility,
+        after: Option<&Cid>,
+    ) -> impl Iterator<Item = &SharedPin> {
+        let (all, own) = match visibility {
+            Visibility::Only(user) => {
+                let roots = self.roots_of(Owner::User(user));
+                let behind = roots.filter(|root| after.is_none_or(|after| root > after));
+                (None, behind.collect::<BTreeSet<Cid>>())
+            }
+            Visibility::All | Visibility::Shared => (Some(self.pins.after(after)), BTreeSet::new()),
+        };
+        all.into_iter()
+            .flatten()
+            .chain(own.into_iter().filter_map(move |root| self.pins.get(&root)))
     }
 
     /// The current root of a user's mutable files.
@@ -66,14 +89,35 @@ impl ClusterState {
     pub(super) fn check_quota(&self, user: UserId, spec: &PinSpec) -> Result<(), Refusal> {
         let quota = self.quota(user)?;
         let is_same = |old: &Claim| old.owner == Owner::User(user) && old.name == spec.name;
-        if quota == Quota::default()
-            || self.with_claims(&spec.cid, |claims| claims.iter().any(is_same))
-        {
+        if quota == Quota::default() {
             return Ok(());
         }
-        let measured = self.measured_bytes(&spec.cid);
+        let is_changed = self.with_claims(&spec.cid, |claims| claims.iter().any(is_same));
+        let pin = self.pins.get(&spec.cid).map(SharedPin::read);
+        // The size of a direct pin says nothing about the blocks below its root.
+        let is_widened = !direct::is_direct(&spec.metadata)
+            && pin.is_some_and(|pin| direct::is_direct(&pin.spec.metadata));
+        if is_changed && !is_widened {
+            return Ok(());
+        }
+        let measured = self.measured_bytes(&spec.cid).filter(|_| !is_widened);
         let size_bytes = measured.or(spec.size_bytes).unwrap_or(0);
-        quota.admit_pin(&self.quota_usage(user), size_bytes, measured.is_some()).map_err(exceeded)
+        let used = self.quota_usage(user);
+        let used = QuotaUsage { pins: used.pins.saturating_sub(is_changed.into()), ..used };
+        quota.admit_pin(&used, size_bytes, measured.is_some()).map_err(exceeded)
+    }
+
+    /// Whether a staged root may become a user's current one. Staging goes by the sizes in links, which the user can
+    /// forge, so this goes by measured ones.
+    pub(super) fn check_measured_files(&self, user: UserId, root: &Cid) -> Result<(), Refusal> {
+        let quota = self.quota(user)?;
+        let old_bytes = self.files_root(user).map_or(Some(0), |old| self.measured_bytes(&old));
+        match self.measured_bytes(root).zip(old_bytes) {
+            Some((new, old)) if new > old => {
+                quota.admit_bytes(self.quota_usage(user).bytes, new - old).map_err(exceeded)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Whether a user's mutable files may get a new root. One that is no larger is always accepted, so that a user who
@@ -130,6 +174,25 @@ impl ClusterState {
         }
         self.write_records(TableId::FILES, &[accounts::remove(files::key(owner))], out)?;
         self.write_records(TableId::ACCOUNTS, &[accounts::remove_user(user)], out)
+    }
+
+    pub(super) fn execute_attributed(
+        &mut self,
+        author: &Author,
+        op: &ClientOp,
+        standing: Standing,
+        out: &mut Vec<Change>,
+    ) -> Executed {
+        let outcome = self.execute(&op.to_op(), standing, out)?;
+        if let Some(change) = activity::Change::of(op, &outcome) {
+            self.activity.push(change.entry(author.clone(), self.clock_ms));
+        }
+        Ok(outcome)
+    }
+
+    /// The latest changes of pins, files and tasks by named tokens.
+    pub fn activity(&self) -> &Activity {
+        &self.activity
     }
 
     pub(super) fn append_to_audit_log(&mut self, entry: &Bytes, out: &mut Vec<Change>) -> Executed {
