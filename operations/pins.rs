@@ -353,15 +353,15 @@ impl Handles<ops::PinRm, Caller> for Operations {
         let Some(consensus) = self.parts.consensus() else {
             return self.standalone_pin_rm(request, caller).await;
         };
-        let PinRmRequest { cid, name, all } = request;
+        let PinRmRequest { cid, name, all, id } = request;
         if all {
             self.check_right(Right::EndAllClaims, caller)?;
         }
         let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
-            let which = match name {
+            let which = match (id, name) {
                 _ if all => Which::All,
-                Some(name) => Which::Named(name),
-                None => Which::Only,
+                (Some(id), _) => Which::Numbered(id),
+                (None, name) => name.map_or(Which::Only, Which::Named),
             };
             Op::Release { cid: cid.clone(), owner: self.owner(caller)?, which }
         } else {

@@ -205,6 +205,7 @@ impl Operations {
         if let Some(user) = caller.principal.user() {
             let mut claims = self.user_claims(&prefix(user, Some(&cid)))?;
             claims.retain(|claim| request.name.as_ref().is_none_or(|name| *name == claim.name));
+            claims.retain(|claim| request.id.is_none_or(|id| id == claim.id));
             if claims.is_empty() {
                 return Err(not_pinned(&cid));
             }

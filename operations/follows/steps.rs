@@ -103,8 +103,12 @@ impl Operations {
         if self.replication(follow, Some(cid)).await? == Replication::Absent {
             return Ok(());
         }
-        let request =
-            PinRmRequest { cid: cid.clone(), name: Some(follow.claim_name()), all: false };
+        let request = PinRmRequest {
+            cid: cid.clone(),
+            name: Some(follow.claim_name()),
+            all: false,
+            id: None,
+        };
         let caller = self.follow_caller();
         <Self as Handles<ops::PinRm, Caller>>::handle(self, request, caller).await.map(drop)
     }

@@ -78,7 +78,8 @@ impl Operations {
     }
 
     async fn unpin_input(&self, cid: Cid, job: &Job) -> Result<(), Failure> {
-        let request = PinRmRequest { cid, name: Some(job.work.spec.name.clone()), all: false };
+        let request =
+            PinRmRequest { cid, name: Some(job.work.spec.name.clone()), all: false, id: None };
         let is_absent = |failure: &Failure| {
             failure.code == Code::NotFound || failure.code == Code::NotPermitted
         };

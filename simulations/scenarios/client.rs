@@ -284,7 +284,7 @@ impl Client {
         let at = *self.rng.pick(&masters).ok_or("no master runs")?;
         self.ledger.borrow_mut().begin(cid);
         self.mine.retain(|(mine, _)| mine != cid);
-        let request = PinRmRequest { cid: cid.clone(), name: None, all: true };
+        let request = PinRmRequest { all: true, ..PinRmRequest::of(cid.clone()) };
         let what = format!("end {cid}");
         let asked = ask(&self.cluster, at, &what, |node| async move {
             api::run::<PinRm>(&*node, request).await
@@ -338,7 +338,8 @@ impl Client {
 
     /// Ends a claim beside the one of who added it, which has to outlive that.
     async fn withdraw(&mut self, at: HostId, cid: &Cid) -> Result<(), String> {
-        let request = PinRmRequest { cid: cid.clone(), name: Some(BESIDE.into()), all: false };
+        let request =
+            PinRmRequest { cid: cid.clone(), name: Some(BESIDE.into()), all: false, id: None };
         let what = format!("withdraw from {cid}");
         let asked = ask(&self.cluster, at, &what, |node| async move {
             api::run::<PinRm>(&*node, request).await

@@ -181,7 +181,7 @@ async fn unpin(
     for some in roots.chunks(AT_ONCE) {
         let ends = some.iter().map(|cid| {
             ledger.borrow_mut().begin(cid);
-            let request = PinRmRequest { cid: cid.clone(), name: None, all: true };
+            let request = PinRmRequest { all: true, ..PinRmRequest::of(cid.clone()) };
             client::ask(&cluster, HostId(0), "unpin", |node| async move {
                 api::run::<PinRm>(&*node, request).await
             })

@@ -240,7 +240,12 @@ async fn rm<W: Write>(session: &mut Session<W>, args: PinRmArgs) -> VerbResult {
     let mut requests = Vec::new();
     for word in &cids {
         let (cid, named) = super::names::pin(&session.client, word).await?;
-        requests.push(PinRmRequest { cid, name: name.clone().or(named.filter(|_| !all)), all });
+        requests.push(PinRmRequest {
+            cid,
+            name: name.clone().or(named.filter(|_| !all)),
+            all,
+            id: None,
+        });
     }
     if let [request] = &requests[..] {
         let (removed, cid) = (session.client.run::<PinRm>(request).await?, &request.cid);

@@ -141,12 +141,16 @@ pub struct PinRmRequest {
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "bool")]
     pub all: bool,
+    /// Remove only the claim with this id, and not a later one of the same name.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "Option<ClaimId>")]
+    pub id: Option<ClaimId>,
 }
 
 impl PinRmRequest {
     /// Ends the asker's only claim on a root.
     pub fn of(cid: Cid) -> Self {
-        Self { cid, name: None, all: false }
+        Self { cid, name: None, all: false, id: None }
     }
 }
 

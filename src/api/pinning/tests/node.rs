@@ -146,7 +146,7 @@ impl State {
 
     /// As in a cluster, a missing claim on a root that is pinned is `E_NOT_PERMITTED`.
     fn remove(&mut self, request: PinRmRequest) -> Result<PinRemoved, Failure> {
-        let PinRmRequest { cid, name, all } = request;
+        let PinRmRequest { cid, name, all, .. } = request;
         assert!(!all);
         let claims_left = self.pin(&cid)?.claim_count - 1;
         let is_it = |own: &OwnClaim| own.cid == cid && Some(&own.claim.name) == name.as_ref();
