@@ -9,7 +9,7 @@ use chrono::{DateTime, SecondsFormat};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::{PIN_NAME_LEN_BYTES_MAX, REPLICAS_MAX};
-use ipfs_kit_core::ops::PinInfo;
+use ipfs_kit_core::ops::{OwnClaim, PinInfo};
 use ipfs_kit_core::pin::network::ORIGINS_KEY;
 use ipfs_kit_core::proto::OperationFailure as Failure;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -41,6 +41,12 @@ pub fn claim_name(pin_name: &str) -> Option<String> {
 /// The pin's name in the name of a claim; `None` if the claim does not stand for a pin of ipfs-cluster's.
 pub fn pin_name(claim_name: &str) -> Option<&str> {
     if claim_name == UNNAMED { Some("") } else { claim_name.strip_prefix(PREFIX) }
+}
+
+/// Of a caller's claims on a root, the one that stands for its pin: the newest, preferring recursive ones.
+pub fn current(claims: Vec<OwnClaim>) -> Option<OwnClaim> {
+    let pins = claims.into_iter().filter(|own| pin_name(&own.claim.name).is_some());
+    pins.max_by_key(|own| (!own.claim.direct, own.claim.id))
 }
 
 /// The minimum and target number of replicas for two replication factors; 0 leaves one to the cluster's default.

@@ -204,7 +204,7 @@ impl Import<'_> {
         if self.plan.pins() {
             let info = self.call.run::<ops::PinStatus>(CidRequest { cid: root.clone() }).await?;
             if info.claim_count > 1 {
-                claims::remove_older(self.call, root, &self.plan.options.name).await?;
+                claims::remove_others(self.call, root, &self.plan.options.name).await?;
             }
             let peers = self.call.directory.peers(slice::from_ref(&info)).await?;
             line["allocations"] = json!(peers.holders(&info));
