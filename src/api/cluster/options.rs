@@ -6,7 +6,8 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::ipfs_cluster::{self, EVERYWHERE, NAME_BYTES_MAX, Time};
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::ops::PinAddRequest;
+use ipfs_kit_core::member::{Liveness, Role};
+use ipfs_kit_core::ops::{NodeInfo, PinAddRequest};
 use ipfs_kit_core::pin::network::ORIGINS_KEY;
 use ipfs_kit_core::quantity::parse_duration;
 
@@ -20,7 +21,7 @@ pub(crate) struct PinOptions {
     pub(crate) is_direct: bool,
     pub(crate) replicas_min: Option<u16>,
     pub(crate) replicas_max: Option<u16>,
-    /// The members in `user-allocations`.
+    /// The members in `user-allocations`, and as many others as the replication factor needs.
     pub(crate) constraint: Constraint,
     /// The value of `expire-at`, which `expires_in_ms` repeats for operations that take only a TTL.
     expires_ms: Option<u64>,
@@ -53,8 +54,18 @@ impl PinOptions {
         };
         // It has no effect without sharding, and the Go client always sends it.
         query.number::<u64>("shard-size")?;
-        let nodes = allocations(query, peers)?;
-        let (replicas_min, replicas_max) = replicas(query, peers, nodes.len())?;
+        let (mut nodes, factors) = (allocations(query, peers)?, factors(query)?);
+        let (replicas_min, mut replicas_max) =
+            ipfs_cluster::replicas(factors, peers.is_standalone)?;
+        if factors.0.min(factors.1) == EVERYWHERE {
+            // As in ipfs-cluster, naming some peers does not exclude the others.
+            nodes.clear();
+        } else if !nodes.is_empty() {
+            let named = u16::try_from(nodes.len()).unwrap_or(u16::MAX);
+            let target = replicas_max.unwrap_or(named.max(replicas_min.unwrap_or_default()));
+            fill(&mut nodes, peers, usize::from(target));
+            replicas_max = Some(target);
+        }
         let (expires_ms, expires_in_ms) = expiry(query, now_ms)?;
         let (mut metadata, origins) = (query.metadata(), query.list("origins"));
         if !origins.is_empty() {
@@ -119,31 +130,27 @@ fn allocations(query: &Query, peers: &Peers) -> Result<BTreeSet<NodeId>, Failure
     Ok(nodes)
 }
 
-/// `named` counts the members in `user-allocations`, which are the only ones to get a replica.
-fn replicas(
-    query: &Query,
-    peers: &Peers,
-    named: usize,
-) -> Result<(Option<u16>, Option<u16>), Failure> {
+/// Adds members until there are `target`, because a constraint excludes all others. Workers come first, and then those
+/// with the fewest pins.
+fn fill(nodes: &mut BTreeSet<NodeId>, peers: &Peers, target: usize) {
+    let mut others: Vec<&NodeInfo> = peers.members.values().collect();
+    others.retain(|member| {
+        let is_up = member.liveness == Liveness::Alive && !member.away;
+        let may_hold = member.role != Role::Leecher && member.cordon.is_none();
+        is_up && may_hold && !nodes.contains(&member.node)
+    });
+    others.sort_by_key(|member| (member.role != Role::Worker, member.pins));
+    others.truncate(target.saturating_sub(nodes.len()));
+    nodes.extend(others.iter().map(|member| member.node));
+}
+
+/// The minimum and maximum replication factor; 0 if one is not given.
+fn factors(query: &Query) -> Result<(i64, i64), Failure> {
     let factor = |name: &str| query.number::<i64>(name).map(Option::unwrap_or_default);
-    let factors = match query.number::<i64>("replication")? {
+    Ok(match query.number::<i64>("replication")? {
         Some(both) => (both, both),
         None => (factor("replication-min")?, factor("replication-max")?),
-    };
-    let (min, max) = ipfs_cluster::replicas(factors, peers.is_standalone)?;
-    if named == 0 {
-        return Ok((min, max));
-    }
-    let named = u16::try_from(named).unwrap_or(u16::MAX);
-    let wanted = factors.0.max(factors.1);
-    if wanted > i64::from(named) {
-        return Err(usage(format!(
-            "user-allocations names {named} peers, but the replication factor is {wanted}"
-        ))
-        .hint("replicas are placed only on the named peers; name more, or lower the factor"));
-    }
-    let max = max.filter(|_| factors.0.min(factors.1) != EVERYWHERE);
-    Ok((min, max.or(Some(named))))
+    })
 }
 
 /// The expiry as a time, if it is given as one, and as a TTL.

@@ -2,6 +2,7 @@
 
 use ipfs_kit_api_testkit::{Item, cid, failure};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::ops::PinAddRequest;
 use serde_json::{Value, json};
 
 use super::{Api, claim, own_claims, pin};
@@ -27,11 +28,26 @@ async fn a_new_pin_takes_one_operation_and_keeps_its_options() {
     assert_eq!(request["expires_in_ms"], 90_000);
     assert_eq!(request["metadata"], json!({ "team": "web", "ipfs-kit.origins": "/p2p/a /p2p/b" }));
     assert!(api.calls("pin.claims").is_empty());
+}
 
-    api.send(&format!("POST /pins/{}?user-allocations=p2,p3", cid("a"))).await;
-    let request = api.calls("pin.add").remove(1);
-    assert_eq!(request["constraint"]["nodes"], json!([2, 3]));
-    assert_eq!(request["replicas_max"], 2);
+#[tokio::test]
+async fn named_peers_come_first_and_never_lower_the_replication_factor() {
+    let api = Api::start().await;
+    api.node.answer("pin.add", Ok(pin("a", &[claim(0, "ipfs-cluster")])));
+    let cases: [(&str, &[u64], u16); 4] = [
+        ("p2,p3", &[2, 3], 2),
+        ("p3&replication=2", &[1, 3], 2),
+        ("p3&replication-min=4", &[1, 2, 3], 4),
+        ("p3&replication=-1", &[], 64),
+    ];
+    for (query, nodes, target) in cases {
+        let response = api.send(&format!("POST /pins/{}?user-allocations={query}", cid("a"))).await;
+        assert_eq!(response.status, 200, "{query}");
+        let request: PinAddRequest =
+            serde_json::from_value(api.calls("pin.add").pop().unwrap()).unwrap();
+        let allowed: Vec<u64> = request.constraint.nodes.iter().map(|node| node.0).collect();
+        assert_eq!((allowed.as_slice(), request.replicas_max), (nodes, Some(target)), "{query}");
+    }
 }
 
 #[tokio::test]
@@ -45,7 +61,6 @@ async fn an_invalid_option_is_named_and_nothing_is_pinned() {
         ("expire-in=10ms", "expire-in"),
         ("expire-at=1970-01-01T00:00:01Z", "expire-at"),
         ("user-allocations=p9", "user-allocations"),
-        ("user-allocations=p2&replication=2", "user-allocations"),
     ];
     for (query, named) in cases {
         let response = api.send(&format!("POST /pins/{}?{query}", cid("a"))).await;
