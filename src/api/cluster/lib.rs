@@ -15,7 +15,7 @@ use std::time::Duration;
 use axum::extract::Request;
 use axum::http::header::{CONNECTION, ORIGIN};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::Response;
 use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_client::address::ApiAddress;
@@ -113,6 +113,10 @@ impl Served {
         };
         let client = proxy::client_of(&head, &[]);
         let mut response = self.limiter.run(&head, &client, answer).await;
+        if response.status() == StatusCode::TOO_MANY_REQUESTS {
+            // The limiter's own response is plain text, which clients cannot decode.
+            response = reply::too_many_requests();
+        }
         if !is_read.load(Ordering::Relaxed) {
             // The rest of the body must not be taken for the next request.
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

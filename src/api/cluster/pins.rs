@@ -103,36 +103,39 @@ pub(crate) fn allocations(call: Call) -> Outcome {
     if has_pins { list(call, Listing::Allocations) } else { Ok(Reply::Empty) }
 }
 
-/// Appends the status of a CID, whose pin is `found`.
+/// Appends the status of a CID, whose pin is `found`, unless the filter leaves no peer.
 async fn write_status(
     call: &Call,
     text: &mut Vec<u8>,
     cid: &Cid,
     found: Option<PinInfo>,
+    filter: &Filter,
 ) -> Result<(), Failure> {
-    let filter = Filter::any_state(&call.query)?;
     let peers = call.directory.peers(found.as_slice()).await?;
+    let mut write =
+        |status: Status<'_>| if status.is_empty() { Ok(()) } else { write_line(text, &status) };
     match found {
         Some(info) => {
             let pin = claims::describe(call, &peers, &info).await?;
-            write_line(text, &Status::of(&pin, &info, &peers, &filter))
+            write(Status::of(&pin, &info, &peers, filter))
         }
-        None => write_line(text, &Status::unpinned(cid, call.now_ms(), &peers, &filter)),
+        None => write(Status::unpinned(cid, call.now_ms(), &peers, filter)),
     }
 }
 
 pub(crate) async fn status(call: &Call, cid: &str) -> Outcome {
     let (cid, mut text) = (parse_cid(cid)?, Vec::new());
+    let filter = Filter::any_state(&call.query)?;
     let found = call.find::<ops::PinStatus>(CidRequest { cid: cid.clone() }).await?;
-    write_status(call, &mut text, &cid, found).await?;
+    write_status(call, &mut text, &cid, found, &filter).await?;
     Ok(Reply::Json(text))
 }
 
 pub(crate) async fn recover(call: &Call, cid: &str) -> Outcome {
     let (cid, mut text) = (parse_cid(cid)?, Vec::new());
-    call.query.flag("local")?;
+    let filter = Filter::any_state(&call.query)?;
     let found = retry(call, &cid).await?;
-    write_status(call, &mut text, &cid, found).await?;
+    write_status(call, &mut text, &cid, found, &filter).await?;
     Ok(Reply::Json(text))
 }
 
@@ -153,7 +156,7 @@ pub(crate) async fn status_all(call: Call) -> Outcome {
     if cids.is_empty() {
         return list(call, Listing::Statuses);
     }
-    let mut text = Vec::new();
+    let (filter, mut text) = (Filter::of(&call.query)?, Vec::new());
     for chunk in cids.chunks(LOOKUP_MAX) {
         let pins = chunk.iter().map(|cid| CidRequest { cid: cid.clone() }).collect();
         let lines = call.run::<ops::PinsStatus>(PinsStatusRequest { pins }).await?.items;
@@ -166,7 +169,7 @@ pub(crate) async fn status_all(call: Call) -> Outcome {
                 Line::Failed { error } if error.code == Code::NotFound => None,
                 Line::Failed { error } => return Err(error),
             };
-            write_status(&call, &mut text, &chunk[at], found).await?;
+            write_status(&call, &mut text, &chunk[at], found, &filter).await?;
         }
     }
     Ok(Reply::lines(text))

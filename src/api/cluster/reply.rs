@@ -101,10 +101,19 @@ fn describe(failure: &Failure) -> String {
     format!("{message}{hint} ({code}, {retry})")
 }
 
-/// ipfs-cluster's `Error` object, with two more fields.
 pub(crate) fn error(failure: &Failure) -> Response {
-    let status = StatusCode::from_u16(failure.code.http_status())
-        .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let status = StatusCode::from_u16(failure.code.http_status());
+    error_with(status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), failure)
+}
+
+pub(crate) fn too_many_requests() -> Response {
+    let failure = Failure::new(Code::Busy, "the server has too many requests in progress")
+        .hint("retry with fewer concurrent requests, or raise cluster_api.requests");
+    error_with(StatusCode::TOO_MANY_REQUESTS, &failure)
+}
+
+/// ipfs-cluster's `Error` object, with two more fields.
+fn error_with(status: StatusCode, failure: &Failure) -> Response {
     let body = json!({
         "code": status.as_u16(),
         "message": describe(failure),

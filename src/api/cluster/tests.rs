@@ -70,10 +70,10 @@ fn pin(root: &str, claims: &[Value]) -> Value {
 
 impl Api {
     async fn start() -> Self {
-        Self::start_with(false).await
+        Self::start_with(false, 8).await
     }
 
-    async fn start_with(requires_token: bool) -> Self {
+    async fn start_with(requires_token: bool, requests: usize) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let authorization =
             ApiToken::create(&directory.path().join(TOKEN_FILE)).unwrap().authorization();
@@ -91,13 +91,8 @@ impl Api {
             body_idle: PATIENCE,
             wall_ms: || 1000,
         };
-        let limits = Limits {
-            requests: 8,
-            client_requests: 0,
-            client_rate: 0,
-            bandwidth: 0,
-            is_logged: false,
-        };
+        let limits =
+            Limits { requests, client_requests: 0, client_rate: 0, bandwidth: 0, is_logged: false };
         let any_port: ApiAddress = "127.0.0.1:0".parse().unwrap();
         let listener = Listener::bind(&any_port, Exposure::Local, None).await.unwrap();
         let limiter = Limiter::new(limits, ListenerMeter::new("cluster_api"));

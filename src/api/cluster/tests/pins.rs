@@ -140,6 +140,11 @@ async fn a_status_has_a_word_for_each_peer_that_passes_the_filter() {
     assert_eq!(api.send("GET /pins?filter=error&local=true").await.status, 204);
     assert_eq!(api.send("GET /pins?filter=pinned,lost").await.status, 400);
 
+    api.node.answer("pins.status", Ok(json!({ "items": [pin("a", &[claim(0, "ipfs-cluster")])] })));
+    let named = format!("GET /pins?cids={}&filter=", cid("a"));
+    assert_eq!(states(&api.send(&format!("{named}error")).await.json()), states(&errors));
+    assert_eq!(api.send(&format!("{named}pinning")).await.status, 204);
+
     api.node.answer("pin.status", Err(failure(Code::NotFound)));
     let absent = api.send(&format!("GET /pins/{}?local=true", cid("b"))).await.json();
     assert_eq!(states(&absent), json!({ "p1": "unpinned" }));

@@ -8,7 +8,7 @@ use super::{Api, claim, pin};
 
 #[tokio::test]
 async fn only_the_health_check_works_without_a_required_token() {
-    let api = Api::start_with(true).await;
+    let api = Api::start_with(true, 8).await;
     assert_eq!(api.send("GET /health").await.status, 204);
     for request in ["GET /version", "GET /pins", "POST /token", "GET /nothing"] {
         let response = api.send(request).await;
@@ -47,6 +47,8 @@ async fn a_server_error_says_whether_to_retry() {
         assert_eq!(error["retryable"], is_retryable);
         assert_eq!(response.head.contains("retry-after"), is_retryable);
     }
+    let error = Api::start_with(false, 0).await.send("GET /pins").await.json();
+    assert_eq!((&error["code"], &error["retryable"]), (&json!(429), &json!(true)));
 }
 
 #[tokio::test]
