@@ -101,6 +101,11 @@ impl Tokens {
         self.table().api.matches(given)
     }
 
+    /// Derives a value from the current API token, such as a key that is replaced with it.
+    pub fn with_api_secret<T>(&self, derive: impl FnOnce(&[u8]) -> T) -> T {
+        derive(self.table().api.secret())
+    }
+
     fn table(&self) -> RwLockReadGuard<'_, Table> {
         self.table.read().unwrap_or_else(PoisonError::into_inner)
     }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use axum::extract::Request;
 use axum::http::header::{CONNECTION, ORIGIN};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::Response;
 use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_client::address::ApiAddress;
@@ -24,7 +24,7 @@ use ipfs_kit_http::cors::Cors;
 use ipfs_kit_http::limits::Limiter;
 use ipfs_kit_http::origins::Origins;
 use ipfs_kit_http::parts::Upload;
-use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, proxy, token_of};
+use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, proxy};
 use serde_json::json;
 
 mod add;
@@ -41,6 +41,7 @@ mod route;
 mod status;
 #[cfg(test)]
 mod tests;
+mod token;
 
 use call::Call;
 use directory::Directory;
@@ -70,6 +71,7 @@ pub struct Options {
 
 struct Served {
     authenticator: Authenticator,
+    tokens: Arc<Tokens>,
     origins: Origins,
     cors: Cors,
     directory: Arc<Directory>,
@@ -89,7 +91,8 @@ pub fn handler(
     let anonymous = if requires_token { Anonymous::Refused } else { Anonymous::if_local(address) };
     let origins = Origins::new(address, &origins);
     let served = Arc::new(Served {
-        authenticator: Authenticator::new(Arc::clone(&node), tokens, anonymous),
+        authenticator: Authenticator::new(Arc::clone(&node), Arc::clone(&tokens), anonymous),
+        tokens,
         cors: Cors::new(origins.all(), METHODS, REQUEST_HEADERS, EXPOSED_HEADERS),
         origins,
         directory: Arc::new(Directory::new(node)),
@@ -135,7 +138,9 @@ impl Served {
             let hint = "add its origin to cluster_api.origins";
             return Err(Failure::new(Code::NotPermitted, message).hint(hint));
         }
-        let node = self.authenticator.node_for(&head.headers)?;
+        let original = token::original(&self.tokens, &head.headers)?;
+        let credentials = original.as_ref().unwrap_or(&head.headers);
+        let node = self.authenticator.node_for(credentials)?;
         let route = route?;
         let query = Query::parse(head.uri.query().unwrap_or_default(), route.options())?;
         let directory = Arc::clone(&self.directory);
@@ -161,18 +166,8 @@ impl Served {
             Route::Bandwidth => health::bandwidth(&call).await,
             Route::MetricNames => Reply::json(&health::METRICS),
             Route::Metrics(name) => health::metrics(&call, &name).await,
-            Route::Token => token(&head.headers),
+            Route::Token => token::issue(&self.tokens, credentials),
             Route::Health => Ok(Reply::Empty),
         }
     }
-}
-
-/// Exchanges basic authentication for a bearer token. The password is one already, and a second token would outlive its
-/// expiry or revocation.
-fn token(headers: &HeaderMap) -> Outcome {
-    let token = token_of(headers).ok_or_else(|| {
-        Failure::new(Code::Unauthorised, "the request has no credentials")
-            .hint("create a token with `api.token.create`")
-    })?;
-    Reply::json(&json!({ "token": String::from_utf8_lossy(&token) }))
 }

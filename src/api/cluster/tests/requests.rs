@@ -27,6 +27,21 @@ async fn only_the_health_check_works_without_a_required_token() {
 }
 
 #[tokio::test]
+async fn an_issued_token_hides_the_original_and_works_only_on_its_node() {
+    let (api, other) = (Api::start_with(true, 8).await, Api::start().await);
+    let header = format!("Authorization: {}\r\n", api.authorization);
+    let issued = api.send_with("POST /token", &header, "").await;
+    assert!(!issued.body.contains(api.authorization.trim_start_matches("Bearer ")));
+    let token = issued.json()["token"].as_str().unwrap().to_owned();
+    let bearer = |token: &str| format!("Authorization: Bearer {token}\r\n");
+    assert_eq!(api.send_with("GET /id", &bearer(&token), "").await.status, 200);
+    assert_eq!(other.send_with("GET /id", &bearer(&token), "").await.status, 401);
+    for cut in [&token[..token.len() - 4], "cluster-api."] {
+        assert_eq!(api.send_with("GET /id", &bearer(cut), "").await.status, 401, "{cut}");
+    }
+}
+
+#[tokio::test]
 async fn a_web_page_is_refused_on_loopback() {
     let api = Api::start().await;
     let request = format!("POST /pins/{}", cid("a"));
