@@ -2,9 +2,9 @@
 
 use std::io::Write;
 
-use ipfs_kit_client::ipfs_cluster::{EVERYWHERE, Pin};
+use ipfs_kit_client::ipfs_cluster::{EVERYWHERE, Pin, UNNAMED};
 use ipfs_kit_core::limits::PAGE_MAX;
-use ipfs_kit_core::ops::{self, PinLsRequest};
+use ipfs_kit_core::ops::{self, PinClaimsRequest, PinLsRequest};
 
 use super::error::{Done, VerbResult};
 use super::session::{Session, to_value};
@@ -16,6 +16,11 @@ pub async fn run<W: Write>(session: &mut Session<W>, everywhere: bool) -> VerbRe
         let page = session.client.run::<ops::PinLs>(&request).await?;
         for info in &page.items {
             let mut pin = Pin::of(info);
+            if info.claim_count > 1 {
+                let request =
+                    PinClaimsRequest { cid: info.cid.clone(), prefix: UNNAMED.to_owned() };
+                pin.take_labels(session.client.run::<ops::PinClaims>(&request).await?.items);
+            }
             if everywhere {
                 (pin.replication_factor_min, pin.replication_factor_max) = (EVERYWHERE, EVERYWHERE);
             }

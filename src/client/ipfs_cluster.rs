@@ -214,6 +214,15 @@ impl Pin {
         pin
     }
 
+    /// Takes the name and metadata of the [`current`] one of these claims, if there is one. A root's own metadata is
+    /// that of its oldest claim.
+    pub fn take_labels(&mut self, claims: Vec<OwnClaim>) {
+        if let Some(OwnClaim { claim, metadata, .. }) = current(claims) {
+            self.name = pin_name(&claim.name).unwrap_or_default().to_owned();
+            self.set_metadata(metadata);
+        }
+    }
+
     /// Sets the mode and the depth.
     pub fn set_direct(&mut self, is_direct: bool) {
         (self.mode, self.max_depth) =

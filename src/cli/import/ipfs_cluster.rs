@@ -13,7 +13,7 @@ use ipfs_kit_client::ipfs_cluster::{self, Mode, NAME_BYTES_MAX, Pin, PinType};
 use ipfs_kit_client::wire::REQUEST_BYTES_MAX;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::limits::PIN_METADATA_LEN_BYTES_MAX;
+use ipfs_kit_core::limits::{PIN_METADATA_LEN_BYTES_MAX, PIN_METADATA_MAX};
 use ipfs_kit_core::ops::{self, Line, Nothing, PinAddRequest, PinsAddRequest};
 use ipfs_kit_core::pin::network::{ORIGINS_KEY, ORIGINS_MAX};
 use serde::Serialize;
@@ -159,7 +159,11 @@ impl Report {
         let mut metadata = pin.metadata.unwrap_or_default();
         let mut origins = pin.origins.unwrap_or_default();
         let count = origins.len();
-        origins.truncate(ORIGINS_MAX);
+        // The root of sharded content has no depth of its own.
+        let direct = pin.mode == Mode::Direct && pin.pin_type == PinType::Data;
+        // Origins are only hints, so they must not make the claim too large.
+        let has_room = metadata.len() + usize::from(direct) < PIN_METADATA_MAX;
+        origins.truncate(if has_room { ORIGINS_MAX } else { 0 });
         while origins.join(" ").len() > PIN_METADATA_LEN_BYTES_MAX {
             origins.pop();
         }
@@ -176,8 +180,7 @@ impl Report {
             replicas_max,
             expires_ms: pin.expire_at.0,
             metadata,
-            // The root of sharded content has no depth of its own.
-            direct: pin.mode == Mode::Direct && pin.pin_type == PinType::Data,
+            direct,
             ..PinAddRequest::of(cid)
         })
     }

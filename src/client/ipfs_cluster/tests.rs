@@ -34,3 +34,26 @@ fn a_name_survives_as_a_claim() {
     assert_eq!(claim_name(&"n".repeat(NAME_BYTES_MAX + 1)), None);
     assert_eq!(pin_name("ipfs-clusters"), None);
 }
+
+#[test]
+fn the_name_and_metadata_come_from_the_same_claim() {
+    let cid = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
+    let own = |id: u64, name: &str| {
+        let claim = serde_json::json!({
+            "id": id, "owner": "cluster", "name": name, "replicas_min": 1, "replicas_max": 1, "copies": 1,
+            "status": "pinned", "constraint": {}, "created_ms": 1,
+        });
+        let own = serde_json::json!({ "cid": cid, "claim": claim, "metadata": { "of": name }, "holders": [] });
+        serde_json::from_value::<OwnClaim>(own).unwrap()
+    };
+    let pin =
+        serde_json::json!({ "cid": cid, "replication_factor_min": 1, "replication_factor_max": 1 });
+    let mut pin: Pin = serde_json::from_value(pin).unwrap();
+    pin.take_labels(vec![
+        own(1, "ipfs-cluster:old"),
+        own(2, "ipfs-cluster:site"),
+        own(3, "backup"),
+    ]);
+    assert_eq!(pin.name, "site");
+    assert_eq!(pin.metadata.unwrap()["of"], "ipfs-cluster:site");
+}

@@ -54,3 +54,12 @@ fn a_truncated_file_is_refused() {
     assert!(parse(&two.as_bytes()[..two.len() - 2]).is_err());
     assert!(parse(br#"{"cid":"QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn"}"#).is_err());
 }
+
+#[test]
+fn origins_are_dropped_before_a_pin_is_lost() {
+    let metadata: serde_json::Map<String, Value> =
+        (0..PIN_METADATA_MAX).map(|key| (key.to_string(), json!("v"))).collect();
+    let (request, left_out) = import(&json!({ "metadata": metadata, "origins": ["/p2p/a"] }));
+    assert_eq!(json!(request.unwrap().metadata), json!(metadata));
+    assert_eq!(left_out.iter().map(|item| item.lost).collect::<Vec<_>>(), [false]);
+}
