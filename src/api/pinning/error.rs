@@ -39,10 +39,14 @@ pub(crate) fn response(failure: &Failure) -> Response {
         }
         _ => StatusCode::from_u16(code.http_status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
     };
-    let details = match hint {
+    let mut details = match hint {
         Some(hint) => format!("{message}; {hint}"),
         None => message.clone(),
     };
+    if status.is_server_error() {
+        // Clients show the details, and none shows that a header is absent.
+        details += if code.is_retryable() { " (retryable)" } else { " (not retryable)" };
+    }
     let error = json!({ "error": { "reason": code.name(), "details": details } });
     let mut response = json_response(status, &error);
     if code.is_retryable() {

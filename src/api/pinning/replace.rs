@@ -72,7 +72,11 @@ async fn keep(node: &dyn Node, previous: OwnClaim, name: &str) -> Result<(), Fai
         expires_in_ms: Some(TEMPORARY_TTL.as_millis() as u64),
         ..PinAddRequest::of(previous.cid)
     };
-    api::run::<ops::PinAdd>(node, request).await.map(drop)
+    match api::run::<ops::PinAdd>(node, request).await {
+        // A root on the denylist cannot be claimed again, which must not prevent its replacement.
+        Err(failure) if failure.code == Code::Denied => Ok(()),
+        added => added.map(drop),
+    }
 }
 
 /// Removes the new claim after `failure`.
@@ -95,7 +99,15 @@ fn remains(new: &RequestId, failure: Failure) -> Failure {
 async fn release_later(node: Arc<dyn Node>, old: Cid, name: String, new: Cid) {
     let release = async {
         wait_for(&*node, new).await?;
-        claims::release(&*node, &old, &name).await
+        let mut released = claims::release(&*node, &old, &name).await;
+        // Otherwise one election would keep the old content, and use up quota, until the claim expires.
+        while released.as_ref().is_err_and(|failure| failure.code.is_retryable()) {
+            tokio::time::sleep(PAUSE).await;
+            released = claims::release(&*node, &old, &name).await;
+        }
+        // The claim was never made, or is gone already.
+        released
+            .or_else(|failure| if failure.code == Code::NotFound { Ok(()) } else { Err(failure) })
     };
     if let Ok(Err(failure)) = tokio::time::timeout(TEMPORARY_TTL, release).await {
         let (code, reason) = (&failure.code, &failure.message);

@@ -97,6 +97,9 @@ async fn a_failure_says_whether_to_retry() {
         let response = api.post("/pins", json!({ "cid": A })).await;
         assert_eq!(response.failure(), (status, code.name()));
         assert_eq!(response.headers.contains_key("retry-after"), is_retryable);
+        let details = response.json["error"]["details"].as_str().unwrap();
+        assert_eq!(details.ends_with("(retryable)"), is_retryable);
+        assert_eq!(details.ends_with("(not retryable)"), status == 500);
     }
     api.node.fail("claim.ls", 0, Code::NoQuorum);
     assert_eq!(api.get("/pins").await.failure(), (503, "E_NO_QUORUM"));

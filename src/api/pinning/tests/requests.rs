@@ -140,11 +140,21 @@ async fn a_replaced_root_is_kept_until_the_new_one_is_pinned() {
     assert_eq!(api.node.roots(), [B, A]);
     assert!(api.node.state().added[2].expires_in_ms.is_some());
 
+    api.node.fail("pin.rm", 0, Code::NoQuorum);
     api.node.set_status(B, PinStatusKind::Pinned);
     wait_for_roots(&api, &[B]).await;
     assert_eq!(api.post(&old, json!({ "cid": A })).await.failure(), (404, "E_NOT_FOUND"));
     let renamed = api.post(&new, json!({ "cid": B, "name": "b" })).await.path();
     assert_ne!(renamed, new);
+    assert_eq!(api.node.roots(), [B]);
+}
+
+#[tokio::test]
+async fn a_request_for_denied_content_can_be_replaced() {
+    let api = Api::new();
+    let old = api.add(A).await;
+    api.node.fail("pin.add", 1, Code::Denied);
+    assert_eq!(api.post(&old, json!({ "cid": B })).await.status, 202);
     assert_eq!(api.node.roots(), [B]);
 }
 
