@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ipfs_kit_core::claim::ClaimId;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::Cid;
@@ -66,8 +67,11 @@ impl Operations {
     }
 
     pub(super) async fn own_pin_rm(&self, request: PinRmRequest) -> Result<PinRemoved, Failure> {
-        let PinRmRequest { cid, name, .. } = request;
+        let PinRmRequest { cid, name, id, .. } = request;
         let label = self.label_of(&cid).await?;
+        if id.is_some_and(|id| id != ClaimId::FIRST) {
+            return Err(not_pinned(&cid));
+        }
         if let Some(name) = name.filter(|name| *name != label.name) {
             let message = format!("{cid} is pinned as {:?}, not as {name:?}", label.name);
             return Err(failure(Code::NotFound, message));

@@ -357,6 +357,12 @@ impl Handles<ops::PinRm, Caller> for Operations {
         if all {
             self.check_right(Right::EndAllClaims, caller)?;
         }
+        // The first id is used again when a root is pinned again, possibly under another name.
+        let is_other =
+            |it: &Claim| Some(it.id) == id && name.as_ref().is_some_and(|name| *name != it.name);
+        if id.is_some() && consensus.state.read(|state| state.claims(&cid).iter().any(is_other)) {
+            return Err(not_pinned(&cid));
+        }
         let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
             let which = match (id, name) {
                 _ if all => Which::All,
