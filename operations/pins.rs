@@ -353,15 +353,21 @@ impl Handles<ops::PinRm, Caller> for Operations {
         let Some(consensus) = self.parts.consensus() else {
             return self.standalone_pin_rm(request, caller).await;
         };
-        let PinRmRequest { cid, name, all } = request;
+        let PinRmRequest { cid, name, all, id } = request;
         if all {
             self.check_right(Right::EndAllClaims, caller)?;
         }
+        // The first id is used again when a root is pinned again, possibly under another name.
+        let is_other =
+            |it: &Claim| Some(it.id) == id && name.as_ref().is_some_and(|name| *name != it.name);
+        if id.is_some() && consensus.state.read(|state| state.claims(&cid).iter().any(is_other)) {
+            return Err(not_pinned(&cid));
+        }
         let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
-            let which = match name {
+            let which = match (id, name) {
                 _ if all => Which::All,
-                Some(name) => Which::Named(name),
-                None => Which::Only,
+                (Some(id), _) => Which::Numbered(id),
+                (None, name) => name.map_or(Which::Only, Which::Named),
             };
             Op::Release { cid: cid.clone(), owner: self.owner(caller)?, which }
         } else {

@@ -9,7 +9,7 @@ use chrono::{DateTime, SecondsFormat};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::{PIN_NAME_LEN_BYTES_MAX, REPLICAS_MAX};
-use ipfs_kit_core::ops::PinInfo;
+use ipfs_kit_core::ops::{OwnClaim, PinInfo};
 use ipfs_kit_core::pin::network::ORIGINS_KEY;
 use ipfs_kit_core::proto::OperationFailure as Failure;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -41,6 +41,12 @@ pub fn claim_name(pin_name: &str) -> Option<String> {
 /// The pin's name in the name of a claim; `None` if the claim does not stand for a pin of ipfs-cluster's.
 pub fn pin_name(claim_name: &str) -> Option<&str> {
     if claim_name == UNNAMED { Some("") } else { claim_name.strip_prefix(PREFIX) }
+}
+
+/// Of a caller's claims on a root, the one that stands for its pin: the newest, preferring recursive ones.
+pub fn current(claims: Vec<OwnClaim>) -> Option<OwnClaim> {
+    let pins = claims.into_iter().filter(|own| pin_name(&own.claim.name).is_some());
+    pins.max_by_key(|own| (!own.claim.direct, own.claim.id))
 }
 
 /// The minimum and target number of replicas for two replication factors; 0 leaves one to the cluster's default.
@@ -206,6 +212,15 @@ impl Pin {
         pin.set_direct(info.direct);
         pin.set_metadata(info.metadata.clone());
         pin
+    }
+
+    /// Takes the name and metadata of the [`current`] one of these claims, if there is one. A root's own metadata is
+    /// that of its oldest claim.
+    pub fn take_labels(&mut self, claims: Vec<OwnClaim>) {
+        if let Some(OwnClaim { claim, metadata, .. }) = current(claims) {
+            self.name = pin_name(&claim.name).unwrap_or_default().to_owned();
+            self.set_metadata(metadata);
+        }
     }
 
     /// Sets the mode and the depth.

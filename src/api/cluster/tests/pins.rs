@@ -2,6 +2,7 @@
 
 use ipfs_kit_api_testkit::{Item, cid, failure};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::ops::PinAddRequest;
 use serde_json::{Value, json};
 
 use super::{Api, claim, own_claims, pin};
@@ -27,11 +28,26 @@ async fn a_new_pin_takes_one_operation_and_keeps_its_options() {
     assert_eq!(request["expires_in_ms"], 90_000);
     assert_eq!(request["metadata"], json!({ "team": "web", "ipfs-kit.origins": "/p2p/a /p2p/b" }));
     assert!(api.calls("pin.claims").is_empty());
+}
 
-    api.send(&format!("POST /pins/{}?user-allocations=p2,p3", cid("a"))).await;
-    let request = api.calls("pin.add").remove(1);
-    assert_eq!(request["constraint"]["nodes"], json!([2, 3]));
-    assert_eq!(request["replicas_max"], 2);
+#[tokio::test]
+async fn named_peers_come_first_and_never_lower_the_replication_factor() {
+    let api = Api::start().await;
+    api.node.answer("pin.add", Ok(pin("a", &[claim(0, "ipfs-cluster")])));
+    let cases: [(&str, &[u64], u16); 4] = [
+        ("p2,p3", &[2, 3], 2),
+        ("p3&replication=2", &[1, 3], 2),
+        ("p3&replication-min=4", &[1, 2, 3], 4),
+        ("p3&replication=-1", &[], 64),
+    ];
+    for (query, nodes, target) in cases {
+        let response = api.send(&format!("POST /pins/{}?user-allocations={query}", cid("a"))).await;
+        assert_eq!(response.status, 200, "{query}");
+        let request: PinAddRequest =
+            serde_json::from_value(api.calls("pin.add").pop().unwrap()).unwrap();
+        let allowed: Vec<u64> = request.constraint.nodes.iter().map(|node| node.0).collect();
+        assert_eq!((allowed.as_slice(), request.replicas_max), (nodes, Some(target)), "{query}");
+    }
 }
 
 #[tokio::test]
@@ -45,7 +61,6 @@ async fn an_invalid_option_is_named_and_nothing_is_pinned() {
         ("expire-in=10ms", "expire-in"),
         ("expire-at=1970-01-01T00:00:01Z", "expire-at"),
         ("user-allocations=p9", "user-allocations"),
-        ("user-allocations=p2&replication=2", "user-allocations"),
     ];
     for (query, named) in cases {
         let response = api.send(&format!("POST /pins/{}?{query}", cid("a"))).await;
@@ -58,18 +73,45 @@ async fn an_invalid_option_is_named_and_nothing_is_pinned() {
 #[tokio::test]
 async fn a_new_name_removes_only_the_older_claims_of_this_api() {
     let api = Api::start().await;
-    let claims = [
-        claim(0, "ipfs-clusters"),
-        claim(3, "ipfs-cluster:old"),
-        claim(4, "ipfs-cluster:new"),
-        claim(5, "ipfs-cluster:concurrent"),
-    ];
+    let claims =
+        [claim(0, "ipfs-clusters"), claim(3, "ipfs-cluster:old"), claim(4, "ipfs-cluster:new")];
     api.node.answer("pin.add", Ok(pin("a", &claims)));
     api.node.answer("pin.claims", Ok(own_claims(&claims)));
-    api.node.answer("pin.rm", Ok(json!({ "cid": cid("a"), "index": 8, "claims_left": 3 })));
+    api.node.answer("pin.rm", Ok(json!({ "cid": cid("a"), "index": 8, "claims_left": 2 })));
     let response = api.send(&format!("POST /pins/{}?name=new", cid("a"))).await;
     assert_eq!(response.json()["metadata"], json!({ "own": "yes" }));
-    assert_eq!(api.calls("pin.rm"), [json!({ "cid": cid("a"), "name": "ipfs-cluster:old" })]);
+    let removal = json!({ "cid": cid("a"), "name": "ipfs-cluster:old", "id": 3 });
+    assert_eq!(api.calls("pin.rm"), [removal]);
+}
+
+#[tokio::test]
+async fn an_earlier_name_takes_effect_after_an_interrupted_rename() {
+    let api = Api::start().await;
+    let (first, left) = (claim(1, "ipfs-cluster:first"), claim(2, "ipfs-cluster:left"));
+    let (before, again) = ([first, left.clone()], claim(3, "ipfs-cluster:first"));
+    api.node.answer("pin.add", Ok(pin("a", &before)));
+    api.node.answer("pin.claims", Ok(own_claims(&before)));
+    api.node.answer("pin.claims", Ok(own_claims(&[left, again])));
+    api.node.answer("pin.rm", Ok(json!({ "cid": cid("a"), "index": 8, "claims_left": 1 })));
+    let response = api.send(&format!("POST /pins/{}?name=first", cid("a"))).await;
+    assert_eq!(response.json()["name"], "first");
+    let removed: Vec<Value> = api.calls("pin.rm").iter().map(|call| call["id"].clone()).collect();
+    assert_eq!(removed, [json!(1), json!(2)]);
+    assert_eq!(api.calls("pin.add")[1]["metadata"], json!({ "own": "yes" }));
+}
+
+#[tokio::test]
+async fn a_direct_pin_never_removes_a_recursive_one() {
+    let api = Api::start().await;
+    let mut claims = [claim(1, "ipfs-cluster:concurrent"), claim(2, "ipfs-cluster")];
+    claims[1]["direct"] = json!(true);
+    api.node.answer("pin.add", Ok(pin("a", &claims)));
+    api.node.answer("pin.claims", Ok(own_claims(&[])));
+    api.node.answer("pin.claims", Ok(own_claims(&claims)));
+    let request = format!("POST /pins/{}?mode=direct", cid("a"));
+    assert_eq!(api.send(&request).await.json()["mode"], "recursive");
+    assert_eq!(api.send(&request).await.status, 409);
+    assert!(api.calls("pin.rm").is_empty());
 }
 
 #[tokio::test]
@@ -97,6 +139,11 @@ async fn a_status_has_a_word_for_each_peer_that_passes_the_filter() {
     assert_eq!(states(&errors), json!({ "p2": "pin_error" }));
     assert_eq!(api.send("GET /pins?filter=error&local=true").await.status, 204);
     assert_eq!(api.send("GET /pins?filter=pinned,lost").await.status, 400);
+
+    api.node.answer("pins.status", Ok(json!({ "items": [pin("a", &[claim(0, "ipfs-cluster")])] })));
+    let named = format!("GET /pins?cids={}&filter=", cid("a"));
+    assert_eq!(states(&api.send(&format!("{named}error")).await.json()), states(&errors));
+    assert_eq!(api.send(&format!("{named}pinning")).await.status, 204);
 
     api.node.answer("pin.status", Err(failure(Code::NotFound)));
     let absent = api.send(&format!("GET /pins/{}?local=true", cid("b"))).await.json();

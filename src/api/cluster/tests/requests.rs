@@ -8,7 +8,7 @@ use super::{Api, claim, pin};
 
 #[tokio::test]
 async fn only_the_health_check_works_without_a_required_token() {
-    let api = Api::start_with(true).await;
+    let api = Api::start_with(true, 8).await;
     assert_eq!(api.send("GET /health").await.status, 204);
     for request in ["GET /version", "GET /pins", "POST /token", "GET /nothing"] {
         let response = api.send(request).await;
@@ -24,6 +24,21 @@ async fn only_the_health_check_works_without_a_required_token() {
     assert_eq!(id["cluster_peers_addresses"][0], "/ip4/127.0.0.1/tcp/4701/p2p/p2");
     assert_eq!(api.send_with("GET /nothing", &header, "").await.status, 404);
     assert_eq!(api.send_with("DELETE /id", &header, "").await.status, 405);
+}
+
+#[tokio::test]
+async fn an_issued_token_hides_the_original_and_works_only_on_its_node() {
+    let (api, other) = (Api::start_with(true, 8).await, Api::start().await);
+    let header = format!("Authorization: {}\r\n", api.authorization);
+    let issued = api.send_with("POST /token", &header, "").await;
+    assert!(!issued.body.contains(api.authorization.trim_start_matches("Bearer ")));
+    let token = issued.json()["token"].as_str().unwrap().to_owned();
+    let bearer = |token: &str| format!("Authorization: Bearer {token}\r\n");
+    assert_eq!(api.send_with("GET /id", &bearer(&token), "").await.status, 200);
+    assert_eq!(other.send_with("GET /id", &bearer(&token), "").await.status, 401);
+    for cut in [&token[..token.len() - 4], "cluster-api."] {
+        assert_eq!(api.send_with("GET /id", &bearer(cut), "").await.status, 401, "{cut}");
+    }
 }
 
 #[tokio::test]
@@ -47,6 +62,8 @@ async fn a_server_error_says_whether_to_retry() {
         assert_eq!(error["retryable"], is_retryable);
         assert_eq!(response.head.contains("retry-after"), is_retryable);
     }
+    let error = Api::start_with(false, 0).await.send("GET /pins").await.json();
+    assert_eq!((&error["code"], &error["retryable"]), (&json!(429), &json!(true)));
 }
 
 #[tokio::test]
