@@ -23,7 +23,7 @@ use crate::table::Rows;
 use crate::task::table::Tasks;
 
 mod apply;
-mod claims;
+pub(crate) mod claims;
 mod files;
 mod held;
 mod history;

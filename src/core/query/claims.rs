@@ -7,9 +7,12 @@ use super::{PAGE_DEFAULT, claim_info};
 use crate::claim::{self, Claim, Owner};
 use crate::id::NodeId;
 use crate::limits;
-use crate::ops::{ClaimList, ClaimLsRequest, OwnClaim, PinClaimsRequest, TextFilter};
+use crate::ops::{
+    ClaimList, ClaimLsRequest, OwnClaim, PinClaimsRequest, PinStatusKind, TextFilter,
+};
 use crate::pin::{Pin, SharedPin, direct};
 use crate::state::ClusterState;
+use crate::state::claims::search::{Search, Term};
 
 /// Bytes of names and metadata in one list.
 const LIST_BYTES_MAX: usize = limits::RESPONSE_BYTES_MAX / 4;
@@ -49,11 +52,10 @@ pub fn claims_by_time(
     owner: Owner,
     request: &ClaimLsRequest,
 ) -> ClaimList {
-    let own = |(pin, claim): (Pin, Claim)| own_claim(state, away, &pin, claim);
     if request.cids.is_empty() && claim::is_indexed(owner, &request.prefix) {
-        let claims = state.indexed_claims(owner, request.after_ms, request.before_ms);
-        let matching = claims.map(own).filter(|claim| is_match(request, claim));
-        return claim_list(matching, request.limit.unwrap_or(PAGE_DEFAULT));
+        let own = |(pin, claim): (Pin, Claim)| own_claim(state, away, &pin, claim);
+        let search = state.search(owner, away);
+        return search.map(|search| search_index(&search, request, own)).unwrap_or_default();
     }
     let named: BTreeSet<_> = request.cids.iter().collect();
     let pins = named.into_iter().filter_map(|cid| state.pins().get(cid));
@@ -64,6 +66,40 @@ pub fn claims_by_time(
         claims.map(move |claim| own_claim(state, away, &pin, claim))
     });
     newest_matching(claims, request)
+}
+
+/// Reads only the claims that are listed, and those of which the index cannot tell whether they match.
+fn search_index(
+    search: &Search<'_>,
+    request: &ClaimLsRequest,
+    own: impl Fn((Pin, Claim)) -> OwnClaim,
+) -> ClaimList {
+    let exact = request.name.iter().filter(|filter| !filter.partial);
+    let name = exact.filter_map(|filter| Term::of(filter.key.as_deref(), &filter.text));
+    let entries = request.metadata.iter().filter_map(|(key, text)| Term::of(Some(key), text));
+    let mut terms: Vec<Term> = name.chain(entries).collect();
+    let wants = |status| request.statuses.is_empty() || request.statuses.contains(&status);
+    let complete = [PinStatusKind::Pinned, PinStatusKind::Partial].map(wants);
+    if terms.is_empty() && complete == [false; 2] {
+        return newest_matching(search.uncertain().map(own), request);
+    }
+    if terms.is_empty() && request.prefix.starts_with(claim::REQUEST_PREFIX) {
+        terms.push(Term::REQUEST);
+    }
+    let compares_text = request.name.is_some()
+        || !request.metadata.is_empty()
+        || !["", claim::REQUEST_PREFIX].contains(&request.prefix.as_str());
+    let is_certain = |hit| {
+        let has_status =
+            request.statuses.is_empty() || complete == [true; 2] && search.has_minimum(hit);
+        has_status && !compares_text
+    };
+    let matching = |hit| search.read(hit).map(&own).filter(|claim| is_match(request, claim));
+    let limit = request.limit.unwrap_or(PAGE_DEFAULT).clamp(1, limits::PAGE_MAX);
+    let mut hits = search.hits(&terms, request.after_ms, request.before_ms);
+    let mut list = claim_list(hits.by_ref().filter_map(matching).take(limit), limit);
+    list.count += hits.filter(|hit| is_certain(*hit) || matching(*hit).is_some()).count() as u64;
+    list
 }
 
 /// The answer to a request from claims in any order.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use roaring::RoaringBitmap;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
@@ -56,17 +57,9 @@ pub(crate) struct Claims {
     /// The sizes that holders have measured.
     pub(super) sizes: BTreeMap<Slot, u64>,
     /// Derived: the claims that are indexed by time.
-    pub(super) ledgers: BTreeMap<Owner, Ledger>,
-}
-
-/// The indexed claims of one owner.
-#[derive(Clone, PartialEq, Eq, Default, Debug)]
-pub(super) struct Ledger {
-    pub(super) by_time: BTreeMap<(u64, ClaimId), Slot>,
-    /// Those whose root has no measured size.
-    pub(super) unmeasured: BTreeSet<(ClaimId, Slot)>,
-    /// The sum of the others' sizes. It cannot overflow, whatever holders report.
-    pub(super) bytes: u128,
+    pub(super) ledgers: BTreeMap<Owner, ledger::Ledger>,
+    /// Derived: pins that have fewer complete replicas than their minimum.
+    pub(super) below_minimum: RoaringBitmap,
 }
 
 /// What one leecher's users claim.
@@ -108,8 +101,8 @@ impl Claims {
     pub(super) fn restore(&mut self, slot: Slot, claimed: Claimed, pin: &Pin) {
         let (spec, size_bytes) = (&pin.spec, pin.spec.size_bytes);
         match &claimed {
-            Claimed::Once { id, owner, .. } => {
-                self.note(slot, &[Claim::only(pin, *owner, *id, None)], true);
+            Claimed::Once { id, owner, constraint } => {
+                self.note(slot, &[Claim::only(pin, *owner, *id, constraint.as_deref())], true);
                 self.count(*owner, size_bytes);
             }
             Claimed::Often(claims) => {
@@ -575,5 +568,6 @@ fn is_meant(claim: &Claim, owner: Owner, which: &Which) -> bool {
 
 mod judge;
 mod ledger;
+pub(crate) mod search;
 #[cfg(test)]
 mod tests;

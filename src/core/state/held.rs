@@ -12,6 +12,10 @@ use crate::pin::{Pin, SharedPin};
 pub(crate) struct Holdings(RoaringBitmap);
 
 impl Holdings {
+    pub(super) fn slots(&self) -> &RoaringBitmap {
+        &self.0
+    }
+
     pub(super) fn len(&self) -> usize {
         // There are no more than numbers, which have 32 bits.
         self.0.len() as usize
@@ -48,6 +52,9 @@ impl ClusterState {
         for node in pin.replicas.keys() {
             self.holdings.entry(*node).or_default().0.insert(slot.0);
         }
+        if pin.pinned_on().count() < usize::from(pin.spec.replicas_min) {
+            self.claims.below_minimum.insert(slot.0);
+        }
         if let Some(at_ms) = pin.spec.expires_ms {
             self.expiries.insert((at_ms, pin.spec.cid.clone()));
         }
@@ -55,6 +62,7 @@ impl ClusterState {
 
     /// Takes out of the indexes what they say of a pin and not of what stands in its place.
     pub(super) fn unindex(&mut self, slot: Slot, pin: &Pin, new: Option<&Pin>) {
+        self.claims.below_minimum.remove(slot.0);
         for node in pin.replicas.keys() {
             if new.is_some_and(|new| new.replicas.contains_key(node)) {
                 continue;

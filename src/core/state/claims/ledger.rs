@@ -1,8 +1,11 @@
 //! An index of claims by owner and creation time, and the measured sizes that count against users' quotas.
 
-use std::ops::Bound;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Claimed, Claims};
+use roaring::RoaringBitmap;
+
+use super::Claims;
+use super::search::Term;
 use crate::claim::{self, Claim, ClaimId, Owner};
 use crate::command::Measured;
 use crate::id::Cid;
@@ -12,8 +15,22 @@ use crate::state::ClusterState;
 use crate::state::apply::Executed;
 use crate::state::pins::Slot;
 
+/// The indexed claims of one owner.
+#[derive(Clone, PartialEq, Default, Debug)]
+pub(in crate::state) struct Ledger {
+    pub(in crate::state) by_time: BTreeMap<(u64, ClaimId), Slot>,
+    pub(super) by_term: BTreeMap<(Term, u64, ClaimId), Slot>,
+    pub(super) roots: RoaringBitmap,
+    /// The roots on which one of them has a placement constraint.
+    pub(super) constrained: RoaringBitmap,
+    /// Those whose root has no measured size.
+    pub(in crate::state) unmeasured: BTreeSet<(ClaimId, Slot)>,
+    /// The sum of the others' sizes. It cannot overflow, whatever holders report.
+    pub(in crate::state) bytes: u128,
+}
+
 impl Claims {
-    /// Adds a root's claims to the ledgers, or removes them. Its size must not change in between.
+    /// Adds all claims of a root to the ledgers, or removes them. Its size must not change in between.
     pub(super) fn note(&mut self, slot: Slot, claims: &[Claim], is_in: bool) {
         let is_noted = |claim: &&Claim| {
             claim.id != ClaimId::FIRST && claim::is_indexed(claim.owner, &claim.name)
@@ -22,11 +39,22 @@ impl Claims {
             let size = self.sizes.get(&slot).map_or(0, |size| u128::from(*size));
             let is_measured = self.sizes.contains_key(&slot);
             let ledger = self.ledgers.entry(claim.owner).or_default();
+            let terms = Term::all_of(claim).map(|term| (term, claim.created_ms, claim.id));
             if is_in {
+                ledger.by_term.extend(terms.map(|key| (key, slot)));
+                ledger.roots.insert(slot.0);
+                if !claim.constraint.is_anywhere() {
+                    ledger.constrained.insert(slot.0);
+                }
                 ledger.by_time.insert((claim.created_ms, claim.id), slot);
                 ledger.unmeasured.extend((!is_measured).then_some((claim.id, slot)));
                 ledger.bytes += size;
             } else {
+                for key in terms {
+                    ledger.by_term.remove(&key);
+                }
+                ledger.roots.remove(slot.0);
+                ledger.constrained.remove(slot.0);
                 ledger.by_time.remove(&(claim.created_ms, claim.id));
                 ledger.unmeasured.remove(&(claim.id, slot));
                 ledger.bytes = ledger.bytes.saturating_sub(size);
@@ -51,35 +79,6 @@ impl ClusterState {
         }
         let latest = self.claims.ledgers.get(&owner).and_then(|it| it.by_time.last_key_value());
         latest.map_or(0, |((at_ms, _), _)| at_ms.saturating_add(1)).max(self.clock_ms)
-    }
-
-    /// An owner's indexed claims with their pins, newest first. Both limits of the time are exclusive.
-    pub fn indexed_claims(
-        &self,
-        owner: Owner,
-        after_ms: Option<u64>,
-        before_ms: Option<u64>,
-    ) -> impl Iterator<Item = (Pin, Claim)> {
-        let end = before_ms.map_or(Bound::Unbounded, |at| Bound::Excluded((at, ClaimId::FIRST)));
-        let ledger = self.claims.ledgers.get(&owner).into_iter();
-        let newest_first =
-            ledger.flat_map(move |it| it.by_time.range((Bound::Unbounded, end)).rev());
-        newest_first
-            .take_while(move |((at_ms, _), _)| after_ms.is_none_or(|after| *at_ms > after))
-            .filter_map(move |((_, id), slot)| self.numbered_claim(*slot, *id))
-    }
-
-    fn numbered_claim(&self, slot: Slot, id: ClaimId) -> Option<(Pin, Claim)> {
-        let pin = self.pins.at(slot)?.read();
-        let claim = match self.claims.roots.get(&slot)? {
-            Claimed::Once { id, owner, constraint } => {
-                Claim::only(&pin, *owner, *id, constraint.as_deref())
-            }
-            Claimed::Often(claims) => {
-                claims.get(claims.binary_search_by_key(&id, |claim| claim.id).ok()?)?.clone()
-            }
-        };
-        Some((pin, claim))
     }
 
     /// The claims on a pin of this state that are `wanted`, oldest first.
