@@ -43,7 +43,7 @@ pub(super) async fn listen(
         wall_ms: || SystemClock.wall_ms(),
     };
     let service = Service {
-        name: SECTION,
+        name: "cluster-api",
         // An `add` whose output is not read would block garbage collection.
         transport: Transport {
             tls,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ipfs_kit_actors::api::{self, Failure, Node};
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, BlockPageRequest, Nothing};
 
@@ -23,17 +24,20 @@ async fn each_block(node: &dyn Node, mut visit: impl FnMut(Cid) + Send) -> Resul
     }
 }
 
-/// Collects garbage. With `lists`, returns the blocks that were stored before and are not afterwards. `None` means that
-/// nothing was deleted, because a corrupt block hides the links of a pin.
+/// Collects garbage. With `lists`, returns the blocks that were stored before and are not afterwards, if the caller
+/// may list blocks. `None` means that nothing was deleted, because a corrupt block hides the links of a pin.
 pub async fn collect(node: &dyn Node, lists: bool) -> Result<Option<BTreeSet<Cid>>, Failure> {
-    let is_listed =
+    let mut is_listed =
         lists && api::run::<ops::StoreStat>(node, Nothing {}).await?.blocks <= LISTED_BLOCKS_MAX;
     let mut removed: BTreeSet<Cid> = BTreeSet::new();
     if is_listed {
-        each_block(node, |cid| {
+        let listed = each_block(node, |cid| {
             removed.insert(cid);
-        })
-        .await?;
+        });
+        match listed.await {
+            Err(failure) if failure.code == Code::NotPermitted => is_listed = false,
+            listed => listed?,
+        }
     }
     if api::run::<ops::StoreGc>(node, Nothing {}).await?.held_up {
         return Ok(None);

@@ -170,7 +170,11 @@ async fn a_peer_answers_pings_until_it_is_shut_down() {
     assert!(events[3]["Text"].as_str().unwrap().starts_with("Average latency: "));
     assert_eq!(error(&b, &format!("ping?arg={id}")).await, "error: can't ping self");
 
-    assert_eq!(call(&b, "shutdown", &[]).await, (200, String::new()));
+    assert!(error(&b, "shutdown").await.as_str().unwrap().contains("lacks the admin scope"));
+    let read = |name| std::fs::read_to_string(b.folder.join(name)).unwrap().trim().to_owned();
+    let shutdown = format!("http://{}/api/v0/shutdown", read("kubo.addr"));
+    let request = http_client().build().unwrap().post(shutdown).bearer_auth(read("api.token"));
+    assert_eq!(request.send().await.unwrap().status(), 200);
     let (status, log) = b.ended().await;
     assert!(status.success(), "{status}: {log}");
     a.until(&["id"], |info| info["peers"] == 0).await;

@@ -177,13 +177,7 @@ pub(crate) async fn bandwidth(call: &Call) -> Outcome {
 pub(crate) async fn collect_garbage(call: &Call) -> Outcome {
     let is_local = call.query.flag("local")?;
     let peers = call.directory.read().await?;
-    let removed = match garbage::collect(&*call.node, true).await {
-        // The list of blocks needs more rights than the garbage collection.
-        Err(failure) if failure.code == Code::NotPermitted => {
-            garbage::collect(&*call.node, false).await?
-        }
-        removed => removed?,
-    };
+    let removed = garbage::collect(&*call.node, true).await?;
     let removed: BTreeSet<_> = removed.ok_or_else(|| {
         let message = "nothing was deleted, because a corrupt block hides the links of a pin";
         Failure::new(Code::Corrupt, message).hint("run `store.verify`")

@@ -6,7 +6,7 @@ use axum::http::header::{ALLOW, AUTHORIZATION};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
-use ipfs_kit_actors::api::{self, Node};
+use ipfs_kit_actors::api::{self, Failure, Node};
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_core::access::Scope;
 use ipfs_kit_core::error_code::Code;
@@ -27,6 +27,8 @@ const FOREIGN_ORIGIN: &str =
 pub(crate) struct Access {
     origins: Origins,
     authenticator: Authenticator,
+    /// Only the node's user can connect to a unix socket.
+    is_private: bool,
     pub(crate) cors: Cors,
 }
 
@@ -38,7 +40,7 @@ impl Access {
     ) -> Self {
         let origins = Origins::new(address, &origins);
         let cors = Cors::new(origins.all(), "POST", REQUEST_HEADERS, EXPOSED_HEADERS);
-        Self { origins, authenticator, cors }
+        Self { origins, authenticator, is_private: matches!(address, ApiAddress::Unix(_)), cors }
     }
 
     /// The response to a preflight, or to a request that may not run a command.
@@ -66,19 +68,21 @@ impl Access {
         })
     }
 
-    /// Refuses `shutdown`, which is not an operation, to a token without the `admin` scope.
+    /// Refuses `shutdown`, which is not an operation, to a caller without the `admin` scope.
     pub(crate) async fn check_token(
+        &self,
         head: &Parts,
         path: &str,
         node: &dyn Node,
     ) -> Result<(), Error> {
-        if path != "shutdown" || !head.headers.contains_key(AUTHORIZATION) {
+        if path != "shutdown" || self.is_private && !head.headers.contains_key(AUTHORIZATION) {
             return Ok(());
         }
         match api::run::<Whoami>(node, Nothing {}).await?.scopes.contains(&Scope::Admin) {
             true => Ok(()),
             false => {
-                Err(failed("this token lacks the admin scope, which is required for shutdown"))
+                let message = "the caller lacks the admin scope, which is required for shutdown";
+                Err(Failure::new(Code::NotPermitted, message).hint(HOW_TO_AUTHENTICATE).into())
             }
         }
     }

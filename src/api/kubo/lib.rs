@@ -117,7 +117,7 @@ impl Served {
         }
         let (command, argument) = table::find(head.uri.path())?;
         Access::check_command(head, command.paths[0])?;
-        Access::check_token(head, command.paths[0], &*node).await?;
+        self.access.check_token(head, command.paths[0], &*node).await?;
         let query = head.uri.query().unwrap_or_default();
         let call =
             Call::parse(Arc::clone(&self.shared), node, command, argument, query, upload).await?;

@@ -127,7 +127,7 @@ const KUBO: &[Row] = &[
     ("POST /routing/get?arg=x", Read, Plain),
     ("POST /routing/provide?arg={absent}", Local, Plain),
     ("POST /routing/put?arg=x&allow-offline=true", Local, Upload),
-    ("POST /shutdown", Local, Plain),
+    ("POST /shutdown", Admin, Plain),
     ("POST /stats/bitswap", Local, Plain),
     ("POST /stats/bw", Local, Plain),
     ("POST /stats/repo", Read, Plain),

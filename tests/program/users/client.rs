@@ -113,8 +113,6 @@ impl Response {
         assert!(self.body.contains(&format!("lacks the {scope} {LACKS_SCOPE}")), "{self:?}");
         match (self.case.form, self.case.api) {
             (Form::Lines, _) => self.assert_error(200, "E_NOT_PERMITTED"),
-            // It is not an operation, and its error has no code.
-            _ if self.case.is(Api::Kubo, "/api/v0/shutdown") => assert_eq!(self.status, 500),
             (_, Api::Kubo) => self.assert_error(500, "E_NOT_PERMITTED"),
             _ => self.assert_error(403, "E_NOT_PERMITTED"),
         }

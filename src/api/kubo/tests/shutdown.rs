@@ -8,7 +8,7 @@ use crate::access::Access;
 
 #[tokio::test]
 async fn only_an_admitted_shutdown_stops_the_node_and_nothing_runs_after_it() {
-    let api = Api::start().await;
+    let api = Api::start_as("unix:/run/kubo.sock").await;
     let from_page = api.send("POST", "shutdown", "Origin: https://other.example\r\n", "").await;
     assert_eq!(from_page.status, 403);
     assert!(!api.shutdown.is_cancelled());
