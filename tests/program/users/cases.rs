@@ -116,7 +116,7 @@ const KUBO: &[Row] = &[
     ("POST /refs?arg={cid}", Read, Plain),
     ("POST /refs/local", Local, Plain),
     // To name the removed blocks, it would have to list the store.
-    ("POST /repo/gc?silent=true", Pin, Plain),
+    ("POST /repo/gc", Pin, Plain),
     ("POST /repo/ls", Local, Plain),
     ("POST /repo/stat", Read, Plain),
     ("POST /repo/verify", Local, Plain),
