@@ -15,21 +15,21 @@ pub(super) const PEERS: usize = 3;
 
 /// Starts the peers, whose addresses are those of their REST APIs. The first has elected itself before the others join.
 pub(super) fn start(service: &Path, place: &Path) -> Result<Vec<Server>> {
-    let (mut peers, mut first) = (Vec::<Server>::new(), None::<String>);
+    let (mut peers, mut earlier) = (Vec::<Server>::new(), Vec::<String>::new());
     for number in 1..=PEERS {
         let directory = place.join(format!("peer{number}"));
         let init = command(service, &directory).args(["init", "--consensus", "raft"]).output()?;
         ensure!(init.status.success(), "init: {}", String::from_utf8_lossy(&init.stderr));
         let api = free_address()?;
-        let own = configure(&directory, &api)?;
+        let own = configure(&directory, &api, &earlier)?;
         let mut daemon = command(service, &directory);
         // At its default level it logs several lines for each pin.
         daemon.args(["--loglevel", "error", "daemon"]);
-        if let Some(first) = &first {
+        if let Some(first) = earlier.first() {
             daemon.args(["--bootstrap", first.as_str()]);
         }
         peers.push(Server::start(&mut daemon, &directory, api).context("ipfs-cluster")?);
-        first = first.or(Some(own));
+        earlier.push(own);
         for peer in &peers {
             wait("ipfs-cluster's peers know each other", || Ok(healthy(peer)? == number))?;
         }
@@ -55,12 +55,14 @@ fn read_json(file: &Path) -> Result<Value> {
 }
 
 /// Gives a new peer its addresses and its Kubo stub, and returns the multiaddr that other peers dial.
-fn configure(directory: &Path, api: &str) -> Result<String> {
+fn configure(directory: &Path, api: &str, others: &[String]) -> Result<String> {
     let identity = read_json(&directory.join("identity.json"))?;
     let id = identity["id"].as_str().context("identity.json has no id")?;
     let (file, listen) = (directory.join("service.json"), multiaddr(&free_address()?));
     let mut config = read_json(&file)?;
     config["cluster"]["listen_multiaddress"] = json!(listen);
+    // Its DHT does not pass on loopback addresses.
+    config["cluster"]["peer_addresses"] = json!(others);
     config["cluster"]["mdns_interval"] = json!("0s");
     let kubo = multiaddr(&stub::start(id)?);
     config["ipfs_connector"]["ipfshttp"]["node_multiaddress"] = json!(kubo);
