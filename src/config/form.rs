@@ -17,7 +17,7 @@ use super::quantity::{format_duration, format_size, parse_duration, parse_size};
 const TEXT_LEN_BYTES_MAX: usize = 4096;
 
 /// What a value looks like. Every form reads text (flag, environment, default) and JSON values (file).
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub enum Form {
     /// One of these words.
     Choice(&'static [&'static str]),

@@ -10,6 +10,10 @@ use ipfs_kit_core::setting::config as cluster;
 use super::form::{AddressUse, Emptiness, Form};
 use super::quantity::count_or_auto::AUTO;
 
+mod listeners;
+
+use listeners::LISTENERS;
+
 /// What every environment variable of ours begins with.
 pub const ENVIRONMENT_PREFIX: &str = "IPFS_KIT_";
 
@@ -20,7 +24,7 @@ const HOUR_MS: u64 = 3600 * SECOND_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
 
 /// One setting.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct Key {
     /// Dotted path, as in the file.
     pub path: &'static str,
@@ -33,7 +37,7 @@ pub struct Key {
 }
 
 /// The default of a setting.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub enum DefaultValue {
     /// This text, read like an environment variable.
     Text(&'static str),
@@ -56,7 +60,10 @@ impl DefaultValue {
 }
 
 /// Every setting, in the order of help and `config show`.
-pub static KEYS: &[Key] = &[
+pub static KEYS: &[Key] =
+    &concat::<{ NODE.len() + LISTENERS.len() + OTHERS.len() }>(&[NODE, LISTENERS, OTHERS]);
+
+const NODE: &[Key] = &[
     key(
         "role",
         Form::Choice(&["leecher", "worker", "master"]),
@@ -87,249 +94,10 @@ pub static KEYS: &[Key] = &[
         "",
         "Addresses to advertise to other members; empty means the addresses in listen.",
     ),
-    key(
-        "api.listen",
-        Form::Api,
-        "",
-        "Address to bind for the API, in addition to api.sock in the data directory: a loopback host:port, or unix:PATH.",
-    ),
-    key(
-        "api.group",
-        Form::Name(Emptiness::Allowed),
-        "",
-        "Group whose members get the same access through api.sock as the node's own user.",
-    ),
-    key(
-        "api.expose",
-        Form::Switch,
-        "false",
-        "Whether api.listen may be an address that other machines can reach; only the token protects it then.",
-    ),
-    key(
-        "api.open_metrics",
-        Form::Switch,
-        "false",
-        "Whether api.listen serves /metrics without a token.",
-    ),
-    key(
-        "api.tls_certificate",
-        Form::File,
-        "",
-        "Certificate chain in PEM format; api.listen then speaks only HTTPS. It is reloaded when it changes.",
-    ),
-    key("api.tls_key", Form::File, "", "Private key of api.tls_certificate, in PEM format."),
-    key(
-        "api.origins",
-        Form::Texts("origins"),
-        "",
-        "Origins whose scripts may call api.listen with a token; * means all.",
-    ),
-    key(
-        "api.requests",
-        Form::Count(1, 1 << 16),
-        "256",
-        "Requests in progress on api.listen; api.sock has a separate limit.",
-    ),
-    key(
-        "api.body_idle",
-        Form::Duration(SECOND_MS, DAY_MS),
-        "5m",
-        "Idle timeout of uploads, and of unread responses of the Kubo RPC API.",
-    ),
-    key(
-        "gateway.listen",
-        Form::Api,
-        "",
-        "Address of the read-only HTTP gateway, such as 127.0.0.1:8080; empty means off. It has no authentication.",
-    ),
-    key(
-        "gateway.domains",
-        Form::Texts("host names"),
-        "localhost",
-        "Hosts on which the gateway serves each CID and name from a subdomain of its own.",
-    ),
-    key(
-        "gateway.fetch",
-        Form::Switch,
-        "false",
-        "Whether the gateway also serves content that it has to fetch from outside the cluster.",
-    ),
-    key(
-        "gateway.routing",
-        Form::Switch,
-        "false",
-        "Whether the gateway answers delegated routing requests at /routing/v1.",
-    ),
-    key(
-        "gateway.dns",
-        Form::Switch,
-        "false",
-        "Whether the gateway looks up DNSLink names in the DNS.",
-    ),
-    key(
-        "gateway.dnslink",
-        Form::Texts("DOMAIN=PATH"),
-        "",
-        "DNSLink names that the gateway serves without a lookup, such as example.com=/ipfs/CID.",
-    ),
-    key(
-        "gateway.origins",
-        Form::Texts("origins"),
-        "*",
-        "Origins whose scripts may read the gateway's responses; * means all.",
-    ),
-    key(
-        "gateway.proxies",
-        Form::Texts("IP addresses"),
-        "127.0.0.1,::1",
-        "Reverse proxies whose X-Forwarded-For, -Host and -Proto headers the gateway believes.",
-    ),
-    key(
-        "gateway.tls_certificate",
-        Form::File,
-        "",
-        "Certificate chain in PEM format; the gateway then speaks only HTTPS. It is reloaded when it changes.",
-    ),
-    key(
-        "gateway.tls_key",
-        Form::File,
-        "",
-        "Private key of gateway.tls_certificate, in PEM format.",
-    ),
-    key(
-        "gateway.timeout",
-        Form::Duration(SECOND_MS, HOUR_MS),
-        "30s",
-        "How long the gateway waits for one block, or for a client to read on.",
-    ),
-    key(
-        "gateway.requests",
-        Form::Count(1, 1 << 20),
-        "2048",
-        "Gateway requests in progress; more get status 429.",
-    ),
-    key(
-        "gateway.client_requests",
-        Form::Count(0, 1 << 20),
-        "1024",
-        "Gateway requests in progress for one client address; 0 means no limit.",
-    ),
-    key(
-        "gateway.client_rate",
-        Form::Count(0, 1 << 20),
-        "0",
-        "Gateway requests a second for one client address; 0 means no limit.",
-    ),
-    key(
-        "gateway.bandwidth",
-        Form::Size(0, TIB),
-        "0B",
-        "Bytes a second that the gateway sends in total; 0B means no limit.",
-    ),
-    key("gateway.access_log", Form::Switch, "false", "Whether every gateway request is logged."),
-    key(
-        "pinning.listen",
-        Form::Api,
-        "",
-        "Address of the Pinning Service API, such as 127.0.0.1:9097; empty means off. Every request requires a token.",
-    ),
-    key(
-        "pinning.delegates",
-        Form::Texts("multiaddrs"),
-        "",
-        "IPFS addresses of the nodes that store pins, which clients connect to; each ends in /p2p/PEER_ID. Empty means this node's.",
-    ),
-    key(
-        "pinning.origins",
-        Form::Texts("origins"),
-        "",
-        "Web origins whose scripts may call the Pinning Service API; * means all.",
-    ),
-    key(
-        "pinning.tls_certificate",
-        Form::File,
-        "",
-        "Certificate chain in PEM format; the Pinning Service API then speaks only HTTPS. It is reloaded when it changes.",
-    ),
-    key(
-        "pinning.tls_key",
-        Form::File,
-        "",
-        "Private key of pinning.tls_certificate, in PEM format.",
-    ),
-    key(
-        "pinning.requests",
-        Form::Count(1, 1 << 20),
-        "256",
-        "Pinning Service requests in progress; more get status 429.",
-    ),
-    key(
-        "kubo.listen",
-        Form::Api,
-        "",
-        "Address of the Kubo RPC API, such as 127.0.0.1:5001; empty means off. Any address but loopback requires an API token.",
-    ),
-    key(
-        "kubo.require_token",
-        Form::Switch,
-        "false",
-        "Whether the Kubo RPC API requires a token on loopback and unix sockets too.",
-    ),
-    key(
-        "kubo.origins",
-        Form::Texts("origins"),
-        "",
-        "Further origins whose scripts may call the Kubo RPC API, with full control of the node; * means all.",
-    ),
-    key(
-        "kubo.tls_certificate",
-        Form::File,
-        "",
-        "Certificate chain in PEM format; the Kubo RPC API then speaks only HTTPS. It is reloaded when it changes.",
-    ),
-    key("kubo.tls_key", Form::File, "", "Private key of kubo.tls_certificate, in PEM format."),
-    key(
-        "kubo.requests",
-        Form::Count(1, 1 << 20),
-        "256",
-        "Kubo RPC requests in progress; more get status 429.",
-    ),
-    key(
-        "cluster_api.listen",
-        Form::Api,
-        "",
-        "Address of the ipfs-cluster REST API, such as 127.0.0.1:9094; empty means off. Any address but loopback requires a token.",
-    ),
-    key(
-        "cluster_api.require_token",
-        Form::Switch,
-        "false",
-        "Whether the ipfs-cluster REST API requires a token on loopback too; set it behind a proxy.",
-    ),
-    key(
-        "cluster_api.origins",
-        Form::Texts("origins"),
-        "",
-        "Further origins whose scripts may call the ipfs-cluster REST API; * means all.",
-    ),
-    key(
-        "cluster_api.tls_certificate",
-        Form::File,
-        "",
-        "Certificate chain in PEM format; the ipfs-cluster REST API then speaks only HTTPS. It is reloaded when it changes.",
-    ),
-    key(
-        "cluster_api.tls_key",
-        Form::File,
-        "",
-        "Private key of cluster_api.tls_certificate, in PEM format.",
-    ),
-    key(
-        "cluster_api.requests",
-        Form::Count(1, 1 << 20),
-        "1024",
-        "ipfs-cluster REST requests in progress; more get status 429.",
-    ),
+];
+
+/// Those after the listeners'.
+const OTHERS: &[Key] = &[
     key(
         "ipfs.network",
         Form::Choice(&["off", "local", "public"]),
@@ -610,6 +378,17 @@ pub static KEYS: &[Key] = &[
     ),
     key("log.format", Form::Choice(&["text", "json"]), "text", "Log format."),
 ];
+
+const fn concat<const N: usize>(parts: &[&[Key]]) -> [Key; N] {
+    let (mut all, mut filled, mut part) = ([parts[0][0]; N], 0, 0);
+    while part < parts.len() {
+        let (_, free) = all.split_at_mut(filled);
+        free.split_at_mut(parts[part].len()).0.copy_from_slice(parts[part]);
+        filled += parts[part].len();
+        part += 1;
+    }
+    all
+}
 
 const fn key(path: &'static str, form: Form, default: &'static str, help: &'static str) -> Key {
     Key { path, form, default: DefaultValue::Text(default), help }
