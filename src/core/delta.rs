@@ -17,7 +17,7 @@ pub enum Change {
     /// A pin came, changed or went.
     Pin(Edit<SharedPin>),
     /// What holds for the whole cluster changed.
-    Setting(Edit<Setting>),
+    Setting(Box<Edit<Setting>>),
 }
 
 impl Change {

@@ -180,7 +180,9 @@ pub fn visible_pin(
     pin: &Pin,
     visibility: Visibility,
 ) -> Option<PinInfo> {
-    if visibility == Visibility::All {
+    if visibility == Visibility::All
+        || state.are_all_owners(&pin.spec.cid, |it| visibility.shows(it))
+    {
         return Some(pin_info(state, away, pin));
     }
     let claims = state.claims_where(pin, |claim| visibility.shows(claim.owner));

@@ -169,6 +169,7 @@ impl Syncer {
 
     fn tick(&mut self, now_ms: u64, view: &View, out: &mut Vec<Effect>) {
         self.follow(now_ms, view, out);
+        self.feed.trim(now_ms, view.pins().len());
         if now_ms < self.saved.view_ms + SAVE_VIEW_MS + SAVE_PIN_MS * view.pins().len() as u64 {
             return;
         }

@@ -1,6 +1,5 @@
 //! Collections: marking what is kept, sweeping the rest.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use ipfs_kit_content::cid::{Cid, Codec};
@@ -86,21 +85,32 @@ pub(super) struct Marked {
 /// Everything that is kept with all below it: what is about to be held, what was just added, what is held,
 /// what is to be held. What may pass from one to another is asked for in that direction, so that nothing is
 /// missed on its way.
-fn roots(deps: &Deps) -> Result<BTreeSet<Cid>, String> {
-    let mut roots: BTreeSet<Cid> = deps.guards.roots().into_iter().collect();
-    roots.extend(deps.blocks.leases().iter().filter_map(leased_import));
-    roots.extend((deps.own_files)()?);
-    let held = deps.holdings.scopes();
-    roots.extend(held.iter().map(|(root, is_direct)| direct::scope(root, *is_direct)));
+fn roots(deps: &Deps) -> Result<Vec<id::Cid>, String> {
+    // A sorted list of the compact form takes a quarter of the memory of a set of parsed CIDs.
+    let mut roots: Vec<id::Cid> = deps.guards.roots().into_iter().map(id::Cid::from).collect();
+    roots.extend(deps.blocks.leases().iter().filter_map(leased_import).map(id::Cid::from));
+    roots.extend((deps.own_files)()?.into_iter().map(id::Cid::from));
+    roots.extend(deps.holdings.scopes().iter().map(|(root, is_direct)| scope(root, *is_direct)));
+    roots.sort_unstable();
+    let sorted = roots.len();
     if let Some(view) = &deps.view {
         view.read(|view| {
             for (root, pin) in view.pins() {
                 let is_direct = !root.is_raw() && direct::is_direct(&pin.read().spec.metadata);
-                roots.insert(direct::scope(root, is_direct));
+                let root = scope(root, is_direct);
+                if roots[..sorted].binary_search(&root).is_err() {
+                    roots.push(root);
+                }
             }
         });
     }
+    roots.sort_unstable();
+    roots.dedup();
     Ok(roots)
+}
+
+fn scope(root: &id::Cid, is_direct: bool) -> id::Cid {
+    if is_direct { direct::scope(root, true).into() } else { root.clone() }
 }
 
 /// Begins a collection and marks, unless nothing can have changed since the last one.
@@ -114,21 +124,22 @@ pub(super) fn mark_all(deps: &Deps, last: Option<Kept>) -> Result<Begun, String>
     let stat = deps.blocks.stat().map_err(|error| error.to_string())?;
     let roots = roots(deps)?;
     let mut hasher = DefaultHasher::new();
-    roots.hash(&mut hasher);
+    roots.iter().for_each(|root| root.as_bytes().hash(&mut hasher));
     let kept = Kept { roots: hasher.finish(), blocks: stat.blocks, damaged: stat.damaged };
     if last == Some(kept) {
         return Ok(Begun::NothingNew);
     }
-    let by_scope =
-        |(root, is_direct): (id::Cid, bool)| (id::Cid::from(direct::scope(&root, is_direct)), root);
-    let held: BTreeMap<id::Cid, id::Cid> =
-        deps.holdings.scopes().into_iter().map(by_scope).collect();
+    // Only what was held before the marking can be damaged; the rest may still be arriving.
+    let mut held = deps.holdings.scopes();
+    held.sort_unstable_by_key(|(root, is_direct)| scope(root, *is_direct));
     let (mut damaged, mut held_up) = (Vec::new(), false);
     for root in roots {
-        let below = mark(&deps.blocks, &session, root).map_err(|error| error.to_string())?;
+        let below =
+            mark(&deps.blocks, &session, root.to_cid()).map_err(|error| error.to_string())?;
         held_up |= below == Below::Hidden;
         if below != Below::Whole && damaged.len() < DAMAGED_MAX {
-            damaged.extend(held.get(&id::Cid::from(root)).map(id::Cid::to_cid));
+            let found = held.binary_search_by_key(&root, |(it, is_direct)| scope(it, *is_direct));
+            damaged.extend(found.ok().map(|at| held[at].0.to_cid()));
         }
     }
     if held_up {
@@ -279,8 +290,8 @@ pub(super) fn remove(deps: &Deps, cid: Cid) -> Result<(), CollectError> {
         return Err(CollectError::NotHere(cid.into()));
     }
     let target = Key::from(cid);
-    let check = |roots: BTreeSet<Cid>| {
-        for root in roots {
+    let check = |roots: Vec<id::Cid>| {
+        for root in roots.iter().map(id::Cid::to_cid) {
             let mut kept = false;
             let mut look = |cid: &Cid| kept |= Key::from(cid) == target;
             let below = mark_each(&deps.blocks, &session, root, &mut look).map_err(failed)?;
@@ -293,7 +304,7 @@ pub(super) fn remove(deps: &Deps, cid: Cid) -> Result<(), CollectError> {
     };
     check(roots(deps).map_err(CollectError::Failed)?)?;
     while !session.new_roots().is_empty() {
-        check(deps.blocks.leases().iter().filter_map(leased_import).collect())?;
+        check(deps.blocks.leases().iter().filter_map(leased_import).map(id::Cid::from).collect())?;
     }
     let mut page = deps.blocks.page(None, PAGE_KEYS);
     while let Some((last, _)) = page.last().copied() {

@@ -18,7 +18,7 @@ impl ClusterState {
         let had_index = self.level().has(Feature::Index);
         let (rows, hash) = (&mut self.settings, &mut self.hash);
         let edit = table::Edit::make(rows, hash, setting.key(), Some(setting));
-        out.extend(edit.map(Change::Setting));
+        out.extend(edit.map(Box::new).map(Change::Setting));
         if !had_index && self.level().has(Feature::Index) {
             self.versions.reset(self.index);
         }
@@ -46,7 +46,7 @@ impl ClusterState {
     ) -> Executed {
         for (key, row) in self.plan_records(table, writes)? {
             let edit = table::Edit::make(&mut self.settings, &mut self.hash, key, row);
-            out.extend(edit.map(Change::Setting));
+            out.extend(edit.map(Box::new).map(Change::Setting));
         }
         self.done()
     }

@@ -24,6 +24,11 @@ const CHANGES_MERGED_MAX: usize = 512;
 /// Changes after which an answer ends: a follower takes them in at once, and has others to serve meanwhile.
 const CHANGES_ANSWERED: usize = 8192;
 
+/// After this time, a delta is kept only within the ring's smaller limit.
+const RECENT_MS: u64 = 5_000;
+/// That limit grows with the view, because the whole view is what a follower needs if the ring does not reach back.
+const OLD_BYTES_PER_PIN: usize = 32;
+
 /// The feed of one master.
 #[derive(Default)]
 pub(super) struct Feed {
@@ -50,6 +55,11 @@ impl Feed {
     /// The view has moved by this entry's delta.
     pub fn push(&mut self, now_ms: u64, delta: Delta) {
         self.ring.push(now_ms, delta);
+    }
+
+    /// Frees what a burst has left in the ring. The view has this many pins.
+    pub fn trim(&mut self, now_ms: u64, pins: usize) {
+        self.ring.trim(now_ms, limits::FEED_BYTES_MAX.max(pins * OLD_BYTES_PER_PIN));
     }
 
     /// The view was taken from elsewhere: what is here does not lead to it.
@@ -170,7 +180,8 @@ struct Kept {
 impl Ring {
     /// Appends the next entry's delta and lets the oldest go. One that does not follow the last begins
     /// anew: the view may have moved by a feed of its own meanwhile.
-    fn push(&mut self, now_ms: u64, delta: Delta) {
+    fn push(&mut self, now_ms: u64, mut delta: Delta) {
+        delta.changes.shrink_to_fit();
         if self.deltas.back().is_some_and(|last| last.delta.to + 1 != delta.from) {
             *self = Self::default();
         }
@@ -181,6 +192,16 @@ impl Ring {
             || self.deltas.len() > limits::FEED_RING_DELTAS_MAX
         {
             let Some(oldest) = self.deltas.pop_front() else { break };
+            self.size_bytes -= oldest.len_bytes;
+        }
+    }
+
+    /// Drops the oldest deltas that are not recent, until the ring has at most `bytes_max`.
+    fn trim(&mut self, now_ms: u64, bytes_max: usize) {
+        while self.size_bytes > bytes_max
+            && self.deltas.front().is_some_and(|kept| kept.since_ms + RECENT_MS <= now_ms)
+            && let Some(oldest) = self.deltas.pop_front()
+        {
             self.size_bytes -= oldest.len_bytes;
         }
     }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roaring::RoaringBitmap;
 
-use super::Claims;
 use super::search::Term;
+use super::{Claimed, Claims};
 use crate::claim::{self, Claim, ClaimId, Owner};
 use crate::command::Measured;
 use crate::id::Cid;
@@ -86,6 +86,18 @@ impl ClusterState {
         self.with_claims(&pin.spec.cid, |claims| {
             claims.iter().filter(|claim| wanted(claim)).cloned().collect()
         })
+    }
+
+    /// Whether the owner of every claim on a pinned root passes a test.
+    pub fn are_all_owners(&self, cid: &Cid, test: impl Fn(Owner) -> bool) -> bool {
+        if self.claims.roots.is_empty() {
+            return test(Owner::Cluster);
+        }
+        match self.pins.slot(cid).and_then(|slot| self.claims.roots.get(&slot)) {
+            None => test(Owner::Cluster),
+            Some(Claimed::Once { owner, .. }) => test(*owner),
+            Some(Claimed::Often(claims)) => claims.iter().all(|claim| test(claim.owner)),
+        }
     }
 
     /// The roots of an owner's indexed claims, once for each claim.

@@ -85,3 +85,16 @@ fn what_gossip_had_no_time_for_is_left_out() {
     assert_eq!(ring.next_since(4), Some(50));
     assert_eq!(ring.next_since(5), None);
 }
+
+#[test]
+fn only_old_deltas_beyond_the_smaller_limit_are_trimmed() {
+    let (mut ring, one) = (ring(1..=4), size_of(&delta(1)));
+    (5..=6).for_each(|index| ring.push(1, delta(index)));
+    let mut first_after = |now_ms, bytes_max| {
+        ring.trim(now_ms, bytes_max);
+        ring.deltas.front().map(|kept| kept.delta.from)
+    };
+    assert_eq!(first_after(RECENT_MS - 1, 0), Some(1));
+    assert_eq!(first_after(RECENT_MS, 4 * one), Some(3));
+    assert_eq!(first_after(RECENT_MS, 0), Some(5));
+}
