@@ -130,7 +130,7 @@ impl Secret {
 
     /// What is stored in its place. The secret is random, so a fast hash is enough.
     pub fn hash(&self) -> [u8; 32] {
-        blake3::derive_key("ipfs-kit API token", &self.0)
+        blake3::derive_key("ipfs-kit/api-token", &self.0)
     }
 }
 

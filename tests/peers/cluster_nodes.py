@@ -47,7 +47,11 @@ class Rest:
 
     def is_complete(self):
         """Whether every holder of every pin has its replica."""
-        peers = (peer for status in self.values("GET", "/pins") for peer in status["peer_map"].values())
+        direct = {cid for cid, pin in self.pins().items() if pin["mode"] == "direct"}
+        # ipfs-cluster's listing reports every direct pin as unexpectedly unpinned.
+        statuses = [status for status in self.values("GET", "/pins") if status["cid"] not in direct]
+        statuses += [self.values("GET", f"/pins/{cid}")[0] for cid in direct]
+        peers = (peer for status in statuses for peer in status["peer_map"].values())
         return all(peer["status"] in ("pinned", "remote") for peer in peers)
 
 

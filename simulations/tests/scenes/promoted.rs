@@ -160,3 +160,22 @@ fn a_worker_keeps_its_copies_while_it_is_a_leecher_for_a_moment() {
         Ok(())
     });
 }
+
+/// Its consensus task may be stopped before it has seen its successor.
+#[test]
+fn a_slow_leader_that_is_demoted_is_not_declared_lost() {
+    let members = [("m1", Role::Master), ("m2", Role::Master), ("m3", Role::Master)];
+    for seed in 52..56 {
+        play_scene_with(&members, seed, async |stage| {
+            story::gather(stage).await?;
+            let (host, _) = stage.cluster.borrow().leader().expect("somebody leads");
+            let node = stage.cluster.borrow().machine(host).node().expect("it has joined");
+            stage.apply(&Fault::SlowLog { host, longest_ms: 2_000 });
+            demand(stage, host, Role::Worker).await?;
+            stage.pass(3 * A_WHILE_MS).await?;
+            let (_, leader) = stage.cluster.borrow().leader().expect("another leads");
+            assert_eq!(leader.state(|state| state.members()[&node].is_present()), Some(true));
+            stage.until("rest at the end", convergence::REST_MS, at_rest).await.map(drop)
+        });
+    }
+}

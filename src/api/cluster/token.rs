@@ -19,7 +19,7 @@ const PREFIX: &str = "cluster-api.";
 
 fn key(tokens: &Tokens) -> Option<LessSafeKey> {
     let secret = tokens.with_api_secret(|secret| hmac::Key::new(hmac::HMAC_SHA256, secret));
-    let derived = hmac::sign(&secret, b"ipfs-kit cluster API token");
+    let derived = hmac::sign(&secret, b"ipfs-kit/cluster-api/token");
     UnboundKey::new(&CHACHA20_POLY1305, derived.as_ref()).ok().map(LessSafeKey::new)
 }
 

@@ -79,6 +79,7 @@ const KUBO: &[Row] = &[
     ("POST /dag/resolve?arg={cid}", Read, Plain),
     ("POST /dag/stat?arg={cid}", Read, Plain),
     ("POST /dht/query?arg=x", Read, Plain),
+    ("POST /files/chcid?arg=/docs&cid-version=1", Files, Plain),
     ("POST /files/chmod?arg=755&arg=/docs", Files, Plain),
     ("POST /files/cp?arg=/docs&arg=/copy", Files, Plain),
     ("POST /files/flush", Read, Plain),
