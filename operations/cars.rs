@@ -58,8 +58,7 @@ impl Operations {
         // No collection begins until the roots are leased.
         let flight = self.parts.flights.begin();
         let (blocks, told) = (self.parts.blocks.clone(), events.clone());
-        let threads = self.parts.hash_threads;
-        let job = move || take_in(car, threads, &blocks, &told);
+        let job = move || take_in(car, &blocks, &told);
         let taken = work(&*self.parts.executor, WorkLane::Bulk, job).await;
         let taken = taken.map_err(|_| stopping())??;
         let mut imported = CarImported {
@@ -155,36 +154,34 @@ struct Taken {
 /// Stores every block of a CAR that is not here. Runs on a thread for blocking work.
 fn take_in(
     car: Box<dyn Read + Send>,
-    hash_threads: usize,
     blocks: &BlockStore,
     events: &mpsc::Sender<AddEvent>,
 ) -> Result<Taken, Failure> {
     let mut car = CarReader::open(car).map_err(|error| car_failure(&error))?;
     let roots = car.roots().iter().map(Cid::from).collect();
     let mut taken = Taken { roots, blocks: 0, bytes: 0, stored: 0 };
-    loop {
-        let batch = car.next_batch((BATCH_BLOCKS, BATCH_BYTES), hash_threads);
-        let batch = batch.map_err(|error| car_failure(&error))?;
-        if batch.is_empty() {
-            break;
-        }
-        let bytes: usize = batch.iter().map(|block| block.data.len()).sum();
-        // Only the last batch is not full, and the result follows it.
-        let is_whole = bytes >= BATCH_BYTES || batch.len() >= BATCH_BLOCKS;
-        if is_whole && events.is_closed() {
-            let message = "the caller stopped waiting for the import";
-            return Err(failure(Code::Cancelled, message.into()));
-        }
-        taken.blocks += batch.len() as u64;
-        taken.bytes += bytes as u64;
-        // The reader has just checked them.
-        let checked = |Block { cid, data }| VerifiedBlock::already_checked(cid, data);
-        taken.stored += put(blocks, &batch.into_iter().map(checked).collect::<Vec<_>>())?;
-        if is_whole {
+    let (mut batch, mut batch_bytes) = (Vec::new(), 0);
+    while let Some(block) = car.next_block().map_err(|error| car_failure(&error))? {
+        let Block { cid, data } = block;
+        taken.blocks += 1;
+        taken.bytes += data.len() as u64;
+        batch_bytes += data.len();
+        // The reader has just checked it.
+        batch.push(VerifiedBlock::already_checked(cid, data));
+        if batch_bytes >= BATCH_BYTES || batch.len() >= BATCH_BLOCKS {
+            if events.is_closed() {
+                return Err(failure(
+                    Code::Cancelled,
+                    "the caller stopped waiting for the import".into(),
+                ));
+            }
+            taken.stored += put(blocks, &batch)?;
+            (batch, batch_bytes) = (Vec::new(), 0);
             // A slow listener misses a step, not the result.
             let _ = events.try_send(AddEvent::Blocks { blocks: taken.blocks, bytes: taken.bytes });
         }
     }
+    taken.stored += put(blocks, &batch)?;
     blocks.sync().map_err(|error| put_failure(&error))?;
     Ok(taken)
 }

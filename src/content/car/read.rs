@@ -1,8 +1,6 @@
 //! Reading a CAR from a stream.
 
 use std::io::{ErrorKind, Read};
-use std::panic::resume_unwind;
-use std::thread::Builder;
 
 use bytes::Bytes;
 
@@ -17,43 +15,6 @@ const V2_HEADER_LEN_BYTES: usize = 40;
 const V2_PRAGMA_LEN_BYTES: u64 = 10;
 /// Most bytes of a number: 2^63 fits into nine.
 const LENGTH_BYTES_MAX: u32 = 9;
-/// Hashing less than this is not worth starting a thread.
-const BYTES_PER_THREAD_MIN: usize = 256 * 1024;
-
-/// A block that has not been checked against its CID.
-#[derive(Clone)]
-struct Section {
-    offset: u64,
-    cid: Cid,
-    data: Bytes,
-}
-
-impl Section {
-    fn verified(self) -> Result<Block, CarError> {
-        let Self { offset, cid, data } = self;
-        Block::verified(cid, data).map_err(|source| CarError::Block { offset, source })
-    }
-}
-
-fn verify_all(sections: &[Section], threads: usize) -> Result<Vec<Block>, CarError> {
-    let verify = |part: &[Section]| -> Result<Vec<Block>, CarError> {
-        part.iter().cloned().map(Section::verified).collect()
-    };
-    let mut parts = sections.chunks(sections.len().div_ceil(threads.max(1)).max(1));
-    let first = parts.next().unwrap_or_default();
-    std::thread::scope(|scope| {
-        let start = |part| (part, Builder::new().spawn_scoped(scope, move || verify(part)));
-        let others: Vec<_> = parts.map(start).collect();
-        let mut blocks = verify(first)?;
-        for (part, thread) in others {
-            blocks.extend(match thread {
-                Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic))?,
-                Err(_) => verify(part)?,
-            });
-        }
-        Ok(blocks)
-    })
-}
 
 /// Reads a CAR front to back.
 #[derive(Debug)]
@@ -115,40 +76,6 @@ impl<R: Read> CarReader<R> {
     /// # Errors
     /// See [`CarError`]; there is nothing more after one.
     pub fn next_block(&mut self) -> Result<Option<Block>, CarError> {
-        let block = self.next_section()?.map(Section::verified).transpose();
-        self.finished |= block.is_err();
-        block
-    }
-
-    /// The next blocks, checked against their CIDs on up to `threads` threads, the caller's included. The batch ends
-    /// once it has `blocks_max` blocks or `bytes_max` bytes, and is empty only at the end.
-    ///
-    /// # Errors
-    /// The error that [`CarReader::next_block`] would have met first.
-    pub fn next_batch(
-        &mut self,
-        (blocks_max, bytes_max): (usize, usize),
-        threads: usize,
-    ) -> Result<Vec<Block>, CarError> {
-        let (mut sections, mut bytes) = (Vec::new(), 0);
-        let read = loop {
-            match self.next_section() {
-                Ok(Some(section)) => {
-                    bytes += section.data.len();
-                    sections.push(section);
-                }
-                end => break end.map(drop),
-            }
-            if sections.len() >= blocks_max || bytes >= bytes_max {
-                break Ok(());
-            }
-        };
-        let blocks = verify_all(&sections, threads.min(bytes / BYTES_PER_THREAD_MIN));
-        self.finished |= blocks.is_err();
-        blocks.and_then(|blocks| read.map(|()| blocks))
-    }
-
-    fn next_section(&mut self) -> Result<Option<Section>, CarError> {
         if self.finished {
             return Ok(None);
         }
@@ -161,7 +88,7 @@ impl<R: Read> CarReader<R> {
         Ok(section)
     }
 
-    fn section(&mut self) -> Result<Option<Section>, CarError> {
+    fn section(&mut self) -> Result<Option<Block>, CarError> {
         let start = self.offset;
         if self.end == Some(start) {
             return Ok(None);
@@ -178,7 +105,8 @@ impl<R: Read> CarReader<R> {
         let (cid, rest) =
             cid_before(&bytes).map_err(|source| CarError::Cid { offset: start, source })?;
         let data = bytes.slice(bytes.len() - rest.len()..);
-        Ok(Some(Section { offset: start, cid, data }))
+        let block = Block::verified(cid, data);
+        block.map(Some).map_err(|source| CarError::Block { offset: start, source })
     }
 
     fn header(&mut self, end: Option<u64>) -> Result<(i128, Vec<Cid>), CarError> {

@@ -132,31 +132,6 @@ fn a_car_that_is_cut_off_anywhere_but_between_blocks_is_refused() {
 }
 
 #[test]
-fn batches_on_several_threads_give_the_blocks_and_the_first_error_of_single_reads() {
-    let block = |byte| {
-        let data = Bytes::from(vec![byte; 200_000]);
-        Block { cid: cid_v1_raw(&data), data }
-    };
-    let blocks: Vec<Block> = (0..7).map(block).collect();
-    let mut car = write(&[], &blocks);
-    let mut reader = CarReader::open(&car[..]).unwrap();
-    assert!(reader.next_batch((5, usize::MAX), 3).unwrap() == blocks[..5]);
-    assert!(reader.next_batch((5, 1), 3).unwrap() == blocks[5..6]);
-    assert!(reader.next_batch((5, usize::MAX), 3).unwrap() == blocks[6..]);
-    assert!(reader.next_batch((5, usize::MAX), 3).unwrap().is_empty());
-
-    // Each damage lies before the earlier ones, in the part of another thread.
-    car.pop();
-    for at in [None, Some(900_000), Some(500_000), Some(100_000)] {
-        at.into_iter().for_each(|at| car[at] ^= 1);
-        let mut reader = CarReader::open(&car[..]).unwrap();
-        let error = reader.next_batch((100, usize::MAX), 3).unwrap_err();
-        assert_eq!(error.to_string(), read(&car).unwrap_err().to_string());
-        assert!(reader.next_batch((100, usize::MAX), 3).unwrap().is_empty());
-    }
-}
-
-#[test]
 fn a_wrong_block_is_named_with_its_place() {
     let (_, blocks, mut car) = sample();
     *car.last_mut().unwrap() ^= 1;
