@@ -22,11 +22,12 @@
 //! supervisor does, [`cache`] what is cached, [`scrub`] when what is stored is read again. [`index`] and [`query`] answer questions, [`health`]
 //! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens. [`bitswap`] schedules the
 //! exchange of blocks with IPFS peers, [`following`] the pins that follow a name, and [`files`] the commits of mutable
-//! files.
+//! files. [`event`] is what commits change, for users, and [`alert`] what needs an operator.
 
 pub mod access;
 pub mod accounts;
 mod address;
+pub mod alert;
 pub mod announced;
 pub mod audit;
 pub mod backup;
@@ -40,6 +41,7 @@ pub mod constraint;
 pub mod delta;
 pub mod drain;
 pub mod error_code;
+pub mod event;
 pub mod failure;
 pub mod fetch;
 pub mod files;

@@ -241,6 +241,11 @@ impl Member {
         self.spec.hold.cordon()
     }
 
+    /// Its number and name, for messages.
+    pub fn label(&self) -> String {
+        format!("{} ({})", self.id, self.spec.name)
+    }
+
     /// Whether its copies count as present.
     pub fn is_present(&self) -> bool {
         !matches!(self.liveness, Liveness::Lost)

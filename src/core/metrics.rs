@@ -100,6 +100,9 @@ pub struct ClusterMetrics {
     pub outcomes_by_gossip: u64,
     /// Holders' outcomes that came with a heartbeat.
     pub outcomes_by_heartbeat: u64,
+    /// Active alerts that are not silenced, for every kind; empty if they are unknown.
+    #[serde(default)]
+    pub alerts: BTreeMap<String, u64>,
 }
 
 /// Replicas assigned to this node that it has yet to create.

@@ -14,6 +14,7 @@ use crate::error_code::Code;
 use crate::id::Cid;
 use crate::member::Role;
 
+mod alerts;
 mod as_text;
 mod cache;
 mod cars;
@@ -55,6 +56,7 @@ mod tests;
 mod time;
 mod users;
 
+pub use alerts::{AlertHistory, AlertList, EventsFollowRequest, EventsRequest, SilenceRequest};
 pub use cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, CachedBlock};
 pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};
 pub use claims::{

@@ -98,7 +98,9 @@ impl<'a> Records<'a> {
             edits.insert(at, new.map(Setting::Record));
         }
         let all_bytes = self.bytes() - before.bytes + head.bytes;
-        if head.bytes > before.bytes && all_bytes > limits::RECORDS_BYTES_MAX as u64 {
+        // Alerts have limits of their own, and must be raised however full the other tables are.
+        let grows = head.bytes > before.bytes && table != TableId::ALERTS;
+        if grows && all_bytes > limits::RECORDS_BYTES_MAX as u64 {
             return Err(too_large(
                 "the size of all denylist rules, names, follows and accounts",
                 limits::RECORDS_BYTES_MAX,

@@ -24,6 +24,7 @@ use crate::task::table::Tasks;
 
 mod apply;
 pub(crate) mod claims;
+mod events;
 mod files;
 mod held;
 mod history;
@@ -110,6 +111,8 @@ pub struct ClusterState {
     pub(crate) holdings: BTreeMap<NodeId, Holdings>,
     /// Derived: pins by their end.
     pub(crate) expiries: BTreeSet<(u64, Cid)>,
+    /// Derived: the latest events.
+    pub(crate) events: events::Events,
 }
 
 /// What applying one entry led to.

@@ -116,18 +116,12 @@ impl ConfigHistory {
         let revisions = config.revisions();
         let items = revisions.iter().enumerate().rev().map(|(at, revision)| {
             let before = at.checked_sub(1).and_then(|before| revisions.get(before));
-            let changed = KEYS.iter().filter_map(|info| {
-                let was = before.map_or(info.default, |before| before.get(info.key));
-                let now = revision.get(info.key);
-                (was != now)
-                    .then(|| format!("{}: {} -> {}", info.name, info.show(was), info.show(now)))
-            });
             ConfigRevision {
                 revision: revision.number,
                 at_ms: revision.at_ms,
                 by: revision.by,
                 cause: revision.cause,
-                changes: changed.collect(),
+                changes: revision.changes_from(before),
             }
         });
         Self { items: items.collect() }

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::alerts::*;
 use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
 use super::claims::{ClaimList, ClaimLsRequest, PinClaimsRequest, PinUpdateRequest};
 use super::deny::{DenyChanged, DenyPage, DenyRequest, KeyPageRequest};
@@ -59,6 +60,18 @@ crate::operations! {
         /// show the live supervision tree
         Actors = "actors" [Everyone, Node, Local] Read:
             Nothing => Value, "{}";
+        /// list the alerts that have cleared
+        AlertsHistory = "alerts.history" [Everyone, Cluster, Local] Read:
+            Nothing => AlertHistory, "{}";
+        /// list the active alerts and silences, also without a quorum
+        AlertsLs = "alerts.ls" [Everyone, Cluster, Local] Read:
+            Nothing => AlertList, "{}";
+        /// report a member's corrupt blocks and restarts
+        AlertsReport = "alerts.report" [Members, Cluster, Leader, Internal]:
+            Vitals => Nothing, r#"{"damaged_blocks":0,"restarts":0}"#;
+        /// stop sending a kind of alert to webhooks for a while
+        AlertsSilence = "alerts.silence" [Masters, Cluster, Leader] Nodes + Audited:
+            SilenceRequest => AlertList, r#"{"kind":"disk-filling","for_ms":3600000}"#;
         /// create a named API token
         ApiTokenCreate = "api.token.create" [Everyone, Node, Local]:
             ApiTokenCreateRequest => ApiTokenCreated, r#"{"name":"ci","scopes":["pin"]}"#;
@@ -167,6 +180,9 @@ crate::operations! {
         /// remove rules from the denylist
         DenyRm = "deny.rm" [Everyone, Ipfs, Leader] Admin + Audited:
             DenyRequest => DenyChanged, RULES;
+        /// list the latest events, or those after a position
+        EventsLs = "events.ls" [Everyone, Cluster, Master] Read:
+            EventsRequest => EventPage, r#"{"limit":20}"#;
         /// change the CID version or hash function of a mutable directory
         FilesChcid = "files.chcid" [Everyone, Ipfs, Local] Files:
             FilesChcidRequest => FilesChanged, r#"{"path":"/docs","cid_version":1}"#;
@@ -562,6 +578,8 @@ crate::operations! {
         DagImport = "dag.import" [Everyone, Ipfs] Pin: r#"{"path":"dag.car"}"#;
         /// store a value as a block
         DagPut = "dag.put" [Everyone, Ipfs] Pin: r#"{"value":{"a":1}}"#;
+        /// receive events as they happen
+        EventsFollow = "events.follow" [Everyone, Cluster] Read: r#"{"last":1}"#;
         /// read a mutable file's bytes
         FilesRead = "files.read" [Everyone, Ipfs] Read: r#"{"path":"/docs/a.txt"}"#;
         /// write bytes to a mutable file

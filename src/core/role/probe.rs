@@ -182,6 +182,13 @@ impl Runs {
         self.is_running = false;
     }
 
+    /// How many starts after an unclean shutdown lie within a period that ends now.
+    #[must_use]
+    pub fn restarts_within(&self, now_ms: u64, period_ms: u64) -> u64 {
+        let period = now_ms.saturating_sub(period_ms)..=now_ms;
+        self.restarts_ms.iter().filter(|at_ms| period.contains(*at_ms)).count() as u64
+    }
+
     /// How many starts of the last day followed no orderly end.
     #[must_use]
     pub fn restarts(&self, now_ms: u64) -> u32 {

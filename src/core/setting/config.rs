@@ -11,6 +11,8 @@ use super::value::{DAY_MS, Form, HOUR_MS, MIB, SECOND_MS};
 use crate::id::NodeId;
 use crate::limits::{MASTERS_MAX, REPLICAS_MAX, TASK_ITEMS_MAX};
 
+mod alerts;
+
 /// The word for a value that is not there.
 pub const NONE: &str = "none";
 
@@ -54,6 +56,20 @@ pub enum Key {
     Cooldown,
     /// Most unfinished items of the tasks of one leecher's users.
     LeecherTasks,
+    /// How long a condition holds before its alert is raised.
+    AlertAfter,
+    /// Usage of storage that raises an alert.
+    AlertDiskPercent,
+    /// Time until storage is full that raises an alert.
+    AlertDiskTimeLeft,
+    /// Restarts that raise an alert.
+    AlertRestarts,
+    /// The period in which they are counted.
+    AlertRestartWindow,
+    /// Clock difference that raises an alert.
+    AlertClockSkew,
+    /// Write latency of a master that raises an alert.
+    AlertSyncMax,
 }
 
 /// What is known of a value.
@@ -211,6 +227,13 @@ pub static KEYS: &[KeyInfo] = &[
         default: Some(1024 * MIB),
         help: "Minimum free disk space of a worker.",
     },
+    alerts::AFTER,
+    alerts::DISK_PERCENT,
+    alerts::DISK_TIME_LEFT,
+    alerts::RESTARTS,
+    alerts::RESTART_WINDOW,
+    alerts::CLOCK_SKEW,
+    alerts::SYNC_MAX,
 ];
 
 /// The names of a master's floors.
@@ -449,6 +472,16 @@ impl Revision {
     /// A value as it held then.
     pub fn get(&self, key: Key) -> Option<u64> {
         value(Some(&self.values), key)
+    }
+
+    /// Each value that differs from an earlier revision, or from its default if there is none.
+    pub fn changes_from(&self, before: Option<&Self>) -> Vec<String> {
+        let changed = KEYS.iter().filter_map(|info| {
+            let was = before.map_or(info.default, |before| before.get(info.key));
+            let now = self.get(info.key);
+            (was != now).then(|| format!("{}: {} -> {}", info.name, info.show(was), info.show(now)))
+        });
+        changed.collect()
     }
 }
 

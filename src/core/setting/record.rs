@@ -23,6 +23,8 @@ impl TableId {
     pub const AUDIT: Self = Self(6);
     /// The claims of named users on a standalone node.
     pub const USER_CLAIMS: Self = Self(7);
+    /// Alerts, silences and the progress of webhooks.
+    pub const ALERTS: Self = Self(10);
 }
 
 /// One row.

@@ -38,6 +38,7 @@ impl ClusterState {
             let outcome = self.run(command, standing, &mut applied.changes);
             applied.outcomes.push((command.request, outcome));
         }
+        self.emit_tasks();
         applied
     }
 
@@ -214,7 +215,10 @@ impl ClusterState {
                 spec.keep_what_is_known(&pin.spec);
                 (pin.created_ms, pin.replicas)
             }
-            None => (self.clock_ms, Replicas::default()),
+            None => {
+                self.emit_claim("added", &spec.cid, Owner::Cluster, &spec.name);
+                (self.clock_ms, Replicas::default())
+            }
         };
         // Without a bound, as programs at the first levels apply it.
         let replicas = self.joined(replicas, holders, usize::MAX);
@@ -245,11 +249,15 @@ impl ClusterState {
         let pin = self.pins.get(cid).ok_or_else(|| Refusal::NotPinned { cid: cid.clone() })?;
         let mut pin = pin.read();
         for node in remove {
-            pin.replicas.remove(node);
+            if pin.replicas.contains_key(node) {
+                pin.replicas.remove(node);
+                self.emit_replica(&pin, *node);
+            }
         }
         for node in add {
             if self.members.contains_key(node) && pin.replicas.len() < limits::ALLOCATIONS_MAX {
                 pin.replicas.insert(*node, assigned(self.index));
+                self.emit_replica(&pin, *node);
             }
         }
         pin.revision = self.index;
@@ -267,6 +275,7 @@ impl ClusterState {
             }
             let replica = Replica { granted: item.granted, state: item.state.clone().bounded() };
             pin.replicas.insert(node, replica);
+            self.emit_replica(&pin, node);
             self.put_pin(&item.cid, Some(pin), out);
         }
         self.done()
@@ -303,6 +312,7 @@ impl ClusterState {
     }
 
     pub(super) fn put_member(&mut self, node: NodeId, new: Option<Member>, out: &mut Vec<Change>) {
+        self.emit_member(node, new.as_ref());
         let edit = Edit::make(&mut self.members, &mut self.hash, node, new);
         out.extend(edit.map(|edit| Change::Member(Box::new(edit))));
     }

@@ -246,6 +246,7 @@ impl ClusterState {
                 created_ms,
             ));
             self.claims.count(owner, root.pin.spec.size_bytes);
+            self.emit_claim("added", &spec.cid, owner, &spec.name);
             let news = if was_one { &claims[..] } else { &claims[claims.len() - 1..] };
             for claim in news {
                 self.claims.index(&root.pin.spec.cid, claim);
@@ -276,6 +277,7 @@ impl ClusterState {
         let replicas = self.joined(Replicas::default(), holders, limits::ALLOCATIONS_MAX);
         let pin = Pin { spec: spec.clone(), created_ms, revision: self.index, replicas };
         self.put_pin(&spec.cid, Some(pin), out);
+        self.emit_claim("added", &spec.cid, owner, &spec.name);
         if is_plain && wanted.constraint.is_anywhere() {
             // Its pin says all of it.
             return;
@@ -316,6 +318,7 @@ impl ClusterState {
             }
         }
         for claim in &ended {
+            self.emit_claim("removed", cid, claim.owner, &claim.name);
             self.claims.discount(claim.owner, root.pin.spec.size_bytes);
         }
         if left.is_empty() {

@@ -292,6 +292,7 @@ impl Loader {
         if state.hash != self.claimed {
             return Err(LoadError::HashMismatch);
         }
+        state.begin_events();
         Ok(state)
     }
 }

@@ -15,6 +15,7 @@ use crate::table;
 
 impl ClusterState {
     pub(super) fn set(&mut self, setting: Setting, out: &mut Vec<Change>) -> Executed {
+        self.emit_setting(&setting);
         let had_index = self.level().has(Feature::Index);
         let (rows, hash) = (&mut self.settings, &mut self.hash);
         let edit = table::Edit::make(rows, hash, setting.key(), Some(setting));
@@ -48,6 +49,9 @@ impl ClusterState {
             let edit = table::Edit::make(&mut self.settings, &mut self.hash, key, row);
             out.extend(edit.map(Change::Setting));
         }
+        if table == TableId::ALERTS {
+            self.emit_alerts(writes);
+        }
         self.done()
     }
 
@@ -58,6 +62,13 @@ impl ClusterState {
             && !self.level().has(Feature::Tasks)
         {
             return Err(Refusal::Config { reason: "not every member knows tasks yet".to_owned() });
+        }
+        if let config::Edit::Set { values, .. } = edit
+            && values.keys().any(|key| key.info().name.starts_with("alerts."))
+            && !self.level().has(Feature::Alerts)
+        {
+            let reason = "not all members support alerts yet; upgrade them first";
+            return Err(Refusal::Config { reason: reason.to_owned() });
         }
         let now = self.config().cloned().unwrap_or_default();
         now.edited(edit, by, self.clock_ms).map_err(|error| match error {

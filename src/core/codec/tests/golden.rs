@@ -39,6 +39,8 @@ fn current() -> Samples {
     samples![
         access::Credential,
         access::Scope,
+        alert::AlertKind,
+        alert::Severity,
         cache::figures::LocalTier,
         cache::figures::Pattern,
         cache::figures::Tier,
@@ -51,6 +53,7 @@ fn current() -> Samples {
         command::Refusal,
         delta::Change,
         error_code::Reason,
+        event::EventKind,
         health::ReasonCode,
         index::facts::TextTable,
         machine::SandboxPolicy,

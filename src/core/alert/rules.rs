@@ -1,0 +1,282 @@
+//! The conditions that hold at one moment, as the leader sees them. The rules read counters and one row for each
+//! member, never pins.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::vitals::Vitals;
+use super::{AlertKey, AlertKind};
+use crate::id::NodeId;
+use crate::member::{Liveness, Member, RaftStanding, Role};
+use crate::quantity::{display_size, format_duration};
+use crate::replication::Status;
+use crate::setting::config::{Config, Key};
+use crate::table::Rows;
+use crate::time::Jump;
+
+/// A forecast counts only from this usage on, so that an import into empty storage raises nothing.
+const FORECAST_FROM_PERCENT: u64 = 50;
+
+/// What the leader knows of a member that has sent a heartbeat recently.
+#[derive(Clone, Debug, Default)]
+pub struct Measured {
+    /// Bytes that its block store uses.
+    pub used_bytes: u64,
+    /// Bytes that it can still store.
+    pub free_bytes: u64,
+    /// The median latency of its durable writes, in microseconds.
+    pub sync_us: Option<u32>,
+    /// How far its clock is ahead of the leader's, in milliseconds.
+    pub clock_ahead_ms: i64,
+    /// Its last report; the default if it has sent none recently.
+    pub vitals: Vitals,
+}
+
+/// Everything that the rules read.
+#[derive(Clone, Copy, Debug)]
+pub struct Facts<'a> {
+    /// The thresholds.
+    pub config: &'a Config,
+    /// The committed members.
+    pub members: &'a Rows<Member>,
+    /// Members that are unresponsive, but not lost yet.
+    pub away: &'a BTreeSet<NodeId>,
+    /// The members that have sent a heartbeat recently.
+    pub measured: &'a BTreeMap<NodeId, Measured>,
+    /// The counters of the repair planner; `None` while it is not running.
+    pub planner: Option<Status>,
+    /// An unconfirmed jump of the masters' clocks.
+    pub jump: Option<Jump>,
+    /// Webhooks whose last delivery failed.
+    pub failing_webhooks: usize,
+}
+
+/// What a rule says about a condition. One that is known not to hold has no finding.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Finding {
+    /// It holds.
+    Holds {
+        /// What is wrong.
+        cause: String,
+        /// The next step.
+        hint: String,
+    },
+    /// The leader cannot tell, so its alert is neither raised nor cleared.
+    Unknown,
+}
+
+/// How fast members lose free space, in bytes per hour; a member is missing until it has been observed long enough.
+pub type Growth = BTreeMap<NodeId, u64>;
+
+fn holds(cause: String, hint: impl Into<String>) -> Option<Finding> {
+    Some(Finding::Holds { cause, hint: hint.into() })
+}
+
+/// A duration in one unit, so that a cause does not change all the time.
+fn rough(ms: u64) -> String {
+    let units = [86_400_000, 3_600_000, 60_000];
+    let unit_ms = units.into_iter().find(|unit_ms| ms >= 2 * unit_ms).unwrap_or(1_000);
+    format_duration(Duration::from_millis(ms / unit_ms * unit_ms))
+}
+
+/// Applies every rule.
+pub fn findings(facts: &Facts<'_>, growth: &Growth) -> BTreeMap<AlertKey, Finding> {
+    let mut found = BTreeMap::new();
+    let mut add = |kind, node, finding: Option<Finding>| {
+        found.extend(finding.map(|finding| (AlertKey { kind, node }, finding)));
+    };
+    for (kind, finding) in pins(facts.planner) {
+        add(kind, None, finding);
+    }
+    add(AlertKind::QuorumAtRisk, None, quorum(facts));
+    add(AlertKind::ClockSkew, None, facts.jump.and_then(jump));
+    add(AlertKind::WebhookFailing, None, webhooks(facts.failing_webhooks));
+    let (config, masters_ahead_ms) = (facts.config, masters_clock(facts));
+    // Leechers hold nothing, and come and go.
+    for member in facts.members.values().filter(|member| member.spec.role != Role::Leecher) {
+        let node = Some(member.id);
+        add(AlertKind::MemberLost, node, lost(member));
+        let measured = facts.measured.get(&member.id).filter(|_| !is_down(facts, member));
+        let rule = |check: &dyn Fn(&Measured) -> Option<Finding>| {
+            measured.map_or(Some(Finding::Unknown), check)
+        };
+        let growth = growth.get(&member.id).copied();
+        add(AlertKind::DiskFilling, node, rule(&|it| disk(config, member, it, growth)));
+        add(AlertKind::CorruptBlocks, node, rule(&|it| corrupt(member, &it.vitals)));
+        add(AlertKind::RestartLoop, node, rule(&|it| restarts(config, member, &it.vitals)));
+        add(AlertKind::ClockSkew, node, rule(&|it| skew(config, member, it, masters_ahead_ms)));
+        if member.raft != RaftStanding::None {
+            add(AlertKind::SlowRaftDisk, node, rule(&|it| slow_disk(config, member, it)));
+        }
+    }
+    found
+}
+
+fn is_down(facts: &Facts<'_>, member: &Member) -> bool {
+    member.liveness == Liveness::Lost || facts.away.contains(&member.id)
+}
+
+fn pins(planner: Option<Status>) -> [(AlertKind, Option<Finding>); 3] {
+    let kinds =
+        [AlertKind::PinsUnavailable, AlertKind::PinsUnderReplicated, AlertKind::RepairPaused];
+    let Some(status) = planner else { return kinds.map(|kind| (kind, Some(Finding::Unknown))) };
+    let counted = |count: usize, what: &str, hint: &str| match count {
+        0 => (!status.scanned).then_some(Finding::Unknown),
+        1 => holds(format!("1 pin has {what}"), hint),
+        count => holds(format!("{count} pins have {what}"), hint),
+    };
+    let unavailable = counted(
+        status.unavailable,
+        "no replica on a member that is up",
+        "start the members that are down, or add the content again; `pin.ls status=pinning` and \
+         `pin.ls status=failed` list the pins",
+    );
+    let under_replicated = counted(
+        status.under_replicated,
+        "fewer replicas than the minimum, and no transfer will make up for it",
+        "start or add a worker that has free space; `pin.ls status=pinning` and \
+         `pin.ls status=failed` list the pins",
+    );
+    let paused = status.paused.and_then(|loss| {
+        let cause = format!(
+            "repair is paused: {} of {} holders were lost at once",
+            loss.lost, loss.holders
+        );
+        holds(
+            cause,
+            "check the network and power; remove members that will not return with `node.rm`",
+        )
+    });
+    [(kinds[0], unavailable), (kinds[1], under_replicated), (kinds[2], paused)]
+}
+
+fn quorum(facts: &Facts<'_>) -> Option<Finding> {
+    let voters = facts.members.values().filter(|member| member.raft == RaftStanding::Voter);
+    let count = voters.clone().count();
+    let down: Vec<String> = voters.filter(|it| is_down(facts, it)).map(Member::label).collect();
+    let up = count - down.len();
+    if down.is_empty() || up > count / 2 + 1 {
+        return None;
+    }
+    let cause = format!("{up} of {count} masters are up; one more failure would stop all changes");
+    let hint = format!("start {} again, or promote a worker; see `role.show`", down.join(" or "));
+    holds(cause, hint)
+}
+
+fn jump(jump: Jump) -> Option<Finding> {
+    let side = if jump.ahead_ms > 0 { "ahead of" } else { "behind" };
+    let cause = format!(
+        "the masters' clocks are {} {side} cluster time",
+        rough(jump.ahead_ms.unsigned_abs())
+    );
+    holds(cause, "correct the clocks, or if they are right, run `cluster.time.confirm`")
+}
+
+fn webhooks(failing: usize) -> Option<Finding> {
+    if failing == 0 {
+        return None;
+    }
+    let cause = format!("the leader cannot deliver alerts to {failing} of its webhooks");
+    holds(cause, "the leader's log has the reason; deliveries are retried")
+}
+
+fn lost(member: &Member) -> Option<Finding> {
+    if member.liveness != Liveness::Lost {
+        return None;
+    }
+    let cause = format!("the {} {} is lost", member.spec.role, member.label());
+    holds(cause, format!("start it again, or if it will not return, run `node.rm {}`", member.id))
+}
+
+fn disk(config: &Config, member: &Member, it: &Measured, growth: Option<u64>) -> Option<Finding> {
+    let capacity = u128::from(it.used_bytes) + u128::from(it.free_bytes);
+    // A member that has just started has not measured its store.
+    let Some(percent) = (u128::from(it.used_bytes) * 100).checked_div(capacity) else {
+        return Some(Finding::Unknown);
+    };
+    let percent = percent as u64;
+    let left_ms = growth
+        .and_then(|per_hour| (u128::from(it.free_bytes) * 3_600_000).checked_div(per_hour.into()))
+        .map(|ms| u64::try_from(ms).unwrap_or(u64::MAX));
+    let is_full = config.get(Key::AlertDiskPercent).is_some_and(|threshold| percent >= threshold);
+    let horizon_ms =
+        config.get(Key::AlertDiskTimeLeft).filter(|_| percent >= FORECAST_FROM_PERCENT);
+    let is_soon =
+        left_ms.zip(horizon_ms).is_some_and(|(left_ms, horizon_ms)| left_ms <= horizon_ms);
+    if !is_full && !is_soon {
+        return (horizon_ms.is_some() && growth.is_none()).then_some(Finding::Unknown);
+    }
+    let (label, free) = (member.label(), display_size(it.free_bytes));
+    let forecast = left_ms.filter(|_| it.free_bytes > 0).map(rough);
+    let forecast = forecast.map(|left| format!("; at the current rate it is full in {left}"));
+    let cause = format!(
+        "the storage of {label} is {percent} % full, with {free} free{}",
+        forecast.unwrap_or_default()
+    );
+    let hint = format!(
+        "raise its storage.max, free disk space or add a worker; `node.cordon {}` stops new replicas",
+        member.id
+    );
+    holds(cause, hint)
+}
+
+fn corrupt(member: &Member, vitals: &Vitals) -> Option<Finding> {
+    if vitals.damaged_blocks == 0 {
+        return None;
+    }
+    let cause = format!("corrupt blocks on {}: {}", member.label(), vitals.damaged_blocks);
+    let hint = format!(
+        "check its disk, and run `store.verify` there; if the disk is failing, run `node.drain {}`",
+        member.id
+    );
+    holds(cause, hint)
+}
+
+fn restarts(config: &Config, member: &Member, vitals: &Vitals) -> Option<Finding> {
+    if !vitals.is_restart_loop(config) {
+        return None;
+    }
+    let cause = format!(
+        "{} of {} has restarted {} times within {}",
+        vitals.component.as_deref().unwrap_or("the process"),
+        member.label(),
+        vitals.restarts,
+        rough(config.number(Key::AlertRestartWindow))
+    );
+    holds(cause, "read its log; `actors` on that member shows the last error of each component")
+}
+
+/// How far the median of the voters' clocks is ahead of the leader's, which may be the one that is wrong.
+fn masters_clock(facts: &Facts<'_>) -> i64 {
+    let voters = facts.members.values().filter(|it| it.raft == RaftStanding::Voter);
+    let measured = voters.filter_map(|member| facts.measured.get(&member.id));
+    let mut clocks: Vec<i64> = measured.map(|it| it.clock_ahead_ms).collect();
+    clocks.sort_unstable();
+    clocks.get(clocks.len().saturating_sub(1) / 2).copied().unwrap_or(0)
+}
+
+fn skew(config: &Config, member: &Member, it: &Measured, masters_ahead_ms: i64) -> Option<Finding> {
+    let ahead_ms = it.clock_ahead_ms.saturating_sub(masters_ahead_ms);
+    if ahead_ms.unsigned_abs() <= config.get(Key::AlertClockSkew)? {
+        return None;
+    }
+    let (by, side) =
+        (rough(ahead_ms.unsigned_abs()), if ahead_ms > 0 { "ahead of" } else { "behind" });
+    let cause = format!("the clock of {} is {by} {side} the masters' clocks", member.label());
+    holds(cause, "synchronise the clocks of the machines, for example with NTP")
+}
+
+fn slow_disk(config: &Config, member: &Member, it: &Measured) -> Option<Finding> {
+    let limit_ms = config.get(Key::AlertSyncMax)?;
+    let Some(sync_us) = it.sync_us else { return Some(Finding::Unknown) };
+    let sync_ms = u64::from(sync_us) / 1_000;
+    if sync_ms <= limit_ms {
+        return None;
+    }
+    let cause =
+        format!("a durable write on {} takes {sync_ms} ms, which slows commits", member.label());
+    holds(
+        cause,
+        "give its data directory a faster disk, or make another member a master; see `role.show`",
+    )
+}

@@ -1,0 +1,72 @@
+//! What only a member knows about its own health. It tells the leader while something is wrong, and is quiet otherwise.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::setting::config::{Config, Key};
+
+/// Between two reports, in milliseconds.
+pub const REPORT_EVERY_MS: u64 = 5_000;
+/// How long the leader relies on a report, in milliseconds.
+pub const REPORT_TTL_MS: u64 = 3 * REPORT_EVERY_MS;
+/// Bytes of a component's path.
+pub const COMPONENT_BYTES_MAX: usize = 128;
+/// Restarts of one component that are remembered; no threshold is higher.
+const RESTARTS_MAX: usize = 64;
+
+/// A member's report on its own health.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct Vitals {
+    /// Blocks known to be corrupt.
+    pub damaged_blocks: u64,
+    /// Restarts within `alerts.restart_window`.
+    pub restarts: u64,
+    /// The component that has restarted that often; `None` for the process.
+    pub component: Option<String>,
+}
+
+impl Vitals {
+    /// Whether there were too many restarts.
+    pub fn is_restart_loop(&self, config: &Config) -> bool {
+        config.get(Key::AlertRestarts).is_some_and(|threshold| self.restarts >= threshold)
+    }
+
+    /// Whether the leader has to know.
+    pub fn is_notable(&self, config: &Config) -> bool {
+        self.damaged_blocks > 0 || self.is_restart_loop(config)
+    }
+}
+
+/// When the components of a node have restarted, derived from their counters.
+#[derive(Clone, Debug, Default)]
+pub struct Restarts {
+    /// By path: the counter as it was last seen, and the times at which it rose.
+    components: BTreeMap<String, (u64, VecDeque<u64>)>,
+}
+
+impl Restarts {
+    /// Takes the current counters, in the order of the supervision tree. Returns the component with the most restarts
+    /// within the window. Of several it is the first, since its failure restarts the later ones.
+    pub fn observe(
+        &mut self,
+        now_ms: u64,
+        window_ms: u64,
+        counters: impl IntoIterator<Item = (String, u64)>,
+    ) -> Option<(String, u64)> {
+        let mut worst: Option<(String, u64)> = None;
+        for (path, counter) in counters {
+            let (seen, times) = self.components.entry(path.clone()).or_default();
+            let new = counter.saturating_sub(std::mem::replace(seen, counter));
+            times.extend(std::iter::repeat_n(now_ms, new.min(RESTARTS_MAX as u64) as usize));
+            times.retain(|at_ms| now_ms.saturating_sub(*at_ms) < window_ms);
+            times.drain(..times.len().saturating_sub(RESTARTS_MAX));
+            let count = times.len() as u64;
+            if count > worst.as_ref().map_or(0, |(_, most)| *most) {
+                worst = Some((path, count));
+            }
+        }
+        worst
+    }
+}
