@@ -5,7 +5,7 @@
 //!   store                       the block store's order: garbage, usage
 //!   network/   one-for-all      swarm  router
 //!   ipfs                        the embedded IPFS node
-//!   cluster/   one-for-one      coordination  state-sync  monitoring  dynamic-role
+//!   cluster/   one-for-one      coordination  state-sync  monitoring  dynamic-role  alerts
 //!   consensus/ one-for-one      raft (while the node is a master)
 //!   role/      one-for-one      see [`node::roles`]
 //!   …                           interfaces: started last, stopped first

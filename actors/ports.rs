@@ -63,6 +63,18 @@ pub struct GatewayError {
     pub reason: String,
 }
 
+/// A server that receives alerts.
+pub trait Webhook: Send + Sync {
+    /// The same on every member that has this webhook; see [`ipfs_kit_core::alert::webhook::receiver_id`].
+    fn id(&self) -> &str;
+
+    /// Its name in the log, without any secret.
+    fn name(&self) -> &str;
+
+    /// Sends one notification, within a limited time. An error says why it may not have been accepted.
+    fn post(&self, json: Bytes) -> BoxFuture<'static, Result<(), String>>;
+}
+
 /// The name servers.
 pub trait Dns: Send + Sync {
     /// The TXT records of a name, and their shortest TTL. A name that does not exist has none; an error says why there

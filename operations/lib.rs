@@ -25,6 +25,7 @@ use tokio::time::Instant;
 use tallies::Tallies;
 
 mod adding;
+mod alerts;
 mod announcing;
 mod audit;
 mod authentication;
@@ -41,6 +42,7 @@ mod content;
 mod dag;
 mod deny;
 mod denylist;
+mod events;
 mod files;
 mod follows;
 mod handle;
@@ -138,6 +140,8 @@ pub struct Operations {
     own_activity: Shared<Activity>,
     /// The queue of edits to mutable files, and the turns to commit them.
     files: files::queue::Files,
+    /// Reports, restarts and the decoded table, for alerts.
+    alerts: alerts::memory::Memory,
 }
 
 impl Operations {
@@ -163,6 +167,7 @@ impl Operations {
             accounts_lock: Mutex::new(()),
             own_activity: Shared::default(),
             files: files::queue::Files::default(),
+            alerts: alerts::memory::Memory::default(),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! This node in figures. Everything is read where it is kept anyway; only pins have to be counted, a
 //! slice at a time, and not more often than once in a while.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::time::Duration;
 
@@ -65,7 +66,9 @@ impl Handles<ops::Metrics, Caller> for Operations {
         let stat = stat.map_err(|error| failure(Code::Store, error.to_string()))?;
         let scrub = scrub::figures(parts.scrub.read(|progress| *progress), &parts.blocks);
         let cluster = match &parts.cluster {
-            Some(cluster) => Some(figures(cluster, self.tallies(cluster).await)),
+            Some(cluster) => {
+                Some(figures(cluster, self.tallies(cluster).await, self.alert_counts()))
+            }
             None => None,
         };
         Ok(NodeMetrics {
@@ -150,7 +153,7 @@ fn count<'a>(pins: impl Iterator<Item = &'a SharedPin>, mut each: impl FnMut(&Pi
     last.filter(|_| counted == SLICE).map(SharedPin::cid)
 }
 
-fn figures(cluster: &Cluster, tallies: Tallies) -> ClusterMetrics {
+fn figures(cluster: &Cluster, tallies: Tallies, alerts: BTreeMap<String, u64>) -> ClusterMetrics {
     let arrivals = cluster.arrivals.read(|arrivals| *arrivals);
     let outcomes = cluster.outcomes.arrivals();
     let session = cluster.session.read(|session| *session);
@@ -195,6 +198,7 @@ fn figures(cluster: &Cluster, tallies: Tallies) -> ClusterMetrics {
         deltas_by_feed: arrivals.deltas_by_feed,
         outcomes_by_gossip: outcomes.by_gossip,
         outcomes_by_heartbeat: outcomes.by_heartbeat,
+        alerts,
     }
 }
 

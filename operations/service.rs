@@ -9,6 +9,7 @@ use ipfs_kit_actors::content::leases::LeaseVerdict;
 use ipfs_kit_actors::names::keystore::Keystore;
 use ipfs_kit_actors::node::service::Service;
 use ipfs_kit_actors::node::{Cluster, Parts};
+use ipfs_kit_actors::ports::Webhook;
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_actors::tasks::runner::Job;
 use ipfs_kit_core::access::Credential;
@@ -24,7 +25,7 @@ use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_supervision::ChildSpec;
 
-use super::{Caller, Operations, announcing, bringing, files, follows, handle, names};
+use super::{Caller, Operations, alerts, announcing, bringing, files, follows, handle, names};
 
 /// The operations of a node, over its shells and the role that they run in now.
 pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
@@ -131,5 +132,9 @@ impl Service for Operations {
 
     fn following(self: Arc<Self>) -> ChildSpec {
         follows::driver::following(self)
+    }
+
+    fn alerting(self: Arc<Self>, cluster: &Cluster, webhooks: Vec<Arc<dyn Webhook>>) -> ChildSpec {
+        alerts::task::alerting(self, cluster.clone(), webhooks)
     }
 }

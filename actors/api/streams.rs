@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::event::EventPage;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, ContentInfo, Streamed, TableOutput, TablePageRequest};
 use tokio::sync::mpsc::Sender;
@@ -93,6 +94,11 @@ impl Streamed<Io> for ops::DagImport {
 impl Streamed<Io> for ops::DagPut {
     type Input = (Bytes, PutOptions);
     type Output = Put;
+}
+
+impl Streamed<Io> for ops::EventsFollow {
+    type Input = ops::EventsFollowRequest;
+    type Output = Items<EventPage>;
 }
 
 impl Streamed<Io> for ops::FilesLs {

@@ -141,6 +141,8 @@ pub struct HeardOf {
     pub runs: Role,
     /// What it stores.
     pub usage: Usage,
+    /// What its wall clock showed, in milliseconds since the Unix epoch.
+    pub wall_ms: u64,
     /// What it runs, once it has said so.
     pub program: Option<Program>,
     /// An advertised address at which it can't be reached, with the reason.

@@ -3,6 +3,7 @@
 use ipfs_kit_consensus as raft;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Entry;
+use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::state::{Applied as Effects, Standing};
 use ipfs_kit_core::sync::{Applied, AppliedEntry};
@@ -29,6 +30,7 @@ impl Task {
 
     fn apply_one(&mut self, committed: raft::Committed) -> Result<AppliedEntry, ConsensusError> {
         let index = committed.index();
+        self.note_election(&committed);
         let effects = match committed {
             raft::Committed::Empty { term, .. } => {
                 self.applied_term = term;
@@ -71,6 +73,21 @@ impl Task {
         let (hash, clock_ms) =
             self.deps.handle.state.read(|state| (state.hash(), state.clock_ms()));
         Ok(AppliedEntry { index, hash, clock_ms, changes: effects.changes })
+    }
+
+    /// The first entry of a term stands for the election of its leader.
+    fn note_election(&self, committed: &raft::Committed) {
+        let (raft::Committed::Empty { term, .. }
+        | raft::Committed::Entry { term, .. }
+        | raft::Committed::Membership { term, .. }) = committed;
+        if *term > self.applied_term {
+            let leader = self.core.leader().filter(|_| *term == self.core.term());
+            let seen = leader.map(|id| (NodeId(id.get()), self.deps.clock.wall_ms()));
+            self.deps
+                .handle
+                .state
+                .write(|state| state.note_election(committed.index(), *term, seen));
+        }
     }
 
     fn skip(&self, index: u64) -> Effects {

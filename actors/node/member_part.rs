@@ -265,6 +265,7 @@ impl ClusterPart {
             session,
             outlook,
             measured: probing.last,
+            runs: probing.runs,
             lease: Duration::from_millis(timing.lease_ms),
         };
         Self {

@@ -8,7 +8,7 @@ use ipfs_kit_core::member::MemberSpec;
 use ipfs_kit_core::pin_tracker;
 use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::replication::Status as PlannerStatus;
-use ipfs_kit_core::role::probe::Probe;
+use ipfs_kit_core::role::probe::{Probe, Runs};
 use ipfs_kit_core::scrub::Progress;
 use ipfs_kit_core::sync::Arrivals;
 use ipfs_kit_store::blocks::BlockStore;
@@ -162,6 +162,8 @@ pub struct Cluster {
     pub outlook: Outlook,
     /// What this node has measured of itself.
     pub measured: Shared<Option<Probe>>,
+    /// Its restarts after an unclean shutdown, up to this start.
+    pub runs: Runs,
     /// How long a session lives without an answer.
     pub lease: std::time::Duration,
 }

@@ -17,6 +17,7 @@ use crate::api;
 use crate::content::leases::LeaseVerdict;
 use crate::names::keystore::Keystore;
 use crate::node::parts::{Cluster, Parts};
+use crate::ports::Webhook;
 use crate::shared::Shared;
 use crate::supervision::ChildSpec;
 use crate::tasks::runner::Job;
@@ -67,4 +68,7 @@ pub trait Service: Send + Sync {
 
     /// The task that updates the pins that follow a name, while this node leads or is standalone.
     fn following(self: Arc<Self>) -> ChildSpec;
+
+    /// The task that raises and clears alerts while this node leads, and notifies its webhooks.
+    fn alerting(self: Arc<Self>, cluster: &Cluster, webhooks: Vec<Arc<dyn Webhook>>) -> ChildSpec;
 }

@@ -114,6 +114,7 @@ impl ClusterPart {
         control: &SupervisorRef,
         role_deps: &RoleDeps,
         running: Shared<Role>,
+        alerts: ChildSpec,
     ) -> ChildSpec {
         let coordination = self.coordination.clone();
         let state_sync = self.state_sync.clone();
@@ -150,7 +151,8 @@ impl ClusterPart {
                 )
                 .child(ChildSpec::actor("dynamic-role", &refs.dynamic_role, move |_| {
                     DynamicRole::new(dynamic_role.clone())
-                })),
+                }))
+                .child(alerts),
         )
     }
 

@@ -158,8 +158,9 @@ pub(super) fn wire(
     );
     if let Some(part) = &part {
         let running = role.clone();
+        let alerts = Arc::clone(&service).alerting(&part.cluster, world.webhooks.clone());
         root = root
-            .child(part.cluster_spec(&refs, &control, &role_deps, running))
+            .child(part.cluster_spec(&refs, &control, &role_deps, running, alerts))
             .child(consensus_spec(role.read(|role| *role), &part.consensus));
     }
     root = root.child(roles::role_spec(role.read(|role| *role), &role_deps));

@@ -18,7 +18,7 @@ use crate::names::Naming;
 use crate::node::journal::JournalError;
 use crate::node::service::MakeService;
 use crate::ports::jobs::Jobs;
-use crate::ports::{Clock, Entrance, Entropy, Executor, Machine, Network, Peers};
+use crate::ports::{Clock, Entrance, Entropy, Executor, Machine, Network, Peers, Webhook};
 use crate::supervision::{ChildSpec, SpecError};
 
 /// The world that a node runs in.
@@ -41,6 +41,8 @@ pub struct World {
     pub outside: Outside,
     /// Which pins are announced to the IPFS network.
     pub announce: Announce,
+    /// Where this node sends alerts.
+    pub webhooks: Vec<Arc<dyn Webhook>>,
     /// IPNS keys and DNSLink.
     pub naming: Naming,
     /// How the node joins a cluster while it runs, if it is alone.

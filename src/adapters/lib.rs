@@ -18,3 +18,4 @@ pub mod rival;
 pub mod routing;
 pub mod service_manager;
 pub mod swarm;
+pub mod webhook;

@@ -603,6 +603,12 @@ pub static KEYS: &[Key] = &[
         "Memory for caching the index columns read by queries on this master.",
     ),
     key(
+        "alerts.webhooks_file",
+        Form::File,
+        "",
+        "File with one URL per line, to which this node posts alerts; give every master the same list.",
+    ),
+    key(
         "log.level",
         Form::LogFilter,
         "info",

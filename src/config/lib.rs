@@ -111,8 +111,18 @@ pub struct Settings {
     pub import: ImportSettings,
     /// The metadata index.
     pub index: IndexSettings,
+    /// Where alerts are sent.
+    pub alerts: AlertSettings,
     /// The node's own log.
     pub log: LogSettings,
+}
+
+/// This node's part of alerting; the thresholds are cluster settings.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AlertSettings {
+    /// Empty without webhooks. It is a file because their URLs often contain a secret.
+    pub webhooks_file: PathBuf,
 }
 
 /// The metadata index, while this node is a master.

@@ -13,7 +13,7 @@ use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::node::membership::Admission;
 use ipfs_kit_actors::node::settings::{Membership, Newer};
 use ipfs_kit_actors::node::{self, RunningNode, World};
-use ipfs_kit_actors::ports::{Network, Peers, WorkLane, work};
+use ipfs_kit_actors::ports::{Network, Peers, Webhook, WorkLane, work};
 use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_adapters::entropy::SystemEntropy;
 use ipfs_kit_adapters::executor::Threads;
@@ -193,6 +193,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
         network: network.map(|n| (Arc::clone(&n) as Arc<dyn Network>, n as Arc<dyn Peers>)),
         clock: Arc::new(SystemClock),
         announce: settings.ipfs.announced(),
+        webhooks: webhooks(settings)?,
         naming: naming::open(settings, &disk, executor.clone())?,
         jobs: Arc::new(ChildJobs::new(settings, &machine.size(), executor.clone())),
         executor,
@@ -240,6 +241,13 @@ async fn outside(
     let outside = outside.with_providers(swarm.providers());
     interfaces.insert(0, swarm.interface());
     Ok(outside)
+}
+
+fn webhooks(settings: &Settings) -> Result<Vec<Arc<dyn Webhook>>, EngineError> {
+    ipfs_kit_adapters::webhook::webhooks(&settings.alerts.webhooks_file).map_err(|error| {
+        let reason = error.to_string();
+        EngineError::ListenerSetting { section: "alerts", key: "webhooks_file", reason }
+    })
 }
 
 /// Logs the protections that the machine lacks; `status` repeats them.

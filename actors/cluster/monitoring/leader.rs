@@ -95,11 +95,13 @@ impl Monitoring {
                 at: Instant::now(),
                 runs,
                 usage: heartbeat.usage,
+                wall_ms: heartbeat.wall_ms,
                 program: self.census.program(node).cloned(),
                 unreachable: None,
                 probed: None,
             });
             (of.at, of.runs, of.usage) = (Instant::now(), runs, heartbeat.usage);
+            of.wall_ms = heartbeat.wall_ms;
             of.unreachable.clone()
         });
         if let Some(probe) = probe {

@@ -1,0 +1,157 @@
+//! The leader gathers the facts for the monitor, and commits what it decides.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::cluster::monitoring::HeardOf;
+use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_core::alert::Alert;
+use ipfs_kit_core::alert::monitor::{Monitor, Now};
+use ipfs_kit_core::alert::rules::{Facts, Measured};
+use ipfs_kit_core::alert::table::Change;
+use ipfs_kit_core::alert::vitals::REPORT_TTL_MS;
+use ipfs_kit_core::command::Op;
+use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::records::{TableId, Write};
+use ipfs_kit_core::setting::{self, config::Key};
+use tokio::time::Instant;
+
+use crate::{Caller, Operations};
+
+/// Between two evaluations, and between two looks for something to send.
+pub(super) const TICK: Duration = Duration::from_secs(1);
+const REPORT_TTL: Duration = Duration::from_millis(REPORT_TTL_MS);
+
+/// One term in which this node leads.
+struct Leadership {
+    term: u64,
+    since: Instant,
+    monitor: Monitor,
+}
+
+/// Whether an alert has been active for `alerts.after`, when the clock shows `now_ms`.
+pub(super) fn has_lasted(cluster: &Cluster, alert: &Alert, now_ms: u64) -> bool {
+    let after_ms = cluster.view.read(|view| {
+        setting::config(view.records().0).map(|config| config.number(Key::AlertAfter))
+    });
+    let after_ms = after_ms.or(Key::AlertAfter.info().default).unwrap_or_default();
+    now_ms.saturating_sub(alert.raised_ms) >= after_ms
+}
+
+impl Operations {
+    pub(super) async fn evaluate_forever(&self, cluster: &Cluster) {
+        let (mut leadership, mut outage) = (None::<Leadership>, None::<Alert>);
+        loop {
+            tokio::time::sleep(TICK).await;
+            outage = self.track_outage(cluster, outage);
+            let term = cluster.consensus.status.read(|status| status.term);
+            let is_leading = cluster.consensus.leading();
+            leadership = leadership.filter(|it| is_leading && it.term == term);
+            if !is_leading {
+                continue;
+            }
+            let current = leadership.get_or_insert_with(|| {
+                // By then, silent members are away and the others have reported.
+                let warm_up = cluster.lease.max(REPORT_TTL) + TICK;
+                let monitor = Monitor::new(warm_up.as_millis() as u64);
+                Leadership { term, since: Instant::now(), monitor }
+            });
+            let ended = outage.as_ref().filter(|alert| alert.cleared_ms.is_some());
+            match self.evaluate(cluster, current, ended).await {
+                Ok(()) => outage = outage.filter(|alert| alert.cleared_ms.is_none()),
+                Err(error) => tracing::debug!(reason = %error.message, "alerts were not committed"),
+            }
+        }
+    }
+
+    /// Follows a lost quorum to its end. It is kept for the history only if it has lasted, and this node leads now.
+    fn track_outage(&self, cluster: &Cluster, known: Option<Alert>) -> Option<Alert> {
+        let now_ms = self.parts.clock.wall_ms();
+        if let Some(lost) = self.lost_quorum(cluster) {
+            return known.filter(|alert| alert.cleared_ms.is_none()).or(Some(lost));
+        }
+        let known = known.filter(|_| cluster.consensus.leader() == Some(cluster.node))?;
+        let cleared_ms = known.cleared_ms.unwrap_or(now_ms);
+        has_lasted(cluster, &known, cleared_ms)
+            .then_some(Alert { cleared_ms: Some(cleared_ms), ..known })
+    }
+
+    async fn evaluate(
+        &self,
+        cluster: &Cluster,
+        leadership: &mut Leadership,
+        outage: Option<&Alert>,
+    ) -> Result<(), Failure> {
+        let table = self.alert_table()?;
+        let leading_ms = leadership.since.elapsed().as_millis() as u64;
+        let now = Now { leading_ms, cluster_ms: self.parts.now_committed_ms() };
+        let (away, measured) = (cluster.outlook.away(), self.measured_members(cluster));
+        let planner = cluster.planner.read(|status| *status);
+        let failing_webhooks = self.alerts.failing.read(|failing| failing.len());
+        let writes = cluster.consensus.state.read(|state| {
+            let facts = Facts {
+                config: state.config().filter(|_| state.level().has(Feature::Alerts))?,
+                members: state.members(),
+                away: &away,
+                measured: &measured,
+                planner,
+                jump: state.time().jump,
+                failing_webhooks,
+            };
+            Some(leadership.monitor.step(now, &facts, &table, outage))
+        });
+        let Some(writes) = writes.filter(|writes| !writes.is_empty()) else { return Ok(()) };
+        let changes: Vec<Change> = writes.iter().filter_map(Change::of).collect();
+        self.commit_alerts(writes).await?;
+        for change in changes {
+            match change {
+                Change::Alert(alert) if alert.cleared_ms.is_some() => {
+                    tracing::info!(id = alert.id, kind = %alert.kind, "an alert was cleared");
+                }
+                Change::Alert(Alert { id, kind, cause, .. }) => {
+                    tracing::warn!(id, %kind, %cause, "an alert was raised");
+                }
+                Change::Silenced(_) | Change::Unsilenced(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Commits writes only while this node leads. The next leader decides from its own facts.
+    pub(super) async fn commit_alerts(&self, writes: Vec<Write>) -> Result<(), Failure> {
+        let caller = Caller { is_elsewhere: true, ..self.local_caller() };
+        self.submit_to_see(Op::WriteRecords { table: TableId::ALERTS, writes }, caller).await
+    }
+
+    /// The members whose last heartbeat is within the lease.
+    fn measured_members(&self, cluster: &Cluster) -> BTreeMap<NodeId, Measured> {
+        let reports = self.alerts.reports.write(|reports| {
+            reports.retain(|_, (at, _)| at.elapsed() < REPORT_TTL);
+            reports.clone()
+        });
+        let own_ms = self.parts.clock.wall_ms();
+        let measure = |node: &NodeId, heard: &HeardOf| {
+            let probe = heard.probed.as_ref().map(|(_, probe)| probe);
+            let on_disk = probe.and_then(|probe| probe.disk_free_bytes).unwrap_or(u64::MAX);
+            let wall_ms = heard.wall_ms.saturating_add(heard.at.elapsed().as_millis() as u64);
+            Measured {
+                used_bytes: heard.usage.used_bytes,
+                // The limit may be more than the file system has.
+                free_bytes: heard
+                    .usage
+                    .max_bytes
+                    .saturating_sub(heard.usage.used_bytes)
+                    .min(on_disk),
+                sync_us: probe.and_then(|probe| probe.sync_us),
+                clock_ahead_ms: wall_ms.cast_signed().saturating_sub(own_ms.cast_signed()),
+                vitals: reports.get(node).map(|(_, vitals)| vitals.clone()).unwrap_or_default(),
+            }
+        };
+        cluster.heard.read(|all| {
+            let recent = all.iter().filter(|(_, heard)| heard.at.elapsed() < cluster.lease);
+            recent.map(|(node, heard)| (*node, measure(node, heard))).collect()
+        })
+    }
+}

@@ -1,0 +1,63 @@
+//! A member tells the leader about its corrupt blocks and restarts.
+
+use std::time::Duration;
+
+use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_core::alert::vitals::{REPORT_EVERY_MS, Vitals};
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::member::Role;
+use ipfs_kit_core::ops::AlertsReport;
+use ipfs_kit_core::setting::{self, config::Key};
+use tokio::time::Instant;
+
+use crate::Operations;
+
+const EVERY: Duration = Duration::from_millis(REPORT_EVERY_MS);
+/// After a report that was not delivered. A process in a restart loop may not live much longer.
+const RETRY: Duration = Duration::from_secs(1);
+
+impl Operations {
+    pub(super) async fn report_forever(&self, cluster: &Cluster) {
+        loop {
+            let is_done = match self.notable_vitals(cluster) {
+                Some(vitals) => self.send_vitals(cluster, vitals).await,
+                None => true,
+            };
+            tokio::time::sleep(if is_done { EVERY } else { RETRY }).await;
+        }
+    }
+
+    /// `None` while there is nothing to report.
+    fn notable_vitals(&self, cluster: &Cluster) -> Option<Vitals> {
+        let config = cluster.view.read(|view| {
+            let config = setting::config(view.records().0);
+            config.filter(|_| view.level().has(Feature::Alerts)).cloned()
+        })?;
+        let window_ms = config.number(Key::AlertRestartWindow);
+        let now_ms = self.parts.started.elapsed().as_millis() as u64;
+        let tree = self.parts.tree.snapshot();
+        let counters = tree.nodes().into_iter().map(|node| (node.path.to_string(), node.restarts));
+        let worst = self.alerts.restarts.write(|it| it.observe(now_ms, window_ms, counters));
+        let of_process = cluster.runs.restarts_within(self.parts.clock.wall_ms(), window_ms);
+        let (component, restarts) = match worst {
+            Some((path, restarts)) if restarts > of_process => (Some(path), restarts),
+            _ => (None, of_process),
+        };
+        let damaged_blocks = self.parts.blocks.damaged().len() as u64;
+        let vitals = Vitals { damaged_blocks, restarts, component };
+        let is_watched = self.role.read(|role| *role) != Role::Leecher;
+        (is_watched && vitals.is_notable(&config)).then_some(vitals)
+    }
+
+    /// Whether the leader has received them.
+    async fn send_vitals(&self, cluster: &Cluster, vitals: Vitals) -> bool {
+        let Some(leader) = cluster.guide.leader() else { return false };
+        if leader == cluster.node {
+            self.alerts.reports.write(|all| all.insert(leader, (Instant::now(), vitals)));
+            return true;
+        }
+        let sent = cluster.rpc.run::<AlertsReport>(&cluster.view, leader, &vitals, EVERY).await;
+        sent.inspect_err(|reason| tracing::debug!(%reason, "a health report was not delivered"))
+            .is_ok()
+    }
+}
