@@ -2,6 +2,7 @@
 
 use clap::{Arg, CommandFactory, Parser, Subcommand};
 
+mod alerts;
 mod api;
 mod cache;
 mod cluster;
@@ -26,6 +27,7 @@ mod tasks;
 mod users;
 mod values;
 
+pub use alerts::{AlertsCommand, EventsArgs};
 pub use api::{ApiCommand, ApiTokenCommand, CallArgs};
 pub use cache::{CacheCommand, TierArg};
 pub use cluster::{ClusterCommand, LimitsCommand, MemberCommand, TimeCommand, TokenCommand};
@@ -161,6 +163,11 @@ pub enum ClientCommand {
     /// Manage the cluster
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// List and silence alerts
+    #[command(subcommand)]
+    Alerts(AlertsCommand),
+    /// Show or follow what happens in the cluster
+    Events(EventsArgs),
     /// Manage access to the node's API
     #[command(subcommand)]
     Api(ApiCommand),

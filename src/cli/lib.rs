@@ -26,6 +26,7 @@ use session::Session;
 use signals::StopSignals;
 
 mod add;
+mod alerts;
 mod api;
 pub mod args;
 mod block;
@@ -206,6 +207,8 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Pin(command) => pin::run(session, command).await,
         ClientCommand::Node(command) => cluster::members(session, command).await,
         ClientCommand::Cluster(command) => cluster::run(session, command).await,
+        ClientCommand::Alerts(command) => alerts::run(session, command).await,
+        ClientCommand::Events(args) => alerts::events(session, args).await,
         ClientCommand::Task(command) => task::run(session, command).await,
         ClientCommand::Role(command) => roles::run(session, command).await,
         ClientCommand::Index(command) => index::run(session, command).await,

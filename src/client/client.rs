@@ -24,6 +24,7 @@ use crate::wire::{self, ArchiveEnd, LsLine};
 
 mod calls;
 mod dag;
+mod events;
 mod files;
 mod getting;
 mod handing;

@@ -21,6 +21,7 @@ pub mod pipe;
 pub mod proof;
 mod request;
 pub mod socket;
+pub mod sse;
 pub mod staging;
 pub mod tarball;
 pub mod unpack;

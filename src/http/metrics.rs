@@ -117,6 +117,9 @@ impl Collector for Node {
         cache(&mut page, &node.cache)?;
         if let Some(cluster) = &node.cluster {
             member(&mut page, cluster)?;
+            let alerts =
+                cluster.alerts.iter().map(|(kind, count)| ([("kind", kind.clone())], *count));
+            page.gauges("alerts", "Active alerts that are not silenced, by kind", alerts)?;
         }
         parts(&mut page, &node.parts)?;
         page.counter("dead_letters", "Messages accepted and never handled", node.dead_letters)

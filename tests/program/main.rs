@@ -5,6 +5,8 @@
 //! documentation names addresses; such a test waits until nobody else uses them.
 
 #[cfg(test)]
+mod alerts;
+#[cfg(test)]
 mod alone;
 #[cfg(test)]
 mod announcing;

@@ -100,6 +100,11 @@ async fn a_cluster_keeps_users_apart_when_a_worker_forwards_their_requests() {
         bob.run(&["task", command, &task]).await.refused(3, "E_NOT_FOUND", &[]);
     }
     alice.json(&["task", "show", &task]).await;
+    let events = ["events", "--kind", "pin,task", "--last", "1000"];
+    let (own, other) = (alice.json(&events).await.to_string(), bob.json(&events).await.to_string());
+    for private in ["diary", r#""kind":"task""#] {
+        assert!(own.contains(private) && !other.contains(private), "{private}: {own} {other}");
+    }
 
     worker.run(&["user", "add", "carol"]).await.refused(6, "E_NOT_PERMITTED", &["a master"]);
     master.says(&["--yes", "user", "rm", "alice", "--purge"]).await;

@@ -60,6 +60,7 @@ pub fn a_master() -> NodeMetrics {
             deltas_by_feed: 218,
             outcomes_by_gossip: 219,
             outcomes_by_heartbeat: 220,
+            alerts: [("member-lost".to_owned(), 240)].into(),
         }),
         parts: parts(),
         dead_letters: 401,

@@ -15,6 +15,7 @@ mod archive;
 mod calls;
 mod dag;
 mod endpoint;
+mod events;
 mod files;
 pub mod handover;
 pub mod openapi;

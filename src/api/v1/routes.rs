@@ -1,18 +1,20 @@
 //! The routes of `/api/v1`.
 
+use ipfs_kit_client::sse;
 use ipfs_kit_client::wire::{
     AddLine, ArchiveEnd, CAR, HandoverOffer, LsLine, NDJSON, OCTETS, RefLine, TAR,
 };
 use ipfs_kit_core::cache::figures::ReadFigures;
+use ipfs_kit_core::event::Event;
 use ipfs_kit_core::ops::{
-    AddOptions, CarImported, CarOptions, CidRequest, FilesChanged, FilesWriteOptions, Line,
-    PinAddRequest, PinCommitted, PinInfo, Put, PutOptions, RefsOptions, TableFormat, TopicLine,
-    TopicRequest, VerifyLine,
+    AddOptions, CarImported, CarOptions, CidRequest, EventsFollowRequest, FilesChanged,
+    FilesWriteOptions, Line, PinAddRequest, PinCommitted, PinInfo, Put, PutOptions, RefsOptions,
+    TableFormat, TopicLine, TopicRequest, VerifyLine,
 };
 use ipfs_kit_core::proto::OperationFailure;
 
 use super::endpoint::{Endpoint, get, post, put};
-use super::{archive, calls, dag, files, pins, pubsub, streams, tables};
+use super::{archive, calls, dag, events, files, pins, pubsub, streams, tables};
 
 pub const JSON: &str = "application/json";
 /// The OpenAPI document has one route for each operation in its place.
@@ -146,6 +148,9 @@ fn state() -> Vec<Endpoint> {
         )
         .consumes_as::<CidRequest>(NDJSON)
         .produces_as::<Line<PinInfo>>(NDJSON),
+        get("/events", events::follow, "Follow the cluster's events, as server-sent events")
+            .query::<EventsFollowRequest>()
+            .produces_as::<Event>(sse::MEDIA_TYPE),
         get("/pubsub/sub", pubsub::subscribe, "Receive the messages of a pubsub topic")
             .query::<TopicRequest>()
             .produces_as::<TopicLine>(NDJSON),

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 
 use futures_util::StreamExt;
+use ipfs_kit_core::event::EventPage;
 use ipfs_kit_core::ops::{
-    self, AddOptions, ByteRange, CarImported, CidRequest, FilesChanged, Nothing, PathRequest, Put,
-    PutOptions, RefsOptions, Schemas, TableFormat, TableOutput, TopicMessage, TopicRequest,
-    VerifyLine,
+    self, AddOptions, ByteRange, CarImported, CidRequest, EventsFollowRequest, FilesChanged,
+    Nothing, PathRequest, Put, PutOptions, RefsOptions, Schemas, TableFormat, TableOutput,
+    TopicMessage, TopicRequest, VerifyLine,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -84,6 +85,7 @@ own_routes! {
     "dag.get": PathRequest => Value = value;
     "dag.import": ImportCall => CarImported = import;
     "dag.put": DagPutCall => Put = put_value;
+    "events.follow": EventsFollowRequest => EventPage = next_event;
     "files.read": CatCall => Content = read_file;
     "files.write": FilesWriteCall => FilesChanged = write_file;
     "get": GetCall => Got = get;
@@ -284,6 +286,17 @@ async fn verify(mut call: Call, _: Nothing) -> Result<Verified, Error> {
         }
     }
     Err(Error::NoResult)
+}
+
+/// The next event or gap.
+async fn next_event(call: Call, request: EventsFollowRequest) -> Result<EventPage, Error> {
+    let mut pages = pin!(call.client.follow_events(&request).await?);
+    loop {
+        let page = pages.next().await.unwrap_or(Err(Error::NoResult))?;
+        if page.missed || !page.items.is_empty() {
+            return Ok(page);
+        }
+    }
 }
 
 async fn next_message(call: Call, request: TopicRequest) -> Result<TopicMessage, Error> {

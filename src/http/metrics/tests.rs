@@ -36,6 +36,7 @@ fn every_figure_has_its_line() {
         "ipfs_kit_copies{state=\"assigned\"} 212",
         "ipfs_kit_copies_to_make{state=\"untried\"} 226",
         "ipfs_kit_repair_paused 1",
+        "ipfs_kit_alerts{kind=\"member-lost\"} 240",
         "ipfs_kit_deltas_total{path=\"feed\"} 218",
         "ipfs_kit_outcomes_total{path=\"heartbeat\"} 220",
         "ipfs_kit_repaired_by_repetition_total{what=\"outcome\"} 222",

@@ -27,6 +27,7 @@ const NATIVE: &[Row] = &[
     ("GET /dag/export/{cid}", Read, Plain),
     ("GET /dag/value?path={cid}", Read, Plain),
     ("GET /dag/value/{path}", Read, Plain),
+    ("GET /events", Read, Endless),
     ("GET /failures/{request}", Read, Plain),
     ("GET /files/read?path=/docs/a", Read, Plain),
     ("GET /get?path={cid}", Read, Plain),
