@@ -4,6 +4,7 @@
 //! [`Checkers::observe`] runs after every step; [`at_rest`] says what keeps a healed cluster from being at
 //! rest; [`mod@last`] is the final scan, block by block.
 
+pub mod alerts;
 pub mod last;
 mod raft;
 pub mod rest;
@@ -56,6 +57,7 @@ pub struct Checkers {
     /// The blocks of each root that was found whole once. They never change, so that nothing has to be read again.
     below: BTreeMap<Cid, Vec<Key>>,
     roles: roles::Roles,
+    alerts: alerts::Unreported,
     mailbox_high_water: usize,
     states_checked: u64,
 }
@@ -102,6 +104,7 @@ impl Checkers {
         cluster.world.jobs.write(|jobs| found.append(&mut jobs.violations));
         let now_ms = trace.now_ms();
         self.roles.observe(cluster, now_ms, &mut found);
+        self.alerts.observe(cluster, now_ms, &mut found);
         if now_ms >= self.trees_at_ms {
             self.trees_at_ms = now_ms + TREES_EVERY_MS;
             self.observe_trees(cluster, &mut found);

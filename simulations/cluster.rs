@@ -17,7 +17,7 @@ use ipfs_kit_actors::node as actors_node;
 use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::node::membership;
 use ipfs_kit_actors::node::settings::{Membership, NodeSettings};
-use ipfs_kit_actors::ports::Clock;
+use ipfs_kit_actors::ports::{Clock, Webhook};
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::id::{ClusterId, Incarnation, NodeId};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
@@ -31,6 +31,7 @@ use crate::rng::{self, Rng};
 use crate::trace::Trace;
 use crate::world::entropy::SimEntropy;
 use crate::world::net::Outage;
+use crate::world::webhook::SimWebhook;
 use crate::world::{HostId, World};
 
 /// How long an operator's tool waits before it starts a node that ended by itself, in milliseconds.
@@ -47,6 +48,8 @@ pub struct Cluster {
     pub profile: Profile,
     /// Among so many zones the machines take turns.
     pub zones: usize,
+    /// Where nodes send alerts, from their next start on.
+    pub webhooks: Vec<SimWebhook>,
     machines: Vec<Machine>,
     /// Members that were asked to leave, or to be taken out.
     leaving: BTreeSet<NodeId>,
@@ -69,6 +72,7 @@ impl Cluster {
             world,
             profile,
             zones: ZONES,
+            webhooks: Vec::new(),
             machines,
             leaving: BTreeSet::new(),
             followed: 0,
@@ -364,9 +368,11 @@ impl Cluster {
         let place = self.world.host(host);
         place.jobs.start_clock();
         let entropy = SimEntropy::new(self.world.seed, host, machine.runs);
+        let webhooks = self.webhooks.iter().map(|it| Arc::new(it.clone()) as Arc<dyn Webhook>);
         let world = actors_node::World {
             outside: Outside::default(),
             announce: Announce::None,
+            webhooks: webhooks.collect(),
             naming: Naming::default(),
             entrance: None,
             network: Some((place.network(), place.peers())),

@@ -7,6 +7,7 @@ pub mod executor;
 pub mod jobs;
 pub mod machine;
 pub mod net;
+pub mod webhook;
 
 use std::fmt;
 use std::sync::Arc;

@@ -125,6 +125,12 @@ impl Run {
         self.process.freeze();
     }
 
+    /// Whether it is frozen.
+    #[must_use]
+    pub fn is_frozen(&self) -> bool {
+        self.process.is_frozen()
+    }
+
     /// Lets it go on.
     pub fn thaw(&self) {
         self.process.thaw();
@@ -206,6 +212,12 @@ impl Handle {
     pub fn raft(&self) -> Option<RaftStatus> {
         let status = self.cluster.as_ref()?.consensus.status.read(Clone::clone);
         status.running.then_some(status)
+    }
+
+    /// Whether it leads, and can write its log.
+    #[must_use]
+    pub fn is_leading(&self) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| cluster.consensus.leading())
     }
 
     /// Hands consensus a Raft message, as if the network had let it through; `false` where none runs.

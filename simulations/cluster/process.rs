@@ -51,6 +51,12 @@ impl Process {
         self.pause.is_on.set(true);
     }
 
+    /// Whether it is frozen.
+    #[must_use]
+    pub fn is_frozen(&self) -> bool {
+        self.pause.is_on.get()
+    }
+
     /// Lets them go on.
     pub fn thaw(&self) {
         self.pause.is_on.set(false);

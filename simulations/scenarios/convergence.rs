@@ -9,7 +9,7 @@ use ipfs_kit_core::pin::SharedPin;
 use super::operator::AtWork;
 use super::{client, files, librarian};
 use crate::checkers::last::Below;
-use crate::checkers::{at_rest, last};
+use crate::checkers::{alerts, at_rest, last};
 use crate::cluster::Cluster;
 use crate::stage::{Broken, Stage};
 use crate::world::HostId;
@@ -20,6 +20,9 @@ pub const REST_MS: u64 = 240_000;
 /// How long what nobody needs may be kept, in milliseconds: until the lease of a root that never became
 /// a pin ends, and three rounds of the collector.
 const COLLECT_MS: u64 = 160_000;
+
+/// How long alerts may take to be raised or cleared, in milliseconds: a regular scan of the planner, and their delays.
+const ALERTS_MS: u64 = 150_000;
 
 /// How long the operator may take to end what was begun.
 const OPERATOR: Duration = Duration::from_millis(REST_MS);
@@ -49,6 +52,9 @@ pub async fn run(stage: &mut Stage, operator: Option<AtWork>) -> Result<(), Brok
     let mut below = Below::new();
     let collected = |cluster: &Cluster| collected(cluster, &mut below);
     stage.until_every(1_000, "only what is needed is kept", COLLECT_MS, collected).await?;
+    stage
+        .until_every(1_000, "the alerts match the faults", ALERTS_MS, alerts::match_faults)
+        .await?;
     stage.until("rest after the scan", REST_MS, at_rest).await?;
     scan(stage)
 }

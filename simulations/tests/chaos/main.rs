@@ -81,6 +81,7 @@ fn every_child_of_the_leecher_comes_back() {
 
 /// What a role's tree must have at least: a tree that misses a branch would pass by not being tested.
 const MASTER: &[&str] = &[
+    "cluster/alerts",
     "consensus/raft",
     "role/cluster-ctl",
     "role/follow",

@@ -2,6 +2,7 @@
 //!
 //! They are one program because each program compiles and links a whole node.
 
+mod alerts;
 mod clocks;
 mod copies;
 mod crowd;
