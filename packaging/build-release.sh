@@ -22,6 +22,7 @@ mkdir "$root/completions"
 "$root/bin/ipfs-kit" completions fish > "$root/completions/ipfs-kit.fish"
 install -m 0644 packaging/ipfs-kit.service README.md CONTRIBUTING.md LICENSE-MIT LICENSE-APACHE "$root"
 install -m 0755 packaging/install.sh packaging/uninstall.sh "$root"
+install -D -m 0644 -t "$root/monitoring" packaging/monitoring/*
 # The whole manual, so that the links between its pages work.
 find docs python/README.md -type f \( -name '*.md' -o -name '*.json' \) -print0 \
   | xargs -0 -I '{}' install -D -m 0644 '{}' "$root/{}"
