@@ -4,6 +4,7 @@
 pub mod auditor;
 pub mod cluster_ctl;
 pub mod follow;
+pub mod free_space;
 pub mod outcomes;
 pub mod pin_news;
 pub mod right_of_way;

@@ -65,6 +65,7 @@ mod quotas;
 mod raft;
 mod reach;
 mod reader;
+mod rebalance;
 mod records;
 mod refs;
 mod refusals;
@@ -138,6 +139,8 @@ pub struct Operations {
     own_activity: Shared<Activity>,
     /// The queue of edits to mutable files, and the turns to commit them.
     files: files::queue::Files,
+    /// Held while a plan of rebalancing is computed.
+    rebalance_plan_lock: Mutex<()>,
 }
 
 impl Operations {
@@ -163,6 +166,7 @@ impl Operations {
             accounts_lock: Mutex::new(()),
             own_activity: Shared::default(),
             files: files::queue::Files::default(),
+            rebalance_plan_lock: Mutex::new(()),
         }
     }
 }

@@ -85,6 +85,7 @@ impl ClusterPart {
         let arrivals = Shared::new(Default::default());
         let heard = Shared::new(BTreeMap::new());
         let (planner, late_plans) = (Shared::new(None), Shared::new(0));
+        let rebalancing = Shared::new(Default::default());
         let making = Shared::new(pin_tracker::Status::default());
         let (unreachable, refused) = (Shared::new(None), Shared::new(None));
         let (session, away) = (Shared::new(None), Shared::new(BTreeSet::new()));
@@ -215,6 +216,8 @@ impl ClusterPart {
             late_plans: late_plans.clone(),
             auditor: auditor.clone(),
             outlook: outlook.clone(),
+            heard: heard.clone(),
+            rebalancing: rebalancing.clone(),
         };
         let members = Members::new(node, rpc.clone(), view.clone(), told, rates);
         let transfer = Transfer {
@@ -258,6 +261,7 @@ impl ClusterPart {
             heard,
             planner,
             late_plans,
+            rebalancing,
             making,
             guide,
             unreachable,

@@ -7,6 +7,7 @@ use ipfs_kit_core::id::{ClusterId, NodeId};
 use ipfs_kit_core::member::MemberSpec;
 use ipfs_kit_core::pin_tracker;
 use ipfs_kit_core::proto::Usage;
+use ipfs_kit_core::rebalance::driver::Progress as RebalanceProgress;
 use ipfs_kit_core::replication::Status as PlannerStatus;
 use ipfs_kit_core::role::probe::Probe;
 use ipfs_kit_core::scrub::Progress;
@@ -148,6 +149,8 @@ pub struct Cluster {
     pub planner: Shared<Option<PlannerStatus>>,
     /// Plans of the leader's planner that only a repetition brought.
     pub late_plans: Shared<u64>,
+    /// What the leader's rebalancer is doing.
+    pub rebalancing: Shared<RebalanceProgress>,
     /// Copies that this node has still to make.
     pub making: Shared<pin_tracker::Status>,
     /// Whom to ask for what belongs elsewhere.

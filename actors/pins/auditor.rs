@@ -14,6 +14,7 @@ use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::pin::{ReplicaReport, ReplicaState, SharedPin, direct};
 use ipfs_kit_core::proto::{Request, Response};
+use ipfs_kit_core::rebalance::rows::RebalanceStep;
 use ipfs_kit_core::shares::Shares;
 
 use crate::cluster::coordination::{Coordination, Submit};
@@ -121,7 +122,13 @@ impl Auditor {
     /// Whether the holders that stay can be relied on, where an operation lets go of a copy. Each of them is looked at: it
     /// may have changed since the last look, and what is let go of may be the last copy.
     pub async fn can_spare(&self, op: &Op) -> bool {
-        let Op::Reassign { cid, remove, .. } = op else { return true };
+        let (cid, remove) = match op {
+            Op::Reassign { cid, remove, .. } => (cid, remove.as_slice()),
+            Op::Rebalance(RebalanceStep::Complete(moving)) => {
+                (&moving.cid, std::slice::from_ref(&moving.from))
+            }
+            _ => return true,
+        };
         let staying = self.consensus.state.read(|state| {
             let pin = state.pins().get(cid).map(SharedPin::read)?;
             let is_pinned = |node: &NodeId| {

@@ -1,19 +1,26 @@
-//! ClusterCtlActor: on the leader, the shell around the planner that keeps every pin at its copies.
+//! ClusterCtlActor: on the leader, the shell around the planner that keeps every pin at its copies, and around
+//! the rebalancer.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, SpawnHandle};
 use ipfs_kit_core::command::Op;
+use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::rebalance::driver::{Facts, Progress, Rebalancer};
 use ipfs_kit_core::replication::{self, Effect, Input, Note, Planner, Status};
 use ipfs_kit_core::timekeeper::STEP_MS_MAX;
+use tokio::time::Instant;
 
 use crate::cluster::coordination::{Coordination, Submit};
+use crate::cluster::monitoring::HeardOf;
 use crate::cluster::outlook::Outlook;
 use crate::consensus::ConsensusHandle;
 use crate::deadlines;
 use crate::events::{LeadershipChanged, ViewMoved};
 use crate::pins::auditor::{self, Auditor};
+use crate::pins::free_space;
 use crate::ports::Clock;
 use crate::shared::Shared;
 use crate::supervision::{ActorRef, Ctx, supervised};
@@ -26,6 +33,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const WAKE_MAX: Duration = Duration::from_secs(60);
 /// Shortest sleep, so that a planner that wants to go on at once lets others have the thread.
 const WAKE_MIN: Duration = Duration::from_millis(1);
+/// How long changes of the state are collected before the rebalancer looks at its moves.
+const REBALANCE_AFTER: Duration = Duration::from_millis(20);
 
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
@@ -46,6 +55,10 @@ pub struct Deps {
     pub auditor: Auditor,
     /// Who is not heard of.
     pub outlook: Outlook,
+    /// The members' latest heartbeats, for their free space.
+    pub heard: Shared<BTreeMap<NodeId, HeardOf>>,
+    /// What the rebalancer is doing; shown to users.
+    pub rebalancing: Shared<Progress>,
 }
 
 /// The actor that carries out what the planner wants, while this node leads.
@@ -56,13 +69,26 @@ pub struct ClusterCtlActor {
     now_ms: u64,
     leading: bool,
     wake: Option<SpawnHandle>,
+    rebalancer: Rebalancer,
+    /// The origin of the rebalancer's clock, which jumps of cluster time must not affect.
+    created: Instant,
+    is_rebalance_scheduled: bool,
 }
 
 impl ClusterCtlActor {
     /// A fresh actor over what survives.
     pub fn new(deps: Deps) -> Self {
         let planner = Planner::new(deps.config);
-        Self { deps, planner, now_ms: 0, leading: false, wake: None }
+        Self {
+            deps,
+            planner,
+            now_ms: 0,
+            leading: false,
+            wake: None,
+            rebalancer: Rebalancer::default(),
+            created: Instant::now(),
+            is_rebalance_scheduled: false,
+        }
     }
 
     fn drive(&mut self, ctx: &mut Ctx<Self>, input: Input<'_>) {
@@ -90,6 +116,41 @@ impl ClusterCtlActor {
         }
         let status = self.leading.then(|| self.planner.status());
         self.deps.status.write(|shown| *shown = status);
+    }
+
+    fn rebalance(&mut self, ctx: &mut Ctx<Self>) {
+        if !self.leading {
+            return;
+        }
+        let deps = &self.deps;
+        let (away, free) = (deps.outlook.away(), free_space::of(&deps.heard, &deps.auditor));
+        let facts = Facts {
+            now_ms: self.created.elapsed().as_millis() as u64,
+            cluster_ms: deps.consensus.time(deps.auditor.node, deps.clock.wall_ms()).now_ms,
+            away: &away,
+            repair: self.planner.status(),
+            free: &free,
+        };
+        let (rebalancer, mut steps) = (&mut self.rebalancer, Vec::new());
+        let has_more =
+            deps.consensus.state.read(|state| rebalancer.step(state, &facts, &mut steps));
+        deps.rebalancing.write(|shown| *shown = rebalancer.progress());
+        for step in steps {
+            tracing::debug!(?step, "rebalancing");
+            self.propose(ctx, Op::Rebalance(step));
+        }
+        if has_more {
+            self.rebalance_in(ctx, WAKE_MIN);
+        }
+    }
+
+    fn rebalance_in(&mut self, ctx: &mut Ctx<Self>, wait: Duration) {
+        if !std::mem::replace(&mut self.is_rebalance_scheduled, true) {
+            ctx.run_later(wait, |actor, ctx| {
+                actor.is_rebalance_scheduled = false;
+                actor.rebalance(ctx);
+            });
+        }
     }
 
     fn propose(&self, ctx: &mut Ctx<Self>, op: Op) {
@@ -124,6 +185,10 @@ impl ClusterCtlActor {
 
     fn lead(&mut self, ctx: &mut Ctx<Self>, leading: bool) {
         let was = std::mem::replace(&mut self.leading, leading);
+        if was != leading {
+            self.rebalancer = Rebalancer::default();
+            self.deps.rebalancing.write(|shown| *shown = Progress::default());
+        }
         match (was, leading) {
             (false, true) => self.drive(ctx, Input::BecameLeader),
             (true, false) => self.drive(ctx, Input::LostLeadership),
@@ -143,6 +208,7 @@ impl Actor for ClusterCtlActor {
             if actor.leading && actor.planner.tell_away(actor.deps.outlook.away()) {
                 actor.drive(ctx, Input::Tick);
             }
+            actor.rebalance(ctx);
         });
         ctx.run_interval(auditor::EVERY, |actor, ctx| {
             if actor.leading {
@@ -169,6 +235,9 @@ impl Handler<ViewMoved> for ClusterCtlActor {
     fn handle(&mut self, moved: ViewMoved, ctx: &mut Ctx<Self>) {
         if !self.leading {
             return;
+        }
+        if self.rebalancer.is_active() {
+            self.rebalance_in(ctx, REBALANCE_AFTER);
         }
         match moved.changes {
             // A claim or a token with an end of its own may have come.

@@ -169,6 +169,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: ClusterCommand) ->
         }
         ClusterCommand::Leader(command) => return raft::leader(session, command).await,
         ClusterCommand::Raft(command) => return raft::raft(session, command).await,
+        ClusterCommand::Rebalance(command) => return super::rebalance::run(session, command).await,
         ClusterCommand::Time { confirm } => return super::time::run(session, confirm).await,
         ClusterCommand::Export { everywhere } => return export::run(session, everywhere).await,
         ClusterCommand::Backup(args) => return recovery::backup(session, args).await,

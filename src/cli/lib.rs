@@ -66,6 +66,7 @@ mod plain;
 pub mod progress;
 mod raft;
 mod read;
+mod rebalance;
 mod recovery;
 mod roles;
 pub mod session;

@@ -153,6 +153,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: PinCommand) -> Ver
             session.print(&adopted, ADOPTED, "/index")?;
             Ok(Done::Fully)
         }
+        PinCommand::Explain { cid } => super::rebalance::explain(session, &cid).await,
         PinCommand::Follows => super::follows::list(session).await,
         PinCommand::Unfollow(args) => super::follows::unfollow(session, args).await,
         PinCommand::Ls(args) => ls(session, args).await,

@@ -9,6 +9,7 @@ use crate::id::{Cid, ClusterId, Incarnation, NodeId, TokenId};
 use crate::index::{Head, ShardId};
 use crate::member::{Cordon, Liveness, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport};
+use crate::rebalance::rows::RebalanceStep;
 use crate::role::decision::Decision;
 use crate::setting::record::{TableId, Write};
 use crate::setting::{Setting, config};
@@ -269,6 +270,8 @@ pub enum Op {
         /// The change.
         op: Box<ClientOp>,
     },
+    /// Changes the run of rebalancing, or one of its moves.
+    Rebalance(RebalanceStep),
 }
 
 /// The size of a pin, as a holder has counted it from verified blocks.

@@ -75,13 +75,15 @@ pub enum Feature {
     Users,
     /// A pin has the origins of all its claims.
     MergedOrigins,
+    /// Replicas can be rebalanced.
+    Rebalancing,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(9);
+    pub const KNOWN: Self = Self(10);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -103,6 +105,7 @@ impl Level {
             | Feature::GuardedTime => 7,
             Feature::Files | Feature::DirectPins | Feature::RollingChunkers => 8,
             Feature::Users | Feature::MergedOrigins => 9,
+            Feature::Rebalancing => 10,
         };
         self.0 >= since
     }

@@ -22,7 +22,7 @@
 //! supervisor does, [`cache`] what is cached, [`scrub`] when what is stored is read again. [`index`] and [`query`] answer questions, [`health`]
 //! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens. [`bitswap`] schedules the
 //! exchange of blocks with IPFS peers, [`following`] the pins that follow a name, and [`files`] the commits of mutable
-//! files.
+//! files. [`rebalance`] moves replicas to where they should be, and [`explain`] says why they are where they are.
 
 pub mod access;
 pub mod accounts;
@@ -40,6 +40,7 @@ pub mod constraint;
 pub mod delta;
 pub mod drain;
 pub mod error_code;
+pub mod explain;
 pub mod failure;
 pub mod fetch;
 pub mod files;
@@ -68,6 +69,7 @@ pub mod providing;
 pub mod quantity;
 pub mod query;
 pub mod quorum;
+pub mod rebalance;
 pub mod records;
 pub mod replication;
 pub mod restart;

@@ -42,6 +42,7 @@ mod pins;
 mod programs;
 mod raft;
 mod reach;
+mod rebalance;
 mod roles;
 mod route;
 mod schema;
@@ -116,6 +117,10 @@ pub use raft::{
     RaftPeers, RaftSnapshot,
 };
 pub use reach::{ClockAnswer, Dial, ProbeAnswer, ProbeRequest, Reach, ReachList};
+pub use rebalance::{
+    MemberBalance, MemberExplanation, MoveTotal, PinExplanation, PlacementReason, RebalancePlan,
+    RebalanceStatus, RebalanceWait,
+};
 pub use roles::{NodeSketch, RoleAdvice, RoleFit, RoleInfo, RoleList, RoleShowRequest};
 pub use route::{Erased, Route, StreamRoute, ToRoute, undeclared};
 pub use schema::Schemas;

@@ -378,7 +378,7 @@ pub fn choose(state: &ClusterState, wish: &Wish<'_>) -> Choice {
 }
 
 /// Why nothing new may be placed on a member, whatever the pin.
-fn refusal(member: &Member) -> Option<Rejection> {
+pub(crate) fn refusal(member: &Member) -> Option<Rejection> {
     match (member.spec.role, member.spec.hold.own(), member.liveness) {
         (Role::Leecher, _, _) => Some(Rejection::Leecher),
         (_, HoldChoice::Never, _) => Some(Rejection::HoldsNothing),

@@ -287,6 +287,7 @@ impl Planner {
             (Some(urgency), Seen::ByItself) => self.repairs.insert(cid, urgency),
             (Some(urgency), Seen::InPass) => self.repairs.insert_found(cid, urgency),
             (None, _) if !copies.are_untidy(now_ms, self.config.trim_settle_ms) => {}
+            (None, _) if state.active_move(cid).is_some() => {}
             (None, Seen::ByItself) => self.tidies.insert(cid, ()),
             (None, Seen::InPass) => self.tidies.insert_found(cid, ()),
         }
@@ -411,7 +412,7 @@ impl Planner {
             self.repairing.insert(cid.clone(), until_ms);
             plan.add.iter().for_each(|node| fleet.count(*node));
         }
-        self.propose(now_ms, pin, plan, out);
+        self.propose(now_ms, state, pin, plan, out);
     }
 
     fn when(&self, now_ms: u64, effort: Effort) -> When<'_> {
@@ -444,12 +445,21 @@ impl Planner {
             let fleet = fleet.get_or_insert_with(|| Fleet::of(state));
             let copies = Copies::of(&pin, state, &self.away);
             let plan = copies.plan(&pin, fleet, self.when(now_ms, Effort::First));
-            self.propose(now_ms, &pin, plan, out);
+            self.propose(now_ms, state, &pin, plan, out);
         }
     }
 
-    fn propose(&mut self, now_ms: u64, pin: &Pin, plan: Plan, out: &mut Vec<Effect>) {
-        if plan.add.is_empty() && plan.remove.is_empty() {
+    fn propose(
+        &mut self,
+        now_ms: u64,
+        state: &ClusterState,
+        pin: &Pin,
+        plan: Plan,
+        out: &mut Vec<Effect>,
+    ) {
+        // The extra replica of a move is no surplus. A repair goes ahead, and makes the move obsolete.
+        let is_moving = || state.active_move(&pin.spec.cid).is_some();
+        if plan.add.is_empty() && (plan.remove.is_empty() || is_moving()) {
             return;
         }
         let (cid, revision) = (pin.spec.cid.clone(), pin.revision);

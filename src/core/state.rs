@@ -30,6 +30,7 @@ mod history;
 mod judge;
 mod persist;
 mod pins;
+mod rebalance;
 mod restored;
 mod settings;
 mod tasks;

@@ -9,6 +9,7 @@ use ipfs_kit_core::member::Role;
 
 use super::configuration::ClusterConfigCommand;
 use super::raft::{LeaderCommand, RaftCommand};
+use super::rebalance::RebalanceCommand;
 use super::recovery::{BackupArgs, RestoreArgs};
 use super::values::{duration, size};
 
@@ -118,6 +119,9 @@ pub enum ClusterCommand {
     /// Inspect the Raft log and its replication
     #[command(subcommand)]
     Raft(RaftCommand),
+    /// Even out replicas by weight, restore zone spread, and move replicas off masters
+    #[command(subcommand)]
+    Rebalance(RebalanceCommand),
     /// Show cluster time, or confirm a jump of the masters' clocks
     ///
     /// Pins and join tokens expire by cluster time. It does not follow a large jump of the masters' clocks until you

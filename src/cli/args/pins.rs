@@ -32,6 +32,11 @@ pub enum PinCommand {
     Ls(PinLsArgs),
     /// Show a pin and its replicas
     Status(PinStatusArgs),
+    /// Show why each member has a replica of a pin, or has none
+    Explain {
+        /// CID or name of the pin
+        cid: String,
+    },
     /// List the paths that pins follow, with their versions and last errors
     Follows,
     /// Stop following a path, and remove its pins

@@ -65,6 +65,7 @@ impl Op {
                 format!("{}, by the token {}", op.to_op().in_words(), author.token)
             }
             Self::Task(op) => op.in_words(),
+            Self::Rebalance(step) => step.in_words(),
             Self::WriteRecords { table, writes } => {
                 format!("write {} rows of {table:?}", writes.len())
             }

@@ -12,6 +12,7 @@ use super::index::*;
 use super::keys::*;
 use super::names::*;
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
+use super::rebalance::*;
 use super::swarm::*;
 use super::users::*;
 use super::{
@@ -140,6 +141,18 @@ crate::operations! {
         /// make a master checkpoint the cluster state now
         RaftSnapshotTake = "cluster.raft.snapshot" [Masters, Cluster, AnyMaster]:
             Nothing => RaftSnapshot, "{}";
+        /// preview the moves of rebalancing
+        ClusterRebalancePlan = "cluster.rebalance.plan" [Members, Cluster, Leader] Nodes:
+            Nothing => RebalancePlan, "{}";
+        /// start rebalancing, unless it is running
+        ClusterRebalanceStart = "cluster.rebalance.start" [Masters, Cluster, Leader] Nodes + Audited:
+            Nothing => RebalanceStatus, "{}";
+        /// show the progress of rebalancing
+        ClusterRebalanceStatus = "cluster.rebalance.status" [Everyone, Cluster, Leader] Read:
+            Nothing => RebalanceStatus, "{}";
+        /// stop rebalancing
+        ClusterRebalanceStop = "cluster.rebalance.stop" [Masters, Cluster, Leader] Nodes + Audited:
+            Nothing => RebalanceStatus, "{}";
         /// show cluster time, and any unconfirmed jump of the masters' clocks
         ClusterTime = "cluster.time" [Everyone, Cluster, Leader] Read:
             Nothing => TimeInfo, "{}";
@@ -359,6 +372,9 @@ crate::operations! {
         /// list the caller's claims on a root, oldest first
         PinClaims = "pin.claims" [Everyone, Ipfs, Leader] Read:
             PinClaimsRequest => ClaimList, CID;
+        /// show why each member has a replica of a pin, or has none
+        PinExplain = "pin.explain" [Everyone, Cluster, Leader] Read:
+            CidRequest => PinExplanation, CID;
         /// show how far a member is with fetching a root
         PinFetching = "pin.fetching" [Everyone, Cluster, Any, Internal]:
             CidRequest => HolderFetch, CID;

@@ -54,6 +54,10 @@ pub enum Key {
     Cooldown,
     /// Most unfinished items of the tasks of one leecher's users.
     LeecherTasks,
+    /// Whether the leader starts rebalancing by itself.
+    RebalanceAuto,
+    /// Bytes per second that rebalancing may move.
+    RebalanceBandwidth,
 }
 
 /// What is known of a value.
@@ -98,6 +102,22 @@ pub static KEYS: &[KeyInfo] = &[
         may_be_none: false,
         default: Some(60 * SECOND_MS),
         help: "How long a member may be down before its replicas are recreated on other members.",
+    },
+    KeyInfo {
+        key: Key::RebalanceAuto,
+        name: "rebalance.auto",
+        form: Form::Switch,
+        may_be_none: false,
+        default: Some(0),
+        help: "Whether the leader starts rebalancing when replicas are misplaced or uneven.",
+    },
+    KeyInfo {
+        key: Key::RebalanceBandwidth,
+        name: "rebalance.bandwidth",
+        form: Form::Size,
+        may_be_none: true,
+        default: Some(32 * MIB),
+        help: "Average bytes per second that rebalancing may move in the whole cluster; 0 pauses it.",
     },
     KeyInfo {
         key: Key::MastersWanted,

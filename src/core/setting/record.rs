@@ -23,6 +23,8 @@ impl TableId {
     pub const AUDIT: Self = Self(6);
     /// The claims of named users on a standalone node.
     pub const USER_CLAIMS: Self = Self(7);
+    /// The run of rebalancing, and its moves in progress.
+    pub const REBALANCE: Self = Self(12);
 }
 
 /// One row.

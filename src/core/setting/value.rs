@@ -33,6 +33,8 @@ pub enum Form {
     },
     /// A size.
     Size,
+    /// `true` or `false`, stored as 1 or 0.
+    Switch,
 }
 
 impl Form {
@@ -46,6 +48,11 @@ impl Form {
                 Ok(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX))
             }
             Self::Size => parse_size(text).map_err(|error| error.to_string()),
+            Self::Switch => match text {
+                "true" => Ok(1),
+                "false" => Ok(0),
+                _ => Err(format!("{text:?} is neither true nor false")),
+            },
         }
     }
 
@@ -54,6 +61,7 @@ impl Form {
             Self::Count { .. } | Self::Odd { .. } => value.to_string(),
             Self::Duration { .. } => format_duration(Duration::from_millis(value)),
             Self::Size => format_size(value),
+            Self::Switch => (value == 1).to_string(),
         }
     }
 
@@ -64,6 +72,7 @@ impl Form {
             }
             Self::Odd { max } => value % 2 == 1 && value <= max,
             Self::Size => true,
+            Self::Switch => value <= 1,
         }
     }
 
@@ -77,6 +86,7 @@ impl Form {
                 format!("a duration from {} to {}", shown(min_ms), shown(max_ms))
             }
             Self::Size => "a size such as 10GiB".to_owned(),
+            Self::Switch => "true or false".to_owned(),
         }
     }
 }

@@ -123,6 +123,7 @@ impl ClusterState {
             Op::SwapFiles(swap) => self.swap_files(swap, out),
             Op::Measure { sizes } => self.record_sizes(sizes),
             Op::RemoveUser { user } => self.remove_user(*user, out),
+            Op::Rebalance(step) => self.rebalance(step, out),
             Op::Audit { entry } => self.append_to_audit_log(entry, out),
             Op::Attributed { author, op } => self.execute_attributed(author, op, standing, out),
         }
@@ -235,7 +236,7 @@ impl ClusterState {
         Ok(Outcome::Each { index: self.index, refused })
     }
 
-    fn reassign(
+    pub(super) fn reassign(
         &mut self,
         cid: &Cid,
         add: &[NodeId],

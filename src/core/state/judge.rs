@@ -106,6 +106,7 @@ impl ClusterState {
             Op::Swap(swap) => self.judge_swap(swap),
             Op::StageFiles { owner, claim } => self.judge_stage(*owner, claim),
             Op::SwapFiles(swap) => self.plan_files_swap(swap).map(drop),
+            Op::Rebalance(step) => self.judge_rebalance(step),
             Op::Task(op) => Ok(self.judge_task(op)?),
             Op::Attributed { op, .. } => self.judge(&op.to_op(), standing),
             Op::Report { .. } | Op::Expire => Ok(()),

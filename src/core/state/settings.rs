@@ -59,6 +59,12 @@ impl ClusterState {
         {
             return Err(Refusal::Config { reason: "not every member knows tasks yet".to_owned() });
         }
+        if let config::Edit::Set { values, .. } = edit
+            && (values.contains_key(&config::Key::RebalanceAuto)
+                || values.contains_key(&config::Key::RebalanceBandwidth))
+        {
+            self.check_rebalancing()?;
+        }
         let now = self.config().cloned().unwrap_or_default();
         now.edited(edit, by, self.clock_ms).map_err(|error| match error {
             EditError::Value { name, rule } => judge::out_of_bounds(name, &rule),

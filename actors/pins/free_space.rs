@@ -1,0 +1,28 @@
+//! How much rebalancing may give each member, as the leader knows it.
+
+use std::collections::BTreeMap;
+
+use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::proto::Usage;
+
+use crate::cluster::monitoring::HeardOf;
+use crate::pins::auditor::Auditor;
+use crate::shared::Shared;
+
+/// One part in this many of a member's storage is left for new pins and for repair.
+const RESERVED_PARTS: u64 = 10;
+
+/// Bytes by member. A member that has failed an audit is given nothing.
+pub fn of(heard: &Shared<BTreeMap<NodeId, HeardOf>>, auditor: &Auditor) -> BTreeMap<NodeId, u64> {
+    let bytes = |Usage { used_bytes, max_bytes, .. }: Usage| {
+        (max_bytes - max_bytes / RESERVED_PARTS).saturating_sub(used_bytes)
+    };
+    let mut free: BTreeMap<NodeId, u64> = heard.read(|heard| {
+        // A member reports no limit until it has measured its store.
+        let measured = heard.iter().filter(|(_, of)| of.usage.max_bytes > 0);
+        measured.map(|(node, of)| (*node, bytes(of.usage))).collect()
+    });
+    let now_ms = auditor.clock.wall_ms();
+    auditor.audits.read(|audits| free.extend(audits.distrusted(now_ms).map(|it| (it.node, 0))));
+    free
+}
