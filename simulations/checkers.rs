@@ -5,6 +5,7 @@
 //! rest; [`mod@last`] is the final scan, block by block.
 
 pub mod last;
+mod moves;
 mod raft;
 pub mod rest;
 mod roles;
@@ -56,6 +57,7 @@ pub struct Checkers {
     /// The blocks of each root that was found whole once. They never change, so that nothing has to be read again.
     below: BTreeMap<Cid, Vec<Key>>,
     roles: roles::Roles,
+    moves: moves::Moves,
     mailbox_high_water: usize,
     states_checked: u64,
 }
@@ -192,6 +194,7 @@ impl Checkers {
                 self.newest = index;
                 seen.extend(self.history.observe(state));
                 seen.extend(roles::cooled_down(state));
+                seen.extend(self.moves.observe(state));
                 self.tell_changes(state, trace);
             }
         });

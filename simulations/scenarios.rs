@@ -10,6 +10,7 @@ pub mod idle;
 pub mod jumps;
 pub mod librarian;
 pub mod operator;
+pub mod rebalancing;
 pub mod story;
 pub mod tasks;
 

@@ -5,6 +5,7 @@ use super::files::FileWriter;
 use super::jumps;
 use super::librarian::Librarian;
 use super::operator::{self, AtWork};
+use super::rebalancing::Balancer;
 use super::shape_of;
 use super::tasks::TaskUser;
 use crate::faults::FaultPlan;
@@ -42,6 +43,7 @@ pub async fn run(
         .chain([tokio::task::spawn_local(TaskUser::new(stage).live())])
         .chain([tokio::task::spawn_local(Librarian::new(stage).live())])
         .chain(writers.map(|writer| tokio::task::spawn_local(writer.live())))
+        .chain(Balancer::draw(stage).map(|balancer| tokio::task::spawn_local(balancer.live())))
         .collect();
     let operator = operator::begin(stage);
     let passed = stage.pass(churn_ms).await;

@@ -17,6 +17,7 @@ mod present;
 mod probes;
 mod promoted;
 mod raft;
+mod rebalance;
 mod removed;
 mod rights;
 mod silent;
