@@ -20,6 +20,7 @@ mod ledger;
 mod members;
 mod program;
 mod read;
+mod rebalance;
 mod rest;
 mod rng;
 mod roles;
@@ -90,6 +91,8 @@ enum Trial {
     },
     /// Reads through a disk tier at its bound, with pins and kills: it never takes more, and no pinned block goes
     Cache(cache::Plan),
+    /// Rebalances 2,000 pins onto a fourth worker, and kills the leader midway
+    Rebalance(rebalance::Plan),
     /// What members cost while nothing happens, in clusters of more and more of them (ten minutes)
     Members {
         /// How many members each cluster has
@@ -180,6 +183,7 @@ fn run(args: Args) -> Result<bool> {
             runtime.block_on(soak::run(soak::Plan { program, length, pins, seed, users }))
         }
         Trial::Cache(plan) => runtime.block_on(cache::run(plan)),
+        Trial::Rebalance(plan) => runtime.block_on(rebalance::run(plan)),
         Trial::Members { sizes, binary } => {
             let program = program::find(Build::Plain, binary)?;
             runtime.block_on(members::run(members::Plan { program, sizes }))
