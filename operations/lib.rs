@@ -67,6 +67,7 @@ mod quotas;
 mod raft;
 mod reach;
 mod reader;
+mod rebalance;
 mod records;
 mod refs;
 mod refusals;
@@ -142,6 +143,8 @@ pub struct Operations {
     files: files::queue::Files,
     /// Reports, restarts and the decoded table, for alerts.
     alerts: alerts::memory::Memory,
+    /// Held while a plan of rebalancing is computed.
+    rebalance_plan_lock: Mutex<()>,
 }
 
 impl Operations {
@@ -168,6 +171,7 @@ impl Operations {
             own_activity: Shared::default(),
             files: files::queue::Files::default(),
             alerts: alerts::memory::Memory::default(),
+            rebalance_plan_lock: Mutex::new(()),
         }
     }
 }

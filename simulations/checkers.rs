@@ -6,6 +6,7 @@
 
 pub mod alerts;
 pub mod last;
+mod moves;
 mod raft;
 pub mod rest;
 mod roles;
@@ -58,6 +59,7 @@ pub struct Checkers {
     below: BTreeMap<Cid, Vec<Key>>,
     roles: roles::Roles,
     alerts: alerts::Unreported,
+    moves: moves::Moves,
     mailbox_high_water: usize,
     states_checked: u64,
 }
@@ -195,6 +197,7 @@ impl Checkers {
                 self.newest = index;
                 seen.extend(self.history.observe(state));
                 seen.extend(roles::cooled_down(state));
+                seen.extend(self.moves.observe(state));
                 self.tell_changes(state, trace);
             }
         });

@@ -67,6 +67,7 @@ mod plain;
 pub mod progress;
 mod raft;
 mod read;
+mod rebalance;
 mod recovery;
 mod roles;
 pub mod session;

@@ -77,6 +77,8 @@ pub enum Feature {
     MergedOrigins,
     /// The leader commits alerts, members report their health to it, and the configuration has thresholds.
     Alerts,
+    /// Replicas can be rebalanced.
+    Rebalancing,
 }
 
 impl Level {
@@ -105,7 +107,7 @@ impl Level {
             | Feature::GuardedTime => 7,
             Feature::Files | Feature::DirectPins | Feature::RollingChunkers => 8,
             Feature::Users | Feature::MergedOrigins => 9,
-            Feature::Alerts => 10,
+            Feature::Alerts | Feature::Rebalancing => 10,
         };
         self.0 >= since
     }

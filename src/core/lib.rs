@@ -23,6 +23,7 @@
 //! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens. [`bitswap`] schedules the
 //! exchange of blocks with IPFS peers, [`following`] the pins that follow a name, and [`files`] the commits of mutable
 //! files. [`event`] is what commits change, for users, and [`alert`] what needs an operator.
+//! [`rebalance`] moves replicas to where they should be, and [`explain`] says why they are where they are.
 
 pub mod access;
 pub mod accounts;
@@ -42,6 +43,7 @@ pub mod delta;
 pub mod drain;
 pub mod error_code;
 pub mod event;
+pub mod explain;
 pub mod failure;
 pub mod fetch;
 pub mod files;
@@ -70,6 +72,7 @@ pub mod providing;
 pub mod quantity;
 pub mod query;
 pub mod quorum;
+pub mod rebalance;
 pub mod records;
 pub mod replication;
 pub mod restart;
