@@ -24,6 +24,7 @@ use crate::task::table::Tasks;
 
 mod apply;
 pub(crate) mod claims;
+mod counts;
 mod files;
 mod held;
 mod history;
@@ -45,6 +46,7 @@ pub(crate) use persist::Piece;
 
 pub use apply::Standing;
 pub(crate) use claims::{Claimed, Claims};
+pub use counts::{Load, Volume};
 pub(crate) use held::Holdings;
 pub use history::{FormerMember, LeftBehind};
 pub use judge::{check_constraint, check_pin, check_spec, check_texts};
@@ -108,6 +110,8 @@ pub struct ClusterState {
     pub(crate) hash: SetHash,
     /// Derived: what each member is asked to hold.
     pub(crate) holdings: BTreeMap<NodeId, Holdings>,
+    /// Derived: pins by their numbers of replicas, and bytes by member.
+    pub(crate) counters: counts::PinCounters,
     /// Derived: pins by their end.
     pub(crate) expiries: BTreeSet<(u64, Cid)>,
 }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::apply::{Executed, assigned};
+use super::counts::ClaimCounters;
 use super::pins::Slot;
 use crate::claim::{self, Claim, ClaimId, Owner, Placement, Which};
 use crate::command::{Outcome, Placed, PlacedClaim};
@@ -60,6 +61,8 @@ pub(crate) struct Claims {
     pub(super) ledgers: BTreeMap<Owner, ledger::Ledger>,
     /// Derived: pins that have fewer complete replicas than their minimum.
     pub(super) below_minimum: RoaringBitmap,
+    /// Derived: roots by who may see them, and by their placement constraints.
+    pub(super) counters: ClaimCounters,
 }
 
 /// What one leecher's users claim.

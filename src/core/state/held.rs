@@ -49,6 +49,7 @@ impl ClusterState {
 
     /// Notes in the indexes what stands in the state now.
     pub(super) fn index_pin(&mut self, slot: Slot, pin: &Pin) {
+        self.counters.note(slot, pin, true);
         for node in pin.replicas.keys() {
             self.holdings.entry(*node).or_default().0.insert(slot.0);
         }
@@ -63,6 +64,10 @@ impl ClusterState {
     /// Takes out of the indexes what they say of a pin and not of what stands in its place.
     pub(super) fn unindex(&mut self, slot: Slot, pin: &Pin, new: Option<&Pin>) {
         self.claims.below_minimum.remove(slot.0);
+        self.counters.note(slot, pin, false);
+        if let Some(new) = new {
+            self.counters.note_completed(pin, new);
+        }
         for node in pin.replicas.keys() {
             if new.is_some_and(|new| new.replicas.contains_key(node)) {
                 continue;
@@ -71,6 +76,7 @@ impl ClusterState {
                 holdings.0.remove(slot.0);
                 if holdings.0.is_empty() {
                     self.holdings.remove(node);
+                    self.counters.forget(*node);
                 }
             }
         }

@@ -29,9 +29,17 @@ pub(in crate::state) struct Ledger {
     pub(in crate::state) bytes: u128,
 }
 
+impl Ledger {
+    /// The slots of its roots.
+    pub(in crate::state) fn slots(&self) -> &RoaringBitmap {
+        &self.roots
+    }
+}
+
 impl Claims {
     /// Adds all claims of a root to the ledgers, or removes them. Its size must not change in between.
     pub(super) fn note(&mut self, slot: Slot, claims: &[Claim], is_in: bool) {
+        self.counters.note(slot, claims, is_in);
         let is_noted = |claim: &&Claim| {
             claim.id != ClaimId::FIRST && claim::is_indexed(claim.owner, &claim.name)
         };

@@ -1,0 +1,351 @@
+//! Pins by state and bytes by member, kept up to date with each change so that a summary reads no pin.
+//!
+//! A pin's state also depends on who is up, which changes without a commit. So pins are grouped by their numbers of
+//! replicas, as bitmaps of slots, and a count first regroups those that have a replica on a member that is down.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roaring::RoaringBitmap;
+
+use super::ClusterState;
+use super::pins::Slot;
+use crate::access::Visibility;
+use crate::claim::{self, Claim, Owner};
+use crate::constraint::Constraint;
+use crate::id::NodeId;
+use crate::member::Member;
+use crate::pin::{Pin, Replica, ReplicaState};
+
+#[cfg(test)]
+mod tests;
+
+/// Pins by state, equal to what `query::count_pin` gives for each of them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct PinCounts {
+    pub(crate) pinned: u64,
+    pub(crate) partial: u64,
+    pub(crate) pinning: u64,
+    pub(crate) surplus: u64,
+    pub(crate) failed: u64,
+    pub(crate) unavailable: u64,
+    pub(crate) under_replicated: u64,
+}
+
+/// A number of replicas and their size. The sum cannot overflow, whatever sizes callers state.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Volume {
+    /// All of them.
+    pub replicas: u64,
+    /// Those whose pin has no size.
+    pub without_size: u64,
+    /// The sum of the others' sizes.
+    pub bytes: u128,
+}
+
+impl Volume {
+    fn note(&mut self, size_bytes: Option<u64>, is_in: bool) {
+        let (without_size, bytes) = size_bytes.map_or((1, 0), |size| (0, u128::from(size)));
+        if is_in {
+            self.replicas += 1;
+            self.without_size += without_size;
+            self.bytes += bytes;
+        } else {
+            self.replicas = self.replicas.saturating_sub(1);
+            self.without_size = self.without_size.saturating_sub(without_size);
+            self.bytes = self.bytes.saturating_sub(bytes);
+        }
+    }
+}
+
+/// The replicas of one member.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Load {
+    /// Those that are complete or being fetched.
+    pub placed: Volume,
+    /// Those that are being fetched.
+    pub pending: Volume,
+    /// Those that were completed since this state was loaded. Only its growth has a meaning, and it may restart at 0.
+    pub completed: Volume,
+}
+
+/// All that the status of a pin without placement constraints depends on.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct Shape {
+    min: usize,
+    max: usize,
+    /// Complete replicas on members that are up.
+    live: usize,
+    /// Assigned replicas on members that are up.
+    coming: usize,
+    has_complete: bool,
+    has_failed: bool,
+    /// Whether a complete or assigned replica is on a member that is down.
+    has_down: bool,
+}
+
+impl Shape {
+    /// As if all members were up.
+    fn of(pin: &Pin) -> Self {
+        let live = pin.pinned_on().count();
+        let coming = pin.replicas.values().filter(|it| it.state == ReplicaState::Assigned).count();
+        Self {
+            min: pin.spec.replicas_min.into(),
+            max: pin.spec.replicas_max.into(),
+            live,
+            coming,
+            has_complete: live > 0,
+            has_failed: live + coming < pin.replicas.len(),
+            has_down: false,
+        }
+    }
+
+    /// Counts pins of this shape that have no placement constraints.
+    fn count(self, pins: u64, into: &mut PinCounts) {
+        let is_waiting = self.coming > 0 || self.has_down;
+        let status = match self.live {
+            live if live > self.max => &mut into.surplus,
+            live if live == self.max => &mut into.pinned,
+            live if live >= self.min => &mut into.partial,
+            live if !is_waiting && (live > 0 || self.has_failed) => &mut into.failed,
+            _ => &mut into.pinning,
+        };
+        *status += pins;
+        if self.live < self.min.min(self.max) {
+            self.count_below_minimum(pins, into);
+        }
+    }
+
+    fn count_below_minimum(self, pins: u64, into: &mut PinCounts) {
+        if self.live == 0 && (self.coming == 0 || self.has_complete) {
+            into.unavailable += pins;
+        } else if self.coming == 0 || self.live + self.coming < self.min {
+            into.under_replicated += pins;
+        }
+    }
+}
+
+type Groups = BTreeMap<Shape, RoaringBitmap>;
+
+/// Moves the pins in `slots` to the shape that `change` makes of theirs.
+fn regroup(groups: &mut Groups, slots: &RoaringBitmap, change: impl Fn(Shape) -> Shape) {
+    let mut moved = Vec::new();
+    for (shape, pins) in groups.iter_mut() {
+        let part = &*pins & slots;
+        if !part.is_empty() {
+            *pins -= &part;
+            moved.push((change(*shape), part));
+        }
+    }
+    for (shape, part) in moved {
+        *groups.entry(shape).or_default() |= &part;
+    }
+}
+
+fn mark(slots: &mut RoaringBitmap, slot: Slot, is_in: bool) {
+    if is_in {
+        slots.insert(slot.0);
+    } else {
+        slots.remove(slot.0);
+    }
+}
+
+/// [`mark`] in one of many bitmaps; an empty one is dropped.
+fn mark_in<K: Ord + Clone>(all: &mut BTreeMap<K, RoaringBitmap>, key: &K, slot: Slot, is_in: bool) {
+    let slots = all.entry(key.clone()).or_default();
+    mark(slots, slot, is_in);
+    if slots.is_empty() {
+        all.remove(key);
+    }
+}
+
+/// One member's counters. Its complete replicas are the rest of its holdings.
+#[derive(Clone, Default, Debug)]
+struct Holder {
+    assigned: RoaringBitmap,
+    failed: RoaringBitmap,
+    load: Load,
+}
+
+/// What is derived from the pins.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct PinCounters {
+    groups: Groups,
+    holders: BTreeMap<NodeId, Holder>,
+}
+
+impl PinCounters {
+    /// Adds a pin, or removes it as it was added.
+    pub(super) fn note(&mut self, slot: Slot, pin: &Pin, is_in: bool) {
+        mark_in(&mut self.groups, &Shape::of(pin), slot, is_in);
+        let size_bytes = pin.spec.size_bytes;
+        for (node, replica) in pin.replicas.iter() {
+            let holder = self.holders.entry(*node).or_default();
+            match replica.state {
+                ReplicaState::Pinned => holder.load.placed.note(size_bytes, is_in),
+                ReplicaState::Assigned => {
+                    mark(&mut holder.assigned, slot, is_in);
+                    holder.load.placed.note(size_bytes, is_in);
+                    holder.load.pending.note(size_bytes, is_in);
+                }
+                ReplicaState::Failed { .. } => mark(&mut holder.failed, slot, is_in),
+            }
+        }
+    }
+
+    /// Counts the replicas that a change of a pin completes.
+    pub(super) fn note_completed(&mut self, before: &Pin, after: &Pin) {
+        let is_incomplete = |replica: &Replica| replica.state != ReplicaState::Pinned;
+        for node in after.pinned_on() {
+            if before.replicas.get(&node).is_some_and(is_incomplete) {
+                let completed = &mut self.holders.entry(node).or_default().load.completed;
+                completed.note(after.spec.size_bytes, true);
+            }
+        }
+    }
+
+    /// A member has no replica any more.
+    pub(super) fn forget(&mut self, node: NodeId) {
+        self.holders.remove(&node);
+    }
+}
+
+/// A constraint, with the minimum and the target of the replicas that satisfy it.
+type Place = (Constraint, u16, u16);
+
+/// What is derived from the claims.
+#[derive(Clone, Default, Debug)]
+pub(super) struct ClaimCounters {
+    /// Roots that only the index or only mutable files claim.
+    internal: RoaringBitmap,
+    /// Roots that [`Visibility::Shared`] does not show.
+    private: RoaringBitmap,
+    /// Roots with placement constraints, once for each of their placements.
+    places: BTreeMap<Place, RoaringBitmap>,
+}
+
+impl ClaimCounters {
+    /// Adds all claims of a root, or removes them as they were added.
+    pub(super) fn note(&mut self, slot: Slot, claims: &[Claim], is_in: bool) {
+        let is_index = matches!(claims, [only] if only.owner == Owner::Index);
+        if is_index || claims.iter().all(|claim| claim.owner == Owner::Files) {
+            mark(&mut self.internal, slot, is_in);
+        }
+        if !claims.iter().any(|claim| Visibility::Shared.shows(claim.owner)) {
+            mark(&mut self.private, slot, is_in);
+        }
+        for place in claim::placements(claims.iter()) {
+            let place = (place.constraint, place.replicas_min, place.replicas_max);
+            mark_in(&mut self.places, &place, slot, is_in);
+        }
+    }
+}
+
+/// Pins with placement constraints, by the states of their placements.
+#[derive(Default)]
+struct Constrained {
+    all: RoaringBitmap,
+    /// With a placement below its target.
+    below_target: RoaringBitmap,
+    /// With a placement below its minimum.
+    below_minimum: RoaringBitmap,
+    /// With a placement that has not failed.
+    not_failed: RoaringBitmap,
+}
+
+impl ClusterState {
+    /// The replicas that are placed on a member.
+    pub fn load_of(&self, node: NodeId) -> Load {
+        self.counters.holders.get(&node).map(|holder| holder.load).unwrap_or_default()
+    }
+
+    /// The pins that a caller can list, by state. The replicas of members that are `away` do not count.
+    pub(crate) fn count_pins(&self, away: &BTreeSet<NodeId>, visibility: Visibility) -> PinCounts {
+        let mut groups = self.counters.groups.clone();
+        groups.values_mut().for_each(|pins| self.keep_visible(pins, visibility));
+        for (node, holdings) in self.holdings.iter().filter(|(node, _)| !self.is_up(**node, away)) {
+            let Some(holder) = self.counters.holders.get(node) else { continue };
+            let complete = holdings.slots() - &holder.assigned - &holder.failed;
+            let less_live =
+                |it: Shape| Shape { live: it.live.saturating_sub(1), has_down: true, ..it };
+            let less_coming =
+                |it: Shape| Shape { coming: it.coming.saturating_sub(1), has_down: true, ..it };
+            regroup(&mut groups, &complete, less_live);
+            regroup(&mut groups, &holder.assigned, less_coming);
+        }
+        let mut constrained = Constrained::default();
+        for (place, pins) in &self.claims.counters.places {
+            let mut pins = pins.clone();
+            self.keep_visible(&mut pins, visibility);
+            self.judge_place(place, &pins, away, &mut constrained);
+        }
+        let Constrained { all, below_target, below_minimum, not_failed } = constrained;
+        let failed = all.len() - not_failed.len();
+        let mut counts = PinCounts {
+            pinned: all.len() - below_target.len(),
+            partial: below_target.len() - below_minimum.len(),
+            pinning: below_minimum.len() - failed,
+            failed,
+            ..PinCounts::default()
+        };
+        for (shape, pins) in &groups {
+            shape.count(pins.len() - pins.intersection_len(&all), &mut counts);
+            shape.count_below_minimum(pins.intersection_len(&below_minimum), &mut counts);
+        }
+        counts
+    }
+
+    fn is_up(&self, node: NodeId, away: &BTreeSet<NodeId>) -> bool {
+        !away.contains(&node) && self.members.get(&node).is_some_and(Member::is_present)
+    }
+
+    fn keep_visible(&self, pins: &mut RoaringBitmap, visibility: Visibility) {
+        match visibility {
+            Visibility::All => *pins -= &self.claims.counters.internal,
+            Visibility::Shared => *pins -= &self.claims.counters.private,
+            Visibility::Only(user) => match self.claims.ledgers.get(&Owner::User(user)) {
+                Some(ledger) => *pins &= ledger.slots(),
+                None => pins.clear(),
+            },
+        }
+    }
+
+    /// Adds the states of one placement of these pins.
+    fn judge_place(
+        &self,
+        (constraint, min, max): &Place,
+        pins: &RoaringBitmap,
+        away: &BTreeSet<NodeId>,
+        into: &mut Constrained,
+    ) {
+        let (min, max) = (usize::from(*min.min(max)), usize::from(*max));
+        // Element N has the pins with at least N live replicas.
+        let mut at_least = vec![RoaringBitmap::new(); max + 1];
+        at_least[0] = pins.clone();
+        let (mut waiting, mut tried) = (RoaringBitmap::new(), RoaringBitmap::new());
+        for (node, holdings) in &self.holdings {
+            if self.members.get(node).is_some_and(|member| !constraint.admits(member)) {
+                continue;
+            }
+            let Some(holder) = self.counters.holders.get(node) else { continue };
+            let held = pins & holdings.slots();
+            tried |= &held;
+            let placed = held - &holder.failed;
+            if !self.is_up(*node, away) {
+                waiting |= &placed;
+                continue;
+            }
+            waiting |= &placed & &holder.assigned;
+            let live = placed - &holder.assigned;
+            for count in (1..=max).rev() {
+                let reached = &at_least[count - 1] & &live;
+                at_least[count] |= &reached;
+            }
+        }
+        let below_minimum = pins - &at_least[min];
+        let failed = (&below_minimum - &waiting) & &tried;
+        into.all |= pins;
+        into.below_target |= pins - &at_least[max];
+        into.below_minimum |= &below_minimum;
+        into.not_failed |= pins - &failed;
+    }
+}
