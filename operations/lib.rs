@@ -57,6 +57,7 @@ mod members;
 mod metrics;
 mod moves;
 mod names;
+mod overview;
 mod own_pins;
 mod pin_progress;
 mod pins;
@@ -111,6 +112,8 @@ pub struct Operations {
     dialled: Shared<BTreeMap<NodeId, Instant>>,
     /// Pins as they were counted a moment ago.
     tallies: Shared<Option<(Instant, Tallies)>>,
+    /// The history of the overview, and its last answers.
+    overview: Mutex<overview::Memory>,
     /// The lists that jobs have read last: every item of a fan-out needs the same one.
     lists: Shared<VecDeque<(Cid, List)>>,
     /// Read from computing an expiry until its commit, and written to confirm a clock jump. An expiry that was computed
@@ -150,6 +153,7 @@ impl Operations {
             recent,
             dialled: Shared::new(BTreeMap::new()),
             tallies,
+            overview: Mutex::default(),
             lists: Shared::default(),
             time_base: RwLock::default(),
             own_labels: RwLock::default(),

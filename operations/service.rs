@@ -24,7 +24,7 @@ use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_supervision::ChildSpec;
 
-use super::{Caller, Operations, announcing, bringing, files, follows, handle, names};
+use super::{Caller, Operations, announcing, bringing, files, follows, handle, names, overview};
 
 /// The operations of a node, over its shells and the role that they run in now.
 pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
@@ -123,6 +123,10 @@ impl Service for Operations {
 
     fn republishing(self: Arc<Self>, keystore: Keystore) -> ChildSpec {
         names::publish::republishing(self, keystore)
+    }
+
+    fn recording_overview(self: Arc<Self>) -> ChildSpec {
+        overview::task(self)
     }
 
     fn committing_files(self: Arc<Self>) -> ChildSpec {

@@ -145,6 +145,11 @@ impl Holdings {
         })
     }
 
+    /// The number of pins of this node's own user.
+    pub fn own_count(&self) -> impl Future<Output = Result<usize, String>> + use<> {
+        self.look(Table::own_count)
+    }
+
     /// Whether this node's own user has pinned anything.
     pub fn has_own(&self) -> bool {
         lock(&self.inner).table.own().next().is_some()

@@ -60,6 +60,11 @@ impl Fetches {
         self.0.write(|roots| roots.remove(root));
     }
 
+    /// The number of roots that are being fetched.
+    pub fn running(&self) -> u64 {
+        self.0.read(|roots| roots.values().filter(|counters| is_running(counters)).count() as u64)
+    }
+
     /// Where the root is being fetched from, and the bytes so far.
     pub fn of(&self, root: &Cid) -> (Option<FetchSource>, u64) {
         self.0.read(|roots| {

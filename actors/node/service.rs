@@ -62,6 +62,9 @@ pub trait Service: Send + Sync {
     /// The task that announces pins to the IPFS network, and keeps its position on this disk.
     fn announcing(self: Arc<Self>, announce: Announce, disk: Arc<dyn Disk>) -> ChildSpec;
 
+    /// The task that records the history of the overview, while this node is a master or standalone.
+    fn recording_overview(self: Arc<Self>) -> ChildSpec;
+
     /// The task that commits changes to mutable files.
     fn committing_files(self: Arc<Self>) -> ChildSpec;
 

@@ -164,6 +164,7 @@ pub(super) fn wire(
     }
     root = root.child(roles::role_spec(role.read(|role| *role), &role_deps));
     root = root.child(Arc::clone(&service).committing_files());
+    root = root.child(Arc::clone(&service).recording_overview());
     if let Some(part) =
         part.as_ref().filter(|_| stores.holdings.has_to_offer() || !stores.records.is_empty())
     {

@@ -1,6 +1,6 @@
 //! What a caller sees of the pins and users' claims of a standalone node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::holdings::Label;
@@ -11,7 +11,10 @@ use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
-use ipfs_kit_core::ops::{CidRequest, ClaimInfo, OwnClaim, PinInfo, PinLsRequest, PinPage};
+use ipfs_kit_core::metrics::PinTally;
+use ipfs_kit_core::ops::{
+    CidRequest, ClaimInfo, OwnClaim, PinInfo, PinLsRequest, PinPage, PinStatusKind, PinSummary,
+};
 use ipfs_kit_core::pin::direct;
 
 use crate::refusals::not_pinned;
@@ -117,6 +120,38 @@ impl Operations {
         let limit = request.limit.unwrap_or(limits::PAGE_MAX).clamp(1, limits::PAGE_MAX);
         let next = if all.len() > limit { all.keys().nth(limit - 1).cloned() } else { own.next };
         Ok(PinPage { items: all.into_values().take(limit).collect(), next })
+    }
+
+    /// The pins that a caller can list, by state. Own pins are counted as they change, and only those that were found
+    /// incomplete are looked at. Users' claims are few, and are read.
+    pub(crate) async fn standalone_pin_summary(
+        &self,
+        visibility: Visibility,
+    ) -> Result<PinSummary, Failure> {
+        let claims = self.visible_user_claims(None, visibility)?;
+        let mut roots: BTreeSet<Cid> = claims.into_iter().map(|claim| claim.cid).collect();
+        let mut total = roots.len();
+        if visibility.shows(Owner::Cluster) {
+            let (holdings, busy) =
+                (&self.parts.holdings, |reason: String| failure(Code::Busy, reason));
+            let mut asked = roots.clone();
+            self.incomplete.read(|known| asked.extend(known.keys().cloned()));
+            total += holdings.own_count().await.map_err(busy)?;
+            for (root, label) in
+                holdings.held_of(asked.into_iter().collect()).await.map_err(busy)?
+            {
+                // A root that a user claims too counts once.
+                if label.is_some() && !roots.insert(root) {
+                    total -= 1;
+                }
+            }
+        }
+        let statuses =
+            roots.into_iter().map(|root| self.own_pin_info(root, Label::default()).status);
+        let failed = statuses.filter(|status| *status == PinStatusKind::Failed).count() as u64;
+        let pinned = (total as u64).saturating_sub(failed);
+        let by_status = PinTally { pinned, failed, ..PinTally::default() };
+        Ok(PinSummary { by_status, unavailable: failed, under_replicated: 0 })
     }
 
     /// The caller's claims on one root or on all.

@@ -59,6 +59,8 @@ pub enum Feature {
     FailureReasons,
     /// Masters summarize the states of all pins for other members.
     PinSummary,
+    /// Masters provide the overview for other members.
+    Overview,
     /// Cluster time does not follow large jumps of the masters' clocks until they are confirmed.
     GuardedTime,
     /// Heartbeats say that a member's data directory is on volatile storage.
@@ -102,7 +104,7 @@ impl Level {
             | Feature::Records
             | Feature::GuardedTime => 7,
             Feature::Files | Feature::DirectPins | Feature::RollingChunkers => 8,
-            Feature::Users | Feature::MergedOrigins => 9,
+            Feature::Overview | Feature::Users | Feature::MergedOrigins => 9,
         };
         self.0 >= since
     }

@@ -60,6 +60,7 @@ pub mod masters_clock;
 pub mod member;
 pub mod metrics;
 pub mod ops;
+pub mod overview;
 pub mod pin;
 pub mod pin_tracker;
 pub mod placement;

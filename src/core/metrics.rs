@@ -222,6 +222,11 @@ pub struct PinTally {
 }
 
 impl PinTally {
+    /// The number of pins.
+    pub fn total(&self) -> u64 {
+        self.pinned + self.partial + self.pinning + self.surplus + self.failed
+    }
+
     /// Counts one pin.
     pub fn add(&mut self, status: PinStatusKind) {
         let slot = match status {

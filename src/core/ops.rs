@@ -33,6 +33,7 @@ mod many;
 mod members;
 mod moves;
 mod names;
+mod overview;
 mod paths;
 mod pin_add;
 mod pin_check;
@@ -98,6 +99,10 @@ pub use moves::{Masters, Moving, RoleForecast, RoleStep, StuckPin};
 pub use names::{
     NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
     NameResolveRequest, NameResolved, RecordUsed,
+};
+pub use overview::{
+    HealthLevel, LeaderReadings, MemberOverview, MemberState, Overview, OverviewHealth,
+    OverviewPoint, QuorumOverview, SpaceOverview, TransferOverview,
 };
 pub use paths::{ContentInfo, LsPage, LsRequest, PathRequest};
 pub use pin_add::PinAddRequest;

@@ -57,6 +57,8 @@ pub(super) enum Entry {
 pub(super) struct Table {
     /// With the assignment that each is held for.
     held: BTreeMap<Cid, u64>,
+    /// How many of them are own pins.
+    own_count: usize,
     /// Of own pins that have one.
     labels: BTreeMap<Cid, Label>,
     /// Those of which only the root block is held.
@@ -193,10 +195,12 @@ impl Table {
         } else {
             self.direct.remove(&cid);
         }
-        match entry.leaves() {
-            Some(granted) => drop(self.held.insert(cid.clone(), granted)),
-            None => drop(self.held.remove(&cid)),
-        }
+        let before = match entry.leaves() {
+            Some(granted) => self.held.insert(cid.clone(), granted),
+            None => self.held.remove(&cid),
+        };
+        self.own_count += usize::from(entry.leaves() == Some(OWN));
+        self.own_count -= usize::from(before == Some(OWN));
         if let Entry::Own(_, label) = entry
             && label != Label::default()
         {
@@ -206,6 +210,10 @@ impl Table {
 
     pub fn len(&self) -> usize {
         self.held.len() + self.labels.len()
+    }
+
+    pub fn own_count(&self) -> usize {
+        self.own_count
     }
 
     pub fn granted(&self, cid: &Cid) -> Option<u64> {

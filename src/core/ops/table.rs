@@ -11,6 +11,7 @@ use super::follows::*;
 use super::index::*;
 use super::keys::*;
 use super::names::*;
+use super::overview::{LeaderReadings, Overview};
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
 use super::swarm::*;
 use super::users::*;
@@ -128,6 +129,15 @@ crate::operations! {
         /// change the pin limits for users of leechers
         ClusterLimitsSet = "cluster.limits.set" [Masters, Cluster, Leader] Admin + Audited:
             LeecherLimits => LeecherLimits, r#"{"replicas_max":2,"bytes_max":1000000000}"#;
+        /// show health, members, pins, space, transfers and the last hour
+        ClusterOverview = "cluster.overview" [Everyone, Node, Local] Read:
+            Nothing => Overview, "{}";
+        /// show the overview as one master has it
+        OverviewOfMaster = "cluster.overview.master" [Everyone, Cluster, AnyMaster, Internal] Read:
+            Nothing => Overview, "{}";
+        /// show the parts of the overview that only the leader knows
+        OverviewReadings = "cluster.overview.readings" [Everyone, Cluster, Leader, Internal]:
+            Nothing => LeaderReadings, "{}";
         /// show each member's version and the cluster version
         ClusterPrograms = "cluster.programs" [Everyone, Cluster, Leader] Read:
             Nothing => ProgramList, "{}";

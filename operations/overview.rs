@@ -1,0 +1,287 @@
+//! The overview. Each master builds it from its own counters and the leader's readings, and records its own history,
+//! so that both outlive a change of leader. Other members ask a master, and remember its last answer.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_core::access::Visibility;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::ops::{self, Handles, LeaderReadings, Nothing, Overview};
+use ipfs_kit_core::overview::{Contact, Facts, Recorder, last_known};
+use ipfs_kit_core::proto::Usage;
+use ipfs_kit_core::restart::Importance;
+use ipfs_kit_supervision::ChildSpec;
+use tokio::time::{Instant, timeout};
+
+use super::reach::ask;
+use super::{Caller, Operations, failure, no_cluster, not_leader};
+
+/// Time between two samples while nobody asks.
+const SAMPLE_EVERY: Duration = Duration::from_secs(5);
+/// How long a sample or an answer is reused, so that more viewers do not cause more work.
+const REUSED_FOR: Duration = Duration::from_secs(1);
+/// How long a master waits for the leader's readings.
+const READINGS_WITHIN: Duration = Duration::from_secs(1);
+/// How long another member waits for a master.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// Most visibilities whose last answer is remembered.
+const ANSWERS_MAX: usize = 16;
+
+/// What a node keeps between overviews.
+#[derive(Default)]
+pub(super) struct Memory {
+    recorder: Recorder,
+    /// The last sample, which counts all pins.
+    sample: Option<(Instant, Facts)>,
+    readings: LeaderReadings,
+    read_at: Option<Instant>,
+    /// The last answer for each visibility, oldest first.
+    answers: VecDeque<(Visibility, Instant, Overview)>,
+}
+
+impl Memory {
+    /// The last answer, with its age.
+    fn answer(&self, visibility: Visibility) -> Option<(Duration, &Overview)> {
+        let found = self.answers.iter().find(|answer| answer.0 == visibility);
+        found.map(|(_, at, overview)| (at.elapsed(), overview))
+    }
+
+    fn fresh_answer(&self, visibility: Visibility) -> Option<Overview> {
+        self.answer(visibility).filter(|(age, _)| *age < REUSED_FOR).map(|(_, it)| it.clone())
+    }
+
+    fn keep_answer(&mut self, visibility: Visibility, overview: &Overview) {
+        self.answers.retain(|answer| answer.0 != visibility);
+        if self.answers.len() == ANSWERS_MAX {
+            self.answers.pop_front();
+        }
+        self.answers.push_back((visibility, Instant::now(), overview.clone()));
+    }
+
+    /// A new leader does not know the usage of members that have not reported to it, so the last one is kept.
+    fn keep_readings(&mut self, new: LeaderReadings, is_member: impl Fn(&NodeId) -> bool) {
+        let all = self.readings.usage.iter().chain(&new.usage).copied();
+        let usage: BTreeMap<NodeId, Usage> = all.filter(|(node, _)| is_member(node)).collect();
+        self.readings = LeaderReadings { usage: usage.into_iter().collect(), ..new };
+        self.read_at = Some(Instant::now());
+    }
+}
+
+/// The task that records the history while nobody asks for an overview.
+pub(super) fn task(operations: Arc<Operations>) -> ChildSpec {
+    let task = ChildSpec::task("overview", move |ctx| {
+        let operations = Arc::clone(&operations);
+        async move {
+            ctx.ready();
+            tokio::select! {
+                biased;
+                () = ctx.stopped() => {}
+                () = operations.sample_forever() => {}
+            }
+            Ok(())
+        }
+    });
+    task.importance(Importance::Optional)
+}
+
+fn millis(duration: Duration) -> u64 {
+    duration.as_millis() as u64
+}
+
+fn contact(cluster: &Cluster, read_at: Option<Instant>) -> Contact {
+    let no_quorum = cluster.outlook.check_quorum().err();
+    let session_at = cluster.session.read(|session| session.map(|session| session.at));
+    Contact {
+        leader: cluster.guide.leader().filter(|_| no_quorum.is_none()),
+        term: cluster.guide.term(),
+        no_quorum,
+        away: cluster.outlook.away(),
+        age_ms: millis(read_at.or(session_at).unwrap_or(cluster.outlook.since).elapsed()),
+    }
+}
+
+fn has_overview(cluster: &Cluster) -> bool {
+    cluster.view.read(|view| view.level().has(Feature::Overview))
+}
+
+impl Operations {
+    /// Whether this node is standalone, or a master whose state has reached its own membership.
+    fn counts_pins(&self) -> bool {
+        self.parts.cluster.as_ref().is_none_or(|cluster| {
+            cluster.consensus.status.read(|status| status.running)
+                && cluster.consensus.state.read(|state| state.members().contains_key(&cluster.node))
+        })
+    }
+
+    async fn sample_forever(&self) {
+        loop {
+            tokio::time::sleep(SAMPLE_EVERY).await;
+            if !self.counts_pins() {
+                continue;
+            }
+            let mut memory = self.overview.lock().await;
+            if let Err(error) = self.sample(&mut memory).await {
+                tracing::debug!(reason = %error.message, "the overview's history misses a sample");
+            }
+        }
+    }
+
+    /// The facts about all pins. They are recorded, unless the last ones are recent enough.
+    async fn sample(&self, memory: &mut Memory) -> Result<Facts, Failure> {
+        if let Some((_, facts)) = memory.sample.as_ref().filter(|it| it.0.elapsed() < REUSED_FOR) {
+            return Ok(facts.clone());
+        }
+        if let Some(cluster) = &self.parts.cluster
+            && let Ok(Some(readings)) = timeout(READINGS_WITHIN, self.ask_leader(cluster)).await
+        {
+            cluster.consensus.state.read(|state| {
+                memory.keep_readings(readings, |node| state.members().contains_key(node));
+            });
+        }
+        let facts = self.overview_facts(memory, Visibility::All).await?;
+        memory.recorder.record(millis(self.parts.started.elapsed()), &facts);
+        memory.sample = Some((Instant::now(), facts.clone()));
+        Ok(facts)
+    }
+
+    /// A failure needs no report: the age of the last readings shows it.
+    async fn ask_leader(&self, cluster: &Cluster) -> Option<LeaderReadings> {
+        match cluster.consensus.leader()? {
+            leader if leader == cluster.node => leader_readings(cluster).await.ok(),
+            leader if has_overview(cluster) => {
+                ask::<ops::OverviewReadings>(cluster, leader, &Nothing {}, READINGS_WITHIN)
+                    .await
+                    .ok()
+            }
+            _ => None,
+        }
+    }
+
+    async fn overview_facts(
+        &self,
+        memory: &Memory,
+        visibility: Visibility,
+    ) -> Result<Facts, Failure> {
+        let parts = &self.parts;
+        if let Some(cluster) = &parts.cluster {
+            let contact = contact(cluster, memory.read_at);
+            let state = &cluster.consensus.state;
+            return Ok(
+                state.read(|state| Facts::of_master(state, contact, &memory.readings, visibility))
+            );
+        }
+        let pins = self.standalone_pin_summary(visibility).await?;
+        let (usage, fetching) = (parts.usage.read(|usage| *usage), parts.outside.fetches.running());
+        let mut facts = parts.spec.read(|spec| Facts::of_standalone(spec, usage, pins, fetching));
+        facts.disk_trouble = parts.blocks.trouble().is_some();
+        facts.damaged_blocks = parts.blocks.damaged().len() as u64;
+        Ok(facts)
+    }
+
+    async fn overview_here(&self, visibility: Visibility) -> Result<Overview, Failure> {
+        let mut memory = self.overview.lock().await;
+        if let Some(overview) = memory.fresh_answer(visibility) {
+            return Ok(overview);
+        }
+        let all = self.sample(&mut memory).await?;
+        let sees_all = match visibility {
+            Visibility::All => true,
+            Visibility::Shared => self.known_accounts(|accounts| accounts.users().is_empty()),
+            Visibility::Only(_) => false,
+        };
+        let facts = if sees_all { all } else { self.overview_facts(&memory, visibility).await? };
+        let (now_ms, wall_ms) = (millis(self.parts.started.elapsed()), self.parts.clock.wall_ms());
+        let overview = memory.recorder.overview(now_ms, wall_ms, &facts, sees_all);
+        memory.keep_answer(visibility, &overview);
+        Ok(overview)
+    }
+
+    async fn overview_from_master(
+        &self,
+        cluster: &Cluster,
+        caller: Caller,
+    ) -> Result<Overview, Failure> {
+        let visibility = caller.principal.visibility();
+        let fresh = self.overview.lock().await.fresh_answer(visibility);
+        if let Some(overview) = fresh {
+            return Ok(overview);
+        }
+        if has_overview(cluster) {
+            let asked = self.ask_for::<ops::OverviewOfMaster>(Nothing {}, caller);
+            match timeout(ANSWER_WITHIN, asked).await {
+                Ok(Ok(overview)) => {
+                    self.overview.lock().await.keep_answer(visibility, &overview);
+                    return Ok(overview);
+                }
+                Ok(Err(error))
+                    if error.code == Code::Unauthorised || error.code == Code::NotPermitted =>
+                {
+                    return Err(error);
+                }
+                Ok(Err(error)) => {
+                    tracing::debug!(reason = %error.message, "no overview from a master")
+                }
+                Err(_) => tracing::debug!("no overview from a master in time"),
+            }
+        }
+        let memory = self.overview.lock().await;
+        let last = memory.answer(visibility).map(|(age, overview)| (millis(age), overview));
+        let (contact, wall_ms) = (contact(cluster, None), self.parts.clock.wall_ms());
+        Ok(cluster.view.read(|view| last_known(view.members(), contact, last, wall_ms)))
+    }
+}
+
+async fn leader_readings(cluster: &Cluster) -> Result<LeaderReadings, Failure> {
+    let status = cluster.consensus.look().await.map_err(|_| not_leader())?.status;
+    if !status.is_leader() {
+        return Err(not_leader());
+    }
+    let masters = status.conf.voters.iter().chain(status.conf.learners.iter());
+    let raft_lag =
+        masters.map(|id| (NodeId(id.get()), status.last.saturating_sub(status.matched(*id))));
+    let usage = cluster.heard.read(|heard| {
+        // All zeros until the member has measured its store.
+        let measured = heard.iter().filter(|(_, of)| of.usage != Usage::default());
+        measured.map(|(node, of)| (*node, of.usage)).collect()
+    });
+    let planner = cluster.planner.read(|status| *status);
+    Ok(LeaderReadings {
+        index: cluster.consensus.status.read(|status| status.applied),
+        usage,
+        raft_lag: raft_lag.collect(),
+        repairing: planner.map_or(0, |it| it.repairing as u64),
+        repairs_queued: planner.map_or(0, |it| it.queued as u64),
+        repair_paused: planner.is_some_and(|it| it.paused.is_some()),
+    })
+}
+
+impl Handles<ops::ClusterOverview, Caller> for Operations {
+    async fn handle(&self, _: Nothing, caller: Caller) -> Result<Overview, Failure> {
+        match &self.parts.cluster {
+            Some(cluster) if !self.counts_pins() => {
+                self.overview_from_master(cluster, caller).await
+            }
+            _ => self.overview_here(caller.principal.visibility()).await,
+        }
+    }
+}
+
+impl Handles<ops::OverviewOfMaster, Caller> for Operations {
+    async fn handle(&self, _: Nothing, caller: Caller) -> Result<Overview, Failure> {
+        if !self.counts_pins() {
+            return Err(failure(Code::NotReady, "this master has no state yet".into()));
+        }
+        self.overview_here(caller.principal.visibility()).await
+    }
+}
+
+impl Handles<ops::OverviewReadings, Caller> for Operations {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<LeaderReadings, Failure> {
+        leader_readings(self.parts.cluster.as_ref().ok_or_else(no_cluster)?).await
+    }
+}
