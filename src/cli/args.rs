@@ -93,6 +93,8 @@ pub enum NodeCommand {
 pub enum ClientCommand {
     /// Show the state of the node and its cluster
     Status,
+    /// Watch the cluster in a terminal: health, members, pins and tasks
+    Top,
     /// Stop the node that runs in the data directory, and wait until it has exited
     Stop,
     /// Add and pin files and directories

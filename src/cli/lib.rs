@@ -76,6 +76,7 @@ mod stop;
 mod swarm;
 pub mod task;
 mod time;
+mod top;
 pub mod up;
 mod usage;
 mod users;
@@ -185,6 +186,7 @@ async fn run_verb<W: Write>(
 async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) -> VerbResult {
     match command {
         ClientCommand::Status => status::status(session).await,
+        ClientCommand::Top => top::run(session).await,
         ClientCommand::Add(args) => add::run(session, args).await,
         ClientCommand::Get(args) => read::get(session, args).await,
         ClientCommand::Cat(args) => read::cat(session, args).await,

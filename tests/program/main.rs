@@ -71,6 +71,8 @@ mod names;
 #[cfg(test)]
 mod one_identity;
 #[cfg(test)]
+mod overview;
+#[cfg(test)]
 mod paths;
 #[cfg(test)]
 mod pins;
