@@ -31,6 +31,7 @@ mod kubo_rpc;
 mod limits;
 mod load;
 mod memory;
+mod overview;
 mod prefetch;
 mod program;
 mod sample;
@@ -231,6 +232,11 @@ const BENCHES: &[Bench] = &[
         name: "roles",
         what: "who of 1,000 members becomes a master in place of a lost one, decided once",
         run: decisions::roles,
+    },
+    Bench {
+        name: "overview",
+        what: "the overview of a million pins on 100 workers, p99: all up, and a third away",
+        run: overview::overview,
     },
     Bench {
         name: "tasks",
