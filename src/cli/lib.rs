@@ -78,6 +78,7 @@ mod stop;
 mod swarm;
 pub mod task;
 mod time;
+mod top;
 pub mod up;
 mod usage;
 mod users;
@@ -187,6 +188,7 @@ async fn run_verb<W: Write>(
 async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) -> VerbResult {
     match command {
         ClientCommand::Status => status::status(session).await,
+        ClientCommand::Top => top::run(session).await,
         ClientCommand::Add(args) => add::run(session, args).await,
         ClientCommand::Get(args) => read::get(session, args).await,
         ClientCommand::Cat(args) => read::cat(session, args).await,

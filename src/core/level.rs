@@ -59,6 +59,8 @@ pub enum Feature {
     FailureReasons,
     /// Masters summarize the states of all pins for other members.
     PinSummary,
+    /// Masters provide the overview for other members.
+    Overview,
     /// Cluster time does not follow large jumps of the masters' clocks until they are confirmed.
     GuardedTime,
     /// Heartbeats say that a member's data directory is on volatile storage.
@@ -107,7 +109,7 @@ impl Level {
             | Feature::GuardedTime => 7,
             Feature::Files | Feature::DirectPins | Feature::RollingChunkers => 8,
             Feature::Users | Feature::MergedOrigins => 9,
-            Feature::Alerts | Feature::Rebalancing => 10,
+            Feature::Alerts | Feature::Rebalancing | Feature::Overview => 10,
         };
         self.0 >= since
     }
