@@ -88,6 +88,18 @@ def kill_masters(load, seconds):
     return kills
 
 
+def lose_quorum(load):
+    """One failed master causes no error, because the others wait for an election. Two do."""
+    for master in load.masters[1:]:
+        master.kill()
+    count = len(load.errors)
+    wait_for("a request fails without a quorum", lambda: len(load.errors) > count)
+    for master in load.masters[1:]:
+        master.up()
+    count = len(load.acknowledged)
+    wait_for("a pin is acknowledged again", lambda: len(load.acknowledged) > count)
+
+
 def no_acknowledged_pin_is_lost(network):
     masters = own_cluster(network, ["master"] * 3)
     load = Load(masters)
@@ -95,6 +107,7 @@ def no_acknowledged_pin_is_lost(network):
         try:
             clients = [pool.submit(load.client, number) for number in range(network.options.clients)]
             kills = kill_masters(load, network.options.seconds)
+            lose_quorum(load)
         finally:
             load.stop.set()
     for client in clients:
