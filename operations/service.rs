@@ -25,7 +25,9 @@ use ipfs_kit_core::task::messages::Ending;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_supervision::ChildSpec;
 
-use super::{Caller, Operations, alerts, announcing, bringing, files, follows, handle, names, overview};
+use super::{
+    Caller, Operations, alerts, announcing, bringing, files, follows, handle, names, overview,
+};
 
 /// The operations of a node, over its shells and the role that they run in now.
 pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {

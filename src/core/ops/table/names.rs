@@ -1,0 +1,53 @@
+//! Operations on IPNS keys and names.
+
+macro_rules! rows {
+    ($gathered:tt) => {
+        gather! {
+            $gathered
+            unary {
+                /// export a private IPNS key, unencrypted
+                KeyExport = "key.export" [Everyone, Ipfs, Local]:
+                    KeyExportRequest => KeyExported, KEY;
+                /// generate an Ed25519 key for an IPNS name
+                KeyGen = "key.gen" [Everyone, Ipfs, Local] Local:
+                    KeyRequest => IpnsKey, KEY;
+                /// import a private IPNS key
+                KeyImport = "key.import" [Everyone, Ipfs, Local] Local:
+                    KeyImportRequest => IpnsKey, r#"{"name":"site","key":"CAESQA=="}"#;
+                /// list this node's IPNS keys
+                KeyLs = "key.ls" [Everyone, Ipfs, Local] Local:
+                    Nothing => KeyList, "{}";
+                /// change the name under which this node stores an IPNS key
+                KeyRename = "key.rename" [Everyone, Ipfs, Local] Local:
+                    KeyRenameRequest => KeyRenamed, r#"{"from":"site","to":"blog"}"#;
+                /// delete an IPNS key
+                KeyRm = "key.rm" [Everyone, Ipfs, Local] Local:
+                    KeyRequest => IpnsKey, KEY;
+                /// validate and store a signed IPNS record
+                NameImport = "name.import" [Everyone, Ipfs, Leader] Local:
+                    NameImportRequest => NameInfo, r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8","record":"QgBKAA=="}"#;
+                /// find the newest IPNS record of a name, also in the DHT
+                NameLookup = "name.lookup" [Everyone, Ipfs, Local, Internal] Read:
+                    NameRequest => NameInfo, NAME;
+                /// list the stored IPNS records
+                NameLs = "name.ls" [Everyone, Ipfs, Master] Local:
+                    KeyPageRequest => NamePage, "{}";
+                /// point an IPNS name to a path, and keep republishing it
+                NamePublish = "name.publish" [Everyone, Ipfs, Local] Local:
+                    NamePublishRequest => NamePublished, PATH;
+                /// resolve an IPNS name or a DNSLink domain to a path
+                NameResolve = "name.resolve" [Everyone, Ipfs, Local] Read:
+                    NameResolveRequest => NameResolved, NAME;
+                /// remove a stored IPNS record
+                NameRm = "name.rm" [Everyone, Ipfs, Leader] Local:
+                    NameRequest => NameInfo, NAME;
+                /// show an IPNS record as this node has it
+                NameShow = "name.show" [Everyone, Ipfs, Local] Read:
+                    NameRequest => NameInfo, NAME;
+            }
+            streamed {}
+        }
+    };
+}
+
+pub(super) use rows;
