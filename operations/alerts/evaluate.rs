@@ -6,6 +6,7 @@ use std::time::Duration;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::monitoring::HeardOf;
 use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::alert::Alert;
 use ipfs_kit_core::alert::monitor::{Monitor, Now};
 use ipfs_kit_core::alert::rules::{Facts, Measured};
@@ -14,6 +15,7 @@ use ipfs_kit_core::alert::vitals::REPORT_TTL_MS;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::query;
 use ipfs_kit_core::records::{TableId, Write};
 use ipfs_kit_core::setting::{self, config::Key};
 use tokio::time::Instant;
@@ -96,6 +98,7 @@ impl Operations {
                 members: state.members(),
                 away: &away,
                 measured: &measured,
+                pins: query::pin_summary(state, &away, Visibility::All),
                 planner,
                 jump: state.time().jump,
                 failing_webhooks,

@@ -9,12 +9,12 @@ use crate::access::Visibility;
 use crate::id::NodeId;
 use crate::limits::READY_LAG_MAX;
 use crate::member::{Cordon, Liveness, Member, MemberSpec, RaftStanding, Role};
-use crate::metrics::PinTally;
 use crate::ops::{
     LeaderReadings, MemberOverview, MemberState, Overview, PinSummary, QuorumOverview,
     SpaceOverview, TransferOverview,
 };
 use crate::proto::Usage;
+use crate::query;
 use crate::quorum::NoQuorum;
 use crate::state::{ClusterState, Load, Volume};
 use crate::table::Rows;
@@ -91,18 +91,9 @@ impl Facts {
             facts
         };
         let members = state.members().values().map(facts).collect();
-        let counts = state.count_pins(&contact.away, visibility);
-        let by_status = PinTally {
-            pinned: counts.pinned,
-            partial: counts.partial,
-            pinning: counts.pinning,
-            surplus: counts.surplus,
-            failed: counts.failed,
-        };
-        let (unavailable, under_replicated) = (counts.unavailable, counts.under_replicated);
         Self {
             members,
-            pins: Some(PinSummary { by_status, unavailable, under_replicated }),
+            pins: Some(query::pin_summary(state, &contact.away, visibility)),
             repairing: readings.repairing,
             repairs_queued: readings.repairs_queued,
             repair_paused: readings.repair_paused,

@@ -8,6 +8,7 @@ use crate::constraint::Constraint;
 use crate::id::{NodeId, TokenId};
 use crate::limits;
 use crate::member::Member;
+use crate::metrics::PinTally;
 use crate::ops::{
     ClaimInfo, NodeInfo, PinInfo, PinLsRequest, PinPage, PinStatusKind, PinSummary, ReplicaInfo,
     TokenInfo, TokenList,
@@ -53,6 +54,24 @@ pub fn pin_status(
         _ => PinStatusKind::Pinned,
     };
     (status, live)
+}
+
+/// The pins that a caller can list, as [`count_pin`] counts them. It reads counters, and no pin.
+pub fn pin_summary(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    visibility: Visibility,
+) -> PinSummary {
+    let counts = state.count_pins(away, visibility);
+    let by_status = PinTally {
+        pinned: counts.pinned,
+        partial: counts.partial,
+        pinning: counts.pinning,
+        surplus: counts.surplus,
+        failed: counts.failed,
+    };
+    let (unavailable, under_replicated) = (counts.unavailable, counts.under_replicated);
+    PinSummary { by_status, unavailable, under_replicated }
 }
 
 /// Counts a pin in a summary.

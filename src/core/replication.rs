@@ -24,7 +24,6 @@ use crate::setting::SettingKey;
 use crate::state::ClusterState;
 
 mod agenda;
-mod at_risk;
 mod concern;
 mod copies;
 mod mass_loss;
@@ -84,7 +83,6 @@ pub struct Planner {
     repairing: BTreeMap<Cid, u64>,
     retries: BTreeMap<Cid, Retry>,
     concerns: Concerns,
-    at_risk: at_risk::AtRisk,
     paused: Option<MassLoss>,
     leaving: BTreeSet<NodeId>,
     /// For each leaving member that alone has the content of some pins, one of those pins.
@@ -191,8 +189,6 @@ impl Planner {
             repairing: self.repairing.len(),
             proposed: self.proposed.len(),
             scanned: !self.scans.is_running(),
-            unavailable: self.at_risk.unavailable.len(),
-            under_replicated: self.at_risk.under_replicated.len(),
         }
     }
 
@@ -260,7 +256,6 @@ impl Planner {
         self.tidies.remove(cid);
         let pin = state.pins().get(cid).map(SharedPin::read);
         self.note_source(cid, pin.as_ref().and_then(only_source));
-        self.at_risk.note(state, &self.away, cid, pin.as_ref());
         let Some(pin) = pin else {
             self.proposed.remove(cid);
             self.repairing.remove(cid);

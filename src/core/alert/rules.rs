@@ -8,6 +8,7 @@ use super::vitals::Vitals;
 use super::{AlertKey, AlertKind};
 use crate::id::NodeId;
 use crate::member::{Liveness, Member, RaftStanding, Role};
+use crate::ops::PinSummary;
 use crate::quantity::{display_size, format_duration};
 use crate::replication::Status;
 use crate::setting::config::{Config, Key};
@@ -43,7 +44,9 @@ pub struct Facts<'a> {
     pub away: &'a BTreeSet<NodeId>,
     /// The members that have sent a heartbeat recently.
     pub measured: &'a BTreeMap<NodeId, Measured>,
-    /// The counters of the repair planner; `None` while it is not running.
+    /// All pins, by state.
+    pub pins: PinSummary,
+    /// The status of the repair planner; `None` while it is not running.
     pub planner: Option<Status>,
     /// An unconfirmed jump of the masters' clocks.
     pub jump: Option<Jump>,
@@ -85,9 +88,9 @@ pub fn findings(facts: &Facts<'_>, growth: &Growth) -> BTreeMap<AlertKey, Findin
     let mut add = |kind, node, finding: Option<Finding>| {
         found.extend(finding.map(|finding| (AlertKey { kind, node }, finding)));
     };
-    for (kind, finding) in pins(facts.planner) {
-        add(kind, None, finding);
-    }
+    add(AlertKind::PinsUnavailable, None, unavailable(facts.pins.unavailable));
+    add(AlertKind::PinsUnderReplicated, None, under_replicated(facts.pins.under_replicated));
+    add(AlertKind::RepairPaused, None, repair_paused(facts.planner));
     add(AlertKind::QuorumAtRisk, None, quorum(facts));
     add(AlertKind::ClockSkew, None, facts.jump.and_then(jump));
     add(AlertKind::WebhookFailing, None, webhooks(facts.failing_webhooks));
@@ -116,38 +119,32 @@ fn is_down(facts: &Facts<'_>, member: &Member) -> bool {
     member.liveness == Liveness::Lost || facts.away.contains(&member.id)
 }
 
-fn pins(planner: Option<Status>) -> [(AlertKind, Option<Finding>); 3] {
-    let kinds =
-        [AlertKind::PinsUnavailable, AlertKind::PinsUnderReplicated, AlertKind::RepairPaused];
-    let Some(status) = planner else { return kinds.map(|kind| (kind, Some(Finding::Unknown))) };
-    let counted = |count: usize, what: &str, hint: &str| match count {
-        0 => (!status.scanned).then_some(Finding::Unknown),
-        1 => holds(format!("1 pin has {what}"), hint),
-        count => holds(format!("{count} pins have {what}"), hint),
+fn pins(count: u64, what: &str, remedy: &str) -> Option<Finding> {
+    let cause = match count {
+        0 => return None,
+        1 => format!("1 pin has {what}"),
+        count => format!("{count} pins have {what}"),
     };
-    let unavailable = counted(
-        status.unavailable,
-        "no replica on a member that is up",
-        "start the members that are down, or add the content again; `pin.ls status=pinning` and \
-         `pin.ls status=failed` list the pins",
-    );
-    let under_replicated = counted(
-        status.under_replicated,
-        "fewer replicas than the minimum, and no transfer will make up for it",
-        "start or add a worker that has free space; `pin.ls status=pinning` and \
-         `pin.ls status=failed` list the pins",
-    );
-    let paused = status.paused.and_then(|loss| {
-        let cause = format!(
-            "repair is paused: {} of {} holders were lost at once",
-            loss.lost, loss.holders
-        );
-        holds(
-            cause,
-            "check the network and power; remove members that will not return with `node.rm`",
-        )
-    });
-    [(kinds[0], unavailable), (kinds[1], under_replicated), (kinds[2], paused)]
+    let listings = "`pin.ls status=pinning` and `pin.ls status=failed` list the pins";
+    holds(cause, format!("{remedy}; {listings}"))
+}
+
+fn unavailable(count: u64) -> Option<Finding> {
+    let remedy = "start the members that are down, or add the content again";
+    pins(count, "no replica on a member that is up", remedy)
+}
+
+fn under_replicated(count: u64) -> Option<Finding> {
+    let what = "fewer replicas than the minimum, and no transfer will make up for it";
+    pins(count, what, "start or add a worker that has free space")
+}
+
+fn repair_paused(planner: Option<Status>) -> Option<Finding> {
+    let Some(status) = planner else { return Some(Finding::Unknown) };
+    let loss = status.paused?;
+    let cause =
+        format!("repair is paused: {} of {} holders were lost at once", loss.lost, loss.holders);
+    holds(cause, "check the network and power; remove members that will not return with `node.rm`")
 }
 
 fn quorum(facts: &Facts<'_>) -> Option<Finding> {

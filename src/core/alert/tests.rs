@@ -7,11 +7,13 @@ use super::rules::{Facts, Measured};
 use super::table::{AlertTable, HISTORY_MAX};
 use super::vitals::Restarts;
 use super::*;
+use crate::access::Visibility;
 use crate::command::{Op, Outcome};
 use crate::fixture::World;
 use crate::level::Level;
 use crate::member::Liveness;
 use crate::pin::ReplicaState;
+use crate::query;
 use crate::records::{TableId, Write};
 use crate::replication::{Input, Planner};
 use crate::setting::Setting;
@@ -64,6 +66,7 @@ impl Leader {
             members: state.members(),
             away: &BTreeSet::new(),
             measured: &self.measured,
+            pins: query::pin_summary(state, &BTreeSet::new(), Visibility::All),
             planner: Some(self.planner.status()),
             jump: None,
             failing_webhooks: 0,

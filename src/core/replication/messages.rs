@@ -117,8 +117,4 @@ pub struct Status {
     pub proposed: usize,
     /// Whether every pin has been looked at since the last event that demanded it.
     pub scanned: bool,
-    /// Pins that are unavailable, as `status` defines it.
-    pub unavailable: usize,
-    /// Pins that are under-replicated, likewise.
-    pub under_replicated: usize,
 }

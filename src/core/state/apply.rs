@@ -336,6 +336,7 @@ impl ClusterState {
         }
         let before = old.as_ref().map(SharedPin::read);
         self.touch(slot, cid, before.as_ref(), new.as_ref());
+        self.counters.change(slot, before.as_ref(), new.as_ref());
         if let Some(before) = &before {
             self.unindex(slot, before, new.as_ref());
         }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roaring::RoaringBitmap;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
@@ -59,8 +58,6 @@ pub(crate) struct Claims {
     pub(super) sizes: BTreeMap<Slot, u64>,
     /// Derived: the claims that are indexed by time.
     pub(super) ledgers: BTreeMap<Owner, ledger::Ledger>,
-    /// Derived: pins that have fewer complete replicas than their minimum.
-    pub(super) below_minimum: RoaringBitmap,
     /// Derived: roots by who may see them, and by their placement constraints.
     pub(super) counters: ClaimCounters,
 }

@@ -1,4 +1,5 @@
-//! Pins by state and bytes by member, kept up to date with each change so that a summary reads no pin.
+//! Pins by state and bytes by member, kept up to date with each change so that a summary reads no pin. The
+//! overview, the alerts and the search of claims all read these counters.
 //!
 //! A pin's state also depends on who is up, which changes without a commit. So pins are grouped by their numbers of
 //! replicas, as bitmaps of slots, and a count first regroups those that have a replica on a member that is down.
@@ -14,7 +15,7 @@ use crate::claim::{self, Claim, Owner};
 use crate::constraint::Constraint;
 use crate::id::NodeId;
 use crate::member::Member;
-use crate::pin::{Pin, Replica, ReplicaState};
+use crate::pin::{Pin, ReplicaState};
 
 #[cfg(test)]
 mod tests;
@@ -166,6 +167,41 @@ struct Holder {
     load: Load,
 }
 
+/// The state of a replica, and the size of its pin.
+type Held<'a> = (&'a ReplicaState, Option<u64>);
+
+fn held_by<'a>(pin: Option<&'a Pin>, node: &NodeId) -> Option<Held<'a>> {
+    let pin = pin?;
+    Some((&pin.replicas.get(node)?.state, pin.spec.size_bytes))
+}
+
+impl Holder {
+    fn change(&mut self, slot: Slot, old: Option<Held<'_>>, new: Option<Held<'_>>) {
+        if let Some(old) = old {
+            self.note(slot, old, false);
+        }
+        let Some((state, size_bytes)) = new else { return };
+        self.note(slot, (state, size_bytes), true);
+        let was_incomplete = old.is_some_and(|(old, _)| *old != ReplicaState::Pinned);
+        if was_incomplete && *state == ReplicaState::Pinned {
+            self.load.completed.note(size_bytes, true);
+        }
+    }
+
+    /// Adds a replica, or removes it as it was added.
+    fn note(&mut self, slot: Slot, (state, size_bytes): Held<'_>, is_in: bool) {
+        match state {
+            ReplicaState::Pinned => self.load.placed.note(size_bytes, is_in),
+            ReplicaState::Assigned => {
+                mark(&mut self.assigned, slot, is_in);
+                self.load.placed.note(size_bytes, is_in);
+                self.load.pending.note(size_bytes, is_in);
+            }
+            ReplicaState::Failed { .. } => mark(&mut self.failed, slot, is_in),
+        }
+    }
+}
+
 /// What is derived from the pins.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct PinCounters {
@@ -174,33 +210,32 @@ pub(crate) struct PinCounters {
 }
 
 impl PinCounters {
-    /// Adds a pin, or removes it as it was added.
-    pub(super) fn note(&mut self, slot: Slot, pin: &Pin, is_in: bool) {
-        mark_in(&mut self.groups, &Shape::of(pin), slot, is_in);
-        let size_bytes = pin.spec.size_bytes;
-        for (node, replica) in pin.replicas.iter() {
-            let holder = self.holders.entry(*node).or_default();
-            match replica.state {
-                ReplicaState::Pinned => holder.load.placed.note(size_bytes, is_in),
-                ReplicaState::Assigned => {
-                    mark(&mut holder.assigned, slot, is_in);
-                    holder.load.placed.note(size_bytes, is_in);
-                    holder.load.pending.note(size_bytes, is_in);
-                }
-                ReplicaState::Failed { .. } => mark(&mut holder.failed, slot, is_in),
+    /// Follows a change of a pin; `None` means that it does not exist. Only what differs is touched, which for a
+    /// holder's report is the pin's group and that holder.
+    pub(super) fn change(&mut self, slot: Slot, before: Option<&Pin>, after: Option<&Pin>) {
+        let (old_shape, new_shape) = (before.map(Shape::of), after.map(Shape::of));
+        if old_shape != new_shape {
+            if let Some(shape) = &old_shape {
+                mark_in(&mut self.groups, shape, slot, false);
+            }
+            if let Some(shape) = &new_shape {
+                mark_in(&mut self.groups, shape, slot, true);
+            }
+        }
+        let is_new = |node: &&NodeId| held_by(before, node).is_none();
+        let kept = before.into_iter().flat_map(|pin| pin.replicas.keys());
+        let added = after.into_iter().flat_map(|pin| pin.replicas.keys()).filter(is_new);
+        for node in kept.chain(added) {
+            let (old, new) = (held_by(before, node), held_by(after, node));
+            if old != new {
+                self.holders.entry(*node).or_default().change(slot, old, new);
             }
         }
     }
 
-    /// Counts the replicas that a change of a pin completes.
-    pub(super) fn note_completed(&mut self, before: &Pin, after: &Pin) {
-        let is_incomplete = |replica: &Replica| replica.state != ReplicaState::Pinned;
-        for node in after.pinned_on() {
-            if before.replicas.get(&node).is_some_and(is_incomplete) {
-                let completed = &mut self.holders.entry(node).or_default().load.completed;
-                completed.note(after.spec.size_bytes, true);
-            }
-        }
+    /// The pins that have fewer complete replicas than their minimum, even if all members are up.
+    pub(super) fn below_minimum(&self) -> impl Iterator<Item = &RoaringBitmap> {
+        self.groups.iter().filter(|(shape, _)| shape.live < shape.min).map(|(_, pins)| pins)
     }
 
     /// A member has no replica any more.

@@ -49,12 +49,8 @@ impl ClusterState {
 
     /// Notes in the indexes what stands in the state now.
     pub(super) fn index_pin(&mut self, slot: Slot, pin: &Pin) {
-        self.counters.note(slot, pin, true);
         for node in pin.replicas.keys() {
             self.holdings.entry(*node).or_default().0.insert(slot.0);
-        }
-        if pin.pinned_on().count() < usize::from(pin.spec.replicas_min) {
-            self.claims.below_minimum.insert(slot.0);
         }
         if let Some(at_ms) = pin.spec.expires_ms {
             self.expiries.insert((at_ms, pin.spec.cid.clone()));
@@ -63,11 +59,6 @@ impl ClusterState {
 
     /// Takes out of the indexes what they say of a pin and not of what stands in its place.
     pub(super) fn unindex(&mut self, slot: Slot, pin: &Pin, new: Option<&Pin>) {
-        self.claims.below_minimum.remove(slot.0);
-        self.counters.note(slot, pin, false);
-        if let Some(new) = new {
-            self.counters.note_completed(pin, new);
-        }
         for node in pin.replicas.keys() {
             if new.is_some_and(|new| new.replicas.contains_key(node)) {
                 continue;

@@ -321,6 +321,7 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
                 let (slot, twice) = state.pins.insert(pin);
                 // Two pins of one root have two hashes, and one of them is missing in the sum.
                 state.hash = state.hash.replace(SetHash::of(twice.as_ref()), hash);
+                state.counters.change(slot, None, Some(&read));
                 state.index_pin(slot, &read);
                 state.touch(slot, &read.spec.cid, Some(&read), Some(&read));
             }

@@ -64,7 +64,10 @@ impl ClusterState {
     /// `None` if the owner has no indexed claim. The replicas of members that are `away` do not count.
     pub(crate) fn search(&self, owner: Owner, away: &BTreeSet<NodeId>) -> Option<Search<'_>> {
         let ledger = self.claims.ledgers.get(&owner)?;
-        let mut uncertain = &ledger.roots & &self.claims.below_minimum | &ledger.constrained;
+        let mut uncertain = ledger.constrained.clone();
+        for pins in self.counters.below_minimum() {
+            uncertain |= &ledger.roots & pins;
+        }
         for (node, holdings) in &self.holdings {
             if away.contains(node) || !self.members.get(node).is_some_and(Member::is_present) {
                 uncertain |= &ledger.roots & holdings.slots();

@@ -95,6 +95,12 @@ proptest! {
                     prop_assert_eq!(counted, scan(state, &away, visibility), "{:?}", visibility);
                 }
             }
+            let below: BTreeSet<u32> = state.counters.below_minimum().flatten().collect();
+            for pin in state.pins().values().map(|pin| pin.read()) {
+                let slot = state.pins.slot(&pin.spec.cid).unwrap();
+                let is_below = pin.pinned_on().count() < usize::from(pin.spec.replicas_min);
+                prop_assert_eq!(below.contains(&slot.0), is_below);
+            }
             for node in WORKERS.map(NodeId) {
                 let load = state.load_of(node);
                 prop_assert_eq!((load.placed, load.pending), scan_load(state, node));
