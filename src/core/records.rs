@@ -98,8 +98,9 @@ impl<'a> Records<'a> {
             edits.insert(at, new.map(Setting::Record));
         }
         let all_bytes = self.bytes() - before.bytes + head.bytes;
-        // Alerts have limits of their own, and must be raised however full the other tables are.
-        let grows = head.bytes > before.bytes && table != TableId::ALERTS;
+        // These have limits of their own. Full tables must not keep an alert from being raised, or a run from stopping.
+        let is_exempt = table == TableId::ALERTS || table == TableId::REBALANCE;
+        let grows = head.bytes > before.bytes && !is_exempt;
         if grows && all_bytes > limits::RECORDS_BYTES_MAX as u64 {
             return Err(too_large(
                 "the size of all denylist rules, names, follows and accounts",
