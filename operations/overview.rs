@@ -12,8 +12,9 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{self, Handles, LeaderReadings, Nothing, Overview};
-use ipfs_kit_core::overview::{Contact, Facts, Recorder, last_known};
+use ipfs_kit_core::overview::{Contact, Facts, Recorder, add_alerts, last_known};
 use ipfs_kit_core::proto::Usage;
+use ipfs_kit_core::rebalance::report;
 use ipfs_kit_core::restart::Importance;
 use ipfs_kit_supervision::ChildSpec;
 use tokio::time::{Instant, timeout};
@@ -152,7 +153,9 @@ impl Operations {
     /// A failure needs no report: the age of the last readings shows it.
     async fn ask_leader(&self, cluster: &Cluster) -> Option<LeaderReadings> {
         match cluster.consensus.leader()? {
-            leader if leader == cluster.node => leader_readings(cluster).await.ok(),
+            leader if leader == cluster.node => {
+                leader_readings(cluster, self.parts.now_committed_ms()).await.ok()
+            }
             leader if has_overview(cluster) => {
                 ask::<ops::OverviewReadings>(cluster, leader, &Nothing {}, READINGS_WITHIN)
                     .await
@@ -236,7 +239,8 @@ impl Operations {
     }
 }
 
-async fn leader_readings(cluster: &Cluster) -> Result<LeaderReadings, Failure> {
+/// `now_ms` is cluster time.
+async fn leader_readings(cluster: &Cluster, now_ms: u64) -> Result<LeaderReadings, Failure> {
     let status = cluster.consensus.look().await.map_err(|_| not_leader())?.status;
     if !status.is_leader() {
         return Err(not_leader());
@@ -250,6 +254,7 @@ async fn leader_readings(cluster: &Cluster) -> Result<LeaderReadings, Failure> {
         measured.map(|(node, of)| (*node, of.usage)).collect()
     });
     let planner = cluster.planner.read(|status| *status);
+    let progress = cluster.rebalancing.read(|progress| *progress);
     Ok(LeaderReadings {
         index: cluster.consensus.status.read(|status| status.applied),
         usage,
@@ -257,17 +262,23 @@ async fn leader_readings(cluster: &Cluster) -> Result<LeaderReadings, Failure> {
         repairing: planner.map_or(0, |it| it.repairing as u64),
         repairs_queued: planner.map_or(0, |it| it.queued as u64),
         repair_paused: planner.is_some_and(|it| it.paused.is_some()),
+        rebalance: cluster.consensus.state.read(|state| report::overview(state, progress, now_ms)),
     })
 }
 
 impl Handles<ops::ClusterOverview, Caller> for Operations {
     async fn handle(&self, _: Nothing, caller: Caller) -> Result<Overview, Failure> {
-        match &self.parts.cluster {
+        let mut overview = match &self.parts.cluster {
             Some(cluster) if !self.counts_pins() => {
-                self.overview_from_master(cluster, caller).await
+                self.overview_from_master(cluster, caller).await?
             }
-            _ => self.overview_here(caller.principal.visibility()).await,
+            _ => self.overview_here(caller.principal.visibility()).await?,
+        };
+        // From this node's own copy, so they need no master. On a failure they stay unknown; `alerts.ls` says why.
+        if let Ok(alerts) = self.alert_list() {
+            add_alerts(&mut overview, alerts.items);
         }
+        Ok(overview)
     }
 }
 
@@ -282,6 +293,7 @@ impl Handles<ops::OverviewOfMaster, Caller> for Operations {
 
 impl Handles<ops::OverviewReadings, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<LeaderReadings, Failure> {
-        leader_readings(self.parts.cluster.as_ref().ok_or_else(no_cluster)?).await
+        let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
+        leader_readings(cluster, self.parts.now_committed_ms()).await
     }
 }

@@ -21,7 +21,7 @@ pub const REST_MS: u64 = 240_000;
 /// a pin ends, and three rounds of the collector.
 const COLLECT_MS: u64 = 160_000;
 
-/// How long alerts may take to be raised or cleared, in milliseconds: a regular scan of the planner, and their delays.
+/// How long alerts may take to be raised or cleared, in milliseconds.
 const ALERTS_MS: u64 = 150_000;
 
 /// How long the operator may take to end what was begun.

@@ -70,7 +70,7 @@ fn state(row: &Value) -> String {
     }
 }
 
-fn waiting(wait: RebalanceWait) -> &'static str {
+pub(crate) fn waiting(wait: RebalanceWait) -> &'static str {
     match wait {
         RebalanceWait::Repair => "waiting for repair",
         RebalanceWait::Members => "waiting until all holders are up and stable",

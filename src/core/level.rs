@@ -59,8 +59,6 @@ pub enum Feature {
     FailureReasons,
     /// Masters summarize the states of all pins for other members.
     PinSummary,
-    /// Masters provide the overview for other members.
-    Overview,
     /// Cluster time does not follow large jumps of the masters' clocks until they are confirmed.
     GuardedTime,
     /// Heartbeats say that a member's data directory is on volatile storage.
@@ -81,6 +79,8 @@ pub enum Feature {
     Alerts,
     /// Replicas can be rebalanced.
     Rebalancing,
+    /// Masters provide the overview for other members.
+    Overview,
 }
 
 impl Level {

@@ -105,7 +105,7 @@ pub use names::{
 };
 pub use overview::{
     HealthLevel, LeaderReadings, MemberOverview, MemberState, Overview, OverviewHealth,
-    OverviewPoint, QuorumOverview, SpaceOverview, TransferOverview,
+    OverviewPoint, QuorumOverview, RebalanceOverview, SpaceOverview, TransferOverview,
 };
 pub use paths::{ContentInfo, LsPage, LsRequest, PathRequest};
 pub use pin_add::PinAddRequest;

@@ -6,12 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::access::Visibility;
+use crate::alert::Alert;
 use crate::id::NodeId;
 use crate::limits::READY_LAG_MAX;
 use crate::member::{Cordon, Liveness, Member, MemberSpec, RaftStanding, Role};
 use crate::ops::{
-    LeaderReadings, MemberOverview, MemberState, Overview, PinSummary, QuorumOverview,
-    SpaceOverview, TransferOverview,
+    HealthLevel, LeaderReadings, MemberOverview, MemberState, Overview, PinSummary, QuorumOverview,
+    RebalanceOverview, SpaceOverview, TransferOverview,
 };
 use crate::proto::Usage;
 use crate::query;
@@ -63,6 +64,7 @@ pub struct Facts {
     repairing: u64,
     repairs_queued: u64,
     repair_paused: bool,
+    rebalance: Option<RebalanceOverview>,
     /// Whether the facts lack recent changes although there may be a quorum.
     is_behind: bool,
     /// Whether block writes of a standalone node fail.
@@ -97,6 +99,7 @@ impl Facts {
             repairing: readings.repairing,
             repairs_queued: readings.repairs_queued,
             repair_paused: readings.repair_paused,
+            rebalance: readings.rebalance,
             is_behind: contact.age_ms > CURRENT_MS
                 || readings.index.saturating_sub(state.index()) > READY_LAG_MAX,
             contact: Some(contact),
@@ -164,6 +167,7 @@ impl Facts {
             stale,
             age_ms,
             health: verdict::judge(self),
+            alerts: None,
             quorum: self.quorum(),
             members: self.members.iter().map(row).collect(),
             pins: self.pins,
@@ -200,6 +204,17 @@ pub fn last_known(
         (overview.pins, overview.history) = (last.pins, last.history.clone());
     }
     overview
+}
+
+/// Adds the active alerts, which every member has in its view. A healthy overview becomes degraded if one of them
+/// reports a problem that its counters do not show.
+pub fn add_alerts(overview: &mut Overview, alerts: Vec<Alert>) {
+    if overview.health.level == HealthLevel::Healthy
+        && let Some(health) = verdict::of_alerts(&alerts)
+    {
+        overview.health = health;
+    }
+    overview.alerts = Some(alerts);
 }
 
 /// Rates and the last hour. Its size is limited by the number of members.

@@ -61,6 +61,7 @@ async fn a_worker_shows_the_cluster_and_its_last_known_state() {
                 && it["members"][1]["raft_lag"].is_u64()
                 && it["members"][2]["space"].is_object()
                 && it["stale"] == false
+                && it["alerts"].is_array()
         };
         node.until(&OVERVIEW, is_complete).await;
     }
@@ -74,6 +75,7 @@ async fn a_worker_shows_the_cluster_and_its_last_known_state() {
         let last = worker.until(&OVERVIEW, is_cut_off).await;
         assert_eq!((&last["stale"], &last["health"]["level"]), (&json!(true), &json!("critical")));
         assert_eq!(last["pins"]["by_status"]["pinned"], 3, "{last}");
+        assert_eq!(last["alerts"][0]["kind"], "quorum-lost", "{last}");
         assert!(last["age_ms"].as_u64() > Some(0) && last["transfers"].is_null(), "{last}");
     }
 }

@@ -1,14 +1,21 @@
 //! The overview as text: notices, the main numbers, and the values of the charts.
 
-use ipfs_kit_core::ops::{HealthLevel, Overview, OverviewPoint, TransferOverview};
+use ipfs_kit_core::alert::{Alert, Severity};
+use ipfs_kit_core::ops::{
+    HealthLevel, Overview, OverviewPoint, RebalanceOverview, TransferOverview,
+};
 use ipfs_kit_core::overview::{HISTORY_MS, POINT_MS};
 use ipfs_kit_core::quantity::display_size;
 
 use super::listing::Tone;
 use crate::hint::with_commands;
 use crate::output::display_millis;
+use crate::rebalance::waiting;
 
-/// The lines at the top of every page. Alerts belong here, after the sentence of health.
+/// Most alerts that are shown one by one, so that the lists keep some of the screen.
+const ALERTS_SHOWN_MAX: usize = 3;
+
+/// The lines at the top of every page: the sentence of health, and the alerts that it does not repeat.
 pub(super) fn notices(overview: &Overview) -> Vec<(String, Tone)> {
     let health = &overview.health;
     let tone = match health.level {
@@ -20,6 +27,27 @@ pub(super) fn notices(overview: &Overview) -> Vec<(String, Tone)> {
     let mut notices = vec![(format!("{level}: {}.", health.summary), tone)];
     let remedy = health.remedy.as_deref().map(with_commands);
     notices.extend(remedy.map(|remedy| (format!("Next step: {remedy}"), Tone::Normal)));
+    let active = overview.alerts.iter().flatten();
+    let others: Vec<&Alert> =
+        active.filter(|it| !health.summary.contains(it.cause.as_str())).collect();
+    notices.extend(alerts(&others));
+    notices
+}
+
+fn alerts(all: &[&Alert]) -> Vec<(String, Tone)> {
+    let (mut notices, mut silenced) = (Vec::new(), 0);
+    for alert in all {
+        if alert.silenced {
+            silenced += 1;
+        } else if notices.len() < ALERTS_SHOWN_MAX {
+            let tone = if alert.severity == Severity::Critical { Tone::Bad } else { Tone::Warning };
+            notices.push((format!("Alert {}", alert.summary()), tone));
+        }
+    }
+    let more = (all.len() - notices.len()) as u64 - silenced;
+    let rest = counts(&[(more, "more"), (silenced, "silenced")]);
+    notices
+        .extend(rest.map(|rest| (format!("Alerts: {rest}; see ipfs-kit alerts ls"), Tone::Normal)));
     notices
 }
 
@@ -32,6 +60,10 @@ pub(super) fn fields(overview: &Overview) -> Vec<(&'static str, String)> {
     let transfers = overview.transfers.as_ref();
     fields.push(("Transfers", known(transfers.map(progress))));
     fields.extend(transfers.and_then(repairs).map(|repairs| ("Repairs", repairs)));
+    fields.extend(transfers.and_then(|it| it.rebalance).map(|run| ("Rebalance", rebalance(run))));
+    if overview.quorum.is_some() && overview.alerts.is_none() {
+        fields.push(("Alerts", known(None)));
+    }
     fields
 }
 
@@ -103,6 +135,14 @@ fn repairs(transfers: &TransferOverview) -> Option<String> {
         (transfers.repairs_queued, "queued"),
         (transfers.draining, "on draining members"),
     ])
+}
+
+fn rebalance(run: RebalanceOverview) -> String {
+    let mut parts = vec![format!("{} moved", display_size(run.moved_bytes))];
+    parts.extend(run.remaining_bytes.map(|bytes| format!("{} left", display_size(bytes))));
+    parts.extend(run.remaining_ms.map(|ms| format!("about {}", display_millis(ms))));
+    parts.extend(run.waiting.map(|wait| waiting(wait).to_owned()));
+    parts.join(", ")
 }
 
 /// One series of the history.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ipfs_kit_core::alert::{Alert, AlertKey, AlertKind};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{Overview, PinPage, PinStatusKind};
 use ipfs_kit_core::task::TaskId;
@@ -46,7 +47,7 @@ fn overview(worker: &str) -> Overview {
         "at_ms": NOW_MS, "stale": false, "age_ms": 0, "health": health, "members": members,
         "quorum": {"leader": 1, "term": 3, "has_quorum": true, "voters": 1, "voters_up": 1, "needed": 1},
         "pins": {"by_status": by_status, "unavailable": 0, "under_replicated": 2},
-        "space": space(), "transfers": transfers, "history": history,
+        "space": space(), "transfers": transfers, "history": history, "alerts": [],
     }))
     .unwrap()
 }
@@ -117,6 +118,28 @@ fn the_overview_fits_80_by_24() {
     ];
     assert_shows(&screen, &parts);
     assert!(!screen.contains("Last known"), "{screen}");
+}
+
+#[test]
+fn alerts_and_rebalancing_are_shown() {
+    let alert = |kind, silenced| {
+        let cause = format!("cause {HOSTILE}");
+        Alert {
+            silenced,
+            ..Alert::new(AlertKey { kind, node: None }, cause, String::new(), NOW_MS)
+        }
+    };
+    let mut alerts = vec![alert(AlertKind::DiskFilling, true)];
+    alerts.extend(std::iter::repeat_n(alert(AlertKind::ClockSkew, false), 5));
+    let mut busy = Overview { alerts: Some(alerts), ..overview("w1") };
+    let run = json!({"moved_replicas": 1, "moved_bytes": 100, "waiting": "repair"});
+    busy.transfers.as_mut().unwrap().rebalance = Some(from_value(run).unwrap());
+    let shown = screen(&App::new(busy));
+    assert_eq!(shown.matches(&format!("Alert clock-skew: cause {ESCAPED}")).count(), 3, "{shown}");
+    assert_shows(&shown, &["Alerts: 2 more, 1 silenced", " moved, waiting for repair", "n2 w1"]);
+    assert!(!shown.contains("disk-filling"), "{shown}");
+    let unknown = Overview { alerts: None, ..overview("w1") };
+    assert_shows(&screen(&App::new(unknown)), &["Alerts unknown"]);
 }
 
 #[test]

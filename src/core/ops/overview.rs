@@ -5,7 +5,9 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::rebalance::RebalanceWait;
 use super::status::PinSummary;
+use crate::alert::Alert;
 use crate::id::NodeId;
 use crate::member::{RaftStanding, Role};
 use crate::proto::Usage;
@@ -21,6 +23,8 @@ pub struct Overview {
     pub age_ms: u64,
     /// The most serious problem, or that there is none.
     pub health: OverviewHealth,
+    /// The active alerts, the most urgent first; `None` on a standalone node, and if they are unknown.
+    pub alerts: Option<Vec<Alert>>,
     /// The leader and the quorum; `None` on a standalone node.
     pub quorum: Option<QuorumOverview>,
     /// The members, sorted by number. A standalone node lists itself.
@@ -157,7 +161,7 @@ pub struct TransferOverview {
     pub replicas: u64,
     /// An estimate of the bytes that these still lack, as far as their sizes are known.
     pub bytes_left: u64,
-    /// Pins that are being repaired or moved.
+    /// Pins that are being repaired, or moved off a draining member.
     pub repairing: u64,
     /// Pins that wait for their turn to be repaired or moved.
     pub repairs_queued: u64,
@@ -169,6 +173,23 @@ pub struct TransferOverview {
     pub replicas_per_min: u64,
     /// An estimate of the time left at these rates; `None` if nothing is left, or there is no progress to go by.
     pub time_left_ms: Option<u64>,
+    /// The progress of rebalancing; `None` unless it is running.
+    pub rebalance: Option<RebalanceOverview>,
+}
+
+/// A run of rebalancing that is in progress.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RebalanceOverview {
+    /// Number of completed moves.
+    pub moved_replicas: u64,
+    /// Total size of the completed moves, in bytes.
+    pub moved_bytes: u64,
+    /// An estimate of the bytes left in the current phase; `None` while the leader counts the pins.
+    pub remaining_bytes: Option<u64>,
+    /// How long those bytes take at the run's average rate, in milliseconds.
+    pub remaining_ms: Option<u64>,
+    /// Why it begins no move at the moment.
+    pub waiting: Option<RebalanceWait>,
 }
 
 /// 30 seconds of a cluster's history.
@@ -203,4 +224,6 @@ pub struct LeaderReadings {
     pub repairs_queued: u64,
     /// Whether repair is paused because many holders disappeared at once.
     pub repair_paused: bool,
+    /// The progress of rebalancing; `None` unless it is running.
+    pub rebalance: Option<RebalanceOverview>,
 }

@@ -105,6 +105,7 @@ impl Rates {
             bytes_per_s: scaled(bytes, 1000, span_ms).unwrap_or(0),
             replicas_per_min: scaled(replicas, 60_000, span_ms).unwrap_or(0),
             time_left_ms,
+            rebalance: facts.rebalance,
         }
     }
 }

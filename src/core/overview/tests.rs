@@ -1,10 +1,15 @@
 //! Health, rates and history of a cluster with one master and two workers.
 
 use super::*;
+use crate::alert::{AlertKey, AlertKind};
 use crate::command::Op;
 use crate::fixture::{World, pin_spec};
-use crate::ops::HealthLevel;
+use crate::level::Level;
 use crate::pin::{PinSpec, ReplicaState};
+use crate::rebalance::driver::Progress;
+use crate::rebalance::report;
+use crate::rebalance::rows::RebalanceStep;
+use crate::setting::Setting;
 
 const WALL_MS: u64 = 1_800_000_000_000;
 
@@ -137,4 +142,35 @@ fn without_a_quorum_the_last_known_state_has_its_age() {
 
     let unanswered = last_known(members, contact(&[]), None, WALL_MS);
     assert_eq!((unanswered.health.level, unanswered.pins), (HealthLevel::Unknown, None));
+}
+
+#[test]
+fn an_alert_degrades_the_health_unless_it_is_silenced_or_the_counters_know_better() {
+    let world = replicated();
+    let level = |kind, silenced| {
+        let alert = Alert::new(AlertKey { kind, node: None }, "cause".into(), "hint".into(), 0);
+        let mut overview = overview(&facts(&world, contact(&[]), 0));
+        add_alerts(&mut overview, vec![Alert { silenced, ..alert }]);
+        assert_eq!(overview.alerts.map(|alerts| alerts.len()), Some(1));
+        overview.health.level
+    };
+    assert_eq!(level(AlertKind::CorruptBlocks, false), HealthLevel::Degraded);
+    assert_eq!(level(AlertKind::CorruptBlocks, true), HealthLevel::Healthy);
+    assert_eq!(level(AlertKind::PinsUnavailable, false), HealthLevel::Healthy);
+}
+
+#[test]
+fn rebalancing_is_shown_while_it_runs() {
+    let mut world = replicated();
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    let mut remaining_after = |step| {
+        world.run(Op::Rebalance(step));
+        let progress = Progress { waiting: None, remaining_bytes: Some(700) };
+        let rebalance = report::overview(&world.state, progress, 0);
+        let readings = LeaderReadings { rebalance, ..LeaderReadings::default() };
+        let facts = Facts::of_master(&world.state, contact(&[]), &readings, Visibility::All);
+        overview(&facts).transfers.unwrap().rebalance.map(|run| run.remaining_bytes)
+    };
+    assert_eq!(remaining_after(RebalanceStep::Start { automatic: false }), Some(Some(700)));
+    assert_eq!(remaining_after(RebalanceStep::Stop), None);
 }

@@ -1,6 +1,7 @@
 //! The sentence of health: the most serious problem, its cause and its remedy.
 
 use super::Facts;
+use crate::alert::{Alert, AlertKind};
 use crate::hint::Step;
 use crate::member::Role;
 use crate::ops::HealthLevel::{self, Critical, Degraded, Healthy, Unknown};
@@ -24,6 +25,21 @@ pub(super) fn judge(facts: &Facts) -> OverviewHealth {
         };
         OverviewHealth { level: Healthy, summary: summary.into(), remedy: None }
     })
+}
+
+/// The problem of the first alert that is not silenced, and whose condition [`judge`] does not check.
+pub(super) fn of_alerts(alerts: &[Alert]) -> Option<OverviewHealth> {
+    // The facts about these are newer than their alerts, and count only the caller's pins.
+    let judged = [
+        AlertKind::QuorumLost,
+        AlertKind::QuorumAtRisk,
+        AlertKind::PinsUnavailable,
+        AlertKind::PinsUnderReplicated,
+        AlertKind::RepairPaused,
+        AlertKind::MemberLost,
+    ];
+    let alert = alerts.iter().find(|alert| !alert.silenced && !judged.contains(&alert.kind))?;
+    problem(Degraded, format!("The alert {} is active: {}", alert.kind, alert.cause), &alert.hint)
 }
 
 fn problem(level: HealthLevel, summary: String, remedy: &str) -> Option<OverviewHealth> {

@@ -7,7 +7,7 @@ use super::rows::{MoveReason, RebalanceRun, ReplicaMove};
 use super::search::{Found, SLICE, Search};
 use crate::access::Visibility;
 use crate::id::{Cid, NodeId};
-use crate::ops::{MemberBalance, MoveTotal, RebalancePlan, RebalanceStatus};
+use crate::ops::{MemberBalance, MoveTotal, RebalanceOverview, RebalancePlan, RebalanceStatus};
 use crate::setting::config::Key;
 use crate::state::ClusterState;
 
@@ -158,4 +158,16 @@ pub fn status(
         moving,
         moves,
     }
+}
+
+/// What the overview shows of [`status`]. It names no pin, so every caller may see it.
+pub fn overview(
+    state: &ClusterState,
+    progress: Progress,
+    now_ms: u64,
+) -> Option<RebalanceOverview> {
+    let RebalanceStatus { run, waiting, remaining_bytes, remaining_ms, .. } =
+        status(state, progress, now_ms, Visibility::All);
+    let RebalanceRun { moved_replicas, moved_bytes, .. } = run.filter(RebalanceRun::is_running)?;
+    Some(RebalanceOverview { moved_replicas, moved_bytes, remaining_bytes, remaining_ms, waiting })
 }
