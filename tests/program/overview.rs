@@ -71,11 +71,14 @@ async fn a_worker_shows_the_cluster_and_its_last_known_state() {
         [(second, json!(["up", "away", "up"])), (first, json!(["away", "away", "up"]))]
     {
         master.kill().await;
-        let is_cut_off = |it: &Value| it["quorum"]["has_quorum"] == false && states(it) == left;
+        let is_cut_off = |it: &Value| {
+            it["quorum"]["has_quorum"] == false
+                && states(it) == left
+                && it["alerts"][0]["kind"] == "quorum-lost"
+        };
         let last = worker.until(&OVERVIEW, is_cut_off).await;
         assert_eq!((&last["stale"], &last["health"]["level"]), (&json!(true), &json!("critical")));
         assert_eq!(last["pins"]["by_status"]["pinned"], 3, "{last}");
-        assert_eq!(last["alerts"][0]["kind"], "quorum-lost", "{last}");
         assert!(last["age_ms"].as_u64() > Some(0) && last["transfers"].is_null(), "{last}");
     }
 }
