@@ -8,6 +8,7 @@ mod cache;
 mod cluster;
 mod configuration;
 mod dag;
+mod dashboard;
 mod files;
 mod follows;
 mod gateway;
@@ -36,6 +37,7 @@ pub use configuration::ClusterConfigCommand;
 pub use dag::{
     BlockCommand, DagCommand, DagExportArgs, DagGetArgs, DagImportArgs, PutArgs, StoreCommand,
 };
+pub use dashboard::DashboardArgs;
 pub use files::{AckArg, AddArgs, CatArgs, GetArgs, LsArgs};
 pub use follows::{FollowArgs, UnfollowArgs};
 pub use gateway::{DenyCommand, NameCommand};
@@ -99,6 +101,8 @@ pub enum ClientCommand {
     Status,
     /// Watch the cluster in a terminal: health, members, pins and tasks
     Top,
+    /// Print a link that logs a browser in to the web dashboard
+    Dashboard(DashboardArgs),
     /// Stop the node that runs in the data directory, and wait until it has exited
     Stop,
     /// Add and pin files and directories

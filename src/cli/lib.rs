@@ -36,6 +36,7 @@ pub mod client;
 mod cluster;
 mod configuration;
 mod dag;
+mod dashboard;
 pub mod demo;
 mod deny;
 mod doctor;
@@ -189,6 +190,7 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
     match command {
         ClientCommand::Status => status::status(session).await,
         ClientCommand::Top => top::run(session).await,
+        ClientCommand::Dashboard(args) => dashboard::run(session, args).await,
         ClientCommand::Add(args) => add::run(session, args).await,
         ClientCommand::Get(args) => read::get(session, args).await,
         ClientCommand::Cat(args) => read::cat(session, args).await,

@@ -44,6 +44,16 @@ impl<W: Write> Session<W> {
         matches!(address, config::ApiAddress::Tcp(_)).then(|| address.url(has_tls))
     }
 
+    /// The flags that every command understands.
+    pub fn globals(&self) -> &Globals {
+        &self.globals
+    }
+
+    /// The settings of the data directory, which are not the node's if `--api` names another.
+    pub fn settings(&self) -> &config::Settings {
+        &self.settings
+    }
+
     /// How much to say on standard error.
     pub fn verbosity(&self) -> Verbosity {
         self.globals.verbosity()

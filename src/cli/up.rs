@@ -6,6 +6,8 @@ use std::time::Duration;
 use ipfs_kit_actors::cluster::monitoring::Expelled;
 use ipfs_kit_actors::node::Ended;
 use ipfs_kit_adapters::service_manager::ServiceManager;
+use ipfs_kit_client::folder::TOKEN_FILE;
+use ipfs_kit_client::login;
 use ipfs_kit_config as config;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_engine::{self as engine, DiskMaker, Running};
@@ -14,10 +16,10 @@ use super::args::{Globals, UpArgs};
 use super::engine_error::{COPIED, engine_error};
 use super::error::{CliError, Done, Halt};
 use super::local_cluster::{self, LocalCluster, Timing};
-use super::log;
 use super::output::Output;
 use super::plain::say;
 use super::signals::StopSignals;
+use super::{dashboard, log};
 
 /// Runs the command; must run within a `LocalSet`.
 pub async fn run(
@@ -221,6 +223,7 @@ async fn dev(output: &mut Output<impl Write>) -> Result<Done, Halt> {
     let mut stop = StopSignals::new()?;
     let mut cluster = LocalCluster::new()?;
     cluster.set_variable("IPFS_KIT_GATEWAY_LISTEN", "127.0.0.1:0");
+    cluster.set_variable("IPFS_KIT_DASHBOARD_LISTEN", "127.0.0.1:0");
     let mut tell = |line: String| say(&line);
     let started = tokio::select! {
         biased;
@@ -233,6 +236,13 @@ async fn dev(output: &mut Output<impl Write>) -> Result<Done, Halt> {
         return Err(error.into());
     }
     output.prose(&cluster.endpoints())?;
+    // That of a master, which can run every action.
+    if let Some(folder) = cluster.nodes().first().map(local_cluster::LocalNode::folder)
+        && let Some(address) = login::address(folder)
+    {
+        let link = dashboard::link(&address.url(false), &folder.join(TOKEN_FILE))?;
+        output.line(&format!("dashboard at {link}"))?;
+    }
     output.prose("Ctrl-C stops it and removes everything\n")?;
     output.flush()?;
     stop.received().await;

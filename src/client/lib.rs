@@ -16,6 +16,7 @@ pub mod handover;
 pub mod ipfs_cluster;
 pub mod left_out;
 pub mod link;
+pub mod login;
 pub mod open_folder;
 pub mod pipe;
 pub mod proof;

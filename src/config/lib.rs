@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 pub use address::{ApiAddress, GatewayUrl, HostPort};
 pub use cluster_api::ClusterApiSettings;
+pub use dashboard::DashboardSettings;
 pub use edit::with_setting;
 pub use error::{ConfigError, Problem};
 pub use file::yaml_message;
@@ -34,6 +35,7 @@ pub use write::{file_without, help_text, initial_file};
 
 pub mod address;
 mod cluster_api;
+mod dashboard;
 mod edit;
 mod error;
 mod file;
@@ -80,6 +82,8 @@ pub struct Settings {
     pub kubo: KuboSettings,
     /// ipfs-cluster's REST API.
     pub cluster_api: ClusterApiSettings,
+    /// The web dashboard.
+    pub dashboard: DashboardSettings,
     /// The IPFS swarm.
     pub ipfs: IpfsSettings,
     /// Disk.

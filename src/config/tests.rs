@@ -75,6 +75,7 @@ fn listener(path: &str) -> [&'static str; 3] {
         "tls_certificate" | "tls_key" => ["/a", "/b", "/c"],
         "requests" => ["1", "2", "3"],
         "require_token" => ["true", "false", "true"],
+        "session" => ["1m", "1h", "7d"],
         _ => panic!("no sample for {path}"),
     }
 }
@@ -108,7 +109,7 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "cluster_api.requests" => ["1", "2", "3"][variant],
         "labels" => ["gpu", "arm64,gpu", "ssd"][variant],
         _ if path.starts_with("kubo.") || path.starts_with("pinning.") => listener(path)[variant],
-        "gateway.listen" => listener(path)[variant],
+        _ if path.starts_with("dashboard.") || path == "gateway.listen" => listener(path)[variant],
         "api.origins" | "gateway.domains" | "gateway.dnslink" | "gateway.origins"
         | "gateway.proxies" => ["a", "b,c", "d"][variant],
         "gateway.fetch" | "gateway.routing" | "gateway.dns" | "gateway.access_log" => {

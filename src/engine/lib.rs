@@ -33,6 +33,7 @@ use tokio_util::sync::CancellationToken;
 
 mod addresses;
 mod cluster_api;
+mod dashboard;
 mod entering;
 mod error;
 mod exposure;
@@ -224,6 +225,7 @@ async fn interfaces(
     let mut listeners: Vec<OwnListener> = gateway.into_iter().chain(kubo).collect();
     listeners.extend(cluster_api::listen(settings, Arc::clone(&tokens)).await?);
     listeners.extend(pinning::listen(settings, Arc::clone(&tokens)).await?);
+    listeners.extend(dashboard::listen(settings, Arc::clone(&tokens)).await?);
     let meters = listeners.iter().map(|listener| listener.meter.clone()).collect();
     let api = interface::api_interface(settings, Rc::clone(front), tokens, meters);
     Ok((listeners.into_iter().map(OwnListener::interface).chain([api]).collect(), url))

@@ -247,4 +247,34 @@ pub(super) const LISTENERS: &[Key] = &[
         "1024",
         "ipfs-cluster REST requests in progress; more get status 429.",
     ),
+    key(
+        "dashboard.listen",
+        Form::Api,
+        "",
+        "Address of the web dashboard, such as 127.0.0.1:4703; empty means off. It requires a login on every address.",
+    ),
+    key(
+        "dashboard.session",
+        Form::Duration(60 * SECOND_MS, 30 * DAY_MS),
+        "12h",
+        "How long a login to the dashboard lasts.",
+    ),
+    key(
+        "dashboard.tls_certificate",
+        Form::File,
+        "",
+        "Certificate chain in PEM format; the dashboard then speaks only HTTPS. It is reloaded when it changes.",
+    ),
+    key(
+        "dashboard.tls_key",
+        Form::File,
+        "",
+        "Private key of dashboard.tls_certificate, in PEM format.",
+    ),
+    key(
+        "dashboard.requests",
+        Form::Count(1, 1 << 20),
+        "256",
+        "Dashboard requests in progress, including one for each visible page; more get status 429.",
+    ),
 ];

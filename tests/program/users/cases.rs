@@ -177,6 +177,17 @@ const PINNING: &[Row] = &[
     ("POST /pins/{requestid}", Pin, Plain),
 ];
 
+const DASHBOARD: &[Row] = &[
+    ("GET /api/download/{cid}", Read, Plain),
+    ("GET /api/export/{format}", Read, Plain),
+    ("GET /api/live", Read, Endless),
+    // `all` adds a call of each of its operations.
+    ("POST /api/call/{operation}", Read, Plain),
+    ("POST /api/login", Read, Plain),
+    ("POST /api/logout", Read, Plain),
+    ("PUT /api/upload", Pin, Plain),
+];
+
 /// The routes that need no token, wherever they listen.
 pub const PROBES: [(Api, &str); 3] =
     [(Api::Native, "GET /healthz"), (Api::Native, "GET /readyz"), (Api::Cluster, "GET /health")];
@@ -187,6 +198,7 @@ fn rows(api: Api) -> &'static [Row] {
         Api::Kubo => KUBO,
         Api::Cluster => CLUSTER,
         Api::Pinning => PINNING,
+        Api::Dashboard => DASHBOARD,
     }
 }
 
@@ -194,8 +206,10 @@ fn case(api: Api, &(line, need, form): &Row, targets: &Targets) -> Case {
     let values = [
         ("{absent}", ABSENT),
         ("{cid}", CID),
+        ("{format}", "jsonl"),
         ("{name}", "ping"),
         ("{namespace}", "ipfs"),
+        ("{operation}", "whoami"),
         ("{other}", targets.other.as_str()),
         ("{path}", CID),
         ("{peer}", targets.peer.as_str()),
@@ -210,7 +224,7 @@ fn case(api: Api, &(line, need, form): &Row, targets: &Targets) -> Case {
     let prefix = match api {
         Api::Native => " /api/v1/",
         Api::Kubo => " /api/v0/",
-        Api::Cluster | Api::Pinning => " /",
+        Api::Cluster | Api::Pinning | Api::Dashboard => " /",
     };
     // A request for a pin, which also serves as the content of a file.
     let has_body = form == Upload || (api != Api::Kubo && line.starts_with('P'));
@@ -231,7 +245,11 @@ pub fn routes(targets: &Targets) -> Vec<Case> {
 pub fn all(targets: &Targets) -> Vec<Case> {
     let call =
         |info: &ops::OpInfo| Case { need: info.need_of_clients(), ..Case::call(info.name, "?") };
-    ops::ALL.iter().map(call).chain(routes(targets)).collect()
+    let of_dashboard = ipfs_kit_api_dashboard::OPERATIONS.iter().map(|name| {
+        let need = ops::find(name).unwrap().need_of_clients();
+        Case { need, ..Case::new(Api::Dashboard, &format!("POST /api/call/{name}"), "?") }
+    });
+    ops::ALL.iter().map(call).chain(of_dashboard).chain(routes(targets)).collect()
 }
 
 /// The paths of all Kubo commands below this one, and of the groups that contain them.
@@ -273,6 +291,11 @@ async fn declared(client: &Client<'_>, api: Api) -> BTreeSet<String> {
             }
         }
         Api::Cluster => routes.extend(ipfs_kit_api_cluster::ROUTES.iter().map(line)),
+        Api::Dashboard => {
+            routes.extend(
+                ipfs_kit_api_dashboard::routes().map(|(method, path)| format!("{method} {path}")),
+            );
+        }
         Api::Pinning => {
             routes.extend(ipfs_kit_api_pinning::ROUTES.iter().map(line));
             // This API does not dispatch through its table, so the other methods are tried.

@@ -1,4 +1,4 @@
-//! Requests to the four APIs of a node, and the form in which each API refuses one.
+//! Requests to the APIs of a node, and the form in which each API refuses one.
 
 use ipfs_kit_api_testkit::http_client;
 use ipfs_kit_core::access::{Need, Scope};
@@ -15,10 +15,12 @@ pub enum Api {
     Kubo,
     Cluster,
     Pinning,
+    Dashboard,
 }
 
 impl Api {
-    pub const ALL: [Self; 4] = [Self::Native, Self::Kubo, Self::Cluster, Self::Pinning];
+    pub const ALL: [Self; 5] =
+        [Self::Native, Self::Kubo, Self::Cluster, Self::Pinning, Self::Dashboard];
 
     fn address_file(self) -> &'static str {
         match self {
@@ -26,13 +28,14 @@ impl Api {
             Self::Kubo => "kubo.addr",
             Self::Cluster => "cluster_api.addr",
             Self::Pinning => "pinning.addr",
+            Self::Dashboard => "dashboard.addr",
         }
     }
 
     /// How a response of this API states an error code.
     fn code(self, code: &str) -> String {
         match self {
-            Self::Native => format!(r#""code":"{code}""#),
+            Self::Native | Self::Dashboard => format!(r#""code":"{code}""#),
             Self::Kubo => format!("({code})"),
             Self::Cluster => format!(r#""error_code":"{code}""#),
             Self::Pinning => format!(r#""reason":"{code}""#),
@@ -167,8 +170,25 @@ impl<'a> Client<'a> {
 
     /// Sends a request with a bearer token, or with none if `token` is empty.
     pub async fn send(&self, case: &Case, token: &str) -> Response {
-        let request = self.request(case);
+        let mut request = self.request(case);
+        if case.api == Api::Dashboard {
+            request = self.with_session(request, token).await;
+        }
         finish(case, if token.is_empty() { request } else { request.bearer_auth(token) }).await
+    }
+
+    /// Adds the session that the dashboard gives for a token, if it gives one.
+    async fn with_session(
+        &self,
+        request: reqwest::RequestBuilder,
+        token: &str,
+    ) -> reqwest::RequestBuilder {
+        let login = self.request(&Case::new(Api::Dashboard, "POST /api/login", ""));
+        let response = login.bearer_auth(token).send().await.unwrap();
+        let Some(cookie) = response.headers().get("set-cookie") else { return request };
+        let cookie = cookie.to_str().unwrap().split(';').next().unwrap().to_owned();
+        let session: Value = serde_json::from_str(&response.text().await.unwrap()).unwrap();
+        request.header("cookie", cookie).header("x-csrf-token", session["csrf"].as_str().unwrap())
     }
 
     /// Sends a request with the token as the password of basic authentication.

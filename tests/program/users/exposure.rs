@@ -23,10 +23,10 @@ fn every_listener_is_known_to_these_tests() {
     let mut sections: Vec<&str> = paths.collect();
     sections.sort_unstable();
     // The gateway and the IPFS swarm are public. Any other needs rows in `cases`.
-    assert_eq!(sections, ["api", "cluster_api", "gateway", "ipfs", "kubo", "pinning"]);
+    assert_eq!(sections, ["api", "cluster_api", "dashboard", "gateway", "ipfs", "kubo", "pinning"]);
 }
 
-/// The native API and the Pinning Service API need a token on every address; the other two follow this rule.
+/// The native API, the Pinning Service API and the dashboard need a token on every address; the other two follow this rule.
 #[test]
 fn only_loopback_and_unix_sockets_allow_anonymous_callers() {
     let rule = |address: &str| Anonymous::if_local(&address.parse::<ApiAddress>().unwrap());

@@ -48,6 +48,7 @@ async fn assert_not_listed(client: &Client<'_>, users: &Users) {
         Case::new(Api::Cluster, "GET /allocations", ""),
         Case::new(Api::Cluster, "GET /pins", ""),
         Case::new(Api::Pinning, "GET /pins?status=queued,pinning,pinned,failed", ""),
+        Case::new(Api::Dashboard, "POST /api/call/pin.ls", r#"{"limit":10}"#),
     ] {
         let own = client.send(&case, &users.alice).await;
         assert!(own.text().contains(CID), "{own:?}");
@@ -98,7 +99,7 @@ async fn assert_kept_apart(client: &Client<'_>, admin: &Node, users: &Users) {
     let directory = json!({ "path": format!("/docs/{CLAIM_NAME}"), "parents": true }).to_string();
     client.send(&Case::call("files.mkdir", &directory), alice).await.json();
     let before = owned(client, alice).await;
-    assert!(before.0.len() == Api::ALL.len() && before.1.is_string(), "{before:?}");
+    assert!(before.0.len() == Api::ALL.len() - 1 && before.1.is_string(), "{before:?}");
 
     assert_not_listed(client, users).await;
     assert_not_found(client, bob, &targets).await;

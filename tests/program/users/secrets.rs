@@ -33,6 +33,7 @@ async fn no_token_is_in_a_log_or_a_listing() {
         Case::new(Api::Kubo, "POST /api/v0/config/show", ""),
         Case::new(Api::Cluster, "GET /pins", ""),
         Case::new(Api::Pinning, "GET /pins", ""),
+        Case::new(Api::Dashboard, "POST /api/login", ""),
     ] {
         for token in [&valid, &expired, &revoked, &of_worker.operator()] {
             shown.push((case.path.clone(), of_worker.send(&case, token).await.body));

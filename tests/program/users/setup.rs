@@ -21,10 +21,11 @@ pub const SWARM: [(&str, &str); 2] =
     [("IPFS_KIT_IPFS_NETWORK", "local"), ("IPFS_KIT_IPFS_LISTEN", "/ip4/127.0.0.1/tcp/0")];
 
 const ANY_PORT: &str = "127.0.0.1:0";
-const LISTENERS: [(&str, &str); 3] = [
+const LISTENERS: [(&str, &str); 4] = [
     ("IPFS_KIT_KUBO_LISTEN", ANY_PORT),
     ("IPFS_KIT_CLUSTER_API_LISTEN", ANY_PORT),
     ("IPFS_KIT_PINNING_LISTEN", ANY_PORT),
+    ("IPFS_KIT_DASHBOARD_LISTEN", ANY_PORT),
 ];
 
 /// Creates and runs a node. Without options for `init` it is standalone.
@@ -81,7 +82,7 @@ pub struct Targets {
     pub peer: String,
 }
 
-/// Claims [`CID`] through each API. Some routes check the scope only after they have found the caller's claim.
+/// Claims [`CID`] through each API but the dashboard, whose claims are those of the native API. Some routes check the scope only after they have found the caller's claim.
 pub async fn seed(client: &Client<'_>, master: &Node, token: &str) -> Targets {
     let send = async |api: Api, line: &str, body: &str| {
         client.send(&Case::new(api, line, body), token).await.json()

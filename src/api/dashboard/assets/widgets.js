@@ -1,0 +1,142 @@
+// The parts that pages are made of.
+
+import { member, now } from "./api.js";
+import { h, href } from "./dom.js";
+import { UNKNOWN, bytes, dateTime, duration, sentence, words } from "./format.js";
+
+const TONES = {
+  good: ["healthy", "up", "pinned", "succeeded", "holds", "finished"],
+  busy: ["pinning", "fetching", "running", "leased", "publishing", "draining", "moving_in", "moving_out", "starting"],
+  warn: ["degraded", "warning", "partial", "away", "cordoned", "expired", "incomplete", "restarting"],
+  bad: ["critical", "lost", "failed"],
+};
+
+export const toneOf = (name) => Object.keys(TONES).find((tone) => TONES[tone].includes(name)) ?? "idle";
+export const status = (name, label = words(name)) => h(`span.status.${toneOf(name)}`, label);
+export const muted = (...text) => h("span.muted", text);
+export const empty = (...text) => h("p.empty", text);
+export const link = (page, parameters, ...text) => h("a", { href: href(page, parameters) }, text);
+
+export const ICONS = {
+  good: "M7.5 12.5l3 3 6-6.5",
+  warn: "M12 7v6m0 3.5v.01",
+  bad: "M8.5 8.5l7 7m0-7-7 7",
+  idle: "M8 12h8",
+  directory: "M3 7a2 2 0 0 1 2-2h4l2 2.5h8a2 2 0 0 1 2 2V17a2 2 0 0 1-2 2H5a2 2 0 0 1-2-2z",
+  file: "M14 3H7a2 2 0 0 0-2 2v14a2 2 0 0 0 2 2h10a2 2 0 0 0 2-2V8zm0 0v5h5",
+  theme: "M12 4a8 8 0 1 0 0 16 8 8 0 0 0 0-16v16m0-12 5.5-1.5M12 12l7.5-2M12 16l7.5-2",
+  logout: "M10 4H6a2 2 0 0 0-2 2v12a2 2 0 0 0 2 2h4m5-12 4 4-4 4m4-4H9",
+};
+
+export const icon = (name) => h("svg.icon", { viewBox: "0 0 24 24", "aria-hidden": "true" }, h("path", { d: ICONS[name] }));
+
+// Text of the node, in which `this` is a command or a setting.
+export const prose = (text) => sentence(text).split("`").map((part, at) => (at % 2 ? h("code", part) : part));
+
+export const shortCid = (cid) => h("span.cid", { title: cid }, cid.length > 20 ? `${cid.slice(0, 8)}…${cid.slice(-8)}` : cid);
+
+export function memberLink(node, name = member(node)?.name) {
+  return node == null ? (name ?? UNKNOWN) : link("member", { node }, name || `n${node}`);
+}
+
+export function when(ms) {
+  if (ms == null) return UNKNOWN;
+  const age = now() - ms;
+  return h("time", { title: dateTime(ms) }, age < -5000 ? `in ${duration(-age)}` : `${duration(age)} ago`);
+}
+
+export function failure({ message, hint, code }) {
+  return h("div.failure", { role: "alert" }, h("strong", prose(message)), hint && h("p", prose(hint)), code && h("code", code));
+}
+
+// The view of a result of `attempt`, or its failure.
+export const outcome = (result, view) => (result.error ? failure(result.error) : view(result.value));
+
+export function heading(title, { parent, detail, actions } = {}) {
+  const trail = parent && [link(parent, {}, sentence(parent)), h("span.slash", { "aria-hidden": "true" }, "/")];
+  return h("div.heading", h("div.title", trail, h("h1", title), detail), h("div.actions", actions));
+}
+
+export function panel(title, body, aside) {
+  return h("section.panel", { key: title }, h("div.panel-head", h("h2", title), h("div.actions", aside)), body);
+}
+
+// A keyboard can scroll only what can take the focus.
+export const scroller = (label, ...body) => h("div.scroll", { tabindex: 0, role: "group", "aria-label": label }, body);
+
+// A column is [title, cell, classes]: `num` aligns right, `wide` hides it on phones, and `text` lets it wrap.
+export function table(label, columns, rows, { key, none = "None" } = {}) {
+  if (!rows.length) return empty(none);
+  const shown = columns.filter(Boolean);
+  const tag = (name, classes) => (classes ? `${name}.${classes}` : name);
+  const head = shown.map(([title, , classes]) => h(tag("th", classes), { scope: "col" }, title || h("span.unseen", "Actions")));
+  const row = (item) => h("tr", { key: key?.(item) }, shown.map(([, cell, classes]) => h(tag("td", classes), cell(item))));
+  return scroller(label, h("table", h("thead", h("tr", head)), h("tbody", rows.map(row))));
+}
+
+export const facts = (pairs) => h("dl.facts", pairs.filter(Boolean).map(([name, value]) => h("div", h("dt", name), h("dd", value))));
+
+// Parts are [tone, amount]. Its numbers are always beside it as text.
+export function bar(parts, total) {
+  const part = ([tone, amount]) => amount > 0 && h(`span.${tone}`, { vars: { share: `${(100 * amount) / total}%` } });
+  return h("span.bar", { "aria-hidden": "true" }, total > 0 && parts.map(part));
+}
+
+export function progress(done, total, tone = "busy") {
+  const percent = total ? Math.min(100, Math.floor((100 * done) / total)) : 0;
+  return h("span.gauge", bar([[tone, percent]], 100), h("span", `${percent}%`));
+}
+
+export function disk(space) {
+  if (!space) return UNKNOWN;
+  const total = space.used_bytes + space.free_bytes;
+  const tone = space.used_bytes > 0.95 * total ? "bad" : space.used_bytes > 0.85 * total ? "warn" : "accent";
+  return h("span", { title: `${bytes(space.used_bytes)} of ${bytes(total)}` }, progress(space.used_bytes, total, tone));
+}
+
+// Links that set one parameter of a page. Choices are [value, label, count].
+export function chips(label, page, query, name, choices) {
+  const chip = ([value, text, amount]) => {
+    const current = (query[name] ?? "") === value && "true";
+    const target = href(page, { ...query, after: null, [name]: value });
+    return h("a", { href: target, "aria-current": current }, text, amount != null && h("span", amount));
+  };
+  return h("nav.chips", { "aria-label": label }, choices.map(chip));
+}
+
+// A form whose fields become parameters in the URL.
+export function filters(page, query, ...fields) {
+  const onsubmit = (event) => {
+    event.preventDefault();
+    const target = href(page, { ...query, after: null, ...Object.fromEntries(new FormData(event.target)) });
+    if (target === location.hash) dispatchEvent(new Event("hashchange"));
+    else location.hash = target;
+  };
+  return h("form.filters", { onsubmit }, fields);
+}
+
+export function input(name, label, query, placeholder = label) {
+  return h("input", { name, "aria-label": label, placeholder, value: query[name] ?? "", spellcheck: "false", autocomplete: "off" });
+}
+
+export function pager(page, query, next) {
+  if (next == null && !query.after) return null;
+  const step = (after, text) => h("a.button", { href: href(page, { ...query, after }) }, text);
+  return h("div.pager", query.after && step(null, "First page"), next != null && step(next, "Next page"));
+}
+
+export function alertList(alerts) {
+  const item = (alert) => {
+    const age = muted(alert.silenced && "silenced · ", when(alert.raised_ms));
+    const title = h("div.line", status(alert.severity, sentence(words(alert.kind))), h("span.unseen", alert.severity), age);
+    return h("li", { key: `${alert.kind} ${alert.node}` }, title, h("p", prose(alert.cause)), h("p.muted", prose(alert.hint)));
+  };
+  return h("ul.alerts", alerts.map(item));
+}
+
+export function eventText({ message, cid, task, node }) {
+  const text = sentence(cid ? message.replace(cid, `${cid.slice(0, 8)}…${cid.slice(-8)}`) : message);
+  if (cid) return link("pin", { cid }, text);
+  if (task != null) return link("task", { id: task }, text);
+  return member(node) ? link("member", { node }, text) : text;
+}
