@@ -101,13 +101,10 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "gateways" | "ipfs.routers" => {
             ["https://a", "http://b:1/c,https://d", "https://e"][variant]
         }
-        "cluster_api.listen" => ["127.0.0.1:1", "unix:/s", "0.0.0.0:3"][variant],
-        "cluster_api.require_token" => ["true", "false", "true"][variant],
-        "cluster_api.origins" => ["a", "b,c", "d"][variant],
-        "cluster_api.tls_certificate" | "cluster_api.tls_key" => ["/a", "/b", "/c"][variant],
-        "cluster_api.requests" => ["1", "2", "3"][variant],
         "labels" => ["gpu", "arm64,gpu", "ssd"][variant],
-        _ if path.starts_with("kubo.") || path.starts_with("pinning.") => listener(path)[variant],
+        _ if ["kubo.", "pinning.", "cluster_api."].iter().any(|it| path.starts_with(it)) => {
+            listener(path)[variant]
+        }
         "gateway.listen" => listener(path)[variant],
         "api.origins" | "gateway.domains" | "gateway.dnslink" | "gateway.origins"
         | "gateway.proxies" => ["a", "b,c", "d"][variant],
