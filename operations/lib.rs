@@ -25,6 +25,7 @@ use tokio::time::Instant;
 use tallies::Tallies;
 
 mod adding;
+mod alerts;
 mod announcing;
 mod audit;
 mod authentication;
@@ -41,6 +42,7 @@ mod content;
 mod dag;
 mod deny;
 mod denylist;
+mod events;
 mod files;
 mod follows;
 mod handle;
@@ -57,6 +59,7 @@ mod members;
 mod metrics;
 mod moves;
 mod names;
+mod overview;
 mod own_pins;
 mod pin_progress;
 mod pins;
@@ -65,6 +68,7 @@ mod quotas;
 mod raft;
 mod reach;
 mod reader;
+mod rebalance;
 mod records;
 mod refs;
 mod refusals;
@@ -111,6 +115,8 @@ pub struct Operations {
     dialled: Shared<BTreeMap<NodeId, Instant>>,
     /// Pins as they were counted a moment ago.
     tallies: Shared<Option<(Instant, Tallies)>>,
+    /// The history of the overview, and its last answers.
+    overview: Mutex<overview::Memory>,
     /// The lists that jobs have read last: every item of a fan-out needs the same one.
     lists: Shared<VecDeque<(Cid, List)>>,
     /// Read from computing an expiry until its commit, and written to confirm a clock jump. An expiry that was computed
@@ -138,6 +144,10 @@ pub struct Operations {
     own_activity: Shared<Activity>,
     /// The queue of edits to mutable files, and the turns to commit them.
     files: files::queue::Files,
+    /// Reports, restarts and the decoded table, for alerts.
+    alerts: alerts::memory::Memory,
+    /// Held while a plan of rebalancing is computed.
+    rebalance_plan_lock: Mutex<()>,
 }
 
 impl Operations {
@@ -150,6 +160,7 @@ impl Operations {
             recent,
             dialled: Shared::new(BTreeMap::new()),
             tallies,
+            overview: Mutex::default(),
             lists: Shared::default(),
             time_base: RwLock::default(),
             own_labels: RwLock::default(),
@@ -163,6 +174,8 @@ impl Operations {
             accounts_lock: Mutex::new(()),
             own_activity: Shared::default(),
             files: files::queue::Files::default(),
+            alerts: alerts::memory::Memory::default(),
+            rebalance_plan_lock: Mutex::new(()),
         }
     }
 }

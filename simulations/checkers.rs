@@ -4,7 +4,9 @@
 //! [`Checkers::observe`] runs after every step; [`at_rest`] says what keeps a healed cluster from being at
 //! rest; [`mod@last`] is the final scan, block by block.
 
+pub mod alerts;
 pub mod last;
+mod moves;
 mod raft;
 pub mod rest;
 mod roles;
@@ -56,6 +58,8 @@ pub struct Checkers {
     /// The blocks of each root that was found whole once. They never change, so that nothing has to be read again.
     below: BTreeMap<Cid, Vec<Key>>,
     roles: roles::Roles,
+    alerts: alerts::Unreported,
+    moves: moves::Moves,
     mailbox_high_water: usize,
     states_checked: u64,
 }
@@ -102,6 +106,7 @@ impl Checkers {
         cluster.world.jobs.write(|jobs| found.append(&mut jobs.violations));
         let now_ms = trace.now_ms();
         self.roles.observe(cluster, now_ms, &mut found);
+        self.alerts.observe(cluster, now_ms, &mut found);
         if now_ms >= self.trees_at_ms {
             self.trees_at_ms = now_ms + TREES_EVERY_MS;
             self.observe_trees(cluster, &mut found);
@@ -192,6 +197,7 @@ impl Checkers {
                 self.newest = index;
                 seen.extend(self.history.observe(state));
                 seen.extend(roles::cooled_down(state));
+                seen.extend(self.moves.observe(state));
                 self.tell_changes(state, trace);
             }
         });

@@ -17,6 +17,7 @@ use crate::api;
 use crate::content::leases::LeaseVerdict;
 use crate::names::keystore::Keystore;
 use crate::node::parts::{Cluster, Parts};
+use crate::ports::Webhook;
 use crate::shared::Shared;
 use crate::supervision::ChildSpec;
 use crate::tasks::runner::Job;
@@ -62,9 +63,15 @@ pub trait Service: Send + Sync {
     /// The task that announces pins to the IPFS network, and keeps its position on this disk.
     fn announcing(self: Arc<Self>, announce: Announce, disk: Arc<dyn Disk>) -> ChildSpec;
 
+    /// The task that records the history of the overview, while this node is a master or standalone.
+    fn recording_overview(self: Arc<Self>) -> ChildSpec;
+
     /// The task that commits changes to mutable files.
     fn committing_files(self: Arc<Self>) -> ChildSpec;
 
     /// The task that updates the pins that follow a name, while this node leads or is standalone.
     fn following(self: Arc<Self>) -> ChildSpec;
+
+    /// The task that raises and clears alerts while this node leads, and notifies its webhooks.
+    fn alerting(self: Arc<Self>, cluster: &Cluster, webhooks: Vec<Arc<dyn Webhook>>) -> ChildSpec;
 }

@@ -2,6 +2,7 @@
 
 use clap::{Arg, CommandFactory, Parser, Subcommand};
 
+mod alerts;
 mod api;
 mod cache;
 mod cluster;
@@ -19,6 +20,7 @@ mod mutable;
 mod nodes;
 mod pins;
 mod raft;
+mod rebalance;
 mod recovery;
 mod roles;
 mod swarm;
@@ -26,6 +28,7 @@ mod tasks;
 mod users;
 mod values;
 
+pub use alerts::{AlertsCommand, EventsArgs};
 pub use api::{ApiCommand, ApiTokenCommand, CallArgs};
 pub use cache::{CacheCommand, TierArg};
 pub use cluster::{ClusterCommand, LimitsCommand, MemberCommand, TimeCommand, TokenCommand};
@@ -45,6 +48,7 @@ pub use mutable::{FilesCommand, FilesWriteArgs, RefsArgs};
 pub use nodes::{DemoArgs, InitArgs, UpArgs};
 pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinUpdateArgs, WaitArgs, WaitFor};
 pub use raft::{LeaderCommand, RaftCommand};
+pub use rebalance::RebalanceCommand;
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
 pub use swarm::{BitswapCommand, PubsubCommand, RoutingCommand, SwarmCommand};
@@ -93,6 +97,8 @@ pub enum NodeCommand {
 pub enum ClientCommand {
     /// Show the state of the node and its cluster
     Status,
+    /// Watch the cluster in a terminal: health, members, pins and tasks
+    Top,
     /// Stop the node that runs in the data directory, and wait until it has exited
     Stop,
     /// Add and pin files and directories
@@ -161,6 +167,11 @@ pub enum ClientCommand {
     /// Manage the cluster
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// List and silence alerts
+    #[command(subcommand)]
+    Alerts(AlertsCommand),
+    /// Show or follow what happens in the cluster
+    Events(EventsArgs),
     /// Manage access to the node's API
     #[command(subcommand)]
     Api(ApiCommand),

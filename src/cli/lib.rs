@@ -26,6 +26,7 @@ use session::Session;
 use signals::StopSignals;
 
 mod add;
+mod alerts;
 mod api;
 pub mod args;
 mod block;
@@ -66,6 +67,7 @@ mod plain;
 pub mod progress;
 mod raft;
 mod read;
+mod rebalance;
 mod recovery;
 mod roles;
 pub mod session;
@@ -76,6 +78,7 @@ mod stop;
 mod swarm;
 pub mod task;
 mod time;
+mod top;
 pub mod up;
 mod usage;
 mod users;
@@ -185,6 +188,7 @@ async fn run_verb<W: Write>(
 async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) -> VerbResult {
     match command {
         ClientCommand::Status => status::status(session).await,
+        ClientCommand::Top => top::run(session).await,
         ClientCommand::Add(args) => add::run(session, args).await,
         ClientCommand::Get(args) => read::get(session, args).await,
         ClientCommand::Cat(args) => read::cat(session, args).await,
@@ -206,6 +210,8 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Pin(command) => pin::run(session, command).await,
         ClientCommand::Node(command) => cluster::members(session, command).await,
         ClientCommand::Cluster(command) => cluster::run(session, command).await,
+        ClientCommand::Alerts(command) => alerts::run(session, command).await,
+        ClientCommand::Events(args) => alerts::events(session, args).await,
         ClientCommand::Task(command) => task::run(session, command).await,
         ClientCommand::Role(command) => roles::run(session, command).await,
         ClientCommand::Index(command) => index::run(session, command).await,

@@ -22,11 +22,13 @@
 //! supervisor does, [`cache`] what is cached, [`scrub`] when what is stored is read again. [`index`] and [`query`] answer questions, [`health`]
 //! and [`metrics`] say how a node is, and [`invariant`] says what must hold whatever happens. [`bitswap`] schedules the
 //! exchange of blocks with IPFS peers, [`following`] the pins that follow a name, and [`files`] the commits of mutable
-//! files.
+//! files. [`event`] is what commits change, for users, and [`alert`] what needs an operator.
+//! [`rebalance`] moves replicas to where they should be, and [`explain`] says why they are where they are.
 
 pub mod access;
 pub mod accounts;
 mod address;
+pub mod alert;
 pub mod announced;
 pub mod audit;
 pub mod backup;
@@ -40,6 +42,8 @@ pub mod constraint;
 pub mod delta;
 pub mod drain;
 pub mod error_code;
+pub mod event;
+pub mod explain;
 pub mod failure;
 pub mod fetch;
 pub mod files;
@@ -60,6 +64,7 @@ pub mod masters_clock;
 pub mod member;
 pub mod metrics;
 pub mod ops;
+pub mod overview;
 pub mod pin;
 pub mod pin_tracker;
 pub mod placement;
@@ -68,6 +73,7 @@ pub mod providing;
 pub mod quantity;
 pub mod query;
 pub mod quorum;
+pub mod rebalance;
 pub mod records;
 pub mod replication;
 pub mod restart;

@@ -14,6 +14,7 @@ use crate::error_code::Code;
 use crate::id::Cid;
 use crate::member::Role;
 
+mod alerts;
 mod as_text;
 mod cache;
 mod cars;
@@ -33,6 +34,7 @@ mod many;
 mod members;
 mod moves;
 mod names;
+mod overview;
 mod paths;
 mod pin_add;
 mod pin_check;
@@ -42,6 +44,7 @@ mod pins;
 mod programs;
 mod raft;
 mod reach;
+mod rebalance;
 mod roles;
 mod route;
 mod schema;
@@ -55,6 +58,7 @@ mod tests;
 mod time;
 mod users;
 
+pub use alerts::{AlertHistory, AlertList, EventsFollowRequest, EventsRequest, SilenceRequest};
 pub use cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, CachedBlock};
 pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};
 pub use claims::{
@@ -99,6 +103,10 @@ pub use names::{
     NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
     NameResolveRequest, NameResolved, RecordUsed,
 };
+pub use overview::{
+    HealthLevel, LeaderReadings, MemberOverview, MemberState, Overview, OverviewHealth,
+    OverviewPoint, QuorumOverview, RebalanceOverview, SpaceOverview, TransferOverview,
+};
 pub use paths::{ContentInfo, LsPage, LsRequest, PathRequest};
 pub use pin_add::PinAddRequest;
 pub use pin_check::{CopyChecked, PinCheckRequest};
@@ -116,6 +124,10 @@ pub use raft::{
     RaftPeers, RaftSnapshot,
 };
 pub use reach::{ClockAnswer, Dial, ProbeAnswer, ProbeRequest, Reach, ReachList};
+pub use rebalance::{
+    MemberBalance, MemberExplanation, MoveTotal, PinExplanation, PlacementReason, RebalancePlan,
+    RebalanceStatus, RebalanceWait,
+};
 pub use roles::{NodeSketch, RoleAdvice, RoleFit, RoleInfo, RoleList, RoleShowRequest};
 pub use route::{Erased, Route, StreamRoute, ToRoute, undeclared};
 pub use schema::Schemas;

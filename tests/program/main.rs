@@ -5,6 +5,8 @@
 //! documentation names addresses; such a test waits until nobody else uses them.
 
 #[cfg(test)]
+mod alerts;
+#[cfg(test)]
 mod alone;
 #[cfg(test)]
 mod announcing;
@@ -70,6 +72,8 @@ mod missing;
 mod names;
 #[cfg(test)]
 mod one_identity;
+#[cfg(test)]
+mod overview;
 #[cfg(test)]
 mod paths;
 #[cfg(test)]

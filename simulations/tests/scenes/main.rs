@@ -2,6 +2,7 @@
 //!
 //! They are one program because each program compiles and links a whole node.
 
+mod alerts;
 mod clocks;
 mod copies;
 mod crowd;
@@ -17,6 +18,7 @@ mod present;
 mod probes;
 mod promoted;
 mod raft;
+mod rebalance;
 mod removed;
 mod rights;
 mod silent;

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roaring::RoaringBitmap;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::apply::{Executed, assigned};
+use super::counts::ClaimCounters;
 use super::pins::Slot;
 use crate::claim::{self, Claim, ClaimId, Owner, Placement, Which};
 use crate::command::{Outcome, Placed, PlacedClaim};
@@ -58,8 +58,8 @@ pub(crate) struct Claims {
     pub(super) sizes: BTreeMap<Slot, u64>,
     /// Derived: the claims that are indexed by time.
     pub(super) ledgers: BTreeMap<Owner, ledger::Ledger>,
-    /// Derived: pins that have fewer complete replicas than their minimum.
-    pub(super) below_minimum: RoaringBitmap,
+    /// Derived: roots by who may see them, and by their placement constraints.
+    pub(super) counters: ClaimCounters,
 }
 
 /// What one leecher's users claim.
@@ -246,6 +246,7 @@ impl ClusterState {
                 created_ms,
             ));
             self.claims.count(owner, root.pin.spec.size_bytes);
+            self.emit_claim("added", &spec.cid, owner, &spec.name);
             let news = if was_one { &claims[..] } else { &claims[claims.len() - 1..] };
             for claim in news {
                 self.claims.index(&root.pin.spec.cid, claim);
@@ -276,6 +277,7 @@ impl ClusterState {
         let replicas = self.joined(Replicas::default(), holders, limits::ALLOCATIONS_MAX);
         let pin = Pin { spec: spec.clone(), created_ms, revision: self.index, replicas };
         self.put_pin(&spec.cid, Some(pin), out);
+        self.emit_claim("added", &spec.cid, owner, &spec.name);
         if is_plain && wanted.constraint.is_anywhere() {
             // Its pin says all of it.
             return;
@@ -316,6 +318,7 @@ impl ClusterState {
             }
         }
         for claim in &ended {
+            self.emit_claim("removed", cid, claim.owner, &claim.name);
             self.claims.discount(claim.owner, root.pin.spec.size_bytes);
         }
         if left.is_empty() {

@@ -52,9 +52,6 @@ impl ClusterState {
         for node in pin.replicas.keys() {
             self.holdings.entry(*node).or_default().0.insert(slot.0);
         }
-        if pin.pinned_on().count() < usize::from(pin.spec.replicas_min) {
-            self.claims.below_minimum.insert(slot.0);
-        }
         if let Some(at_ms) = pin.spec.expires_ms {
             self.expiries.insert((at_ms, pin.spec.cid.clone()));
         }
@@ -62,7 +59,6 @@ impl ClusterState {
 
     /// Takes out of the indexes what they say of a pin and not of what stands in its place.
     pub(super) fn unindex(&mut self, slot: Slot, pin: &Pin, new: Option<&Pin>) {
-        self.claims.below_minimum.remove(slot.0);
         for node in pin.replicas.keys() {
             if new.is_some_and(|new| new.replicas.contains_key(node)) {
                 continue;
@@ -71,6 +67,7 @@ impl ClusterState {
                 holdings.0.remove(slot.0);
                 if holdings.0.is_empty() {
                     self.holdings.remove(node);
+                    self.counters.forget(*node);
                 }
             }
         }
