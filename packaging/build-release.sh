@@ -24,7 +24,7 @@ install -m 0644 packaging/ipfs-kit.service README.md CONTRIBUTING.md LICENSE-MIT
 install -m 0755 packaging/install.sh packaging/uninstall.sh "$root"
 install -D -m 0644 -t "$root/monitoring" packaging/monitoring/*
 # The whole manual, so that the links between its pages work.
-find docs python/README.md -type f \( -name '*.md' -o -name '*.json' \) -print0 \
+find docs python/README.md -type f \( -name '*.md' -o -name '*.json' -o -name '*.png' \) -print0 \
   | xargs -0 -I '{}' install -D -m 0644 '{}' "$root/{}"
 glibc=$(objdump -T "$root/bin/ipfs-kit" | grep -o 'GLIBC_2\.[0-9]*' | sort -uV | tail -n 1)
 echo "Linux on $(uname -m) with glibc ${glibc#GLIBC_} or newer" > "$root/PLATFORM"

@@ -4,8 +4,8 @@
 # Usage: tests/peers/install.sh NAME
 #
 # Peers are installed from conda-forge with micromamba, under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers. Without
-# micromamba, Kubo is built with Go 1.26 or newer. ipfs-cluster is always built with Go, and a name that begins with @
-# comes from npm. If the peer can't be installed, the script prints "SKIPPED: why" to stderr and exits 77.
+# micromamba, Kubo is built with Go 1.26 or newer. ipfs-cluster is always built with Go, and JavaScript packages come
+# from npm. If the peer can't be installed, the script prints "SKIPPED: why" to stderr and exits 77.
 set -euo pipefail
 
 # The package, its exact version, and its binary or module.
@@ -15,6 +15,7 @@ kubo 0.40.1 ipfs
 ipfs-cluster-ctl 1.1.6 ipfs-cluster-ctl
 ipfs-cluster-service 1.1.6 ipfs-cluster-service
 @nftstorage/ipfs-cluster 5.0.1 src/index.js
+axe-core 4.14.1 axe.min.js
 '
 kubo_module_version=v0.42.0
 
@@ -90,7 +91,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers
 file=bin/$binary
 prebuilt=$cache/${name/\//-}-$version
 built=$cache/kubo-$kubo_module_version
-if [[ $name == @* ]]; then
+if [[ $binary == *.js || $binary == *.json ]]; then
   file=node_modules/$name/$binary
   provide "$prebuilt" from_npm
 elif [[ $name == ipfs-cluster-* ]]; then
