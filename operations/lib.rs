@@ -17,12 +17,11 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Role;
+use ipfs_kit_core::metrics::CopyTally;
 use ipfs_kit_core::ops::Announcing;
 use ipfs_kit_supervision::AskError;
 use tokio::sync::{Mutex, Notify, OnceCell, RwLock};
 use tokio::time::Instant;
-
-use tallies::Tallies;
 
 mod adding;
 mod alerts;
@@ -81,7 +80,6 @@ mod small_files;
 mod status;
 mod streams;
 mod swarm;
-mod tallies;
 mod tasks;
 mod time;
 mod tokens;
@@ -113,8 +111,8 @@ pub struct Operations {
     recent: Shared<Option<(Instant, Vec<NodeId>)>>,
     /// Members that were dialled back a moment ago because they asked for it.
     dialled: Shared<BTreeMap<NodeId, Instant>>,
-    /// Pins as they were counted a moment ago.
-    tallies: Shared<Option<(Instant, Tallies)>>,
+    /// This node's replicas as they were last counted, and until when that count is used.
+    copy_tally: Shared<Option<(Instant, CopyTally)>>,
     /// The history of the overview, and its last answers.
     overview: Mutex<overview::Memory>,
     /// The lists that jobs have read last: every item of a fan-out needs the same one.
@@ -153,13 +151,13 @@ pub struct Operations {
 impl Operations {
     /// Over the node's shells.
     pub fn new(parts: Parts, role: Shared<Role>) -> Self {
-        let (recent, tallies) = (Shared::new(None), Shared::new(None));
+        let (recent, copy_tally) = (Shared::new(None), Shared::new(None));
         Self {
             parts,
             role,
             recent,
             dialled: Shared::new(BTreeMap::new()),
-            tallies,
+            copy_tally,
             overview: Mutex::default(),
             lists: Shared::default(),
             time_base: RwLock::default(),

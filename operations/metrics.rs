@@ -1,10 +1,11 @@
-//! This node in figures. Everything is read where it is kept anyway; only pins have to be counted, a
-//! slice at a time, and not more often than once in a while.
+//! This node's metrics. Everything is read from counters, except this node's own replicas, which are counted in
+//! slices and at a limited rate.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::time::Duration;
 
+use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::metrics::{
@@ -16,7 +17,6 @@ use ipfs_kit_core::pin::{Pin, SharedPin};
 use ipfs_kit_core::query;
 use tokio::time::Instant;
 
-use super::tallies::Tallies;
 use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::store::scrub;
@@ -31,27 +31,25 @@ const COUNT_SHARE: u32 = 20;
 const COUNT_LASTS: Duration = Duration::from_secs(5);
 
 impl Operations {
-    /// Counts the pins, unless that was done a moment ago.
-    async fn tallies(&self, cluster: &Cluster) -> Tallies {
-        let known = self.tallies.read(|known| *known);
-        if let Some((_, tallies)) = known.filter(|(until, _)| Instant::now() < *until) {
-            return tallies;
+    /// Counts this node's replicas, unless that was done a moment ago.
+    async fn copies(&self, cluster: &Cluster) -> CopyTally {
+        let known = self.copy_tally.read(|known| *known);
+        if let Some((_, copies)) = known.filter(|(until, _)| Instant::now() < *until) {
+            return copies;
         }
         let begun = Instant::now();
-        let has_all = cluster.consensus.status.read(|status| status.running);
-        let pins = if has_all { Some(count_pins(cluster).await) } else { None };
-        let tallies = Tallies { pins, copies: count_copies(cluster).await };
+        let copies = count_copies(cluster).await;
         let until = Instant::now() + (begun.elapsed() * COUNT_SHARE).min(COUNT_LASTS);
-        self.tallies.write(|known| *known = Some((until, tallies)));
-        tallies
+        self.copy_tally.write(|known| *known = Some((until, copies)));
+        copies
     }
 }
 
 impl Handles<ops::PinSummarize, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<PinSummary, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
-        let pins = self.tallies(cluster).await.pins;
-        pins.ok_or_else(|| failure(Code::NotReady, "this master has no state yet".into()))
+        all_pins(cluster)
+            .ok_or_else(|| failure(Code::NotReady, "this master has no state yet".into()))
     }
 }
 
@@ -67,7 +65,7 @@ impl Handles<ops::Metrics, Caller> for Operations {
         let scrub = scrub::figures(parts.scrub.read(|progress| *progress), &parts.blocks);
         let cluster = match &parts.cluster {
             Some(cluster) => {
-                Some(figures(cluster, self.tallies(cluster).await, self.alert_counts()))
+                Some(figures(cluster, self.copies(cluster).await, self.alert_counts()))
             }
             None => None,
         };
@@ -107,21 +105,13 @@ async fn in_slices(mut slice: impl FnMut(Option<&Cid>) -> Option<Cid>) {
     }
 }
 
-async fn count_pins(cluster: &Cluster) -> PinSummary {
-    let mut tally = PinSummary::default();
+/// All pins by state; `None` unless this node is a master.
+fn all_pins(cluster: &Cluster) -> Option<PinSummary> {
+    if !cluster.consensus.status.read(|status| status.running) {
+        return None;
+    }
     let away = cluster.outlook.away();
-    in_slices(|after| {
-        cluster.consensus.state.read(|state| {
-            let pins = state.pins_after(after).take(SLICE);
-            count(pins, |pin| {
-                if !state.is_internal(&pin.spec.cid) {
-                    query::count_pin(state, &away, pin, &mut tally);
-                }
-            })
-        })
-    })
-    .await;
-    tally
+    Some(cluster.consensus.state.read(|state| query::pin_summary(state, &away, Visibility::All)))
 }
 
 async fn count_copies(cluster: &Cluster) -> CopyTally {
@@ -153,7 +143,7 @@ fn count<'a>(pins: impl Iterator<Item = &'a SharedPin>, mut each: impl FnMut(&Pi
     last.filter(|_| counted == SLICE).map(SharedPin::cid)
 }
 
-fn figures(cluster: &Cluster, tallies: Tallies, alerts: BTreeMap<String, u64>) -> ClusterMetrics {
+fn figures(cluster: &Cluster, copies: CopyTally, alerts: BTreeMap<String, u64>) -> ClusterMetrics {
     let arrivals = cluster.arrivals.read(|arrivals| *arrivals);
     let outcomes = cluster.outcomes.arrivals();
     let session = cluster.session.read(|session| *session);
@@ -181,8 +171,8 @@ fn figures(cluster: &Cluster, tallies: Tallies, alerts: BTreeMap<String, u64>) -
         session_ms_ago: session.map(|session| session.at.elapsed().as_millis() as u64),
         members,
         raft,
-        pins: tallies.pins.map(|pins| pins.by_status),
-        copies: tallies.copies,
+        pins: all_pins(cluster).map(|pins| pins.by_status),
+        copies,
         making: cluster.making.read(|status| MakingMetrics {
             fetching: status.fetching as u64,
             untried: status.untried as u64,
