@@ -55,8 +55,9 @@ impl Operations {
                 continue;
             }
             let current = leadership.get_or_insert_with(|| {
-                // By then, silent members are away and the others have reported.
-                let warm_up = cluster.lease.max(REPORT_TTL) + TICK;
+                // By then the members have reported, and the reply to a heartbeat has named the silent ones.
+                let away_known = cluster.lease + 2 * cluster.outlook.interval;
+                let warm_up = away_known.max(REPORT_TTL) + TICK;
                 let monitor = Monitor::new(warm_up.as_millis() as u64);
                 Leadership { term, since: Instant::now(), monitor }
             });

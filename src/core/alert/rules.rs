@@ -17,6 +17,7 @@ use crate::time::Jump;
 
 /// A forecast counts only from this usage on, so that an import into empty storage raises nothing.
 const FORECAST_FROM_PERCENT: u64 = 50;
+const SYNCHRONISE: &str = "synchronise the clocks of the machines, for example with NTP";
 
 /// What the leader knows of a member that has sent a heartbeat recently.
 #[derive(Clone, Debug, Default)]
@@ -92,9 +93,12 @@ pub fn findings(facts: &Facts<'_>, growth: &Growth) -> BTreeMap<AlertKey, Findin
     add(AlertKind::PinsUnderReplicated, None, under_replicated(facts.pins.under_replicated));
     add(AlertKind::RepairPaused, None, repair_paused(facts.planner));
     add(AlertKind::QuorumAtRisk, None, quorum(facts));
-    add(AlertKind::ClockSkew, None, facts.jump.and_then(jump));
+    let (config, (masters_ahead_ms, other_ahead_ms)) = (facts.config, middle_clocks(facts));
+    let split = split_clocks(config, masters_ahead_ms.abs_diff(other_ahead_ms));
+    // Choosing one half would move the alert to the wrong members whenever a master is down.
+    let masters_ahead_ms = split.is_none().then_some(masters_ahead_ms);
+    add(AlertKind::ClockSkew, None, facts.jump.and_then(jump).or(split));
     add(AlertKind::WebhookFailing, None, webhooks(facts.failing_webhooks));
-    let (config, masters_ahead_ms) = (facts.config, masters_clock(facts));
     // Leechers hold nothing, and come and go.
     for member in facts.members.values().filter(|member| member.spec.role != Role::Leecher) {
         let node = Some(member.id);
@@ -243,16 +247,36 @@ fn restarts(config: &Config, member: &Member, vitals: &Vitals) -> Option<Finding
     holds(cause, "read its log; `actors` on that member shows the last error of each component")
 }
 
-/// How far the median of the voters' clocks is ahead of the leader's, which may be the one that is wrong.
-fn masters_clock(facts: &Facts<'_>) -> i64 {
+/// How far the lower and the upper median of the voters' clocks are ahead of the leader's, which may be the one that
+/// is wrong.
+fn middle_clocks(facts: &Facts<'_>) -> (i64, i64) {
     let voters = facts.members.values().filter(|it| it.raft == RaftStanding::Voter);
     let measured = voters.filter_map(|member| facts.measured.get(&member.id));
     let mut clocks: Vec<i64> = measured.map(|it| it.clock_ahead_ms).collect();
     clocks.sort_unstable();
-    clocks.get(clocks.len().saturating_sub(1) / 2).copied().unwrap_or(0)
+    let at = |index: usize| clocks.get(index).copied().unwrap_or(0);
+    (at(clocks.len().saturating_sub(1) / 2), at(clocks.len() / 2))
 }
 
-fn skew(config: &Config, member: &Member, it: &Measured, masters_ahead_ms: i64) -> Option<Finding> {
+fn split_clocks(config: &Config, apart_ms: u64) -> Option<Finding> {
+    if apart_ms <= config.get(Key::AlertClockSkew)? {
+        return None;
+    }
+    let cause = format!(
+        "the masters' clocks differ by {}, and no majority of them agrees",
+        rough(apart_ms)
+    );
+    holds(cause, SYNCHRONISE)
+}
+
+/// `masters_ahead_ms` is `None` if the masters do not agree on the time.
+fn skew(
+    config: &Config,
+    member: &Member,
+    it: &Measured,
+    masters_ahead_ms: Option<i64>,
+) -> Option<Finding> {
+    let Some(masters_ahead_ms) = masters_ahead_ms else { return Some(Finding::Unknown) };
     let ahead_ms = it.clock_ahead_ms.saturating_sub(masters_ahead_ms);
     if ahead_ms.unsigned_abs() <= config.get(Key::AlertClockSkew)? {
         return None;
@@ -260,7 +284,7 @@ fn skew(config: &Config, member: &Member, it: &Measured, masters_ahead_ms: i64) 
     let (by, side) =
         (rough(ahead_ms.unsigned_abs()), if ahead_ms > 0 { "ahead of" } else { "behind" });
     let cause = format!("the clock of {} is {by} {side} the masters' clocks", member.label());
-    holds(cause, "synchronise the clocks of the machines, for example with NTP")
+    holds(cause, SYNCHRONISE)
 }
 
 fn slow_disk(config: &Config, member: &Member, it: &Measured) -> Option<Finding> {

@@ -199,6 +199,28 @@ fn a_wrong_clock_of_the_leader_is_not_blamed_on_the_others() {
 }
 
 #[test]
+fn a_wrong_clock_keeps_its_alert_while_another_master_is_silent() {
+    let mut leader = Leader::new();
+    for node in [2, 3] {
+        let mut member = leader.world.state.members()[&NodeId(node)].clone();
+        member.raft = crate::member::RaftStanding::Voter;
+        leader.world.state.members.insert(member.id, member);
+    }
+    let alerts = |leader: &Leader| -> Vec<(Option<NodeId>, u64)> {
+        leader.table().active.values().map(|alert| (alert.node, alert.id)).collect()
+    };
+    leader.worker().clock_ahead_ms = -60_000;
+    leader.pass(31_000);
+    assert_eq!(alerts(&leader), [(Some(WORKER), 1)]);
+    leader.measured.remove(&NodeId(3));
+    leader.pass(60_000);
+    assert_eq!(alerts(&leader), [(None, 2), (Some(WORKER), 1)]);
+    leader.measured.insert(NodeId(3), healthy());
+    leader.pass(60_000);
+    assert_eq!(alerts(&leader), [(Some(WORKER), 1)]);
+}
+
+#[test]
 fn a_webhook_that_was_down_receives_everything_in_order() {
     let mut leader = Leader::new();
     assert_eq!(leader.deliver(), []);
