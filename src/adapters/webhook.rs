@@ -80,11 +80,16 @@ pub fn webhooks(path: &Path) -> Result<Vec<Arc<dyn Webhook>>, WebhookError> {
     });
     let http = http.map_err(|error| WebhookError::Client(with_causes(&error)))?;
     let webhook = |(line, url): (usize, Url)| {
-        let name = format!("{} (line {line})", url.host_str().unwrap_or_default());
+        let name = format!("line {line} of alerts.webhooks_file");
         let id = receiver_id(url.as_str());
         Arc::new(HttpWebhook { id, name, url, http: http.clone() }) as Arc<dyn Webhook>
     };
     Ok(urls.into_iter().map(webhook).collect())
+}
+
+/// Some services put the secret in the host name, which errors about certificates repeat.
+fn without_host(reason: &str, url: &Url) -> String {
+    url.host_str().map_or_else(|| reason.to_owned(), |host| reason.replace(host, "HOST"))
 }
 
 impl Webhook for HttpWebhook {
@@ -99,9 +104,11 @@ impl Webhook for HttpWebhook {
     fn post(&self, json: Bytes) -> BoxFuture<'static, Result<(), String>> {
         let request =
             self.http.post(self.url.clone()).header(CONTENT_TYPE, "application/json").body(json);
+        let url = self.url.clone();
         Box::pin(async move {
+            let sent = request.send().await;
             let response =
-                request.send().await.map_err(|error| with_causes(&error.without_url()))?;
+                sent.map_err(|error| without_host(&with_causes(&error.without_url()), &url))?;
             match response.status() {
                 status if status.is_success() => Ok(()),
                 status => Err(format!("the server returned {status}")),

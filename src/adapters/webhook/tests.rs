@@ -18,3 +18,14 @@ fn a_wrong_line_is_named_by_its_number_only() {
     let many: String = (0..=WEBHOOKS_MAX).map(|n| format!("http://127.0.0.1/{n}\n")).collect();
     assert!(matches!(parse(&many), Err(WebhookError::TooLarge)));
 }
+
+#[test]
+fn a_secret_in_the_host_name_is_not_logged() {
+    let url = "http://s3cret.localhost/hook";
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), format!("# chat\n{url}\n")).unwrap();
+    let hooks = webhooks(file.path()).unwrap();
+    assert_eq!(hooks[0].name(), "line 2 of alerts.webhooks_file");
+    let reason = without_host("not valid for s3cret.localhost", &Url::parse(url).unwrap());
+    assert_eq!(reason, "not valid for HOST");
+}
