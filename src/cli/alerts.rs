@@ -13,7 +13,7 @@ use super::args::{AlertsCommand, EventsArgs, millis};
 use super::error::{Done, Halt, VerbResult};
 use super::hint::with_commands;
 use super::output::{Column, Format, Show, display_time, text};
-use super::plain::printable_json;
+use super::plain::{printable_json, say};
 use super::session::{Session, to_value};
 
 static ACTIVE: &[Column] = &[
@@ -104,7 +104,7 @@ pub async fn events<W: Write>(session: &mut Session<W>, args: EventsArgs) -> Ver
     let limit = Some(if after.is_some() { PAGE_MAX } else { last });
     let mut request = EventsRequest { after, kinds, limit, within_ms: 0 };
     let (mut events, mut missed) = (Vec::new(), false);
-    loop {
+    let continues_after = loop {
         let page = session.client.run::<ops::EventsLs>(&request).await?;
         let has_more = after.is_some() && page.items.len() == PAGE_MAX;
         missed |= page.missed;
@@ -112,14 +112,18 @@ pub async fn events<W: Write>(session: &mut Session<W>, args: EventsArgs) -> Ver
         events.extend(page.items);
         // A cluster may produce events as fast as they are read.
         if !has_more || events.len() >= LISTED_MAX {
-            break;
+            break request.after.filter(|_| has_more);
         }
-    }
+    };
     session.print_all(&events, EVENTS)?;
+    // Also with --quiet: an incomplete list must not look complete.
     if missed {
-        session.say(MISSED);
+        say(MISSED);
     }
-    Ok(Done::Fully)
+    if let Some(position) = continues_after {
+        say(&format!("there may be more events; to continue, add --after {position}"));
+    }
+    Ok(if missed || continues_after.is_some() { Done::Degraded } else { Done::Fully })
 }
 
 async fn follow<W: Write>(session: &mut Session<W>, request: &EventsFollowRequest) -> VerbResult {
@@ -131,7 +135,7 @@ async fn follow<W: Write>(session: &mut Session<W>, request: &EventsFollowReques
         }
         let page = page?;
         if page.missed {
-            session.say(MISSED);
+            say(MISSED);
         }
         for event in &page.items {
             print_event(session, event)?;
