@@ -17,7 +17,7 @@ use crate::query;
 use crate::records::{TableId, Write};
 use crate::replication::{Input, Planner};
 use crate::setting::Setting;
-use crate::setting::config::Config;
+use crate::setting::config::{Config, Edit, Key};
 
 const GIB: u64 = 1 << 30;
 const WORKER: NodeId = NodeId(2);
@@ -259,6 +259,17 @@ fn the_history_keeps_the_latest_alerts() {
     }
     let cleared = leader.table().cleared;
     assert_eq!((cleared.len(), cleared.values().next().unwrap().id), (HISTORY_MAX, 5));
+}
+
+#[test]
+fn a_threshold_stays_out_of_the_log_until_all_members_can_decode_it() {
+    let mut world = World::with_workers(1);
+    let edit = Edit::Set { values: [(Key::AlertAfter, Some(Some(1_000)))].into(), base: None };
+    let op = Op::Configure { by: NodeId(1), edit };
+    world.run(Op::Set { setting: Setting::Level(serde_json::from_str("9").unwrap()) });
+    assert!(matches!(world.run(op.clone()), Outcome::Refused(_)));
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    assert!(!matches!(world.run(op), Outcome::Refused(_)));
 }
 
 #[test]

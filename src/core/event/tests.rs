@@ -8,6 +8,7 @@ use crate::command::Op;
 use crate::fixture::{World, cid};
 use crate::member::Liveness;
 use crate::pin::ReplicaState;
+use crate::state::ClusterState;
 
 const HEAD: EventId = EventId { epoch: 1, index: u64::MAX, number: 0 };
 
@@ -38,6 +39,24 @@ fn commands_cause_events_and_repetitions_do_not() {
     assert_eq!(actions(&page), ["added", "replicated", "lost", "removed"]);
     assert_eq!((page.next, page.missed), (world.state.event_position(), false));
     assert!(!world.state.has_events_after(page.next));
+}
+
+#[test]
+fn a_master_that_loaded_a_checkpoint_gives_the_same_ids_and_reports_the_gap() {
+    let mut running = World::with_workers(2);
+    let early = running.state.event_position();
+    running.pin(1, (1, 2), &[2]);
+    let saved = running.state.event_position();
+    let mut restarted = running.clone();
+    restarted.state = ClusterState::from_bytes(&running.state.to_bytes()).unwrap();
+    for world in [&mut running, &mut restarted] {
+        world.report(1, 2, ReplicaState::Pinned);
+        world.set_liveness(3, Liveness::Lost);
+    }
+    let page = restarted.state.event_page(&all_after(Some(saved)));
+    assert_eq!((actions(&page), page.missed), (vec!["replicated", "lost"], false));
+    assert_eq!(page, running.state.event_page(&all_after(Some(saved))));
+    assert!(restarted.state.event_page(&all_after(Some(early))).missed);
 }
 
 #[test]

@@ -106,6 +106,16 @@ proptest! {
                 prop_assert_eq!((load.placed, load.pending), scan_load(state, node));
             }
         }
+        // A checkpoint has no counters, and its pins get other slots.
+        let loaded = ClusterState::from_bytes(&world.state.to_bytes()).unwrap();
+        let away = BTreeSet::from([NodeId(3)]);
+        for visibility in [Visibility::All, Visibility::Shared, Visibility::Only(USER)] {
+            prop_assert_eq!(loaded.count_pins(&away, visibility), scan(&world.state, &away, visibility));
+        }
+        for node in WORKERS.map(NodeId) {
+            let load = loaded.load_of(node);
+            prop_assert_eq!((load.placed, load.pending), scan_load(&world.state, node));
+        }
     }
 }
 
