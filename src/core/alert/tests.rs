@@ -17,7 +17,7 @@ use crate::query;
 use crate::records::{TableId, Write};
 use crate::replication::{Input, Planner};
 use crate::setting::Setting;
-use crate::setting::config::Config;
+use crate::setting::config::{Config, Edit, Key};
 
 const GIB: u64 = 1 << 30;
 const WORKER: NodeId = NodeId(2);
@@ -199,6 +199,28 @@ fn a_wrong_clock_of_the_leader_is_not_blamed_on_the_others() {
 }
 
 #[test]
+fn a_wrong_clock_keeps_its_alert_while_another_master_is_silent() {
+    let mut leader = Leader::new();
+    for node in [2, 3] {
+        let mut member = leader.world.state.members()[&NodeId(node)].clone();
+        member.raft = crate::member::RaftStanding::Voter;
+        leader.world.state.members.insert(member.id, member);
+    }
+    let alerts = |leader: &Leader| -> Vec<(Option<NodeId>, u64)> {
+        leader.table().active.values().map(|alert| (alert.node, alert.id)).collect()
+    };
+    leader.worker().clock_ahead_ms = -60_000;
+    leader.pass(31_000);
+    assert_eq!(alerts(&leader), [(Some(WORKER), 1)]);
+    leader.measured.remove(&NodeId(3));
+    leader.pass(60_000);
+    assert_eq!(alerts(&leader), [(None, 2), (Some(WORKER), 1)]);
+    leader.measured.insert(NodeId(3), healthy());
+    leader.pass(60_000);
+    assert_eq!(alerts(&leader), [(Some(WORKER), 1)]);
+}
+
+#[test]
 fn a_webhook_that_was_down_receives_everything_in_order() {
     let mut leader = Leader::new();
     assert_eq!(leader.deliver(), []);
@@ -237,6 +259,17 @@ fn the_history_keeps_the_latest_alerts() {
     }
     let cleared = leader.table().cleared;
     assert_eq!((cleared.len(), cleared.values().next().unwrap().id), (HISTORY_MAX, 5));
+}
+
+#[test]
+fn a_threshold_stays_out_of_the_log_until_all_members_can_decode_it() {
+    let mut world = World::with_workers(1);
+    let edit = Edit::Set { values: [(Key::AlertAfter, Some(Some(1_000)))].into(), base: None };
+    let op = Op::Configure { by: NodeId(1), edit };
+    world.run(Op::Set { setting: Setting::Level(serde_json::from_str("9").unwrap()) });
+    assert!(matches!(world.run(op.clone()), Outcome::Refused(_)));
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    assert!(!matches!(world.run(op), Outcome::Refused(_)));
 }
 
 #[test]
