@@ -46,6 +46,8 @@ pub const PROPOSED_MAX: usize = 256;
 pub const EFFECTS_MAX: usize = 2 * SCAN_SLICE + 5 * PROPOSED_MAX + 8;
 /// Pins with a back-off that is remembered.
 const RETRIES_MAX: usize = 65_536;
+/// Pins that are counted in [`Status::replacing`].
+const REPLACING_MAX: usize = 65_536;
 
 #[derive(Clone, Copy)]
 struct Proposed {
@@ -81,6 +83,8 @@ pub struct Planner {
     proposed: BTreeMap<Cid, Proposed>,
     /// Pins being copied, until when they keep their place.
     repairing: BTreeMap<Cid, u64>,
+    /// See [`Status::replacing`].
+    replacing: BTreeSet<Cid>,
     retries: BTreeMap<Cid, Retry>,
     concerns: Concerns,
     paused: Option<MassLoss>,
@@ -187,6 +191,7 @@ impl Planner {
             paused: self.paused,
             queued: self.repairs.len(),
             repairing: self.repairing.len(),
+            replacing: self.replacing.len(),
             proposed: self.proposed.len(),
             scanned: !self.scans.is_running(),
         }
@@ -259,6 +264,7 @@ impl Planner {
         let Some(pin) = pin else {
             self.proposed.remove(cid);
             self.repairing.remove(cid);
+            self.replacing.remove(cid);
             self.retries.remove(cid);
             self.agenda.remove(cid);
             self.clear_concern(cid, out);
@@ -274,6 +280,11 @@ impl Planner {
         let copies = Copies::of(&pin, state, &self.away);
         if copies.are_still() {
             self.repairing.remove(cid);
+        }
+        if !copies.are_being_replaced() {
+            self.replacing.remove(cid);
+        } else if self.replacing.len() < REPLACING_MAX {
+            self.replacing.insert(cid.clone());
         }
         if copies.are_complete() {
             self.retries.remove(cid);

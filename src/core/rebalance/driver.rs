@@ -219,8 +219,9 @@ impl Rebalancer {
     }
 
     fn obstacle(&self, facts: &Facts<'_>) -> Option<RebalanceWait> {
-        let replication::Status { paused, queued, repairing, scanned, .. } = facts.repair;
-        if paused.is_some() || queued > 0 || repairing > 0 || !scanned {
+        let replication::Status { paused, queued, repairing, replacing, scanned, .. } =
+            facts.repair;
+        if paused.is_some() || queued > 0 || repairing > 0 || replacing > 0 || !scanned {
             return Some(RebalanceWait::Repair);
         }
         (facts.now_ms < self.settled_at_ms).then_some(RebalanceWait::Members)

@@ -56,6 +56,11 @@ impl Copies {
         self.all(|census| census.waiting.is_empty())
     }
 
+    /// Whether a replacement for a lost or leaving replica is being copied.
+    pub(super) fn are_being_replaced(&self) -> bool {
+        self.parts.iter().any(|part| part.census.is_replacing())
+    }
+
     /// Whether there are as many durable ones as aimed at.
     pub(super) fn are_complete(&self) -> bool {
         self.all(|census| census.pinned.len() >= census.max)

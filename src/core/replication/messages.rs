@@ -113,6 +113,9 @@ pub struct Status {
     pub queued: usize,
     /// Pins that are being copied.
     pub repairing: usize,
+    /// Pins that are copying a replacement for a lost or leaving replica. Unlike `repairing`, it includes repairs that
+    /// have outlasted [`Config::repair_turn_ms`] or were begun by an earlier leader.
+    pub replacing: usize,
     /// Proposals in flight.
     pub proposed: usize,
     /// Whether every pin has been looked at since the last event that demanded it.

@@ -155,6 +155,13 @@ impl Census {
         self.max.saturating_sub(self.pinned.len() + self.waiting.len())
     }
 
+    /// Whether a replacement for a lost or leaving replica is being copied from one that is available.
+    pub(super) fn is_replacing(&self) -> bool {
+        let is_copying = !self.waiting.is_empty() && self.live() + self.elsewhere > 0;
+        let has_loss = !self.lost.is_empty() || !self.leaving.is_empty();
+        is_copying && has_loss && self.pinned.len() < self.max
+    }
+
     /// Whether there were durable copies and all of them are out of reach.
     pub(super) fn lost_every_copy(&self) -> bool {
         self.live() + self.elsewhere == 0 && (!self.lost.is_empty() || !self.gone.is_empty())

@@ -153,6 +153,22 @@ fn it_waits_for_holders_that_are_down_and_then_for_repair() {
 }
 
 #[test]
+fn it_waits_for_a_repair_that_is_slow_or_was_begun_by_another_leader() {
+    let (mut cluster, _) = Cluster::with_newcomer(40);
+    cluster.is_stalled = true;
+    cluster.commit(Op::SetLiveness { node: NodeId(2), liveness: Liveness::Lost });
+    cluster.start();
+    cluster.pass(Config::default().repair_turn_ms / 1_000 + 20);
+    assert_eq!(cluster.rebalancer.progress().waiting, Some(RebalanceWait::Repair));
+    cluster.change_leader();
+    cluster.pass(20);
+    assert_eq!(cluster.rebalancer.progress().waiting, Some(RebalanceWait::Repair));
+    assert_eq!(cluster.begun_bytes, 0);
+    cluster.is_stalled = false;
+    assert_eq!(cluster.run_to_end().state, RebalanceState::Finished);
+}
+
+#[test]
 fn stopping_cancels_unfinished_moves() {
     let (mut cluster, newcomer) = Cluster::with_newcomer(20);
     cluster.is_stalled = true;
