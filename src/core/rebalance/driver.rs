@@ -252,6 +252,8 @@ impl Rebalancer {
             if in_progress > 0 && (gives_up || search.is_between_passes()) {
                 return false;
             }
+            // A search can take days, while new pins fill the targets too.
+            search.limit_space(facts.free);
             for (node, _) in work.failures.iter().filter(|(_, count)| **count >= FAILURES_MAX) {
                 search.exclude(*node);
             }

@@ -215,10 +215,10 @@ impl Pool {
         self.holders.values().map(Holder::excess).fold(0, u64::saturating_add)
     }
 
-    /// Plans no further moves to a member.
-    pub(super) fn close(&mut self, node: NodeId) {
+    /// Plans no more than `bytes` of further moves to a member.
+    pub(super) fn limit(&mut self, node: NodeId, bytes: u64) {
         if let Some(holder) = self.holders.get_mut(&node) {
-            holder.free = 0;
+            holder.free = holder.free.min(bytes);
         }
     }
 

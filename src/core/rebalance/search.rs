@@ -138,7 +138,14 @@ impl Search {
 
     /// Plans no further moves to a member.
     pub fn exclude(&mut self, node: NodeId) {
-        self.pool.close(node);
+        self.pool.limit(node, 0);
+    }
+
+    /// Takes newer values of `free`. They only lower what a member may be given, because they lack the moves in progress.
+    pub fn limit_space(&mut self, free: &BTreeMap<NodeId, u64>) {
+        for (node, bytes) in free {
+            self.pool.limit(*node, *bytes);
+        }
     }
 
     /// Looks at pins until it finds a move, and takes their number from `quota`. Pins in `skipped` stay where they are.

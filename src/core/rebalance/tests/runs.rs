@@ -38,6 +38,19 @@ fn replicas_leave_a_master_as_far_as_workers_have_space() {
 }
 
 #[test]
+fn a_target_that_fills_up_midway_gets_nothing_more() {
+    let (mut cluster, newcomer) = Cluster::with_newcomer(100);
+    cluster.set(Key::RebalanceBandwidth, Some(MIB));
+    cluster.start();
+    cluster.pass(10);
+    let held = cluster.state().holding_count(newcomer);
+    assert!((1..25).contains(&held), "{held}");
+    cluster.free.insert(newcomer, 0);
+    cluster.run_to_end();
+    assert_eq!(cluster.state().holding_count(newcomer), held);
+}
+
+#[test]
 fn a_new_zone_gets_a_replica_of_every_pin_whatever_its_weight() {
     let mut cluster = Cluster::with_workers(0);
     cluster.join("a", 10);
