@@ -170,7 +170,9 @@ impl Rebalancer {
             facts.away.contains(&member.id)
                 && (member.spec.role != Role::Master || state.holding_count(member.id) > 0)
         };
-        if has_changed || holders().any(is_missed) {
+        // Shares without the workers that are about to rejoin would move replicas there and back.
+        let is_restoring = state.restored().is_some_and(|restored| !restored.awaited.is_empty());
+        if has_changed || is_restoring || holders().any(is_missed) {
             self.settled_at_ms = facts.now_ms.saturating_add(SETTLE_MS);
         }
     }

@@ -46,7 +46,7 @@ pub enum RebalanceState {
     Finished,
     /// Moves failed, or the pins changed faster than they could be balanced.
     Incomplete,
-    /// An operator stopped it.
+    /// An operator stopped it, or restored the cluster from a backup.
     Stopped,
 }
 

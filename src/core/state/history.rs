@@ -15,6 +15,7 @@ use crate::id::{Cid, ClusterId, NodeId};
 use crate::level::Level;
 use crate::member::{Liveness, Member, MemberSpec, RaftStanding, Role};
 use crate::pin::{Pin, SharedPin};
+use crate::rebalance::rows::RebalanceStep;
 use crate::setting::Setting;
 
 #[cfg(test)]
@@ -102,6 +103,8 @@ impl ClusterState {
         if self.level() < Level::KNOWN {
             self.set(Setting::Level(Level::KNOWN), &mut Vec::new())?;
         }
+        // The run was for the members of the backup. Its moves become obsolete below, and the leader cancels them.
+        self.rebalance(&RebalanceStep::Stop, &mut Vec::new())?;
         self.remember_members(now_ms)?;
         self.removed.clear();
         self.windows.clear();

@@ -3,6 +3,7 @@
 use super::*;
 use crate::claim::{Owner, UserId};
 use crate::command::{Placed, PlacedClaim, Refusal};
+use crate::id::ClusterId;
 use crate::member::Cordon;
 use crate::ops::RebalanceWait;
 use crate::rebalance::driver::{CHECK_DELAY_MS, STOPPED_PAUSE_MS};
@@ -193,6 +194,25 @@ fn stopping_cancels_unfinished_moves() {
     cluster.assert_at_rest();
     assert_eq!(cluster.run().state, RebalanceState::Stopped);
     assert_eq!(cluster.state().holding_count(newcomer), 0);
+}
+
+#[test]
+fn a_restore_stops_the_run_and_the_next_one_waits_for_the_former_workers() {
+    let (mut cluster, _) = Cluster::with_newcomer(20);
+    cluster.is_stalled = true;
+    cluster.start();
+    cluster.pass(10);
+    assert!(!cluster.state().moves().is_empty());
+    let (master, now_ms) = (spec(50, Role::Master), cluster.now_ms);
+    cluster.world.state.restore(ClusterId([1; 16]), 4, &master, now_ms).unwrap();
+    assert_eq!(cluster.run().state, RebalanceState::Stopped);
+    cluster.changed.clear();
+    cluster.change_leader();
+    cluster.start();
+    cluster.pass(20);
+    assert_eq!(cluster.state().moves(), []);
+    assert!(cluster.run().is_running() && cluster.rebalancer.progress().waiting.is_some());
+    assert_eq!(cluster.reassignments, 0, "every pin still waits for its holders");
 }
 
 #[test]
