@@ -11,7 +11,7 @@ use crate::id::NodeId;
 use crate::member::{Liveness, Member};
 use crate::ops::{MemberExplanation, PinExplanation, PlacementReason};
 use crate::pin::{Pin, ReplicaState};
-use crate::placement::{self, Fleet, Rejection};
+use crate::placement::{self, Fleet, Rejection, Wish};
 use crate::rebalance::rows::{MoveReason, ReplicaMove};
 use crate::state::ClusterState;
 
@@ -28,6 +28,8 @@ struct Context<'a> {
     places: Vec<Placement>,
     /// The members whose replica counts, or will once it is complete.
     holders: Vec<&'a Member>,
+    /// The members that placement would choose for the missing replicas.
+    chosen: Vec<&'a Member>,
     moving: Option<ReplicaMove>,
 }
 
@@ -44,21 +46,25 @@ pub fn explain(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> PinE
             && member.may_hold()
             && replica.is_some_and(|it| !matches!(it.state, ReplicaState::Failed { .. }))
     };
-    let context = Context {
+    let mut context = Context {
         pin,
         away,
         fleet: Fleet::of(state),
         places,
         holders: state.members().values().filter(counts).collect(),
+        chosen: Vec::new(),
         moving: state.active_move(&pin.spec.cid),
     };
+    let chosen: BTreeSet<NodeId> =
+        context.places.iter().flat_map(|place| context.choose(place)).collect();
+    context.chosen = chosen.iter().filter_map(|node| state.members().get(node)).collect();
     let others = state.members().keys().filter(|node| !pin.replicas.contains_key(node));
     let describe = |node: &NodeId| {
         let (member, replica) = (state.members().get(node), pin.replicas.get(node));
         let (reason, detail) = match (member, replica) {
             (Some(member), Some(replica)) => context.of_holder(member, &replica.state),
             (Some(member), None) => context.of_other(member),
-            (None, _) => (PlacementReason::Removed, "was removed; its replica is gone".to_owned()),
+            (None, _) => of_former(state, *node),
         };
         MemberExplanation {
             node: *node,
@@ -72,6 +78,19 @@ pub fn explain(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> PinE
     };
     let members = pin.replicas.keys().chain(others).map(describe).collect();
     PinExplanation { cid: pin.spec.cid.clone(), replicas_min, replicas_max, members }
+}
+
+fn of_former(state: &ClusterState, node: NodeId) -> Reason {
+    let restored = state.restored();
+    if restored.is_some_and(|it| it.former.values().any(|(former, _)| *former == node)) {
+        let detail = "has not rejoined since the restore; its replica does not count until it does";
+        return (PlacementReason::Away, detail.to_owned());
+    }
+    (PlacementReason::Removed, "was removed; its replica is gone".to_owned())
+}
+
+fn share_zone(one: &Member, other: &Member) -> bool {
+    one.id != other.id && !one.spec.zone.is_empty() && one.spec.zone == other.spec.zone
 }
 
 fn rejected(why: Rejection) -> Reason {
@@ -101,9 +120,50 @@ impl Context<'_> {
     }
 
     fn zone_neighbour(&self, member: &Member) -> Option<NodeId> {
-        let zone = &member.spec.zone;
-        let mut others = self.holders.iter().filter(|other| other.id != member.id);
-        others.find(|other| !zone.is_empty() && other.spec.zone == *zone).map(|other| other.id)
+        self.holders.iter().find(|other| share_zone(member, other)).map(|other| other.id)
+    }
+
+    /// The members that repair would choose for what a constraint lacks.
+    fn choose(&self, place: &Placement) -> Vec<NodeId> {
+        let holders = self.holders.iter().filter(|other| place.constraint.admits(other));
+        let beside: BTreeSet<NodeId> = holders.map(|other| other.id).collect();
+        let mut avoid = self.away.clone();
+        avoid.extend(self.pin.replicas.keys().copied());
+        let wish = Wish {
+            cid: &self.pin.spec.cid,
+            copies: usize::from(place.replicas_max).saturating_sub(beside.len()),
+            beside: &beside,
+            avoid: &avoid,
+            constraint: &place.constraint,
+        };
+        self.fleet.choose(&wish).holders
+    }
+
+    /// The rule of placement that prefers the holders and the chosen members to this one, if there is one.
+    fn passed_over(&self, member: &Member) -> Option<Reason> {
+        let source = self.moving.as_ref().map(|moving| moving.from);
+        let mut rivals: Vec<&Member> = self.holders.iter().chain(&self.chosen).copied().collect();
+        rivals.retain(|other| {
+            let admits_both =
+                |it: &Placement| it.constraint.admits(member) && it.constraint.admits(other);
+            Some(other.id) != source && self.places.iter().any(admits_both)
+        });
+        let uses_masters = rivals.iter().any(|other| self.fleet.is_reserve(other.id));
+        if self.fleet.is_reserve(member.id) && !uses_masters {
+            let detail = "is a master, which holds only what no worker can take";
+            return Some((PlacementReason::Master, detail.to_owned()));
+        }
+        // Zones decide nothing for a single replica, or once replicas have to share one.
+        let is_shared = rivals.iter().any(|one| rivals.iter().any(|other| share_zone(one, other)));
+        if rivals.len() < 2 || is_shared {
+            return None;
+        }
+        let mut holders = rivals.iter().filter(|other| self.pin.replicas.contains_key(&other.id));
+        let other = holders.find(|other| share_zone(member, other))?.id;
+        Some((
+            PlacementReason::Zone,
+            format!("is in the same zone as {other}, which has a replica"),
+        ))
     }
 
     fn of_holder(&self, member: &Member, replica: &ReplicaState) -> Reason {
@@ -165,6 +225,13 @@ impl Context<'_> {
         if self.away.contains(&member.id) {
             return (PlacementReason::Away, "is down".to_owned());
         }
+        if self.chosen.iter().any(|chosen| chosen.id == member.id) {
+            let detail = "is the first choice for a replica that the pin lacks";
+            return (PlacementReason::Candidate, detail.to_owned());
+        }
+        if let Some(reason) = self.passed_over(member) {
+            return reason;
+        }
         let lacks_replicas = |place: &Placement| {
             let holders = self.holders.iter().filter(|other| place.constraint.admits(other));
             place.constraint.admits(member) && holders.count() < usize::from(place.replicas_max)
@@ -172,14 +239,6 @@ impl Context<'_> {
         if self.places.iter().any(lacks_replicas) {
             let detail = "is a candidate for a replica that the pin lacks";
             return (PlacementReason::Candidate, detail.to_owned());
-        }
-        if self.fleet.is_reserve(member.id) {
-            let detail = "is a master, which holds only what no worker can take";
-            return (PlacementReason::Master, detail.to_owned());
-        }
-        if let Some(other) = self.zone_neighbour(member) {
-            let detail = format!("is in the same zone as {other}, which has a replica");
-            return (PlacementReason::Zone, detail);
         }
         let detail = match self.pin.revision < member.joined_index {
             true => "joined after the pin was placed; only rebalancing would move a replica to it",

@@ -3,6 +3,7 @@
 use super::*;
 use crate::command::{Op, Placed, PlacedClaim};
 use crate::fixture::{World, cid, pin_spec, spec};
+use crate::id::ClusterId;
 use crate::level::Level;
 use crate::member::{Cordon, MemberSpec, Role};
 use crate::rebalance::rows::RebalanceStep;
@@ -38,7 +39,30 @@ fn holders_and_others_have_their_reasons() {
     let expected = [Master, Holds, Fetching, Zone, NotNeeded, Cordoned, Lost, Away, Leecher];
     assert_eq!(reasons(&world, &[8]), expected);
     world.report(1, 3, ReplicaState::failed("disk full"));
-    assert_eq!(reasons(&world, &[])[1..5], [Holds, Failed, Candidate, Candidate]);
+    assert_eq!(reasons(&world, &[])[..5], [Master, Holds, Failed, Zone, Candidate]);
+}
+
+#[test]
+fn a_rule_that_decides_nothing_is_no_reason() {
+    use PlacementReason::{Fetching, Master, NotNeeded};
+    let mut one_zone = world(&["a", "a", "a"]);
+    one_zone.pin(1, (2, 2), &[2, 3]);
+    assert_eq!(reasons(&one_zone, &[]), [Master, Fetching, Fetching, NotNeeded]);
+    let mut one_replica = world(&["a", "a", "b"]);
+    one_replica.pin(1, (1, 1), &[2]);
+    assert_eq!(reasons(&one_replica, &[]), [Master, Fetching, NotNeeded, NotNeeded]);
+    let mut no_workers = world(&[]);
+    no_workers.join(spec(2, Role::Master));
+    no_workers.pin(1, (1, 1), &[1]);
+    assert_eq!(reasons(&no_workers, &[]), [Fetching, NotNeeded]);
+}
+
+#[test]
+fn a_holder_from_before_a_restore_is_away_and_not_removed() {
+    let mut world = world(&["a"]);
+    world.pin(1, (1, 1), &[2]);
+    world.state.restore(ClusterId([1; 16]), 4, &spec(50, Role::Master), 0).unwrap();
+    assert_eq!(reasons(&world, &[])[0], PlacementReason::Away);
 }
 
 #[test]
