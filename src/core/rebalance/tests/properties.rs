@@ -52,6 +52,8 @@ enum Event {
     Heal,
     ChangeLeader,
     Unpin(u64),
+    /// Pins it again with this number of replicas.
+    Pin(u64, u16),
     Start,
     Stop,
 }
@@ -67,8 +69,8 @@ fn event() -> impl Strategy<Value = Event> {
         3 => Just(Event::Heal),
         1 => Just(Event::ChangeLeader),
         1 => (0..30u64).prop_map(Event::Unpin),
-        3 => Just(Event::Start),
-        1 => Just(Event::Stop),
+        4 => prop_oneof![3 => Just(Event::Start), 1 => Just(Event::Stop)],
+        2 => (0..30u64, 1..=3u16).prop_map(|(n, replicas)| Event::Pin(n, replicas)),
     ]
 }
 
@@ -93,6 +95,7 @@ fn happen(cluster: &mut Cluster, event: Event) {
         }
         Event::ChangeLeader => return cluster.change_leader(),
         Event::Unpin(n) => Op::Unpin { cid: cid(n) },
+        Event::Pin(n, replicas) => return cluster.pin(n, MIB, replicas),
         Event::Start => return cluster.start(),
         Event::Stop => Op::Rebalance(RebalanceStep::Stop),
     };
@@ -135,6 +138,18 @@ proptest! {
             let allowed = (share / 10).max(SIZE_KIB_MAX * KIB);
             prop_assert!(load.abs_diff(share) <= allowed, "{:?}", member);
             minimum += member.bytes.saturating_sub(share);
+        }
+        // The bounds above are only as good as the shares, which the rebalancer has computed itself.
+        let shares: Vec<u64> = plan.members.iter().filter_map(|it| it.share_bytes).collect();
+        let (total, sum): (u64, u64) = (before.values().sum(), shares.iter().sum());
+        prop_assert_eq!(shares.len(), weights.len());
+        prop_assert!(sum.abs_diff(total) <= shares.len() as u64, "{:?} of {}", shares, total);
+        let all_weights: u32 = weights.iter().sum();
+        if zones == 0 && weights.iter().all(|weight| weight * u32::from(replicas) <= all_weights) {
+            for (share, weight) in shares.iter().zip(&weights) {
+                let expected = total * u64::from(*weight) / u64::from(all_weights);
+                prop_assert!(share.abs_diff(expected) <= 1, "{:?} for {:?}", shares, weights);
+            }
         }
         prop_assert!(run.moved_bytes * 10 <= minimum * 13, "{} of {}", run.moved_bytes, minimum);
         if zones > 0 {

@@ -8,7 +8,7 @@ use crate::member::Cordon;
 use crate::ops::RebalanceWait;
 use crate::rebalance::driver::{CHECK_DELAY_MS, STOPPED_PAUSE_MS};
 use crate::rebalance::report;
-use crate::rebalance::rows::{MOVES_MAX, RebalanceState};
+use crate::rebalance::rows::{MOVES_MAX, MoveState, RebalanceState, ReplicaMove};
 use crate::rebalance::search::SLICE;
 
 #[test]
@@ -131,6 +131,51 @@ fn the_old_replica_stays_if_another_holder_is_lost_during_the_move() {
     cluster.pass(1);
     assert!(!cluster.state().moves().contains(&moving));
     assert_eq!(cluster.needed_replicas(&moving.cid), 2);
+}
+
+#[test]
+fn a_ready_move_releases_nothing_once_its_pin_or_its_target_has_changed() {
+    let changes: [fn(&ReplicaMove, PinSpec) -> Vec<Op>; 6] = [
+        |it, _| vec![Op::SetLiveness { node: it.to, liveness: Liveness::Lost }],
+        |it, _| vec![Op::SetLiveness { node: it.to, liveness: Liveness::Draining }],
+        |it, _| vec![Op::Cordon { node: it.to, cordon: Some(Cordon::Drained) }],
+        |it, _| {
+            let state = ReplicaState::failed("corrupt");
+            let report = ReplicaReport { cid: it.cid.clone(), granted: it.revision, state };
+            vec![Op::Report { node: it.to, items: vec![report] }]
+        },
+        |_, spec| {
+            let spec = PinSpec { replicas_min: 3, replicas_max: 3, ..spec };
+            vec![Op::Pin { spec, holders: Vec::new() }]
+        },
+        |it, spec| {
+            let (cid, state) = (it.cid.clone(), ReplicaState::Pinned);
+            let stale = ReplicaReport { cid: cid.clone(), granted: it.revision, state };
+            vec![
+                Op::Unpin { cid },
+                Op::Pin { spec, holders: vec![it.from, it.to] },
+                Op::Report { node: it.to, items: vec![stale] },
+            ]
+        },
+    ];
+    for change in changes {
+        let (mut cluster, _) = Cluster::with_newcomer(20);
+        cluster.is_stalled = true;
+        cluster.start();
+        cluster.pass(10);
+        let moving = cluster.state().moves().remove(0);
+        cluster.is_stalled = false;
+        cluster.fetch();
+        assert_eq!(cluster.state().move_state(&moving), MoveState::Ready);
+        let ops = change(&moving, cluster.state().pins()[&moving.cid].read().spec);
+        for op in &ops {
+            assert!(cluster.commit(op.clone()).index().is_some(), "{op:?}");
+        }
+        let late = cluster.commit(Op::Rebalance(RebalanceStep::Complete(moving.clone())));
+        assert_eq!(late, Outcome::Refused(Refusal::StaleRevision), "{ops:?}");
+        cluster.pass(1);
+        assert!(!cluster.state().moves().contains(&moving), "{ops:?}");
+    }
 }
 
 #[test]
