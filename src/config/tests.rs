@@ -75,6 +75,7 @@ fn listener(path: &str) -> [&'static str; 3] {
         "tls_certificate" | "tls_key" => ["/a", "/b", "/c"],
         "requests" => ["1", "2", "3"],
         "require_token" => ["true", "false", "true"],
+        "session" => ["1m", "1h", "7d"],
         _ => panic!("no sample for {path}"),
     }
 }
@@ -105,7 +106,7 @@ fn sample(path: &str, variant: usize) -> &'static str {
         _ if ["kubo.", "pinning.", "cluster_api."].iter().any(|it| path.starts_with(it)) => {
             listener(path)[variant]
         }
-        "gateway.listen" => listener(path)[variant],
+        _ if path.starts_with("dashboard.") || path == "gateway.listen" => listener(path)[variant],
         "api.origins" | "gateway.domains" | "gateway.dnslink" | "gateway.origins"
         | "gateway.proxies" => ["a", "b,c", "d"][variant],
         "gateway.fetch" | "gateway.routing" | "gateway.dns" | "gateway.access_log" => {
