@@ -170,7 +170,9 @@ impl Rebalancer {
             facts.away.contains(&member.id)
                 && (member.spec.role != Role::Master || state.holding_count(member.id) > 0)
         };
-        if has_changed || holders().any(is_missed) {
+        // Shares without the workers that are about to rejoin would move replicas there and back.
+        let is_restoring = state.restored().is_some_and(|restored| !restored.awaited.is_empty());
+        if has_changed || is_restoring || holders().any(is_missed) {
             self.settled_at_ms = facts.now_ms.saturating_add(SETTLE_MS);
         }
     }
@@ -219,8 +221,9 @@ impl Rebalancer {
     }
 
     fn obstacle(&self, facts: &Facts<'_>) -> Option<RebalanceWait> {
-        let replication::Status { paused, queued, repairing, scanned, .. } = facts.repair;
-        if paused.is_some() || queued > 0 || repairing > 0 || !scanned {
+        let replication::Status { paused, queued, repairing, replacing, scanned, .. } =
+            facts.repair;
+        if paused.is_some() || queued > 0 || repairing > 0 || replacing > 0 || !scanned {
             return Some(RebalanceWait::Repair);
         }
         (facts.now_ms < self.settled_at_ms).then_some(RebalanceWait::Members)
@@ -251,6 +254,8 @@ impl Rebalancer {
             if in_progress > 0 && (gives_up || search.is_between_passes()) {
                 return false;
             }
+            // A search can take days, while new pins fill the targets too.
+            search.limit_space(facts.free);
             for (node, _) in work.failures.iter().filter(|(_, count)| **count >= FAILURES_MAX) {
                 search.exclude(*node);
             }

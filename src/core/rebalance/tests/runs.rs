@@ -3,11 +3,12 @@
 use super::*;
 use crate::claim::{Owner, UserId};
 use crate::command::{Placed, PlacedClaim, Refusal};
+use crate::id::ClusterId;
 use crate::member::Cordon;
 use crate::ops::RebalanceWait;
 use crate::rebalance::driver::{CHECK_DELAY_MS, STOPPED_PAUSE_MS};
 use crate::rebalance::report;
-use crate::rebalance::rows::{MOVES_MAX, RebalanceState};
+use crate::rebalance::rows::{MOVES_MAX, MoveState, RebalanceState, ReplicaMove};
 use crate::rebalance::search::SLICE;
 
 #[test]
@@ -35,6 +36,19 @@ fn replicas_leave_a_master_as_far_as_workers_have_space() {
     cluster.free.clear();
     cluster.run_to_end();
     assert_eq!(cluster.state().holding_count(NodeId(1)), 0);
+}
+
+#[test]
+fn a_target_that_fills_up_midway_gets_nothing_more() {
+    let (mut cluster, newcomer) = Cluster::with_newcomer(100);
+    cluster.set(Key::RebalanceBandwidth, Some(MIB));
+    cluster.start();
+    cluster.pass(10);
+    let held = cluster.state().holding_count(newcomer);
+    assert!((1..25).contains(&held), "{held}");
+    cluster.free.insert(newcomer, 0);
+    cluster.run_to_end();
+    assert_eq!(cluster.state().holding_count(newcomer), held);
 }
 
 #[test]
@@ -120,6 +134,51 @@ fn the_old_replica_stays_if_another_holder_is_lost_during_the_move() {
 }
 
 #[test]
+fn a_ready_move_releases_nothing_once_its_pin_or_its_target_has_changed() {
+    let changes: [fn(&ReplicaMove, PinSpec) -> Vec<Op>; 6] = [
+        |it, _| vec![Op::SetLiveness { node: it.to, liveness: Liveness::Lost }],
+        |it, _| vec![Op::SetLiveness { node: it.to, liveness: Liveness::Draining }],
+        |it, _| vec![Op::Cordon { node: it.to, cordon: Some(Cordon::Drained) }],
+        |it, _| {
+            let state = ReplicaState::failed("corrupt");
+            let report = ReplicaReport { cid: it.cid.clone(), granted: it.revision, state };
+            vec![Op::Report { node: it.to, items: vec![report] }]
+        },
+        |_, spec| {
+            let spec = PinSpec { replicas_min: 3, replicas_max: 3, ..spec };
+            vec![Op::Pin { spec, holders: Vec::new() }]
+        },
+        |it, spec| {
+            let (cid, state) = (it.cid.clone(), ReplicaState::Pinned);
+            let stale = ReplicaReport { cid: cid.clone(), granted: it.revision, state };
+            vec![
+                Op::Unpin { cid },
+                Op::Pin { spec, holders: vec![it.from, it.to] },
+                Op::Report { node: it.to, items: vec![stale] },
+            ]
+        },
+    ];
+    for change in changes {
+        let (mut cluster, _) = Cluster::with_newcomer(20);
+        cluster.is_stalled = true;
+        cluster.start();
+        cluster.pass(10);
+        let moving = cluster.state().moves().remove(0);
+        cluster.is_stalled = false;
+        cluster.fetch();
+        assert_eq!(cluster.state().move_state(&moving), MoveState::Ready);
+        let ops = change(&moving, cluster.state().pins()[&moving.cid].read().spec);
+        for op in &ops {
+            assert!(cluster.commit(op.clone()).index().is_some(), "{op:?}");
+        }
+        let late = cluster.commit(Op::Rebalance(RebalanceStep::Complete(moving.clone())));
+        assert_eq!(late, Outcome::Refused(Refusal::StaleRevision), "{ops:?}");
+        cluster.pass(1);
+        assert!(!cluster.state().moves().contains(&moving), "{ops:?}");
+    }
+}
+
+#[test]
 fn it_stays_within_its_bandwidth() {
     let (mut cluster, _) = Cluster::with_newcomer(60);
     cluster.set(Key::RebalanceBandwidth, Some(0));
@@ -153,6 +212,22 @@ fn it_waits_for_holders_that_are_down_and_then_for_repair() {
 }
 
 #[test]
+fn it_waits_for_a_repair_that_is_slow_or_was_begun_by_another_leader() {
+    let (mut cluster, _) = Cluster::with_newcomer(40);
+    cluster.is_stalled = true;
+    cluster.commit(Op::SetLiveness { node: NodeId(2), liveness: Liveness::Lost });
+    cluster.start();
+    cluster.pass(Config::default().repair_turn_ms / 1_000 + 20);
+    assert_eq!(cluster.rebalancer.progress().waiting, Some(RebalanceWait::Repair));
+    cluster.change_leader();
+    cluster.pass(20);
+    assert_eq!(cluster.rebalancer.progress().waiting, Some(RebalanceWait::Repair));
+    assert_eq!(cluster.begun_bytes, 0);
+    cluster.is_stalled = false;
+    assert_eq!(cluster.run_to_end().state, RebalanceState::Finished);
+}
+
+#[test]
 fn stopping_cancels_unfinished_moves() {
     let (mut cluster, newcomer) = Cluster::with_newcomer(20);
     cluster.is_stalled = true;
@@ -164,6 +239,25 @@ fn stopping_cancels_unfinished_moves() {
     cluster.assert_at_rest();
     assert_eq!(cluster.run().state, RebalanceState::Stopped);
     assert_eq!(cluster.state().holding_count(newcomer), 0);
+}
+
+#[test]
+fn a_restore_stops_the_run_and_the_next_one_waits_for_the_former_workers() {
+    let (mut cluster, _) = Cluster::with_newcomer(20);
+    cluster.is_stalled = true;
+    cluster.start();
+    cluster.pass(10);
+    assert!(!cluster.state().moves().is_empty());
+    let (master, now_ms) = (spec(50, Role::Master), cluster.now_ms);
+    cluster.world.state.restore(ClusterId([1; 16]), 4, &master, now_ms).unwrap();
+    assert_eq!(cluster.run().state, RebalanceState::Stopped);
+    cluster.changed.clear();
+    cluster.change_leader();
+    cluster.start();
+    cluster.pass(20);
+    assert_eq!(cluster.state().moves(), []);
+    assert!(cluster.run().is_running() && cluster.rebalancer.progress().waiting.is_some());
+    assert_eq!(cluster.reassignments, 0, "every pin still waits for its holders");
 }
 
 #[test]
