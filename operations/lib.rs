@@ -114,7 +114,7 @@ pub struct Operations {
     /// This node's replicas as they were last counted, and until when that count is used.
     copy_tally: Shared<Option<(Instant, CopyTally)>>,
     /// The history of the overview, and its last answers.
-    overview: Mutex<overview::Memory>,
+    overview: Mutex<overview::memory::Memory>,
     /// The lists that jobs have read last: every item of a fan-out needs the same one.
     lists: Shared<VecDeque<(Cid, List)>>,
     /// Read from computing an expiry until its commit, and written to confirm a clock jump. An expiry that was computed

@@ -1,7 +1,6 @@
 //! The overview. Each master builds it from its own counters and the leader's readings, and records its own history,
 //! so that both outlive a change of leader. Other members ask a master, and remember its last answer.
 
-use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{self, Handles, LeaderReadings, Nothing, Overview};
-use ipfs_kit_core::overview::{Contact, Facts, Recorder, add_alerts, last_known};
+use ipfs_kit_core::overview::{Contact, Facts, add_alerts, last_known};
 use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::rebalance::report;
 use ipfs_kit_core::restart::Importance;
@@ -22,56 +21,16 @@ use tokio::time::{Instant, timeout};
 use super::reach::ask;
 use super::{Caller, Operations, failure, no_cluster, not_leader};
 
+pub(super) mod memory;
+
+use memory::{Memory, REUSED_FOR};
+
 /// Time between two samples while nobody asks.
 const SAMPLE_EVERY: Duration = Duration::from_secs(5);
-/// How long a sample or an answer is reused, so that more viewers do not cause more work.
-const REUSED_FOR: Duration = Duration::from_secs(1);
 /// How long a master waits for the leader's readings.
 const READINGS_WITHIN: Duration = Duration::from_secs(1);
 /// How long another member waits for a master.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-/// Most visibilities whose last answer is remembered.
-const ANSWERS_MAX: usize = 16;
-
-/// What a node keeps between overviews.
-#[derive(Default)]
-pub(super) struct Memory {
-    recorder: Recorder,
-    /// The last sample, which counts all pins.
-    sample: Option<(Instant, Facts)>,
-    readings: LeaderReadings,
-    read_at: Option<Instant>,
-    /// The last answer for each visibility, oldest first.
-    answers: VecDeque<(Visibility, Instant, Overview)>,
-}
-
-impl Memory {
-    /// The last answer, with its age.
-    fn answer(&self, visibility: Visibility) -> Option<(Duration, &Overview)> {
-        let found = self.answers.iter().find(|answer| answer.0 == visibility);
-        found.map(|(_, at, overview)| (at.elapsed(), overview))
-    }
-
-    fn fresh_answer(&self, visibility: Visibility) -> Option<Overview> {
-        self.answer(visibility).filter(|(age, _)| *age < REUSED_FOR).map(|(_, it)| it.clone())
-    }
-
-    fn keep_answer(&mut self, visibility: Visibility, overview: &Overview) {
-        self.answers.retain(|answer| answer.0 != visibility);
-        if self.answers.len() == ANSWERS_MAX {
-            self.answers.pop_front();
-        }
-        self.answers.push_back((visibility, Instant::now(), overview.clone()));
-    }
-
-    /// A new leader does not know the usage of members that have not reported to it, so the last one is kept.
-    fn keep_readings(&mut self, new: LeaderReadings, is_member: impl Fn(&NodeId) -> bool) {
-        let all = self.readings.usage.iter().chain(&new.usage).copied();
-        let usage: BTreeMap<NodeId, Usage> = all.filter(|(node, _)| is_member(node)).collect();
-        self.readings = LeaderReadings { usage: usage.into_iter().collect(), ..new };
-        self.read_at = Some(Instant::now());
-    }
-}
 
 /// The task that records the history while nobody asks for an overview.
 pub(super) fn task(operations: Arc<Operations>) -> ChildSpec {
