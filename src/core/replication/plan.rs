@@ -78,7 +78,9 @@ impl Census {
             let lost = member.liveness == Liveness::Lost;
             match &replica.state {
                 ReplicaState::Pinned if stays => {
-                    census.settled_since_ms = census.settled_since_ms.max(member.since_ms);
+                    // It may be declared lost in a moment, so no other replica is a surplus yet.
+                    let since_ms = if away.contains(node) { u64::MAX } else { member.since_ms };
+                    census.settled_since_ms = census.settled_since_ms.max(since_ms);
                     census.pinned.insert(*node)
                 }
                 ReplicaState::Assigned if stays && away.contains(node) && has_stand_in() => {

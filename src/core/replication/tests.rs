@@ -170,6 +170,21 @@ fn a_lost_holder_is_replaced_stays_listed_and_the_surplus_is_trimmed_on_its_retu
 }
 
 #[test]
+fn no_surplus_is_trimmed_while_a_holder_is_away() {
+    let mut cluster = five_workers();
+    for liveness in [Liveness::Lost, Liveness::Alive] {
+        cluster.set_liveness(2, liveness);
+        cluster.settle();
+    }
+    cluster.set_away(&[3]);
+    cluster.pass(2 * Config::default().trim_settle_ms);
+    assert_eq!(cluster.live(1), 3);
+    cluster.set_away(&[]);
+    cluster.pass(Config::default().trim_settle_ms);
+    assert_eq!(cluster.live(1), 2);
+}
+
+#[test]
 fn a_replacement_under_way_is_called_off_when_the_lost_holder_returns() {
     let mut cluster = five_workers();
     cluster.set_liveness(2, Liveness::Lost);
