@@ -44,9 +44,10 @@ function confirm({ title, text, fields, verb, isDangerous, line, run }) {
     submit.disabled = true;
     cancel.textContent = "Close";
     patch(result, []);
+    const page = location.hash;
     const { value, error } = await attempt(run(values(), form, (view) => patch(result, view)));
     submit.disabled = false;
-    state.reload();
+    if (location.hash === page) state.reload();
     if (!error) return dialog.close(), toast(value);
     if (dialog.open) patch(result, failure(error));
     else reportFailure(error);
@@ -56,6 +57,7 @@ function confirm({ title, text, fields, verb, isDangerous, line, run }) {
   const dialog = h("dialog", { "aria-labelledby": "question" }, form);
   dialog.onclose = () => dialog.remove();
   oninput();
+  document.getElementById("toast").replaceChildren();
   document.body.append(dialog);
   dialog.showModal();
 }
@@ -190,7 +192,8 @@ function planView({ total, duration_ms, members, complete }) {
     ["Planned", (it) => bytes(it.planned_bytes), "num"],
     ["Share", (it) => bytes(it.share_bytes), "num"],
   ];
-  return [h("p", moves, duration_ms ? `, in about ${duration(duration_ms)}.` : "."), table("Plan", columns, members)];
+  const summary = complete && !total.replicas ? "No replica needs to move." : [moves, duration_ms ? `, in about ${duration(duration_ms)}.` : "."];
+  return [h("p", summary), table("Plan", columns, members)];
 }
 
 export function rebalanceButton(isRunning) {

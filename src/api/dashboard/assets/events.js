@@ -3,7 +3,7 @@
 import { attempt, call } from "./api.js";
 import { h } from "./dom.js";
 import { dateTime, duration, sentence, words } from "./format.js";
-import { alertList, chips, empty, eventText, heading, memberLink, muted, outcome, panel, prose, status, table, when } from "./widgets.js";
+import { alertList, chips, empty, eventText, heading, memberLink, muted, outcome, panel, prose, shortCid, status, table, when } from "./widgets.js";
 
 const ROWS = 200;
 const KINDS = ["member", "role", "leader", "pin", "task", "setting", "alert"];
@@ -17,7 +17,8 @@ export const events = {
       ["When", (it) => when(it.at_ms)],
       ["Time", (it) => muted(dateTime(it.at_ms)), "wide"],
       ["Kind", (it) => h("span.tag.plain", `${it.kind} ${words(it.action)}`), "wide"],
-      ["Event", eventText, "text.quiet"],
+      ["Event", eventText, "text"],
+      ["CID", (it) => it.cid && shortCid(it.cid), "wide"],
     ];
     const list = ({ items }) => table("Events", columns, items.toReversed(), { key: (it) => it.id, none: "No events" });
     return [heading("Events"), h("section.panel", h("div.toolbar", chips("Kind", "events", query, "kind", choices)), outcome(page, list))];
@@ -27,7 +28,7 @@ export const events = {
 function silenceTable(silences) {
   const columns = [
     ["Alert", (it) => sentence(words(it.kind))],
-    ["Member", (it) => (it.node == null ? "all" : memberLink(it.node))],
+    ["Member", (it) => (it.node == null ? "all" : memberLink(it.node)), "wide"],
     ["Ends", (it) => when(it.until_ms)],
     ["Comment", (it) => it.comment, "text"],
   ];

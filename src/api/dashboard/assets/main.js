@@ -124,7 +124,7 @@ function onMessage(name, value) {
   const summary = () => JSON.stringify([state.events, state.overview?.pins, state.overview?.alerts, state.overview?.stale]);
   const before = summary();
   if (name === "overview") Object.assign(state, { overview: value, receivedAt: Date.now(), outage: null });
-  else if (name === "events") state.events = value;
+  else if (name === "events") state.events = { items: state.events?.items, ...value };
   else state.outage = value;
   if (!shown) return;
   const { page, data, loadedAt, isOutdated } = shown;
@@ -160,7 +160,7 @@ function showLogin(error) {
   document.title = "Log in · ipfs-kit";
   bar.replaceChildren();
   main.replaceChildren(h("form.panel.login", { key: "login", onsubmit },
-    h("img", { src: "icon.svg", alt: "" }), h("h1", "Log in to ipfs-kit"), error && failure(error),
+    h("img", { src: "icon.svg", alt: "" }), h("h1", "Log in to ipfs-kit"), error && failure({ message: error.message }),
     h("label", "API token", token), h("button.primary", "Log in"),
     h("p", muted("Or get a login link on the node with "), h("code", "ipfs-kit dashboard"))));
   token.focus();

@@ -8,23 +8,25 @@ import { disk, empty, facts, failure, heading, link, memberLink, muted, outcome,
 
 const leaderTag = (it) => it.node != null && it.node === state.overview.quorum?.leader && h("span.tag", "leader");
 const replicas = (it) => [it.pending > 0 && muted(`${count(it.pending)} pending · `), count(it.replicas)];
-const isWell = (it) => it.state === "up";
+const URGENCY = ["lost", "away", "draining", "cordoned", "up"];
+// A member stays in the state "draining" after its last replica has moved.
+const stateOf = (it) => (it.state === "draining" && it.replicas === 0 ? status("drained") : status(it.state));
 
 export function memberTable({ members }, isBrief) {
   const columns = [
     ["Name", (it) => [memberLink(it.node, it.name), leaderTag(it)], "name"],
-    ["State", (it) => status(it.state)],
-    ["Role", (it) => [it.role, it.raft === "learner" && muted(" (learner)")], isBrief ? "wide" : ""],
+    ["State", stateOf],
+    ["Role", (it) => [isStandalone() ? "standalone" : it.role, it.raft === "learner" && muted(" (learner)")], isBrief ? "wide" : ""],
     ["Zone", (it) => it.zone || UNKNOWN, "wide"],
     ["Raft lag", (it) => count(it.raft_lag), "num.wide"],
     ["Replicas", replicas, "num.wide"],
-    !isBrief && ["Used", (it) => bytes(it.space?.used_bytes), "num.wide"],
+    ["Used", (it) => bytes(it.space?.used_bytes), "num.wide"],
     !isBrief && ["Promised", (it) => bytes(it.space?.promised_bytes), "num.wide"],
-    ["Free", (it) => bytes(it.space?.free_bytes), "num.wide"],
+    !isBrief && ["Free", (it) => bytes(it.space?.free_bytes), "num.wide"],
     ["Space", (it) => disk(it.space), isBrief ? "" : "wide"],
   ];
   // The overview may have no room for all, so those that need attention come first.
-  const rows = isBrief ? members.toSorted((a, b) => isWell(a) - isWell(b)) : members;
+  const rows = isBrief ? members.toSorted((a, b) => URGENCY.indexOf(a.state) - URGENCY.indexOf(b.state)) : members;
   return table("Members", columns, rows, { key: (it) => it.node ?? 0 });
 }
 
@@ -134,7 +136,7 @@ export const member = {
     const verbs = it.role === "leecher" ? [] : [!cordon && "Cordon", cordon !== "drained" && "Drain", cordon && "Uncordon"].filter(Boolean);
     const actions = [verbs.map((verb) => cordonButton(verb, it)), roleButton(it)];
     return [
-      heading(it.name, { parent: "members", detail: [status(it.state), leaderTag(it)], actions }),
+      heading(it.name, { parent: "members", detail: [stateOf(it), leaderTag(it)], actions }),
       known?.error && failure(known.error),
       h("div.halves", panel("Details", details(it, info)), panel("Storage", storage(it))),
       history && roleHistory(history, it.node),

@@ -11,7 +11,9 @@ const PAGE_ROWS = 50;
 const PROGRESS_ROWS = 8;
 const STATES = ["pinned", "partial", "pinning", "surplus", "failed"];
 
-const isFetching = (pin) => pin.replicas.some((it) => it.state === "assigned" && !it.away);
+const isDown = (replica) => replica.away || replica.liveness === "lost";
+const isComing = (replica) => replica.state === "assigned" && !isDown(replica);
+const isFetching = (pin) => pin.replicas.some(isComing);
 const wanted = ({ replicas_min: min, replicas_max: max }) => (min === max ? `${min}` : `${min}–${max}`);
 
 // Without a leader, a master still has its last known state.
@@ -24,7 +26,7 @@ async function fetched({ cid, size_bytes }) {
 }
 
 function pinProgress(pin, done) {
-  const coming = pin.replicas.filter((it) => it.state === "assigned" && !it.away);
+  const coming = pin.replicas.filter(isComing);
   if (!coming.length) return null;
   if (!done?.size) return muted("fetching");
   if (!pin.size_bytes) return muted(`${bytes(sum([...done.values()]))} fetched`);
@@ -32,7 +34,8 @@ function pinProgress(pin, done) {
 }
 
 function holders({ replicas }) {
-  const names = replicas.slice(0, 3).map((it, at) => [at > 0 && ", ", it.state === "pinned" && !it.away ? it.name : h("em", it.name)]);
+  const name = (it) => (isDown(it) || it.state.failed ? h("s", it.name) : isComing(it) ? h("em", it.name) : it.name);
+  const names = replicas.slice(0, 3).map((it, at) => [at > 0 && ", ", name(it)]);
   return muted(names, replicas.length > 3 && ` +${replicas.length - 3}`);
 }
 
@@ -53,7 +56,7 @@ export const pins = {
       ["Name", (it) => link("pin", { cid: it.cid }, it.name || shortCid(it.cid)), "name"],
       ["CID", (it) => shortCid(it.cid), "wide"],
       ["State", (it) => status(it.status)],
-      ["Progress", (it) => pinProgress(it, done.get(it.cid)), "wide"],
+      done.size > 0 && ["Progress", (it) => pinProgress(it, done.get(it.cid)), "wide"],
       ["Replicas", (it) => [it.replicas_live, muted(` of ${wanted(it)}`)], "num"],
       ["Holders", holders, "wide"],
       ["Size", (it) => bytes(it.size_bytes), "num.wide"],
@@ -138,7 +141,7 @@ export const pin = {
       heading(it.name || "Unnamed pin", { parent: "pins", detail: status(it.status), actions }),
       h("div.halves", panel("Details", details), panel("Holders", replicaTable(it, done))),
       explanation && panel("Placement", outcome(explanation, placement)),
-      it.claims && panel("Claims", claimTable(it), hidden > 0 && muted(`${count(hidden)} more not shown`)),
+      it.claims?.length > 0 && panel("Claims", claimTable(it), hidden > 0 && muted(`${count(hidden)} more not shown`)),
     ];
   },
 };

@@ -7,14 +7,14 @@ import { UNKNOWN, bytes, command, count, option } from "./format.js";
 import { filters, heading, input, link, muted, outcome, pager, shortCid, table, when } from "./widgets.js";
 
 const PAGE_ROWS = 100;
-const COLUMNS = ["name", "path", "kind", "mime_type", "size_bytes", "cid", "created_ms"];
+const COLUMNS = ["name", "path", "kind", "mime_type", "size_bytes", "cid", "created_at"];
 const FORMATS = { csv: "CSV", parquet: "Parquet", jsonl: "JSON Lines" };
 
 function cell(name, value) {
   if (value == null || value === "") return muted(UNKNOWN);
   if (name === "cid" || name === "root") return link("content", { path: value }, shortCid(value));
   if (name.endsWith("_bytes")) return bytes(value);
-  if (name === "created_ms") return when(value);
+  if (name.endsWith("_at")) return when(value);
   return typeof value === "object" ? JSON.stringify(value) : String(value);
 }
 

@@ -44,7 +44,7 @@ export const tasks = {
 
 function itemTable({ items, next }, query) {
   const columns = [
-    ["Item", (it) => link("log", { id: query.id, item: it.item }, `Log of item ${it.item}`)],
+    ["Item", (it) => [it.item, muted(" · "), link("log", { id: query.id, item: it.item }, "Log", h("span.unseen", ` of item ${it.item}`))]],
     ["State", (it) => status(it.state)],
     ["Worker", (it) => memberLink(it.node), "wide"],
     ["Attempts", (it) => count(it.attempts), "num.wide"],

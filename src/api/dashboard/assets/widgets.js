@@ -30,8 +30,15 @@ export const ICONS = {
 
 export const icon = (name) => h("svg.icon", { viewBox: "0 0 24 24", "aria-hidden": "true" }, h("path", { d: ICONS[name] }));
 
-// Text of the node, in which `this` is a command or a setting.
-export const prose = (text) => sentence(text).split("`").map((part, at) => (at % 2 ? h("code", part) : part));
+// The node's hints name operations, as in "pin.ls status=failed". No setting has one of these prefixes.
+function asCommand(text) {
+  const [name, ...given] = text.split(" ");
+  if (!/^(node|pin|role|store|task|cluster\.time)\.[a-z.]+$/.test(name)) return text;
+  return ["ipfs-kit", ...name.split("."), ...given.map((word) => word.replace(/^(\w+)=/, "--$1 "))].join(" ");
+}
+
+// Text of the node, in which `this` is an operation, a command or a setting.
+export const prose = (text) => sentence(text).split("`").map((part, at) => (at % 2 ? h("code", asCommand(part)) : part));
 
 export const shortCid = (cid) => h("span.cid", { title: cid }, cid.length > 20 ? `${cid.slice(0, 8)}…${cid.slice(-8)}` : cid);
 
@@ -134,9 +141,27 @@ export function alertList(alerts) {
   return h("ul.alerts", alerts.map(item));
 }
 
-export function eventText({ message, cid, task, node }) {
-  const text = sentence(cid ? message.replace(cid, `${cid.slice(0, 8)}…${cid.slice(-8)}`) : message);
-  if (cid) return link("pin", { cid }, text);
-  if (task != null) return link("task", { id: task }, text);
-  return member(node) ? link("member", { node }, text) : text;
+// By an event's action; others are grey.
+const EVENT_TONES = {
+  good: ["joined", "alive", "uncordoned", "replicated", "succeeded", "cleared"],
+  accent: ["added", "assigned", "elected", "promoted", "demoted"],
+  warn: ["raised", "expired"],
+  bad: ["lost", "failed"],
+};
+
+function eventMessage({ message, node, alert, action }) {
+  if (alert) return `Alert ${action}: ${alert.cause}`;
+  const name = member(node)?.name;
+  // "n4" and "n4 (worker-1)" become the name, which keeps its case.
+  const parts = name ? message.match(new RegExp(`^([a-z ]* )?n${node}(?: \\([^)]*\\))?( .*)$`, "s")) : null;
+  return parts ? `${sentence(parts[1] ?? "")}${name}${parts[2]}` : sentence(message);
+}
+
+// What happened, as a link to its subject.
+export function eventText(event) {
+  const { cid, task, node, alert, action } = event;
+  const text = eventMessage(event);
+  const target = cid ? ["pin", { cid }] : task != null ? ["task", { id: task }] : alert ? ["alerts", {}] : member(node) && ["member", { node }];
+  const tone = Object.keys(EVENT_TONES).find((it) => EVENT_TONES[it].includes(action)) ?? "idle";
+  return h(`span.event.${tone}`, target ? link(...target, text) : text);
 }
