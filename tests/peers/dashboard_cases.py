@@ -39,7 +39,8 @@ class Member(Peer):
         return json.loads(self.run("--output", "json", "call", operation, json.dumps(request)))
 
     def link(self):
-        return self.text("-q", "dashboard")
+        """The tests' Chromium reaches no host but `localhost`."""
+        return self.text("-q", "dashboard").replace("//127.0.0.1:", "//localhost:")
 
     def script(self, name, script, *options):
         """Submits a task, and returns its number."""
@@ -92,7 +93,7 @@ def fill(network, node):
     task = node.script("check-depths", check, "--each", root)
     node.await_task(task, "failed")
     item = next(it["item"] for it in node.call("task.items", id=int(task))["items"] if it["state"] == "failed")
-    wait_for("the files are indexed", lambda: node.call("index.find", words="north")["items"])
+    node.run("index", "flush")
     return {
         "overview": ("", "Transfers"),
         "members": ("members", "Role history"),
@@ -100,7 +101,7 @@ def fill(network, node):
         "pins": ("pins", "survey"),
         "pin": (f"pin?cid={root}", "Harbour survey"),
         "tasks": ("tasks", "check-depths"),
-        "task": (f"task?id={task}", "Log of item"),
+        "task": (f"task?id={task}", "exited with code 1"),
         "log": (f"log?id={task}&item={item}", "not a number"),
         "files": ("content", "survey"),
         "content": (f"content?path={root}", "north.csv"),
@@ -161,6 +162,8 @@ def lose_a_holder(tab, members):
     tab.see("Degraded", ".health")
     tab.see("Member lost", ".alerts")
     tab.see(victim, ".alerts")
+    tab.see("ipfs-kit node rm n", ".alerts")
+    tab.see("has a complete replica", ".feed")
     return victim
 
 
@@ -180,8 +183,7 @@ def drain(tab, master, name):
     # The focus has returned to the button.
     tab.press("Enter")
     tab.confirm("Drain", f"ipfs-kit node drain n{member()['node']}")
-    tab.see("draining", ".heading")
-    tab.until("it holds nothing", lambda: re.search(r"Replicas\s+0\b", tab.text()))
+    tab.see("drained", ".heading")
     assert member()["replicas"] == 0
 
 
@@ -227,8 +229,8 @@ def a_cluster_through_failures(network):
     drain(tab, master, next(name for name in members if name.startswith("worker") and name != victim))
     with tab.expecting_failures():
         lose_the_quorum(tab, members, pages)
-    assert tab.evaluate("window.isFirstLoad")
-    tab.assert_no_errors()
+        assert tab.evaluate("window.isFirstLoad")
+        tab.assert_no_errors()
 
 
 def the_other_actions(network):
@@ -245,13 +247,14 @@ def the_other_actions(network):
     tab.inspect("dialog-pin")
     tab.confirm("Pin", f"ipfs-kit pin add {cid} --name 'it'\\''s mine'")
     tab.until("it is pinned", lambda: holders(tab))
+    # The pin's page may update once more after the pin is gone.
     with tab.expecting_failures():
         tab.click("Unpin")
         tab.confirm("Unpin", f"ipfs-kit pin rm {cid}")
         tab.see("Pins", "h1")
-    assert master.run("pin", "status", cid, check=False) is None
+        assert master.run("pin", "status", cid, check=False) is None
+        tab.open(f"task?id={task}", "endless")
 
-    tab.open(f"task?id={task}", "endless")
     tab.click("Cancel task")
     tab.confirm("Cancel task", f"ipfs-kit task cancel {task}")
     tab.see("cancelled", ".heading")
@@ -282,7 +285,7 @@ def hostile_text(network):
     task = master.script(MARKUP, 'cat inputs/*; echo "$0"; exit 1', "--input", f"{root}/javascript:ran=1")
     master.await_task(task, "failed")
     master.run("alerts", "silence", "member-lost", "--for", "1h", "--comment", MARKUP)
-    wait_for("the files are indexed", lambda: master.call("index.find", words="onload")["items"])
+    master.run("index", "flush")
     pages = {
         "overview": ("", "onerror"),
         "pins": ("pins", "onerror"),
@@ -311,8 +314,8 @@ def hostile_text(network):
     tab.press("Escape")
     with tab.expecting_failures():
         tab.open(f"content?path={quote('/' + MARKUP)}", "E_")
-    tab.assert_only_text()
-    tab.assert_no_errors()
+        tab.assert_only_text()
+        tab.assert_no_errors()
 
 
 def a_standalone_node_and_its_logins(network):
@@ -332,7 +335,6 @@ def a_standalone_node_and_its_logins(network):
     }
     tour(tab, "standalone", pages)
     assert tab.download("Download", cid) == node.run("cat", cid)
-    wait_for("the file is indexed", lambda: node.call("index.find", words="quarterly")["items"])
     tab.open("index?words=quarterly", "quarterly report.bin")
     assert cid.encode() in tab.download("CSV", "content.csv")
 
@@ -353,7 +355,7 @@ def a_standalone_node_and_its_logins(network):
     with tab.expecting_failures():
         node.run("--yes", "api", "token", "revoke", "viewer")
         tab.see("Log in")
-    tab.assert_no_errors()
+        tab.assert_no_errors()
 
 
 CASES = [a_standalone_node_and_its_logins, hostile_text, the_other_actions, a_cluster_through_failures]

@@ -37,6 +37,8 @@ class Tab(Browser):
         self.call("Runtime.enable")
         self.call("Log.enable")
         self.call("Emulation.setFocusEmulationEnabled", enabled=True)
+        # A screenshot of a whole page has no scroll bar, and would be cut off by the width of one.
+        self.call("Emulation.setScrollbarsHidden", hidden=True)
         self.resize(DESKTOP)
         if self.options.assets:
             patterns = [{"urlPattern": f"*.{ending}", "requestStage": "Response"} for ending in ("js", "css")]
