@@ -48,7 +48,7 @@ struct HttpWebhook {
 /// The distinct URLs of a file, each with the number of its line.
 fn parse(text: &str) -> Result<Vec<(usize, Url)>, WebhookError> {
     let mut urls: Vec<(usize, Url)> = Vec::new();
-    for (line, text) in (1..).zip(text.lines().map(str::trim)) {
+    for (line, text) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
         if text.is_empty() || text.starts_with('#') {
             continue;
         }

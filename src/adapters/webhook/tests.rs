@@ -4,7 +4,8 @@ use super::*;
 
 #[test]
 fn comments_blank_lines_and_repetitions_are_skipped() {
-    let text = "# chat\nhttp://127.0.0.1:1/a\n\n  https://127.0.0.1/b \nhttp://127.0.0.1:1/a\n";
+    let text =
+        "\u{feff}# chat\r\nhttp://127.0.0.1:1/a\n\n  https://127.0.0.1/b \nhttp://127.0.0.1:1/a\n";
     let lines: Vec<usize> = parse(text).unwrap().into_iter().map(|(line, _)| line).collect();
     assert_eq!(lines, [2, 4]);
 }
