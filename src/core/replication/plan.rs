@@ -174,6 +174,8 @@ impl Census {
     pub(super) fn urgency(&self, pin: &Pin) -> Urgency {
         match self.live() + self.elsewhere {
             0 if pin.spec.origin.is_none() => Urgency(usize::MAX),
+            // Only the origin's cache may still have it, which must not delay the pins with one replica left.
+            0 if self.lost_every_copy() => Urgency(2),
             live => Urgency(live),
         }
     }

@@ -93,3 +93,21 @@ fn a_last_copy_comes_before_a_place_that_lacks_its_own() {
     let waits = urgency(2).expect("nobody is in zone 9");
     assert!(!waits.is_most(), "two others have it: {waits:?}");
 }
+
+#[test]
+fn a_last_replica_comes_before_a_pin_that_has_lost_all_of_them() {
+    let mut world = World::with_workers(4);
+    for (n, holders) in [(1, vec![NodeId(2)]), (2, vec![NodeId(2), NodeId(3)])] {
+        let spec = PinSpec { origin: Some(NodeId(4)), ..pin_spec(n, 1, holders.len() as u16) };
+        world.run(Op::Pin { spec, holders: holders.clone() });
+        for holder in holders {
+            world.report(n, holder.0, ReplicaState::Pinned);
+        }
+    }
+    world.set_liveness(2, Liveness::Lost);
+    let urgency = |n| {
+        let pin = world.state.pins()[&cid(n)].read();
+        Copies::of(&pin, &world.state, &BTreeSet::new()).urgency(&pin).unwrap()
+    };
+    assert!(urgency(2) < urgency(1));
+}
