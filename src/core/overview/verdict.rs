@@ -127,7 +127,9 @@ fn members(facts: &Facts) -> Option<OverviewHealth> {
         return problem(Degraded, summary, RESTART);
     }
     let remedy = "start them again, or remove them permanently with `node.rm`";
-    problem(Degraded, format!("Members are down: {cause}"), remedy)
+    let is_repairing = facts.repairing + facts.repairs_queued > 0;
+    let repair = if is_repairing { ", and repair is in progress" } else { "" };
+    problem(Degraded, format!("Members are down: {cause}{repair}"), remedy)
 }
 
 fn space(facts: &Facts) -> Option<OverviewHealth> {

@@ -62,7 +62,7 @@ function membersCard({ members }) {
   return card(link("members", {}, "Members"), figure, bar(gauge, members.length), parts.map((part) => counted(...part)), chart("Members up", "members_up", count));
 }
 
-function pinsCard({ pins, history }) {
+function pinsCard({ pins, history, transfers }) {
   const by = pins?.by_status;
   const total = by && sum(Object.values(by));
   const list = (status, text) => link("pins", { status }, text);
@@ -75,7 +75,8 @@ function pinsCard({ pins, history }) {
   const gauge = by ? [["good", by.pinned], ["idle", by.surplus], ["warn", by.partial], ["busy", by.pinning], ["bad", by.failed]] : [];
   const risk = (tone, amount, text) => amount > 0 && h(`span.risk.${tone}`, list("pinning", `${count(amount)} ${text}`));
   const risks = pins && [risk("bad", pins.unavailable, "unavailable"), risk("warn", pins.under_replicated, "under-replicated")].filter(Boolean);
-  const unit = !pins ? "unknown" : risks.length ? risks : "none at risk";
+  const isRepairing = transfers && transfers.repairing + transfers.repairs_queued > 0;
+  const unit = !pins ? "unknown" : risks.length ? risks : isRepairing ? "repair in progress" : "none at risk";
   const tone = history.some((point) => point.pins_at_risk) ? "warn" : "accent";
   return card(link("pins", {}, "Pins"), [count(total), unit], bar(gauge, total), rows, chart("Pins at risk", "pins_at_risk", count, tone));
 }

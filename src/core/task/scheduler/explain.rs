@@ -112,7 +112,10 @@ fn history(tasks: &Tasks, entry: &Entry) -> Vec<String> {
     };
     let went = went.into_iter();
     let mut lines: Vec<String> = went
-        .map(|((node, why), count)| format!("{} was assigned to {node}, which {why}", part(count)))
+        .map(|((node, why), count)| {
+            let verb = if count == 1 { "was" } else { "were" };
+            format!("{} {verb} assigned to {node}, which {why}", part(count))
+        })
         .collect();
     if let Some(end) = &task.end {
         let why = end.failure.as_ref().map(|why| format!(", {why}")).unwrap_or_default();
