@@ -1,7 +1,8 @@
 // Calls every command group of the Kubo RPC API with kubo-rpc-client, for kubo_client_cases.py.
 //
 // The arguments are the URL of the server under test and that of a Kubo that acts as its peer. The groups run in
-// order, and the last one stops the server. The exit code is 1 if any group fails.
+// order, and the last one stops the server, with the token in ADMIN_TOKEN if it needs one. The exit code is 1 if any
+// group fails.
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -214,7 +215,10 @@ const groups = {
   },
 
   async stop () {
-    await ipfs.stop()
+    const token = process.env.ADMIN_TOKEN
+    if (!token) return ipfs.stop()
+    await assert.rejects(ipfs.stop(), /E_NOT_PERMITTED/)
+    await ipfs.stop({ headers: { authorization: `Bearer ${token}` } })
   }
 }
 

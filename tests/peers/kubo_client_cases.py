@@ -12,7 +12,7 @@ from swarm_runner import run
 SCRIPT_TIMEOUT_SECONDS = 600
 
 
-def run_script(network, rpc):
+def run_script(network, rpc, token=""):
     peer = kubo_rpc(stopped_kubo(network))
     # Node.js resolves imports from the script's own directory.
     directory = network.path()
@@ -20,7 +20,8 @@ def run_script(network, rpc):
     (directory / "node_modules").symlink_to(network.options.modules)
     script = shutil.copy(Path(__file__).with_name("kubo_client.mjs"), directory)
     command = ["node", script, *(f"http://127.0.0.1:{server.port}" for server in (rpc, peer))]
-    subprocess.run(command, env=rpc.node.environment, timeout=SCRIPT_TIMEOUT_SECONDS, check=True)
+    environment = {**rpc.node.environment, "ADMIN_TOKEN": token}
+    subprocess.run(command, env=environment, timeout=SCRIPT_TIMEOUT_SECONDS, check=True)
     # The script ends with `stop`.
     assert rpc.node.process.wait(SCRIPT_TIMEOUT_SECONDS) == 0
 
@@ -30,7 +31,8 @@ def against_kubo(network):
 
 
 def against_ipfs_kit(network):
-    run_script(network, own_rpc(network))
+    rpc = own_rpc(network)
+    run_script(network, rpc, (rpc.node.directory / "api.token").read_text().strip())
 
 
 if __name__ == "__main__":
