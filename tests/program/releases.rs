@@ -59,7 +59,13 @@ async fn answers_as_recorded(place: &Place, name: &str, node: &Node) {
     assert!(!answers.is_empty(), "{name}");
     for answer in answers {
         let command: Vec<&str> = answer["command"].as_str().unwrap().split(' ').collect();
-        let now = node.json(&command).await;
+        let mut now = node.json(&command).await;
+        if command == ["cluster", "config", "get"] {
+            // Later releases add settings. Any other list of stored data keeps its length.
+            let then = answer["output"]["items"].as_array().unwrap();
+            let existed = |item: &Value| then.iter().any(|it| it["name"] == item["name"]);
+            now["items"].as_array_mut().unwrap().retain(existed);
+        }
         let lost = lost(&answer["output"], &now, answer["compare"] == "values");
         assert_eq!(lost, None, "{name}: {command:?}");
     }
