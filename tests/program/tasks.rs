@@ -77,7 +77,7 @@ async fn a_fan_out_feeds_a_later_task_and_an_equal_one_is_not_run() {
         master
             .says(&["task", "explain", "1"])
             .await
-            .contains("was assigned to n2, which holds the inputs")
+            .contains("were assigned to n2, which holds the inputs")
     );
     let changed = master.json(&["call", "task.events", "{}"]).await;
     assert_eq!(changed["items"].as_array().unwrap().len(), 3);
