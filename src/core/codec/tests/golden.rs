@@ -35,6 +35,7 @@ macro_rules! samples {
     }};
 }
 
+#[expect(clippy::too_many_lines, reason = "a list with one line for each enum")]
 fn current() -> Samples {
     samples![
         access::Credential,
