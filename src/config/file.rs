@@ -8,9 +8,9 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use ipfs_kit_yaml::Spanned;
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
-use serde_saphyr::Spanned;
 
 use super::ConfigError;
 
@@ -91,42 +91,14 @@ pub(super) fn read(path: &Path) -> Result<Node, ConfigError> {
             path: path.to_owned(),
             line: location.map_or(0, |location| location.line()),
             column: location.map_or(0, |location| location.column()),
-            message: yaml_message(&error, &text),
+            message: ipfs_kit_yaml::message(&error, &text),
         }
     })
 }
 
 /// Parses YAML or JSON. A document without content is an empty mapping.
-pub(super) fn parse(text: &str) -> Result<Node, serde_saphyr::Error> {
-    let budget = serde_saphyr::budget! {
-        max_depth: DEPTH_MAX,
-        flow_nesting_limit: DEPTH_MAX,
-        max_events: EVENTS_MAX,
-    };
-    let options = serde_saphyr::options! { budget: budget, with_snippet: false };
-    serde_saphyr::from_str_with_options(text, options)
-}
-
-/// A parser's error about `text`, for whoever wrote it: without the library's terms, and without the place.
-pub fn yaml_message(error: &serde_saphyr::Error, text: &str) -> String {
-    let key_of_line = || {
-        let line =
-            text.lines().nth(usize::try_from(error.location()?.line()).ok()?.checked_sub(1)?)?;
-        Some(line.split_once(':')?.0.trim_start_matches([' ', '-']))
-    };
-    match error.without_snippet() {
-        serde_saphyr::Error::DuplicateMappingKey { key: Some(key), .. } => {
-            format!("the key {key} is given twice; remove one")
-        }
-        serde_saphyr::Error::NullIntoString { .. } => {
-            format!("{} has no value; give one, or remove it", key_of_line().unwrap_or("a key"))
-        }
-        other => {
-            let text = other.render_with_formatter(&serde_saphyr::UserMessageFormatter);
-            let first = text.lines().next().unwrap_or_default();
-            first.split(" at line ").next().unwrap_or(first).trim_end_matches([',', ' ']).to_owned()
-        }
-    }
+pub(super) fn parse(text: &str) -> Result<Node, ipfs_kit_yaml::Error> {
+    ipfs_kit_yaml::parse(text, DEPTH_MAX, EVENTS_MAX)
 }
 
 impl<'de> Deserialize<'de> for Node {

@@ -21,7 +21,6 @@ pub use cluster_api::ClusterApiSettings;
 pub use dashboard::DashboardSettings;
 pub use edit::with_setting;
 pub use error::{ConfigError, Problem};
-pub use file::yaml_message;
 pub use gateway::GatewaySettings;
 pub use ipfs::IpfsSettings;
 pub use ipfs_kit_core::machine::SandboxPolicy;

@@ -13,12 +13,12 @@ use crate::error::CliError;
 
 /// Deepest nesting of a file; a task needs three levels.
 const DEPTH_MAX: usize = 8;
+/// Most keys, values, starts and ends of a file.
+const EVENTS_MAX: usize = 1_000_000;
 
 /// Reads a task from YAML or JSON.
-pub fn parse(text: &str) -> Result<TaskSpec, serde_saphyr::Error> {
-    let budget = serde_saphyr::budget! { max_depth: DEPTH_MAX, flow_nesting_limit: DEPTH_MAX };
-    let options = serde_saphyr::options! { budget: budget, with_snippet: false };
-    serde_saphyr::from_str_with_options(text, options)
+pub fn parse(text: &str) -> Result<TaskSpec, ipfs_kit_yaml::Error> {
+    ipfs_kit_yaml::parse(text, DEPTH_MAX, EVENTS_MAX)
 }
 
 fn read(path: &Path) -> Result<TaskSpec, CliError> {
@@ -34,7 +34,7 @@ fn read(path: &Path) -> Result<TaskSpec, CliError> {
     }
     parse(&text).map_err(|error| {
         let line = error.location().map(|at| format!("line {}: ", at.line())).unwrap_or_default();
-        let cause = std::io::Error::other(line + &ipfs_kit_config::yaml_message(&error, &text));
+        let cause = std::io::Error::other(line + &ipfs_kit_yaml::message(&error, &text));
         failed(Code::Usage, "is not a valid task specification")
             .because(&cause)
             .hint("see the schema of task.run in `ipfs-kit call --schema`")

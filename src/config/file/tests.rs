@@ -55,8 +55,8 @@ fn broken_files_are_errors_with_a_line() {
         let error = parse(text).unwrap_err();
         let location = error.location().unwrap();
         assert!(line.contains(&location.line()), "{text:?}: {error}");
-        assert!(!yaml_message(&error, text).is_empty());
-        assert!(!yaml_message(&error, text).contains('\n'));
+        assert!(!ipfs_kit_yaml::message(&error, text).is_empty());
+        assert!(!ipfs_kit_yaml::message(&error, text).contains('\n'));
     }
 }
 
