@@ -5,7 +5,9 @@ pub mod machine;
 pub mod node;
 pub mod process;
 mod profile;
+mod requests;
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -27,6 +29,7 @@ pub use self::joining::{JoinSite, join};
 pub use self::machine::{Machine, Part};
 use self::node::{Handle, Phase, Run};
 pub use self::profile::{Profile, Sabotage};
+pub use self::requests::Requests;
 use crate::rng::{self, Rng};
 use crate::trace::Trace;
 use crate::world::entropy::SimEntropy;
@@ -50,6 +53,12 @@ pub struct Cluster {
     pub zones: usize,
     /// Where nodes send alerts, from their next start on.
     pub webhooks: Vec<SimWebhook>,
+    /// Each node's storage limit, from its next start on.
+    pub storage_bytes_max: u64,
+    /// The shortest cooldown between automatic changes of role that anybody has set, in milliseconds.
+    pub cooldown_min_ms: u64,
+    /// The requests of users and operators so far.
+    pub requests: Cell<Requests>,
     machines: Vec<Machine>,
     /// Members that were asked to leave, or to be taken out.
     leaving: BTreeSet<NodeId>,
@@ -73,6 +82,9 @@ impl Cluster {
             profile,
             zones: ZONES,
             webhooks: Vec::new(),
+            storage_bytes_max: 1 << 30,
+            cooldown_min_ms: Profile::COOLDOWN_MS,
+            requests: Cell::default(),
             machines,
             leaving: BTreeSet::new(),
             followed: 0,
@@ -119,8 +131,8 @@ impl Cluster {
     /// Machines on which a master runs now.
     #[must_use]
     pub fn running_masters(&self) -> Vec<HostId> {
-        let is_master = |host: &HostId| self.machine(*host).role == Role::Master;
-        self.running().into_iter().map(|(host, _)| host).filter(is_master).collect()
+        let masters = self.machines.iter().filter(|it| it.role == Role::Master && it.is_running());
+        masters.map(|machine| machine.host).collect()
     }
 
     /// The node that leads, by its own word; of several, the one with the highest term.
@@ -182,6 +194,17 @@ impl Cluster {
         &self.ended
     }
 
+    /// The number of a machine's zone.
+    #[must_use]
+    pub fn zone(&self, host: HostId) -> usize {
+        host.0 % self.zones
+    }
+
+    /// Counts a request that has ended.
+    pub fn count_request(&self, has_succeeded: bool) {
+        self.requests.update(|requests| requests.and_one(has_succeeded));
+    }
+
     /// What a node says of itself.
     #[must_use]
     pub fn spec(&self, host: HostId) -> MemberSpec {
@@ -191,7 +214,7 @@ impl Cluster {
             name: machine.name.clone(),
             role: self.machine(host).role,
             addrs: vec![machine.addr.clone()],
-            zone: (host.0 % self.zones).to_string(),
+            zone: self.zone(host).to_string(),
             weight: self.machine(host).weight,
             hold: HoldPolicy::Auto,
         }
@@ -354,7 +377,7 @@ impl Cluster {
             replicas_min: 1,
             replicas_max: 2,
             cache: Bounds { memory_bytes: 1 << 20, disk_bytes: 2 << 20, prefetch_bytes: 4 << 20 },
-            storage_bytes_max: 1 << 30,
+            storage_bytes_max: self.storage_bytes_max,
             storage_reserve_bytes: 0,
             scrub_ms: 60_000,
             index_flush_ms: self.profile.index_flush_ms,

@@ -50,6 +50,13 @@ impl Content {
         Self { seed, number, files }
     }
 
+    /// A tree of one file of its own.
+    #[must_use]
+    pub fn of_size(seed: u64, number: u64, len_bytes: u64) -> Self {
+        let own = FileOf { source: SHARED_FILES + number, len_bytes };
+        Self { seed, number, files: [(format!("own-{number}.bin"), own)].into() }
+    }
+
     /// A tree of very many files of a few bytes, each of which is one block.
     #[must_use]
     pub fn of_crumbs(seed: u64, number: u64, count: u64) -> Self {

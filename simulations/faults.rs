@@ -1,4 +1,4 @@
-//! Faults as data: what may go wrong in a run, the plan that a seed draws of it, and how it is done to a cluster.
+//! Faults as data: what may go wrong in a run, and how it is done to a cluster.
 
 use ipfs_kit_supervision::TaskInjection;
 
@@ -6,10 +6,8 @@ use crate::world::HostId;
 use crate::world::net::{Conditions, Outage};
 
 mod inject;
-mod plan;
 
 pub use inject::inject;
-pub use plan::{FaultPlan, Kind, Planned, Shape};
 
 /// Something that goes wrong, or right again.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,6 +85,13 @@ pub enum Fault {
         /// Which.
         host: HostId,
     },
+    /// A machine's disk takes no more data, or does again.
+    FullDisk {
+        /// Which.
+        host: HostId,
+        /// Whether files can't grow.
+        is_full: bool,
+    },
     /// Everything to and from a machine takes this many times as long.
     SlowHost {
         /// Which.
@@ -142,12 +147,12 @@ pub enum Fault {
 }
 
 /// A child of a supervision tree.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Child {
     /// Of those that run, counted in path order and around.
     Nth(usize),
     /// The one at this path, if it runs.
-    At(&'static str),
+    At(String),
 }
 
 /// How a child of a supervision tree fails.

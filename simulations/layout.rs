@@ -124,6 +124,13 @@ impl Layout {
             .chain(some(self.leechers, 'l', Role::Leecher))
             .collect()
     }
+
+    /// The members, and then the spares.
+    #[must_use]
+    pub fn machines(&self) -> Vec<(String, Role)> {
+        let spares = (1..=self.spares).map(|number| (format!("s{number}"), Role::Worker));
+        self.members().into_iter().chain(spares).collect()
+    }
 }
 
 #[cfg(test)]

@@ -1,164 +1,78 @@
-//! One seed, one run: set up, played, judged, and where asked played again and compared.
+//! One seed, one run: played on this thread in virtual time, and where asked played again and compared.
 
 use std::collections::BTreeSet;
-use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use ipfs_kit_core::invariant::Violation;
 use ipfs_kit_core::member::Role;
 use tokio::task::LocalSet;
 
-use crate::cluster::Sabotage;
-use crate::faults::FaultPlan;
-use crate::layout::{Layout, Wishes};
+use crate::outcome::{Finding, Outcome};
+use crate::player;
 use crate::scenarios::idle::{self, Cost};
 use crate::scenarios::{self, MEMBERS};
+use crate::spec::Scenario;
 use crate::stage::{Broken, Stage};
-use crate::trace::{Divergence, Lines, Recording, Trace};
-use crate::world::net::Stats;
+use crate::trace::{Lines, Trace};
 
-/// How a seed is played.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Options {
-    /// How long faults and users are at work, in virtual milliseconds.
-    pub churn_ms: u64,
-    /// Which machines there are; the seed draws what is not said.
-    pub wishes: Wishes,
-    /// What is switched off.
-    pub sabotage: BTreeSet<Sabotage>,
-    /// Whether the masters' clocks jump in every run, and not only in those that draw it.
-    pub clock_jumps: bool,
-    /// Whether every event is printed.
-    pub print: Print,
-}
+/// The violation of a run that differs when it is played again.
+pub const NOT_DETERMINISTIC: &str = "REPLAY-1";
 
-/// Whether every event is printed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Print {
-    /// Only what was last seen before a broken promise is reported.
-    Nothing,
-    /// On standard error, as it happens.
-    Events,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            churn_ms: 90_000,
-            wishes: Wishes::default(),
-            sabotage: BTreeSet::new(),
-            clock_jumps: false,
-            print: Print::Nothing,
-        }
-    }
-}
-
-/// What became of a run.
-#[derive(Clone, Debug)]
-pub struct Report {
-    /// Its seed.
-    pub seed: u64,
-    /// Its machines at the beginning.
-    pub layout: Layout,
-    /// Promises that were broken; none: it passed.
-    pub violations: Vec<Violation>,
-    /// The hash over all its events.
-    pub hash: String,
-    /// How many there were.
-    pub events: u64,
-    /// Virtual time that passed, in milliseconds.
-    pub virtual_ms: u64,
-    /// What went wrong on purpose; empty if the run ended before it was drawn.
-    pub plan: FaultPlan,
-    /// What the network carried.
-    pub net: Stats,
-    /// What else is worth a look.
-    pub figures: Figures,
-    /// The last events, oldest first, if it failed.
-    pub recent: Vec<String>,
-}
-
-/// What a run did, to see that it did enough.
+/// How a scenario is played. None of this changes its events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Figures {
-    /// Users' requests that were answered.
-    pub answered: u64,
-    /// Those that failed or were lost.
-    pub unanswered: u64,
-    /// Pins that users asked for.
-    pub pins: usize,
-    /// Bytes read back and compared.
-    pub verified_bytes: u64,
-    /// The newest log index.
-    pub newest: u64,
-    /// Leaders.
-    pub terms: usize,
-    /// Times that a node was started.
-    pub starts: u64,
-    /// Times that a node ended by itself.
-    pub ended: usize,
-    /// Deltas that gossip brought first to the runs that lived to the end.
-    pub deltas_by_gossip: u64,
-    /// Deltas that they had to fetch.
-    pub deltas_by_feed: u64,
-    /// Most messages that ever waited in one mailbox.
-    pub mailbox_high_water: usize,
-    /// States checked as a whole.
-    pub states_checked: u64,
+pub struct Options {
+    /// Prints every event on standard error, as it happens.
+    pub prints: bool,
+    /// Plays it twice, and compares the events; not together with `prints`.
+    pub replays: bool,
+    /// Records the timeline for a report.
+    pub has_timeline: bool,
 }
 
-impl Report {
-    /// Whether no promise was broken.
-    #[must_use]
-    pub fn passed(&self) -> bool {
-        self.violations.is_empty()
-    }
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let verdict = if self.passed() { "ok    " } else { "FAILED" };
-        let Layout { masters, workers, leechers, .. } = self.layout;
-        let Figures { answered, unanswered, pins, newest, terms, starts, ended, .. } = self.figures;
-        write!(
-            f,
-            "seed {:<6} {verdict} {} {masters}+{workers}+{leechers} nodes {:>7} events {:>4} s virtual; \
-             {answered}+{unanswered} requests, {pins} pins, index {newest}, {terms} terms, \
-             {starts} starts, {ended} ended by themselves",
-            self.seed,
-            self.hash,
-            self.events,
-            self.virtual_ms / 1_000,
-        )
-    }
-}
-
-/// Plays a seed once.
+/// Plays a scenario with a seed.
 #[must_use]
-pub fn play(seed: u64, options: &Options) -> Report {
-    let lines = match options.print {
-        Print::Nothing => Lines::Recent,
-        Print::Events => Lines::Print,
+pub fn play(scenario: &Scenario, seed: u64, options: Options) -> Outcome {
+    let scenario = scenario.expand(seed);
+    let once = |lines| play_once(&scenario, seed, lines, options.has_timeline);
+    if options.prints || !options.replays {
+        return once(if options.prints { Lines::Print } else { Lines::Recent }).0;
+    }
+    let (mut first, trace) = once(Lines::Record);
+    let (second, trace) = once(Lines::Compare(Arc::new(trace.take_recording())));
+    // A run that broke off is torn down after virtual time has ended, which is no part of it.
+    let detail = match trace.divergence().filter(|at| at.index < first.events) {
+        Some(divergence) => divergence.to_string(),
+        None if first.trace_hash == second.trace_hash => return first,
+        None => "the runs differ beyond the events that were recorded".to_owned(),
     };
-    play_with(seed, options, lines).0
+    first.violations.insert(0, Finding { id: NOT_DETERMINISTIC.into(), detail });
+    Outcome { passed: false, ..first }
 }
 
-/// Plays a seed twice; an error names the first event that differs.
-pub fn play_twice(seed: u64, options: &Options) -> Result<Report, Box<(Report, Divergence)>> {
-    let (first, trace) = play_with(seed, options, Lines::Record);
-    let recording: Arc<Recording> = Arc::new(trace.take_recording());
-    let (second, trace) = play_with(seed, options, Lines::Compare(recording));
-    // A run that broke off is torn down after virtual time has ended, which is no part of it.
-    if let Some(divergence) = trace.divergence().filter(|at| at.index < first.events) {
-        return Err(Box::new((first, divergence)));
-    }
-    if first.hash != second.hash {
-        // Beyond the end of what was recorded.
-        let divergence =
-            Divergence { index: first.events, first: first.hash.clone(), second: second.hash };
-        return Err(Box::new((first, divergence)));
-    }
-    Ok(first)
+/// A panic outside of supervision is a result like any other violation, so that a search goes on and can shrink it.
+fn play_once(scenario: &Scenario, seed: u64, lines: Lines, has_timeline: bool) -> (Outcome, Trace) {
+    let mut begun = None;
+    let played = catch_unwind(AssertUnwindSafe(|| {
+        in_paused_time(async {
+            let trace = begun.insert(Trace::begin(lines)).clone();
+            player::play(scenario, seed, trace, has_timeline).await
+        })
+    }));
+    let trace = begun.expect("a run begins with its trace");
+    let outcome = played.unwrap_or_else(|panic| {
+        let text = panic.downcast_ref::<String>().map(String::as_str);
+        let detail = text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("a panic").to_owned();
+        let last_events = trace.last_events();
+        Outcome {
+            scenario: scenario.name.clone(),
+            seed,
+            ended_ms: last_events.last().map_or(0, |line| line.at_ms),
+            violations: vec![Finding { id: "PANIC-1".into(), detail }],
+            last_events,
+            ..Outcome::default()
+        }
+    });
+    (outcome, trace)
 }
 
 /// Plays one scene from a seed, for tests.
@@ -208,59 +122,4 @@ fn in_paused_time<T>(run: impl Future<Output = T>) -> T {
         .build()
         .expect("a runtime without I/O needs nothing that could be missing");
     LocalSet::new().block_on(&runtime, run)
-}
-
-fn play_with(seed: u64, options: &Options, lines: Lines) -> (Report, Trace) {
-    in_paused_time(async {
-        let trace = Trace::begin(lines);
-        let layout = Layout::draw(seed, &options.wishes);
-        let mut stage = scenarios::stage_of(seed, &layout, &options.sabotage, trace.clone());
-        let mut plan = FaultPlan::default();
-        let Options { sabotage, churn_ms, clock_jumps, .. } = options;
-        let played = scenarios::run(&mut stage, sabotage, *churn_ms, *clock_jumps, &mut plan).await;
-        let violations = played.err().map(|broken| broken.found).unwrap_or_default();
-        for violation in &violations {
-            trace.event(format_args!("BROKEN {violation}"));
-        }
-        (report(&stage, layout, &trace, violations, plan), trace)
-    })
-}
-
-fn report(
-    stage: &Stage,
-    layout: Layout,
-    trace: &Trace,
-    violations: Vec<Violation>,
-    plan: FaultPlan,
-) -> Report {
-    let (cluster, ledger) = (stage.cluster.borrow(), stage.ledger.borrow());
-    let arrivals = cluster.running().into_iter().map(|(_, handle)| handle.arrivals());
-    let (deltas_by_gossip, deltas_by_feed) =
-        arrivals.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
-    let checkers = stage.checkers();
-    Report {
-        seed: stage.seed,
-        layout,
-        hash: trace.hash(),
-        events: trace.events(),
-        virtual_ms: trace.now_ms(),
-        plan,
-        net: cluster.world.net.stats(),
-        figures: Figures {
-            answered: ledger.answered,
-            unanswered: ledger.unanswered,
-            pins: ledger.items().len(),
-            verified_bytes: ledger.verified_bytes,
-            newest: checkers.newest(),
-            terms: checkers.terms(),
-            starts: cluster.machines().iter().map(|machine| machine.runs()).sum(),
-            ended: cluster.ended().len(),
-            deltas_by_gossip,
-            deltas_by_feed,
-            mailbox_high_water: checkers.mailbox_high_water(),
-            states_checked: checkers.states_checked(),
-        },
-        recent: if violations.is_empty() { Vec::new() } else { trace.recent() },
-        violations,
-    }
 }

@@ -1,6 +1,5 @@
-//! What happens in a run: a story that every seed tells, in some a crowd, then churn drawn from the seed, then convergence.
+//! The parts that runs are made of: the demo's story, users, an operator and the final checks.
 
-pub mod churn;
 pub mod client;
 pub mod convergence;
 pub mod crowd;
@@ -18,11 +17,8 @@ use std::collections::BTreeSet;
 
 use ipfs_kit_core::member::Role;
 
-use crate::cluster::{Cluster, Machine, Part, Profile, Sabotage};
-use crate::faults::{FaultPlan, Shape};
-use crate::layout::Layout;
-use crate::rng::Rng;
-use crate::stage::{Broken, Stage};
+use crate::cluster::{Cluster, Profile, Sabotage};
+use crate::stage::Stage;
 use crate::trace::Trace;
 use crate::world::HostId;
 
@@ -43,14 +39,13 @@ pub const WORKERS: [HostId; 3] = [HostId(3), HostId(4), HostId(5)];
 /// The machine with the leecher.
 pub const LEECHER: HostId = HostId(6);
 
-/// The machines of a run as faults see them, those that may join later included.
-#[must_use]
-pub fn shape_of(cluster: &Cluster) -> Shape {
-    let (masters, others) = cluster.machines().iter().partition::<Vec<&Machine>, _>(|machine| {
-        machine.role == Role::Master && machine.part == Part::Member
-    });
-    let hosts = |machines: Vec<&Machine>| machines.into_iter().map(|m| m.host).collect();
-    Shape { masters: hosts(masters), others: hosts(others) }
+/// The machines as faults see them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Shape {
+    /// Those whose majority decides.
+    pub masters: Vec<HostId>,
+    /// All others.
+    pub others: Vec<HostId>,
 }
 
 /// The machines of [`MEMBERS`] as faults see them.
@@ -73,42 +68,4 @@ pub fn stage(
 ) -> Stage {
     let profile = Profile::draw(seed, sabotage);
     Stage::new(Cluster::new(seed, members, profile, trace))
-}
-
-/// Sets up the machines that a layout has.
-#[must_use]
-pub fn stage_of(seed: u64, layout: &Layout, sabotage: &BTreeSet<Sabotage>, trace: Trace) -> Stage {
-    let spares = (1..=layout.spares).map(|number| (format!("s{number}"), Role::Worker));
-    let machines: Vec<(String, Role)> = layout.members().into_iter().chain(spares).collect();
-    let named: Vec<(&str, Role)> = machines.iter().map(|(name, role)| (&**name, *role)).collect();
-    let stage = stage(seed, &named, sabotage, trace);
-    {
-        let mut cluster = stage.cluster.borrow_mut();
-        cluster.zones = layout.zones;
-        cluster.profile.index_flush_ms = Rng::new(seed, "flush").within(5_000..=30_000);
-        for number in layout.members().len()..machines.len() {
-            cluster.machine_mut(HostId(number)).part = Part::Spare;
-        }
-    }
-    stage
-}
-
-/// The whole run: story, in some runs a crowd, `churn_ms` of faults and workload, convergence and the final scan. The plan of the faults is
-/// handed out as soon as it is drawn, since a run may break at any step.
-pub async fn run(
-    stage: &mut Stage,
-    sabotage: &BTreeSet<Sabotage>,
-    churn_ms: u64,
-    has_jump: bool,
-    plan: &mut FaultPlan,
-) -> Result<(), Broken> {
-    story::run(stage, sabotage).await?;
-    crowd::run(stage).await?;
-    let jump = jumps::prepare(stage, has_jump).await?;
-    let operator = churn::run(stage, churn_ms, jump, plan).await?;
-    convergence::run(stage, operator).await?;
-    match jump {
-        Some(case) => jumps::check(stage, case).await,
-        None => Ok(()),
-    }
 }

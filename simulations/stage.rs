@@ -1,7 +1,6 @@
-//! The passing of time: short steps, faults when they are due, checks after every step.
+//! The passing of time: short steps, with checks after each.
 
 use std::cell::RefCell;
-use std::collections::VecDeque;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,8 +9,9 @@ use ipfs_kit_core::invariant::Violation;
 
 use crate::checkers::Checkers;
 use crate::cluster::Cluster;
-use crate::faults::{Fault, FaultPlan, Planned, inject};
+use crate::faults::{Fault, inject};
 use crate::ledger::Ledger;
+use crate::recorder::Recorder;
 use crate::trace::Trace;
 
 /// Virtual time between two checks.
@@ -37,7 +37,7 @@ impl Broken {
     }
 }
 
-/// A cluster, its users' ledger, its checkers and what is still to go wrong.
+/// A cluster, its users' ledger and its checkers.
 #[derive(Debug)]
 pub struct Stage {
     /// The cluster. Borrowed for moments only, never across an await.
@@ -46,9 +46,10 @@ pub struct Stage {
     pub ledger: Rc<RefCell<Ledger>>,
     /// The run's seed.
     pub seed: u64,
+    /// Present if somebody wants to know the course of the run.
+    pub recorder: Option<Recorder>,
     trace: Trace,
     checkers: Checkers,
-    planned: VecDeque<Planned>,
 }
 
 impl Stage {
@@ -61,7 +62,7 @@ impl Stage {
             cluster: Rc::new(RefCell::new(cluster)),
             ledger: Rc::default(),
             checkers: Checkers::default(),
-            planned: VecDeque::new(),
+            recorder: None,
         }
     }
 
@@ -76,22 +77,22 @@ impl Stage {
         self.trace.event(format_args!("— {what}"));
     }
 
-    /// Lets these go wrong at their time.
-    pub fn plan(&mut self, plan: FaultPlan) {
-        self.planned = plan.faults.into();
+    /// Begins another phase of the run.
+    pub fn phase(&mut self, name: &str) {
+        self.tell(name);
+        if let Some(recorder) = &mut self.recorder {
+            recorder.phase(name, self.trace.now_ms());
+        }
     }
 
     /// Lets one step of time pass.
     pub async fn step(&mut self) -> Result<(), Broken> {
         tokio::time::sleep(STEP).await;
-        let now_ms = self.now_ms();
-        while self.planned.front().is_some_and(|planned| planned.at_ms <= now_ms) {
-            if let Some(planned) = self.planned.pop_front() {
-                self.apply(&planned.fault);
-            }
-        }
         self.cluster.borrow_mut().tend();
         let cluster = self.cluster.borrow();
+        if let Some(recorder) = &mut self.recorder {
+            recorder.observe(&cluster, &self.ledger.borrow());
+        }
         let mut found = self.checkers.observe(&cluster, &self.ledger.borrow());
         found.extend(self.ledger.borrow_mut().take_violations());
         if found.is_empty() { Ok(()) } else { Err(Broken { found }) }

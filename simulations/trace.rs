@@ -6,9 +6,12 @@
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::fmt::{self, Write as _};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
+
+use crate::outcome::TraceLine;
 
 /// Lines kept for the report of a failed run.
 const RECENT_LINES_MAX: usize = 400;
@@ -79,7 +82,8 @@ struct Inner {
     hasher: blake3::Hasher,
     lines: Lines,
     recording: Recording,
-    recent: VecDeque<String>,
+    /// Each with its time.
+    recent: VecDeque<(u64, String)>,
     events: u64,
     this_ms: u64,
     events_this_ms: u64,
@@ -97,6 +101,13 @@ impl fmt::Debug for Trace {
 std::thread_local! {
     /// When the run on this thread began.
     static START: Cell<Option<Instant>> = const { Cell::new(None) };
+    static PROGRESS: Arc<AtomicU64> = Arc::default();
+}
+
+/// The virtual time that runs on this thread have reached, in milliseconds, for another thread to watch.
+#[must_use]
+pub fn progress() -> Arc<AtomicU64> {
+    PROGRESS.with(Arc::clone)
 }
 
 /// Virtual milliseconds since the run on this thread began; 0 outside of one.
@@ -141,6 +152,15 @@ impl Trace {
 
     /// Records one event.
     pub fn event(&self, what: fmt::Arguments<'_>) {
+        self.record(what, true);
+    }
+
+    /// Records an event of the network. There are too many of them to be kept among the recent ones.
+    pub fn message(&self, what: fmt::Arguments<'_>) {
+        self.record(what, false);
+    }
+
+    fn record(&self, what: fmt::Arguments<'_>, is_notable: bool) {
         let now_ms = self.now_ms();
         let inner = &mut *self.inner();
         let mut line = std::mem::take(&mut inner.line);
@@ -151,6 +171,9 @@ impl Trace {
         inner.hasher.update(b"\n");
         inner.count(now_ms);
         inner.keep(&line);
+        if is_notable {
+            inner.remember(now_ms, &line);
+        }
         inner.events += 1;
         inner.line = line;
     }
@@ -170,7 +193,17 @@ impl Trace {
     /// The most recent lines, oldest first.
     #[must_use]
     pub fn recent(&self) -> Vec<String> {
-        self.inner().recent.iter().cloned().collect()
+        self.inner().recent.iter().map(|(_, line)| line.clone()).collect()
+    }
+
+    /// The same, with their times apart.
+    #[must_use]
+    pub fn last_events(&self) -> Vec<TraceLine> {
+        let line = |(at_ms, line): &(u64, String)| {
+            let text = line.trim_start().split_once(' ').map_or("", |(_, text)| text);
+            TraceLine { at_ms: *at_ms, text: text.to_owned() }
+        };
+        self.inner().recent.iter().map(line).collect()
     }
 
     /// The virtual millisecond in which too many events happened, if there was one.
@@ -209,6 +242,7 @@ impl Inner {
         if self.this_ms != now_ms {
             self.this_ms = now_ms;
             self.events_this_ms = 0;
+            PROGRESS.with(|progress| progress.store(now_ms, Ordering::Relaxed));
         }
         self.events_this_ms += 1;
         if self.events_this_ms > EVENTS_PER_MS_MAX && self.busy_loop_ms.is_none() {
@@ -219,10 +253,7 @@ impl Inner {
     fn keep(&mut self, line: &str) {
         match &self.lines {
             Lines::Recent => {}
-            Lines::Print => {
-                eprintln!("{line}");
-                return;
-            }
+            Lines::Print => eprintln!("{line}"),
             Lines::Record => self.recording.push(line),
             Lines::Compare(first) if self.divergence.is_none() => {
                 let index = usize::try_from(self.events).unwrap_or(usize::MAX);
@@ -238,14 +269,17 @@ impl Inner {
             }
             Lines::Compare(_) => {}
         }
+    }
+
+    fn remember(&mut self, now_ms: u64, line: &str) {
         let mut kept = if self.recent.len() == RECENT_LINES_MAX {
-            self.recent.pop_front().unwrap_or_default()
+            self.recent.pop_front().unwrap_or_default().1
         } else {
             String::new()
         };
         kept.clear();
         kept.push_str(line);
-        self.recent.push_back(kept);
+        self.recent.push_back((now_ms, kept));
     }
 }
 

@@ -111,6 +111,10 @@ pub struct World {
     pub net: SimNetwork,
     /// What jobs did, on any machine.
     pub jobs: Shared<JobRecord>,
+    /// The network without faults; [`World::calm`] applies it.
+    pub normal: Conditions,
+    /// Likewise the longest time that a disk operation takes, in milliseconds.
+    pub disk_latency_ms: u64,
     hosts: Vec<Host>,
     delivery: AbortHandle,
 }
@@ -149,7 +153,8 @@ impl World {
             }
         });
         let hosts = hosts.collect();
-        Self { seed, trace, net, jobs, hosts, delivery }
+        let (normal, disk_latency_ms) = (Conditions::healthy(), 1);
+        Self { seed, trace, net, jobs, normal, disk_latency_ms, hosts, delivery }
     }
 
     /// All machines in order.
@@ -180,11 +185,11 @@ impl World {
     /// Ends every disturbance: healthy conditions, no partition, quick machines, right clocks.
     pub fn calm(&self) {
         self.net.heal();
-        self.net.set_conditions(Conditions::healthy());
+        self.net.set_conditions(self.normal.clone());
         for host in &self.hosts {
             self.net.set_slowness(host.id, 1);
             for lane in [WorkLane::Log, WorkLane::Files, WorkLane::Bulk, WorkLane::Idle] {
-                host.executor.set_longest_ms(lane, 1);
+                host.executor.set_longest_ms(lane, self.disk_latency_ms);
             }
             host.clock.set_drift_ppm(0);
             host.clock.set_offset_ms(0);

@@ -70,6 +70,12 @@ impl Machine {
         self.run.as_ref()?.handle()
     }
 
+    /// Whether its node has started and not ended. It may be frozen.
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        self.run.as_ref().is_some_and(Run::is_running)
+    }
+
     /// The number of its node's last run.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {

@@ -38,9 +38,12 @@ pub fn inject(cluster: &Cluster, fault: &Fault) {
         Fault::Conditions(conditions) => world.net.set_conditions(conditions.clone()),
         Fault::Disconnect { host } => world.net.cut(*host),
         Fault::NetworkFails { host } => world.net.fail_run(*host),
-        Fault::ChildFails { host, which, how } => fail_child(cluster, *host, *which, *how),
+        Fault::ChildFails { host, which, how } => fail_child(cluster, *host, which, *how),
         Fault::TaskFails { host, nth, how } => fail_task(cluster, *host, *nth, *how),
         Fault::SyncFails { host } => world.host(*host).disk.sim().fail_sync_after(0),
+        Fault::FullDisk { host, is_full } => {
+            world.host(*host).disk.sim().set_capacity(if *is_full { 0 } else { 1 << 50 });
+        }
         Fault::SlowHost { host, factor } => world.net.set_slowness(*host, *factor),
         Fault::SlowLog { host, longest_ms } => {
             world.host(*host).executor.set_longest_ms(WorkLane::Log, *longest_ms);
@@ -78,12 +81,12 @@ fn collect(cluster: &Cluster, host: HostId) {
     drop(asked);
 }
 
-fn fail_child(cluster: &Cluster, host: HostId, which: Child, how: ChildFailure) {
+fn fail_child(cluster: &Cluster, host: HostId, which: &Child, how: ChildFailure) {
     let Some(handle) = cluster.machine(host).handle() else { return };
     let alive = handle.tree().alive();
     let path = match which {
         Child::Nth(nth) => alive.get(nth % alive.len().max(1)),
-        Child::At(path) => alive.iter().find(|alive| alive.to_string() == path),
+        Child::At(path) => alive.iter().find(|alive| alive.as_str() == path),
     };
     let Some(path) = path else { return };
     cluster.world.trace.event(format_args!("fault {host}{path}: {how:?}"));

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use ipfs_kit_core::quantity;
-use ipfs_kit_yaml::Spanned;
+use ipfs_kit_yaml::{FlowMap, Spanned};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -209,7 +209,8 @@ impl<T> DerefMut for Lined<T> {
 
 impl<T: Serialize> Serialize for Lined<T> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        self.value.serialize(to)
+        // In YAML, an entry is written on one line.
+        FlowMap(&self.value).serialize(to)
     }
 }
 

@@ -57,6 +57,7 @@ pub async fn ask<T: 'static, F: Future<Output = Result<T, Failure>> + 'static>(
     let trace = cluster.borrow().world.trace.clone();
     trace.event(format_args!("user asks {at} to {what}"));
     let answer = answered(cluster, at, request).await;
+    cluster.borrow().count_request(answer.is_ok());
     let outcome = answer.as_ref().map_or_else(String::as_str, |_| "done");
     trace.event(format_args!("user asked {at} to {what}: {outcome}"));
     answer
@@ -205,7 +206,8 @@ impl Client {
             let Some((at, _)) = self.rng.pick(&running) else { continue };
             let at = *at;
             let mine = self.rng.pick(&self.mine).cloned();
-            let outcome = match (self.rng.within(0..=99), mine) {
+            // Any request may fail; the trace says which.
+            let _ = match (self.rng.within(0..=99), mine) {
                 (60..=69, Some((cid, number))) => self.end(&cid, number).await,
                 (70..=74, Some((cid, _))) => self.claim(at, &cid).await,
                 (75..=76, Some((cid, _))) => self.withdraw(at, &cid).await,
@@ -219,11 +221,6 @@ impl Client {
                     self.add(at, again).await
                 }
             };
-            let mut ledger = self.ledger.borrow_mut();
-            match outcome {
-                Ok(()) => ledger.answered += 1,
-                Err(_) => ledger.unanswered += 1,
-            }
         }
     }
 

@@ -23,8 +23,6 @@ use crate::rng::Rng;
 use crate::stage::{Broken, Stage};
 use crate::world::HostId;
 
-/// Of a thousand runs so many have a crowd.
-const CHANCE: u32 = 300;
 /// The first tree of a crowd; the ones before are the story's, those of the churn come later.
 const FIRST_TREE: u64 = 50;
 /// Most pins that one of the crowd asks for.
@@ -40,15 +38,6 @@ const ADDS: u64 = 5;
 const ADD_MS: u64 = 1_000;
 /// How long until everything was tried once, in milliseconds: no more than some hundred blocks go before any.
 const TRIED_MS: u64 = 10_000;
-
-/// Plays it, if the seed has drawn one.
-pub async fn run(stage: &mut Stage) -> Result<(), Broken> {
-    let mut rng = Rng::new(stage.seed, "crowd");
-    if !rng.chance(CHANCE) {
-        return Ok(());
-    }
-    play(stage, &mut rng).await
-}
 
 /// Plays it.
 pub async fn play(stage: &mut Stage, rng: &mut Rng) -> Result<(), Broken> {

@@ -29,7 +29,7 @@ use crate::world::HostId;
 /// All writers act at multiples of this time, in milliseconds, so that their commits collide.
 const BEAT_MS: u64 = 5_000;
 /// Names of files begin with it; the other entries are directories.
-const FILE: &str = "file";
+pub const FILE: &str = "file";
 /// How often the final check is tried, since a node may still end because of an earlier disk fault.
 const TRIES: usize = 5;
 
@@ -91,7 +91,8 @@ impl FileWriter {
         }
     }
 
-    async fn write(&self, at: HostId, name: String) {
+    /// Creates a file in the root directory whose content is its name.
+    pub async fn write(&self, at: HostId, name: String) {
         let path = format!("/{name}");
         let what = format!("write {path}");
         let options = FilesWriteOptions { path, create: true, ..Default::default() };

@@ -1,5 +1,5 @@
-//! Jumps of the masters' clocks during the churn: clocks that are wrong for a while, or a month in which the masters are
-//! off. Neither may expire a pin early or stop cluster time, and only the month has to be confirmed.
+//! Cluster time after wrong clocks, or after a long time in which the masters were off. Neither may expire a pin early
+//! or stop cluster time, and only the long time has to be confirmed.
 
 use std::collections::BTreeSet;
 
@@ -12,30 +12,13 @@ use ipfs_kit_core::task::TaskId;
 use super::{client, convergence};
 use crate::checkers::at_rest;
 use crate::cluster::Cluster;
-use crate::faults::{Fault, Planned, Shape};
-use crate::rng::Rng;
 use crate::stage::{Broken, Stage};
 use crate::world::HostId;
-use crate::world::net::Outage;
 
-/// Of a thousand runs so many have a jump.
-const CHANCE: u32 = 400;
 const HOUR_MS: i64 = 3_600_000;
-const MONTH_MS: i64 = 30 * 24 * HOUR_MS;
-/// Each is longer than the TTL of the watched pin.
-const JUMPS_MS: [i64; 3] = [14 * HOUR_MS, MONTH_MS, 12 * MONTH_MS];
 const WATCHED_TTL_MS: u64 = 12 * HOUR_MS as u64;
 /// How long a short TTL, or a confirmation, may take to have its effect.
 const EFFECT_MS: u64 = 30_000;
-
-/// What happens to the clocks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Case {
-    /// The clocks of some masters are wrong, and are corrected.
-    WrongClocks,
-    /// The masters are off for a month.
-    LongOutage,
-}
 
 /// Inline content, which every holder has.
 fn root(text: &str) -> Cid {
@@ -46,47 +29,13 @@ fn watched() -> Cid {
     root("bafkqaalb")
 }
 
-/// Draws whether the run has a jump, and if so pins what must outlast it.
-pub async fn prepare(stage: &mut Stage, is_forced: bool) -> Result<Option<Case>, Broken> {
-    let mut rng = Rng::new(stage.seed, "jump");
-    if !rng.chance(CHANCE) && !is_forced {
-        return Ok(None);
-    }
-    pin(stage, watched(), WATCHED_TTL_MS).await?;
-    Ok(Some(if rng.chance(600) { Case::WrongClocks } else { Case::LongOutage }))
+/// Pins what must outlast the jumps.
+pub async fn prepare(stage: &mut Stage) -> Result<(), Broken> {
+    pin(stage, watched(), WATCHED_TTL_MS).await
 }
 
-/// The faults of a case, between two moments.
-#[must_use]
-pub fn faults(case: Case, seed: u64, shape: &Shape, from_ms: u64, until_ms: u64) -> Vec<Planned> {
-    let mut rng = Rng::new(seed, "jump faults");
-    let half_ms = (until_ms - from_ms) / 2;
-    let at_ms = from_ms + rng.within(0..=half_ms / 2);
-    let end_ms = at_ms + rng.within(half_ms / 8..=half_ms);
-    let mut masters = shape.masters.clone();
-    let mut faults = Vec::new();
-    let mut plan = |at_ms, fault| faults.push(Planned { at_ms, fault });
-    if case == Case::LongOutage {
-        for &host in &masters {
-            plan(at_ms, Fault::Crash { host, outage: Outage::Process });
-            plan(at_ms + rng.within(100..=2_000), Fault::Restart { host });
-        }
-        plan(at_ms, Fault::TimePasses { skipped_ms: MONTH_MS });
-        return faults;
-    }
-    rng.shuffle(&mut masters);
-    masters.truncate(rng.within(1..=masters.len() as u64) as usize);
-    let size_ms = rng.pick(&JUMPS_MS).copied().unwrap_or(MONTH_MS);
-    let jump_ms = if rng.chance(700) { size_ms } else { -size_ms };
-    for host in masters {
-        plan(at_ms, Fault::ClockJump { host, jump_ms });
-        plan(end_ms, Fault::ClockJump { host, jump_ms: 0 });
-    }
-    faults
-}
-
-/// Checks a cluster that is at rest after the churn.
-pub async fn check(stage: &mut Stage, case: Case) -> Result<(), Broken> {
+/// Checks a cluster at rest whose clocks are right again, and have skipped `passed_ms`.
+pub async fn check(stage: &mut Stage, passed_ms: i64) -> Result<(), Broken> {
     stage.tell("cluster time is checked");
     let short = root("bafkqaalc");
     pin(stage, short.clone(), 2_000).await?;
@@ -96,14 +45,14 @@ pub async fn check(stage: &mut Stage, case: Case) -> Result<(), Broken> {
     let (is_kept, ahead_ms) =
         stage.until("a leader", EFFECT_MS, |cluster| on_leader(cluster, look)).await?;
     if !is_kept {
-        return Err(Broken::new("TIME-1", format!("a pin expired early after {case:?}")));
+        return Err(Broken::new("TIME-1", "a pin expired early".into()));
     }
-    let passed_ms = if case == Case::LongOutage { MONTH_MS } else { 0 };
     if ahead_ms.abs_diff(passed_ms) > HOUR_MS as u64 {
-        let detail = format!("after {case:?} the clocks count as {ahead_ms} ms ahead");
+        let detail =
+            format!("{passed_ms} ms were skipped, and the clocks count as {ahead_ms} ms ahead");
         return Err(Broken::new("TIME-2", detail));
     }
-    if case == Case::LongOutage {
+    if passed_ms > WATCHED_TTL_MS.cast_signed() {
         let (tasks, roots) = stage
             .until("a leader", EFFECT_MS, |cluster| on_leader(cluster, older_than_jump))
             .await?;

@@ -33,8 +33,6 @@ use crate::stage::Stage;
 use crate::world::HostId;
 use crate::world::net::Outage;
 
-/// Of a thousand runs so many have an operator at work.
-const CHANCE: u32 = 700;
 /// Pause between two acts, in milliseconds.
 const PAUSE_MIN_MS: u64 = 500;
 const PAUSE_MAX_MS: u64 = 15_000;
@@ -93,9 +91,14 @@ pub struct AtWork {
 }
 
 impl AtWork {
-    /// Begins nothing new; ends when what was begun is done.
-    pub async fn finish(self) {
+    /// Begins nothing new.
+    pub fn stop(&self) {
         self.is_over.set(true);
+    }
+
+    /// Stops, and ends when what was begun is done.
+    pub async fn finish(self) {
+        self.stop();
         if let Err(error) = self.task.await
             && error.is_panic()
         {
@@ -104,24 +107,21 @@ impl AtWork {
     }
 }
 
-/// Sets an operator to work, if the seed has drawn one.
+/// Sets an operator to work.
 #[must_use]
-pub fn begin(stage: &Stage) -> Option<AtWork> {
-    let mut rng = Rng::new(stage.seed, "operator");
-    rng.chance(CHANCE).then(|| {
-        let is_over = Rc::new(Cell::new(false));
-        let operator = Operator {
-            cluster: stage.cluster.clone(),
-            ledger: stage.ledger.clone(),
-            rng,
-            is_over: is_over.clone(),
-            roles: BTreeMap::new(),
-            unsure: BTreeSet::new(),
-            cordoned: None,
-            revision: 0,
-        };
-        AtWork { is_over, task: tokio::task::spawn_local(operator.live()) }
-    })
+pub fn begin(stage: &Stage) -> AtWork {
+    let is_over = Rc::new(Cell::new(false));
+    let operator = Operator {
+        cluster: stage.cluster.clone(),
+        ledger: stage.ledger.clone(),
+        rng: Rng::new(stage.seed, "operator"),
+        is_over: is_over.clone(),
+        roles: BTreeMap::new(),
+        unsure: BTreeSet::new(),
+        cordoned: None,
+        revision: 0,
+    };
+    AtWork { is_over, task: tokio::task::spawn_local(operator.live()) }
 }
 
 impl Operator {

@@ -18,8 +18,6 @@ use crate::cluster::Cluster;
 use crate::rng::Rng;
 use crate::stage::Stage;
 
-/// Of a thousand runs, this many have rebalancing.
-const CHANCE: u32 = 500;
 /// Pause between two requests, in milliseconds.
 const PAUSE_MIN_MS: u64 = 500;
 const PAUSE_MAX_MS: u64 = 10_000;
@@ -31,11 +29,10 @@ pub struct Balancer {
 }
 
 impl Balancer {
-    /// One, if the seed has drawn rebalancing.
+    /// The one of a run.
     #[must_use]
-    pub fn draw(stage: &Stage) -> Option<Self> {
-        let mut rng = Rng::new(stage.seed, "rebalancing");
-        rng.chance(CHANCE).then(|| Self { cluster: stage.cluster.clone(), rng })
+    pub fn new(stage: &Stage) -> Self {
+        Self { cluster: stage.cluster.clone(), rng: Rng::new(stage.seed, "rebalancing") }
     }
 
     /// Works until it is aborted. Any request may fail; the checkers judge what the cluster makes of them.

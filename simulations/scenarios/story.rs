@@ -1,4 +1,4 @@
-//! The story that every seed tells: found, join, add, lose a holder, lose the leader, get them back, read
+//! The story that every seed tells: add, lose a holder, lose the leader, get them back, read
 //! everything.
 
 use std::collections::BTreeSet;
@@ -31,10 +31,9 @@ const REPAIR_MS: u64 = 90_000;
 /// Trees that are added while nothing is wrong.
 const TREES: u64 = 3;
 
-/// Tells it.
+/// Tells it to a cluster that has been [gathered](gather).
 pub async fn run(stage: &mut Stage, sabotage: &BTreeSet<Sabotage>) -> Result<(), Broken> {
     let mut rng = Rng::new(stage.seed, "story");
-    gather(stage).await?;
     stage.tell("users add");
     let masters = stage.cluster.borrow().running_masters().len() as u64;
     let mut trees = Vec::new();

@@ -116,6 +116,13 @@ impl SimNetwork {
         self.state().block(from, to);
     }
 
+    /// Whether neither direction between two machines is blocked.
+    #[must_use]
+    pub fn reach(&self, one: HostId, other: HostId) -> bool {
+        let state = self.state();
+        !state.is_blocked(one, other) && !state.is_blocked(other, one)
+    }
+
     /// Opens all blocked directions; what connections held back arrives late.
     pub fn heal(&self) {
         self.state().heal();

@@ -1,8 +1,9 @@
 //! Parsing YAML, and JSON as its flow form, within limits. Configuration files, task specifications and the simulator's
 //! files share it, so that a mistake is reported in the same words in all of them.
 
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-pub use serde_saphyr::{Error, Spanned};
+pub use serde_saphyr::{Error, FlowMap, Spanned};
 
 /// Parses a document that is nested at most `depth_max` levels deep and has at most `events_max` keys, values, starts
 /// and ends. The caller limits the length of the text.
@@ -18,6 +19,11 @@ pub fn parse<T: DeserializeOwned>(
     };
     let options = serde_saphyr::options! { budget: budget, with_snippet: false };
     serde_saphyr::from_str_with_options(text, options)
+}
+
+/// Writes a document.
+pub fn write<T: Serialize>(value: &T) -> Result<String, serde_saphyr::SerializeError> {
+    serde_saphyr::to_string(value)
 }
 
 /// A parser's error about `text`, for whoever wrote it: without the library's terms, and without the place.

@@ -148,7 +148,7 @@ fn a_revived_master_and_its_former_life_never_share_the_log() {
                 });
                 stage.pass(60 * (seed - 29)).await?;
                 let how = if number % 2 == 0 { ChildFailure::Panic } else { ChildFailure::Kill };
-                let which = Child::At("/node/consensus/raft");
+                let which = Child::At("/node/consensus/raft".into());
                 stage.apply(&Fault::ChildFails { host: master, which, how });
                 stage.pass(700).await?;
             }

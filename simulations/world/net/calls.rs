@@ -84,7 +84,7 @@ impl State {
         let is_losing = self.losing.is_some_and(|loses| loses(&bytes));
         if is_losing || self.rng.chance(self.conditions.loss_per_mille) {
             self.stats.calls_lost += 1;
-            self.trace.event(format_args!("{from}>{to} call #{id} lost"));
+            self.trace.message(format_args!("{from}>{to} call #{id} lost"));
             return;
         }
         let delay_ms = self.delay_ms(from, to, bytes.len());
@@ -177,10 +177,10 @@ impl State {
                 self.answer(exchange, to, from, conn, Err(Failure::broken("it is no member")));
                 return None;
             };
-            self.trace.event(format_args!("{from}>{to} call #{exchange} {len}B {print}"));
+            self.trace.message(format_args!("{from}>{to} call #{exchange} {len}B {print}"));
             Inbound::Call { from: node, request: bytes, reply }
         } else {
-            self.trace.event(format_args!("{from}>{to} join #{exchange} {len}B {print}"));
+            self.trace.message(format_args!("{from}>{to} join #{exchange} {len}B {print}"));
             Inbound::Join { from: key, request: bytes, reply }
         };
         self.stats.calls += 1;

@@ -22,6 +22,8 @@ pub struct Conditions {
     pub gossip_duplicate_per_mille: u32,
     /// Messages at which their connection breaks, in a thousand.
     pub cut_per_mille: u32,
+    /// Bytes that a machine sends in a second. `None`: each message travels at 100 MB/s, whatever else is sent.
+    pub bandwidth_bytes_s: Option<u64>,
 }
 
 impl Conditions {
@@ -37,6 +39,7 @@ impl Conditions {
             gossip_loss_per_mille: 0,
             gossip_duplicate_per_mille: 0,
             cut_per_mille: 0,
+            bandwidth_bytes_s: None,
         }
     }
 }

@@ -87,7 +87,7 @@ impl State {
             return;
         }
         let peers = registry.peers.len();
-        self.trace.event(format_args!("{host} admits {peers} members"));
+        self.trace.message(format_args!("{host} admits {peers} members"));
         self.host_mut(host).registry = registry;
         for (peer, conn) in self.peers_of(host) {
             if self.name_of(host, peer).is_none() {
@@ -220,7 +220,7 @@ impl State {
         let id = self.number();
         self.conns.insert(pair, Conn { id, open: [true, true] });
         self.stats.connections += 1;
-        self.trace.event(format_args!("{from}={to} connected c{id}"));
+        self.trace.message(format_args!("{from}={to} connected c{id}"));
         for (host, peer) in [pair, (pair.1, pair.0)] {
             if let Some(node) = self.name_of(host, peer) {
                 self.arrive(host, Inbound::Connected { node });
@@ -233,7 +233,7 @@ impl State {
 
     fn dial_failed(&mut self, from: HostId, to: HostId, failure: Failure) {
         let failures = self.dials.remove(&(from, to)).map_or(0, |dial| dial.failures);
-        self.trace.event(format_args!("{from}>{to} dial failed: {failure:?}"));
+        self.trace.message(format_args!("{from}>{to} dial failed: {failure:?}"));
         self.end_where(|e| e.from == from && e.to == to && e.unsent.is_some(), &failure);
         self.plan_redial(from, to, failures + 1);
     }
@@ -262,7 +262,7 @@ impl State {
             self.conns.remove(&pair);
         }
         let peer = other(pair, at);
-        self.trace.event(format_args!("{at}|{peer} disconnected c{id}: {reason}"));
+        self.trace.message(format_args!("{at}|{peer} disconnected c{id}: {reason}"));
         self.end_frames(at, peer, id);
         self.end_where(|e| e.from == at && e.conn == Some(id), &Failure::broken(reason));
         self.stop_serving(at, Some(id));
@@ -361,6 +361,7 @@ impl State {
         let endpoint = self.host_mut(host);
         endpoint.registry = Registry::default();
         endpoint.frames = None;
+        endpoint.sends_until_us = 0;
         endpoint.seen = super::gossip::Seen::default();
     }
 

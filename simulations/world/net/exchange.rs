@@ -213,7 +213,7 @@ impl State {
             }
             if self.rng.chance(self.conditions.loss_per_mille) {
                 self.stats.calls_lost += 1;
-                self.trace.event(format_args!("{from}>{to} answer #{exchange} lost"));
+                self.trace.message(format_args!("{from}>{to} answer #{exchange} lost"));
                 return;
             }
         }
@@ -241,10 +241,10 @@ impl State {
             Ok(bytes) => {
                 self.stats.bytes += bytes.len() as u64;
                 let (len, print) = (bytes.len(), super::state::fingerprint(bytes));
-                self.trace.event(format_args!("{from}>{to} answer #{exchange} {len}B {print}"));
+                self.trace.message(format_args!("{from}>{to} answer #{exchange} {len}B {print}"));
             }
             Err(failure) => {
-                self.trace.event(format_args!("{from}>{to} answer #{exchange} {failure:?}"));
+                self.trace.message(format_args!("{from}>{to} answer #{exchange} {failure:?}"));
             }
         }
         self.end(exchange, outcome);

@@ -121,7 +121,7 @@ fn hand_over(net: &Weak<Mutex<State>>, from: HostId, to: HostId, frame: Bytes) {
         let (len, print) = (frame.len(), fingerprint(&frame));
         state.stats.frames += 1;
         state.stats.bytes += len as u64;
-        state.trace.event(format_args!("{from}>{to} frame {len}B {print}"));
+        state.trace.message(format_args!("{from}>{to} frame {len}B {print}"));
         let sender = state.host(to).entry_by_key(&state.host(from).key).map(|entry| entry.node);
         sender.zip(state.host(to).frames.clone())
     };

@@ -148,7 +148,7 @@ impl State {
         }
         let (len, print) = (message.bytes.len(), fingerprint(&message.bytes));
         let topic = message.topic;
-        self.trace.event(format_args!("{from}>{to} gossip {topic:?} of {node} {len}B {print}"));
+        self.trace.message(format_args!("{from}>{to} gossip {topic:?} of {node} {len}B {print}"));
         self.stats.gossiped += 1;
         self.stats.bytes += len as u64;
         let (verdict, answer) = oneshot::channel();

@@ -21,6 +21,8 @@ use crate::trace::Trace;
 
 /// Payload bytes that a link carries in a millisecond: 100 MB/s.
 const BYTES_PER_MS: u64 = 100_000;
+/// Shorter messages don't wait behind bulk data, since TCP shares a link between connections.
+const QUEUED_BYTES_MIN: usize = 2048;
 /// Payload bytes that enter a line of the trace.
 const FINGERPRINT_BYTES: usize = 4096;
 /// Events of connections that a machine may leave lying before its network fails.
@@ -159,6 +161,8 @@ pub(super) struct Endpoint {
     pub frames: Option<FrameSink>,
     pub run: Option<Run>,
     pub slowness: u64,
+    /// Until when it is busy sending, in microseconds.
+    pub sends_until_us: u64,
     pub seen: Seen,
 }
 
@@ -231,6 +235,7 @@ impl State {
             frames: None,
             run: None,
             slowness: 1,
+            sends_until_us: 0,
             seen: Seen::default(),
         });
         host
@@ -292,7 +297,20 @@ impl State {
             delay_ms += self.rng.within(0..=conditions.spike_max_ms);
         }
         let slowness = self.host(from).slowness.max(self.host(to).slowness);
-        ((delay_ms + len_bytes as u64 / BYTES_PER_MS) * slowness).min(WAY_MAX_MS)
+        match conditions.bandwidth_bytes_s {
+            Some(bytes_s) => {
+                (delay_ms * slowness).min(WAY_MAX_MS) + self.sending_ms(from, len_bytes, bytes_s)
+            }
+            None => ((delay_ms + len_bytes as u64 / BYTES_PER_MS) * slowness).min(WAY_MAX_MS),
+        }
+    }
+
+    /// How long it takes until a machine has sent a message, after those before it.
+    fn sending_ms(&mut self, from: HostId, len_bytes: usize, bytes_s: u64) -> u64 {
+        let (now_us, takes_us) = (self.now_ms() * 1_000, len_bytes as u64 * 1_000_000 / bytes_s);
+        let until_us = &mut self.host_mut(from).sends_until_us;
+        *until_us = now_us.max(*until_us) + takes_us;
+        (if len_bytes < QUEUED_BYTES_MIN { takes_us } else { *until_us - now_us }) / 1_000
     }
 
     pub fn is_blocked(&self, from: HostId, to: HostId) -> bool {

@@ -1,0 +1,118 @@
+//! The built-in story: the scenario that a seed draws when no file is given.
+
+use std::collections::BTreeSet;
+
+use super::event::{Event, FaultKind, Offset};
+use super::members::Members;
+use super::workload::{Workload, WorkloadKind};
+use super::{Check, ClusterSpec, Expectations, Scenario};
+use crate::input::units::Time;
+use crate::layout::{Layout, Wishes};
+use crate::rng::Rng;
+
+type Fault = Event<FaultKind>;
+
+const HOUR_MS: i64 = 3_600_000;
+const MONTH_MS: i64 = 30 * 24 * HOUR_MS;
+/// Each is longer than the TTL of the pin that [`Check::Ttl`] watches.
+const JUMPS_MS: [i64; 3] = [14 * HOUR_MS, MONTH_MS, 12 * MONTH_MS];
+
+/// Of a thousand seeds, so many have bulk pinning, jumping clocks, an operator and rebalancing.
+const BULK_PINNING: u32 = 300;
+const CLOCK_JUMPS: u32 = 400;
+const OPERATOR: u32 = 700;
+const REBALANCING: u32 = 500;
+
+/// What the seed does not decide.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Story {
+    /// How long faults and users are at work.
+    pub duration: Time,
+    /// Which machines there are; the seed draws what is not said.
+    pub wishes: Wishes,
+    /// Whether the masters' clocks jump in every seed, and not only in those that draw it.
+    pub clock_jumps: bool,
+}
+
+impl Default for Story {
+    fn default() -> Self {
+        Self { duration: Time(90_000), wishes: Wishes::default(), clock_jumps: false }
+    }
+}
+
+impl Story {
+    /// The demo, then users of all kinds under random faults, then the final checks.
+    #[must_use]
+    pub fn draw(&self, seed: u64) -> Scenario {
+        let layout = Layout::draw(seed, &self.wishes);
+        let Layout { masters, workers, leechers, spares, zones } = layout;
+        let zones = Some(zones);
+        let cluster =
+            ClusterSpec { masters, workers, leechers, spares, zones, ..Default::default() };
+        let mut rng = Rng::new(seed, "built-in story");
+        let has_jump = rng.chance(CLOCK_JUMPS) || self.clock_jumps;
+        let checks = [
+            (Check::Demo, true),
+            (Check::BulkPinning, rng.chance(BULK_PINNING)),
+            (Check::Ttl, has_jump),
+        ];
+        let users = [
+            (WorkloadKind::RandomPins, 3),
+            (WorkloadKind::RandomTasks, 1),
+            (WorkloadKind::RandomIndex, 1),
+            (WorkloadKind::SharedPins, 2),
+            // An abandoned write is cleaned up by expiry, which waits after a clock jump.
+            (WorkloadKind::RandomFiles, if has_jump { 0 } else { 3 }),
+            (WorkloadKind::SharedFiles, if has_jump { 0 } else { 2 }),
+            (WorkloadKind::RandomOperator, rng.chance(OPERATOR).into()),
+            (WorkloadKind::RandomRebalancing, rng.chance(REBALANCING).into()),
+        ];
+        let workload = users.into_iter().flat_map(|(kind, count): (_, u8)| {
+            let user = move |nth| Workload { kind, stream: nth, ..Workload::default() };
+            (0..count).map(move |nth| user((count > 1).then_some(nth)).into())
+        });
+        let mut faults = vec![Fault::new(FaultKind::Random, 0)];
+        if has_jump {
+            faults.extend(jump(&mut rng, &layout, self.duration.0));
+        }
+        Scenario {
+            name: "story".to_owned(),
+            description: String::new(),
+            seed: Some(seed),
+            cluster: cluster.into(),
+            disable: BTreeSet::new(),
+            checks: checks.into_iter().filter_map(|(it, is_on)| is_on.then_some(it)).collect(),
+            duration: self.duration.into(),
+            workload: workload.collect(),
+            faults: faults.into_iter().map(Into::into).collect(),
+            actions: Vec::new(),
+            expect: Expectations::default(),
+            final_checks: true,
+        }
+    }
+}
+
+/// The clocks of some masters are wrong for a while, or all masters are off for a month.
+fn jump(rng: &mut Rng, layout: &Layout, duration_ms: u64) -> Vec<Fault> {
+    let at_ms = rng.within(0..=duration_ms / 4);
+    let mut masters: Vec<String> =
+        layout.members().into_iter().take(layout.masters).map(|(name, _)| name).collect();
+    if rng.chance(400) {
+        let off = |name| Fault {
+            members: Members::named([name]),
+            lasts: Some(Time(rng.within(100..=2_000))),
+            ..Fault::new(FaultKind::Crash, at_ms)
+        };
+        let skip = Fault { by: Some(Offset(MONTH_MS)), ..Fault::new(FaultKind::SkipTime, at_ms) };
+        return masters.into_iter().map(off).chain([skip]).collect();
+    }
+    rng.shuffle(&mut masters);
+    masters.truncate(rng.within(1..=masters.len() as u64) as usize);
+    let size_ms = rng.pick(&JUMPS_MS).copied().unwrap_or(MONTH_MS);
+    vec![Fault {
+        members: Members::named(masters),
+        by: Some(Offset(if rng.chance(700) { size_ms } else { -size_ms })),
+        lasts: Some(Time(rng.within(duration_ms / 16..=duration_ms / 2))),
+        ..Fault::new(FaultKind::ClockJump, at_ms)
+    }]
+}
