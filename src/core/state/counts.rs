@@ -2,7 +2,7 @@
 //! overview, the alerts and the search of claims all read these counters.
 //!
 //! A pin's state also depends on who is up, which changes without a commit. So pins are grouped by their numbers of
-//! replicas, as bitmaps of slots, and a count first regroups those that have a replica on a member that is down.
+//! replicas, as bitmaps of slots, and a count subtracts the replicas on members that are down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +17,11 @@ use crate::id::NodeId;
 use crate::member::Member;
 use crate::pin::{Pin, ReplicaState};
 
+mod down;
 #[cfg(test)]
 mod tests;
+
+use down::DownReplicas;
 
 /// Pins by state, equal to what `query::count_pin` gives for each of them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -125,23 +128,6 @@ impl Shape {
     }
 }
 
-type Groups = BTreeMap<Shape, RoaringBitmap>;
-
-/// Moves the pins in `slots` to the shape that `change` makes of theirs.
-fn regroup(groups: &mut Groups, slots: &RoaringBitmap, change: impl Fn(Shape) -> Shape) {
-    let mut moved = Vec::new();
-    for (shape, pins) in groups.iter_mut() {
-        let part = &*pins & slots;
-        if !part.is_empty() {
-            *pins -= &part;
-            moved.push((change(*shape), part));
-        }
-    }
-    for (shape, part) in moved {
-        *groups.entry(shape).or_default() |= &part;
-    }
-}
-
 fn mark(slots: &mut RoaringBitmap, slot: Slot, is_in: bool) {
     if is_in {
         slots.insert(slot.0);
@@ -205,7 +191,7 @@ impl Holder {
 /// What is derived from the pins.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct PinCounters {
-    groups: Groups,
+    groups: BTreeMap<Shape, RoaringBitmap>,
     holders: BTreeMap<NodeId, Holder>,
 }
 
@@ -295,18 +281,6 @@ impl ClusterState {
 
     /// The pins that a caller can list, by state. The replicas of members that are `away` do not count.
     pub(crate) fn count_pins(&self, away: &BTreeSet<NodeId>, visibility: Visibility) -> PinCounts {
-        let mut groups = self.counters.groups.clone();
-        groups.values_mut().for_each(|pins| self.keep_visible(pins, visibility));
-        for (node, holdings) in self.holdings.iter().filter(|(node, _)| !self.is_up(**node, away)) {
-            let Some(holder) = self.counters.holders.get(node) else { continue };
-            let complete = holdings.slots() - &holder.assigned - &holder.failed;
-            let less_live =
-                |it: Shape| Shape { live: it.live.saturating_sub(1), has_down: true, ..it };
-            let less_coming =
-                |it: Shape| Shape { coming: it.coming.saturating_sub(1), has_down: true, ..it };
-            regroup(&mut groups, &complete, less_live);
-            regroup(&mut groups, &holder.assigned, less_coming);
-        }
         let mut constrained = Constrained::default();
         for (place, pins) in &self.claims.counters.places {
             let mut pins = pins.clone();
@@ -322,11 +296,27 @@ impl ClusterState {
             failed,
             ..PinCounts::default()
         };
-        for (shape, pins) in &groups {
-            shape.count(pins.len() - pins.intersection_len(&all), &mut counts);
-            shape.count_below_minimum(pins.intersection_len(&below_minimum), &mut counts);
+        let down = self.down_replicas(away);
+        for (shape, pins) in &self.counters.groups {
+            let mut pins = pins.clone();
+            self.keep_visible(&mut pins, visibility);
+            for (shape, number) in down.split(*shape, &(&pins & &below_minimum)) {
+                shape.count_below_minimum(number, &mut counts);
+            }
+            pins -= &all;
+            for (shape, number) in down.split(*shape, &pins) {
+                shape.count(number, &mut counts);
+            }
         }
         counts
+    }
+
+    fn down_replicas(&self, away: &BTreeSet<NodeId>) -> DownReplicas {
+        let mut members = Vec::new();
+        for (node, holdings) in self.holdings.iter().filter(|(node, _)| !self.is_up(**node, away)) {
+            members.extend(self.counters.holders.get(node).map(|it| (holdings.slots(), it)));
+        }
+        DownReplicas::of(&members)
     }
 
     fn is_up(&self, node: NodeId, away: &BTreeSet<NodeId>) -> bool {

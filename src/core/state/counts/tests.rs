@@ -128,3 +128,21 @@ fn a_replica_counts_as_completed_once() {
     let completed = world.state.load_of(NodeId(2)).completed;
     assert_eq!(completed, Volume { replicas: 1, without_size: 0, bytes: 7 });
 }
+
+#[test]
+fn every_combination_of_replica_states_and_absent_members_equals_a_scan() {
+    let mut world = world();
+    let states = [ReplicaState::Assigned, ReplicaState::Pinned, ReplicaState::failed("missing")];
+    for root in 0..54 {
+        world.pin(root, (1 + (root / 27) as u16, 2), &WORKERS);
+        for (node, digit) in WORKERS.into_iter().zip([root, root / 3, root / 9]) {
+            world.report(root, node, states[digit as usize % 3].clone());
+        }
+    }
+    for bits in 0..8u64 {
+        let is_away = |node: &u64| (bits >> (node - 2)) & 1 == 1;
+        let away: BTreeSet<NodeId> = WORKERS.into_iter().filter(is_away).map(NodeId).collect();
+        let counted = world.state.count_pins(&away, Visibility::All);
+        assert_eq!(counted, scan(&world.state, &away, Visibility::All), "{away:?}");
+    }
+}
