@@ -12,11 +12,11 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{Announcing, NetworkMode};
 use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::providing::{DEFAULT_INTERVAL_MS, Effect, Input, Providing};
-use ipfs_kit_core::restart::Importance;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_supervision::ChildSpec;
 
 use super::Operations;
+use crate::background::optional_task;
 
 mod entities;
 mod roots;
@@ -38,25 +38,14 @@ pub(super) fn task(
     announce: Announce,
     disk: Arc<dyn Disk>,
 ) -> ChildSpec {
-    let task = ChildSpec::task("announcer", move |ctx| {
-        let (operations, disk) = (Arc::clone(&operations), Arc::clone(&disk));
-        async move {
-            ctx.ready();
-            let Some(swarm) = operations.parts.outside.swarm() else {
-                ctx.stopped().await;
-                return Ok(());
-            };
-            let roots = Roots::new(&operations, Arc::clone(swarm), announce);
-            let announcer = Announcer { operations: &operations, swarm: &**swarm, roots, disk };
-            tokio::select! {
-                biased;
-                () = ctx.stopped() => {}
-                () = announcer.run() => {}
-            }
-            Ok(())
-        }
-    });
-    task.importance(Importance::Optional)
+    optional_task("announcer", (operations, disk), move |(operations, disk)| async move {
+        let Some(swarm) = operations.parts.outside.swarm() else {
+            return std::future::pending::<()>().await;
+        };
+        let roots = Roots::new(&operations, Arc::clone(swarm), announce);
+        let announcer = Announcer { operations: &operations, swarm: &**swarm, roots, disk };
+        announcer.run().await;
+    })
 }
 
 enum Event {

@@ -14,9 +14,10 @@ use ipfs_kit_core::ops::{
     self, CidRequest, Line, PathRequest, PinAddRequest, PinInfo, PinsAddRequest, PinsStatusRequest,
 };
 use ipfs_kit_core::pin::direct;
-use ipfs_kit_core::restart::{Importance, RestartPolicy};
+use ipfs_kit_core::restart::RestartPolicy;
 
 use super::Operations;
+use crate::background::optional_task;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::holdings::Label;
 use ipfs_kit_actors::node::Cluster;
@@ -29,19 +30,11 @@ const AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// The part of a member that brings its cluster what was pinned before; it ends when that is done.
 pub(super) fn bringing(operations: Arc<Operations>, cluster: Cluster) -> ChildSpec {
-    let task = ChildSpec::task("own-pins", move |ctx| {
-        let (operations, cluster) = (Arc::clone(&operations), cluster.clone());
-        async move {
-            ctx.ready();
-            tokio::select! {
-                biased;
-                () = ctx.stopped() => {}
-                () = operations.bring_own_pins(&cluster) => {}
-            }
-            Ok(())
-        }
-    });
-    task.restart(RestartPolicy::Transient).importance(Importance::Optional)
+    let task =
+        optional_task("own-pins", (operations, cluster), |(operations, cluster)| async move {
+            operations.bring_own_pins(&cluster).await;
+        });
+    task.restart(RestartPolicy::Transient)
 }
 
 impl Operations {

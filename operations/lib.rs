@@ -28,6 +28,7 @@ mod alerts;
 mod announcing;
 mod audit;
 mod authentication;
+mod background;
 mod backup;
 mod blocks;
 mod bringing;

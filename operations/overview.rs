@@ -14,12 +14,12 @@ use ipfs_kit_core::ops::{self, Handles, LeaderReadings, Nothing, Overview};
 use ipfs_kit_core::overview::{Contact, Facts, add_alerts, last_known};
 use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::rebalance::report;
-use ipfs_kit_core::restart::Importance;
 use ipfs_kit_supervision::ChildSpec;
 use tokio::time::{Instant, timeout};
 
 use super::reach::ask;
 use super::{Caller, Operations, failure, no_cluster, not_leader};
+use crate::background::optional_task;
 
 pub(super) mod memory;
 
@@ -34,19 +34,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
 /// The task that records the history while nobody asks for an overview.
 pub(super) fn task(operations: Arc<Operations>) -> ChildSpec {
-    let task = ChildSpec::task("overview", move |ctx| {
-        let operations = Arc::clone(&operations);
-        async move {
-            ctx.ready();
-            tokio::select! {
-                biased;
-                () = ctx.stopped() => {}
-                () = operations.sample_forever() => {}
-            }
-            Ok(())
-        }
-    });
-    task.importance(Importance::Optional)
+    optional_task("overview", operations, |it| async move { it.sample_forever().await })
 }
 
 fn millis(duration: Duration) -> u64 {

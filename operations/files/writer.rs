@@ -14,7 +14,6 @@ use ipfs_kit_core::files::{self, Verdict};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, FilesChanged, FilesCommitRequest, FilesHead, Nothing};
 use ipfs_kit_core::records::TableId;
-use ipfs_kit_core::restart::Importance;
 use ipfs_kit_supervision::ChildSpec;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -22,6 +21,7 @@ use tokio::time::Instant;
 use super::edit::{Edit, Queued};
 use super::replicate::Built;
 use super::tree::store_failure;
+use crate::background::optional_task;
 use crate::refusals::stopping;
 use crate::{Caller, Operations, failure};
 
@@ -35,19 +35,7 @@ type Committed = (FilesChanged, Vec<Result<(), Failure>>);
 
 /// The child that commits edits.
 pub(crate) fn task(operations: Arc<Operations>) -> ChildSpec {
-    let task = ChildSpec::task("files", move |ctx| {
-        let operations = Arc::clone(&operations);
-        async move {
-            ctx.ready();
-            tokio::select! {
-                biased;
-                () = ctx.stopped() => {}
-                () = operations.commit_edits() => {}
-            }
-            Ok(())
-        }
-    });
-    task.importance(Importance::Optional)
+    optional_task("files", operations, |it| async move { it.commit_edits().await })
 }
 
 impl Operations {

@@ -12,7 +12,6 @@ use ipfs_kit_core::following::row::{Follow, error_text};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_core::records::TableId;
-use ipfs_kit_core::restart::Importance;
 use ipfs_kit_supervision::ChildSpec;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -20,6 +19,7 @@ use tokio::time::Instant;
 use super::resolve::Target;
 use super::steps::POLL;
 use crate::Operations;
+use crate::background::optional_task;
 
 /// How often a member that drives no follow checks whether it has become the leader of some.
 const IDLE_POLL: Duration = Duration::from_secs(5);
@@ -29,19 +29,7 @@ const RETRY_MAX: Duration = Duration::from_secs(600);
 
 /// The child that keeps pins in step with their names.
 pub(crate) fn following(operations: Arc<Operations>) -> ChildSpec {
-    let task = ChildSpec::task("follows", move |ctx| {
-        let operations = Arc::clone(&operations);
-        async move {
-            ctx.ready();
-            tokio::select! {
-                biased;
-                () = ctx.stopped() => {}
-                () = operations.follow_forever() => {}
-            }
-            Ok(())
-        }
-    });
-    task.importance(Importance::Optional)
+    optional_task("follows", operations, |it| async move { it.follow_forever().await })
 }
 
 /// The pause after some failures in a row; never longer than the follow's interval.

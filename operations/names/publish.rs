@@ -16,11 +16,11 @@ use ipfs_kit_content::path::ContentPath;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{self, Handles, NameImportRequest, NamePublishRequest, NamePublished};
-use ipfs_kit_core::restart::Importance;
 use ipfs_kit_supervision::ChildSpec;
 
 use super::resolve::{below_ipns, split_name};
 use super::schedule::Schedule;
+use crate::background::optional_task;
 use crate::content::split_path;
 use crate::keys::keystore_failure;
 use crate::{Caller, Operations, failure};
@@ -127,19 +127,9 @@ impl Handles<ops::NamePublish, Caller> for Operations {
 
 /// The child that keeps this node's names alive.
 pub(crate) fn republishing(operations: Arc<Operations>, keystore: Keystore) -> ChildSpec {
-    let task = ChildSpec::task("republisher", move |ctx| {
-        let (operations, keystore) = (Arc::clone(&operations), keystore.clone());
-        async move {
-            ctx.ready();
-            tokio::select! {
-                biased;
-                () = ctx.stopped() => {}
-                () = operations.republish_forever(&keystore) => {}
-            }
-            Ok(())
-        }
-    });
-    task.importance(Importance::Optional)
+    optional_task("republisher", (operations, keystore), |(operations, keystore)| async move {
+        operations.republish_forever(&keystore).await;
+    })
 }
 
 impl Operations {
