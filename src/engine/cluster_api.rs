@@ -6,25 +6,15 @@ use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_api_cluster::{Options, handler};
 use ipfs_kit_config::Settings;
-use ipfs_kit_http::limits::Limits;
-use ipfs_kit_http::{BindError, Tokens, Transport};
+use ipfs_kit_http::{Tokens, Transport};
 
 use super::error::EngineError;
-use super::own_listener::{OwnListener, Service, remove_address};
+use super::own_listener::{OwnListener, Service, concurrency_limit, listen_error, remove_address};
 use super::tls;
 
 const SECTION: &str = "cluster_api";
 /// The file in the data directory that holds the bound address.
 const ADDRESS_FILE: &str = "cluster_api.addr";
-
-fn bind_error(error: BindError) -> EngineError {
-    let reason = match &error {
-        BindError::Refused { source, .. } => format!("{error}: {source}"),
-        BindError::InUse { .. } => format!("{error}, possibly ipfs-cluster"),
-        BindError::Exposed { .. } => error.to_string(),
-    };
-    EngineError::ListenerSetting { section: SECTION, key: "listen", reason }
-}
 
 /// Checks the settings and binds; `None` if the API is off.
 pub(super) async fn listen(
@@ -51,15 +41,9 @@ pub(super) async fn listen(
             sends_trailers: true,
             ..Transport::default()
         },
-        limits: Limits {
-            requests: settings.requests,
-            client_requests: 0,
-            client_rate: 0,
-            bandwidth: 0,
-            is_logged: false,
-        },
+        limits: concurrency_limit(settings.requests),
         address_file,
-        bind_error,
+        bind_error: |error| listen_error(SECTION, &error, Some("ipfs-cluster")),
         handler: Box::new(move |node, address, limiter| {
             Ok(handler(node, address, options.clone(), limiter))
         }),

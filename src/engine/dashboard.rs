@@ -7,22 +7,13 @@ use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_api_dashboard::{Options, handler};
 use ipfs_kit_client::login::ADDRESS_FILE;
 use ipfs_kit_config::Settings;
-use ipfs_kit_http::limits::Limits;
-use ipfs_kit_http::{BindError, Tokens, Transport};
+use ipfs_kit_http::{Tokens, Transport};
 
 use super::error::EngineError;
-use super::own_listener::{OwnListener, Service, remove_address};
+use super::own_listener::{OwnListener, Service, concurrency_limit, listen_error, remove_address};
 use super::tls;
 
 const SECTION: &str = "dashboard";
-
-fn bind_error(error: BindError) -> EngineError {
-    let reason = match &error {
-        BindError::Refused { source, .. } => format!("{error}: {source}"),
-        BindError::InUse { .. } | BindError::Exposed { .. } => error.to_string(),
-    };
-    EngineError::ListenerSetting { section: SECTION, key: "listen", reason }
-}
 
 /// Checks the settings and binds; `None` if the dashboard is off.
 pub(super) async fn listen(
@@ -42,15 +33,9 @@ pub(super) async fn listen(
     let service = Service {
         name: SECTION,
         transport: Transport { tls, write_idle: Some(node.api.body_idle), ..Transport::default() },
-        limits: Limits {
-            requests: settings.requests,
-            client_requests: 0,
-            client_rate: 0,
-            bandwidth: 0,
-            is_logged: false,
-        },
+        limits: concurrency_limit(settings.requests),
         address_file,
-        bind_error,
+        bind_error: |error| listen_error(SECTION, &error, None),
         handler: Box::new(move |node, _, limiter| Ok(handler(node, options.clone(), limiter))),
     };
     OwnListener::bind(address, service).await.map(Some)

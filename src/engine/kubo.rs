@@ -5,25 +5,15 @@ use std::sync::Arc;
 use ipfs_kit_api_kubo::{NodeConfig, Options, handler};
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::ops::NetworkMode;
-use ipfs_kit_http::limits::Limits;
-use ipfs_kit_http::{BindError, Tokens, Transport};
+use ipfs_kit_http::{Tokens, Transport};
 use tokio_util::sync::CancellationToken;
 
 use super::error::EngineError;
-use super::own_listener::{OwnListener, Service, remove_address};
+use super::own_listener::{OwnListener, Service, concurrency_limit, listen_error, remove_address};
 use super::tls;
 
 /// The file in the data directory that holds the bound address.
 const ADDRESS_FILE: &str = "kubo.addr";
-
-fn bind_error(error: BindError) -> EngineError {
-    let reason = match &error {
-        BindError::Refused { source, .. } => format!("{error}: {source}"),
-        BindError::InUse { .. } => format!("{error}, possibly Kubo"),
-        BindError::Exposed { .. } => error.to_string(),
-    };
-    EngineError::ListenerSetting { section: "kubo", key: "listen", reason }
-}
 
 /// Checks the settings and binds; `None` if the API is off.
 pub(super) async fn listen(
@@ -60,15 +50,9 @@ pub(super) async fn listen(
             sends_trailers: true,
             ..Transport::default()
         },
-        limits: Limits {
-            requests: settings.requests,
-            client_requests: 0,
-            client_rate: 0,
-            bandwidth: 0,
-            is_logged: false,
-        },
+        limits: concurrency_limit(settings.requests),
         address_file,
-        bind_error,
+        bind_error: |error| listen_error("kubo", &error, Some("Kubo")),
         handler: Box::new(move |node, address, limiter| {
             Ok(handler(node, address, options.clone(), limiter))
         }),

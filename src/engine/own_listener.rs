@@ -64,6 +64,25 @@ async fn bind_on(
     bound.map_err(|error| EngineError::Threads(error.into()))?.map_err(bind_error)
 }
 
+/// A failure to bind `SECTION.listen`. `likely_user` names the program that usually has the same port.
+pub(super) fn listen_error(
+    section: &'static str,
+    error: &BindError,
+    likely_user: Option<&str>,
+) -> EngineError {
+    let reason = match (error, likely_user) {
+        (BindError::Refused { source, .. }, _) => format!("{error}: {source}"),
+        (BindError::InUse { .. }, Some(program)) => format!("{error}, possibly {program}"),
+        (BindError::InUse { .. } | BindError::Exposed { .. }, _) => error.to_string(),
+    };
+    EngineError::ListenerSetting { section, key: "listen", reason }
+}
+
+/// Limits only the number of requests in progress, and logs none of them.
+pub(super) fn concurrency_limit(requests: usize) -> Limits {
+    Limits { requests, client_requests: 0, client_rate: 0, bandwidth: 0, is_logged: false }
+}
+
 pub(super) fn remove_address(file: &Path) {
     if let Err(reason) = std::fs::remove_file(file)
         && reason.kind() != std::io::ErrorKind::NotFound

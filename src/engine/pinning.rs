@@ -4,23 +4,14 @@ use std::sync::Arc;
 
 use ipfs_kit_api_pinning::{Options, handler, is_peer_address};
 use ipfs_kit_config::Settings;
-use ipfs_kit_http::limits::Limits;
-use ipfs_kit_http::{BindError, Tokens, Transport};
+use ipfs_kit_http::{Tokens, Transport};
 
 use super::error::EngineError;
-use super::own_listener::{OwnListener, Service, remove_address};
+use super::own_listener::{OwnListener, Service, concurrency_limit, listen_error, remove_address};
 use super::tls;
 
 /// The file in the data directory that holds the bound address.
 const ADDRESS_FILE: &str = "pinning.addr";
-
-fn bind_error(error: BindError) -> EngineError {
-    let reason = match &error {
-        BindError::Refused { source, .. } => format!("{error}: {source}"),
-        BindError::InUse { .. } | BindError::Exposed { .. } => error.to_string(),
-    };
-    EngineError::ListenerSetting { section: "pinning", key: "listen", reason }
-}
 
 /// Checks the settings and binds; `None` if the API is off.
 pub(super) async fn listen(
@@ -45,15 +36,9 @@ pub(super) async fn listen(
     let service = Service {
         name: "pinning",
         transport: Transport { tls, write_idle: Some(node.api.body_idle), ..Transport::default() },
-        limits: Limits {
-            requests: settings.requests,
-            client_requests: 0,
-            client_rate: 0,
-            bandwidth: 0,
-            is_logged: false,
-        },
+        limits: concurrency_limit(settings.requests),
         address_file,
-        bind_error,
+        bind_error: |error| listen_error("pinning", &error, None),
         handler: Box::new(move |node, _, limiter| Ok(handler(node, options.clone(), limiter))),
     };
     OwnListener::bind(address, service).await.map(Some)
