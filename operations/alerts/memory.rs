@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_core::alert::Alert;
 use ipfs_kit_core::alert::table::AlertTable;
 use ipfs_kit_core::alert::vitals::{Restarts, Vitals};
 use ipfs_kit_core::id::NodeId;
@@ -20,6 +21,8 @@ pub(crate) struct Memory {
     pub restarts: Shared<Restarts>,
     /// The ids of the webhooks whose last delivery failed.
     pub failing: Shared<BTreeSet<String>>,
+    /// By the id of a webhook: the lost quorum that it has received as raised, and not yet as cleared.
+    pub outages: Shared<BTreeMap<String, Alert>>,
     /// Held from counting the silences until they are changed.
     pub silencing: Mutex<()>,
 }

@@ -27,9 +27,9 @@ async fn post(cluster: &Cluster, hook: &dyn Webhook, alert: &Alert) -> Result<()
 
 impl Operations {
     pub(super) async fn notify_forever(&self, cluster: &Cluster, hook: &dyn Webhook) {
-        let (mut outage, mut accepted, mut failures) = (None, None, 0u32);
+        let (mut accepted, mut failures) = (None, 0u32);
         loop {
-            let attempt = match self.notify_quorum(cluster, hook, &mut outage).await {
+            let attempt = match self.notify_quorum(cluster, hook).await {
                 Attempt::Idle => self.notify_committed(cluster, hook, &mut accepted).await,
                 attempt => attempt,
             };
@@ -50,18 +50,13 @@ impl Operations {
         }
     }
 
-    /// `outage` is the lost quorum that the webhook has received as raised.
-    async fn notify_quorum(
-        &self,
-        cluster: &Cluster,
-        hook: &dyn Webhook,
-        outage: &mut Option<Alert>,
-    ) -> Attempt {
+    async fn notify_quorum(&self, cluster: &Cluster, hook: &dyn Webhook) -> Attempt {
         let now_ms = self.parts.clock.wall_ms();
         let is_silenced = |alert: &Alert| {
             self.alert_table().is_ok_and(|table| table.marked(alert.clone(), now_ms).silenced)
         };
-        let alert = match (outage.clone(), self.lost_quorum(cluster)) {
+        let outage = self.alerts.outages.read(|all| all.get(hook.id()).cloned());
+        let alert = match (outage, self.lost_quorum(cluster)) {
             (None, Some(lost)) if has_lasted(cluster, &lost, now_ms) && !is_silenced(&lost) => lost,
             (Some(sent), None) => Alert { cleared_ms: Some(now_ms), ..sent },
             _ => return Attempt::Idle,
@@ -69,7 +64,10 @@ impl Operations {
         if let Err(reason) = post(cluster, hook, &alert).await {
             return Attempt::Failed(reason);
         }
-        *outage = alert.cleared_ms.is_none().then_some(alert);
+        self.alerts.outages.write(|all| match alert.cleared_ms {
+            None => all.insert(hook.id().to_owned(), alert),
+            Some(_) => all.remove(hook.id()),
+        });
         Attempt::Done
     }
 
