@@ -1,5 +1,6 @@
 //! The latest events, in memory. Pins and tasks have their own limits, so they cannot push out other events.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 
 use super::{Event, EventId, EventKind, EventPage};
@@ -14,6 +15,9 @@ pub const EVENTS_MAX: usize = 2_000;
 /// The number of a leader's election within its first entry. It is reserved, so that the numbers of the entry's other
 /// events do not depend on it.
 const ELECTION: u32 = 1;
+
+/// Whose pin or task an event is about; empty if everybody may see it.
+pub type Owners = Cow<'static, [Owner]>;
 
 /// Which events to read.
 #[derive(Clone, Copy, Debug)]
@@ -31,8 +35,7 @@ pub struct Selection<'a> {
 #[derive(Clone, Debug)]
 struct Entry {
     id: EventId,
-    /// Whose pin or task it is; empty if everybody may see the event.
-    owners: Vec<Owner>,
+    owners: Owners,
     event: Event,
 }
 
@@ -72,7 +75,7 @@ impl EventLog {
     }
 
     /// Appends an event of a log entry. An election comes before the other events of its entry.
-    pub fn push(&mut self, epoch: u64, index: u64, mut event: Event, owners: Vec<Owner>) {
+    pub fn push(&mut self, epoch: u64, index: u64, mut event: Event, owners: Owners) {
         let number = match event.kind {
             EventKind::Leader => ELECTION,
             _ if (epoch, index) == (self.last.epoch, self.last.index) => {

@@ -1,6 +1,6 @@
 //! Events follow the log, can be resumed, and are shown only to those who may see their subject.
 
-use super::log::{EventLog, PIN_EVENTS_MAX, Selection};
+use super::log::{EventLog, Owners, PIN_EVENTS_MAX, Selection};
 use super::*;
 use crate::access::Visibility;
 use crate::claim::{Owner, UserId};
@@ -37,6 +37,8 @@ fn commands_cause_events_and_repetitions_do_not() {
     world.run(Op::Unpin { cid: cid(1) });
     let page = world.state.event_page(&all_after(Some(start)));
     assert_eq!(actions(&page), ["added", "replicated", "lost", "removed"]);
+    assert_eq!(page.items[1].message, "n2 (node-2) has a complete replica");
+    assert_eq!(page.items[2].message, "n3 (node-3) is lost");
     assert_eq!((page.next, page.missed), (world.state.event_position(), false));
     assert!(!world.state.has_events_after(page.next));
 }
@@ -64,7 +66,7 @@ fn pages_of_any_size_give_every_event_once_and_in_order() {
     let mut log = EventLog::default();
     let kinds = [EventKind::Leader, EventKind::Pin, EventKind::Member, EventKind::Task];
     for index in 1..=5 {
-        kinds.iter().for_each(|kind| log.push(1, index, event(*kind, "x"), Vec::new()));
+        kinds.iter().for_each(|kind| log.push(1, index, event(*kind, "x"), Owners::default()));
     }
     let whole = log.page(&all_after(None), HEAD).items;
     assert!(whole.len() == 20 && whole.is_sorted_by(|one, next| one.id < next.id));
@@ -83,8 +85,9 @@ fn pages_of_any_size_give_every_event_once_and_in_order() {
 #[test]
 fn a_flood_of_pins_leaves_other_events_and_is_reported_as_a_gap() {
     let mut log = EventLog::default();
-    log.push(1, 1, event(EventKind::Member, "lost"), Vec::new());
-    (0..=PIN_EVENTS_MAX).for_each(|_| log.push(1, 2, event(EventKind::Pin, "added"), Vec::new()));
+    log.push(1, 1, event(EventKind::Member, "lost"), Owners::default());
+    (0..=PIN_EVENTS_MAX)
+        .for_each(|_| log.push(1, 2, event(EventKind::Pin, "added"), Owners::default()));
     let from_start = all_after(Some(EventId::default()));
     assert!(log.page(&from_start, HEAD).missed);
     let members = log.page(&Selection { kinds: &[EventKind::Member], ..from_start }, HEAD);
@@ -97,9 +100,9 @@ fn a_flood_of_pins_leaves_other_events_and_is_reported_as_a_gap() {
 fn a_user_sees_the_clusters_events_and_only_their_own_pins() {
     let (alice, bob) = (UserId(1), UserId(2));
     let mut log = EventLog::default();
-    log.push(1, 1, event(EventKind::Member, "joined"), Vec::new());
-    log.push(1, 2, event(EventKind::Pin, "of alice"), vec![Owner::User(alice)]);
-    log.push(1, 3, event(EventKind::Pin, "shared"), vec![Owner::Cluster, Owner::User(bob)]);
+    log.push(1, 1, event(EventKind::Member, "joined"), Owners::default());
+    log.push(1, 2, event(EventKind::Pin, "of alice"), vec![Owner::User(alice)].into());
+    log.push(1, 3, event(EventKind::Pin, "shared"), vec![Owner::Cluster, Owner::User(bob)].into());
     let seen = |visibility| log.page(&Selection { visibility, ..all_after(None) }, HEAD);
     assert_eq!(actions(&seen(Visibility::Only(alice))), ["joined", "of alice"]);
     assert_eq!(actions(&seen(Visibility::Only(bob))), ["joined", "shared"]);

@@ -1,13 +1,15 @@
 //! The events that applying an entry causes. They are derived, and are neither hashed nor saved.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use super::ClusterState;
 use super::claims::Claimed;
 use crate::access::task_owner;
 use crate::alert::table;
 use crate::claim::Owner;
-use crate::event::log::{EventLog, Selection};
+use crate::event::log::{EventLog, Owners, Selection};
 use crate::event::{Event, EventId, EventKind, EventPage};
 use crate::id::{Cid, NodeId};
 use crate::member::{Cordon, Liveness, Member, RaftStanding};
@@ -30,6 +32,26 @@ pub(crate) struct Events {
 /// The files of the index and the roots of mutable files change all the time, and nobody has asked for them.
 fn is_internal(owner: Owner) -> bool {
     matches!(owner, Owner::Index | Owner::Files)
+}
+
+/// Displays like [`Member::label`] without allocating; a former member has only its id.
+struct Label<'a>(NodeId, Option<&'a Member>);
+
+impl fmt::Display for Label<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.1 {
+            Some(member) => write!(f, "{} ({})", self.0, member.spec.name),
+            None => write!(f, "{}", self.0),
+        }
+    }
+}
+
+/// Most pins are the cluster's, and their events need no allocation for that.
+fn only_owner(owner: Owner) -> Owners {
+    match owner {
+        Owner::Cluster => Cow::Borrowed(&[Owner::Cluster]),
+        _ => Cow::Owned(vec![owner]),
+    }
 }
 
 /// What changed about a member: the kind, the action and the end of a sentence for each event.
@@ -93,7 +115,7 @@ impl ClusterState {
         let at_ms = seen.map_or(self.clock_ms, |(_, at_ms)| at_ms.max(self.clock_ms));
         let node = seen.map(|(node, _)| node);
         let event = Event { at_ms, node, ..Event::new(EventKind::Leader, "elected", message) };
-        self.events.log.push(self.epoch, index, event, Vec::new());
+        self.events.log.push(self.epoch, index, event, Owners::default());
     }
 
     /// Begins the events of a state that was loaded from a checkpoint.
@@ -104,13 +126,13 @@ impl ClusterState {
         self.events = Events { log, tasks, last_task: self.tasks.last };
     }
 
-    fn emit(&mut self, event: Event, owners: Vec<Owner>) {
+    fn emit(&mut self, event: Event, owners: Owners) {
         let event = Event { at_ms: self.clock_ms, ..event };
         self.events.log.push(self.epoch, self.index, event, owners);
     }
 
-    fn label(&self, node: NodeId) -> String {
-        self.members.get(&node).map_or_else(|| node.to_string(), Member::label)
+    fn label(&self, node: NodeId) -> Label<'_> {
+        Label(node, self.members.get(&node))
     }
 
     /// Call it before the member's row is replaced.
@@ -123,10 +145,10 @@ impl ClusterState {
             (Some(_), None) => vec![(EventKind::Member, "removed", "was removed".to_owned())],
             (None, None) => Vec::new(),
         };
-        let label = new.map_or_else(|| self.label(node), Member::label);
+        let label = new.map_or_else(|| self.label(node).to_string(), Member::label);
         for (kind, action, text) in changes {
             let event = Event::new(kind, action, format!("{label} {text}"));
-            self.emit(Event { node: Some(node), ..event }, Vec::new());
+            self.emit(Event { node: Some(node), ..event }, Owners::default());
         }
     }
 
@@ -148,7 +170,7 @@ impl ClusterState {
             }
             _ => return,
         };
-        self.emit(event, Vec::new());
+        self.emit(event, Owners::default());
     }
 
     /// A claim was `added` or `removed`.
@@ -161,29 +183,32 @@ impl ClusterState {
             name => format!("the claim {name:?} of {owner} was {action}"),
         };
         let event = Event { cid: Some(cid.clone()), ..Event::new(EventKind::Pin, action, message) };
-        self.emit(event, vec![owner]);
+        self.emit(event, only_owner(owner));
     }
 
     /// A member's replica has changed, and is now as `pin` has it.
     pub(super) fn emit_replica(&mut self, pin: &Pin, node: NodeId) {
         let cid = &pin.spec.cid;
-        let mut owners = match self.pins.slot(cid).and_then(|slot| self.claims.roots.get(&slot)) {
-            None => vec![Owner::Cluster],
-            Some(Claimed::Once { owner, .. }) => vec![*owner],
+        // Without such rows every pin is the cluster's, which saves searching the pins for its slot.
+        let slot = if self.claims.roots.is_empty() { None } else { self.pins.slot(cid) };
+        let owners = match slot.and_then(|slot| self.claims.roots.get(&slot)) {
+            None => only_owner(Owner::Cluster),
+            Some(Claimed::Once { owner, .. }) if is_internal(*owner) => return,
+            Some(Claimed::Once { owner, .. }) => only_owner(*owner),
             Some(Claimed::Often(claims)) => {
                 let distinct: BTreeSet<Owner> = claims.iter().map(|claim| claim.owner).collect();
-                distinct.into_iter().collect()
+                Cow::Owned(distinct.into_iter().filter(|owner| !is_internal(*owner)).collect())
             }
         };
-        owners.retain(|owner| !is_internal(*owner));
         if owners.is_empty() {
             return;
         }
+        let who = self.label(node);
         let (action, message) = match pin.replicas.get(&node).map(|replica| &replica.state) {
-            Some(ReplicaState::Assigned) => ("assigned", format!("{node} was assigned a replica")),
-            Some(ReplicaState::Pinned) => ("replicated", format!("{node} has a complete replica")),
-            Some(ReplicaState::Failed { reason }) => ("failed", format!("{node} failed: {reason}")),
-            None => ("released", format!("the replica on {node} was released")),
+            Some(ReplicaState::Assigned) => ("assigned", format!("{who} was assigned a replica")),
+            Some(ReplicaState::Pinned) => ("replicated", format!("{who} has a complete replica")),
+            Some(ReplicaState::Failed { reason }) => ("failed", format!("{who} failed: {reason}")),
+            None => ("released", format!("the replica on {who} was released")),
         };
         let event = Event::new(EventKind::Pin, action, message);
         self.emit(Event { node: Some(node), cid: Some(cid.clone()), ..event }, owners);
@@ -207,7 +232,7 @@ impl ClusterState {
         }
         self.events.last_task = self.tasks.last;
         for (event, owner) in events {
-            self.emit(event, vec![owner]);
+            self.emit(event, only_owner(owner));
         }
     }
 
@@ -227,7 +252,7 @@ impl ClusterState {
                     format!("{key} is no longer silenced"),
                 ),
             };
-            self.emit(event, Vec::new());
+            self.emit(event, Owners::default());
         }
     }
 }
