@@ -81,6 +81,8 @@ pub enum Feature {
     Rebalancing,
     /// Masters provide the overview for other members.
     Overview,
+    /// A reassignment keeps a complete replica that the pin needs by the time it is applied.
+    GuardedReleases,
 }
 
 impl Level {
@@ -109,7 +111,10 @@ impl Level {
             | Feature::GuardedTime => 7,
             Feature::Files | Feature::DirectPins | Feature::RollingChunkers => 8,
             Feature::Users | Feature::MergedOrigins => 9,
-            Feature::Alerts | Feature::Rebalancing | Feature::Overview => 10,
+            Feature::Alerts
+            | Feature::Rebalancing
+            | Feature::Overview
+            | Feature::GuardedReleases => 10,
         };
         self.0 >= since
     }

@@ -33,6 +33,7 @@ mod judge;
 mod persist;
 mod pins;
 mod rebalance;
+mod release;
 mod restored;
 mod settings;
 mod tasks;

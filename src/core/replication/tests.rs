@@ -14,6 +14,7 @@ mod cordons;
 mod histories;
 mod places;
 mod restored;
+mod stale;
 
 /// A leader's planner, the state, and holders that carry out what they are assigned.
 struct Cluster {

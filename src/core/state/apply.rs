@@ -249,10 +249,10 @@ impl ClusterState {
     ) -> Executed {
         let pin = self.pins.get(cid).ok_or_else(|| Refusal::NotPinned { cid: cid.clone() })?;
         let mut pin = pin.read();
-        for node in remove {
-            if pin.replicas.contains_key(node) {
-                pin.replicas.remove(node);
-                self.emit_replica(&pin, *node);
+        for node in self.releasable(&pin, remove) {
+            if pin.replicas.contains_key(&node) {
+                pin.replicas.remove(&node);
+                self.emit_replica(&pin, node);
             }
         }
         for node in add {

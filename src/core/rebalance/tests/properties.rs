@@ -77,20 +77,13 @@ fn event() -> impl Strategy<Value = Event> {
 fn happen(cluster: &mut Cluster, event: Event) {
     let op = match event {
         Event::Pass(seconds) => return cluster.pass(seconds),
-        Event::Lose(node) => {
-            // A member is away for the grace period first, which outlasts any proposal.
-            cluster.settle();
-            Op::SetLiveness { node: NodeId(node), liveness: Liveness::Lost }
-        }
+        Event::Lose(node) => Op::SetLiveness { node: NodeId(node), liveness: Liveness::Lost },
         Event::Away(node) => return cluster.set_away([NodeId(node)].into()),
         Event::Break(node) => {
             cluster.broken.insert(NodeId(node));
             return;
         }
-        Event::Drain(node) => {
-            cluster.settle();
-            Op::Cordon { node: NodeId(node), cordon: Some(Cordon::Drained) }
-        }
+        Event::Drain(node) => Op::Cordon { node: NodeId(node), cordon: Some(Cordon::Drained) },
         Event::Heal => {
             cluster.broken.clear();
             cluster.set_away(BTreeSet::new());
