@@ -27,6 +27,11 @@ export function duration(ms) {
   return `${Math.round(seconds / 86400)}\u00a0d`;
 }
 
+// The claims that tasks share have their TTL in their name, in milliseconds.
+export function pinName(name) {
+  return name?.replace(/^(task [a-z]+) for (\d+) ms(?=$|, \d+ copies$)/, (_, what, ms) => `${what}, kept for ${duration(Number(ms))}`);
+}
+
 export function dateTime(ms) {
   return new Date(ms).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
 }

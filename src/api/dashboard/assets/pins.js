@@ -3,7 +3,7 @@
 import { pinButton, retryButton, unpinButton, uploadButton } from "./actions.js";
 import { attempt, call, isStandalone, state } from "./api.js";
 import { h, href } from "./dom.js";
-import { UNKNOWN, bytes, count, owner, sentence, sum } from "./format.js";
+import { UNKNOWN, bytes, count, owner, pinName, sentence, sum } from "./format.js";
 import { chips, facts, failure, filters, heading, input, link, memberLink, muted, outcome, pager, panel, progress, shortCid, status, table, when } from "./widgets.js";
 
 const PAGE_ROWS = 50;
@@ -53,7 +53,7 @@ export const pins = {
     const by = state.overview?.pins?.by_status;
     const choices = [["", "All", by && count(sum(Object.values(by)))], ...STATES.map((it) => [it, sentence(it), by && count(by[it])])];
     const columns = [
-      ["Name", (it) => link("pin", { cid: it.cid }, it.name || shortCid(it.cid)), "name"],
+      ["Name", (it) => link("pin", { cid: it.cid }, pinName(it.name) || shortCid(it.cid)), "name"],
       ["CID", (it) => shortCid(it.cid), "wide"],
       ["State", (it) => status(it.status)],
       done.size > 0 && ["Progress", (it) => pinProgress(it, done.get(it.cid)), "wide"],
@@ -138,7 +138,7 @@ export const pin = {
     ]);
     const hidden = (it.claim_count ?? 0) - (it.claims?.length ?? 0);
     return [
-      heading(it.name || "Unnamed pin", { parent: "pins", detail: status(it.status), actions }),
+      heading(pinName(it.name) || "Unnamed pin", { parent: "pins", detail: status(it.status), actions }),
       h("div.halves", panel("Details", details), panel("Holders", replicaTable(it, done))),
       explanation && panel("Placement", outcome(explanation, placement)),
       it.claims?.length > 0 && panel("Claims", claimTable(it), hidden > 0 && muted(`${count(hidden)} more not shown`)),
