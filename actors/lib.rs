@@ -26,6 +26,7 @@ pub mod names;
 mod news;
 pub mod node;
 pub mod pins;
+pub mod planted;
 pub mod ports;
 pub mod shared;
 pub mod tasks;

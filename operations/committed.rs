@@ -5,6 +5,7 @@ use ipfs_kit_actors::cluster::coordination::{
     ReadBarrier, Submit, SubmitError, no_quorum, no_quorum_now, refusal_failure,
 };
 use ipfs_kit_actors::consensus::ProposeError;
+use ipfs_kit_actors::planted::Bug;
 use ipfs_kit_core::command::{Command, Op, Outcome};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::state::ClusterState;
@@ -67,6 +68,9 @@ impl Operations {
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
         if consensus.stands_still() {
             return Err(not_leader());
+        }
+        if self.parts.bugs.has(Bug::ReadIndex) {
+            return Ok(consensus.state.read(look));
         }
         if consensus.leading() {
             consensus.read_index().await.map_err(|_| not_leader())?;

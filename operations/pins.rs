@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use ipfs_kit_actors::planted::Bug;
 use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::claim::{Claim, Which};
 use ipfs_kit_core::command::{Op, Outcome, Placed, PlacedClaim};
@@ -415,7 +416,11 @@ impl Handles<ops::PinAdd, Caller> for Operations {
         let claim = consensus.state.read(|state| {
             let (spec, constraint) = self.wanted(request, state, now_ms)?;
             check_leecher_limits(state, leecher, &spec)?;
-            place(state, &Fleet::of(state), spec, constraint, &avoid)
+            let mut fleet = Fleet::of(state);
+            if self.parts.bugs.has(Bug::Zones) {
+                fleet.ignore_zones();
+            }
+            place(state, &fleet, spec, constraint, &avoid)
         })?;
         let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
             Op::Claim { owner: self.owner(caller)?, claims: vec![claim] }

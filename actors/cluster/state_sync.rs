@@ -22,6 +22,7 @@ use crate::events::{BeaconHeard, LeadershipChanged, ViewMoved};
 use crate::node::journal::Journal;
 use crate::node::settings::Membership;
 use crate::pins::right_of_way::RightOfWay;
+use crate::planted::{Bug, PlantedBugs};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{Answer, Ctx, supervised};
 
@@ -61,6 +62,8 @@ pub struct Deps {
     pub inbox: Inbox,
     /// When a long answer of the feed has to wait.
     pub right_of_way: RightOfWay,
+    /// None outside the simulator.
+    pub bugs: PlantedBugs,
 }
 
 /// Who hears that the view moved, in order. Filled when the tree is built.
@@ -337,6 +340,9 @@ impl Handler<DeltaHeard> for StateSync {
 
     fn handle(&mut self, heard: DeltaHeard, ctx: &mut Ctx<Self>) {
         let DeltaHeard { author, delta } = heard;
+        if self.deps.bugs.has(Bug::StaleDelta) && !self.has_state() {
+            self.deps.view.write(|view| view.apply_stale(&delta));
+        }
         self.drive(ctx, Input::Delta { author, delta });
     }
 }

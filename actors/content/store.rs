@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use crate::content::guard::Guards;
 use crate::content::holdings::Holdings;
 use crate::content::leases::{Flights, LeaseJudge, LeaseVerdict, leased_import, leased_pin};
+use crate::planted::PlantedBugs;
 use crate::ports::{Executor, WorkLane, work};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{Answer, Ctx, supervised};
@@ -74,6 +75,8 @@ pub struct Deps {
     pub damaged: Arc<dyn Fn(ipfs_kit_core::id::Cid) + Send + Sync>,
     /// Says whether an import's lease is still needed; set once the node is wired.
     pub judge_lease: Shared<Option<LeaseJudge>>,
+    /// None outside the simulator.
+    pub bugs: PlantedBugs,
 }
 
 /// See the module.

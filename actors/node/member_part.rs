@@ -36,6 +36,7 @@ use crate::pins::follow;
 use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
 use crate::pins::right_of_way::RightOfWay;
+use crate::planted::PlantedBugs;
 use crate::ports::{Network, Peers};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::Signal;
@@ -76,6 +77,7 @@ impl ClusterPart {
             &Shared<ipfs_kit_core::proto::Usage>,
         ),
         end: End,
+        bugs: &PlantedBugs,
     ) -> Self {
         let node = membership.node;
         let rpc = Rpc::new(Arc::clone(&peers), Arc::clone(&world.executor));
@@ -143,6 +145,7 @@ impl ClusterPart {
             arrivals: arrivals.clone(),
             guide: guide.clone(),
             inbox: inbox.clone(),
+            bugs: bugs.clone(),
             right_of_way: right_of_way.clone(),
         };
         let rates = Shared::new(Samples::default());
@@ -218,6 +221,7 @@ impl ClusterPart {
             outlook: outlook.clone(),
             heard: heard.clone(),
             rebalancing: rebalancing.clone(),
+            bugs: bugs.clone(),
         };
         let members = Members::new(node, rpc.clone(), view.clone(), told, rates);
         let transfer = Transfer {

@@ -41,6 +41,7 @@ use crate::pins::follow::FollowActor;
 use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
 use crate::pins::right_of_way::RightOfWay;
+use crate::planted::PlantedBugs;
 use crate::ports::jobs::Jobs;
 use crate::ports::{Clock, Entrance, Entropy, Executor, Machine};
 use crate::shared::{Shared, SharedView};
@@ -106,6 +107,8 @@ pub struct Parts {
     pub profile: String,
     /// Threads that hash an import.
     pub hash_threads: usize,
+    /// None outside the simulator.
+    pub bugs: PlantedBugs,
 }
 
 /// A node's place in its cluster.

@@ -25,6 +25,7 @@ use crate::node::settings::NodeSettings;
 use crate::node::specs::{BUSY_MAILBOX, consensus_spec};
 use crate::node::stores::{Stores, first_role};
 use crate::node::world::{StartError, World};
+use crate::planted::PlantedBugs;
 use crate::shared::Shared;
 use crate::supervision::{ChildSpec, Strategy, SupervisorRef, SupervisorSpec, Tree};
 
@@ -57,6 +58,7 @@ pub(super) fn wire(
         shown: Shared::new(Default::default()),
     };
     let flights = Flights::default();
+    let bugs = PlantedBugs::default();
     let guards = stores.guards.clone();
     let cache_deps = open_cache(settings, &world, &stores, &refs);
     let tiers = Arc::clone(&cache_deps.tiers);
@@ -73,6 +75,7 @@ pub(super) fn wire(
             &refs,
             (&spec, &usage),
             Arc::clone(&end),
+            &bugs,
         )),
         (Some(_), _, None) => return Err(StartError::NoNetwork),
         _ => None,
@@ -106,6 +109,7 @@ pub(super) fn wire(
         replicas: (settings.replicas_min, settings.replicas_max),
         profile: settings.profile.clone(),
         hash_threads: settings.hash_threads,
+        bugs: bugs.clone(),
     };
     let service = (world.service)(parts, role.clone());
     let role_deps = RoleDeps {
@@ -133,6 +137,7 @@ pub(super) fn wire(
         log: stores.log.as_ref().map(|(log, _)| Arc::clone(log)),
         disk_failed: Arc::new(move |cause| end(Ended::DiskFailed { cause })),
         damaged: on_damaged(&refs),
+        bugs,
     };
     let members = part.as_ref().map(|part| part.members.clone());
     let sources = sources::all(&tiers, Arc::clone(&world.executor), members, world.outside.clone());

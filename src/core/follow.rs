@@ -171,6 +171,16 @@ impl View {
         Ok(())
     }
 
+    /// The simulator's planted bug: writes the rows of a delta that is [`Refused::Old`] over the newer ones. Index and
+    /// hash stay, so no beacon reveals it.
+    pub fn apply_stale(&mut self, delta: &Delta) {
+        if matches!(self.check_range(delta), Err(Refused::Old { .. })) {
+            for change in &delta.changes {
+                self.take(change);
+            }
+        }
+    }
+
     fn check_range(&self, delta: &Delta) -> Result<(), Refused> {
         if delta.epoch != self.epoch {
             return Err(Refused::Epoch { ours: self.epoch, theirs: delta.epoch });

@@ -162,6 +162,8 @@ pub struct Fleet<'a> {
     /// What each of them is believed to weigh.
     weights: BTreeMap<NodeId, u64>,
     totals: BTreeMap<Tier, Total>,
+    /// The rules of [`Fleet::choose`], in the order in which they are tried.
+    rules: &'static [(ZoneRule, LoadRule)],
 }
 
 struct Ranked<'a> {
@@ -200,7 +202,7 @@ impl<'a> Fleet<'a> {
     /// A fleet from members and the number of pins assigned to each.
     pub fn new(members: &'a BTreeMap<NodeId, Member>, load: impl Fn(NodeId) -> u64) -> Self {
         let (loads, weights, totals) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let mut fleet = Self { members, loads, weights, totals };
+        let mut fleet = Self { members, loads, weights, totals, rules: &RELAXATIONS };
         let may_get_more = members.values().filter(|member| refusal(member).is_none());
         for member in may_get_more.clone() {
             fleet.loads.insert(member.id, load(member.id));
@@ -217,6 +219,11 @@ impl<'a> Fleet<'a> {
             total.load += fleet.loads[&member.id];
         }
         fleet
+    }
+
+    /// The simulator's planted bug: [`Fleet::choose`] no longer prefers distinct zones.
+    pub fn ignore_zones(&mut self) {
+        self.rules = &[(ZoneRule::Any, LoadRule::UnderCap), (ZoneRule::Any, LoadRule::Any)];
     }
 
     fn weight(&self, member: &Member) -> u64 {
@@ -252,7 +259,7 @@ impl<'a> Fleet<'a> {
             }
         }
         sort(&mut ranked);
-        let holders = self.pick(&ranked, domains, wish.copies, &RELAXATIONS);
+        let holders = self.pick(&ranked, domains, wish.copies, self.rules);
         let shortfall = (holders.len() < wish.copies).then(|| {
             let unlisted = rejected.len().saturating_sub(REJECTED_MAX);
             rejected.truncate(REJECTED_MAX);

@@ -12,6 +12,7 @@ use ipfs_kit_store::blocks::{
 };
 
 use super::{Deps, leased_import};
+use crate::planted::Bug;
 
 /// Blocks that a marking walk names at once.
 const WALK_BATCH: usize = 512;
@@ -88,7 +89,9 @@ pub(super) struct Marked {
 fn roots(deps: &Deps) -> Result<Vec<id::Cid>, String> {
     // A sorted list of the compact form takes a quarter of the memory of a set of parsed CIDs.
     let mut roots: Vec<id::Cid> = deps.guards.roots().into_iter().map(id::Cid::from).collect();
-    roots.extend(deps.blocks.leases().iter().filter_map(leased_import).map(id::Cid::from));
+    if !deps.bugs.has(Bug::GcLeases) {
+        roots.extend(deps.blocks.leases().iter().filter_map(leased_import).map(id::Cid::from));
+    }
     roots.extend((deps.own_files)()?.into_iter().map(id::Cid::from));
     roots.extend(deps.holdings.scopes().iter().map(|(root, is_direct)| scope(root, *is_direct)));
     roots.sort_unstable();
