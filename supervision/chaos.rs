@@ -80,6 +80,8 @@ struct TasksOf {
     seen: BTreeMap<(ActorPath, &'static str), bool>,
     /// What meets the next one of a name.
     waiting: BTreeMap<(ActorPath, &'static str), TaskInjection>,
+    /// See [`Tree::leftover_task`].
+    leftover: Option<(ActorPath, String)>,
 }
 
 impl Tasks {
@@ -149,6 +151,11 @@ impl Tree {
         self.hub().is_fenceless.store(true, Ordering::SeqCst);
     }
 
+    /// The child and the name of the first task that was still running when that child's next incarnation began.
+    pub fn leftover_task(&self) -> Option<(ActorPath, String)> {
+        lock(&self.hub().tasks.0).leftover.clone()
+    }
+
     /// Every task that has run anywhere in the tree.
     pub fn tasks_seen(&self) -> Vec<SeenTask> {
         let tasks = lock(&self.hub().tasks.0);
@@ -179,6 +186,12 @@ impl Tree {
     pub fn waits_for_task(&self, path: &ActorPath, name: &'static str) -> bool {
         lock(&self.hub().tasks.0).waiting.contains_key(&(path.clone(), name))
     }
+}
+
+/// To be called just before an incarnation begins, when every running task belongs to an earlier one.
+pub(crate) fn note_leftover(node: &Node) {
+    let (Some(task), Some(hub)) = (node.under_way.view().oldest, node.hub()) else { return };
+    lock(&hub.tasks.0).leftover.get_or_insert_with(|| (node.path().clone(), task.name));
 }
 
 pub(crate) async fn injected(node: &Arc<Node>) -> Injection {

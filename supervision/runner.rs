@@ -117,6 +117,8 @@ async fn live(
         () = node.under_way.at_rest(), if node.is_fenced() => {}
         () = std::future::ready(()), if !node.is_fenced() => {}
     }
+    #[cfg(any(test, feature = "chaos"))]
+    super::chaos::note_leftover(node);
     node.under_way.open();
     if let Err(cause) = body.begin() {
         let panicked = cause.kind == "panic";
