@@ -6,11 +6,14 @@
 
 pub mod alerts;
 pub mod last;
+mod leases;
 mod moves;
 mod raft;
 pub mod rest;
 mod roles;
 mod tasks;
+mod views;
+mod zones;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -60,6 +63,9 @@ pub struct Checkers {
     roles: roles::Roles,
     alerts: alerts::Unreported,
     moves: moves::Moves,
+    leases: leases::Leases,
+    views: views::Views,
+    zones: zones::Zones,
     mailbox_high_water: usize,
     states_checked: u64,
 }
@@ -107,6 +113,9 @@ impl Checkers {
         let now_ms = trace.now_ms();
         self.roles.observe(cluster, now_ms, &mut found);
         self.alerts.observe(cluster, now_ms, &mut found);
+        self.leases.observe(cluster, ledger, now_ms, &mut found);
+        found.extend(self.views.observe(cluster, now_ms));
+        found.extend(self.zones.observe(cluster, ledger));
         if now_ms >= self.trees_at_ms {
             self.trees_at_ms = now_ms + TREES_EVERY_MS;
             self.observe_trees(cluster, &mut found);
@@ -245,6 +254,10 @@ impl Checkers {
             let snapshot = handle.tree().snapshot();
             let nodes = snapshot.nodes();
             roles::one_role(name, &nodes, found);
+            if let Some((path, task)) = handle.tree().leftover_task() {
+                let detail = format!("{name}{path} restarted while its task {task} was running");
+                found.push(violation("ACTOR-5", detail));
+            }
             for node in nodes {
                 self.observe_child(name, node, found);
             }

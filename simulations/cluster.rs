@@ -385,7 +385,7 @@ impl Cluster {
             service: ipfs_kit_operations::over,
             interfaces: Vec::new(),
         };
-        machine.run = Some(Run::launch(settings, world, self.profile.is_fenced));
+        machine.run = Some(Run::launch(settings, world, &self.profile));
     }
 
     /// Stops a machine where it is, while time goes on.

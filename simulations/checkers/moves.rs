@@ -1,4 +1,5 @@
 //! MOVE-1: a move of rebalancing never leaves a pin with fewer than its minimum of replicas.
+//! MOVE-2: its source is not released while its target is still copying.
 //!
 //! States are seen only now and then, so a replica that a fault took in the same interval is not held against the move.
 
@@ -7,7 +8,7 @@ use std::collections::BTreeSet;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::invariant::Violation;
 use ipfs_kit_core::member::Liveness;
-use ipfs_kit_core::pin::{Pin, SharedPin};
+use ipfs_kit_core::pin::{Pin, ReplicaState, SharedPin};
 use ipfs_kit_core::rebalance::rows::ReplicaMove;
 use ipfs_kit_core::state::ClusterState;
 
@@ -25,6 +26,21 @@ fn stays(state: &ClusterState, node: NodeId) -> bool {
 
 fn live(state: &ClusterState, pin: &Pin) -> BTreeSet<NodeId> {
     pin.pinned_on().filter(|node| stays(state, *node)).collect()
+}
+
+/// Whether the pin depends on the unfinished target, because a source that could have stayed is no longer listed.
+///
+/// Repair may release the source of an obsolete move, but only of a pin that has enough complete replicas without it, or
+/// whose placement constraints exclude it.
+fn is_released_early(state: &ClusterState, moving: &ReplicaMove, pin: &Pin) -> bool {
+    let is_copying = pin.replicas.get(&moving.to).is_some_and(|target| {
+        target.granted == moving.revision && target.state == ReplicaState::Assigned
+    });
+    is_copying
+        && stays(state, moving.from)
+        && !pin.replicas.contains_key(&moving.from)
+        && pin.pinned_on().count() < usize::from(pin.spec.replicas_max)
+        && state.placements(pin).is_empty()
 }
 
 impl Moves {
@@ -50,6 +66,11 @@ impl Moves {
         }
         for moving in state.moves() {
             if let Some(pin) = pin_of(&moving) {
+                if is_released_early(state, &moving, &pin) {
+                    let ReplicaMove { cid, from, to, .. } = &moving;
+                    let detail = format!("{cid} is released on {from} while {to} is still copying");
+                    found.push(Violation { id: "MOVE-2", detail });
+                }
                 let holders = live(state, &pin);
                 self.seen.push((moving, pin, holders));
             }

@@ -23,6 +23,8 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use super::process::Process;
+use super::profile::Profile;
+use crate::world::disk::LateSync;
 
 /// Longer than any run.
 const FOR_EVER: Duration = Duration::from_secs(86_400);
@@ -67,9 +69,13 @@ impl std::fmt::Debug for Handle {
 }
 
 impl Run {
-    /// Launches a node in a process of its own.
+    /// Launches a node in a process of its own, with the profile's planted bugs.
     #[must_use]
-    pub fn launch(settings: NodeSettings, world: node::World, is_fenced: bool) -> Self {
+    pub fn launch(settings: NodeSettings, mut world: node::World, profile: &Profile) -> Self {
+        if profile.syncs_late {
+            world.disk = Arc::new(LateSync(Arc::clone(&world.disk)));
+        }
+        let (is_fenced, bugs) = (profile.is_fenced, profile.bugs.clone());
         let process = Process::start();
         let phase = Rc::new(RefCell::new(Phase::Starting));
         let handle = Rc::new(RefCell::new(None));
@@ -81,6 +87,9 @@ impl Run {
                 Ok(running) => {
                     if !is_fenced {
                         running.tree().lift_fence();
+                    }
+                    for bug in bugs {
+                        running.parts().bugs.plant(bug);
                     }
                     *shown.borrow_mut() = Some(Handle::of(&running));
                     *at.borrow_mut() = Phase::Running;
@@ -218,6 +227,17 @@ impl Handle {
     #[must_use]
     pub fn is_leading(&self) -> bool {
         self.cluster.as_ref().is_some_and(|cluster| cluster.consensus.leading())
+    }
+
+    /// Whether, as the leader, it would offer a new pin to every member: none is away or has ever failed an audit.
+    #[must_use]
+    pub fn passes_over_nobody(&self) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| {
+            // At time 0, no distrust has expired.
+            let trusts_all =
+                cluster.auditor.audits.read(|audits| audits.distrusted(0).count() == 0);
+            trusts_all && cluster.outlook.away().is_empty()
+        })
     }
 
     /// Hands consensus a Raft message, as if the network had let it through; `false` where none runs.

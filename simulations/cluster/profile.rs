@@ -1,41 +1,110 @@
 //! What the nodes of a run are told, and which of their safeguards are switched off.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use ipfs_kit_actors::node::settings::{RaftSettings, Timing};
+use ipfs_kit_actors::planted::Bug;
 use ipfs_kit_core::replication;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 use crate::rng::Rng;
 
-/// A part of the product that is switched off, to see that the checkers notice.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
+#[cfg(test)]
+mod tests;
+
+/// A planted bug: a safeguard of the product that is switched off, to see that the checkers notice.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    clap::ValueEnum,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
 pub enum Sabotage {
-    /// Followers get no answer when they ask for what they missed.
+    /// Followers get no answer when they ask for the state updates that they missed.
     Feed,
-    /// The leader re-replicates nothing.
+    /// The leader does not replace lost replicas.
     Copies,
-    /// What an incarnation of an actor has begun outlives it.
+    /// The tasks of a failed actor keep running after its restart.
     Fence,
-    /// A demoted master goes on as one.
+    /// A demoted master keeps acting as one.
     StepDown,
-    /// Silent masters count towards the majority when the voters change.
+    /// Unresponsive masters count towards the majority when the voters change.
     Quorum,
     /// The cluster changes one role right after another.
     Cooldown,
-    /// The ending of a job counts whatever its token.
+    /// The result of a job is accepted whatever its fencing token.
     Tokens,
-    /// The clock of a worker's leases stands still while the worker does.
+    /// The clock of a worker's leases stops while the worker is paused.
     LeaseClock,
+    /// The block store acknowledges writes before fsync.
+    Sync,
+    /// A master answers reads from its own state, without confirming the leadership.
+    ReadIndex,
+    /// A follower applies a delta that is older than its view.
+    StaleDelta,
+    /// Garbage collection ignores leases.
+    GcLeases,
+    /// New pins are placed regardless of zones.
+    Zones,
+    /// Rebalancing removes the old replica before the new one is complete.
+    AddFirst,
 }
 
 impl Sabotage {
-    /// Whether it matters only in seeds in which certain things come together.
+    /// The value of `--disable`, which scenario files use too.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Feed => "feed",
+            Self::Copies => "copies",
+            Self::Fence => "fence",
+            Self::StepDown => "step-down",
+            Self::Quorum => "quorum",
+            Self::Cooldown => "cooldown",
+            Self::Tokens => "tokens",
+            Self::LeaseClock => "lease-clock",
+            Self::Sync => "sync",
+            Self::ReadIndex => "read-index",
+            Self::StaleDelta => "stale-delta",
+            Self::GcLeases => "gc-leases",
+            Self::Zones => "zones",
+            Self::AddFirst => "add-first",
+        }
+    }
+
+    /// Whether some seeds pass despite it, because it needs a certain layout, workload or fault.
     #[must_use]
     pub fn is_seldom_felt(self) -> bool {
-        matches!(
-            self,
-            Self::StepDown | Self::Quorum | Self::Cooldown | Self::Tokens | Self::LeaseClock
-        )
+        // Every story loses a replica. Even the feed is not missed by a cluster that has only masters.
+        self != Self::Copies
+    }
+
+    /// Its counterpart in the actors, unless a setting or an adapter causes it.
+    fn in_actors(self) -> Option<Bug> {
+        match self {
+            Self::ReadIndex => Some(Bug::ReadIndex),
+            Self::StaleDelta => Some(Bug::StaleDelta),
+            Self::GcLeases => Some(Bug::GcLeases),
+            Self::Zones => Some(Bug::Zones),
+            Self::AddFirst => Some(Bug::AddFirst),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for Sabotage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
     }
 }
 
@@ -62,6 +131,10 @@ pub struct Profile {
     pub ignores_tokens: bool,
     /// Whether the clock of leases stops in a pause.
     pub stops_lease_clock: bool,
+    /// Whether block stores acknowledge writes before they are synced.
+    pub syncs_late: bool,
+    /// Planted in every node as soon as it has started.
+    pub bugs: Vec<Bug>,
 }
 
 impl Profile {
@@ -98,6 +171,8 @@ impl Profile {
             is_fenced: !sabotage.contains(&Sabotage::Fence),
             ignores_tokens: sabotage.contains(&Sabotage::Tokens),
             stops_lease_clock: sabotage.contains(&Sabotage::LeaseClock),
+            syncs_late: sabotage.contains(&Sabotage::Sync),
+            bugs: sabotage.iter().copied().filter_map(Sabotage::in_actors).collect(),
         }
     }
 }

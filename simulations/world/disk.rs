@@ -1,9 +1,12 @@
 //! A machine's disk: the store's simulated disk, with every outage in the trace.
 
+mod late_sync;
+
 use std::sync::Arc;
 
 use ipfs_kit_store::disk::{Disk, SimDisk};
 
+pub use self::late_sync::LateSync;
 use super::HostId;
 use super::net::Outage;
 use crate::rng;

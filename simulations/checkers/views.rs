@@ -1,0 +1,55 @@
+//! VIEW-1 during a run: a follower has exactly the pins that the masters assign to it at the index of its view.
+//!
+//! Members are left to the final scan, because a referral adds masters to a view before the log does.
+
+use ipfs_kit_core::follow::{Scope, View};
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::invariant::{VIEW_1, Violation};
+use ipfs_kit_core::member::Role;
+use ipfs_kit_core::state::ClusterState;
+
+use crate::cluster::Cluster;
+
+/// Virtual time between two checks, in milliseconds. Each takes the next machine.
+const EVERY_MS: u64 = 200;
+
+/// Which view is checked next, and when.
+#[derive(Debug, Default)]
+pub(super) struct Views {
+    next_ms: u64,
+    turn: usize,
+}
+
+impl Views {
+    /// Checks one view, if that is due and a master is at its index.
+    pub(super) fn observe(&mut self, cluster: &Cluster, now_ms: u64) -> Option<Violation> {
+        if now_ms < self.next_ms {
+            return None;
+        }
+        self.next_ms = now_ms + EVERY_MS;
+        self.turn += 1;
+        let machines = cluster.machines();
+        let machine = machines.get(self.turn.checked_rem(machines.len())?)?;
+        let follower = machine.handle().filter(|_| machine.role == Role::Worker)?;
+        let masters = cluster.members().filter(|machine| machine.role == Role::Master);
+        let (index, cid) = masters.filter_map(|master| master.handle()).find_map(|master| {
+            master.state(|state| follower.view(|view| wrong_pin(view, state))).flatten().flatten()
+        })?;
+        let name = &cluster.world.host(machine.host).name;
+        let detail = format!("the view of {name} differs from the masters in {cid} at {index}");
+        Some(Violation { id: VIEW_1.id, detail })
+    }
+}
+
+/// The common index and a pin in which the two differ; `None` if they agree or are not comparable.
+fn wrong_pin(view: &View, state: &ClusterState) -> Option<(u64, Cid)> {
+    let Scope::Holder(node) = view.scope() else { return None };
+    if (view.epoch(), view.index(), view.hash()) != (state.epoch(), state.index(), state.hash()) {
+        return None;
+    }
+    let pins = view.pins();
+    let stale = pins.iter().find(|(cid, pin)| state.pins().get(cid) != Some(*pin));
+    let missing = || state.holdings(node).map(|pin| pin.cid()).find(|cid| !pins.contains_key(cid));
+    let cid = stale.map(|(cid, _)| cid.clone()).or_else(missing)?;
+    Some((view.index(), cid))
+}
