@@ -11,6 +11,7 @@ pub mod faults;
 pub mod input;
 pub mod layout;
 pub mod ledger;
+pub mod linearizability;
 pub mod outcome;
 pub mod rng;
 pub mod runner;
