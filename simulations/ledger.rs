@@ -12,6 +12,7 @@ use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::task::TaskId;
 
 use crate::content::Content;
+use crate::linearizability::History;
 
 /// What is known of one pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,6 +65,12 @@ pub struct Ledger {
     pub old_roots: BTreeSet<Cid>,
     /// Names of the mutable files and directories whose creation was acknowledged.
     pub files: BTreeSet<String>,
+    /// Reads and writes of the pins that serve as registers.
+    pub pin_history: History,
+    /// Reads and writes of the mutable files that serve as registers.
+    pub file_history: History,
+    /// The path of the directory with those files; `None` until its creation is acknowledged.
+    pub register_directory: Option<String>,
     /// Reads that gave other bytes than were added, or missed what was acknowledged.
     violations: Vec<Violation>,
     /// Requests whose answer is known.
