@@ -12,6 +12,7 @@ pub mod hunt;
 pub mod input;
 pub mod layout;
 pub mod ledger;
+pub mod linearizability;
 pub mod outcome;
 pub mod parallel;
 pub mod player;
