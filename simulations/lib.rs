@@ -12,6 +12,7 @@ pub mod input;
 pub mod layout;
 pub mod ledger;
 pub mod outcome;
+pub mod report;
 pub mod rng;
 pub mod runner;
 pub mod scenarios;
