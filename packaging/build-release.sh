@@ -6,6 +6,8 @@ cd "$(dirname "$0")/.."
 
 target="${CARGO_TARGET_DIR:-target}"
 cargo build --profile dist --locked --package ipfs-kit --bin ipfs-kit
+# A separate invocation: Cargo would otherwise enable the simulator's test-only features in ipfs-kit too.
+cargo build --release --locked --package ipfs-kit-simulations --bin ipfs-kit-sim
 program="$target/dist/ipfs-kit"
 version=$("$program" version | sed -n '1s/^ipfs-kit //p')
 name="ipfs-kit-$version-linux-$(uname -m)"
@@ -15,6 +17,7 @@ stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 root="$stage/$name"
 install -D -m 0755 "$program" "$root/bin/ipfs-kit"
+install --strip -m 0755 "$target/release/ipfs-kit-sim" "$root/bin/ipfs-kit-sim"
 "$root/bin/ipfs-kit" man "$root/man" >/dev/null
 mkdir "$root/completions"
 "$root/bin/ipfs-kit" completions bash > "$root/completions/ipfs-kit.bash"
@@ -23,10 +26,12 @@ mkdir "$root/completions"
 install -m 0644 packaging/ipfs-kit.service README.md CONTRIBUTING.md LICENSE-MIT LICENSE-APACHE "$root"
 install -m 0755 packaging/install.sh packaging/uninstall.sh "$root"
 install -D -m 0644 -t "$root/monitoring" packaging/monitoring/*
+install -D -m 0644 -t "$root/simulations" simulations/scenario.schema.json
+install -D -m 0644 -t "$root/simulations/shipped" simulations/shipped/*.yaml
 # The whole manual, so that the links between its pages work.
 find docs python/README.md -type f \( -name '*.md' -o -name '*.json' -o -name '*.png' \) -print0 \
   | xargs -0 -I '{}' install -D -m 0644 '{}' "$root/{}"
-glibc=$(objdump -T "$root/bin/ipfs-kit" | grep -o 'GLIBC_2\.[0-9]*' | sort -uV | tail -n 1)
+glibc=$(objdump -T "$root"/bin/* | grep -o 'GLIBC_2\.[0-9]*' | sort -uV | tail -n 1)
 echo "Linux on $(uname -m) with glibc ${glibc#GLIBC_} or newer" > "$root/PLATFORM"
 (cd "$root" && find . -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum) > "$stage/SHA256SUMS"
 mv "$stage/SHA256SUMS" "$root"

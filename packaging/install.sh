@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs ipfs-kit from the unpacked release that contains this script: the binary, documentation and shell
+# Installs ipfs-kit from the unpacked release that contains this script: the binaries, documentation and shell
 # completions, plus a user and a service on systemd hosts. Does not start the service. To upgrade, run the
 # script of a newer release; it never changes the contents of a data directory.
 #
@@ -23,22 +23,26 @@ cd "$here"
 
 echo "checking the release"
 sha256sum --check --quiet --strict SHA256SUMS
-./bin/ipfs-kit version >/dev/null || {
+{ ./bin/ipfs-kit version && ./bin/ipfs-kit-sim --version; } >/dev/null || {
   echo "install.sh: the binary does not run on this system; it was built for $(cat PLATFORM)" >&2
   exit 1
 }
 
 install -D -m 0755 bin/ipfs-kit "$prefix/bin/ipfs-kit"
+install -D -m 0755 bin/ipfs-kit-sim "$prefix/bin/ipfs-kit-sim"
 for page in man/*.1; do
   install -D -m 0644 "$page" "$prefix/share/man/man1/${page#man/}"
 done
 install -D -m 0644 completions/ipfs-kit.bash "$prefix/share/bash-completion/completions/ipfs-kit"
 install -D -m 0644 completions/_ipfs-kit "$prefix/share/zsh/site-functions/_ipfs-kit"
 install -D -m 0644 completions/ipfs-kit.fish "$prefix/share/fish/vendor_completions.d/ipfs-kit.fish"
-# Remove the previous release's manual first: pages may have been renamed.
-rm -rf "$prefix/share/doc/ipfs-kit"
+# Remove the previous release's manual and scenarios first: files may have been renamed.
+rm -rf "$prefix/share/doc/ipfs-kit" "$prefix/share/ipfs-kit/simulations"
 find docs -type f | while read -r page; do
   install -D -m 0644 "$page" "$prefix/share/doc/ipfs-kit/${page#docs/}"
+done
+find simulations -type f | while read -r file; do
+  install -D -m 0644 "$file" "$prefix/share/ipfs-kit/$file"
 done
 install -D -m 0755 uninstall.sh "$prefix/share/ipfs-kit/uninstall.sh"
 echo "installed $("$prefix/bin/ipfs-kit" version | head -n 1) under $prefix"

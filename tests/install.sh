@@ -3,16 +3,17 @@
 #
 #   tests/install.sh             all parts
 #   tests/install.sh cargo       cargo install from this clone's git URL
+#   tests/install.sh package     the unpacked release package and its simulator; tests/operate.sh runs its install.sh
 #   tests/install.sh pip-clone   the commands of python/README.md for a clone
 #   tests/install.sh pip-git     the commands of python/README.md for a git URL
 #
-# `cargo` and `pip-git` install HEAD; `pip-clone` installs the working tree. All parts build in CARGO_TARGET_DIR.
+# `cargo` and `pip-git` install HEAD; the others use the working tree. All parts build in CARGO_TARGET_DIR.
 # Exits 77 if the pip parts were skipped, for lack of Python 3.10 or newer or of a package index, and nothing failed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 root=$PWD
 
-all="cargo pip-clone pip-git"
+all="cargo package pip-clone pip-git"
 parts=${*:-$all}
 for part in $parts; do
   [[ " $all " == *" $part "* ]] || { echo "unknown part '$part'; the parts are: $all" >&2; exit 2; }
@@ -61,6 +62,21 @@ install_with_cargo() {
   demo "$work/prefix/bin/ipfs-kit"
 }
 
+# The package's install.sh is not run here: as root, it would add a user and a service to this machine.
+unpack_package() {
+  local archive package="$work/package"
+  archive=$(packaging/build-release.sh | sed -n 's/^\(dist\/[^:]*\.tar\.gz\): .*/\1/p')
+  mkdir "$package"
+  tar -xzf "$archive" -C "$package" --strip-components 1
+  (cd "$package" && sha256sum --check --quiet --strict SHA256SUMS)
+  demo "$package/bin/ipfs-kit"
+
+  cmp simulations/scenario.schema.json "$package/simulations/scenario.schema.json"
+  diff -r simulations/shipped "$package/simulations/shipped"
+  (cd "$package" && bin/ipfs-kit-sim run simulations/shipped/leader-loss.yaml --seed 1 --report "$work/report.html")
+  grep -q '"passed":true' "$work/report.html" || fail "the simulator wrote no report of a run that passed"
+}
+
 # Prints the `pip install` lines of the page's shell blocks.
 documented_commands() { sed -n '/^```sh$/,/^```$/{/^pip install /p}' python/README.md; }
 
@@ -104,6 +120,7 @@ for part in $parts; do
   printf '\n== %s (%s s)\n' "$part" "$SECONDS"
   case $part in
     cargo) install_with_cargo ;;
+    package) unpack_package ;;
     pip-clone) install_with_pip "$part" "$root" "$(documented_commands | grep -vF 'git+URL')" ;;
     pip-git)
       built_elsewhere=yes
