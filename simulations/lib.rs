@@ -17,6 +17,7 @@ pub mod outcome;
 pub mod parallel;
 pub mod player;
 pub mod recorder;
+pub mod report;
 pub mod rng;
 pub mod runner;
 pub mod scenarios;
