@@ -73,10 +73,6 @@ pub struct Ledger {
     pub register_directory: Option<String>,
     /// Reads that gave other bytes than were added, or missed what was acknowledged.
     violations: Vec<Violation>,
-    /// Requests whose answer is known.
-    pub answered: u64,
-    /// Requests that failed or whose outcome is not known.
-    pub unanswered: u64,
     /// Bytes read back and compared.
     pub verified_bytes: u64,
 }

@@ -109,10 +109,16 @@ impl Run {
         self.phase.borrow().clone()
     }
 
+    /// Whether every child has become ready, and it has not ended.
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        *self.phase.borrow() == Phase::Running
+    }
+
     /// Its handle, while it runs.
     #[must_use]
     pub fn handle(&self) -> Option<Handle> {
-        if *self.phase.borrow() == Phase::Running { self.handle.borrow().clone() } else { None }
+        if self.is_running() { self.handle.borrow().clone() } else { None }
     }
 
     /// Its tree, also of a run that has ended: what was left running after a stop.
