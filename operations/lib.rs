@@ -41,6 +41,7 @@ mod content;
 mod dag;
 mod deny;
 mod denylist;
+mod describe;
 mod events;
 mod files;
 mod follows;

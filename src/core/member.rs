@@ -103,7 +103,7 @@ impl std::fmt::Display for Liveness {
 }
 
 /// What a node says of whether it may be given pins to hold.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum HoldChoice {
     /// Workers hold; masters only where there are too few workers; leechers never.

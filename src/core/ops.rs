@@ -23,6 +23,7 @@ mod content;
 mod dag;
 pub mod declare;
 mod deny;
+mod describe;
 mod dispatch;
 mod files;
 mod files_commit;
@@ -73,6 +74,7 @@ pub use declare::{
     Declared, Handles, Opens, Operation, Packing, Streamed, Visitor, pack, pack_request, unpack,
 };
 pub use deny::{DenyChanged, DenyPage, DenyRequest, DenyRule, KeyPageRequest};
+pub use describe::{ClusterDescription, DescribedMember, DescribedPins};
 pub use dispatch::{Dispatcher, not_admitted};
 pub use files::{
     BlockRef, FileStat, FilesChanged, FilesChcidRequest, FilesChmodRequest, FilesCpRequest,

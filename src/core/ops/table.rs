@@ -8,6 +8,7 @@ use super::alerts::*;
 use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
 use super::claims::{ClaimList, ClaimLsRequest, PinClaimsRequest, PinUpdateRequest};
 use super::deny::{DenyChanged, DenyPage, DenyRequest, KeyPageRequest};
+use super::describe::ClusterDescription;
 use super::files::*;
 use super::files_commit::{FilesCommitRequest, FilesHead, FilesStageRequest, FilesTurnResult};
 use super::follows::*;

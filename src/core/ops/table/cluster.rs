@@ -17,6 +17,9 @@ macro_rules! rows {
                 /// change cluster settings
                 ClusterConfigSet = "cluster.config.set" [Masters, Cluster, Leader] Admin + Audited:
                     ConfigSetRequest => ConfigInfo, r#"{"values":{"members.repair_grace":"5m"}}"#;
+                /// summarize members and pin sizes for capacity planning
+                ClusterDescribe = "cluster.describe" [Members, Cluster, Leader] Nodes:
+                    Nothing => ClusterDescription, "{}";
                 /// show the current leader
                 LeaderShow = "cluster.leader.show" [Everyone, Cluster, Leader] Read:
                     Nothing => LeaderInfo, "{}";
