@@ -4,6 +4,7 @@
 //! stores are the product's own. A run is a function of its seed: every event goes into the
 //! [`trace`], whose hash is equal for equal seeds, so that a seed is a complete bug report.
 
+pub mod capacity;
 pub mod checkers;
 pub mod cluster;
 pub mod content;
