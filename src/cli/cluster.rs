@@ -19,7 +19,7 @@ use super::moves;
 use super::output::{Column, Format, Show, identifier, text};
 use super::progress::Verbosity;
 use super::session::Session;
-use super::{export, raft, recovery};
+use super::{describe, export, raft, recovery};
 
 static PROGRAMS: &[Column] = &[
     Column::shown("NODE", "/node", Show::Custom(node_id)),
@@ -172,6 +172,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: ClusterCommand) ->
         ClusterCommand::Rebalance(command) => return super::rebalance::run(session, command).await,
         ClusterCommand::Time { confirm } => return super::time::run(session, confirm).await,
         ClusterCommand::Export { everywhere } => return export::run(session, everywhere).await,
+        ClusterCommand::Describe { bandwidth } => return describe::run(session, bandwidth).await,
         ClusterCommand::Backup(args) => return recovery::backup(session, args).await,
         ClusterCommand::Restore(_) | ClusterCommand::Recover | ClusterCommand::Rejoin { .. } => {
             unreachable!("they ran before a node was looked for")

@@ -39,6 +39,7 @@ mod dag;
 mod dashboard;
 pub mod demo;
 mod deny;
+mod describe;
 mod doctor;
 mod download;
 mod engine_error;

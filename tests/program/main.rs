@@ -27,6 +27,8 @@ mod claims;
 #[cfg(test)]
 mod dag;
 #[cfg(test)]
+mod describe;
+#[cfg(test)]
 mod disk;
 #[cfg(test)]
 mod faulty_peers;

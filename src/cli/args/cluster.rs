@@ -144,6 +144,15 @@ pub enum ClusterCommand {
         #[arg(long)]
         everywhere: bool,
     },
+    /// Print the members, settings and pin sizes as input for ipfs-kit-sim plan
+    ///
+    /// The output is YAML, or JSON with --output json. Pins are grouped by size and number of replicas. Members do not
+    /// report transfer.max and transfer.repair_max, so all get the values of the local configuration.
+    Describe {
+        /// Link speed to write for every member, in bytes per second
+        #[arg(long, value_name = "SIZE", value_parser = size, default_value = "125MB")]
+        bandwidth: u64,
+    },
     /// Restore the pins and settings of a backup into a new cluster
     ///
     /// Run this on a stopped node created with ipfs-kit init --role master. Surviving workers then return with their
