@@ -21,6 +21,7 @@ mod members;
 mod program;
 mod read;
 mod rebalance;
+mod repair_plan;
 mod rest;
 mod rng;
 mod roles;
@@ -93,6 +94,8 @@ enum Trial {
     Cache(cache::Plan),
     /// Rebalances 2,000 pins onto a fourth worker, and kills the leader midway
     Rebalance(rebalance::Plan),
+    /// Kills a worker, and compares the time of the repair with the simulator's plan
+    RepairPlan(repair_plan::Plan),
     /// What members cost while nothing happens, in clusters of more and more of them (ten minutes)
     Members {
         /// How many members each cluster has
@@ -184,6 +187,7 @@ fn run(args: Args) -> Result<bool> {
         }
         Trial::Cache(plan) => runtime.block_on(cache::run(plan)),
         Trial::Rebalance(plan) => runtime.block_on(rebalance::run(plan)),
+        Trial::RepairPlan(plan) => runtime.block_on(repair_plan::run(plan)),
         Trial::Members { sizes, binary } => {
             let program = program::find(Build::Plain, binary)?;
             runtime.block_on(members::run(members::Plan { program, sizes }))
