@@ -4,15 +4,17 @@ use std::io::Write;
 use std::time::Duration;
 
 use ipfs_kit_config::TransferSettings;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::HoldChoice;
 use ipfs_kit_core::ops::{
-    ClusterDescribe, ClusterDescription, DescribedMember, DescribedPins, Nothing,
+    ClusterDescribe, ClusterDescription, ClusterPrograms, DescribedMember, DescribedPins, Nothing,
 };
 use ipfs_kit_core::quantity::{format_duration, format_size};
 use ipfs_kit_core::setting::config::Key;
 use serde_json::{Value, json};
 
-use super::error::{Done, VerbResult};
+use super::error::{CliError, Done, VerbResult};
 use super::output::Format;
 use super::session::Session;
 
@@ -133,6 +135,14 @@ fn notes(cluster: &ClusterDescription) -> Vec<String> {
 
 /// Prints YAML, unless `--output` asks for JSON. `bandwidth` is in bytes per second.
 pub async fn run<W: Write>(session: &mut Session<W>, bandwidth: u64) -> VerbResult {
+    // A request that an older leader does not know would be retried until it times out.
+    let level = session.client.run::<ClusterPrograms>(&Nothing {}).await?.level;
+    if !level.has(Feature::Describing) {
+        let error = CliError::new(Code::Conflict, "not all members support this command yet");
+        let hint =
+            "upgrade the other members first; `ipfs-kit cluster programs` shows their versions";
+        return Err(error.hint(hint).into());
+    }
     let cluster = session.client.run::<ClusterDescribe>(&Nothing {}).await?;
     let document = Document::new(&cluster, bandwidth, &session.settings().transfer);
     match session.out.format() {

@@ -81,6 +81,8 @@ pub enum Feature {
     Rebalancing,
     /// Masters provide the overview for other members.
     Overview,
+    /// The leader describes the cluster for capacity planning.
+    Describing,
 }
 
 impl Level {
@@ -109,7 +111,7 @@ impl Level {
             | Feature::GuardedTime => 7,
             Feature::Files | Feature::DirectPins | Feature::RollingChunkers => 8,
             Feature::Users | Feature::MergedOrigins => 9,
-            Feature::Alerts | Feature::Rebalancing | Feature::Overview => 10,
+            Feature::Alerts | Feature::Rebalancing | Feature::Overview | Feature::Describing => 10,
         };
         self.0 >= since
     }
