@@ -42,6 +42,7 @@ mod content;
 mod dag;
 mod deny;
 mod denylist;
+mod describe;
 mod events;
 mod files;
 mod follows;

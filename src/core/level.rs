@@ -83,6 +83,8 @@ pub enum Feature {
     Overview,
     /// A reassignment keeps a complete replica that the pin needs by the time it is applied.
     GuardedReleases,
+    /// The leader describes the cluster for capacity planning.
+    Describing,
 }
 
 impl Level {
@@ -114,7 +116,8 @@ impl Level {
             Feature::Alerts
             | Feature::Rebalancing
             | Feature::Overview
-            | Feature::GuardedReleases => 10,
+            | Feature::GuardedReleases
+            | Feature::Describing => 10,
         };
         self.0 >= since
     }
