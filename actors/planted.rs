@@ -8,6 +8,11 @@ use std::sync::Arc;
 #[cfg(feature = "chaos")]
 use std::sync::atomic::{AtomicU8, Ordering};
 
+use ipfs_kit_core::command::Op;
+use ipfs_kit_core::pin::{ReplicaReport, ReplicaState};
+use ipfs_kit_core::rebalance::rows::RebalanceStep;
+use ipfs_kit_core::state::ClusterState;
+
 /// A deliberate defect of an actor or an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
@@ -55,4 +60,18 @@ impl PlantedBugs {
     fn bit(bug: Bug) -> u8 {
         1 << (bug as u8)
     }
+}
+
+/// [`Bug::AddFirst`]: if a committed command began a move, the commands that release its source at once. The state refuses
+/// to release a complete replica that is needed, so the first one declares it failed.
+pub(crate) fn release(state: &ClusterState, committed: &Op) -> Vec<Op> {
+    let Op::Rebalance(RebalanceStep::Begin(moving)) = committed else { return Vec::new() };
+    let (cid, node) = (moving.cid.clone(), moving.from);
+    let Some(pin) = state.pins().get(&cid).map(|pin| pin.read()) else { return Vec::new() };
+    let Some(granted) = pin.replicas.get(&node).map(|it| it.granted) else { return Vec::new() };
+    let state = ReplicaState::Failed { reason: "moved".into() };
+    vec![
+        Op::Report { node, items: vec![ReplicaReport { cid: cid.clone(), granted, state }] },
+        Op::Reassign { cid, revision: pin.revision, add: Vec::new(), remove: vec![node] },
+    ]
 }

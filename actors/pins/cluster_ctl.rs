@@ -6,10 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, SpawnHandle};
-use ipfs_kit_core::command::{Op, Outcome};
+use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::rebalance::driver::{Facts, Progress, Rebalancer};
-use ipfs_kit_core::rebalance::rows::RebalanceStep;
 use ipfs_kit_core::replication::{self, Effect, Input, Note, Planner, Status};
 use ipfs_kit_core::timekeeper::STEP_MS_MAX;
 use tokio::time::Instant;
@@ -22,7 +21,7 @@ use crate::deadlines;
 use crate::events::{LeadershipChanged, ViewMoved};
 use crate::pins::auditor::{self, Auditor};
 use crate::pins::free_space;
-use crate::planted::{Bug, PlantedBugs};
+use crate::planted::{self, Bug, PlantedBugs};
 use crate::ports::Clock;
 use crate::shared::Shared;
 use crate::supervision::{ActorRef, Ctx, supervised};
@@ -160,7 +159,7 @@ impl ClusterCtlActor {
     fn propose(&self, ctx: &mut Ctx<Self>, op: Op) {
         let coordination = self.deps.coordination.clone();
         let auditor = self.deps.auditor.clone();
-        let removes_first = self.deps.bugs.has(Bug::AddFirst);
+        let removes_first = self.deps.bugs.has(Bug::AddFirst).then(|| self.deps.consensus.clone());
         ctx.task("propose", deadlines::MEMBERS, async move {
             if !auditor.can_spare(&op).await {
                 // The planner plans anew, with what was found.
@@ -170,10 +169,14 @@ impl ClusterCtlActor {
             let submit = Submit::new(op.clone(), WITHIN);
             // What is not committed is asked for again after the planner's own deadline.
             match coordination.ask_within(submit, WITHIN * 2).await {
-                Ok(Ok(outcome)) if removes_first => {
-                    release_source(&coordination, &op, &outcome).await
+                Ok(Ok(_)) => {
+                    let release =
+                        |it: ConsensusHandle| it.state.read(|it| planted::release(it, &op));
+                    for op in removes_first.map(release).unwrap_or_default() {
+                        // If it fails, the move goes on correctly.
+                        let _ = coordination.ask_within(Submit::new(op, WITHIN), WITHIN * 2).await;
+                    }
                 }
-                Ok(Ok(_)) => {}
                 Ok(Err(reason)) => tracing::debug!(%reason, ?op, "a plan was not committed"),
                 Err(reason) => tracing::debug!(%reason, ?op, "a plan was not taken"),
             }
@@ -203,20 +206,6 @@ impl ClusterCtlActor {
             _ => {}
         }
     }
-}
-
-/// [`Bug::AddFirst`]: if the committed command began a move, releases its source without waiting for the target.
-async fn release_source(coordination: &ActorRef<Coordination>, op: &Op, outcome: &Outcome) {
-    let Op::Rebalance(RebalanceStep::Begin(moving)) = op else { return };
-    let Some(revision) = outcome.index() else { return };
-    let op = Op::Reassign {
-        cid: moving.cid.clone(),
-        revision,
-        add: Vec::new(),
-        remove: vec![moving.from],
-    };
-    // If it fails, the move goes on correctly.
-    let _ = coordination.ask_within(Submit::new(op, WITHIN), WITHIN * 2).await;
 }
 
 impl Actor for ClusterCtlActor {

@@ -12,11 +12,15 @@ use crate::shared::Shared;
 /// One part in this many of a member's storage is left for new pins and for repair.
 const RESERVED_PARTS: u64 = 10;
 
+/// The bytes of a member's storage that rebalancing may fill.
+pub fn usable(max_bytes: u64) -> u64 {
+    max_bytes - max_bytes / RESERVED_PARTS
+}
+
 /// Bytes by member. A member that has failed an audit is given nothing.
 pub fn of(heard: &Shared<BTreeMap<NodeId, HeardOf>>, auditor: &Auditor) -> BTreeMap<NodeId, u64> {
-    let bytes = |Usage { used_bytes, max_bytes, .. }: Usage| {
-        (max_bytes - max_bytes / RESERVED_PARTS).saturating_sub(used_bytes)
-    };
+    let bytes =
+        |Usage { used_bytes, max_bytes, .. }: Usage| usable(max_bytes).saturating_sub(used_bytes);
     let mut free: BTreeMap<NodeId, u64> = heard.read(|heard| {
         // A member reports no limit until it has measured its store.
         let measured = heard.iter().filter(|(_, of)| of.usage.max_bytes > 0);

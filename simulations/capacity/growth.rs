@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ipfs_kit_actors::pins::free_space;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::rebalance::driver::SETTLE_MS;
 use ipfs_kit_core::rebalance::rows::MOVES_MAX;
@@ -15,9 +16,6 @@ use super::placement::place;
 use super::transfer::{Pacing, Transfer, duration_ms};
 use crate::input::Mistake;
 
-/// Rebalancing leaves one part in this many of a member's storage free, as `actors::pins::free_space` does.
-const RESERVED_PARTS: u64 = 10;
-
 /// What one run of rebalancing does after these members have joined.
 pub(super) fn add(model: &Model<'_>, machines: Vec<Machine>) -> Result<Growth, Mistake> {
     let layout = place(&model.cluster, &model.batches, model.description.sample())?;
@@ -28,7 +26,7 @@ pub(super) fn add(model: &Model<'_>, machines: Vec<Machine>) -> Result<Growth, M
     let cluster = cluster.with_pins(&layout.pins.iter().collect::<Vec<&Pin>>())?;
 
     let free = cluster.machines().iter().map(|machine| {
-        let usable_bytes = machine.capacity_bytes - machine.capacity_bytes / RESERVED_PARTS;
+        let usable_bytes = free_space::usable(machine.capacity_bytes);
         (machine.node, usable_bytes.saturating_sub(layout.bytes_on(machine.node)))
     });
     let mut search = Search::dry_run(cluster.state(), &free.collect::<BTreeMap<_, _>>());
