@@ -36,8 +36,11 @@ use crate::ledger::Ledger;
 use crate::trace::Trace;
 use crate::world::HostId;
 
-/// Virtual time between two looks at all supervision trees, in milliseconds.
-const TREES_EVERY_MS: u64 = 500;
+/// Virtual time between two looks at a supervision tree, in milliseconds; the machines take turns.
+const TREES_EVERY_MS: u64 = 120;
+/// Least virtual time between two full checks of a master's state that is not the newest, in milliseconds. Its hash is
+/// compared at every step.
+const STATES_EVERY_MS: u64 = 2_000;
 
 /// What has been seen so far, to compare with.
 #[derive(Debug, Default)]
@@ -52,6 +55,12 @@ pub struct Checkers {
     history: History,
     newest: u64,
     applied: BTreeMap<HostId, u64>,
+    /// The index at which each master's state was last checked in full, and when the next check is due.
+    checked: BTreeMap<HostId, (u64, u64)>,
+    /// By machine, the index and hash that its view had last.
+    viewed: Vec<Option<(u64, SetHash)>>,
+    /// The machine whose tree is looked at next.
+    next_tree: usize,
     liveness: BTreeMap<NodeId, Liveness>,
     pins: BTreeMap<Cid, SharedPin>,
     trees_at_ms: u64,
@@ -66,9 +75,8 @@ pub struct Checkers {
     leases: leases::Leases,
     views: views::Views,
     zones: zones::Zones,
-    mailbox_high_water: usize,
-    states_checked: u64,
 }
+
 /// Virtual time between two looks at a store, in milliseconds; the machines take turns.
 const STORES_EVERY_MS: u64 = 200;
 
@@ -87,6 +95,7 @@ impl Checkers {
     pub fn observe(&mut self, cluster: &Cluster, ledger: &Ledger) -> Vec<Violation> {
         let trace = cluster.world.trace.clone();
         let mut found = Vec::new();
+        self.viewed.resize(cluster.machines().len(), None);
         for machine in cluster.machines() {
             let Some(handle) = machine.handle() else { continue };
             let name = cluster.world.host(machine.host).name.as_str();
@@ -101,10 +110,13 @@ impl Checkers {
             if self.newest > newest {
                 let jobs = &cluster.world.jobs;
                 handle.state(|state| {
+                    found.extend(roles::cooled_down(state, cluster.cooldown_min_ms));
                     jobs.read(|jobs| found.extend(tasks::check(state, ledger, jobs)))
                 });
             }
-            if let Some((index, hash)) = handle.view(|view| (view.index(), view.hash())) {
+            let view = handle.view(|view| (view.index(), view.hash()));
+            let is_new = std::mem::replace(&mut self.viewed[machine.host.0], view) != view;
+            if let Some((index, hash)) = view.filter(|_| is_new) {
                 // A view that was seeded with its members only has no index yet.
                 self.observe_hash(index, hash, &format!("the view of {name}"), &mut found);
             }
@@ -194,10 +206,14 @@ impl Checkers {
             return;
         };
         self.observe_hash(index, hash, name, found);
-        if self.applied.insert(host, index) == Some(index) {
+        if self.applied.insert(host, index) != Some(index) {
+            trace.message(format_args!("{name} applied {index} {}", hash.short()));
+        }
+        let (checked, due_ms) = self.checked.get(&host).copied().unwrap_or_default();
+        if index <= self.newest && (index == checked || trace.now_ms() < due_ms) {
             return;
         }
-        trace.event(format_args!("{name} applied {index} {}", hash.short()));
+        self.checked.insert(host, (index, trace.now_ms() + STATES_EVERY_MS));
         let mut seen = Vec::new();
         handle.state(|state| {
             seen.extend(invariant::check_state(state));
@@ -205,12 +221,10 @@ impl Checkers {
             if index > self.newest {
                 self.newest = index;
                 seen.extend(self.history.observe(state));
-                seen.extend(roles::cooled_down(state));
                 seen.extend(self.moves.observe(state));
                 self.tell_changes(state, trace);
             }
         });
-        self.states_checked += 1;
         found.extend(seen);
     }
 
@@ -249,7 +263,9 @@ impl Checkers {
     }
 
     fn observe_trees(&mut self, cluster: &Cluster, found: &mut Vec<Violation>) {
-        for (host, handle) in cluster.running() {
+        let host = HostId(self.next_tree % cluster.machines().len());
+        self.next_tree += 1;
+        if let Some(handle) = cluster.machine(host).handle() {
             let name = &cluster.world.host(host).name;
             let snapshot = handle.tree().snapshot();
             let nodes = snapshot.nodes();
@@ -262,7 +278,7 @@ impl Checkers {
                 self.observe_child(name, node, found);
             }
         }
-        let panics: u64 = cluster.world.hosts().iter().map(|host| host.executor.panics()).sum();
+        let panics = cluster.world.host(host).executor.panics();
         if panics > 0 {
             found.push(violation("ACTOR-1", format!("{panics} jobs panicked")));
         }
@@ -285,7 +301,6 @@ impl Checkers {
             found.push(violation("ACTOR-4", format!("{name}{path}: {}", cause.text)));
         }
         if let Some(mailbox) = node.mailbox {
-            self.mailbox_high_water = self.mailbox_high_water.max(mailbox.high_water);
             if mailbox.depth > mailbox.capacity {
                 let (depth, capacity) = (mailbox.depth, mailbox.capacity);
                 let detail = format!("{name}{path} holds {depth} messages, at most {capacity}");
@@ -300,12 +315,6 @@ impl Checkers {
         }
     }
 
-    /// Most messages that ever waited in one mailbox.
-    #[must_use]
-    pub fn mailbox_high_water(&self) -> usize {
-        self.mailbox_high_water
-    }
-
     /// Leaders that were seen.
     #[must_use]
     pub fn terms(&self) -> usize {
@@ -316,11 +325,5 @@ impl Checkers {
     #[must_use]
     pub fn newest(&self) -> u64 {
         self.newest
-    }
-
-    /// States that were checked as a whole.
-    #[must_use]
-    pub fn states_checked(&self) -> u64 {
-        self.states_checked
     }
 }

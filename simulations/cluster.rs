@@ -138,9 +138,9 @@ impl Cluster {
     /// The node that leads, by its own word; of several, the one with the highest term.
     #[must_use]
     pub fn leader(&self) -> Option<(HostId, Handle)> {
-        let leading = self.running().into_iter().filter_map(|(host, handle)| {
-            let raft = handle.raft()?;
-            raft.leading.then_some((raft.term, host, handle))
+        let leading = self.machines.iter().filter_map(|machine| {
+            let handle = machine.handle()?;
+            Some((handle.led_term()?, machine.host, handle))
         });
         leading.max_by_key(|(term, ..)| *term).map(|(_, host, handle)| (host, handle))
     }

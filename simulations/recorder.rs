@@ -12,7 +12,8 @@ use ipfs_kit_core::alert::table::AlertTable;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::state::ClusterState;
-use ipfs_kit_core::task::{TaskId, TaskState};
+use ipfs_kit_core::task::TaskId;
+use ipfs_kit_core::task::row::TaskState;
 
 use self::measures::Measures;
 use self::pins::Pins;

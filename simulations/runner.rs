@@ -116,6 +116,7 @@ pub fn idle_cost(seed: u64, count: usize) -> Result<Cost, Broken> {
 
 /// Runs to the end on this thread; time passes only while everything waits.
 fn in_paused_time<T>(run: impl Future<Output = T>) -> T {
+    ipfs_kit_content::hash::cache::enable();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)

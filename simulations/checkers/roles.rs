@@ -11,8 +11,8 @@ use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_supervision::NodeView;
 
 use super::violation;
+use crate::cluster::Cluster;
 use crate::cluster::node::Handle;
-use crate::cluster::{Cluster, Profile};
 
 /// For so long a master that is down may pass for one that is there, in milliseconds: what is decided by then was
 /// decided before anybody could know.
@@ -62,13 +62,13 @@ impl Roles {
 }
 
 /// ROLE-4: what the cluster decides by itself is a cooldown apart, unless it makes an even number of masters odd.
-pub(super) fn cooled_down(state: &ClusterState) -> Option<Violation> {
+pub(super) fn cooled_down(state: &ClusterState, cooldown_ms: u64) -> Option<Violation> {
     let all = state.decisions()?.all().iter().rev();
     let mut automatic = all.filter(|decided| !matches!(decided.decision.why, Why::Asked { .. }));
     let (last, before) = (automatic.next()?, automatic.next()?);
     let makes_odd = matches!(last.decision.why, Why::Fills { masters, .. } if masters % 2 == 0);
     let apart_ms = last.at_ms - before.at_ms;
-    (!makes_odd && apart_ms < Profile::COOLDOWN_MS).then(|| {
+    (!makes_odd && apart_ms < cooldown_ms).then(|| {
         let (last, before) = (last.decision.node, before.decision.node);
         violation("ROLE-4", format!("{last} was made a master {apart_ms} ms after {before}"))
     })

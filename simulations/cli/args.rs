@@ -140,7 +140,7 @@ pub struct CommonArgs {
     /// Plants a bug by switching a part of the product off. Without a command, exits 0 if the checks notice.
     #[arg(long, value_enum, value_name = "PART")]
     pub disable: Vec<Sabotage>,
-    /// Seeds that are played at once. Default: one for each core, and 1 without a command.
+    /// Seeds that are played at once. Default: one for each core.
     #[arg(long, short, value_name = "N")]
     pub jobs: Option<NonZeroU8>,
     /// Seconds of CPU time in which virtual time must advance; ten times as long if the run only waits.
@@ -184,8 +184,9 @@ impl CommonArgs {
         self.disable.iter().copied().collect()
     }
 
-    pub fn jobs_or(&self, default: usize) -> usize {
-        self.jobs.map_or(default, |jobs| jobs.get().into())
+    pub fn jobs(&self) -> usize {
+        let cores = || std::thread::available_parallelism().map_or(1, Into::into);
+        self.jobs.map_or_else(cores, |jobs| jobs.get().into())
     }
 }
 
@@ -194,10 +195,6 @@ impl WatchArgs {
     pub fn prints(&self) -> bool {
         self.trace || self.log.is_some()
     }
-}
-
-pub fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, Into::into)
 }
 
 fn filter(text: &str) -> Result<String, String> {

@@ -11,7 +11,7 @@ use ipfs_kit_simulations::runner::Options;
 use ipfs_kit_simulations::spec::Scenario;
 use serde::Serialize;
 
-use super::args::{self, HuntArgs};
+use super::args::HuntArgs;
 use super::files::{self, Refusal};
 use super::print::{self, say};
 use super::watchdog::Watchdog;
@@ -91,7 +91,7 @@ pub fn main(hunt: &HuntArgs) -> Result<bool, Refusal> {
         scenario.disable.extend(&bugs);
         Failure { outcome: play(&scenario), scenario }
     };
-    let (jobs, all) = (hunt.common.jobs_or(args::cores()), hunt.seeds.end - hunt.seeds.start);
+    let (jobs, all) = (hunt.common.jobs(), hunt.seeds.end - hunt.seeds.start);
     let mut seeds_played = 0u64;
     let found = parallel::in_order(jobs, hunt.seeds.clone(), search, |run| {
         seeds_played += 1;

@@ -7,7 +7,7 @@ use ipfs_kit_simulations::outcome::Outcome;
 use ipfs_kit_simulations::runner::Options;
 use ipfs_kit_simulations::{parallel, report};
 
-use super::args::{self, RunArgs};
+use super::args::RunArgs;
 use super::files::{self, Refusal};
 use super::print::{self, say};
 use super::watchdog::Watchdog;
@@ -29,7 +29,7 @@ pub fn main(run: &RunArgs) -> Result<bool, Refusal> {
     let only = run.seed.or(scenario.seed).unwrap_or(1);
     let seeds = run.seeds.clone().map_or(only..=only, |seeds| seeds.start..=seeds.end - 1);
     let is_single = seeds.start() == seeds.end();
-    let jobs = if run.watch.prints() { 1 } else { run.common.jobs_or(args::cores()) };
+    let jobs = if run.watch.prints() { 1 } else { run.common.jobs() };
     let watchdog = Watchdog { patience_s: run.common.patience, shows_time: !run.watch.prints() };
     let has_timeline = run.report.is_some();
     let options = Options { prints: run.watch.trace, replays: run.watch.replay, has_timeline };

@@ -38,7 +38,7 @@ pub fn main(args: &SeedsArgs) -> Result<bool, Refusal> {
     }
     say!("{} {}: {story:?}, disabled: {bugs:?}", env!("CARGO_BIN_NAME"), env!("CARGO_PKG_VERSION"));
     let one_is_enough = !bugs.is_empty() && bugs.iter().all(|bug| bug.is_seldom_felt());
-    let jobs = if args.watch.prints() { 1 } else { args.common.jobs_or(1) };
+    let jobs = if args.watch.prints() { 1 } else { args.common.jobs() };
     let watchdog = Watchdog { patience_s: args.common.patience, shows_time: !args.watch.prints() };
     let play = |seed: u64| {
         let replays = args.watch.replay || args.seed.is_some() || seed.is_multiple_of(TWICE_EVERY);

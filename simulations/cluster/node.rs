@@ -54,11 +54,14 @@ pub struct Run {
 
 /// What is known of a run whose tree was launched.
 #[derive(Clone)]
-pub struct Handle {
+pub struct Handle(Rc<Parts>);
+
+/// Behind one pointer, because the checkers take every node's handle many times a step.
+struct Parts {
     api: Arc<dyn api::Node>,
-    cluster: Option<Rc<Cluster>>,
+    cluster: Option<Cluster>,
     blocks: BlockStore,
-    held: Rc<dyn Fn() -> Vec<Cid>>,
+    held: Box<dyn Fn() -> Vec<Cid>>,
     tree: Tree,
 }
 
@@ -124,7 +127,7 @@ impl Run {
     /// Its tree, also of a run that has ended: what was left running after a stop.
     #[must_use]
     pub fn tree(&self) -> Option<Tree> {
-        self.handle.borrow().as_ref().map(|handle| handle.tree.clone())
+        self.handle.borrow().as_ref().map(|handle| handle.tree().clone())
     }
 
     /// Asks it to stop in order; its phase says when it has.
@@ -183,40 +186,40 @@ impl Handle {
     fn of(running: &RunningNode) -> Self {
         let parts = running.parts();
         let holdings = parts.holdings.clone();
-        Self {
+        Self(Rc::new(Parts {
             api: running.api(),
-            cluster: parts.cluster.clone().map(Rc::new),
+            cluster: parts.cluster.clone(),
             blocks: parts.blocks.clone(),
-            held: Rc::new(move || holdings.roots()),
+            held: Box::new(move || holdings.roots()),
             tree: running.tree().clone(),
-        }
+        }))
     }
 
     /// What it offers to users.
     #[must_use]
     pub fn api(&self) -> Arc<dyn api::Node> {
-        Arc::clone(&self.api)
+        Arc::clone(&self.0.api)
     }
 
     /// Runs a unary operation of the registry.
     pub async fn operate<O: Operation>(&self, request: O::Request) -> Result<O::Response, Failure> {
-        api::run::<O>(&*self.api, request).await
+        api::run::<O>(&*self.0.api, request).await
     }
 
     /// Its number in the cluster.
     #[must_use]
     pub fn node(&self) -> Option<NodeId> {
-        self.cluster.as_ref().map(|cluster| cluster.node)
+        self.0.cluster.as_ref().map(|cluster| cluster.node)
     }
 
     /// Looks at its view.
     pub fn view<R>(&self, look: impl FnOnce(&View) -> R) -> Option<R> {
-        self.cluster.as_ref().map(|cluster| cluster.view.read(look))
+        self.0.cluster.as_ref().map(|cluster| cluster.view.read(look))
     }
 
     /// Looks at the replicated state, where consensus runs on it.
     pub fn state<R>(&self, look: impl FnOnce(&ClusterState) -> R) -> Option<R> {
-        let cluster = self.cluster.as_ref()?;
+        let cluster = self.0.cluster.as_ref()?;
         let is_running = cluster.consensus.status.read(|status| status.running);
         (is_running && cluster.consensus.state.read(|state| state.cluster().is_some()))
             .then(|| cluster.consensus.state.read(look))
@@ -225,20 +228,26 @@ impl Handle {
     /// Raft at a glance, where it runs on it.
     #[must_use]
     pub fn raft(&self) -> Option<RaftStatus> {
-        let status = self.cluster.as_ref()?.consensus.status.read(Clone::clone);
-        status.running.then_some(status)
+        self.0.cluster.as_ref()?.consensus.status.read(|it| it.running.then(|| it.clone()))
+    }
+
+    /// The term that it leads, by its own word.
+    #[must_use]
+    pub fn led_term(&self) -> Option<u64> {
+        let status = &self.0.cluster.as_ref()?.consensus.status;
+        status.read(|it| (it.running && it.leading).then_some(it.term))
     }
 
     /// Whether it leads, and can write its log.
     #[must_use]
     pub fn is_leading(&self) -> bool {
-        self.cluster.as_ref().is_some_and(|cluster| cluster.consensus.leading())
+        self.0.cluster.as_ref().is_some_and(|cluster| cluster.consensus.leading())
     }
 
     /// Whether, as the leader, it would offer a new pin to every member: none is away or has ever failed an audit.
     #[must_use]
     pub fn passes_over_nobody(&self) -> bool {
-        self.cluster.as_ref().is_some_and(|cluster| {
+        self.0.cluster.as_ref().is_some_and(|cluster| {
             // At time 0, no distrust has expired.
             let trusts_all =
                 cluster.auditor.audits.read(|audits| audits.distrusted(0).count() == 0);
@@ -248,13 +257,13 @@ impl Handle {
 
     /// Hands consensus a Raft message, as if the network had let it through; `false` where none runs.
     pub fn hear_raft(&self, from: NodeId, frame: Bytes) -> bool {
-        self.cluster.as_ref().is_some_and(|cluster| cluster.consensus.raft(from, frame).is_ok())
+        self.0.cluster.as_ref().is_some_and(|cluster| cluster.consensus.raft(from, frame).is_ok())
     }
 
     /// Deltas by the way in which they came first: by gossip, by the feed.
     #[must_use]
     pub fn arrivals(&self) -> (u64, u64) {
-        self.cluster.as_ref().map_or((0, 0), |cluster| {
+        self.0.cluster.as_ref().map_or((0, 0), |cluster| {
             cluster.arrivals.read(|arrivals| (arrivals.deltas_by_gossip, arrivals.deltas_by_feed))
         })
     }
@@ -262,12 +271,12 @@ impl Handle {
     /// Copies that it has still to make.
     #[must_use]
     pub fn making(&self) -> pin_tracker::Status {
-        self.cluster.as_ref().map_or_else(Default::default, |c| c.making.read(|status| *status))
+        self.0.cluster.as_ref().map_or_else(Default::default, |c| c.making.read(|status| *status))
     }
 
     /// Hands the leadership over, if it leads.
     pub fn hand_over(&self, to: NodeId) {
-        if let Some(cluster) = &self.cluster {
+        if let Some(cluster) = &self.0.cluster {
             // Whoever does not lead has nothing to hand over.
             let _ = cluster.consensus.transfer(to);
         }
@@ -278,13 +287,13 @@ impl Handle {
         if self.raft().is_some()
             && let Ok(path) = ActorPath::parse("/node/cluster/dynamic-role")
         {
-            self.tree.inject_task(&path, "swap", TaskInjection::Stall(FOR_EVER));
+            self.0.tree.inject_task(&path, "swap", TaskInjection::Stall(FOR_EVER));
         }
     }
 
     /// Lets its scheduler, if it has one, ignore fencing tokens.
     pub fn ignore_tokens(&self) {
-        if let Some(cluster) = &self.cluster {
+        if let Some(cluster) = &self.0.cluster {
             // Only masters have one.
             let _ = cluster.scheduler.tell(IgnoreTokens);
         }
@@ -293,18 +302,18 @@ impl Handle {
     /// Its block store.
     #[must_use]
     pub fn blocks(&self) -> &BlockStore {
-        &self.blocks
+        &self.0.blocks
     }
 
     /// The roots that its journal says are complete.
     #[must_use]
     pub fn held(&self) -> Vec<Cid> {
-        (self.held)()
+        (self.0.held)()
     }
 
     /// Its live tree.
     #[must_use]
     pub fn tree(&self) -> &Tree {
-        &self.tree
+        &self.0.tree
     }
 }

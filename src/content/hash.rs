@@ -14,6 +14,8 @@ use crate::limits::{MAX_DIGEST_LEN_BYTES, MIN_DIGEST_LEN_BYTES};
 /// The multihash in a [`crate::cid::Cid`].
 pub type Multihash = multihash::Multihash<MAX_DIGEST_LEN_BYTES>;
 
+#[cfg(feature = "digest-cache")]
+pub mod cache;
 #[cfg(test)]
 mod tests;
 
@@ -207,8 +209,13 @@ impl Hash {
 /// Every block that is added or read goes through here. On processors without the SHA extensions, ring's vector code is
 /// about twice as fast as the portable code of the `sha2` crate.
 pub fn sha2_256(data: &[u8]) -> [u8; 32] {
-    let digest = ring::digest::digest(&ring::digest::SHA256, data);
-    digest.as_ref().try_into().expect("a SHA2-256 digest has 32 bytes")
+    let hash = |data: &[u8]| {
+        let digest = ring::digest::digest(&ring::digest::SHA256, data);
+        digest.as_ref().try_into().expect("a SHA2-256 digest has 32 bytes")
+    };
+    #[cfg(feature = "digest-cache")]
+    let hash = |data| cache::digest(data, hash);
+    hash(data)
 }
 
 /// The length is a parameter of these functions: a shorter digest is another one, not the first bytes.
