@@ -8,6 +8,7 @@ mod select;
 mod users;
 
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::setting::config::Key;
 
 use self::actions::Actions;
 use self::faults::ActiveFaults;
@@ -15,6 +16,7 @@ use self::schedule::Schedule;
 use self::users::Users;
 use crate::checkers::at_rest;
 use crate::cluster::{Cluster, Part, Profile};
+use crate::input::units::Text;
 use crate::outcome::{Finding, Outcome, Statistics, Verdict};
 use crate::recorder::Recorder;
 use crate::rng::Rng;
@@ -107,11 +109,12 @@ async fn set_up(stage: &mut Stage, scenario: &Scenario) -> Result<Vec<Cid>, Brok
         }
     }
     let spec = &scenario.cluster;
-    if !spec.settings.is_empty() {
-        let cluster = stage.cluster.clone();
-        let configured = stage.during(actions::configure(&cluster, &spec.settings)).await?;
-        configured.map_err(|why| Broken::new("SETUP-1", format!("the settings: {why}")))?;
-    }
+    // Simulated nodes begin with a shorter grace than the product's.
+    let (mut settings, grace) = (spec.settings.clone(), Key::RepairGrace.info());
+    settings.entry(grace.name.into()).or_insert_with(|| Text(grace.show(grace.default)).into());
+    let cluster = stage.cluster.clone();
+    let configured = stage.during(actions::configure(&cluster, &settings)).await?;
+    configured.map_err(|why| Broken::new("SETUP-1", format!("the settings: {why}")))?;
     let preloaded = users::preload(stage, scenario).await?;
     stage.until("rest before the scenario", convergence::REST_MS, at_rest).await?;
     let world = &mut stage.cluster.borrow_mut().world;

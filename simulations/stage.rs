@@ -10,12 +10,15 @@ use ipfs_kit_core::invariant::Violation;
 use crate::checkers::Checkers;
 use crate::cluster::Cluster;
 use crate::faults::{Fault, inject};
+use crate::layout::MACHINES_MAX;
 use crate::ledger::Ledger;
 use crate::recorder::Recorder;
 use crate::trace::Trace;
 
 /// Virtual time between two checks.
 const STEP: Duration = Duration::from_millis(20);
+/// Likewise with more machines than the built-in story has, since each check looks at all of them.
+const LARGE_STEP: Duration = Duration::from_millis(100);
 
 /// A run stops at the first step that breaks a promise.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -87,7 +90,8 @@ impl Stage {
 
     /// Lets one step of time pass.
     pub async fn step(&mut self) -> Result<(), Broken> {
-        tokio::time::sleep(STEP).await;
+        let is_large = self.cluster.borrow().machines().len() > MACHINES_MAX;
+        tokio::time::sleep(if is_large { LARGE_STEP } else { STEP }).await;
         self.cluster.borrow_mut().tend();
         let cluster = self.cluster.borrow();
         if let Some(recorder) = &mut self.recorder {

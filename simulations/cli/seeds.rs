@@ -36,7 +36,7 @@ pub fn main(args: &SeedsArgs) -> Result<bool, Refusal> {
     if args.disable_repair {
         bugs.extend([Sabotage::Feed, Sabotage::Copies]);
     }
-    say!("{} {}: {story:?}, disabled: {bugs:?}", env!("CARGO_BIN_NAME"), env!("CARGO_PKG_VERSION"));
+    say!("{} {}", env!("CARGO_BIN_NAME"), env!("CARGO_PKG_VERSION"));
     let one_is_enough = !bugs.is_empty() && bugs.iter().all(|bug| bug.is_seldom_felt());
     let jobs = if args.watch.prints() { 1 } else { args.common.jobs() };
     let watchdog = Watchdog { patience_s: args.common.patience, shows_time: !args.watch.prints() };

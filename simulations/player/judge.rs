@@ -65,7 +65,7 @@ pub(super) fn verdicts(stage: &Stage, expect: &Expectations, baseline: &Baseline
     for (name, limit, wait) in waits(expect, measures) {
         let end = if wait.is_longest_open() { ", and that had not ended" } else { "" };
         let detail = match wait.longest_ms {
-            0 => "it never came to that".to_owned(),
+            0 => "there was no wait".to_owned(),
             _ => format!("from {}, {}{end}", at(wait.from_ms), wait.what),
         };
         let at_ms = (wait.longest_ms > 0).then_some(wait.from_ms);

@@ -17,6 +17,7 @@ use super::{convergence, faultless};
 use crate::checkers::at_rest;
 use crate::cluster::{Cluster, JoinSite, Sabotage, join};
 use crate::content::Content;
+use crate::layout::MACHINES_MAX;
 use crate::rng::Rng;
 use crate::stage::{Broken, Stage};
 use crate::world::HostId;
@@ -79,9 +80,19 @@ pub fn is_feed(request: &[u8]) -> bool {
 pub async fn gather(stage: &mut Stage) -> Result<(), Broken> {
     found(stage).await?;
     let others: Vec<HostId> = stage.cluster.borrow().members().skip(1).map(|m| m.host).collect();
-    for host in others {
-        welcome(stage, host).await?;
+    // Each join costs every running node work for every member, so a large cluster starts most nodes at the end.
+    let (first, later) = others.split_at(if others.len() < MACHINES_MAX {
+        others.len()
+    } else {
+        limits::MASTERS_MAX
+    });
+    for host in first {
+        welcome(stage, *host).await?;
     }
+    for host in later {
+        admit(stage, *host).await?;
+    }
+    later.iter().for_each(|host| stage.cluster.borrow_mut().start(*host));
     stage.until("all have joined", JOIN_MS, at_rest).await?;
     Ok(())
 }
@@ -97,6 +108,12 @@ pub async fn found(stage: &mut Stage) -> Result<(), Broken> {
 
 /// Lets a machine join with a token of its own and starts its node.
 pub async fn welcome(stage: &mut Stage, host: HostId) -> Result<(), Broken> {
+    admit(stage, host).await?;
+    stage.cluster.borrow_mut().start(host);
+    Ok(())
+}
+
+async fn admit(stage: &mut Stage, host: HostId) -> Result<(), Broken> {
     let role = stage.cluster.borrow().machine(host).role;
     let token = token(stage, role).await?;
     let (site, spec) = {
@@ -106,9 +123,7 @@ pub async fn welcome(stage: &mut Stage, host: HostId) -> Result<(), Broken> {
     let admitted = stage.during(join(&site, &spec, &token)).await?;
     let membership = admitted
         .map_err(|error| Broken::new("STORY-2", format!("{host} could not join: {error}")))?;
-    let mut cluster = stage.cluster.borrow_mut();
-    cluster.admit(host, membership);
-    cluster.start(host);
+    stage.cluster.borrow_mut().admit(host, membership);
     Ok(())
 }
 

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use ipfs_kit_core::setting::config::Key;
+
 use super::event::{Event, FaultKind, Offset};
 use super::members::Members;
 use super::workload::{Workload, WorkloadKind};
 use super::{Check, ClusterSpec, Expectations, Scenario};
-use crate::input::units::Time;
+use crate::input::units::{Text, Time};
 use crate::layout::{Layout, Wishes};
 use crate::rng::Rng;
 
@@ -47,8 +49,17 @@ impl Story {
         let layout = Layout::draw(seed, &self.wishes);
         let Layout { masters, workers, leechers, spares, zones } = layout;
         let zones = Some(zones);
-        let cluster =
-            ClusterSpec { masters, workers, leechers, spares, zones, ..Default::default() };
+        // Shorter than some faults, so that members are lost.
+        let settings = [(Key::RepairGrace.info().name.into(), Text("15s".into()).into())].into();
+        let cluster = ClusterSpec {
+            masters,
+            workers,
+            leechers,
+            spares,
+            zones,
+            settings,
+            ..Default::default()
+        };
         let mut rng = Rng::new(seed, "built-in story");
         let has_jump = rng.chance(CLOCK_JUMPS) || self.clock_jumps;
         let checks = [

@@ -64,7 +64,7 @@ fn a_repetition_happens_with_its_probability_until_its_end() {
     assert_eq!(faults("", 1), (5..45).map(|second| second * 1_000).collect::<Vec<_>>());
     let sometimes = |seed| faults(", probability: 25%", seed);
     assert_ne!(sometimes(1), sometimes(2));
-    assert!((800..1_200).contains(&(0..100).map(|seed| sometimes(seed).len()).sum()));
+    assert!((800..1_200).contains(&(0..100).map(|seed| sometimes(seed).len()).sum::<usize>()));
 }
 
 #[test]

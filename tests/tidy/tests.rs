@@ -50,6 +50,7 @@ const BANNED: &[(&str, &[&str])] = &[
         "src/executor/Cargo.toml",
         &["tokio", "actix", "libp2p", "wasmtime", "ipfs-kit-store", "ipfs-kit-actors"],
     ),
+    ("src/yaml/Cargo.toml", &["tokio", "actix", "libp2p", "getrandom", "ipfs-kit-"]),
     ("src/tabular/Cargo.toml", &["tokio", "actix", "libp2p", "getrandom", "ipfs-kit-"]),
     ("src/frames/Cargo.toml", &["actix", "libp2p", "raft", "axum", "getrandom", "ipfs-kit-"]),
     (

@@ -65,7 +65,7 @@ impl State {
 
     /// All machines to which a machine believes to be connected, in order.
     pub fn peers_of(&self, host: HostId) -> Vec<(HostId, u64)> {
-        let peers = (0..self.hosts.len()).map(HostId).filter(|peer| *peer != host);
+        let peers = self.host(host).neighbours.iter().copied().filter(|peer| *peer != host);
         peers.filter_map(|peer| Some((peer, self.open_conn(host, peer)?))).collect()
     }
 
@@ -88,7 +88,7 @@ impl State {
         }
         let peers = registry.peers.len();
         self.trace.message(format_args!("{host} admits {peers} members"));
-        self.host_mut(host).registry = registry;
+        self.host_mut(host).set_registry(registry);
         for (peer, conn) in self.peers_of(host) {
             if self.name_of(host, peer).is_none() {
                 self.close_end(pair(host, peer), conn, host, "it was removed from the registry");
@@ -219,6 +219,8 @@ impl State {
         self.dials.remove(&(to, from));
         let id = self.number();
         self.conns.insert(pair, Conn { id, open: [true, true] });
+        self.host_mut(from).neighbours.insert(to);
+        self.host_mut(to).neighbours.insert(from);
         self.stats.connections += 1;
         self.trace.message(format_args!("{from}={to} connected c{id}"));
         for (host, peer) in [pair, (pair.1, pair.0)] {
@@ -359,7 +361,7 @@ impl State {
         self.trace.event(format_args!("fault {host} goes down: {outage:?}"));
         self.end_run(host, outage);
         let endpoint = self.host_mut(host);
-        endpoint.registry = Registry::default();
+        endpoint.set_registry(Registry::default());
         endpoint.frames = None;
         endpoint.sends_until_us = 0;
         endpoint.seen = super::gossip::Seen::default();
@@ -384,7 +386,7 @@ impl State {
         self.stop_serving(host, None);
         self.dials.retain(|(from, _), _| *from != host);
         // The next one knows nobody until it is told.
-        self.host_mut(host).registry = Registry::default();
+        self.host_mut(host).set_registry(Registry::default());
         for (peer, conn) in self.peers_of(host) {
             let pair = pair(host, peer);
             self.close_end(pair, conn, host, "its network ended");

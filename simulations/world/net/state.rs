@@ -1,6 +1,6 @@
 //! What the network knows: machines, links, connections, and the queue of what is to come.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, Weak};
 
 use bytes::Bytes;
@@ -157,6 +157,10 @@ pub(super) struct Endpoint {
     pub key: PeerKey,
     pub addr: String,
     pub registry: Registry,
+    /// The place of each key in the registry.
+    places: BTreeMap<PeerKey, usize>,
+    /// The machines that it has ever been connected to.
+    pub neighbours: BTreeSet<HostId>,
     /// Takes the frames that reach it.
     pub frames: Option<FrameSink>,
     pub run: Option<Run>,
@@ -172,7 +176,12 @@ impl Endpoint {
     }
 
     pub fn entry_by_key(&self, key: &PeerKey) -> Option<&PeerEntry> {
-        self.registry.peers.iter().find(|peer| peer.key == *key)
+        self.registry.peers.get(*self.places.get(key)?)
+    }
+
+    pub fn set_registry(&mut self, registry: Registry) {
+        self.places = registry.peers.iter().map(|peer| peer.key).zip(0..).collect();
+        self.registry = registry;
     }
 }
 
@@ -232,6 +241,8 @@ impl State {
             key,
             addr,
             registry: Registry::default(),
+            places: BTreeMap::new(),
+            neighbours: BTreeSet::new(),
             frames: None,
             run: None,
             slowness: 1,
