@@ -142,18 +142,13 @@ fn is_over(verdict: LeaseVerdict, lease: LeaseId, absent: &mut BTreeMap<LeaseId,
 /// The current usage, and the number of corrupt blocks. Only the free space comes from the disk; if it cannot be
 /// measured, none is reported, and the other numbers stay current.
 fn measured(blocks: &BlockStore) -> (Usage, usize) {
-    let (stat, max_bytes) = match blocks.stat() {
-        Ok(stat) => {
-            let max_bytes = stat.max_bytes.unwrap_or(stat.used_bytes + stat.free_bytes);
-            (stat, max_bytes)
-        }
-        Err(reason) => {
-            tracing::warn!(%reason, "free disk space can't be measured; reporting none");
-            let stat = blocks.stat_with(0);
-            let max_bytes = stat.used_bytes;
-            (stat, max_bytes)
-        }
-    };
+    let stat = blocks.stat().unwrap_or_else(|reason| {
+        tracing::warn!(%reason, "free disk space can't be measured; reporting none");
+        blocks.stat_with(0)
+    });
+    // The file system may have less room than the limit. 0 is what a member reports before it has measured.
+    let possible = stat.used_bytes + stat.free_bytes;
+    let max_bytes = stat.max_bytes.map_or(possible, |limit| limit.min(possible)).max(1);
     (Usage { blocks: stat.blocks, used_bytes: stat.used_bytes, max_bytes }, stat.damaged)
 }
 

@@ -138,16 +138,10 @@ impl Operations {
         let own_ms = self.parts.clock.wall_ms();
         let measure = |node: &NodeId, heard: &HeardOf| {
             let probe = heard.probed.as_ref().map(|(_, probe)| probe);
-            let on_disk = probe.and_then(|probe| probe.disk_free_bytes).unwrap_or(u64::MAX);
             let wall_ms = heard.wall_ms.saturating_add(heard.at.elapsed().as_millis() as u64);
             Measured {
                 used_bytes: heard.usage.used_bytes,
-                // The limit may be more than the file system has.
-                free_bytes: heard
-                    .usage
-                    .max_bytes
-                    .saturating_sub(heard.usage.used_bytes)
-                    .min(on_disk),
+                free_bytes: heard.usage.max_bytes.saturating_sub(heard.usage.used_bytes),
                 sync_us: probe.and_then(|probe| probe.sync_us),
                 clock_ahead_ms: wall_ms.cast_signed().saturating_sub(own_ms.cast_signed()),
                 vitals: reports.get(node).map(|(_, vitals)| vitals.clone()).unwrap_or_default(),

@@ -181,7 +181,7 @@ pub struct Usage {
     pub blocks: u64,
     /// Bytes used.
     pub used_bytes: u64,
-    /// Bytes it may use.
+    /// Bytes it may use: its limit, or less if its file system has less room.
     pub max_bytes: u64,
 }
 

@@ -23,3 +23,21 @@ fn a_disk_that_cannot_be_measured_reports_current_blocks_and_no_free_space() {
     let (usage, damaged) = measured(&blocks);
     assert_eq!((usage.blocks, usage.max_bytes, damaged), (1, usage.used_bytes, 0));
 }
+
+#[test]
+fn the_reported_limit_is_what_the_file_system_leaves_above_the_reserve() {
+    let sim = Arc::new(SimDisk::new(1));
+    let options = BlockStoreOptions {
+        max_bytes: Some(100 << 20),
+        reserve_bytes: 10 << 20,
+        ..BlockStoreOptions::new([7; 16], matches)
+    };
+    let blocks = BlockStore::open(sim.clone(), "blocks", options).unwrap().0;
+    let reported = |capacity_bytes| {
+        sim.set_capacity(capacity_bytes);
+        measured(&blocks).0.max_bytes
+    };
+    assert_eq!(reported(1 << 30), 100 << 20);
+    assert!((19 << 20..=20 << 20).contains(&reported(30 << 20)));
+    assert_eq!(reported(5 << 20), 1);
+}

@@ -15,6 +15,8 @@ use crate::setting::config::{Config, Key};
 use crate::table::Rows;
 use crate::time::Jump;
 
+/// Less free space than one page of the disk takes no block.
+const FREE_BYTES_MIN: u64 = 4_096;
 /// A forecast counts only from this usage on, so that an import into empty storage raises nothing.
 const FORECAST_FROM_PERCENT: u64 = 50;
 const SYNCHRONISE: &str = "synchronise the clocks of the machines, for example with NTP";
@@ -195,7 +197,8 @@ fn disk(config: &Config, member: &Member, it: &Measured, growth: Option<u64>) ->
     let Some(percent) = (u128::from(it.used_bytes) * 100).checked_div(capacity) else {
         return Some(Finding::Unknown);
     };
-    let percent = percent as u64;
+    // Even an empty store is full if other files have taken its disk.
+    let percent = if it.free_bytes < FREE_BYTES_MIN { 100 } else { percent as u64 };
     let left_ms = growth
         .and_then(|per_hour| (u128::from(it.free_bytes) * 3_600_000).checked_div(per_hour.into()))
         .map(|ms| u64::try_from(ms).unwrap_or(u64::MAX));

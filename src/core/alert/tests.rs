@@ -293,3 +293,13 @@ fn a_kind_has_the_same_name_everywhere() {
         assert_eq!(kind.name().parse(), Ok(kind));
     }
 }
+
+#[test]
+fn an_empty_store_without_room_is_full_and_an_unmeasured_one_is_not() {
+    for (free_bytes, raised) in [(1, vec![AlertKind::DiskFilling]), (0, Vec::new())] {
+        let mut leader = Leader::new();
+        *leader.worker() = Measured { used_bytes: 0, free_bytes, ..healthy() };
+        leader.pass(61_000);
+        assert_eq!(leader.table().active.keys().map(|key| key.kind).collect::<Vec<_>>(), raised);
+    }
+}
