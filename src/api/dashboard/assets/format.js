@@ -28,8 +28,8 @@ export function duration(ms) {
 }
 
 // The claims that tasks share have their TTL in their name, in milliseconds.
-export function pinName(name) {
-  return name?.replace(/^(task [a-z]+) for (\d+) ms(?=$|, \d+ copies$)/, (_, what, ms) => `${what}, kept for ${duration(Number(ms))}`);
+export function pinName(text) {
+  return text?.replace(/(?<=^|")(task [a-z]+) for (\d+) ms(?=$|"|, \d+ copies)/, (_, what, ms) => `${what}, kept for ${duration(Number(ms))}`);
 }
 
 export function dateTime(ms) {

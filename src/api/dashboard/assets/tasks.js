@@ -1,7 +1,7 @@
 // The tasks, one task with its items, and an item's log.
 
 import { cancelButton } from "./actions.js";
-import { attempt, call, now } from "./api.js";
+import { attempt, call, member, now } from "./api.js";
 import { h } from "./dom.js";
 import { UNKNOWN, bytes, command, count, duration, sentence, words } from "./format.js";
 import { bar, chips, empty, facts, failure, heading, link, memberLink, muted, outcome, pager, panel, scroller, shortCid, status, table, when } from "./widgets.js";
@@ -61,7 +61,7 @@ function scheduling({ reasons, workers }) {
     ["Has input", (it) => bytes(it.input_bytes), "num"],
     ["Obstacle", (it) => it.obstacle ?? muted("none"), "text"],
   ];
-  return [h("ul.reasons", reasons.map((it) => h("li", sentence(it)))), workers.length > 0 && table("Workers", columns, workers)];
+  return [h("ul.reasons", reasons.map((it) => h("li", sentence(it).replace(/\bn(\d+)\b/g, (id, node) => member(Number(node))?.name ?? id)))), workers.length > 0 && table("Workers", columns, workers)];
 }
 
 export const task = {

@@ -2,7 +2,7 @@
 
 import { member, now } from "./api.js";
 import { h, href } from "./dom.js";
-import { UNKNOWN, bytes, dateTime, duration, sentence, words } from "./format.js";
+import { UNKNOWN, bytes, dateTime, duration, pinName, sentence, words } from "./format.js";
 
 const TONES = {
   good: ["healthy", "up", "pinned", "succeeded", "holds", "finished"],
@@ -154,7 +154,7 @@ function eventMessage({ message, node, alert, action }) {
   const name = member(node)?.name;
   // "n4" and "n4 (worker-1)" become the name, which keeps its case.
   const parts = name ? message.match(new RegExp(`^([a-z ]* )?n${node}(?: \\([^)]*\\))?( .*)$`, "s")) : null;
-  return parts ? `${sentence(parts[1] ?? "")}${name}${parts[2]}` : sentence(message);
+  return parts ? `${sentence(parts[1] ?? "")}${name}${parts[2]}` : sentence(pinName(message));
 }
 
 // What happened, as a link to its subject.
