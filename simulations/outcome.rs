@@ -100,7 +100,7 @@ pub struct TraceLine {
 pub struct Timeline {
     /// One for each machine, in order.
     pub lanes: Vec<Lane>,
-    /// In order of time, at most four a second, and only when something differs from the one before.
+    /// In order of time, about four a second at most, and only when something differs from the one before.
     pub samples: Vec<Sample>,
     /// In order of their beginning.
     pub marks: Vec<Mark>,

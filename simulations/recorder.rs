@@ -64,6 +64,10 @@ impl Recorder {
     pub fn begin_measuring(&mut self, cluster: &Cluster) {
         self.measures = Measures::default();
         self.pins.restart(cluster.world.trace.now_ms());
+        // So that the last requests of the setup don't seem to be the scenario's first.
+        let (at_ms, succeeded_requests) =
+            (cluster.world.trace.now_ms(), cluster.requests.get().succeeded);
+        self.samples.push(Sample { at_ms, succeeded_requests, ..self.latest });
         self.voters.1 = cluster.members().filter(|machine| machine.role == Role::Master).count();
     }
 

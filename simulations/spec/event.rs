@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 
 use super::Settings;
 use super::members::{Count, Members};
-use super::random::RandomKind;
 use crate::input::units::{Percent, Text, Time, scalar};
 
 /// The keys that a kind of entry takes, apart from those that all entries of its list take.
@@ -114,6 +113,50 @@ impl FaultKind {
     pub fn lasts(self) -> bool {
         self.keys().1.contains(&"for")
     }
+}
+
+/// A family of random faults.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum RandomKind {
+    /// One node crashes or loses power. These alone never take the masters' majority.
+    Crash,
+    /// Several nodes do so at once, possibly all.
+    CrashMany,
+    /// Up to half of the machines are cut off.
+    Partition,
+    /// Up to 30 % of messages are lost.
+    PacketLoss,
+    /// Long and uneven delays.
+    Latency,
+    /// Gossip is lost or arrives twice.
+    GossipLoss,
+    /// A machine's connections are reset.
+    Disconnect,
+    /// A node's network component fails.
+    NetworkFailure,
+    /// A supervised component panics or is dropped.
+    Component,
+    /// A disk fails to sync.
+    SyncFailure,
+    /// A machine's messages are slow.
+    SlowNetwork,
+    /// A master's Raft log is slow.
+    SlowLog,
+    /// A wall clock is wrong by up to two minutes, or drifts.
+    Clock,
+    /// A component that writes fails repeatedly while its disk is slow.
+    Restarts,
+    /// Garbage collection runs, sometimes on a slow disk.
+    Gc,
+    /// A node is paused.
+    Freeze,
+    /// Two masters don't reach each other.
+    CutLink,
+    /// A component's background task panics or stalls.
+    Task,
 }
 
 /// Something that an operator does. It is tried for a minute; if it is still refused, the run fails.

@@ -8,10 +8,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
-use super::event::{Direction, Event, FaultKind, Offset};
+use super::event::{Direction, Event, FaultKind, Offset, RandomKind};
 use super::members::Members;
 use crate::input::units::{Percent, Text, Time};
 use crate::layout::Layout;
@@ -35,50 +32,6 @@ const CLOCK_DRIFT_MAX_PPM: u64 = 2_000;
 const RAFT: &str = "/node/consensus/raft";
 /// Children that rely on what they have written.
 pub const WRITERS: [&str; 3] = [RAFT, "/node/role/follow", "/node/store"];
-
-/// A family of random faults.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "kebab-case")]
-pub enum RandomKind {
-    /// One node crashes or loses power. These alone never take the masters' majority.
-    Crash,
-    /// Several nodes do so at once, possibly all.
-    CrashMany,
-    /// Up to half of the machines are cut off.
-    Partition,
-    /// Up to 30 % of messages are lost.
-    PacketLoss,
-    /// Long and uneven delays.
-    Latency,
-    /// Gossip is lost or arrives twice.
-    GossipLoss,
-    /// A machine's connections are reset.
-    Disconnect,
-    /// A node's network component fails.
-    NetworkFailure,
-    /// A supervised component panics or is dropped.
-    Component,
-    /// A disk fails to sync.
-    SyncFailure,
-    /// A machine's messages are slow.
-    SlowNetwork,
-    /// A master's Raft log is slow.
-    SlowLog,
-    /// A wall clock is wrong by up to two minutes, or drifts.
-    Clock,
-    /// A component that writes fails repeatedly while its disk is slow.
-    Restarts,
-    /// Garbage collection runs, sometimes on a slow disk.
-    Gc,
-    /// A node is paused.
-    Freeze,
-    /// Two masters don't reach each other.
-    CutLink,
-    /// A component's background task panics or stalls.
-    Task,
-}
 
 /// Each kind, and how often a mix has it, in a thousand.
 const LIKELIHOODS: [(RandomKind, u32); 18] = [

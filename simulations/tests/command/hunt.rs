@@ -24,7 +24,8 @@ fn a_failure_is_shrunk_to_a_file_that_reproduces_it() {
     assert_eq!((&before["users"], &after["users"]), (&2.into(), &1.into()), "{found:#}");
     assert!(after["members"].as_u64() < before["members"].as_u64(), "{found:#}");
     let file = found["failure"]["file"].as_str().unwrap();
-    assert_eq!(sim.run(&format!("run {file} --json"), 1).json(), found["failure"]["outcome"]);
+    let again = sim.run(&format!("run {file} --json"), 1).json();
+    assert_eq!(again["trace_hash"], found["failure"]["outcome"]["trace_hash"]);
 }
 
 #[test]

@@ -26,14 +26,16 @@ fn a_shipped_scenario_passes_replays_and_has_a_report() {
 fn each_expectation_can_fail_and_says_why() {
     let sim = Sim::with(
         "
-cluster: { masters: 3, workers: 3 }
+cluster: { masters: 3, workers: 3, spares: 1 }
 duration: 10s
 final_checks: false
 workload:
-  - { kind: preload, count: 7, replicas: 1 }
+  - { kind: preload, count: 30, size: 1KiB, replicas: 1 }
   - { kind: reads, every: 1s, via: w1 }
 faults:
   - { kind: crash, members: [leader, w1], at: 2s }
+actions:
+  - { kind: join, members: s1 }
 expect:
   unavailable_pins: 0
   leader_within: 1ms
@@ -49,7 +51,7 @@ expect:
     let ran = sim.run("run scenario.yaml --json", 1);
     let verdicts = ran.json()["expectations"].as_array().unwrap().clone();
     assert_eq!(verdicts.iter().filter(|it| it["held"] == false).count(), 9, "{verdicts:#?}");
-    assert_eq!(ran.verdicts("failed_requests")[0]["detail"], "8 of 10 failed");
+    assert_eq!(ran.verdicts("failed_requests")[0]["detail"], "8 of 11 failed");
     // The wait is followed beyond the duration, until it is too long.
     let repair = &ran.verdicts("repaired_within")[0];
     assert!(measured(repair) > Time(15_000), "{repair}");
