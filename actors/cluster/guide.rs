@@ -92,8 +92,11 @@ impl Guide {
     /// Whom to ask for the leader after so many tries; it may be this node.
     pub fn for_leader(&self, tries: u32) -> Option<NodeId> {
         self.leader();
-        let others = self.other_masters();
-        self.whom.read(|whom| whom.for_leader(self.now_ms(), &others, tries))
+        // Listing the masters reads every member, and each heartbeat comes here.
+        self.whom.read(|whom| whom.trusted_leader(self.now_ms(), tries)).or_else(|| {
+            let others = self.other_masters();
+            self.whom.read(|whom| whom.for_leader(self.now_ms(), &others, tries))
+        })
     }
 
     /// Which other master to ask after so many tries.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ipfs_kit_core::connections;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::RaftStanding;
-use ipfs_kit_core::quorum::{Facts, NoQuorum, judge};
+use ipfs_kit_core::quorum::{Facts, NoQuorum, is_recent, judge};
 use tokio::time::Instant;
 
 use crate::consensus::ConsensusHandle;
@@ -43,17 +43,19 @@ impl Outlook {
             return Ok(());
         }
         let heard = self.session.read(|session| session.map(|session| session.at));
+        let unled_ms = heard.unwrap_or(self.since).elapsed().as_millis() as u64;
+        let interval_ms = self.interval.as_millis() as u64;
+        // Saves reading every member and connection.
+        if is_recent(unled_ms, interval_ms) {
+            return Ok(());
+        }
         let connected = self.peers.connected();
         let is_reached = |node| node == self.node || connected.contains(&node);
         let voters = self.view.read(|view| {
             let voters = view.members().values().filter(|m| m.raft == RaftStanding::Voter);
             voters.map(|member| (member.id, is_reached(member.id))).collect()
         });
-        judge(&Facts {
-            voters,
-            unled_ms: heard.unwrap_or(self.since).elapsed().as_millis() as u64,
-            interval_ms: self.interval.as_millis() as u64,
-        })
+        judge(&Facts { voters, unled_ms, interval_ms })
     }
 
     /// Members that are not heard of now and do not count as lost yet: by the leader's word, and without one

@@ -24,6 +24,9 @@ const BULK_PINNING: u32 = 300;
 const CLOCK_JUMPS: u32 = 400;
 const OPERATOR: u32 = 700;
 const REBALANCING: u32 = 500;
+/// Likewise the users whose histories are checked for linearizability, who make most of a seed's requests.
+const SHARED_PINS: u32 = 400;
+const SHARED_FILES: u32 = 400;
 
 /// What the seed does not decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,10 +74,10 @@ impl Story {
             (WorkloadKind::RandomPins, 3),
             (WorkloadKind::RandomTasks, 1),
             (WorkloadKind::RandomIndex, 1),
-            (WorkloadKind::SharedPins, 2),
+            (WorkloadKind::SharedPins, if rng.chance(SHARED_PINS) { 2 } else { 0 }),
             // An abandoned write is cleaned up by expiry, which waits after a clock jump.
             (WorkloadKind::RandomFiles, if has_jump { 0 } else { 3 }),
-            (WorkloadKind::SharedFiles, if has_jump { 0 } else { 2 }),
+            (WorkloadKind::SharedFiles, if !has_jump && rng.chance(SHARED_FILES) { 2 } else { 0 }),
             (WorkloadKind::RandomOperator, rng.chance(OPERATOR).into()),
             (WorkloadKind::RandomRebalancing, rng.chance(REBALANCING).into()),
         ];

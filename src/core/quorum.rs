@@ -62,5 +62,10 @@ pub fn judge(facts: &Facts) -> Result<(), NoQuorum> {
     Err(NoQuorum { voters, missing, unled_ms: facts.unled_ms })
 }
 
+/// Whether a leader was heard so recently that [`judge`] finds a quorum, whoever is reached.
+pub fn is_recent(unled_ms: u64, interval_ms: u64) -> bool {
+    unled_ms <= ELECTION_INTERVALS.min(SILENT_INTERVALS).saturating_mul(interval_ms)
+}
+
 #[cfg(test)]
 mod tests;

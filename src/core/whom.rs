@@ -76,9 +76,14 @@ impl Whom {
 
     /// Whom to ask for the leader after so many tries: it, or a master that passes on. It may be this node.
     pub fn for_leader(&self, now_ms: u64, others: &[NodeId], tries: u32) -> Option<NodeId> {
-        let doubts = tries % DOUBT_TRIES == DOUBT_TRIES - 1;
-        let trusted = self.leader.filter(|leader| self.is_silent(now_ms, *leader) == doubts);
+        let trusted = self.trusted_leader(now_ms, tries);
         trusted.or_else(|| self.for_master(now_ms, others, tries)).or(self.leader)
+    }
+
+    /// The answer of [`Whom::for_leader`] if it does not depend on the other masters.
+    pub fn trusted_leader(&self, now_ms: u64, tries: u32) -> Option<NodeId> {
+        let doubts = tries % DOUBT_TRIES == DOUBT_TRIES - 1;
+        self.leader.filter(|leader| self.is_silent(now_ms, *leader) == doubts)
     }
 
     /// Which of the other masters to ask after so many tries, those that were silent last. The leader has the most to do,
