@@ -138,7 +138,7 @@ fn latencies(one: Option<Time>, other: Option<Time>) -> Result<(), String> {
 fn settings(settings: &Settings) -> Result<(), Mistake> {
     for (name, value) in settings {
         let info = KEYS.iter().find(|info| info.name == name).ok_or_else(|| {
-            format!("{name:?} is not a cluster setting; `ipfs-kit cluster config` lists them")
+            format!("{name:?} is not a cluster setting; `ipfs-kit cluster config get` lists them")
         });
         let parsed = info.and_then(|it| it.parse(&value.0).map_err(|why| format!("{name}: {why}")));
         at(value, parsed.map(drop))?;
