@@ -300,12 +300,12 @@ impl Checkers {
         {
             found.push(violation("ACTOR-4", format!("{name}{path}: {}", cause.text)));
         }
-        if let Some(mailbox) = node.mailbox {
-            if mailbox.depth > mailbox.capacity {
-                let (depth, capacity) = (mailbox.depth, mailbox.capacity);
-                let detail = format!("{name}{path} holds {depth} messages, at most {capacity}");
-                found.push(violation("ACTOR-2", detail));
-            }
+        if let Some(mailbox) = node.mailbox
+            && mailbox.depth > mailbox.capacity
+        {
+            let (depth, capacity) = (mailbox.depth, mailbox.capacity);
+            let detail = format!("{name}{path} holds {depth} messages, at most {capacity}");
+            found.push(violation("ACTOR-2", detail));
         }
         if let (Some(count), Some(limit)) = (node.restarts_in_window, node.restarts_limit)
             && count > limit
