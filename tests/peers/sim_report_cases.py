@@ -115,7 +115,7 @@ def a_run_that_passes(network: Network) -> None:
     tab.drag(0.25, 0.5)
     assert 0.2 < (tab.cursor("max") - tab.cursor("min")) / length < 0.3
     tab.click("Whole run")
-    tab.see("setup", ".phases")
+    tab.see("final checks", ".phases")
     tab.move_cursor("End")
     assert (tab.cursor("min"), tab.cursor("now")) == (0, outcome["ended_ms"])
     tab.assert_self_contained()
@@ -135,7 +135,9 @@ def an_unmet_expectation(network: Network) -> None:
         tab.click("", ".expectations tr:has(.bad) button")
         assert tab.cursor("now") == verdict["at_ms"]
     tab.assert_self_contained()
-    assert tab.download("Download", "scenario.yaml").decode() == text
+    downloaded = scenario_file(network, tab.download("Download", "scenario.yaml").decode())
+    again = subprocess.run([network.options.program, "run", downloaded, "--json"], capture_output=True, check=False)
+    assert json.loads(again.stdout)["trace_hash"] == tab.data["outcome"]["trace_hash"]
 
 
 def a_violation_during_setup(network: Network) -> None:
