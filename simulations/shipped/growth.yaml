@@ -2,7 +2,7 @@ description: Two workers join a cluster of three, and rebalancing gives them the
 cluster: { masters: 3, workers: 3, spares: 2 }
 duration: 1m
 workload:
-  - { kind: preload, count: 100, size: 4KiB }
+  - { kind: preload, count: 100, size: 64KiB }
   - { kind: reads, every: 1s }
 actions:
   - { kind: join, members: spares, at: 5s }
