@@ -81,7 +81,7 @@ impl Scenario {
         if user.kind.keys().0.is_empty() && so_far.iter().filter(is_same).count() > 1 {
             let has_streams = user.kind.keys().1.contains(&"stream");
             let remedy = if has_streams { "give each its own stream" } else { "remove one" };
-            return Err(format!("{name} is there twice; {remedy}"));
+            return Err(format!("{name} is listed twice; {remedy}"));
         }
         let adds = |it: &Workload| matches!(it.kind, WorkloadKind::Preload | WorkloadKind::Adds);
         if matches!(user.kind, WorkloadKind::Pins | WorkloadKind::Reads) {
