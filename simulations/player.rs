@@ -49,6 +49,7 @@ pub async fn play(scenario: &Scenario, seed: u64, trace: Trace, has_timeline: bo
     outcome.passed = outcome.violations.is_empty() && outcome.expectations.iter().all(|it| it.held);
     (outcome.trace_hash, outcome.events) = (trace.hash(), trace.events());
     outcome.ended_ms = trace.now_ms();
+    trace.stop_printing();
     count(&stage, scenario, &mut outcome.statistics);
     if let Some(recorder) = stage.recorder.take() {
         outcome.timeline = recorder.finish(&stage.cluster.borrow());

@@ -218,6 +218,14 @@ impl Trace {
         std::mem::take(&mut self.inner().recording)
     }
 
+    /// Prints no more lines. The nodes are dropped after the runtime, so their last events have no virtual time.
+    pub fn stop_printing(&self) {
+        let lines = &mut self.inner().lines;
+        if matches!(lines, Lines::Print) {
+            *lines = Lines::Recent;
+        }
+    }
+
     /// Where this run left the path of the one it is compared with.
     #[must_use]
     pub fn divergence(&self) -> Option<Divergence> {
