@@ -22,6 +22,7 @@ use crate::supervision::{Fence, as_caller};
 
 pub mod jobs;
 pub mod network;
+pub mod remote;
 pub mod swarm;
 
 pub use network::{

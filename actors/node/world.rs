@@ -18,6 +18,7 @@ use crate::names::Naming;
 use crate::node::journal::JournalError;
 use crate::node::service::MakeService;
 use crate::ports::jobs::Jobs;
+use crate::ports::remote::RemoteClients;
 use crate::ports::{Clock, Entrance, Entropy, Executor, Machine, Network, Peers, Webhook};
 use crate::supervision::{ChildSpec, SpecError};
 
@@ -43,6 +44,8 @@ pub struct World {
     pub announce: Announce,
     /// Where this node sends alerts.
     pub webhooks: Vec<Arc<dyn Webhook>>,
+    /// Clients for the remotes, with this node's credentials.
+    pub remote_clients: Arc<dyn RemoteClients>,
     /// IPNS keys and DNSLink.
     pub naming: Naming,
     /// How the node joins a cluster while it runs, if it is alone.

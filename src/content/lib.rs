@@ -18,6 +18,7 @@ pub mod limits;
 pub mod links;
 pub mod mfs;
 pub mod name;
+pub mod pack;
 pub mod path;
 pub mod printable;
 pub mod profile;

@@ -188,6 +188,7 @@ codes! {
     Protocol: "E_PROTOCOL", Failure, "the node's response could not be parsed; versions may differ";
     Quota: "E_QUOTA", Conflict, "the user's quota would be exceeded";
     Read: "E_READ", Failure, "the upload ended prematurely";
+    Remote: "E_REMOTE", Failure, later, "a remote is unreachable, refuses the request or returned wrong data";
     Replication: "E_REPLICATION", Degraded, later, "committed, but too few replicas could be created";
     Source: "E_SOURCE", Failure, "a local file changed or became unreadable after it was listed";
     Start: "E_START", Failure, "the node failed to start, or stopped after a fatal error";

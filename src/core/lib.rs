@@ -24,6 +24,7 @@
 //! exchange of blocks with IPFS peers, [`following`] the pins that follow a name, and [`files`] the commits of mutable
 //! files. [`event`] is what commits change, for users, and [`alert`] what needs an operator.
 //! [`rebalance`] moves replicas to where they should be, and [`explain`] says why they are where they are.
+//! [`remote`] keeps copies of pins outside the cluster.
 
 pub mod access;
 pub mod accounts;
@@ -75,6 +76,7 @@ pub mod query;
 pub mod quorum;
 pub mod rebalance;
 pub mod records;
+pub mod remote;
 pub mod replication;
 pub mod restart;
 pub mod restored;

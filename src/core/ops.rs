@@ -46,6 +46,7 @@ mod programs;
 mod raft;
 mod reach;
 mod rebalance;
+mod remotes;
 mod roles;
 mod route;
 mod schema;
@@ -129,6 +130,14 @@ pub use reach::{ClockAnswer, Dial, ProbeAnswer, ProbeRequest, Reach, ReachList};
 pub use rebalance::{
     MemberBalance, MemberExplanation, MoveTotal, PinExplanation, PlacementReason, RebalancePlan,
     RebalanceStatus, RebalanceWait,
+};
+pub use remotes::{
+    BlockLocation, DamagedPack, FailingPin, PinArchiveRequest, ReconcileAction, RemoteAddRequest,
+    RemoteBackedUp, RemoteBytes, RemoteChecked, RemoteCids, RemoteCopyInfo, RemoteCopyState,
+    RemoteList, RemoteLocations, RemoteOptions, RemotePack, RemoteProbeResult, RemoteRangeRequest,
+    RemoteReconcileRequest, RemoteReconciled, RemoteRequest, RemoteSetRequest,
+    RemoteSuspectRequest, RemoteUsage, RemoteUsageList, RemoteVerified, RemoteVerifyRequest,
+    UnknownPack,
 };
 pub use roles::{NodeSketch, RoleAdvice, RoleFit, RoleInfo, RoleList, RoleShowRequest};
 pub use route::{Erased, Route, StreamRoute, ToRoute, undeclared};

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::later;
+use super::remotes::RemoteCopyInfo;
 use crate::claim::{ClaimId, Owner};
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
@@ -58,6 +59,10 @@ pub struct PinInfo {
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "bool")]
     pub direct: bool,
+    /// Its copies on the remotes that its claims name. An archived pin has these, and a target of 0 replicas.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "Vec<RemoteCopyInfo>")]
+    pub remotes: Vec<RemoteCopyInfo>,
 }
 
 /// One owner's request to keep a root pinned.

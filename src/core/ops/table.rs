@@ -18,6 +18,7 @@ use super::names::*;
 use super::overview::{LeaderReadings, Overview};
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
 use super::rebalance::*;
+use super::remotes::*;
 use super::swarm::*;
 use super::users::*;
 use super::{
@@ -38,6 +39,7 @@ use super::{
 use crate::cache::figures::{Amount, CacheFigures};
 use crate::health::NodeHealth;
 use crate::metrics::NodeMetrics;
+use crate::remote::Remote;
 use crate::setting::LeecherLimits;
 use crate::task::spec::TaskSpec;
 
@@ -50,6 +52,7 @@ mod monitoring;
 mod names;
 mod network;
 mod pins;
+mod remotes;
 mod tasks;
 mod users;
 
@@ -67,6 +70,7 @@ const NAME: &str = r#"{"name":"k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj
 const FOLLOWED: &str = r#"{"path":"/ipns/example.com"}"#;
 const NODE: &str = r#"{"node":"n2"}"#;
 const PEER: &str = r#"{"peer":"12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"}"#;
+const REMOTE: &str = r#"{"name":"offsite"}"#;
 const TOPIC: &str = r#"{"topic":"news"}"#;
 const USER: &str = r#"{"name":"alice"}"#;
 const TASK: &str = r#"{"id":1}"#;
@@ -101,7 +105,7 @@ macro_rules! gather {
 }
 
 gather! {
-    ([cluster content files index members monitoring names network pins tasks users] [] [])
+    ([cluster content files index members monitoring names network pins remotes tasks users] [] [])
     unary {}
     streamed {}
 }

@@ -1,0 +1,104 @@
+//! Storage outside the cluster: S3, pinning services and Storacha.
+//!
+//! Every request is limited in time and in the size of its response, and is retried only briefly. Nothing that a remote
+//! returns is trusted: the caller verifies it. The futures may be polled on any thread, and dropping one cancels it.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, FutureExt, ready};
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::pack::Entry;
+use ipfs_kit_core::remote::objects::RemoteObject;
+use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault};
+
+/// Objects in one page of a listing.
+pub const LISTED_MAX: usize = 1000;
+
+/// The result of a request to a remote.
+pub type Reply<'a, T> = BoxFuture<'a, Result<T, RemoteError>>;
+
+/// Makes clients with this node's credentials.
+pub trait RemoteClients: Send + Sync {
+    /// A client, without any request to the remote. It is cheap to call for each use, and notices changed credentials
+    /// within seconds. `Ok(None)`: this node has no credentials for the remote.
+    fn open<'a>(&'a self, remote: &'a Remote) -> Reply<'a, Option<Arc<dyn RemoteClient>>>;
+}
+
+/// An object in a listing.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ListedObject {
+    /// Its name below the remote's prefix, with the directory.
+    pub name: String,
+    /// Its size.
+    pub bytes: u64,
+}
+
+/// A root for a remote that keeps a list of them.
+#[derive(Clone, Debug)]
+pub struct Registration {
+    /// The root CID of the DAG.
+    pub root: Cid,
+    /// Pinning services: multiaddrs of peers that serve the content.
+    pub origins: Vec<String>,
+    /// Storacha: the packs that have the DAG's blocks, each with those blocks.
+    pub shards: Vec<(RemoteObject, Vec<Entry>)>,
+}
+
+/// How far a registration is.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Registered {
+    /// The remote is still fetching the content. Registering again shows how far it is.
+    Pending,
+    /// The remote has the content.
+    Done {
+        /// What [`RemoteClient::unregister`] needs besides the root; at most 256 bytes, and may be empty.
+        handle: String,
+    },
+}
+
+fn unsupported<'a, T: Send + 'a>(what: &str) -> Reply<'a, T> {
+    ready(Err(RemoteError::new(RemoteFault::Refused, format!("this kind of remote cannot {what}"))))
+        .boxed()
+}
+
+/// One remote. S3 has objects, a pinning service has roots, and Storacha has both.
+pub trait RemoteClient: Send + Sync {
+    /// Makes every kind of request that the remote is used with, as far as that leaves nothing behind.
+    fn check(&self) -> Reply<'_, ()>;
+
+    /// Stores an object durably. For a blob, it returns the URL from which it can be read.
+    fn put<'a>(&'a self, _object: &'a RemoteObject, _bytes: Bytes) -> Reply<'a, Option<String>> {
+        unsupported("store objects")
+    }
+
+    /// Exactly the bytes of a range, which is not empty. An absent object is [`RemoteFault::Missing`], and one that is
+    /// too short [`RemoteFault::Corrupt`]. No other failure has these faults.
+    fn get<'a>(&'a self, _object: &'a RemoteObject, _range: Range<u64>) -> Reply<'a, Bytes> {
+        unsupported("read objects")
+    }
+
+    /// The first [`LISTED_MAX`] objects in a directory whose names come after `after`, in the order of their names.
+    /// Fewer mean that there are no more.
+    fn list<'a>(&'a self, _directory: &'a str, _after: &'a str) -> Reply<'a, Vec<ListedObject>> {
+        unsupported("list objects")
+    }
+
+    /// Deletes an object; it is no error if there is none.
+    fn delete<'a>(&'a self, _object: &'a RemoteObject) -> Reply<'a, ()> {
+        unsupported("delete objects")
+    }
+
+    /// Has the remote list a root. Repeating it makes no second entry. If a pinning service has failed to fetch the
+    /// content, its entry is removed and the fault is [`RemoteFault::Refused`].
+    fn register(&self, _registration: Registration) -> Reply<'_, Registered> {
+        unsupported("list roots")
+    }
+
+    /// Removes a root's entry, but no pack; it is no error if there is none. `handle` is empty if the registration was
+    /// never completed.
+    fn unregister<'a>(&'a self, _root: Cid, _handle: &'a str) -> Reply<'a, ()> {
+        unsupported("list roots")
+    }
+}

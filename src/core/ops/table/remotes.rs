@@ -1,0 +1,62 @@
+//! Operations on remotes and archived pins.
+
+macro_rules! rows {
+    ($gathered:tt) => {
+        gather! {
+            $gathered
+            unary {
+                /// release a pin's replicas once it has a verified copy on a remote
+                PinArchive = "pin.archive" [Members, Cluster, Leader] Admin + Audited:
+                    PinArchiveRequest => PinInfo, CID;
+                /// give an archived pin its replicas back
+                PinRestore = "pin.restore" [Members, Cluster, Leader] Admin + Audited:
+                    CidRequest => PinInfo, CID;
+                /// add a remote: an S3 bucket, a pinning service or a Storacha space
+                RemoteAdd = "remote.add" [Everyone, Node, Leader] Admin + Audited:
+                    RemoteAddRequest => Remote, r#"{"name":"offsite","url":"s3://bucket"}"#;
+                /// store a backup of the cluster state on a remote now
+                RemoteBackup = "remote.backup" [Masters, Cluster, Leader] Admin + Audited:
+                    RemoteRequest => RemoteBackedUp, REMOTE;
+                /// write, read and delete a probe on a remote, from every master
+                RemoteCheck = "remote.check" [Everyone, Node, Local] Admin:
+                    RemoteRequest => RemoteChecked, REMOTE;
+                /// find blocks in the packs of the remotes
+                RemoteLocate = "remote.locate" [Everyone, Node, AnyMaster, Internal]:
+                    RemoteCids => RemoteLocations, r#"{"cids":[]}"#;
+                /// list the remotes
+                RemoteLs = "remote.ls" [Everyone, Node, Master] Admin:
+                    Nothing => RemoteList, "{}";
+                /// check a remote from one member
+                RemoteProbe = "remote.probe" [Members, Cluster, Any, Internal]:
+                    RemoteRequest => RemoteProbeResult, REMOTE;
+                /// read a range of a pack for a member without credentials
+                RemoteRange = "remote.range" [Everyone, Cluster, AnyMaster, Internal]:
+                    RemoteRangeRequest => RemoteBytes, r#"{"name":"offsite","pack":1,"offset":0,"len":1}"#;
+                /// report the roots that were read, which keeps them from being archived
+                RemoteReads = "remote.reads" [Everyone, Cluster, Leader, Internal]:
+                    RemoteCids => Nothing, r#"{"cids":[]}"#;
+                /// list, adopt or delete the packs that the state does not know (paginated)
+                RemoteReconcile = "remote.reconcile" [Everyone, Node, Leader] Admin + Audited:
+                    RemoteReconcileRequest => RemoteReconciled, REMOTE;
+                /// remove a remote; nothing is deleted there
+                RemoteRm = "remote.rm" [Everyone, Node, Leader] Admin + Audited:
+                    RemoteRequest => Remote, REMOTE;
+                /// change a remote's options
+                RemoteSet = "remote.set" [Everyone, Node, Leader] Admin + Audited:
+                    RemoteSetRequest => Remote, r#"{"name":"offsite","options":{"is_default":true}}"#;
+                /// show what each remote holds, what is pending, and what fails
+                RemoteStatus = "remote.status" [Everyone, Node, Leader] Admin:
+                    Nothing => RemoteUsageList, "{}";
+                /// have the leader verify a pack that could not be read
+                RemoteSuspect = "remote.suspect" [Everyone, Node, Leader, Internal]:
+                    RemoteSuspectRequest => Nothing, r#"{"name":"offsite","pack":1}"#;
+                /// read a remote's packs and verify every block (paginated)
+                RemoteVerify = "remote.verify" [Everyone, Node, Leader] Admin:
+                    RemoteVerifyRequest => RemoteVerified, REMOTE;
+            }
+            streamed {}
+        }
+    };
+}
+
+pub(super) use rows;

@@ -1,0 +1,79 @@
+//! The objects on a remote, and their names below its prefix.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The directory of the packs.
+pub const PACKS: &str = "packs";
+/// The directory of the backups of the cluster state.
+pub const BACKUPS: &str = "backups";
+const INDEXES: &str = "indexes";
+
+/// A pack's random number. It is never reused, so a late deletion cannot hit a newer pack with the same content.
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug, JsonSchema,
+)]
+#[serde(transparent)]
+pub struct PackId(pub u64);
+
+impl fmt::Display for PackId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+impl PackId {
+    /// The name of the pack. Names sort like the numbers.
+    pub fn pack_name(self) -> String {
+        format!("{PACKS}/{self}.car")
+    }
+
+    /// The name of its index.
+    pub fn index_name(self) -> String {
+        format!("{INDEXES}/{self}.idx")
+    }
+
+    /// The pack that has this name.
+    pub fn from_name(name: &str) -> Option<Self> {
+        let digits = name.strip_prefix(PACKS)?.strip_prefix('/')?.strip_suffix(".car")?;
+        u64::from_str_radix(digits, 16).ok().map(Self).filter(|id| id.pack_name() == name)
+    }
+}
+
+/// The name of a backup that was taken at this cluster time. Names sort by time.
+pub fn backup_name(at_ms: u64) -> String {
+    format!("{BACKUPS}/{at_ms:016}.backup")
+}
+
+/// The time of the backup that has this name.
+pub fn backup_time_ms(name: &str) -> Option<u64> {
+    let digits = name.strip_prefix(BACKUPS)?.strip_prefix('/')?.strip_suffix(".backup")?;
+    digits.parse().ok().filter(|at_ms| backup_name(*at_ms) == name)
+}
+
+/// How a remote that addresses objects by their content knows one.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct Blob {
+    /// The SHA2-256 of its bytes.
+    pub digest: [u8; 32],
+    /// Where it can be read; empty until it is stored.
+    pub url: String,
+}
+
+/// An object on a remote.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+pub struct RemoteObject {
+    /// Its name below the remote's prefix.
+    pub name: String,
+    /// Only for Storacha.
+    pub blob: Option<Blob>,
+}
+
+impl RemoteObject {
+    /// An object that its name identifies.
+    pub fn named(name: String) -> Self {
+        Self { name, blob: None }
+    }
+}
