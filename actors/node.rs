@@ -23,6 +23,7 @@ mod listeners;
 mod member_part;
 pub mod membership;
 pub mod own_records;
+pub mod own_remotes;
 mod parts;
 mod refs;
 mod registry;

@@ -82,6 +82,8 @@ impl Operations {
             // Before anything is read and stored for nothing.
             check_reserved(&options.metadata)?;
             self.check_quorum()?;
+            let replicas = options.replicas_max.or(options.replicas_min);
+            self.check_remotes_of_add(&options.metadata, replicas).await?;
         }
         let flight = self.parts.flights.begin();
         let import = Import { source, plan, events: events.clone() };
@@ -120,7 +122,7 @@ impl Operations {
     /// stay, and the store's shell looks after the leases.
     pub(super) async fn keep(
         &self,
-        wishes: Vec<Wish>,
+        mut wishes: Vec<Wish>,
         ack: Ack,
         flight: Flight,
         events: &mpsc::Sender<AddEvent>,
@@ -128,7 +130,11 @@ impl Operations {
     ) -> Result<Vec<Kept>, Failure> {
         let mut leases = Vec::new();
         if self.parts.cluster.is_none() {
-            wishes.iter().try_for_each(|wish| self.check_not_denied(&wish.cid))?;
+            for wish in &mut wishes {
+                self.check_not_denied(&wish.cid)?;
+                let (metadata, replicas) = (std::mem::take(&mut wish.metadata), wish.replicas());
+                wish.metadata = self.own_remote_marks(metadata, false, replicas)?;
+            }
         }
         for wish in &wishes {
             leases.push(self.lease(&wish.cid).await?);
@@ -150,41 +156,59 @@ impl Operations {
             // Before the first copies can be there.
             let news = cluster.pin_news.wait_for(&wish.cid);
             let claim = Awaited { owner: self.owner(caller)?, name: wish.name.clone(), news };
+            let is_archived = wish.replicas() == Some(0);
             let pin = self.ask_for::<ops::PinAdd>(wish.into_request(&cluster), caller).await?;
             claim.news.knows(pin.revision);
             // A slow listener misses a step, not the result.
             let _ = events.try_send(AddEvent::Committed { index: pin.revision });
-            pins.push((pin, claim));
+            pins.push((pin, claim, is_archived));
         }
         // From here on the pins speak for the leases.
         drop(flight);
         let mut kept = Vec::new();
-        for ((pin, claim), lease) in pins.into_iter().zip(leases) {
-            let index = Some(pin.revision);
-            // Now, because later looks at the pin include the claims that the caller may not see.
-            let claims_beside = pin.claim_count.saturating_sub(1);
-            let (pin, shown) = match ack {
-                Ack::Replicated => self.wait_for_true_copies(pin, &claim, events).await?,
-                Ack::Local if pin.durable_copies() == 0 => (pin, Shown::NotAll(0)),
-                Ack::Local => {
-                    let shown = self.holders_show(&pin).await;
-                    (pin, shown)
-                }
-            };
-            // With no copy so far, or none that was shown, the lease stays until there is one, see the store's shell.
-            if shown == Shown::All {
-                self.release(lease).await;
+        for ((pin, claim, is_archived), lease) in pins.into_iter().zip(leases) {
+            let mut one = self.wait_until_kept(pin.clone(), &claim, lease, ack, events).await?;
+            if is_archived && ack == Ack::Replicated {
+                self.wait_until_archived(pin, (claim.owner, &claim.name), events).await?;
+                (one.copies, one.unverified, one.needed) = (0, 0, 0);
             }
-            let (copies, (_, needed, _)) = (pin.durable_copies(), claim.stands(&pin));
-            let unverified = match shown {
-                Shown::All => 0,
-                Shown::NotAll(count) => count,
-                // Only with `Ack::Local`, which does not wait for the replacement.
-                Shown::Untrue => 1,
-            };
-            kept.push(Kept { copies, unverified, needed, index, claims_beside });
+            kept.push(one);
         }
         Ok(kept)
+    }
+
+    /// Waits for the replicas that `ack` asks for, and ends the lease if the pin can do without it.
+    async fn wait_until_kept(
+        &self,
+        pin: PinInfo,
+        claim: &Awaited,
+        lease: LeaseId,
+        ack: Ack,
+        events: &mpsc::Sender<AddEvent>,
+    ) -> Result<Kept, Failure> {
+        let index = Some(pin.revision);
+        // Now, because later looks at the pin include the claims that the caller may not see.
+        let claims_beside = pin.claim_count.saturating_sub(1);
+        let (pin, shown) = match ack {
+            Ack::Replicated => self.wait_for_true_copies(pin, claim, events).await?,
+            Ack::Local if pin.durable_copies() == 0 => (pin, Shown::NotAll(0)),
+            Ack::Local => {
+                let shown = self.holders_show(&pin).await;
+                (pin, shown)
+            }
+        };
+        // With no copy so far, or none that was shown, the lease stays until there is one, see the store's shell.
+        if shown == Shown::All {
+            self.release(lease).await;
+        }
+        let (copies, (_, needed, _)) = (pin.durable_copies(), claim.stands(&pin));
+        let unverified = match shown {
+            Shown::All => 0,
+            Shown::NotAll(count) => count,
+            // Only with `Ack::Local`, which does not wait for the replacement.
+            Shown::Untrue => 1,
+        };
+        Ok(Kept { copies, unverified, needed, index, claims_beside })
     }
 
     /// What the leases of some roots are good for, in their order.
@@ -314,6 +338,10 @@ pub(super) struct Wish {
 }
 
 impl Wish {
+    fn replicas(&self) -> Option<u16> {
+        self.replicas_max.or(self.replicas_min)
+    }
+
     fn into_request(self, cluster: &Cluster) -> PinAddRequest {
         PinAddRequest {
             cid: self.cid,

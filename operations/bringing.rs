@@ -14,6 +14,7 @@ use ipfs_kit_core::ops::{
     self, CidRequest, Line, PathRequest, PinAddRequest, PinInfo, PinsAddRequest, PinsStatusRequest,
 };
 use ipfs_kit_core::pin::direct;
+use ipfs_kit_core::remote::marks;
 use ipfs_kit_core::restart::RestartPolicy;
 
 use super::Operations;
@@ -122,6 +123,8 @@ impl Operations {
     ) -> PinAddRequest {
         // Older versions stored invalid depths and took them for the default. The cluster would refuse the pin for ever.
         label.metadata.retain(|key, value| key != DEPTH_KEY || is_depth(value));
+        // The remotes of a standalone node are not the cluster's.
+        label.metadata.retain(|key, _| !marks::is_mark(key));
         // What is no file and no folder can be kept as well.
         let stat = self.content_stat(PathRequest { path: cid.to_string() }).await.ok();
         PinAddRequest {

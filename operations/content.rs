@@ -136,6 +136,7 @@ impl Operations {
 
     /// Where the blocks below a root come from.
     pub(super) async fn blocks_of(&self, root: Cid) -> Blocks {
+        self.note_read(&root.to_cid());
         let here = self.parts.blocks.has(root.to_cid());
         let sources = if here { Vec::new() } else { self.sources(root).await };
         let (ipfs, tiers) = (self.parts.ipfs.clone(), self.parts.tiers.clone());
@@ -266,6 +267,9 @@ pub(super) fn kind_name(kind: EntryKind) -> &'static str {
 pub(super) fn read_failure(error: &Error) -> Failure {
     let text = with_causes(error);
     match error {
+        Error::Find(FindError::NotFound { outside, .. }) if outside.has_remote_failed => {
+            failure(Code::Unavailable, text).hint("try again; `remote.status` shows what is wrong")
+        }
         Error::Find(FindError::NotFound { members, outside, .. })
             if members.silent > 0 || outside.is_uncertain() =>
         {

@@ -73,6 +73,7 @@ mod rebalance;
 mod records;
 mod refs;
 mod refusals;
+mod remotes;
 mod replica_progress;
 mod roles;
 mod service;
@@ -148,6 +149,8 @@ pub struct Operations {
     alerts: alerts::memory::Memory,
     /// Held while a plan of rebalancing is computed.
     rebalance_plan_lock: Mutex<()>,
+    /// The indexes of the remotes' packs, and what is failing.
+    remotes: remotes::memory::Memory,
 }
 
 impl Operations {
@@ -176,6 +179,7 @@ impl Operations {
             files: files::queue::Files::default(),
             alerts: alerts::memory::Memory::default(),
             rebalance_plan_lock: Mutex::new(()),
+            remotes: remotes::memory::Memory::default(),
         }
     }
 }

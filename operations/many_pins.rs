@@ -21,6 +21,7 @@ use ipfs_kit_core::state::ClusterState;
 
 use super::pins::{PassedOver, check_leecher_limits, place};
 use super::refusals::not_pinned;
+use super::remotes::claims::with_remotes;
 use super::{Caller, NOT_LEADER, Operations, failure, no_cluster, not_leader};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
@@ -47,7 +48,7 @@ impl Operations {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let member = caller.member.unwrap_or(cluster.node);
         self.measure_for_caller(caller).await;
-        let leecher = self.limiting_leecher(caller)?;
+        let (leecher, owner) = (self.limiting_leecher(caller)?, self.owner(caller)?);
         let _place = cluster.right_of_way.queue(member, request.pins.len()).await;
         let _time_base = self.time_base.read().await;
         let mut items: Vec<Option<Line<PinCommitted>>> = Vec::new();
@@ -65,9 +66,11 @@ impl Operations {
             let placed = consensus.state.read(|state| {
                 let mut fleet = Fleet::of(state);
                 let place = |(at, request)| {
-                    let wanted = self.wanted(request, state, now_ms).and_then(|wanted| {
-                        check_leecher_limits(state, leecher, &wanted.0).map(|()| wanted)
-                    });
+                    let request = with_remotes(state, request, owner);
+                    let wanted =
+                        request.and_then(|it| self.wanted(it, state, now_ms)).and_then(|wanted| {
+                            check_leecher_limits(state, leecher, &wanted.0).map(|()| wanted)
+                        });
                     (at, wanted.and_then(|wanted| placed(state, &mut fleet, wanted, &avoid)))
                 };
                 slice.into_iter().map(place).collect::<Vec<_>>()

@@ -133,10 +133,14 @@ impl Operations {
     pub(super) fn own_pin_info(&self, cid: Cid, label: Label) -> PinInfo {
         let missing = self.incomplete.read(|known| known.get(&cid).cloned());
         let is_stored = |block: &Cid| self.parts.blocks.has(block.to_cid());
-        if is_stored(&cid) && missing.as_ref().is_none_or(is_stored) {
-            return kept(cid, label);
+        let is_complete = is_stored(&cid) && missing.as_ref().is_none_or(is_stored);
+        let pin =
+            PinInfo { remotes: self.own_remote_copies(&cid, &label.metadata), ..kept(cid, label) };
+        if is_complete {
+            pin
+        } else {
+            PinInfo { status: PinStatusKind::Failed, replicas_live: 0, ..pin }
         }
-        PinInfo { status: PinStatusKind::Failed, replicas_live: 0, ..kept(cid, label) }
     }
 
     /// Writes down that a root is kept here until it is unpinned here. A pin that is there already is changed.
@@ -163,7 +167,9 @@ impl Operations {
         let created_ms =
             before.map_or_else(|| self.parts.clock.wall_ms(), |label| label.created_ms);
         let label = Label { name, metadata, created_ms };
-        holdings.hold_own(label, whole).await.map_err(|reason| {
+        let held = holdings.hold_own(label, whole).await;
+        self.own_pins_changed();
+        held.map_err(|reason| {
             failure(Code::Store, format!("can't persist the pin: {reason}")).hint(DISK_FAILED)
         })
     }
@@ -181,7 +187,9 @@ impl Operations {
     /// Writes down that a root is not kept for this node's own user any more.
     pub(super) async fn disown(&self, cid: &Cid) -> Result<(), Failure> {
         self.incomplete.write(|known| known.remove(cid));
-        self.parts.holdings.disown(cid).await.map_err(|reason| {
+        let disowned = self.parts.holdings.disown(cid).await;
+        self.own_pins_changed();
+        disowned.map_err(|reason| {
             failure(Code::Store, format!("can't persist the removal of the pin: {reason}"))
         })
     }
@@ -284,5 +292,6 @@ fn kept(cid: Cid, label: Label) -> PinInfo {
         claims: Vec::new(),
         constraint: Constraint::default(),
         claim_count: 1,
+        remotes: Vec::new(),
     }
 }

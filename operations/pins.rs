@@ -31,6 +31,7 @@ use tokio::time::Instant;
 
 use super::reach::ask;
 use super::refusals::{check_pinnable, check_reserved, not_pinned};
+use super::remotes::claims::with_remotes;
 use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
@@ -413,7 +414,9 @@ impl Handles<ops::PinAdd, Caller> for Operations {
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
         let is_marked_later = request.metadata.contains_key(PUBLIC_KEY)
             && consensus.state.read(|state| state.pins().contains_key(&cid));
+        let owner = self.owner(caller)?;
         let claim = consensus.state.read(|state| {
+            let request = with_remotes(state, request, owner)?;
             let (spec, constraint) = self.wanted(request, state, now_ms)?;
             check_leecher_limits(state, leecher, &spec)?;
             let mut fleet = Fleet::of(state);
@@ -423,7 +426,7 @@ impl Handles<ops::PinAdd, Caller> for Operations {
             place(state, &fleet, spec, constraint, &avoid)
         })?;
         let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
-            Op::Claim { owner: self.owner(caller)?, claims: vec![claim] }
+            Op::Claim { owner, claims: vec![claim] }
         } else {
             let Placed { spec, holders } = claim.placed;
             Op::Pin { spec, holders }

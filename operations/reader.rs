@@ -94,6 +94,10 @@ impl Reader for NodeReader {
         identity_data(cid).or_else(hot).or_else(cached)
     }
 
+    fn note_read(&self, root: &Cid) {
+        self.operations.note_read(root);
+    }
+
     fn stored_len(&self, cid: &Cid) -> Option<usize> {
         self.operations.parts.blocks.size(cid).map(|len| len as usize)
     }

@@ -15,6 +15,19 @@ use super::{Caller, Operations, failure};
 /// Bytes of values on one page of a list.
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
+pub(super) fn write_failure(error: WriteError) -> Failure {
+    match error {
+        WriteError::Refused(refusal) => refusal_failure(&refusal),
+        WriteError::Disk(error) if error.is_full() => {
+            failure(Code::Full, error.to_string()).hint("nothing was changed; free some disk space")
+        }
+        WriteError::Disk(error) => {
+            failure(Code::Store, error.to_string()).hint("nothing was changed")
+        }
+        WriteError::Stopping(_) => stopping(),
+    }
+}
+
 impl Operations {
     /// On a master or a standalone node: looks at the tables with everything that was acknowledged.
     pub(super) async fn read_records<R>(
@@ -71,15 +84,11 @@ impl Operations {
         table: TableId,
         writes: Vec<Write>,
     ) -> Result<(), Failure> {
-        self.parts.records.write(table, writes).await.map_err(|error| match error {
-            WriteError::Refused(refusal) => refusal_failure(&refusal),
-            WriteError::Disk(error) if error.is_full() => failure(Code::Full, error.to_string())
-                .hint("nothing was changed; free some disk space"),
-            WriteError::Disk(error) => {
-                failure(Code::Store, error.to_string()).hint("nothing was changed")
-            }
-            WriteError::Stopping(_) => stopping(),
-        })
+        let written = self.parts.records.write(table, writes).await;
+        if table == TableId::USER_CLAIMS {
+            self.own_pins_changed();
+        }
+        written.map_err(write_failure)
     }
 
     /// Offers the cluster what this node had as a standalone node. What it refuses stays in force here.

@@ -27,6 +27,7 @@ use ipfs_kit_supervision::ChildSpec;
 
 use super::{
     Caller, Operations, alerts, announcing, bringing, files, follows, handle, names, overview,
+    remotes,
 };
 
 /// The operations of a node, over its shells and the role that they run in now.
@@ -130,6 +131,10 @@ impl Service for Operations {
 
     fn recording_overview(self: Arc<Self>) -> ChildSpec {
         overview::task(self)
+    }
+
+    fn driving_remotes(self: Arc<Self>) -> ChildSpec {
+        remotes::driver::task(self)
     }
 
     fn committing_files(self: Arc<Self>) -> ChildSpec {

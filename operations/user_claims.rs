@@ -183,9 +183,11 @@ impl Operations {
 
     pub(super) async fn standalone_pin_add(
         &self,
-        request: PinAddRequest,
+        mut request: PinAddRequest,
         caller: Caller,
     ) -> Result<PinInfo, Failure> {
+        let replicas = request.replicas_max.or(request.replicas_min);
+        request.metadata = self.own_remote_marks(request.metadata, request.direct, replicas)?;
         let change = Change::pinned(&request.cid, &request.name);
         let pin = match caller.principal.user() {
             Some(user) => self.user_pin_add(request, user).await?,

@@ -27,6 +27,9 @@ pub trait Reader: Send + Sync {
     /// A block that is in memory or in the page cache. It never waits.
     fn at_hand(&self, cid: &Cid) -> Option<Bytes>;
 
+    /// Notes that a path below this root is read, which keeps its pin from being archived.
+    fn note_read(&self, _root: &Cid) {}
+
     /// The length of a block in this node's store.
     fn stored_len(&self, cid: &Cid) -> Option<usize>;
 

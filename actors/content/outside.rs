@@ -1,4 +1,4 @@
-//! The sources outside the cluster, for reads and pins alike: the configured gateways, and then the IPFS network.
+//! The sources outside the cluster, for reads and pins alike: its remotes, the configured gateways, and then the IPFS network.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,9 +15,11 @@ use crate::ports::swarm::Swarm;
 
 mod bitswap;
 mod providers;
+pub mod remotes;
 
 use bitswap::Bitswap;
 pub use providers::Providers;
+use remotes::Remotes;
 
 /// See the module. The default has no source.
 #[derive(Clone, Default)]
@@ -27,6 +29,8 @@ pub struct Outside {
     /// The DAGs on their way in, from here or from members.
     pub fetches: Fetches,
     providers: Providers,
+    /// Reads ask these separately, because they belong to the cluster.
+    pub remotes: Remotes,
 }
 
 /// Who was asked in vain for a block.
@@ -36,18 +40,22 @@ pub struct Missed {
     pub gateways: Asked,
     /// How long the IPFS network was waited for; `None` if it was not asked.
     pub network: Option<Duration>,
+    /// Whether a remote that may have it could not be read.
+    pub has_remote_failed: bool,
 }
 
 impl Missed {
     /// Whether a source that may have the block did not say so. The IPFS network never says that nobody has it.
     pub fn is_uncertain(&self) -> bool {
-        self.gateways.silent > 0 || self.network.is_some()
+        self.gateways.silent > 0 || self.network.is_some() || self.has_remote_failed
     }
 
-    /// The end of a sentence about the block, beginning with a semicolon; empty if the network was not asked.
+    /// The end of a sentence about the block, beginning with a semicolon; empty if there is nothing to say of the network
+    /// or a remote.
     pub fn network_text(&self) -> String {
         let text = |waited: Duration| format!("; no IPFS peer sent it in {} s", waited.as_secs());
-        self.network.map(text).unwrap_or_default()
+        let remote = if self.has_remote_failed { "; a remote could not be read" } else { "" };
+        remote.to_owned() + &self.network.map(text).unwrap_or_default()
     }
 }
 
@@ -76,7 +84,12 @@ impl Outside {
 
     /// Whether there is no source.
     pub fn is_empty(&self) -> bool {
-        self.gateways.is_empty() && self.bitswap.is_none()
+        !self.has_public_source() && self.remotes.is_empty()
+    }
+
+    /// Whether there are gateways or the IPFS network. That is fixed, whereas remotes come and go.
+    pub fn has_public_source(&self) -> bool {
+        !self.gateways.is_empty() || self.bitswap.is_some()
     }
 
     /// A sentence for each gateway that is not being asked now.
@@ -87,7 +100,7 @@ impl Outside {
     /// Those of these blocks that can be had, verified and in any order, and who lacked the first one.
     pub async fn blocks(&self, cids: &[Cid]) -> (Vec<(Cid, Bytes)>, Missed) {
         let (mut found, gateways) = self.gateways.blocks(cids).await;
-        let mut missed = Missed { gateways, network: None };
+        let mut missed = Missed { gateways, ..Missed::default() };
         let is_found = |cid: &Cid| found.iter().any(|(found, _)| found == cid);
         if let Some(bitswap) = self.bitswap.as_ref().filter(|_| !cids.first().is_none_or(is_found))
         {
@@ -111,8 +124,13 @@ impl Outside {
         origins: Vec<String>,
         to: Destination<'_>,
     ) -> Result<(Transferred, Missed), TransferError> {
+        let (from_remotes, has_remote_failed) = self.remotes.bring(root, first, to).await?;
+        if from_remotes.blocks > 0 && !has_remote_failed {
+            return Ok((from_remotes, Missed::default()));
+        }
         let (mut came, gateways) = self.gateways.bring(first, to).await?;
-        let mut missed = Missed { gateways, network: None };
+        came += from_remotes;
+        let mut missed = Missed { gateways, network: None, has_remote_failed };
         let has_failed = self.gateways.is_empty() || gateways.total() > 0;
         if let Some(bitswap) = self.bitswap.as_ref().filter(|_| has_failed) {
             // From the root, because one session for all that is missing is much faster than one for each block.

@@ -81,7 +81,7 @@ impl Transfer {
             progress.set_source(FetchSource::Outside);
             let (came, missed) = self.outside.bring(root, &first, others.origins(), to).await?;
             progress.set_source(FetchSource::Members);
-            if missed.network.is_some() {
+            if missed.network.is_some() || missed.has_remote_failed {
                 run.last = format!("{NOBODY_ELSE}{}", missed.network_text());
             }
             run.done += came;

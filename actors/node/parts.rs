@@ -36,6 +36,7 @@ use crate::index::IndexActor;
 use crate::index::shards::Shards;
 use crate::names::Naming;
 use crate::node::own_records::OwnRecords;
+use crate::node::own_remotes::OwnRemotes;
 use crate::pins::auditor::Auditor;
 use crate::pins::follow::FollowActor;
 use crate::pins::outcomes::Outcomes;
@@ -43,6 +44,7 @@ use crate::pins::pin_news::PinNews;
 use crate::pins::right_of_way::RightOfWay;
 use crate::planted::PlantedBugs;
 use crate::ports::jobs::Jobs;
+use crate::ports::remote::RemoteClients;
 use crate::ports::{Clock, Entrance, Entropy, Executor, Machine};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{ActorRef, Tree};
@@ -63,6 +65,10 @@ pub struct Parts {
     pub holdings: Holdings,
     /// The key-value tables of a standalone node. A member has only what the cluster has not taken over yet.
     pub records: OwnRecords,
+    /// The remotes of a standalone node; a member does not use them.
+    pub own_remotes: OwnRemotes,
+    /// Clients for the remotes, with this node's credentials.
+    pub remote_clients: Arc<dyn RemoteClients>,
     /// Imports under way.
     pub flights: Flights,
     /// What is about to be held.

@@ -15,6 +15,7 @@ use ipfs_kit_store::disk::Disk;
 
 use crate::api;
 use crate::content::leases::LeaseVerdict;
+use crate::content::outside::remotes::RemoteReader;
 use crate::names::keystore::Keystore;
 use crate::node::parts::{Cluster, Parts};
 use crate::ports::Webhook;
@@ -26,7 +27,7 @@ use crate::tasks::runner::Job;
 pub type MakeService = fn(Parts, Shared<Role>) -> Arc<dyn Service>;
 
 /// The operations of a node, as its tree reaches them.
-pub trait Service: Send + Sync {
+pub trait Service: RemoteReader {
     /// The node's shells.
     fn parts(&self) -> &Parts;
 
@@ -65,6 +66,9 @@ pub trait Service: Send + Sync {
 
     /// The task that records the history of the overview, while this node is a master or standalone.
     fn recording_overview(self: Arc<Self>) -> ChildSpec;
+
+    /// The task that uploads to the remotes while this node leads or is standalone, and reports reads.
+    fn driving_remotes(self: Arc<Self>) -> ChildSpec;
 
     /// The task that commits changes to mutable files.
     fn committing_files(self: Arc<Self>) -> ChildSpec;

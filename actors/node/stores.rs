@@ -22,6 +22,7 @@ use crate::node::history::{identity_of, open_raft};
 use crate::node::journal::{self, Journal};
 use crate::node::membership;
 use crate::node::own_records::OwnRecords;
+use crate::node::own_remotes::OwnRemotes;
 use crate::node::settings::{Membership, NodeSettings};
 use crate::node::world::{StartError, World};
 use crate::shared::{Shared, SharedState};
@@ -33,6 +34,7 @@ pub(super) struct Stores {
     pub guards: Guards,
     pub holdings: Holdings,
     pub records: OwnRecords,
+    pub remotes: OwnRemotes,
     pub log: Option<(Arc<RaftLog>, Arc<Checkpoints>)>,
     pub journal: Journal,
     pub view: Option<View>,
@@ -50,11 +52,24 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
     let holdings = Holdings::open(Arc::clone(disk), Arc::clone(&world.executor), identity)?;
     let records = OwnRecords::open(Arc::clone(disk), Arc::clone(&world.executor));
     let records = records.map_err(StartError::Records)?;
+    let remotes = OwnRemotes::open(Arc::clone(disk), Arc::clone(&world.executor));
+    let remotes = remotes.map_err(StartError::Remotes)?;
     let journal = Journal::new(Arc::clone(disk), Arc::clone(&world.executor));
     let (log, view, taken, runs) = (None, None, None, Runs::default());
     let disk = Arc::clone(disk);
-    let mut stores =
-        Stores { disk, blocks, guards, holdings, records, log, journal, view, taken, runs };
+    let mut stores = Stores {
+        disk,
+        blocks,
+        guards,
+        holdings,
+        records,
+        remotes,
+        log,
+        journal,
+        view,
+        taken,
+        runs,
+    };
     if let Some(membership) = &settings.membership {
         open_cluster_stores(&mut stores, membership, settings, world)?;
     }

@@ -10,6 +10,7 @@ use crate::content::cache;
 use crate::content::ipfs::{self, IpfsActor};
 use crate::content::leases::Flights;
 use crate::content::leases::LeaseJudge;
+use crate::content::outside::remotes::RemoteReader;
 use crate::content::store::{self, StoreActor};
 use crate::content::tiers::{Tiers, sources};
 use crate::index::shards::Shards;
@@ -87,6 +88,8 @@ pub(super) fn wire(
         scrub: scrub.shown.clone(),
         holdings: stores.holdings.clone(),
         records: stores.records.clone(),
+        own_remotes: stores.remotes.clone(),
+        remote_clients: Arc::clone(&world.remote_clients),
         flights: flights.clone(),
         guards: guards.clone(),
         ipfs: refs.ipfs.clone(),
@@ -112,6 +115,8 @@ pub(super) fn wire(
         bugs: bugs.clone(),
     };
     let service = (world.service)(parts, role.clone());
+    let reader: Arc<dyn RemoteReader> = service.clone();
+    world.outside.remotes.connect(Arc::downgrade(&reader));
     let role_deps = RoleDeps {
         refs: refs.clone(),
         cluster_ctl: part.as_ref().map(|part| part.cluster_ctl.clone()),
@@ -171,6 +176,7 @@ pub(super) fn wire(
     root = root.child(roles::role_spec(role.read(|role| *role), &role_deps));
     root = root.child(Arc::clone(&service).committing_files());
     root = root.child(Arc::clone(&service).recording_overview());
+    root = root.child(Arc::clone(&service).driving_remotes());
     if let Some(part) =
         part.as_ref().filter(|_| stores.holdings.has_to_offer() || !stores.records.is_empty())
     {

@@ -90,6 +90,9 @@ pub enum StartError {
     /// The key-value tables of a standalone node can't be read.
     #[error("this node's denylist and names can't be read")]
     Records(#[source] JournalError),
+    /// The remotes of a standalone node can't be read.
+    #[error("this node's remotes can't be read")]
+    Remotes(#[source] JournalError),
     /// The first state can't be written.
     #[error("the cluster's initial state can't be written")]
     Found(#[from] RecoveryError),

@@ -93,6 +93,7 @@ impl Operations {
         let (away, measured) = (cluster.outlook.away(), self.measured_members(cluster));
         let planner = cluster.planner.read(|status| *status);
         let failing_webhooks = self.alerts.failing.read(|failing| failing.len());
+        let failing_remotes = &self.failing_remotes();
         let writes = cluster.consensus.state.read(|state| {
             let facts = Facts {
                 config: state.config().filter(|_| state.level().has(Feature::Alerts))?,
@@ -103,6 +104,7 @@ impl Operations {
                 planner,
                 jump: state.time().jump,
                 failing_webhooks,
+                failing_remotes,
             };
             Some(leadership.monitor.step(now, &facts, &table, outage))
         });

@@ -186,6 +186,10 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
                     .into(),
             ),
         ),
+        StartError::Remotes(_) => (
+            Code::Corrupt,
+            Some("restore the file named remotes in the data directory, or delete it and add the remotes again".into()),
+        ),
         StartError::Records(_) => (
             Code::Corrupt,
             Some(

@@ -139,6 +139,11 @@ pub fn write_index(number: u64, entries: &[Entry]) -> Bytes {
     index.into()
 }
 
+/// The hash by which the state knows an index.
+pub fn index_hash(index: &[u8]) -> [u8; 32] {
+    *blake3::hash(index).as_bytes()
+}
+
 /// The blocks that an index lists.
 ///
 /// # Errors
@@ -192,5 +197,6 @@ pub fn scan(number: u64, pack: &[u8]) -> Result<Vec<Entry>, PackError> {
         end += section_bytes(&block.cid, len);
         entries.push(Entry { cid: block.cid, offset: end as u32 - len, len, is_root: false });
     }
-    Ok(entries)
+    // The offsets are wrong if a CID is longer than its shortest encoding.
+    if end == pack.len() as u64 { Ok(entries) } else { Err(PackError::Foreign) }
 }

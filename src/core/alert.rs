@@ -51,6 +51,8 @@ pub enum AlertKind {
     SlowRaftDisk,
     /// The leader cannot deliver notifications.
     WebhookFailing,
+    /// A remote fails, has damaged packs, or waits for an operator after a restore.
+    RemoteFailing,
 }
 
 /// How urgent an alert is.
@@ -67,7 +69,7 @@ pub enum Severity {
 
 impl AlertKind {
     /// Every kind, the most urgent first.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::QuorumLost,
         Self::PinsUnavailable,
         Self::QuorumAtRisk,
@@ -80,6 +82,7 @@ impl AlertKind {
         Self::ClockSkew,
         Self::SlowRaftDisk,
         Self::WebhookFailing,
+        Self::RemoteFailing,
     ];
 
     /// Its name in commands, JSON and metrics.
@@ -97,6 +100,7 @@ impl AlertKind {
             Self::ClockSkew => "clock-skew",
             Self::SlowRaftDisk => "slow-raft-disk",
             Self::WebhookFailing => "webhook-failing",
+            Self::RemoteFailing => "remote-failing",
         }
     }
 
@@ -117,6 +121,7 @@ impl AlertKind {
                 | Self::PinsUnderReplicated
                 | Self::RepairPaused
                 | Self::WebhookFailing
+                | Self::RemoteFailing
         )
     }
 }

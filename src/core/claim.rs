@@ -209,6 +209,8 @@ pub struct Placement {
 /// What a root's claims want where, the particular places first; empty if none of them minds.
 pub(crate) fn placements<'a>(claims: impl Iterator<Item = &'a Claim> + Clone) -> Vec<Placement> {
     let mut placements: Vec<Placement> = Vec::new();
+    // An archived claim wants no replica anywhere.
+    let claims = claims.filter(|claim| claim.replicas_max > 0);
     if claims.clone().all(|claim| claim.constraint.is_anywhere()) {
         return placements;
     }

@@ -10,6 +10,7 @@ use crate::index::{Head, ShardId};
 use crate::member::{Cordon, Liveness, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport};
 use crate::rebalance::rows::RebalanceStep;
+use crate::remote::catalogs::RemoteOp;
 use crate::role::decision::Decision;
 use crate::setting::record::{TableId, Write};
 use crate::setting::{Setting, config};
@@ -272,6 +273,8 @@ pub enum Op {
     },
     /// Changes the run of rebalancing, or one of its moves.
     Rebalance(RebalanceStep),
+    /// Changes the remotes, or archives or restores claims.
+    Remote(Box<RemoteOp>),
 }
 
 /// The size of a pin, as a holder has counted it from verified blocks.

@@ -44,6 +44,7 @@ invariants! {
     PIN_4 = "PIN-4", "at rest every copy listed on a member that is there is durable";
     PIN_5 = "PIN-5", "at rest a copy that is committed as durable is complete on its holder";
     PIN_7 = "PIN-7", "what is kept of a root is the union of its claims";
+    PIN_8 = "PIN-8", "a claim without replicas has a copy on one of its remotes";
     STATE_1 = "STATE-1", "the derived indexes say what the pins say";
     STATE_2 = "STATE-2", "the state's hash is the hash of its rows";
     STATE_3 = "STATE-3", "everything in the state is within its bound";
@@ -221,6 +222,9 @@ fn check_claims(state: &ClusterState, found: &mut Found) {
     for broken in state.broken_claims() {
         expect(found, PIN_7, false, || broken);
     }
+    for root in state.unkept_archives() {
+        expect(found, PIN_8, false, || format!("{root} is archived, and has no copy"));
+    }
 }
 
 fn check_hash(state: &ClusterState, found: &mut Found) {
@@ -247,8 +251,12 @@ fn check_bounds(state: &ClusterState, found: &mut Found) {
     for (cid, pin) in state.pins.iter() {
         let pin = pin.read();
         within("holders of a pin", pin.replicas.len(), limits::ALLOCATIONS_MAX);
-        within("metadata entries of a pin", pin.spec.metadata.len(), limits::PIN_METADATA_MAX);
-        if let Err(refusal) = crate::state::check_pin(&pin.spec, &[]) {
+        let mut spec = pin.spec;
+        if spec.replicas_max == 0 && state.remotes().all().any(|it| it.copies().contains_key(&cid))
+        {
+            (spec.replicas_min, spec.replicas_max) = (1, 1);
+        }
+        if let Err(refusal) = crate::state::check_pin(&spec, &[]) {
             within(&format!("broken rules of {cid} ({refusal})"), 1, 0);
         }
     }

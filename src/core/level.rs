@@ -85,13 +85,15 @@ pub enum Feature {
     GuardedReleases,
     /// The leader describes the cluster for capacity planning.
     Describing,
+    /// There are remotes, and claims without replicas.
+    Remotes,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(10);
+    pub const KNOWN: Self = Self(11);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -118,6 +120,7 @@ impl Level {
             | Feature::Overview
             | Feature::GuardedReleases
             | Feature::Describing => 10,
+            Feature::Remotes => 11,
         };
         self.0 >= since
     }

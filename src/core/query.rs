@@ -188,6 +188,7 @@ pub fn pin_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> Pin
         claims: claims.into_iter().map(|claim| claim_info(state, away, pin, claim)).collect(),
         claim_count: claim_count as u64,
         direct: direct::is_direct(&spec.metadata),
+        remotes: state.remotes().copies_of(&spec.cid, &spec.metadata),
     }
 }
 

@@ -274,7 +274,9 @@ impl Planner {
             return;
         }
         self.proposed.remove(cid);
-        if state.restored().is_some_and(|restored| restored.holds_back(&pin)) {
+        // A remote has the content, so the former members need not be waited for.
+        let has_remote = || state.remotes().can_serve(cid, &pin.spec.metadata, None);
+        if state.restored().is_some_and(|restored| restored.holds_back(&pin)) && !has_remote() {
             return;
         }
         let copies = Copies::of(&pin, state, &self.away);

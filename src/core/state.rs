@@ -16,6 +16,7 @@ use crate::id::{Cid, ClusterId, Incarnation, NodeId, PeerKey, TokenId};
 use crate::level::Level;
 use crate::member::{Member, Role};
 use crate::pin::SharedPin;
+use crate::remote::catalogs::Catalogs;
 use crate::role::decision::Decisions;
 use crate::setting::config::Config;
 use crate::setting::{self, LeecherLimits, Setting};
@@ -34,6 +35,7 @@ mod persist;
 mod pins;
 mod rebalance;
 mod release;
+mod remotes;
 mod restored;
 mod settings;
 mod tasks;
@@ -110,6 +112,7 @@ pub struct ClusterState {
     pub(crate) versions: versions::Versions,
     pub(crate) windows: BTreeMap<NodeId, Window>,
     pub(crate) activity: Activity,
+    pub(crate) remotes: Catalogs,
     pub(crate) hash: SetHash,
     /// Derived: what each member is asked to hold.
     pub(crate) holdings: BTreeMap<NodeId, Holdings>,

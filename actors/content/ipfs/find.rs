@@ -185,14 +185,21 @@ impl Deps {
         for source in &*self.sources {
             let tier = source.tier();
             // What is needed only soon is taken along if it is near, and is not worth a wait for others.
-            if missing.is_empty() || tier > *farthest || (search.is_over() && tier > Tier::Disk) {
+            if missing.is_empty()
+                || source.reach() > *farthest
+                || (search.is_over() && tier > Tier::Disk)
+            {
                 break;
             }
             let finding = source.find(Wanted { cids: &missing, holders, config, purpose });
             let Found { blocks, asked, missed } = finding.await.map_err(|_| FindError::Stopping)?;
             match tier {
                 Tier::Members => search.members = asked,
-                Tier::Remote => search.outside = missed,
+                Tier::Remote => {
+                    let has_remote_failed =
+                        search.outside.has_remote_failed || missed.has_remote_failed;
+                    search.outside = Missed { has_remote_failed, ..missed };
+                }
                 Tier::Memory | Tier::Disk => {}
             }
             self.tiers.came(tier, &blocks, purpose);

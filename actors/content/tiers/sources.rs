@@ -12,6 +12,7 @@ use ipfs_kit_core::id::NodeId;
 
 use super::{Purpose, Tiers};
 use crate::content::members::{Members, Reply, check, with_unknown};
+use crate::content::outside::remotes::{FromRemotes, Remotes};
 use crate::content::outside::{Missed, Outside};
 use crate::ports::{Executor, WorkDropped, WorkLane, work};
 
@@ -49,6 +50,10 @@ pub type Finding<'a> = LocalBoxFuture<'a, Result<Found, WorkDropped>>;
 pub trait Source {
     /// The tier that it belongs to.
     fn tier(&self) -> Tier;
+    /// How far a search has to go to ask it.
+    fn reach(&self) -> Tier {
+        self.tier()
+    }
     /// Looks for blocks, and may stop once it has the first.
     fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a>;
 }
@@ -65,7 +70,8 @@ pub fn all(
     if let Some(members) = members {
         all.push(Box::new(members));
     }
-    if !outside.is_empty() {
+    all.push(Box::new(outside.remotes.clone()));
+    if outside.has_public_source() {
         all.push(Box::new(outside));
     }
     all
@@ -154,6 +160,25 @@ async fn ask_members(members: &Members, wanted: Wanted<'_>) -> Found {
         }
     }
     found
+}
+
+impl Source for Remotes {
+    fn tier(&self) -> Tier {
+        Tier::Remote
+    }
+
+    /// Archived content is the cluster's own, also for a gateway that fetches nothing else.
+    fn reach(&self) -> Tier {
+        Tier::Members
+    }
+
+    fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
+        Box::pin(async move {
+            let FromRemotes { blocks, has_failed } = self.blocks(wanted.cids).await;
+            let missed = Missed { has_remote_failed: has_failed, ..Missed::default() };
+            Ok(Found { blocks, missed, ..Found::default() })
+        })
+    }
 }
 
 impl Source for Outside {

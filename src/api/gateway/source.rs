@@ -97,6 +97,7 @@ impl Source {
     /// Where the names below `root` lead.
     pub async fn follow(&mut self, root: Cid, names: &[Vec<u8>]) -> Result<Terminal, Refusal> {
         let (mut walk, denylist) = (PathWalk::new(root, names), self.reader.denylist()?);
+        self.reader.note_read(&root);
         loop {
             tokio::task::consume_budget().await;
             let cid = walk.needed();

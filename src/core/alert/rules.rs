@@ -55,6 +55,8 @@ pub struct Facts<'a> {
     pub jump: Option<Jump>,
     /// Webhooks whose last delivery failed.
     pub failing_webhooks: usize,
+    /// The names of the remotes that need an operator, each with what is wrong.
+    pub failing_remotes: &'a [(String, String)],
 }
 
 /// What a rule says about a condition. One that is known not to hold has no finding.
@@ -101,6 +103,7 @@ pub fn findings(facts: &Facts<'_>, growth: &Growth) -> BTreeMap<AlertKey, Findin
     let masters_ahead_ms = split.is_none().then_some(masters_ahead_ms);
     add(AlertKind::ClockSkew, None, facts.jump.and_then(jump).or(split));
     add(AlertKind::WebhookFailing, None, webhooks(facts.failing_webhooks));
+    add(AlertKind::RemoteFailing, None, remotes(facts.failing_remotes));
     // Leechers hold nothing, and come and go.
     for member in facts.members.values().filter(|member| member.spec.role != Role::Leecher) {
         let node = Some(member.id);
@@ -288,6 +291,17 @@ fn skew(
         (rough(ahead_ms.unsigned_abs()), if ahead_ms > 0 { "ahead of" } else { "behind" });
     let cause = format!("the clock of {} is {by} {side} the masters' clocks", member.label());
     holds(cause, SYNCHRONISE)
+}
+
+fn remotes(failing: &[(String, String)]) -> Option<Finding> {
+    let (name, problem) = failing.first()?;
+    let more = match failing.len() - 1 {
+        0 => String::new(),
+        count => format!("; {count} more remotes are failing"),
+    };
+    let hint =
+        format!("`remote.status` has the details, and `remote.check name={name}` finds the cause");
+    holds(format!("remote {name}: {problem}{more}"), hint)
 }
 
 fn slow_disk(config: &Config, member: &Member, it: &Measured) -> Option<Finding> {

@@ -70,6 +70,7 @@ impl Leader {
             planner: Some(self.planner.status()),
             jump: None,
             failing_webhooks: 0,
+            failing_remotes: &[],
         };
         let now = Now { leading_ms: self.leading_ms, cluster_ms: self.cluster_ms };
         self.monitor.step(now, &facts, &table, None)

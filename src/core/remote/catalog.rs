@@ -1,1 +1,358 @@
-//! x
+//! What one remote holds, and what it lacks.
+//!
+//! A pack is in the catalog before its upload begins and until its deletion has ended, so a crash leaves no object that
+//! the catalog does not know. A copy names the packs with its pin's blocks, which may be shared with other pins.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::Remote;
+use super::objects::{Blob, PackId, RemoteObject};
+use crate::id::Cid;
+use crate::ops::{RemoteCopyInfo, RemoteCopyState, RemoteUsage};
+
+mod parts;
+mod steps;
+
+pub use parts::CatalogPart;
+pub use steps::{CatalogStep, STEP_ITEMS_MAX, StoredCopy};
+
+/// Packs that one copy may use; their list has to fit into a log entry.
+pub const COPY_PACKS_MAX: usize = 50_000;
+
+/// Where a pack is in its life.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug)]
+pub enum PackState {
+    /// It was read back intact. Only such packs take the place of an upload.
+    Stored,
+    /// Little of it is used, so the pins that use it are uploaded again.
+    Sparse,
+    /// It is missing or corrupt, so the pins that use it are uploaded again. Some blocks may still be readable.
+    Damaged,
+    /// Its objects may exist.
+    Uploading,
+    /// No copy may use it any more, and its objects may be gone.
+    Deleting,
+}
+
+impl PackState {
+    /// Whether reading from it is worth a try.
+    pub fn is_readable(self) -> bool {
+        self <= Self::Damaged
+    }
+}
+
+/// What does not change about a pack.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct PackFiles {
+    /// The size of the pack.
+    pub bytes: u64,
+    /// The size of its index.
+    pub index_bytes: u64,
+    /// The BLAKE3 of its index, which decides what is not uploaded again.
+    pub index_hash: [u8; 32],
+    /// For Storacha, the pack and then the index; otherwise empty.
+    pub blobs: Vec<Blob>,
+}
+
+impl PackFiles {
+    /// The pack as an object.
+    pub fn pack(&self, id: PackId) -> RemoteObject {
+        RemoteObject { name: id.pack_name(), blob: self.blobs.first().cloned() }
+    }
+
+    /// Its index as an object.
+    pub fn index(&self, id: PackId) -> RemoteObject {
+        RemoteObject { name: id.index_name(), blob: self.blobs.get(1).cloned() }
+    }
+}
+
+/// A pack and its index.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Pack {
+    /// Its objects.
+    pub files: PackFiles,
+    /// Where it is in its life.
+    pub state: PackState,
+    /// Cluster time at which it got its state or lost its last copy, in milliseconds.
+    pub since_ms: u64,
+}
+
+/// A pin's complete copy.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct PinCopy {
+    /// The packs with its blocks, and the bytes that those take in each. None at a pinning service.
+    pub packs: Vec<(PackId, u32)>,
+    /// Cluster time at which it was first complete, in milliseconds.
+    pub stored_ms: u64,
+    /// When the pin was last known to be read or restored; at first, `stored_ms`.
+    pub read_ms: u64,
+}
+
+/// The latest backup of the cluster state on a remote.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct LatestBackup {
+    /// The time in its name, in milliseconds.
+    pub at_ms: u64,
+    /// See `ClusterState::fingerprint`.
+    pub fingerprint: u64,
+}
+
+/// Large pins are uploaded separately, so that they do not delay the small ones.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum SizeClass {
+    /// Known to be small.
+    Small,
+    /// Large, or of unknown size.
+    Large,
+}
+
+/// A pin that names the remote.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Wanted {
+    pub(super) class: SizeClass,
+    /// Whether its blocks can be had in the cluster or on a remote.
+    pub(super) is_ready: bool,
+}
+
+/// See the module.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Catalog {
+    pub(super) remote: Remote,
+    packs: BTreeMap<PackId, Pack>,
+    copies: BTreeMap<Cid, PinCopy>,
+    /// Roots that the remote may list, each with the handle for removing it.
+    registered: BTreeMap<Cid, String>,
+    backup: Option<LatestBackup>,
+    needs_reconcile: bool,
+    /// Rises with every change that a backup should have.
+    revision: u64,
+    /// Derived: how many copies use each pack, and the sum of their bytes in it. Shared blocks count repeatedly.
+    used: BTreeMap<PackId, (u64, u64)>,
+    /// Derived from the pins, like the two below. Applying a command never reads them.
+    wanted: BTreeMap<Cid, Wanted>,
+    /// Pins to upload.
+    due: BTreeSet<(SizeClass, Cid)>,
+    /// Registered roots that are neither wanted nor stored.
+    obsolete: BTreeSet<Cid>,
+}
+
+impl Catalog {
+    pub(super) fn new(remote: Remote) -> Self {
+        Self {
+            remote,
+            packs: BTreeMap::new(),
+            copies: BTreeMap::new(),
+            registered: BTreeMap::new(),
+            backup: None,
+            needs_reconcile: false,
+            revision: 0,
+            used: BTreeMap::new(),
+            wanted: BTreeMap::new(),
+            due: BTreeSet::new(),
+            obsolete: BTreeSet::new(),
+        }
+    }
+
+    /// The remote that it describes.
+    pub fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    /// All packs, in any state.
+    pub fn packs(&self) -> &BTreeMap<PackId, Pack> {
+        &self.packs
+    }
+
+    /// All copies by root.
+    pub fn copies(&self) -> &BTreeMap<Cid, PinCopy> {
+        &self.copies
+    }
+
+    /// The latest backup that was stored there.
+    pub fn backup(&self) -> Option<LatestBackup> {
+        self.backup
+    }
+
+    /// Whether the state may be older than the remote, or shared with another cluster.
+    pub fn needs_reconcile(&self) -> bool {
+        self.needs_reconcile
+    }
+
+    /// Rises with every change but a backup.
+    pub fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// The bytes that copies use of a pack, with shared blocks counted for each; `None` if no copy uses it.
+    pub fn used_bytes(&self, pack: PackId) -> Option<u64> {
+        self.used.get(&pack).map(|(_, bytes)| *bytes)
+    }
+
+    /// The handle of a root that the remote may list.
+    pub fn handle(&self, root: &Cid) -> Option<&str> {
+        self.registered.get(root).map(String::as_str)
+    }
+
+    /// The pins of a class that have to be uploaded, and can be.
+    pub fn due(&self, class: SizeClass) -> impl Iterator<Item = &Cid> {
+        let first = self.due.iter().take_while(move |(of, _)| *of == class);
+        // Each class is at one end of the set.
+        let last = self.due.iter().rev().take_while(move |(of, _)| *of == class);
+        let is_small = class == SizeClass::Small;
+        let first = is_small.then_some(first).into_iter().flatten();
+        first.chain((!is_small).then_some(last).into_iter().flatten()).map(|(_, root)| root)
+    }
+
+    /// Whether a pin has to be uploaded.
+    pub fn is_due(&self, root: &Cid) -> bool {
+        self.wanted.get(root).is_some_and(|it| self.due.contains(&(it.class, root.clone())))
+    }
+
+    /// Roots whose entries at the remote have to be removed.
+    pub fn obsolete(&self) -> &BTreeSet<Cid> {
+        &self.obsolete
+    }
+
+    /// The roots that name the remote or have a copy there; some come twice.
+    pub fn roots(&self) -> impl Iterator<Item = &Cid> {
+        self.wanted.keys().chain(self.copies.keys())
+    }
+
+    fn has_pack_in(&self, copy: &PinCopy, is_meant: impl Fn(PackState) -> bool) -> bool {
+        copy.packs.iter().any(|(id, _)| self.packs.get(id).is_none_or(|pack| is_meant(pack.state)))
+    }
+
+    /// The state of a root's copy.
+    pub fn state_of(&self, root: &Cid) -> RemoteCopyState {
+        match self.copies.get(root) {
+            None => RemoteCopyState::Pending,
+            Some(copy) if self.has_pack_in(copy, |state| state >= PackState::Damaged) => {
+                RemoteCopyState::Damaged
+            }
+            Some(_) => RemoteCopyState::Stored,
+        }
+    }
+
+    /// Whether a root's copy can take the place of its replicas.
+    pub fn can_serve(&self, root: &Cid) -> bool {
+        self.remote.kind.has_packs() && self.state_of(root) == RemoteCopyState::Stored
+    }
+
+    pub(super) fn copy_info(&self, root: &Cid) -> RemoteCopyInfo {
+        RemoteCopyInfo {
+            remote: self.remote.name.clone(),
+            state: self.state_of(root),
+            stored_ms: self.copies.get(root).map(|copy| copy.stored_ms),
+        }
+    }
+
+    /// Damaged packs that copies use.
+    pub fn damaged_packs(&self) -> usize {
+        let is_damaged =
+            |id: &&PackId| self.packs.get(id).is_some_and(|it| it.state == PackState::Damaged);
+        self.used.keys().filter(is_damaged).count()
+    }
+
+    /// Its counts, without what only the leader's driver knows.
+    pub fn usage(&self) -> RemoteUsage {
+        let is_damaged = |root: &&Cid| self.state_of(root) == RemoteCopyState::Damaged;
+        let damaged_pins = match self.damaged_packs() {
+            0 => 0,
+            _ => self.copies.keys().filter(is_damaged).count(),
+        };
+        let unused = self.packs.iter().filter(|(id, _)| !self.used.contains_key(id));
+        RemoteUsage {
+            remote: self.remote.clone(),
+            stored_pins: (self.copies.len() - damaged_pins) as u64,
+            pending_pins: self.wanted.keys().filter(|it| !self.copies.contains_key(it)).count()
+                as u64,
+            damaged_pins: damaged_pins as u64,
+            packs: self.packs.len() as u64,
+            bytes: self.packs.values().map(|pack| pack.files.bytes).sum(),
+            unused_packs: unused.clone().count() as u64,
+            unused_bytes: unused.map(|(_, pack)| pack.files.bytes).sum(),
+            backup_ms: self.backup.map(|backup| backup.at_ms),
+            needs_reconcile: self.needs_reconcile,
+            error: None,
+            failing_pins: Vec::new(),
+        }
+    }
+
+    /// Notes whether a root's pin names the remote.
+    pub(super) fn want(&mut self, root: &Cid, wanted: Option<Wanted>) {
+        let before = match wanted {
+            Some(wanted) => self.wanted.insert(root.clone(), wanted),
+            None => self.wanted.remove(root),
+        };
+        if let Some(before) = before {
+            self.due.remove(&(before.class, root.clone()));
+        }
+        self.derive(root);
+    }
+
+    fn derive(&mut self, root: &Cid) {
+        let (wanted, copy) = (self.wanted.get(root).copied(), self.copies.get(root));
+        let is_obsolete = wanted.is_none() && copy.is_none() && self.registered.contains_key(root);
+        if let Some(Wanted { class, is_ready }) = wanted {
+            let is_outdated = |copy| self.has_pack_in(copy, |state| state != PackState::Stored);
+            match copy.map_or(is_ready, is_outdated) {
+                true => self.due.insert((class, root.clone())),
+                false => self.due.remove(&(class, root.clone())),
+            };
+        }
+        match is_obsolete {
+            true => self.obsolete.insert(root.clone()),
+            false => self.obsolete.remove(root),
+        };
+    }
+
+    fn count(&mut self, copy: &PinCopy) {
+        for (id, bytes) in &copy.packs {
+            let used = self.used.entry(*id).or_default();
+            *used = (used.0 + 1, used.1 + u64::from(*bytes));
+        }
+    }
+
+    /// The grace period of a pack begins when its last copy goes.
+    fn discount(&mut self, copy: &PinCopy, now_ms: u64) {
+        for (id, bytes) in &copy.packs {
+            let Some(used) = self.used.get_mut(id) else { continue };
+            *used = (used.0 - 1, used.1 - u64::from(*bytes));
+            if used.0 == 0 {
+                self.used.remove(id);
+                self.packs.entry(*id).and_modify(|pack| pack.since_ms = now_ms);
+            }
+        }
+    }
+
+    pub(super) fn drop_copy(&mut self, root: &Cid, now_ms: u64) {
+        if let Some(copy) = self.copies.remove(root) {
+            self.discount(&copy, now_ms);
+            self.revision += 1;
+            self.derive(root);
+        }
+    }
+
+    pub(super) fn note_read(&mut self, root: &Cid, now_ms: u64) {
+        if let Some(copy) = self.copies.get_mut(root) {
+            copy.read_ms = copy.read_ms.max(now_ms);
+        }
+    }
+
+    /// Reads are not recorded while nothing is archived, so a new policy counts from now.
+    pub(super) fn configure(&mut self, remote: Remote, now_ms: u64) {
+        if self.remote.policy.archive_after_ms.is_none() {
+            self.copies.values_mut().for_each(|copy| copy.read_ms = now_ms);
+        }
+        self.remote = remote;
+    }
+
+    /// The state was restored or recovered. Uploads that it knows as unfinished may have been finished and used since, so
+    /// they become unknown packs.
+    pub(super) fn doubt(&mut self) {
+        self.needs_reconcile = true;
+        self.packs.retain(|_, pack| pack.state != PackState::Uploading);
+    }
+}

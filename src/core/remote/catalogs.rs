@@ -1,1 +1,241 @@
-//! x
+//! The catalogs of all remotes of a cluster or a standalone node, and the commands that change them.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::catalog::{Catalog, CatalogPart, CatalogStep, SizeClass, Wanted};
+use super::{REMOTES_MAX, Remote, marks};
+use crate::command::Refusal;
+use crate::id::Cid;
+use crate::ops::{RemoteCopyInfo, RemoteCopyState};
+
+/// Pins from this size on are uploaded separately from the others.
+const LARGE_BYTES: u64 = 256 << 20;
+
+type Metadata = BTreeMap<String, String>;
+
+/// A change of the remotes. Each names a remote by its prefix, so it cannot reach a later one of the same name.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub enum RemoteOp {
+    /// Adds a remote.
+    Add(Remote),
+    /// Replaces a remote's options.
+    Set(Remote),
+    /// Removes a remote from the claims on these roots, and forgets their copies. Refused for an only copy.
+    Detach(String, Vec<Cid>),
+    /// Removes a remote that has no copies.
+    Remove(String),
+    /// Changes a remote's catalog.
+    Step(String, CatalogStep),
+    /// Archives the cluster's claims on a root, and has them name the remote.
+    Archive(String, Cid),
+    /// Archives those of the cluster's claims on these roots that name the remote, unless they were read meanwhile.
+    ArchiveUnread(String, Vec<Cid>),
+    /// Gives the archived claims on a root their replicas back.
+    Restore(Cid),
+}
+
+impl RemoteOp {
+    /// What it does, in a few words.
+    pub fn in_words(&self) -> String {
+        match self {
+            Self::Add(remote) => format!("add the remote {}", remote.prefix),
+            Self::Set(remote) => format!("change the remote {}", remote.prefix),
+            Self::Detach(remote, roots) => format!("{} roots leave {remote}", roots.len()),
+            Self::Remove(remote) => format!("remove the remote {remote}"),
+            Self::Step(remote, step) => format!("{remote}: {}", step.in_words()),
+            Self::Archive(remote, root) => format!("archive {root} on {remote}"),
+            Self::ArchiveUnread(remote, roots) => {
+                format!("archive {} roots on {remote}", roots.len())
+            }
+            Self::Restore(root) => format!("restore {root}"),
+        }
+    }
+}
+
+/// What the remotes have to know of a pin.
+#[derive(Clone, Copy, Debug)]
+pub struct PinFacts<'a> {
+    /// Its metadata, with the remotes of all its claims.
+    pub metadata: &'a Metadata,
+    /// The size of its content, if known.
+    pub size_bytes: Option<u64>,
+    /// Whether it has a complete replica, or is archived.
+    pub has_source: bool,
+    /// Whether it wants replicas and has its minimum, so that it can do without a remote.
+    pub is_replicated: bool,
+}
+
+/// See the module.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Catalogs {
+    by_name: BTreeMap<String, Catalog>,
+    /// The remote whose parts are being loaded.
+    loading: Option<String>,
+}
+
+fn conflict(reason: impl Into<String>) -> Refusal {
+    Refusal::Config { reason: reason.into() }
+}
+
+impl Catalogs {
+    /// Whether there is no remote.
+    pub fn is_empty(&self) -> bool {
+        self.by_name.is_empty()
+    }
+
+    /// All, by name.
+    pub fn all(&self) -> impl Iterator<Item = &Catalog> {
+        self.by_name.values()
+    }
+
+    /// The catalog of the remote with this name.
+    pub fn get(&self, name: &str) -> Option<&Catalog> {
+        self.by_name.get(name)
+    }
+
+    /// The catalog of the remote with this prefix.
+    ///
+    /// # Errors
+    /// It was removed.
+    pub fn with_prefix(&self, prefix: &str) -> Result<&Catalog, Refusal> {
+        let found = self.all().find(|catalog| catalog.remote.prefix == prefix);
+        found.ok_or_else(|| conflict(format!("the remote {prefix} was removed")))
+    }
+
+    fn with_prefix_mut(&mut self, prefix: &str) -> Option<&mut Catalog> {
+        self.by_name.values_mut().find(|catalog| catalog.remote.prefix == prefix)
+    }
+
+    /// The remotes that pins get a copy on unless they name others.
+    pub fn defaults(&self) -> impl Iterator<Item = &Remote> {
+        self.all().map(Catalog::remote).filter(|remote| remote.policy.is_default)
+    }
+
+    /// Whether a remote that this metadata names, other than `except`, has a copy of the root that can be read back.
+    pub fn can_serve(&self, root: &Cid, metadata: &Metadata, except: Option<&str>) -> bool {
+        let mut named = marks::remotes(metadata).filter(|name| Some(*name) != except);
+        named.any(|name| self.get(name).is_some_and(|catalog| catalog.can_serve(root)))
+    }
+
+    /// A root's copies on the remotes that this metadata names.
+    pub fn copies_of(&self, root: &Cid, metadata: &Metadata) -> Vec<RemoteCopyInfo> {
+        let state = RemoteCopyState::Pending;
+        let info = |name: &str| match self.get(name) {
+            Some(catalog) => catalog.copy_info(root),
+            None => RemoteCopyInfo { remote: name.to_owned(), state, stored_ms: None },
+        };
+        marks::remotes(metadata).filter(|name| super::is_name(name)).map(info).collect()
+    }
+
+    /// Whether a command may take effect, as far as that does not depend on claims.
+    ///
+    /// # Errors
+    /// Why not.
+    pub fn judge(&self, op: &RemoteOp) -> Result<(), Refusal> {
+        match op {
+            RemoteOp::Add(remote) if self.by_name.contains_key(&remote.name) => {
+                Err(conflict(format!("there is already a remote named {}", remote.name)))
+            }
+            RemoteOp::Add(_) if self.by_name.len() >= REMOTES_MAX => {
+                Err(conflict(format!("there can be at most {REMOTES_MAX} remotes")))
+            }
+            RemoteOp::Add(remote) => remote.check().map_err(conflict),
+            RemoteOp::Set(remote) => {
+                self.with_prefix(&remote.prefix)?;
+                remote.check().map_err(conflict)
+            }
+            RemoteOp::Remove(prefix) if !self.with_prefix(prefix)?.copies().is_empty() => {
+                Err(conflict("the remote got another copy meanwhile"))
+            }
+            RemoteOp::Archive(prefix, _) if !self.with_prefix(prefix)?.remote.kind.has_packs() => {
+                Err(conflict(
+                    "content cannot be archived on a pinning service, because it cannot be read back",
+                ))
+            }
+            RemoteOp::Detach(prefix, _)
+            | RemoteOp::Remove(prefix)
+            | RemoteOp::Step(prefix, _)
+            | RemoteOp::Archive(prefix, _)
+            | RemoteOp::ArchiveUnread(prefix, _) => self.with_prefix(prefix).map(drop),
+            RemoteOp::Restore(_) => Ok(()),
+        }
+    }
+
+    /// Applies a command that was judged, but changes no claim. The caller then notes the pins that it concerns.
+    pub fn apply(&mut self, op: &RemoteOp, now_ms: u64) {
+        match op {
+            RemoteOp::Add(remote) => {
+                self.by_name.insert(remote.name.clone(), Catalog::new(remote.clone()));
+            }
+            RemoteOp::Set(remote) => {
+                if let Some(catalog) = self.with_prefix_mut(&remote.prefix) {
+                    catalog.configure(remote.clone(), now_ms);
+                }
+            }
+            RemoteOp::Detach(prefix, roots) => {
+                if let Some(catalog) = self.with_prefix_mut(prefix) {
+                    roots.iter().for_each(|root| catalog.drop_copy(root, now_ms));
+                }
+            }
+            RemoteOp::Remove(prefix) => self.by_name.retain(|_, it| it.remote.prefix != *prefix),
+            RemoteOp::Step(prefix, step) => {
+                if let Some(catalog) = self.with_prefix_mut(prefix) {
+                    catalog.step(step, now_ms);
+                }
+            }
+            // Or the policy would archive it again at once.
+            RemoteOp::Restore(root) => {
+                self.by_name.values_mut().for_each(|catalog| catalog.note_read(root, now_ms));
+            }
+            RemoteOp::Archive(..) | RemoteOp::ArchiveUnread(..) => {}
+        }
+    }
+
+    /// Notes a root's pin, or that it has none. A copy that the pin does not ask for goes once the pin is safe without
+    /// it, because its replicas may have to be made from that copy.
+    pub fn note(&mut self, root: &Cid, pin: Option<PinFacts<'_>>, now_ms: u64) {
+        let is_safe =
+            pin.is_none_or(|it| it.is_replicated || self.can_serve(root, it.metadata, None));
+        for (name, catalog) in &mut self.by_name {
+            if is_safe && !pin.is_some_and(|pin| marks::names(pin.metadata, name)) {
+                catalog.drop_copy(root, now_ms);
+            }
+        }
+        self.derive(root, pin);
+    }
+
+    /// The part of [`Catalogs::note`] that changes nothing that is saved.
+    pub fn derive(&mut self, root: &Cid, pin: Option<PinFacts<'_>>) {
+        for (name, catalog) in &mut self.by_name {
+            let wanted = pin.filter(|pin| marks::names(pin.metadata, name)).map(|pin| {
+                let is_small = pin.size_bytes.map_or(root.is_raw(), |bytes| bytes < LARGE_BYTES);
+                let class = if is_small { SizeClass::Small } else { SizeClass::Large };
+                Wanted { class, is_ready: pin.has_source }
+            });
+            catalog.want(root, wanted);
+        }
+    }
+
+    /// The state was restored or recovered, so the remotes may be ahead of it.
+    pub(crate) fn doubt(&mut self) {
+        self.by_name.values_mut().for_each(Catalog::doubt);
+    }
+
+    /// What is saved.
+    pub fn parts(&self) -> impl Iterator<Item = CatalogPart> {
+        self.all().flat_map(Catalog::parts)
+    }
+
+    /// Takes the next of the saved parts. After the last one, [`Catalogs::derive`] has to see every pin.
+    pub fn load(&mut self, part: CatalogPart) {
+        if let CatalogPart::Head { remote, .. } = &part {
+            self.loading = Some(remote.name.clone());
+            self.by_name.insert(remote.name.clone(), Catalog::new((**remote).clone()));
+        }
+        if let Some(catalog) = self.loading.as_ref().and_then(|name| self.by_name.get_mut(name)) {
+            catalog.load(part);
+        }
+    }
+}

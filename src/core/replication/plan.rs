@@ -166,7 +166,8 @@ impl Census {
 
     /// Whether there were durable copies and all of them are out of reach.
     pub(super) fn lost_every_copy(&self) -> bool {
-        self.live() + self.elsewhere == 0 && (!self.lost.is_empty() || !self.gone.is_empty())
+        let had_some = !self.lost.is_empty() || !self.gone.is_empty();
+        self.max > 0 && self.live() + self.elsewhere == 0 && had_some
     }
 
     /// The fewer copies, the sooner. A pin that nobody can copy from comes last: it would only keep the

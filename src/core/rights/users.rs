@@ -21,6 +21,8 @@ pub enum Right {
     Admit(Role),
     /// List or change named users and their tokens, or read the audit log.
     ManageUsers,
+    /// Add, change, verify or remove remotes.
+    ManageRemotes,
 }
 
 /// A user lacks a right. Nothing was changed.
@@ -43,7 +45,8 @@ impl Right {
             | Self::LetOthersLeave
             | Self::CordonOthers
             | Self::ManageAllTasks
-            | Self::ManageUsers => Role::Master,
+            | Self::ManageUsers
+            | Self::ManageRemotes => Role::Master,
             Self::Admit(Role::Leecher) => Role::Worker,
             Self::Admit(Role::Worker | Role::Master) => Role::Master,
         }
@@ -62,9 +65,11 @@ impl Right {
     pub fn scope(self) -> Scope {
         match self {
             Self::LetOthersLeave | Self::CordonOthers => Scope::Nodes,
-            Self::EndAllClaims | Self::ManageAllTasks | Self::Admit(_) | Self::ManageUsers => {
-                Scope::Admin
-            }
+            Self::EndAllClaims
+            | Self::ManageAllTasks
+            | Self::Admit(_)
+            | Self::ManageUsers
+            | Self::ManageRemotes => Scope::Admin,
         }
     }
 
@@ -72,6 +77,7 @@ impl Right {
     pub fn words(self) -> &'static str {
         match self {
             Self::EndAllClaims => "remove the claims of others",
+            Self::ManageRemotes => "manage remotes",
             Self::LetOthersLeave => "make another member leave",
             Self::CordonOthers => "cordon or drain another member",
             Self::ManageAllTasks => "manage the tasks of other members' users",

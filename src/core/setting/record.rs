@@ -27,6 +27,8 @@ impl TableId {
     pub const ALERTS: Self = Self(10);
     /// The run of rebalancing, and its moves in progress.
     pub const REBALANCE: Self = Self(12);
+    /// The remotes by name, as JSON.
+    pub const REMOTES: Self = Self(13);
 }
 
 /// One row.

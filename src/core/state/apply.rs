@@ -125,6 +125,7 @@ impl ClusterState {
             Op::Measure { sizes } => self.record_sizes(sizes),
             Op::RemoveUser { user } => self.remove_user(*user, out),
             Op::Rebalance(step) => self.rebalance(step, out),
+            Op::Remote(op) => self.execute_remote(op, out),
             Op::Audit { entry } => self.append_to_audit_log(entry, out),
             Op::Attributed { author, op } => self.execute_attributed(author, op, standing, out),
         }
@@ -337,6 +338,7 @@ impl ClusterState {
         let before = old.as_ref().map(SharedPin::read);
         self.touch(slot, cid, before.as_ref(), new.as_ref());
         self.counters.change(slot, before.as_ref(), new.as_ref());
+        self.note_remotes(cid, new.as_ref());
         if let Some(before) = &before {
             self.unindex(slot, before, new.as_ref());
         }

@@ -16,6 +16,7 @@ use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
 use crate::pin::{Pin, PinSpec, Replicas, SharedPin, direct, network};
+use crate::remote::marks;
 
 /// Who claims a root, where it is not the cluster alone.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -218,6 +219,8 @@ impl ClusterState {
 
     /// Makes a claim, or changes the one that its owner has by this name.
     pub(super) fn claim(&mut self, owner: Owner, wanted: &PlacedClaim, out: &mut Vec<Change>) {
+        let archived = self.as_archived(wanted);
+        let wanted = archived.as_ref().unwrap_or(wanted);
         let Placed { spec, holders } = &wanted.placed;
         // Before the root is opened, which takes its claims out of the ledgers.
         let created_ms = self.creation_ms(owner, &spec.name);
@@ -367,6 +370,9 @@ impl ClusterState {
         if self.level().has(Feature::MergedOrigins) {
             network::merge_origins(&mut spec.metadata, &claims);
         }
+        if self.level().has(Feature::Remotes) {
+            marks::merge(&mut spec.metadata, &claims);
+        }
         if direct::is_direct(&before.spec.metadata) != direct::is_direct(&spec.metadata) {
             self.claims.sizes.remove(&slot);
         }
@@ -477,7 +483,7 @@ impl ClusterState {
 
     /// What is wanted of a pin of this state and where, the particular places first; empty if it may be anywhere.
     pub fn placements(&self, pin: &Pin) -> Vec<Placement> {
-        if self.claims.roots.is_empty() {
+        if self.claims.roots.is_empty() || pin.spec.replicas_max == 0 {
             return Vec::new();
         }
         let slot = self.pins.slot(&pin.spec.cid);
@@ -519,7 +525,9 @@ impl ClusterState {
                 let mut merged = claim::union(cid, claims, &pin.spec);
                 let is_plain_union = merged == pin.spec;
                 network::merge_origins(&mut merged.metadata, claims);
-                if !is_plain_union && merged != pin.spec {
+                let lacks_remotes = merged == pin.spec;
+                marks::merge(&mut merged.metadata, claims);
+                if !is_plain_union && !lacks_remotes && merged != pin.spec {
                     broken.push(format!(
                         "{cid} is kept as {:?}, and claimed as {claims:?}",
                         pin.spec

@@ -135,6 +135,7 @@ impl ClusterState {
         self.index += 1;
         self.tokens.clear();
         self.shared_tokens.clear();
+        self.remotes.doubt();
         self.tasks.begin_history(self.moment(), epoch);
     }
 

@@ -12,6 +12,7 @@ use crate::level::Feature;
 use crate::limits;
 use crate::member::{Member, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport, ReplicaState};
+use crate::remote::marks;
 use crate::setting::Setting;
 
 impl ClusterState {
@@ -107,6 +108,7 @@ impl ClusterState {
             Op::StageFiles { owner, claim } => self.judge_stage(*owner, claim),
             Op::SwapFiles(swap) => self.plan_files_swap(swap).map(drop),
             Op::Rebalance(step) => self.judge_rebalance(step),
+            Op::Remote(op) => self.judge_remote(op),
             Op::Task(op) => Ok(self.judge_task(op)?),
             Op::Attributed { op, .. } => self.judge(&op.to_op(), standing),
             Op::Report { .. } | Op::Expire => Ok(()),
@@ -308,7 +310,7 @@ fn check_name(name: &str) -> Result<(), Refusal> {
 
 fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Refusal> {
     let long = |text: &String| text.len() > limits::PIN_METADATA_LEN_BYTES_MAX;
-    if metadata.len() > limits::PIN_METADATA_MAX
+    if metadata.keys().filter(|key| !marks::is_mark(key)).count() > limits::PIN_METADATA_MAX
         || metadata.iter().any(|(key, value)| long(key) || long(value))
     {
         return Err(out_of_bounds("pin metadata", "at most 32 entries of at most 1024 bytes"));

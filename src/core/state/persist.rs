@@ -15,6 +15,7 @@ use crate::index::ShardId;
 use crate::level::Feature;
 use crate::member::Member;
 use crate::pin::SharedPin;
+use crate::remote::catalog::CatalogPart;
 use crate::setting::Setting;
 use crate::task::TaskId;
 use crate::task::row::Task;
@@ -71,6 +72,7 @@ pub(crate) enum Piece {
     /// Before the claims, whose ledgers are derived from them.
     Sizes(Vec<(Cid, u64)>),
     Activity(Vec<AuditEntry>),
+    Remote(CatalogPart),
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -136,6 +138,7 @@ impl ClusterState {
         self.save_tasks(&mut put)?;
         self.save_versions(&mut put)?;
         put_chunks(self.activity.entries().cloned(), PIECE_ITEMS_MAX, Piece::Activity, &mut put)?;
+        self.remotes.parts().try_for_each(|part| put(&Piece::Remote(part)))?;
         let end = Piece::End { digest: *hasher.finalize().as_bytes() };
         write_piece(&codec::seal(Kind::State, &end), &mut sink)
     }
@@ -292,6 +295,7 @@ impl Loader {
         if state.hash != self.claimed {
             return Err(LoadError::HashMismatch);
         }
+        state.derive_remotes();
         state.begin_events();
         Ok(state)
     }
@@ -354,6 +358,7 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
             state.claims.sizes.extend(sizes);
         }
         Piece::Activity(items) => items.into_iter().for_each(|entry| state.activity.push(entry)),
+        Piece::Remote(part) => state.remotes.load(part),
         Piece::End { .. } => {}
     }
 }

@@ -117,7 +117,7 @@ impl ClusterState {
         let pin = self.pins.get(self.tasks.get(equal).ok()?.task.result()?)?.read();
         let (min, replicas_max) = self.result_copies(spec);
         // A cluster that is too small for its default has lowered the minimum.
-        let replicas_min = spec.results.replicas.unwrap_or(min.min(pin.spec.replicas_min));
+        let replicas_min = spec.results.replicas.unwrap_or(min.min(pin.spec.replicas_min.max(1)));
         let is_present = |node: &NodeId| self.members.get(node).is_some_and(Member::is_present);
         if pin.pinned_on().filter(is_present).count() < replicas_min.into() {
             return None;

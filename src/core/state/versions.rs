@@ -224,6 +224,11 @@ impl ClusterState {
         self.pins.len() - of_index - self.files_only_count()
     }
 
+    /// The log index of the last change to a claim that the index lists.
+    pub(super) fn last_claim_change(&self) -> u64 {
+        self.versions.shards.iter().map(|shard| shard.changed).max().unwrap_or_default()
+    }
+
     pub(crate) fn shard_edits(&self, shard: ShardId) -> u64 {
         self.shard(shard).edits
     }

@@ -26,8 +26,11 @@ macro_rules! rows {
                 /// list the remotes
                 RemoteLs = "remote.ls" [Everyone, Node, Master] Admin:
                     Nothing => RemoteList, "{}";
+                /// show a holder's addresses on the IPFS network, for a pinning service
+                RemoteOrigins = "remote.origins" [Members, Cluster, Any, Internal]:
+                    Nothing => SwarmInfo, "{}";
                 /// check a remote from one member
-                RemoteProbe = "remote.probe" [Members, Cluster, Any, Internal]:
+                RemoteProbe = "remote.probe" [Everyone, Cluster, Any, Internal]:
                     RemoteRequest => RemoteProbeResult, REMOTE;
                 /// read a range of a pack for a member without credentials
                 RemoteRange = "remote.range" [Everyone, Cluster, AnyMaster, Internal]:

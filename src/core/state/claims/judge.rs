@@ -26,6 +26,7 @@ impl ClusterState {
         check_pin(&placed.spec, &placed.holders)?;
         self.check_origin(&placed.spec)?;
         self.check_direct(owner, &placed.spec)?;
+        self.check_remotes(&placed.spec.metadata)?;
         if let Owner::Node(node) = owner {
             self.check_limits(node, &placed.spec)?;
         }

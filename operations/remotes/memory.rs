@@ -1,0 +1,138 @@
+//! What a node knows of the remotes besides the state. All of it can be lost.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_content::pack::Entry;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::FailingPin;
+use ipfs_kit_core::remote::catalog::SizeClass;
+use ipfs_kit_core::remote::locator::{BlockKey, Locator, Place};
+use ipfs_kit_core::remote::objects::PackId;
+use ipfs_kit_core::remote::{Remote, RemoteError};
+use tokio::sync::{Mutex, Notify};
+use tokio::time::Instant;
+
+/// Failed attempts after which a pin is worth an alert.
+const ATTEMPTS_NOTABLE: u32 = 3;
+const PIN_PAUSE_MAX: Duration = Duration::from_secs(120);
+
+/// For all remotes.
+#[derive(Default)]
+pub(crate) struct Memory {
+    by_prefix: Shared<BTreeMap<String, Arc<RemoteMemory>>>,
+    /// Wakes the driver when a remote was added.
+    pub(super) added: Notify,
+    /// Whether a standalone node's pins are as its catalogs last saw them.
+    pub(super) knows_own_pins: AtomicBool,
+    /// Whether a remote archives unread pins.
+    pub(super) notes_reads: AtomicBool,
+    /// The roots that were read since the last report.
+    pub(super) reads: Shared<BTreeSet<Cid>>,
+}
+
+impl Memory {
+    pub(super) fn of(&self, remote: &Remote) -> Arc<RemoteMemory> {
+        self.by_prefix.write(|all| Arc::clone(all.entry(remote.prefix.clone()).or_default()))
+    }
+
+    /// Forgets the other remotes.
+    pub(super) fn keep(&self, remotes: &[Remote]) {
+        self.by_prefix
+            .write(|all| all.retain(|prefix, _| remotes.iter().any(|it| it.prefix == *prefix)));
+    }
+}
+
+/// The concurrent activities of a remote's driver.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Activity {
+    Upload(SizeClass),
+    Upkeep,
+    /// Verifying suspect packs, and unregistering roots.
+    Followup,
+}
+
+/// A pin whose next attempt has to wait.
+pub(super) struct Retry {
+    pub(super) due: Instant,
+    attempts: u32,
+    /// `None` while a pinning service is fetching it.
+    reason: Option<String>,
+}
+
+/// How far the indexes are loaded.
+#[derive(Default)]
+pub(super) struct Loading {
+    /// The revision of the catalog at which all were.
+    pub(super) complete_at: Option<u64>,
+    /// The last failure of the remote, and when it happened.
+    pub(super) failed: Option<(Instant, RemoteError)>,
+    /// Packs of which neither the index nor the pack itself could be decoded, and when that was tried.
+    pub(super) undecodable: BTreeMap<PackId, Instant>,
+}
+
+/// For one remote.
+#[derive(Default)]
+pub(super) struct RemoteMemory {
+    /// Where both are needed, the state is locked first.
+    pub(super) locator: Shared<Locator>,
+    pub(super) loading: Mutex<Loading>,
+    /// Held from a request about a root until its result is committed.
+    pub(super) registering: Mutex<()>,
+    pub(super) backing_up: Mutex<()>,
+    /// The packs that running uploads rely on, although no copy may use them yet.
+    pub(super) in_use: Shared<BTreeMap<SizeClass, BTreeSet<PackId>>>,
+    /// Packs that a member could not read.
+    pub(super) suspects: Shared<BTreeSet<PackId>>,
+    /// Why the last attempt of an activity failed.
+    pub(super) errors: Shared<BTreeMap<Activity, RemoteError>>,
+    pub(super) retries: Shared<BTreeMap<Cid, Retry>>,
+}
+
+/// The pause after some failures in a row.
+pub(super) fn backoff(failures: u32, max: Duration) -> Duration {
+    Duration::from_millis(500).saturating_mul(2u32.saturating_pow(failures)).min(max)
+}
+
+impl RemoteMemory {
+    pub(super) fn locate(&self, pack: PackId, entries: &[Entry]) {
+        let place =
+            |it: &Entry| (BlockKey::of(&it.cid), Place { pack, offset: it.offset, len: it.len });
+        let places: Vec<_> = entries.iter().map(place).collect();
+        self.locator.write(|locator| locator.insert(pack, places));
+    }
+
+    /// Delays a pin's next attempt.
+    pub(super) fn retry_later(&self, root: &Cid, reason: Option<String>) {
+        self.retries.write(|retries| {
+            let attempts = retries.get(root).map_or(1, |retry| retry.attempts.saturating_add(1));
+            let due = Instant::now() + backoff(attempts, PIN_PAUSE_MAX);
+            // A pinning service that has failed is asked again, and then reports the pin as queued.
+            let reason = reason.or_else(|| retries.remove(root)?.reason);
+            retries.insert(root.clone(), Retry { due, attempts, reason });
+        });
+    }
+
+    pub(super) fn error(&self) -> Option<RemoteError> {
+        self.errors.read(|errors| errors.values().next().cloned())
+    }
+
+    /// Some of the pins that keep failing.
+    pub(super) fn failing_pins(&self, max: usize) -> Vec<FailingPin> {
+        let failing = |(cid, retry): (&Cid, &Retry)| {
+            let reason = retry.reason.clone().filter(|_| retry.attempts >= ATTEMPTS_NOTABLE)?;
+            Some(FailingPin { cid: cid.clone(), reason })
+        };
+        self.retries.read(|retries| retries.iter().filter_map(failing).take(max).collect())
+    }
+
+    /// Forgets what only a leader knows.
+    pub(super) fn stop_driving(&self) {
+        self.in_use.write(BTreeMap::clear);
+        self.errors.write(BTreeMap::clear);
+        self.retries.write(BTreeMap::clear);
+    }
+}

@@ -1,0 +1,209 @@
+//! Compares a bucket with the state. After a restore, it has packs from after the backup; an operator decides about them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::ports::remote::{LISTED_MAX, RemoteClient};
+use ipfs_kit_content::pack::{self, Entry};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{
+    self, DamagedPack, Handles, Line, PinAddRequest, PinsAddRequest, ReconcileAction,
+    RemoteReconcileRequest, RemoteReconciled, UnknownPack,
+};
+use ipfs_kit_core::pin::network::RECOVERED;
+use ipfs_kit_core::remote::catalog::{CatalogStep, PackFiles, PackState};
+use ipfs_kit_core::remote::objects::{PACKS, PackId, RemoteObject};
+use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind, marks};
+use tokio::time::Instant;
+
+use super::Stopped;
+use super::upload::read_back;
+use super::verify::{PAGE_TIME, cursor};
+use crate::{Caller, Operations};
+
+const PINNED_AT_ONCE: usize = 512;
+
+impl Handles<ops::RemoteReconcile, Caller> for Operations {
+    async fn handle(
+        &self,
+        request: RemoteReconcileRequest,
+        caller: Caller,
+    ) -> Result<RemoteReconciled, Failure> {
+        self.check_may_manage_remotes(caller)?;
+        let remote = self.remote_named(&request.name).await?;
+        let after = cursor(request.after.as_deref())?;
+        let page = match remote.kind {
+            RemoteKind::S3 => self.reconcile_page(&remote, request.action, after).await,
+            // Their entries cannot be told from those of other clients.
+            RemoteKind::Pinning | RemoteKind::Storacha => Ok(RemoteReconciled::default()),
+        };
+        let page = page.map_err(|stopped| stopped.failure(&remote))?;
+        if page.next.is_none() && request.action != ReconcileAction::Report {
+            self.commit_step(&remote, CatalogStep::Reconcile).await?;
+        }
+        Ok(page)
+    }
+}
+
+impl Operations {
+    fn states_after(&self, remote: &Remote, after: Bound<PackId>) -> BTreeMap<PackId, PackState> {
+        let states = self.read_catalog(remote, |catalog| {
+            catalog
+                .packs()
+                .range((after, Bound::Unbounded))
+                .map(|(id, it)| (*id, it.state))
+                .collect()
+        });
+        states.unwrap_or_default()
+    }
+
+    async fn reconcile_page(
+        &self,
+        remote: &Remote,
+        action: ReconcileAction,
+        after: Bound<PackId>,
+    ) -> Result<RemoteReconciled, Stopped> {
+        let (client, began) = (self.remote_client(remote).await?, Instant::now());
+        // Uploads and deletions go on, so a pack counts only if it is the same before and after the listing.
+        let before = self.states_after(remote, after);
+        let from = if let Bound::Excluded(id) = after { id.pack_name() } else { String::new() };
+        let objects = client.list(PACKS, &from).await?;
+        let listed = objects.iter().filter_map(|it| Some((PackId::from_name(&it.name)?, it.bytes)));
+        let listed: BTreeMap<PackId, u64> = listed.collect();
+        // Confirms the leadership: a former leader would take the new one's packs for unknown.
+        self.remote_named(&remote.name).await?;
+        let now = self.states_after(remote, after);
+        let mut last = listed.keys().last().copied().filter(|_| objects.len() >= LISTED_MAX);
+        if last.is_none() && objects.len() >= LISTED_MAX {
+            let reason = format!("{PACKS}/ below its prefix is full of objects that are no packs");
+            return Err(RemoteError::new(RemoteFault::Refused, reason).into());
+        }
+        let mut page = RemoteReconciled::default();
+        for (id, bytes) in
+            listed.iter().filter(|(id, _)| !before.contains_key(id) && !now.contains_key(id))
+        {
+            page.unknown.push(UnknownPack { name: id.pack_name(), bytes: *bytes });
+            self.decide(remote, &*client, action, (*id, *bytes), &mut page).await?;
+            if began.elapsed() >= PAGE_TIME {
+                last = Some(*id);
+                break;
+            }
+        }
+        let is_lost = |id: &PackId| {
+            let is_expected =
+                |all: &BTreeMap<_, PackState>| all.get(id).is_some_and(|it| it.is_readable());
+            last.is_none_or(|last| *id <= last)
+                && !listed.contains_key(id)
+                && is_expected(&before)
+                && is_expected(&now)
+        };
+        let lost: Vec<PackId> = now.keys().copied().filter(is_lost).collect();
+        if action != ReconcileAction::Report {
+            self.mark_packs(remote, &lost, PackState::Damaged).await?;
+        }
+        let is_used =
+            |id: &PackId| self.read_catalog(remote, |it| it.used_bytes(*id)).flatten().is_some();
+        let damaged =
+            |id: PackId| DamagedPack { name: id.pack_name(), reason: "it is missing".to_owned() };
+        page.damaged.extend(lost.into_iter().filter(is_used).map(damaged));
+        Ok(RemoteReconciled { next: last.map(PackId::pack_name), ..page })
+    }
+
+    async fn decide(
+        &self,
+        remote: &Remote,
+        client: &dyn RemoteClient,
+        action: ReconcileAction,
+        (id, bytes): (PackId, u64),
+        page: &mut RemoteReconciled,
+    ) -> Result<(), Stopped> {
+        match action {
+            ReconcileAction::Report => {}
+            ReconcileAction::Delete => {
+                client.delete(&RemoteObject::named(id.index_name())).await?;
+                client.delete(&RemoteObject::named(id.pack_name())).await?;
+            }
+            ReconcileAction::Adopt => match self.adopt_pack(remote, client, id, bytes).await {
+                Ok(pinned) => page.pinned += pinned,
+                Err(Stopped::Remote(error)) if error.is_damage() => {
+                    page.damaged.push(DamagedPack { name: id.pack_name(), reason: error.reason });
+                }
+                Err(stopped) => return Err(stopped),
+            },
+        }
+        Ok(())
+    }
+
+    /// Returns how many roots were pinned.
+    async fn adopt_pack(
+        &self,
+        remote: &Remote,
+        client: &dyn RemoteClient,
+        id: PackId,
+        bytes: u64,
+    ) -> Result<u64, Stopped> {
+        if !(1..=pack::PACK_BYTES_MAX as u64).contains(&bytes) {
+            return Err(RemoteError::new(RemoteFault::Corrupt, "no pack has this size").into());
+        }
+        let mut files = PackFiles { bytes, index_bytes: 0, index_hash: [0; 32], blobs: Vec::new() };
+        let found = self.scan_pack(client, id, &files).await?;
+        let rebuilt = pack::write_index(id.0, &found);
+        files.index_bytes = rebuilt.len() as u64;
+        // Only the stored index says which blocks are roots.
+        let stored = match client.get(&files.index(id), 0..files.index_bytes).await {
+            Err(error) if !error.is_damage() => return Err(error.into()),
+            stored => stored.ok().and_then(|index| pack::read_index(id.0, &index).ok()),
+        };
+        let is_same = |it: &Vec<Entry>| {
+            it.iter().map(|it| Entry { is_root: false, ..*it }).eq(found.iter().copied())
+        };
+        let entries = match stored.filter(is_same) {
+            Some(entries) => entries,
+            None => {
+                client.put(&files.index(id), rebuilt.clone()).await?;
+                read_back(client, &files.index(id), &rebuilt).await?;
+                found
+            }
+        };
+        files.index_hash = pack::index_hash(&pack::write_index(id.0, &entries));
+        // First, because a pack that the state knows is not examined again.
+        let roots = entries.iter().filter(|entry| entry.is_root).map(|entry| Cid::from(&entry.cid));
+        let pinned = self.pin_adopted(remote, roots.collect()).await?;
+        self.commit_step(remote, CatalogStep::Adopt(id, files)).await?;
+        Ok(pinned)
+    }
+
+    async fn pin_adopted(&self, remote: &Remote, mut roots: BTreeSet<Cid>) -> Result<u64, Failure> {
+        let Some(consensus) = self.parts.consensus() else { return Ok(0) };
+        consensus.state.read(|state| {
+            let has_copy = |root: &Cid| {
+                state
+                    .pins()
+                    .get(root)
+                    .is_some_and(|it| marks::names(&it.read().spec.metadata, &remote.name))
+            };
+            roots.retain(|root| !has_copy(root));
+        });
+        let request = |cid: Cid| PinAddRequest {
+            name: RECOVERED.to_owned(),
+            replicas_max: Some(0),
+            metadata: [(marks::REMOTE_KEY.to_owned(), remote.name.clone())].into(),
+            ..PinAddRequest::of(cid)
+        };
+        let (requests, mut pinned) = (roots.into_iter().map(request).collect::<Vec<_>>(), 0);
+        for pins in requests.chunks(PINNED_AT_ONCE) {
+            for line in
+                self.ask::<ops::PinsAdd>(PinsAddRequest { pins: pins.to_vec() }).await?.items
+            {
+                match line {
+                    Line::Done(_) => pinned += 1,
+                    Line::Failed { error } if error.code == Code::Denied => {}
+                    Line::Failed { error } => return Err(error),
+                }
+            }
+        }
+        Ok(pinned)
+    }
+}

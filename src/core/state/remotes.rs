@@ -1,0 +1,289 @@
+//! Remotes in the state: their catalogs follow the pins, and archived claims follow the catalogs.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use super::ClusterState;
+use super::apply::Executed;
+use crate::claim::{Claim, Owner};
+use crate::command::{PlacedClaim, Refusal};
+use crate::delta::Change;
+use crate::id::{Cid, NodeId};
+use crate::level::Feature;
+use crate::limits;
+use crate::member::Member;
+use crate::pin::network::RECOVERED;
+use crate::pin::{Pin, PinSpec, SharedPin, direct};
+use crate::placement::capacity;
+use crate::records::{TableId, Write};
+use crate::remote::catalogs::{Catalogs, PinFacts, RemoteOp};
+use crate::remote::{Remote, marks, upkeep};
+use crate::setting::config::Config;
+use crate::table::Rows;
+
+fn conflict(reason: String) -> Refusal {
+    Refusal::Config { reason }
+}
+
+/// Other owners have quotas, which are counted from what holders measure.
+fn may_archive(claim: &Claim) -> bool {
+    claim.owner == Owner::Cluster && !direct::is_direct(&claim.metadata)
+}
+
+fn facts<'a>(members: &Rows<Member>, pin: &'a Pin) -> PinFacts<'a> {
+    let is_present = |node: &NodeId| members.get(node).is_some_and(Member::is_present);
+    let PinSpec { metadata, size_bytes, replicas_min, replicas_max, .. } = &pin.spec;
+    let live = pin.pinned_on().filter(is_present).count();
+    PinFacts {
+        metadata,
+        size_bytes: *size_bytes,
+        // The blocks of an adopted root are on the remote already.
+        has_source: *replicas_max == 0
+            || pin.spec.name == RECOVERED
+            || pin.pinned_on().next().is_some(),
+        is_replicated: *replicas_max > 0 && live >= usize::from(*replicas_min),
+    }
+}
+
+/// The row by which members that are no masters know a remote.
+fn row(name: &str, remote: Option<&Remote>) -> [Write; 1] {
+    let value = remote.and_then(|remote| serde_json::to_vec(remote).ok()).map(Into::into);
+    [Write { key: name.to_owned(), value, expected: None }]
+}
+
+impl ClusterState {
+    /// The remotes, and what they hold.
+    pub fn remotes(&self) -> &Catalogs {
+        &self.remotes
+    }
+
+    /// Changes with pins, claims, members, settings and remote copies, but not with a backup.
+    pub fn fingerprint(&self) -> u64 {
+        let revisions: Vec<u64> = self.remotes.all().map(|catalog| catalog.revision()).collect();
+        let parts = (self.hash, self.last_claim_change(), self.tasks.last, revisions);
+        let mut first = [0; 8];
+        let sealed = crate::codec::seal(crate::codec::Kind::Item, &parts);
+        first.copy_from_slice(&blake3::hash(&sealed).as_bytes()[..8]);
+        u64::from_le_bytes(first)
+    }
+
+    /// Whether a pin would be lost, now or with the end of another claim, without its copy on this remote.
+    pub fn depends_on_remote(&self, root: &Cid, name: &str) -> bool {
+        let catalog = self.remotes.get(name).filter(|it| it.remote().kind.has_packs());
+        let has_copy = catalog.is_some_and(|it| it.copies().contains_key(root));
+        let Some(pin) = self.pins.get(root).filter(|_| has_copy).map(SharedPin::read) else {
+            return false;
+        };
+        let has_other = |metadata| self.remotes.can_serve(root, metadata, Some(name));
+        let is_present = |node| self.members.get(&node).is_some_and(Member::is_present);
+        let claims = self.claims(root);
+        (!pin.pinned_on().any(is_present) && !has_other(&pin.spec.metadata))
+            || claims.iter().any(|claim| claim.replicas_max == 0 && !has_other(&claim.metadata))
+    }
+
+    /// Of a page of a remote's copies: the roots that its policy archives now, and the root to continue from.
+    pub fn unread_page(
+        &self,
+        remote: &Remote,
+        after: Option<&Cid>,
+        now_ms: u64,
+    ) -> (Vec<Cid>, Option<Cid>) {
+        let Ok(catalog) = self.remotes.with_prefix(&remote.prefix) else {
+            return (Vec::new(), None);
+        };
+        let is_meant = |claim: &Claim| {
+            may_archive(claim)
+                && marks::names(&claim.metadata, &remote.name)
+                && !marks::is_archived(&claim.metadata)
+        };
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let page = catalog.copies().range((from, Bound::Unbounded)).take(limits::PAGE_MAX);
+        let unread = page.clone().filter(|(root, copy)| {
+            upkeep::is_unread(&remote.policy, copy, now_ms)
+                && self.with_claims(root, |claims| claims.iter().any(is_meant))
+        });
+        (unread.map(|(root, _)| root.clone()).collect(), page.last().map(|(root, _)| root.clone()))
+    }
+
+    /// The remotes of a new claim must exist.
+    pub(super) fn check_remotes(&self, metadata: &BTreeMap<String, String>) -> Result<(), Refusal> {
+        match marks::remotes(metadata).find(|name| self.remotes.get(name).is_none()) {
+            Some(name) if self.level().has(Feature::Remotes) => {
+                Err(conflict(format!("there is no remote named {name:?}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn judge_remote(&self, op: &RemoteOp) -> Result<(), Refusal> {
+        if !self.level().has(Feature::Remotes) {
+            return Err(conflict("not all members support remotes yet; upgrade them first".into()));
+        }
+        self.remotes.judge(op)?;
+        match op {
+            RemoteOp::Add(remote) | RemoteOp::Set(remote) => {
+                self.plan_records(TableId::REMOTES, &row(&remote.name, Some(remote))).map(drop)
+            }
+            RemoteOp::Detach(prefix, roots) => {
+                let name = &self.remotes.with_prefix(prefix)?.remote().name;
+                let only = roots.iter().find(|root| self.depends_on_remote(root, name));
+                only.map_or(Ok(()), |root| {
+                    Err(conflict(format!("{name} has the only copy of {root}")))
+                })
+            }
+            RemoteOp::Archive(_, root) | RemoteOp::Restore(root)
+                if !self.pins.contains_key(root) =>
+            {
+                Err(Refusal::NotPinned { cid: root.clone() })
+            }
+            RemoteOp::Archive(_, root) if !self.claims(root).iter().any(may_archive) => {
+                Err(conflict(format!(
+                    "{root} has only direct claims, or claims of named users or leechers; these cannot be archived"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn execute_remote(&mut self, op: &RemoteOp, out: &mut Vec<Change>) -> Executed {
+        let remote = |state: &Self, prefix: &str| {
+            state.remotes.with_prefix(prefix).map(|catalog| catalog.remote().clone())
+        };
+        // Before the copies go, so that no claim is ever without replicas and without a copy.
+        match op {
+            RemoteOp::Add(remote) | RemoteOp::Set(remote) => {
+                self.write_records(TableId::REMOTES, &row(&remote.name, Some(remote)), out)?;
+            }
+            RemoteOp::Remove(prefix) => {
+                self.write_records(TableId::REMOTES, &row(&remote(self, prefix)?.name, None), out)?;
+            }
+            RemoteOp::Detach(prefix, roots) => {
+                let name = remote(self, prefix)?.name;
+                roots.iter().for_each(|root| self.detach(root, &name, out));
+            }
+            RemoteOp::Archive(prefix, root) => {
+                self.archive(root, &remote(self, prefix)?.name, |_| true, out);
+            }
+            RemoteOp::ArchiveUnread(prefix, roots) => {
+                let remote = remote(self, prefix)?;
+                roots.iter().for_each(|root| self.archive_unread(root, &remote, out));
+            }
+            RemoteOp::Restore(root) => self.unarchive(root, |_| true, out),
+            RemoteOp::Step(..) => {}
+        }
+        self.remotes.apply(op, self.clock_ms);
+        if let RemoteOp::Step(_, step) = op {
+            for root in step.stored_roots() {
+                self.release_archived(root, out);
+                let pin = self.pins.get(root).map(SharedPin::read);
+                self.note_remotes(root, pin.as_ref());
+            }
+        }
+        self.done()
+    }
+
+    /// A root's pin has changed.
+    pub(super) fn note_remotes(&mut self, root: &Cid, pin: Option<&Pin>) {
+        if !self.remotes.is_empty() {
+            self.remotes.note(root, pin.map(|pin| facts(&self.members, pin)), self.clock_ms);
+        }
+    }
+
+    /// After loading.
+    pub(super) fn derive_remotes(&mut self) {
+        if self.remotes.is_empty() {
+            return;
+        }
+        for pin in self.pins.values().map(SharedPin::read) {
+            self.remotes.derive(&pin.spec.cid, Some(facts(&self.members, &pin)));
+        }
+    }
+
+    /// A new claim without replicas, if it is archived and has its copy already.
+    pub(super) fn as_archived(&self, wanted: &PlacedClaim) -> Option<PlacedClaim> {
+        let PinSpec { cid, metadata, .. } = &wanted.placed.spec;
+        (marks::is_archived(metadata) && self.remotes.can_serve(cid, metadata, None)).then(|| {
+            let mut archived = wanted.clone();
+            archived.placed.holders.clear();
+            (archived.placed.spec.replicas_min, archived.placed.spec.replicas_max) = (0, 0);
+            archived
+        })
+    }
+
+    /// Takes the replicas from the archived claims on a root that have a copy.
+    fn release_archived(&mut self, root: &Cid, out: &mut Vec<Change>) {
+        let is_ready = |claim: &Claim| {
+            claim.replicas_max > 0
+                && marks::is_archived(&claim.metadata)
+                && self.remotes.can_serve(root, &claim.metadata, None)
+        };
+        let ready: Vec<_> =
+            self.claims(root).into_iter().filter(is_ready).map(|it| it.id).collect();
+        if !ready.is_empty() {
+            self.edit_claims(root, out, |claim| {
+                if ready.contains(&claim.id) {
+                    (claim.replicas_min, claim.replicas_max) = (0, 0);
+                }
+            });
+        }
+    }
+
+    fn archive(
+        &mut self,
+        root: &Cid,
+        name: &str,
+        is_meant: impl Fn(&Claim) -> bool,
+        out: &mut Vec<Change>,
+    ) {
+        self.edit_claims(root, out, |claim| {
+            if may_archive(claim) && is_meant(claim) {
+                marks::toggle(&mut claim.metadata, name, true);
+                marks::archive(claim);
+            }
+        });
+        self.release_archived(root, out);
+    }
+
+    fn archive_unread(&mut self, root: &Cid, remote: &Remote, out: &mut Vec<Change>) {
+        let copy = self.remotes.get(&remote.name).and_then(|catalog| catalog.copies().get(root));
+        if copy.is_some_and(|copy| upkeep::is_unread(&remote.policy, copy, self.clock_ms)) {
+            self.archive(root, &remote.name, |it| marks::names(&it.metadata, &remote.name), out);
+        }
+    }
+
+    fn unarchive(&mut self, root: &Cid, is_meant: impl Fn(&Claim) -> bool, out: &mut Vec<Change>) {
+        let (min, max) =
+            self.config().map_or_else(|| Config::default().replicas(), Config::replicas);
+        let replicas = |claim: &Claim| {
+            let default = || (min.min(capacity(&self.members, &claim.constraint).max(1)), max);
+            (claim.id, marks::former_replicas(&claim.metadata).unwrap_or_else(default))
+        };
+        let claims = self.claims(root);
+        let archived = claims.iter().filter(|it| marks::is_archived(&it.metadata) && is_meant(it));
+        let restored: BTreeMap<_, _> = archived.map(replicas).collect();
+        self.edit_claims(root, out, |claim| {
+            if let Some(replicas) = restored.get(&claim.id) {
+                claim.metadata.remove(marks::ARCHIVE_KEY);
+                (claim.replicas_min, claim.replicas_max) = *replicas;
+            }
+        });
+    }
+
+    fn detach(&mut self, root: &Cid, name: &str, out: &mut Vec<Change>) {
+        self.edit_claims(root, out, |claim| marks::toggle(&mut claim.metadata, name, false));
+        // These were waiting for a copy that will not come.
+        self.unarchive(root, |claim| marks::remotes(&claim.metadata).next().is_none(), out);
+    }
+
+    /// The roots with a claim that has neither replicas nor a copy that was stored.
+    pub(crate) fn unkept_archives(&self) -> Vec<Cid> {
+        let is_unkept = |root: &Cid, claim: &Claim| {
+            let has_copy =
+                |name| self.remotes.get(name).is_some_and(|it| it.copies().contains_key(root));
+            claim.replicas_max == 0 && !marks::remotes(&claim.metadata).any(has_copy)
+        };
+        let has_unkept = |root: &Cid| self.claims(root).iter().any(|claim| is_unkept(root, claim));
+        // Without a remote, `check_pin` finds them.
+        self.remotes.all().flat_map(|it| it.roots()).filter(|it| has_unkept(it)).cloned().collect()
+    }
+}
