@@ -30,6 +30,8 @@ mod names;
 #[cfg(feature = "program")]
 #[path = "targets/net.rs"]
 mod net;
+#[path = "targets/pack.rs"]
+mod pack;
 #[cfg(feature = "program")]
 #[path = "targets/program.rs"]
 mod program;
@@ -102,6 +104,8 @@ pub const TARGETS: &[Target] = &[
     target("member_call", net::call, net::call_seeds),
     #[cfg(feature = "program")]
     target("multipart", multipart::body, multipart::body_seeds),
+    target("pack", pack::scan, pack::scan_seeds),
+    target("pack_index", pack::index, pack::index_seeds),
     target("path_walk", selection::path_walk, selection::seeds),
     target("raft_conf", consensus::conf, consensus::conf_seeds),
     target("raft_message", consensus::message, consensus::message_seeds),
