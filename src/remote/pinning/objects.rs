@@ -1,0 +1,81 @@
+//! The specification's objects, with only the fields that the client uses. An optional field may be `null`.
+
+use serde::{Deserialize, Serialize};
+
+/// The specification's `Pin`, as it is sent.
+#[derive(Serialize)]
+pub(super) struct NewPin<'a> {
+    pub(super) cid: String,
+    pub(super) name: &'a str,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) origins: Vec<String>,
+    pub(super) meta: Meta,
+}
+
+/// The specification's `Pin`, as it is received. The CID is text, because another user's may be unsupported.
+#[derive(Deserialize)]
+pub(super) struct Pin {
+    pub(super) cid: String,
+    pub(super) name: Option<String>,
+    pub(super) meta: Option<Meta>,
+}
+
+/// Our entry in a pin's metadata.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Meta {
+    /// The CID as we sent it. Versions 0 and 1 of a CID are separate pins in a cluster, so they must not share a request
+    /// at a service that converts them. Our own server reserves the keys that begin with `ipfs-kit.`.
+    #[serde(rename = "ipfs-kit-root")]
+    pub(super) root: Option<String>,
+}
+
+/// The specification's `Status`.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Status {
+    Queued,
+    Pinning,
+    Pinned,
+    Failed,
+    /// Not in the specification. It must not make the rest of a listing unreadable.
+    #[serde(other)]
+    Unknown,
+}
+
+/// The specification's `PinStatus`: one request.
+#[derive(Deserialize)]
+pub(super) struct PinStatus {
+    pub(super) requestid: String,
+    pub(super) status: Status,
+    /// Sent back unchanged as the cursor of the next page.
+    pub(super) created: String,
+    pub(super) pin: Pin,
+    pub(super) info: Option<StatusInfo>,
+}
+
+/// The specification's `StatusInfo`.
+#[derive(Deserialize)]
+pub(super) struct StatusInfo {
+    pub(super) status_details: Option<String>,
+}
+
+/// The specification's `PinResults`: one page, newest first.
+#[derive(Deserialize)]
+pub(super) struct PinResults {
+    /// The matches on this page and the later ones.
+    pub(super) count: u64,
+    pub(super) results: Option<Vec<PinStatus>>,
+}
+
+/// The specification's `Failure`.
+#[derive(Deserialize)]
+pub(super) struct Failure {
+    pub(super) error: FailureReason,
+}
+
+/// The content of a `Failure`.
+#[derive(Deserialize)]
+pub(super) struct FailureReason {
+    pub(super) reason: String,
+    pub(super) details: Option<String>,
+}

@@ -1,0 +1,152 @@
+//! The HTTP requests to a pinning service, their limits and their errors.
+
+use std::time::Duration;
+
+use ipfs_kit_core::remote::{RemoteError, RemoteFault};
+use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
+use serde::de::DeserializeOwned;
+
+use super::objects::{Failure, NewPin, PinResults, PinStatus};
+use crate::http;
+
+/// The specification's largest page.
+const RESULTS_MAX: usize = 1000;
+/// A full page, with 8 KiB for each result.
+pub(super) const BODY_BYTES_MAX: usize = 8 << 20;
+const FAILURE_BYTES_MAX: usize = 16 << 10;
+const ID_BYTES_MAX: usize = 512;
+/// For a whole request, so that a response that trickles in ends too.
+const TIMEOUT: Duration = Duration::from_secs(120);
+/// Without this filter, a service lists only what is pinned.
+const ALL_STATUSES: &str = "queued,pinning,pinned,failed";
+/// Responses to a new pin that concern its content or the account's quota, and not the endpoint.
+const REFUSALS: [StatusCode; 6] = [
+    StatusCode::BAD_REQUEST,
+    StatusCode::PAYMENT_REQUIRED,
+    StatusCode::CONFLICT,
+    StatusCode::GONE,
+    StatusCode::UNPROCESSABLE_ENTITY,
+    StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS,
+];
+
+/// An endpoint and its token. It has no `Debug`, which would print the token.
+pub(super) struct Service {
+    client: Client,
+    /// The URL of `/pins`.
+    pins: Url,
+    token: String,
+}
+
+impl Service {
+    pub(super) fn new(url: &str, token: &str) -> Result<Self, RemoteError> {
+        if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+            let reason =
+                "the token is empty, or has a space or a character that is not printable ASCII";
+            return Err(RemoteError::new(RemoteFault::Credentials, reason));
+        }
+        let pins = Url::parse(&format!("{}/pins", url.trim_end_matches('/'))).map_err(|error| {
+            RemoteError::new(RemoteFault::Endpoint, format!("the URL is not valid: {error}"))
+        })?;
+        Ok(Self { client: http::client(url)?, pins, token: token.to_owned() })
+    }
+
+    /// One page of the requests in every status. `cids` is separated by commas.
+    pub(super) async fn list(
+        &self,
+        cids: &str,
+        name: &str,
+        before: Option<&str>,
+    ) -> Result<PinResults, RemoteError> {
+        let mut url = self.pins.clone();
+        url.query_pairs_mut()
+            .append_pair("cid", cids)
+            .append_pair("name", name)
+            .append_pair("status", ALL_STATUSES)
+            .append_pair("limit", &RESULTS_MAX.to_string())
+            .extend_pairs(before.map(|before| ("before", before)));
+        let response = self.send(self.client.get(url)).await?;
+        let page: PinResults = self.parse(response).await?;
+        let results = page.results.as_deref().unwrap_or_default();
+        if results.len() > RESULTS_MAX {
+            let reason = format!("the service returned a page of more than {RESULTS_MAX} pins");
+            return Err(RemoteError::new(RemoteFault::Endpoint, reason));
+        }
+        results.iter().try_for_each(check_id)?;
+        Ok(page)
+    }
+
+    pub(super) async fn add(&self, pin: &NewPin<'_>) -> Result<PinStatus, RemoteError> {
+        let response = self.send(self.client.post(self.pins.clone()).json(pin)).await?;
+        if REFUSALS.contains(&response.status()) {
+            let error = self.failure(response).await;
+            return Err(RemoteError { fault: RemoteFault::Refused, ..error });
+        }
+        let added: PinStatus = self.parse(response).await?;
+        check_id(&added)?;
+        Ok(added)
+    }
+
+    /// Removes a request that `list` or `add` has returned. It is no error if it is already gone.
+    pub(super) async fn remove(&self, id: &str) -> Result<(), RemoteError> {
+        let mut url = self.pins.clone();
+        url.path_segments_mut()
+            .map_err(|()| RemoteError::new(RemoteFault::Endpoint, "the URL is not for HTTP"))?
+            .push(id);
+        let response = self.send(self.client.delete(url)).await?;
+        if response.status().is_success() || response.status() == StatusCode::NOT_FOUND {
+            return Ok(());
+        }
+        Err(self.failure(response).await)
+    }
+
+    /// An error whose reason contains text from the service.
+    pub(super) fn error(&self, fault: RemoteFault, reason: &str) -> RemoteError {
+        RemoteError::new(fault, self.redact(reason))
+    }
+
+    /// A service may repeat the token that it rejects.
+    fn redact(&self, text: &str) -> String {
+        text.replace(self.token.as_str(), "[token]")
+    }
+
+    async fn send(&self, request: RequestBuilder) -> Result<Response, RemoteError> {
+        let request = request.bearer_auth(&self.token).timeout(TIMEOUT);
+        request.send().await.map_err(http::transport_error)
+    }
+
+    /// Accepts any status of success: ipfs-cluster answers a new pin with 200 instead of 202.
+    async fn parse<T: DeserializeOwned>(&self, response: Response) -> Result<T, RemoteError> {
+        if !response.status().is_success() {
+            return Err(self.failure(response).await);
+        }
+        let body = http::read_body(response, BODY_BYTES_MAX).await?;
+        serde_json::from_slice(&body).map_err(|error| {
+            let reason = format!("the response is not that of a Pinning Service API: {error}");
+            self.error(RemoteFault::Endpoint, &reason)
+        })
+    }
+
+    /// The status decides the fault, even if the body cannot be read.
+    async fn failure(&self, response: Response) -> RemoteError {
+        let status = response.status();
+        let body = http::read_body(response, FAILURE_BYTES_MAX).await.unwrap_or_default();
+        let detail = match serde_json::from_slice::<Failure>(&body) {
+            Ok(Failure { error }) => match error.details {
+                Some(details) => format!("{}: {details}", error.reason),
+                None => error.reason,
+            },
+            Err(_) => "the response is not that of a Pinning Service API".to_owned(),
+        };
+        http::status_error(status, &self.redact(&detail))
+    }
+}
+
+/// An ID becomes a segment of a path. An empty one or a dot would make a `DELETE` name `/pins` itself.
+fn check_id(request: &PinStatus) -> Result<(), RemoteError> {
+    let id = request.requestid.as_str();
+    if matches!(id, "" | "." | "..") || id.len() > ID_BYTES_MAX || id.contains(char::is_control) {
+        let reason = "the service returned a request ID that is not valid";
+        return Err(RemoteError::new(RemoteFault::Endpoint, reason));
+    }
+    Ok(())
+}
