@@ -178,6 +178,7 @@ impl State {
             claim_count: claims.len() as u64,
             claims: claims.into_iter().take(CLAIMS_SHOWN_MAX).collect(),
             direct: false,
+            remotes: Vec::new(),
         })
     }
 }
