@@ -20,6 +20,8 @@ use super::error::{CliError, Done, Halt, VerbResult};
 use super::ignored;
 use super::output::{Column, Format, Show};
 use super::pin::metadata_of_upload;
+use super::pin::remotes::upload_note;
+use super::remote::watch::Watch;
 use super::session::{Session, to_value};
 use super::source::Source;
 
@@ -66,7 +68,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: AddArgs) -> VerbResul
     }
     let options = options(&session.client, &args, walk.default_name()).await?;
     let added = upload(session, Upload::Walk(walk, survey.bytes), &options).await?;
-    finish(session, &args, &added, &options.name, &survey)
+    finish(session, &args, &added, &options, &survey)
 }
 
 /// Adds what comes on standard input as one file.
@@ -87,7 +89,7 @@ async fn standard_input<W: Write>(session: &mut Session<W>, args: AddArgs) -> Ve
     }
     let options = options(&session.client, &args, String::new()).await?;
     let added = upload(session, Upload::StandardInput, &options).await?;
-    finish(session, &args, &added, &options.name, &Survey::default())
+    finish(session, &args, &added, &options, &Survey::default())
 }
 
 /// What is added.
@@ -137,8 +139,10 @@ async fn upload<W: Write>(
     let mut progress = session.progress("adding", total_bytes);
     let stream_events = session.out.format() == Format::Ndjson;
     let mut printed: Result<(), Halt> = Ok(());
-    let out = &mut session.out;
+    let watch = Watch::adding(&options.metadata, options.replicas_max);
+    let (client, out) = (&session.client, &mut session.out);
     let on_event = |event: AddEvent| {
+        watch.follow(&event);
         progress.follow_add(&event, taken_bytes(&event).max(sent_bytes.load(Ordering::Relaxed)));
         if stream_events && printed.is_ok() {
             printed = to_value(&event)
@@ -146,18 +150,19 @@ async fn upload<W: Write>(
                 .and_then(|event| out.record(&event, &[]).map_err(Halt::from));
         }
     };
-    let added = match upload {
-        Upload::Walk(walk, _) => {
-            session.client.add_walk(options, walk, on_bytes, on_event).await?.0
-        }
-        Upload::StandardInput => {
-            let produce = move |writer: &mut BlockingWriter| {
-                let source = Source::open(Path::new("-")).map_err(Unsent::Source)?;
-                source.copy(writer, &mut on_bytes)
-            };
-            session.client.add_file(options, produce, on_event).await?.0
-        }
+    let adding = async move {
+        Ok::<Added, CliError>(match upload {
+            Upload::Walk(walk, _) => client.add_walk(options, walk, on_bytes, on_event).await?.0,
+            Upload::StandardInput => {
+                let produce = move |writer: &mut BlockingWriter| {
+                    let source = Source::open(Path::new("-")).map_err(Unsent::Source)?;
+                    source.copy(writer, &mut on_bytes)
+                };
+                client.add_file(options, produce, on_event).await?.0
+            }
+        })
     };
+    let added = watch.during(client, adding).await?;
     progress.finish();
     printed?;
     Ok(added)
@@ -175,10 +180,10 @@ fn finish<W: Write>(
     session: &mut Session<W>,
     args: &AddArgs,
     added: &Added,
-    name: &str,
+    options: &AddOptions,
     survey: &Survey,
 ) -> VerbResult {
-    let report = Report { added, name, skipped: survey.into() };
+    let report = Report { added, name: &options.name, skipped: survey.into() };
     if session.out.format() == Format::Ndjson {
         let mut last = to_value(&report)?;
         last["event"] = json!("added");
@@ -206,11 +211,17 @@ fn finish<W: Write>(
     }
     match (args.ack, added.index) {
         (_, None) => session.say("this node is standalone: it holds the only replica"),
+        // The note on the remote copy says what there is to wait for.
+        _ if options.replicas_max == Some(0) => {}
         (AckArg::Local, Some(_)) => session.say(&format!(
             "{} replicas so far; ipfs-kit pin status {} --wait waits for the minimum",
             added.copies, added.root
         )),
         (AckArg::Replicated, Some(_)) => {}
+    }
+    let note = upload_note(&added.root, &options.metadata, options.replicas_max, options.ack);
+    if let Some(note) = note {
+        session.say(&note);
     }
     if added.unverified == 0 {
         return Ok(Done::Fully);

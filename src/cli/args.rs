@@ -23,6 +23,8 @@ mod pins;
 mod raft;
 mod rebalance;
 mod recovery;
+mod remote;
+mod remote_transfer;
 mod roles;
 mod swarm;
 mod tasks;
@@ -52,6 +54,8 @@ pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinUpdateArgs, Wait
 pub use raft::{LeaderCommand, RaftCommand};
 pub use rebalance::RebalanceCommand;
 pub use recovery::{BackupArgs, RestoreArgs};
+pub use remote::{RemoteAddArgs, RemoteCommand, RemoteReconcileArgs, RemoteSetArgs};
+pub use remote_transfer::{BucketArgs, RemoteExportArgs, RemoteImportArgs};
 pub use roles::{PolicyCommand, RoleCommand, SketchArgs};
 pub use swarm::{BitswapCommand, PubsubCommand, RoutingCommand, SwarmCommand};
 pub use tasks::{TaskCommand, TaskRunArgs};
@@ -159,6 +163,9 @@ pub enum ClientCommand {
     /// Manage pins
     #[command(subcommand)]
     Pin(PinCommand),
+    /// Keep copies of pins on S3, a pinning service or Storacha
+    #[command(subcommand)]
+    Remote(RemoteCommand),
     /// Run tasks on workers, close to their data
     #[command(subcommand)]
     Task(TaskCommand),

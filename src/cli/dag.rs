@@ -16,6 +16,8 @@ use super::download::{self, refuse_terminal};
 use super::error::{Done, Halt, VerbResult};
 use super::output::{Column, Show};
 use super::pin::metadata_of_upload;
+use super::pin::remotes::upload_note;
+use super::remote::watch::Watch;
 use super::session::{Session, to_value};
 use super::source::Source;
 
@@ -114,6 +116,12 @@ async fn import<W: Write>(session: &mut Session<W>, args: DagImportArgs) -> Verb
         for root in imported.roots.iter().filter(|root| root.unverified > 0) {
             session.say(&super::add::unverified(&root.cid, root.unverified, root.copies));
         }
+        for root in imported.roots.iter().filter(|root| root.pinned) {
+            let note = upload_note(&root.cid, &options.metadata, options.replicas_max, options.ack);
+            if let Some(note) = note {
+                session.say(&note);
+            }
+        }
         done.push((path, imported));
     }
     let mut rows = session.out.rows(ROOTS);
@@ -150,9 +158,13 @@ async fn import_one<W: Write>(
     let produce = move |writer: &mut BlockingWriter| {
         source.copy(writer, &mut |bytes| counter.store(bytes, Ordering::Relaxed))
     };
-    let on_event =
-        |event: AddEvent| progress.follow_add(&event, sent_bytes.load(Ordering::Relaxed));
-    let imported = session.client.import_car(options, produce, on_event).await?;
+    let watch = Watch::adding(&options.metadata, options.replicas_max);
+    let on_event = |event: AddEvent| {
+        watch.follow(&event);
+        progress.follow_add(&event, sent_bytes.load(Ordering::Relaxed));
+    };
+    let importing = session.client.import_car(options, produce, on_event);
+    let imported = watch.during(&session.client, importing).await?;
     progress.finish();
     Ok(imported)
 }

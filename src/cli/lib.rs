@@ -71,6 +71,7 @@ mod raft;
 mod read;
 mod rebalance;
 mod recovery;
+mod remote;
 mod roles;
 pub mod session;
 pub mod signals;
@@ -211,6 +212,7 @@ async fn ask_node<W: Write>(session: &mut Session<W>, command: ClientCommand) ->
         ClientCommand::Store(command) => block::store(session, command).await,
         ClientCommand::Cache(command) => cache::run(session, command).await,
         ClientCommand::Pin(command) => pin::run(session, command).await,
+        ClientCommand::Remote(command) => remote::run(session, command).await,
         ClientCommand::Node(command) => cluster::members(session, command).await,
         ClientCommand::Cluster(command) => cluster::run(session, command).await,
         ClientCommand::Alerts(command) => alerts::run(session, command).await,

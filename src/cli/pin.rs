@@ -5,24 +5,26 @@ use std::io::Write;
 use std::time::Duration;
 
 use ipfs_kit_client::{Client, Error};
-use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    CidRequest, NodeRequest, PinAddRequest, PinAdopt, PinInfo, PinKnown, PinKnownRequest, PinLs,
-    PinLsRequest, PinPage, PinRecover, PinRm, PinRmRequest, PinStatus, PinStatusKind, PinUpdate,
-    PinUpdateRequest, PinWait, PinWaitRequest,
+    CidRequest, NodeRequest, PinAddRequest, PinAdopt, PinArchive, PinArchiveRequest, PinInfo,
+    PinKnown, PinKnownRequest, PinLs, PinLsRequest, PinPage, PinRecover, PinRestore, PinRm,
+    PinRmRequest, PinStatus, PinStatusKind, PinUpdate, PinUpdateRequest, PinWait, PinWaitRequest,
 };
 use ipfs_kit_core::pin::network::ORIGINS_KEY;
-use serde::Deserialize;
-use serde_json::Value;
+use ipfs_kit_core::remote::marks;
 
-use super::args::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinUpdateArgs, WaitArgs, WaitFor};
+use super::args::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinUpdateArgs, WaitFor};
 use super::error::{CliError, Done, VerbResult, ended};
-use super::output::{Column, Show, display_time, text};
+use super::output::Column;
+use super::remote::watch::Watch;
 use super::session::{Session, to_value};
+use columns::{FIELDS, LIST};
 
+mod columns;
 mod progress;
+pub(crate) mod remotes;
 
 /// Pause after a look at a pin that nobody answered.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
@@ -31,111 +33,9 @@ const UPLOAD_METADATA_BYTES_MAX: usize = 8 * 1024;
 /// Pins asked for at once while listing.
 const PAGE_PINS: usize = 500;
 
-static LIST: &[Column] = &[
-    Column::text("CID", "/cid"),
-    Column::text("STATUS", "/status"),
-    Column::shown("COPIES", "/replicas_live", Show::Custom(copies)),
-    Column::shown("SIZE", "/size_bytes", Show::Size),
-    Column::text("NAME", "/name"),
-    Column::text("CLAIMS", "/claim_count"),
-];
-
-static FIELDS: &[Column] = &[
-    Column::text("CID", "/cid"),
-    Column::text("NAME", "/name"),
-    Column::text("STATUS", "/status"),
-    Column::shown("COPIES", "/replicas_live", Show::Custom(copies)),
-    Column::text("TYPE", "/kind"),
-    Column::shown("SIZE", "/size_bytes", Show::Size),
-    Column::shown("CREATED", "/created_ms", Show::Custom(created)),
-    Column::shown("EXPIRES", "/expires_ms", Show::Time),
-    Column::shown("HOLDERS", "/replicas", Show::Custom(holders)),
-    Column::shown("CLAIMS", "/claims", Show::Custom(claims)),
-];
-
 static REMOVED: &[Column] = &[Column::text("CID", "/cid"), Column::text("INDEX", "/index")];
 
 static ADOPTED: &[Column] = &[Column::text("NODE", "/node"), Column::text("INDEX", "/index")];
-
-/// `2 of 2-3`: live copies, then what was asked for.
-fn copies(row: &Value) -> String {
-    let (live, min, max) = (&row["replicas_live"], &row["replicas_min"], &row["replicas_max"]);
-    if min == max { format!("{live} of {max}") } else { format!("{live} of {min}-{max}") }
-}
-
-/// A node without a cluster writes no times down.
-fn created(row: &Value) -> String {
-    match row["created_ms"].as_u64() {
-        Some(0) | None => "-".to_owned(),
-        Some(ms) => display_time(ms),
-    }
-}
-
-/// `a (pinned), b (failed: why)`.
-fn holders(row: &Value) -> String {
-    let replicas = row["replicas"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let each = replicas.iter().map(|replica| {
-        let id = format!("n{}", replica["node"]);
-        let name = match replica["name"].as_str() {
-            Some(name) if !name.is_empty() => text(&replica["name"]),
-            _ => id,
-        };
-        let state = match &replica["state"] {
-            Value::Object(state) => state
-                .iter()
-                .map(|(state, details)| format!("{state}: {}", text(&details["reason"])))
-                .collect(),
-            state => text(state) + &progress::fetched(&replica["fetch"]),
-        };
-        match replica["liveness"].as_str() {
-            Some("alive") if replica["away"] == Value::Bool(true) => {
-                format!("{name} ({state}, away)")
-            }
-            Some("alive") => format!("{name} ({state})"),
-            liveness => format!("{name} ({state}, {})", liveness.unwrap_or("gone")),
-        }
-    });
-    let all = each.collect::<Vec<_>>().join(", ");
-    if all.is_empty() { "-".to_owned() } else { all }
-}
-
-/// `backup (cluster, 3, for ever), photo (n7, 1, until …)`.
-fn claims(row: &Value) -> String {
-    let listed = row["claims"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let mut each: Vec<String> = listed.iter().map(claim).collect();
-    let count = row["claim_count"].as_u64().unwrap_or_default();
-    if let Some(more @ 1..) = count.checked_sub(listed.len() as u64).filter(|_| !listed.is_empty())
-    {
-        each.push(format!("{more} more"));
-    }
-    if each.is_empty() { "-".to_owned() } else { each.join(", ") }
-}
-
-fn claim(claim: &Value) -> String {
-    let name = match claim["name"].as_str() {
-        None | Some("") => "no name".to_owned(),
-        Some(_) => text(&claim["name"]),
-    };
-    let owner = match (claim["owner"]["node"].as_u64(), claim["owner"]["user"].as_u64()) {
-        (Some(node), _) => format!("n{node}"),
-        (_, Some(user)) => format!("u{user}"),
-        (None, None) => "cluster".to_owned(),
-    };
-    let (min, max) = (&claim["replicas_min"], &claim["replicas_max"]);
-    let copies = if min == max { max.to_string() } else { format!("{min}-{max}") };
-    let end = claim["expires_ms"].as_u64().map(|at_ms| format!(", until {}", display_time(at_ms)));
-    let (end, place) = (end.unwrap_or_default(), place(&claim["constraint"]));
-    format!("{name} ({owner}, {copies}{place}{end})")
-}
-
-/// ` in zone eu or n4`, where that matters.
-fn place(constraint: &Value) -> String {
-    let constraint = Constraint::deserialize(constraint).unwrap_or_default();
-    if constraint == *Constraint::ANYWHERE {
-        return String::new();
-    }
-    format!(" in {constraint}")
-}
 
 /// Runs `pin …`.
 pub async fn run<W: Write>(session: &mut Session<W>, command: PinCommand) -> VerbResult {
@@ -148,6 +48,10 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: PinCommand) -> Ver
             session.print(&info, FIELDS, "/status")?;
             Ok(Done::Fully)
         }
+        PinCommand::Archive { cid, remote, no_wait } => {
+            archive(session, &cid, remote, no_wait).await
+        }
+        PinCommand::Restore { cid, no_wait } => restore(session, &cid, no_wait).await,
         PinCommand::Adopt { node } => {
             let adopted = session.client.run::<PinAdopt>(&NodeRequest { node }).await?;
             session.print(&adopted, ADOPTED, "/index")?;
@@ -168,7 +72,8 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: PinCommand) -> Ver
                 return ended(undecided);
             }
             if args.wait.wait.is_some() {
-                return settle(session, info, args.wait).await;
+                let is_archiving = marks::is_archived(&info.metadata);
+                return settle(session, info, args.wait.wait, is_archiving).await;
             }
             session.print(&progress::added_to(&session.client, &info).await?, FIELDS, "/status")?;
             Ok(Done::Fully)
@@ -218,10 +123,44 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
         constraint: super::names::constraint(&session.client, &args.place).await?,
         ..PinAddRequest::of(cid)
     };
-    let cid = request.cid.clone();
+    let (cid, has_no_replicas) = (request.cid.clone(), request.replicas_max == Some(0));
     let pinned = super::follows::pin(&session.client, args.cid, args.follow, request);
     let info = progress::shown(session, &cid, pinned).await?;
-    settle(session, info, args.wait).await
+    let is_archiving = has_no_replicas || marks::is_archived(&info.metadata);
+    settle(session, info, args.wait.wait, is_archiving).await
+}
+
+/// Degraded if the pin has its remote copy but is not archived, for example because it has a new claim.
+async fn archive<W: Write>(
+    session: &mut Session<W>,
+    word: &str,
+    remote: Option<String>,
+    no_wait: bool,
+) -> VerbResult {
+    let (cid, _) = super::names::pin(&session.client, word).await?;
+    let info = session.client.run::<PinArchive>(&PinArchiveRequest { cid, remote }).await?;
+    if no_wait {
+        return report(session, &info, Done::Fully);
+    }
+    let info = remotes::until_archived(session, info).await?;
+    let has_failed = info.status == PinStatusKind::Failed;
+    let done = report(session, &info, if has_failed { Done::Degraded } else { Done::Fully })?;
+    if !has_failed && info.replicas_max > 0 {
+        session.say(&format!("{} keeps its replicas, because a claim asks for them", info.cid));
+        return Ok(Done::Degraded);
+    }
+    Ok(done)
+}
+
+async fn restore<W: Write>(session: &mut Session<W>, word: &str, no_wait: bool) -> VerbResult {
+    let (cid, _) = super::names::pin(&session.client, word).await?;
+    let info = session.client.run::<PinRestore>(&CidRequest { cid }).await?;
+    if no_wait {
+        return report(session, &info, Done::Fully);
+    }
+    let watch = Watch::restoring(&info);
+    let (info, done) = watch.during(&session.client, wait_for(session, info, WaitFor::Min)).await?;
+    report(session, &info, done)
 }
 
 async fn update<W: Write>(session: &mut Session<W>, args: PinUpdateArgs) -> VerbResult {
@@ -319,16 +258,27 @@ async fn ls<W: Write>(session: &mut Session<W>, args: PinLsArgs) -> VerbResult {
 async fn settle<W: Write>(
     session: &mut Session<W>,
     mut info: PinInfo,
-    wait: WaitArgs,
+    wait: Option<WaitFor>,
+    is_archiving: bool,
 ) -> VerbResult {
     let mut done = Done::Fully;
-    if let Some(target) = wait.wait {
+    if let Some(target) = wait {
+        if is_archiving {
+            info = remotes::until_archived(session, info).await?;
+        }
         (info, done) = wait_for(session, info, target).await?;
     }
-    session.print(&info, FIELDS, "/status")?;
+    report(session, &info, done)
+}
+
+/// Prints a pin, and says what it still lacks. `done` is degraded if it has failed.
+fn report<W: Write>(session: &mut Session<W>, info: &PinInfo, done: Done) -> VerbResult {
+    session.print(info, FIELDS, "/status")?;
     if done == Done::Degraded {
         let cid = &info.cid;
         session.say(&format!("pinning {cid} failed on every holder; see the reasons above"));
+    } else if let Some(note) = remotes::pending_note(info) {
+        session.say(&note);
     }
     Ok(done)
 }

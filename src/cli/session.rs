@@ -107,6 +107,19 @@ impl<W: Write> Session<W> {
         Ok(())
     }
 
+    /// Prints a result that has a list in it: as one object in JSON, and only the list in a table.
+    pub fn print_rows_of<T: Serialize>(
+        &mut self,
+        whole: &impl Serialize,
+        rows: &[T],
+        columns: &'static [Column],
+    ) -> Result<(), Halt> {
+        if self.out.format() == Format::Table {
+            return self.print_all(rows, columns);
+        }
+        Ok(self.out.record(&to_value(whole)?, &[])?)
+    }
+
     /// What the cluster says or, where nothing can be decided now, what was known last. That is announced, and
     /// the reason comes beside it, with which the command is to end.
     pub async fn or_last_known<T, E>(

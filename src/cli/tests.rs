@@ -9,17 +9,17 @@ use super::error::Halt;
 use super::output::Format;
 use super::*;
 
-const CID: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
+pub(crate) const CID: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
 
 /// A node that is served while commands run against it.
-struct Room {
-    served: Served,
+pub(crate) struct Room {
+    pub(crate) served: Served,
     work: tempfile::TempDir,
     _runtime: tokio::runtime::Runtime,
 }
 
 impl Room {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
@@ -30,30 +30,30 @@ impl Room {
     }
 
     /// Runs a line; words are separated by spaces.
-    fn run(&self, line: &str) -> (String, VerbResult) {
+    pub(crate) fn run(&self, line: &str) -> (String, VerbResult) {
         let folder = self.served.folder.path().to_str().unwrap();
         let words = ["ipfs-kit", "--folder", folder].into_iter().chain(line.split(' '));
         run_words(words)
     }
 
-    fn succeed(&self, line: &str) -> String {
+    pub(crate) fn succeed(&self, line: &str) -> String {
         let (printed, result) = self.run(line);
         assert_eq!(result.unwrap(), Done::Fully, "{line}");
         printed
     }
 
-    fn json(&self, line: &str) -> Value {
+    pub(crate) fn json(&self, line: &str) -> Value {
         serde_json::from_str(&self.succeed(&format!("--output json {line}"))).unwrap()
     }
 
-    fn fail(&self, line: &str) -> CliError {
+    pub(crate) fn fail(&self, line: &str) -> CliError {
         match self.run(line).1 {
             Err(Halt::Failed(error)) => error,
             other => panic!("{line}: {other:?}"),
         }
     }
 
-    fn path(&self, name: &str) -> String {
+    pub(crate) fn path(&self, name: &str) -> String {
         self.work.path().join(name).to_str().unwrap().to_owned()
     }
 }
@@ -66,7 +66,7 @@ fn run_words<'a>(words: impl Iterator<Item = &'a str>) -> (String, VerbResult) {
     (String::from_utf8(printed).unwrap(), result)
 }
 
-fn pin(status: &str, live: u64) -> Value {
+pub(crate) fn pin(status: &str, live: u64) -> Value {
     json!({
         "cid": CID, "name": "data", "status": status, "replicas_min": 2, "replicas_max": 3,
         "replicas_live": live, "size_bytes": 2048, "kind": "directory", "created_ms": 0,

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use ipfs_kit_core::id::Cid;
 
 use super::files::AckArg;
-use super::values::{MetadataArgs, PlaceArgs, Replicas, RootArg, duration};
+use super::values::{MetadataArgs, PlaceArgs, Replicas, RootArg, duration, replicas_or_zero};
 
 /// `dag …`
 #[derive(Debug, Subcommand)]
@@ -135,8 +135,8 @@ pub struct DagImportArgs {
     /// Name of the pins
     #[arg(long, default_value = "")]
     pub name: String,
-    /// Number of replicas: N, or MIN-MAX [default: set by the cluster]
-    #[arg(long, value_name = "N|MIN-MAX")]
+    /// Number of replicas: N, or MIN-MAX; 0 keeps the content only on a remote [default: set by the cluster]
+    #[arg(long, value_name = "N|MIN-MAX", value_parser = replicas_or_zero)]
     pub replicas: Option<Replicas>,
     /// Placement constraints
     #[command(flatten)]

@@ -7,7 +7,9 @@ use clap::{Args, ValueEnum};
 use ipfs_kit_config::ImportProfile;
 use ipfs_kit_core::ops::Ack;
 
-use super::values::{MetadataArgs, PlaceArgs, Replicas, chunker, duration, profile, size};
+use super::values::{
+    MetadataArgs, PlaceArgs, Replicas, chunker, duration, profile, replicas_or_zero, size,
+};
 
 /// Arguments of `add`.
 #[derive(Clone, Debug, Args)]
@@ -24,8 +26,8 @@ pub struct AddArgs {
     /// Name of the pin [default: the last component of a single PATH]
     #[arg(long)]
     pub name: Option<String>,
-    /// Number of replicas: N, or MIN-MAX [default: set by the cluster]
-    #[arg(long, value_name = "N|MIN-MAX")]
+    /// Number of replicas: N, or MIN-MAX; 0 keeps the content only on a remote [default: set by the cluster]
+    #[arg(long, value_name = "N|MIN-MAX", value_parser = replicas_or_zero)]
     pub replicas: Option<Replicas>,
     /// Placement constraints
     #[command(flatten)]

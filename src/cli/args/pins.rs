@@ -7,7 +7,9 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::PinStatusKind;
 
 use super::follows::{FollowArgs, UnfollowArgs};
-use super::values::{MetadataArgs, PlaceArgs, Replicas, RootArg, duration, peer};
+use super::values::{
+    MetadataArgs, PlaceArgs, Replicas, RootArg, duration, peer, remote_name, replicas_or_zero,
+};
 
 /// `pin …`
 #[derive(Debug, Subcommand)]
@@ -22,6 +24,25 @@ pub enum PinCommand {
     Recover {
         /// CID of the pin
         cid: Cid,
+    },
+    /// Keep a pin only on a remote: its replicas are released once the copy there is verified
+    Archive {
+        /// CID or name of the pin
+        cid: String,
+        /// Remote to keep it on [default: the pin's remote, the default remote, or the only one]
+        #[arg(long, value_name = "NAME", value_parser = remote_name)]
+        remote: Option<String>,
+        /// Return without waiting for the remote copy
+        #[arg(long)]
+        no_wait: bool,
+    },
+    /// Give an archived pin its replicas back; it keeps its remote copies
+    Restore {
+        /// CID or name of the pin
+        cid: String,
+        /// Return without waiting for the minimum number of replicas
+        #[arg(long)]
+        no_wait: bool,
     },
     /// Transfer the claims of a leecher's users to the cluster, for example after the leecher is lost
     Adopt {
@@ -54,8 +75,8 @@ pub struct PinAddArgs {
     /// Name of the pin; the same name updates the existing claim, a different name adds another claim on the CID
     #[arg(long, default_value = "")]
     pub name: String,
-    /// Number of replicas: N, or MIN-MAX [default: set by the cluster]
-    #[arg(long, value_name = "N|MIN-MAX")]
+    /// Number of replicas: N, or MIN-MAX; 0 keeps the content only on a remote [default: set by the cluster]
+    #[arg(long, value_name = "N|MIN-MAX", value_parser = replicas_or_zero)]
     pub replicas: Option<Replicas>,
     /// Keep only the root block, unless the CID also has a recursive claim
     #[arg(long, conflicts_with = "follow")]
@@ -125,7 +146,7 @@ pub struct PinStatusArgs {
 /// Waiting for a pin's copies.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct WaitArgs {
-    /// Wait until the minimum or the target number of replicas exists
+    /// Wait until the minimum or the target number of replicas exists; a pin that is being archived waits for its remote copy
     #[arg(long, value_enum, value_name = "FOR", num_args = 0..=1, require_equals = true, default_missing_value = "min")]
     pub wait: Option<WaitFor>,
 }

@@ -10,6 +10,8 @@ use ipfs_kit_content::profile::Chunker;
 use ipfs_kit_core::id::{Cid, ParseError};
 use ipfs_kit_core::index::{DEPTH_KEY, TAGS_KEY, is_depth};
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
+use ipfs_kit_core::remote::is_name;
+use ipfs_kit_core::remote::marks::{NO_REMOTE, REMOTE_KEY};
 
 /// A CID, or an IPNS path that leads to one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,6 +61,18 @@ impl std::str::FromStr for Replicas {
         }
         Ok(Self { min, max })
     }
+}
+
+/// The replicas of a new pin, which may be 0 if a remote keeps it. The node checks that there is one.
+pub fn replicas_or_zero(text: &str) -> Result<Replicas, String> {
+    if text == "0" { Ok(Replicas { min: 0, max: 0 }) } else { text.parse() }
+}
+
+/// The name of a remote.
+pub fn remote_name(text: &str) -> Result<String, String> {
+    is_name(text)
+        .then(|| text.to_owned())
+        .ok_or_else(|| "expected the name of one remote; ipfs-kit remote ls lists them".to_owned())
 }
 
 /// Where copies have to be.
@@ -119,6 +133,12 @@ pub struct MetadataArgs {
     /// Announce the pin to the IPFS network from the holders that are on it, so that anyone can find and fetch it
     #[arg(long)]
     public: bool,
+    /// Keep a copy on this remote; can be repeated [default: the default remote, if there is one]
+    #[arg(long, value_name = "NAME", value_parser = remote_name)]
+    remote: Vec<String>,
+    /// Keep no copy on the default remote
+    #[arg(long, conflicts_with = "remote")]
+    no_remote: bool,
 }
 
 impl MetadataArgs {
@@ -127,7 +147,9 @@ impl MetadataArgs {
         let tags = (!self.tag.is_empty()).then(|| (TAGS_KEY.into(), self.tag.join(",")));
         let depth = self.index.clone().map(|depth| (DEPTH_KEY.into(), depth));
         let public = self.public.then(|| (PUBLIC_KEY.into(), true.to_string()));
-        self.meta.iter().cloned().chain(tags).chain(depth).chain(public).collect()
+        let remotes = if self.no_remote { NO_REMOTE.to_owned() } else { self.remote.join(",") };
+        let remotes = (!remotes.is_empty()).then(|| (REMOTE_KEY.into(), remotes));
+        self.meta.iter().cloned().chain(tags).chain(depth).chain(public).chain(remotes).collect()
     }
 }
 

@@ -17,6 +17,9 @@ fn operations_and_steps_become_commands() {
             "`cluster.token.create role=master`, first",
             "ipfs-kit cluster token create --role master, first",
         ),
+        ("`remote.reconcile a action=adopt`", "ipfs-kit remote reconcile a --adopt"),
+        ("`remote.set name=a region=b`", "ipfs-kit remote set a --region b"),
+        ("`pin.archive bafy remote=a`", "ipfs-kit pin archive bafy --remote a"),
         ("join a cluster", "join a cluster (ipfs-kit init --join -)"),
         ("free the disk, or set `listen`", "free the disk, or set `listen`"),
     ];
@@ -62,12 +65,12 @@ fn every_operation_that_a_text_names_is_in_the_registry_and_has_a_command() {
     assert!(found.len() > 20, "{found:?}");
     let cli = Cli::command();
     for (path, text) in found {
-        let mut words = text.split(' ');
-        let name = words.next().unwrap();
+        let (name, given) = text.split_once(' ').unwrap_or((text.as_str(), ""));
+        let typed = command(name, given);
         assert!(ops::find(name).is_some(), "{}: {name} is no operation", path.display());
         let command = name.split('.').try_fold(&cli, |command, word| command.find_subcommand(word));
         let command = command.unwrap_or_else(|| panic!("{}: no command {name}", path.display()));
-        for (flag, _) in words.filter_map(|word| word.split_once('=')) {
+        for flag in typed.split(' ').filter_map(|word| word.strip_prefix("--")) {
             let is_there = command.get_arguments().any(|known| known.get_long() == Some(flag));
             assert!(is_there, "{}: {name} has no --{flag}", path.display());
         }
