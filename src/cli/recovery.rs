@@ -21,6 +21,7 @@ use super::members::node_id;
 use super::output::{Column, Format, Output, Show, display_time, text};
 use super::plain::say;
 use super::progress::Verbosity;
+use super::remote::restore::{Backup, download_backup};
 use super::session::{Session, confirm, to_value, warn};
 use super::source::Source;
 
@@ -77,15 +78,19 @@ fn holders(members: Vec<FormerMember>) -> Vec<FormerMember> {
 
 fn read(file: &Path) -> Result<ClusterState, CliError> {
     let bytes = Source::open(file)?.read_bounded(BACKUP_BYTES_MAX, "a backup")?;
-    backup::read(&bytes).map_err(|error| {
+    let hint = "specify a complete file written by ipfs-kit cluster backup";
+    parse(&bytes, &file.to_string_lossy(), Code::Usage, hint)
+}
+
+/// `foreign` is the code for bytes that are no backup at all: a wrong file, but a corrupt object.
+fn parse(bytes: &[u8], source: &str, foreign: Code, hint: &str) -> Result<ClusterState, CliError> {
+    backup::read(bytes).map_err(|error| {
         let code = match error {
             backup::BackupError::Newer => Code::Version,
-            backup::BackupError::Foreign | backup::BackupError::Empty => Code::Usage,
+            backup::BackupError::Foreign | backup::BackupError::Empty => foreign,
             backup::BackupError::Damaged | backup::BackupError::State(_) => Code::Corrupt,
         };
-        CliError::new(code, format!("{} can't be used", file.display()))
-            .because(&error)
-            .hint("specify a complete file written by ipfs-kit cluster backup")
+        CliError::new(code, format!("{source} can't be used")).because(&error).hint(hint)
     })
 }
 
@@ -102,7 +107,7 @@ pub async fn offline<W: Write>(
     };
     match command {
         ClusterCommand::Restore(args) => Some(match settings() {
-            Ok(settings) => restore(globals, output, &settings, args),
+            Ok(settings) => restore(globals, output, &settings, args).await,
             Err(error) => Err(error.into()),
         }),
         ClusterCommand::Recover => Some(match settings() {
@@ -133,13 +138,20 @@ fn tell<W: Write>(
     Ok(())
 }
 
-fn restore<W: Write>(
+async fn restore<W: Write>(
     globals: &Globals,
     output: &mut Output<W>,
     settings: &Settings,
     args: &RestoreArgs,
 ) -> VerbResult {
-    let state = read(&args.file)?;
+    let (state, origin) = match (&args.file, &args.remote) {
+        (Some(file), _) => (read(file)?, None),
+        (None, Some(url)) => {
+            let Backup { remote, url, bytes, hint } = download_backup(settings, url, args).await?;
+            (parse(&bytes, &url, Code::Corrupt, &hint)?, Some((remote, url)))
+        }
+        (None, None) => return Err(CliError::new(Code::Usage, "no backup is given").into()),
+    };
     let (pins, at_ms) = (state.pins().len(), state.clock_ms());
     let left = history::restore(settings, state).map_err(|error| engine_error(&error))?;
     let folder = settings.folder.display();
@@ -148,7 +160,7 @@ fn restore<W: Write>(
         settings.name,
         display_time(at_ms)
     );
-    prose.push_str(&not_restored(&left));
+    prose.push_str(&not_restored(&left, origin.as_ref().map(|(remote, _)| remote.as_str())));
     prose.push_str(&format!(
         "next: ipfs-kit --folder {folder} up, then ipfs-kit cluster token create --uses N\n\
          then: on each surviving worker, stop the node and run ipfs-kit cluster rejoin --join TOKEN\n"
@@ -158,19 +170,33 @@ fn restore<W: Write>(
         result.insert("pins".into(), json!(pins));
         result.insert("at_ms".into(), json!(at_ms));
     }
+    if let Some((remote, url)) = origin {
+        prose = format!(
+            "restored from {url}\n{prose}\
+             then: ipfs-kit remote reconcile {remote}; until it has run with --adopt or --delete, nothing is deleted \
+             from the remote or backed up to it\n"
+        );
+        result["remote"] = json!(remote);
+        result["backup"] = json!(url);
+    }
     tell(globals, output, &result, &prose)?;
     Ok(Done::Fully)
 }
 
 /// What the backup has and the new cluster has not.
-fn not_restored(left: &LeftBehind) -> String {
+fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
     let member = |member: &FormerMember| format!("{} ({})", member.name, member.role);
     let members: Vec<String> = left.members.iter().map(member).collect();
-    let mut lines = vec![
-        "not restored: content; it returns with the workers that rejoin, or when you add it again"
+    let content = match remote {
+        None => "not restored: content; it returns with the workers that rejoin, or when you add it again"
             .to_owned(),
-        format!("not restored: join tokens, and the members {}", members.join(", ")),
-    ];
+        Some(remote) => format!(
+            "content that has a copy on the remote {remote} comes back from there once the node is up with its \
+             credentials; other content returns with the workers that rejoin, or when you add it again"
+        ),
+    };
+    let mut lines =
+        vec![content, format!("not restored: join tokens, and the members {}", members.join(", "))];
     for (node, claims) in &left.owners {
         lines.push(format!(
             "{claims} claims belong to users of {node}, which is not a member; unless it rejoins, ipfs-kit pin adopt {node} \

@@ -1,0 +1,214 @@
+//! A bucket that a command accesses itself, and what `remote import` and `remote export` share.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use ipfs_kit_client::Client;
+use ipfs_kit_client::left_out::LeftOut;
+use ipfs_kit_config::Settings;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::ByteRange;
+use ipfs_kit_core::remote::marks::NO_REMOTE;
+use ipfs_kit_core::remote::{RemoteError, RemoteFault, is_http_url, is_name, split_s3_url};
+use ipfs_kit_remote::credentials::Credentials;
+use ipfs_kit_remote::s3;
+use object_store::path::Path;
+use object_store::{GetOptions, GetResult, ObjectStore};
+
+use crate::args::BucketArgs;
+use crate::error::{CliError, Done, VerbResult};
+use crate::source::Source;
+
+#[cfg(test)]
+pub(super) mod tests;
+
+/// Bytes of the credentials file that are searched for names.
+const CREDENTIALS_BYTES_MAX: u64 = 1 << 20;
+
+/// A parsed `s3://BUCKET[/PATH]`.
+#[derive(Clone, Debug)]
+pub(super) struct Location {
+    /// The bucket's name.
+    pub(super) bucket: String,
+    /// Empty for the whole bucket.
+    pub(super) path: Path,
+}
+
+impl Location {
+    /// The error does not repeat the URL, which might contain a secret.
+    pub(super) fn parse(url: &str) -> Result<Self, CliError> {
+        let parsed = split_s3_url(url).and_then(|(bucket, path)| {
+            Some(Self { bucket: bucket.to_owned(), path: Path::parse(path).ok()? })
+        });
+        parsed.ok_or_else(|| {
+            CliError::new(Code::Usage, "the URL is not s3://BUCKET or s3://BUCKET/PATH")
+                .hint("name the server with --endpoint")
+        })
+    }
+
+    /// The key of an object at this path below the location. Nothing in it is percent-encoded.
+    pub(super) fn key(&self, relative: &str) -> Result<Path, CliError> {
+        Path::parse(format!("{}/{relative}", self.path)).map_err(|error| {
+            CliError::new(Code::Usage, format!("{relative:?} is not a valid key")).because(&error)
+        })
+    }
+
+    /// Its URL, without a slash at the end.
+    pub(super) fn url(&self) -> String {
+        self.url_of(&self.path)
+    }
+
+    /// The URL of a full key in the same bucket.
+    pub(super) fn url_of(&self, key: &Path) -> String {
+        format!("s3://{}/{key}", self.bucket).trim_end_matches('/').to_owned()
+    }
+}
+
+/// A location, and a client for its bucket.
+pub(super) struct Bucket {
+    /// Takes full keys.
+    pub(super) store: Arc<dyn ObjectStore>,
+    /// What the user has named.
+    pub(super) location: Location,
+}
+
+impl Bucket {
+    /// Loads the credentials. Nothing is sent yet.
+    pub(super) fn open(
+        settings: &Settings,
+        location: Location,
+        args: &BucketArgs,
+    ) -> Result<Self, CliError> {
+        let BucketArgs { endpoint, region, credentials: name } = args;
+        if !endpoint.as_deref().is_none_or(is_http_url) {
+            let message = "--endpoint must begin with https:// or http://, and have no user, password or query";
+            return Err(CliError::new(Code::Usage, message));
+        }
+        if !name.as_deref().is_none_or(is_name) {
+            let message =
+                "--credentials takes the name of a remote, not the credentials themselves";
+            return Err(CliError::new(Code::Usage, message));
+        }
+        let failed =
+            |error: RemoteError| remote_error(format!("cannot open {}", location.url()), &error);
+        // No remote has the name `none`, which leaves the AWS variables.
+        let name = name.as_deref().unwrap_or(NO_REMOTE);
+        let credentials =
+            Credentials::load(&settings.remotes.credentials_file, name).map_err(failed)?;
+        let store =
+            s3::open(&location.bucket, endpoint.as_deref(), region.as_deref(), &credentials)
+                .map_err(failed)?;
+        Ok(Self { store, location })
+    }
+
+    /// An object's size and attributes; `None` if it does not exist.
+    pub(super) async fn head(&self, key: &Path) -> Result<Option<GetResult>, CliError> {
+        match self.store.get_opts(key, GetOptions::new().with_head(true)).await {
+            Ok(found) => Ok(Some(found)),
+            Err(object_store::Error::NotFound { .. }) => Ok(None),
+            Err(error) => Err(self.error("inspect", key, &error)),
+        }
+    }
+
+    /// The failure to `verb` the object or directory at `key`.
+    pub(super) fn error(&self, verb: &str, key: &Path, error: &object_store::Error) -> CliError {
+        let what = format!("cannot {verb} {}", self.location.url_of(key));
+        match error {
+            // The whole page of the listing is lost, so the key cannot be left out.
+            object_store::Error::InvalidPath { source } => {
+                CliError::new(Code::Content, what).because(source).hint(
+                    "a key cannot have an empty component, `.`, `..` or a control character; rename that object, or use a prefix without it",
+                )
+            }
+            _ => remote_error(what, &s3::error(error)),
+        }
+    }
+}
+
+/// The faults' own hints are about configured remotes, not about flags.
+fn remote_error(what: String, error: &RemoteError) -> CliError {
+    let hint = match error.fault {
+        RemoteFault::Endpoint | RemoteFault::Missing => {
+            "check the URL and --endpoint, and that the service is up"
+        }
+        RemoteFault::Credentials => {
+            "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or select a section of remotes.credentials_file with --credentials"
+        }
+        RemoteFault::Region => "pass the bucket's region with --region",
+        RemoteFault::Permission => "check what these credentials may do in the bucket",
+        RemoteFault::Throttled | RemoteFault::Corrupt => "run the command again",
+        RemoteFault::Clock | RemoteFault::Refused => error.fault.hint(),
+    };
+    CliError::new(Code::Remote, what).because(error).hint(hint)
+}
+
+/// The names of the remotes for which this machine has S3 credentials.
+pub(super) fn credential_names(settings: &Settings) -> BTreeSet<String> {
+    let file = &settings.remotes.credentials_file;
+    // An absent file has none, and `Bucket::open` reports an unusable one.
+    let bytes = Source::open(file)
+        .and_then(|source| source.read_bounded(CREDENTIALS_BYTES_MAX, "a credentials file"))
+        .unwrap_or_default();
+    let variables = std::env::vars_os().filter_map(|(variable, _)| variable.into_string().ok());
+    let mut names = names_in(&String::from_utf8_lossy(&bytes), variables);
+    names.retain(|name| {
+        Credentials::load(file, name).is_ok_and(|loaded| loaded.get("access_key_id").is_some())
+    });
+    names
+}
+
+/// The remotes that have a section in `file`, or a variable for an access key.
+fn names_in(file: &str, variables: impl Iterator<Item = String>) -> BTreeSet<String> {
+    let sections = file.lines().filter_map(|line| line.trim().strip_prefix('[')?.strip_suffix(']'));
+    let named = variables.filter_map(|variable| {
+        let name = variable.strip_prefix("IPFS_KIT_REMOTE_")?.strip_suffix("_ACCESS_KEY_ID")?;
+        Some(name.to_ascii_lowercase().replace('_', "-"))
+    });
+    sections.map(|name| name.trim().to_owned()).chain(named).filter(|name| is_name(name)).collect()
+}
+
+/// Consecutive ranges of `step_bytes` that cover `size_bytes`; the last may be shorter.
+pub(super) fn ranges(size_bytes: u64, step_bytes: u64) -> impl Iterator<Item = Range<u64>> {
+    (0..size_bytes.div_ceil(step_bytes)).map(move |index| {
+        let start = index * step_bytes;
+        start..start + step_bytes.min(size_bytes - start)
+    })
+}
+
+/// Exactly this range of a file on the node.
+pub(super) async fn read_file(
+    client: &Client,
+    file: &Cid,
+    range: Range<u64>,
+) -> Result<Bytes, CliError> {
+    let len_bytes = range.end - range.start;
+    if len_bytes == 0 {
+        return Ok(Bytes::new());
+    }
+    let range = ByteRange { offset: range.start, length: Some(len_bytes) };
+    let mut download = client.cat(&file.to_string(), range).await?;
+    let mut bytes = BytesMut::with_capacity(len_bytes as usize);
+    while bytes.len() as u64 <= len_bytes
+        && let Some(chunk) = download.next().await?
+    {
+        bytes.extend_from_slice(&chunk);
+    }
+    if bytes.len() as u64 != len_bytes {
+        return Err(CliError::new(Code::Content, format!("{file} does not have its stated size")));
+    }
+    Ok(bytes.freeze())
+}
+
+/// Ends with `E_LEFT_OUT` if some entries were not `transferred`.
+pub(super) fn with_left_out(done: Done, left_out: &LeftOut, transferred: &str) -> VerbResult {
+    if left_out.is_empty() {
+        return Ok(done);
+    }
+    let message = format!("not {transferred}:\n{}", left_out.lines().join("\n"));
+    Err(CliError::new(Code::LeftOut, message)
+        .hint(format!("everything else was {transferred}"))
+        .into())
+}
