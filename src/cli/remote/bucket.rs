@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use ipfs_kit_client::Client;
 use ipfs_kit_client::left_out::LeftOut;
-use ipfs_kit_config::Settings;
+use ipfs_kit_config::{CREDENTIALS_PREFIX, Settings};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::ByteRange;
@@ -96,8 +96,7 @@ impl Bucket {
             |error: RemoteError| remote_error(format!("cannot open {}", location.url()), &error);
         // No remote has the name `none`, which leaves the AWS variables.
         let name = name.as_deref().unwrap_or(NO_REMOTE);
-        let credentials =
-            Credentials::load(&settings.remotes.credentials_file, name).map_err(failed)?;
+        let credentials = Credentials::load(&settings.credentials_file(), name).map_err(failed)?;
         let store =
             s3::open(&location.bucket, endpoint.as_deref(), region.as_deref(), &credentials)
                 .map_err(failed)?;
@@ -147,7 +146,7 @@ fn remote_error(what: String, error: &RemoteError) -> CliError {
 
 /// The names of the remotes for which this machine has S3 credentials.
 pub(super) fn credential_names(settings: &Settings) -> BTreeSet<String> {
-    let file = &settings.remotes.credentials_file;
+    let file = &settings.credentials_file();
     // An absent file has none, and `Bucket::open` reports an unusable one.
     let bytes = Source::open(file)
         .and_then(|source| source.read_bounded(CREDENTIALS_BYTES_MAX, "a credentials file"))
@@ -164,7 +163,8 @@ pub(super) fn credential_names(settings: &Settings) -> BTreeSet<String> {
 fn names_in(file: &str, variables: impl Iterator<Item = String>) -> BTreeSet<String> {
     let sections = file.lines().filter_map(|line| line.trim().strip_prefix('[')?.strip_suffix(']'));
     let named = variables.filter_map(|variable| {
-        let name = variable.strip_prefix("IPFS_KIT_REMOTE_")?.strip_suffix("_ACCESS_KEY_ID")?;
+        let name = variable.strip_prefix(CREDENTIALS_PREFIX)?.strip_suffix("_ACCESS_KEY_ID")?;
+        let name = name.strip_suffix("_AWS").unwrap_or(name);
         Some(name.to_ascii_lowercase().replace('_', "-"))
     });
     sections.map(|name| name.trim().to_owned()).chain(named).filter(|name| is_name(name)).collect()
