@@ -16,6 +16,9 @@ ipfs-cluster-ctl 1.1.6 ipfs-cluster-ctl
 ipfs-cluster-service 1.1.6 ipfs-cluster-service
 @nftstorage/ipfs-cluster 5.0.1 src/index.js
 axe-core 4.14.1 axe.min.js
+garage 2.2.0 garage
+seaweedfs 4.18 weed
+rclone 1.73.3 rclone
 '
 kubo_module_version=v0.42.0
 
