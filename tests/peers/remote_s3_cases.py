@@ -1,0 +1,242 @@
+"""The cases of remote_s3.sh. Those with faults are in remote_s3_faults.py, and the gate's in remote_s3_lifecycle.py."""
+
+import argparse
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import remote_s3_faults
+from remote_nodes import GRACE_SECONDS, KIB, MIB, REMOTE, Member, Site, digests, eventually, on_site, parser_of
+from remote_proxy import Interruption, count
+from remote_s3_lifecycle import lifecycle
+from remote_servers import BUCKET, SERVERS
+from swarm_runner import run
+
+ARCHIVE_AFTER_SECONDS = 15
+# More than one page of a listing.
+OBJECTS = 1100
+
+
+def the_default_remote_can_be_declined(site: Site) -> None:
+    master = site.single_master("--default")
+    declined = master.add(site.network.file(2 * MIB), "--no-remote")
+    added = master.add(site.network.file(100 * KIB))
+    pinned = master.add(site.network.file(100 * KIB), "--pin=false")
+    master.run("pin", "add", pinned)
+    master.wait_until_stored(added, pinned)
+    master.run("remote", "set", REMOTE, "--no-default")
+    later = master.add(site.network.file(2 * MIB))
+    assert master.copies(declined) == master.copies(later) == {}
+    assert sum(site.settle(master).values()) < MIB
+    assert master.error_code("add", site.network.file(KIB), "--remote", "unknown") == "E_NOT_FOUND"
+
+
+def zero_replicas_wait_for_the_remote(site: Site) -> None:
+    master, first, second = site.single_master(), site.network.file(2 * MIB), site.network.file(2 * MIB)
+    master.error_code("add", first, "--replicas", 0)
+    assert master.json("pin", "ls") == []
+    first_cid = master.add(first, "--replicas", 0, "--remote", REMOTE)
+    assert master.copies(first_cid) == {REMOTE: "stored"}
+    site.wait_until_empty()
+
+    with site.reading_replicas():
+        second_cid = master.add(second, "--replicas", 0, "--remote", REMOTE, "--ack", "local")
+        eventually("the upload fails", lambda: master.usage()["error"])
+        assert not master.is_empty()
+        assert master.copies(second_cid) == {REMOTE: "pending"} and master.pin(second_cid)["replicas_live"] == 1
+    eventually("the replica is released", lambda: master.is_archived(second_cid))
+    site.wait_until_empty()
+    for cid, file in (first_cid, first), (second_cid, second):
+        with site.reading_remote():
+            site.assert_content(master, cid, file)
+
+
+def rm_refuses_an_only_copy(site: Site) -> None:
+    master, file = site.single_master(), site.network.file(2 * MIB)
+    cid = master.add(file, "--replicas", 0, "--remote", REMOTE)
+    site.wait_until_empty()
+    assert master.error_code("-y", "remote", "rm", REMOTE) == "E_CONFLICT"
+    master.run("pin", "restore", cid)
+    packs = site.settle(master)
+    master.run("-y", "remote", "rm", REMOTE)
+    assert master.json("call", "remote.ls")["items"] == []
+    eventually("the pin names no remote", lambda: master.copies(cid) == {})
+    time.sleep(2 * GRACE_SECONDS)
+    assert site.packs() == packs
+    with site.reading_replicas():
+        site.assert_content(master, cid, file)
+
+
+def sparse_packs_are_rewritten(site: Site) -> None:
+    master, (dense, sparse) = site.single_master(), site.dense_and_sparse()
+    dense_cid = master.add(dense, "--replicas", 0, "--remote", REMOTE)
+    dense_bytes = sum(site.settle(master).values())
+    sparse_cid = master.add(sparse, "--replicas", 0, "--remote", REMOTE)
+    assert sum(site.settle(master).values()) < dense_bytes + 32 * KIB, "shared blocks were uploaded again"
+    site.wait_until_empty()
+    site.evict()
+    master.run("pin", "rm", dense_cid)
+    eventually("the packs shrink", lambda: sum(site.packs().values()) < dense_bytes / 4)
+    site.settle(master)
+    site.wait_until_empty()
+    with site.reading_remote():
+        site.assert_content(master, sparse_cid, sparse)
+    assert master.json("remote", "verify", REMOTE)["damaged"] == []
+
+
+def the_archive_policy_spares_what_is_read(site: Site) -> None:
+    master = site.single_master()
+    worker = site.joiner(master, "worker", "w1")
+    site.join(worker)
+    file = site.network.file(100 * KIB)
+    read, unread = (master.add(path, "--remote", REMOTE) for path in (file, site.network.file(100 * KIB)))
+    local = master.add(site.network.file(100 * KIB))
+    master.wait_until_stored(read, unread)
+
+    def read_once() -> bool:
+        assert worker.run("cat", read) == file.read_bytes()
+        assert "ipfs-kit.archived" not in master.pin(read)["metadata"], "a pin was archived while it was read"
+        return True
+
+    read_once()
+    master.run("remote", "set", REMOTE, "--archive-after", f"{ARCHIVE_AFTER_SECONDS}s")
+    eventually("the unread pin is archived", lambda: read_once() and master.is_archived(unread))
+    end = time.monotonic() + ARCHIVE_AFTER_SECONDS
+    eventually("another period passes", lambda: read_once() and time.monotonic() > end)
+    eventually("the pin is archived once it is no longer read", lambda: master.is_archived(read))
+    assert master.pin(local)["replicas_max"] == 1
+
+
+def restore_older_backup(site: Site) -> tuple[Member, dict[str, int], str, Path]:
+    """Returns the restored master, the packs that its backup knows, and the content that was added after the backup."""
+    master, older, newer = site.single_master(), site.network.file(2 * MIB), site.network.file(2 * MIB)
+    older_cid = master.add(older, "--replicas", 0, "--remote", REMOTE)
+    known = site.settle(master)
+    backup = master.json("remote", "backup", REMOTE)["name"]
+    newer_cid = master.add(newer, "--replicas", 0, "--remote", REMOTE)
+    packs = site.settle(master)
+
+    restored = site.restore("--backup", backup)
+    assert [pin["cid"] for pin in restored.json("pin", "ls")] == [older_cid]
+    site.assert_content(restored, older_cid, older)
+    restored.run("cluster", "config", "set", "alerts.after", "1s")
+    with site.proxy.recording() as requests:
+        eventually("the alert is raised", lambda: remote_s3_faults.ALERT in restored.alerts())
+        unknown = {pack["name"]: pack["bytes"] for pack in restored.json("remote", "reconcile", REMOTE)["unknown"]}
+        time.sleep(2 * GRACE_SECONDS)
+    assert unknown and unknown == {name: size for name, size in packs.items() if name not in known}, unknown
+    assert count(requests, "DELETE") == count(requests, "PUT") == 0, requests
+    assert restored.usage()["needs_reconcile"] and site.packs() == packs
+    return restored, known, newer_cid, newer
+
+
+def assert_reconciled(master: Member) -> None:
+    assert not master.usage()["needs_reconcile"]
+    assert master.json("remote", "reconcile", REMOTE) == {"unknown": [], "damaged": [], "pinned": 0}
+    eventually("the alert is cleared", lambda: remote_s3_faults.ALERT not in master.alerts())
+
+
+def unknown_packs_are_kept_and_adopted(site: Site) -> None:
+    master, _known, cid, file = restore_older_backup(site)
+    reconciled = master.json("remote", "reconcile", REMOTE, "--adopt")
+    assert (reconciled["pinned"], reconciled["damaged"]) == (1, []), reconciled
+    assert_reconciled(master)
+    eventually("the adopted root is archived", lambda: master.is_archived(cid))
+    time.sleep(2 * GRACE_SECONDS)
+    site.settle(master)
+    site.wait_until_empty()
+    with site.reading_remote():
+        site.assert_content(master, cid, file)
+
+
+def unknown_packs_are_kept_and_deleted(site: Site) -> None:
+    master, known, cid, _file = restore_older_backup(site)
+    assert master.json("-y", "remote", "reconcile", REMOTE, "--delete")["pinned"] == 0
+    assert site.settle(master) == known
+    assert_reconciled(master)
+    assert master.error_code("pin", "status", cid) == "E_NOT_FOUND"
+
+
+def interrupt(site: Site, node: Member, command: list[str], action: str, part: str) -> None:
+    """Kills a command when it has transferred most of the objects."""
+    interruption = Interruption(lambda: process.kill(), action, part, OBJECTS * 3 // 4, is_applied=True)
+    with site.proxy.injecting(interruption), node.background(*command) as process:
+        eventually("the command ends", lambda: process.poll() is not None, node.timeout_seconds)
+        assert interruption.done.wait(1), f"{command} exited with {process.returncode} before it was interrupted"
+
+
+def import_and_export_resume(site: Site) -> None:
+    master = site.master().up()
+    sizes = {f"small/{number % 7}/{number}": 1 + number for number in range(OBJECTS)}
+    source = site.directory(sizes | {"empty": 0, ".hidden": 1, "a b+c=ü.txt": 2, "z/large": 20 * MIB})
+    names = list(digests(source))
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda name: site.bucket.put(f"source/{name}", (source / name).read_bytes()), names))
+    site.bucket.put("source-sibling/file", b"not below the prefix")
+    options = [*site.location, "--credentials", REMOTE]
+
+    command = ["remote", "import", f"s3://{BUCKET}/source", *options, "--name", "imported"]
+    interrupt(site, master, command, "GET", "source/")
+    assert "imported" not in [pin["name"] for pin in master.json("pin", "ls")]
+    with site.proxy.recording() as requests:
+        cid = master.json(*command)["root"]
+    assert count(requests, "GET", "source/") < OBJECTS, "the import started over"
+    assert [(pin["cid"], pin["name"]) for pin in master.json("pin", "ls")] == [(cid, "imported")]
+    site.assert_content(master, cid, source)
+    assert cid == master.add(source, "--only-hash", "--hidden")
+
+    command = ["remote", "export", cid, f"s3://{BUCKET}/exported", *options]
+    interrupt(site, master, command, "PUT", "exported/")
+    with site.proxy.recording() as requests:
+        master.run(*command)
+    assert count(requests, "PUT", "exported/") < OBJECTS, "the export started over"
+    assert site.bucket.sizes("exported/") == site.bucket.sizes("source/")
+    different = [name for name in names if site.bucket.get(f"exported/{name}") != (source / name).read_bytes()]
+    assert not different, different[:5]
+
+
+def a_standalone_node_continues_after_a_restart(site: Site) -> None:
+    node = site.node("standalone").up()
+    site.add_remote(node)
+    assert node.json("remote", "check", REMOTE)["ok"]
+    first = node.add(site.network.file(2 * MIB), "--remote", REMOTE)
+    node.wait_until_stored(first)
+    packs = site.settle(node)
+    node.error_code("add", site.network.file(KIB), "--replicas", 0, "--remote", REMOTE)
+
+    with site.proxy.refusing():
+        second = node.add(site.network.file(2 * MIB), "--remote", REMOTE)
+        node.kill()
+        node.up()
+        assert (node.copies(first), node.copies(second)) == ({REMOTE: "stored"}, {REMOTE: "pending"})
+    node.wait_until_stored(second)
+    assert site.settle(node).keys() > packs.keys()
+    assert node.json("remote", "verify", REMOTE)["damaged"] == []
+
+    node.run("pin", "rm", second)
+    node.stop()
+    node.up()
+    eventually("the packs of the removed pin are deleted", lambda: site.packs() == packs)
+    assert site.settle(node) == packs
+
+
+CASES = [
+    lifecycle,
+    the_default_remote_can_be_declined,
+    zero_replicas_wait_for_the_remote,
+    rm_refuses_an_only_copy,
+    sparse_packs_are_rewritten,
+    the_archive_policy_spares_what_is_read,
+    unknown_packs_are_kept_and_adopted,
+    unknown_packs_are_kept_and_deleted,
+    import_and_export_resume,
+    a_standalone_node_continues_after_a_restart,
+    *remote_s3_faults.CASES,
+]
+
+if __name__ == "__main__":
+    parser = parser_of("remote_s3.sh")
+    parser.add_argument("--server", default="garage", choices=SERVERS)
+    parser.add_argument("--kubo", required=True, type=Path, help=argparse.SUPPRESS)
+    sys.exit(run(parser, [on_site(case) for case in CASES]))
