@@ -1,0 +1,158 @@
+"""The measurements of remote_bench.sh."""
+
+import argparse
+import hashlib
+import os
+import re
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from compare_nodes import Node
+from remote_nodes import KIB, MIB, REMOTE, URL, Member, Site, parser_of, run_once
+from remote_proxy import count
+from remote_servers import BUCKET, REGION, without
+
+STEP_SECONDS_MAX = 1800
+SMALL_BYTES = 4 * KIB
+
+# What was measured, the result, and the target.
+Row = tuple[str, str, str]
+
+
+def rclone_of(site: Site) -> Node:
+    """rclone with its defaults. Its remote `server:` bypasses the proxy."""
+    directory = site.network.path()
+    rclone = Node([str(site.network.options.rclone), "--config", os.devnull, "--cache-dir", str(directory)], directory)
+    settings = {
+        "TYPE": "s3",
+        "PROVIDER": "Other",
+        "ENDPOINT": site.server.url,
+        "REGION": REGION,
+        "ACCESS_KEY_ID": site.server.key.id,
+        "SECRET_ACCESS_KEY": site.server.key.secret,
+        "NO_CHECK_BUCKET": "true",
+    }
+    rclone.environment = without(rclone.environment, "AWS_", "RCLONE_")
+    rclone.environment |= {f"RCLONE_CONFIG_SERVER_{name}": value for name, value in settings.items()}
+    return rclone
+
+
+def seconds_of(node: Node, *arguments: object) -> float:
+    """Runs a command, and discards its output."""
+    command, started = [*node.command, *map(str, arguments)], time.monotonic()
+    subprocess.run(command, stdout=subprocess.DEVNULL, env=node.environment, timeout=STEP_SECONDS_MAX, check=True)
+    return time.monotonic() - started
+
+
+def peak_memory(node: Member) -> str:
+    kib = re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]
+    return f"{int(kib) / KIB:.0f} MiB"
+
+
+def start(site: Site, endpoint: str) -> Member:
+    """Replaces the nodes by one master, whose remote has the default options."""
+    for member in site.running():
+        member.destroy()
+    master = site.master().up()
+    master.timeout_seconds = STEP_SECONDS_MAX
+    master.run("remote", "add", REMOTE, URL, "--endpoint", endpoint, "--region", REGION)
+    return master
+
+
+def archive(site: Site, master: Member, cid: str) -> None:
+    master.run("pin", "archive", cid)
+    # The store's other blocks, those of the index, are far smaller.
+    site.wait_until_empty(bytes_max=master.pin(cid)["size_bytes"] // 10)
+    site.evict()
+
+
+def requests_of_read(site: Site, master: Member, expected: bytes, *arguments: object) -> str:
+    with site.reading_remote() as requests:
+        assert master.run("cat", *arguments) == expected
+    return str(len(requests))
+
+
+def small_files(site: Site) -> Iterator[Row]:
+    options, master = site.network.options, start(site, site.proxy.url)
+    tree = site.directory({f"{number // 1000}/{number}": SMALL_BYTES for number in range(options.files)})
+    with site.proxy.recording() as requests:
+        cid = master.add(tree, "--remote", REMOTE)
+        master.wait_until_stored(cid)
+    yield f"PUTs for {options.files:,} files of 4 KiB", str(count(requests, "PUT")), "at most 30 for 50,000"
+    yield "  all requests", str(len(requests)), ""
+
+    archive(site, master, cid)
+    with site.proxy.recording() as requests:
+        time.sleep(options.idle_seconds)
+    yield f"Requests in {options.idle_seconds} idle seconds", str(len(requests)), "0"
+
+    first, last = tree / "0" / "0", tree / str((options.files - 1) // 1000) / str(options.files - 1)
+    for label, file, target in ("first read", first, ""), ("index cached", last, "at most 2"):
+        result = requests_of_read(site, master, file.read_bytes(), master.add(file, "--only-hash"))
+        yield f"Requests to read an archived file of 4 KiB, {label}", result, target
+
+
+def large_file(site: Site, mib: int) -> Iterator[Row]:
+    master, rclone, file, digest = start(site, site.server.url), rclone_of(site), site.network.path(), hashlib.sha256()
+    with file.open("wb") as output:
+        for _ in range(mib):
+            digest.update(chunk := os.urandom(MIB))
+            output.write(chunk)
+    cid = master.add(file, "--name", "large")
+    # So that the peak is that of the upload, and not that of adding.
+    master.stop()
+    master.up().run("pin", "status", cid, "--wait=max")
+
+    def speeds(what: str, ours: float, theirs: float) -> Iterator[Row]:
+        yield f"{what} of {mib} MiB", f"{mib / ours:.0f} MiB/s", ""
+        yield "  rclone", f"{mib / theirs:.0f} MiB/s", ""
+        yield "  ratio", f"{theirs / ours:.2f}", "at least 0.7 for 1024 MiB"
+        yield "  the leader's peak memory so far", peak_memory(master), "the same for both sizes"
+
+    theirs = seconds_of(rclone, "copyto", file, name := f"server:{BUCKET}/rclone/{mib}")
+    started = time.monotonic()
+    master.run("pin", "add", cid, "--name", "large", "--remote", REMOTE)
+    master.wait_until_stored(cid)
+    yield from speeds("Upload and verification", time.monotonic() - started, theirs)
+
+    archive(site, master, cid)
+    yield from speeds("Sequential read", seconds_of(master, "cat", cid), seconds_of(rclone, "cat", name))
+    site.evict()
+    with master.background("cat", cid) as process:
+        read = hashlib.sha256()
+        while chunk := process.stdout.read(MIB):
+            read.update(chunk)
+    assert read.digest() == digest.digest(), "the archived file differs"
+
+    master.run("remote", "set", REMOTE, "--endpoint", site.proxy.url)
+    with file.open("rb") as source:
+        offset = source.seek(mib // 2 * MIB)
+        expected = source.read(SMALL_BYTES)
+    requests = requests_of_read(site, master, expected, cid, "--offset", offset, "--length", SMALL_BYTES)
+    yield f"Requests to read 4 KiB in the middle of {mib} MiB", requests, "at most 2"
+    file.unlink()
+
+
+def benchmark(site: Site) -> None:
+    options = site.network.options
+    assert options.files >= 1000 and min(options.sizes) >= 4, "it takes at least 1,000 files and 4 MiB"
+    parts = {"small_files": small_files(site)} | {f"large_file_{mib}": large_file(site, mib) for mib in options.sizes}
+    selected = [rows for name, rows in parts.items() if options.only.search(name)]
+    assert selected, "no measurement is selected"
+    print(f"{'Measurement':62}{'Result':>12}  Target")
+    for rows in selected:
+        for what, result, target in rows:
+            print(f"{what:62}{result:>12}  {target}".rstrip(), flush=True)
+
+
+if __name__ == "__main__":
+    parser = parser_of("remote_bench.sh")
+    parser.add_argument("--rclone", required=True, type=Path, help=argparse.SUPPRESS)
+    parser.add_argument("--only", default="", type=re.compile)
+    parser.add_argument("--files", default=50_000, type=int)
+    parser.add_argument("--sizes", default=[256, 1024], type=int, nargs=2, metavar="MIB")
+    parser.add_argument("--idle-seconds", default=70, type=int)
+    sys.exit(run_once(parser, benchmark))
