@@ -377,6 +377,12 @@ const OTHERS: &[Key] = &[
         "File with one URL per line, to which this node posts alerts; give every master the same list.",
     ),
     key(
+        "remotes.credentials_file",
+        Form::File,
+        "",
+        "INI file with the credentials of remotes, one section for each; empty means remotes.credentials in the data directory.",
+    ),
+    key(
         "log.level",
         Form::LogFilter,
         "info",

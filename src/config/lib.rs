@@ -30,6 +30,7 @@ pub use load::{Entry, Flag, JOIN_VARIABLE, Loaded, Sources, load};
 pub use log_filter::{LogFilter, LogLevel};
 pub use origin::Origin;
 pub use pinning::PinningSettings;
+pub use remotes::{CREDENTIALS_FILE, CREDENTIALS_PREFIX, RemoteSettings};
 pub use write::{file_without, help_text, initial_file};
 
 pub mod address;
@@ -48,6 +49,7 @@ mod log_filter;
 mod origin;
 mod pinning;
 pub use ipfs_kit_core::quantity;
+mod remotes;
 mod suggest;
 mod validate;
 mod write;
@@ -116,8 +118,22 @@ pub struct Settings {
     pub index: IndexSettings,
     /// Where alerts are sent.
     pub alerts: AlertSettings,
+    /// Where the credentials of remotes are.
+    pub remotes: RemoteSettings,
     /// The node's own log.
     pub log: LogSettings,
+}
+
+impl Settings {
+    /// The file with the credentials of remotes. It need not exist.
+    pub fn credentials_file(&self) -> PathBuf {
+        let named = &self.remotes.credentials_file;
+        if named.as_os_str().is_empty() {
+            self.folder.join(CREDENTIALS_FILE)
+        } else {
+            named.clone()
+        }
+    }
 }
 
 /// This node's part of alerting; the thresholds are cluster settings.

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::file::{self, Content, Node};
 use super::form::Form;
 use super::keys::{DefaultValue, ENVIRONMENT_PREFIX, KEYS, Key, find, is_section};
-use super::{ConfigError, Origin, Problem, Settings, suggest, validate};
+use super::{CREDENTIALS_PREFIX, ConfigError, Origin, Problem, Settings, suggest, validate};
 
 /// The environment variable that names the configuration file, like `--config`.
 pub const FILE_VARIABLE: &str = "IPFS_KIT_CONFIG";
@@ -68,7 +68,7 @@ impl Sources {
             // What is no UTF-8 becomes a replacement character, which every form refuses.
             .map(|(name, value)| (name, value.to_string_lossy().into_owned()))
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value)))
-            .filter(|(name, _)| name.starts_with(ENVIRONMENT_PREFIX))
+            .filter(|(name, _)| is_ours(name))
             .collect();
         Self {
             flags,
@@ -79,6 +79,11 @@ impl Sources {
             host_name: rustix::system::uname().nodename().to_string_lossy().into_owned(),
         }
     }
+}
+
+/// Whether a variable may be a setting. Credentials are left out, so that nothing here can print them.
+fn is_ours(name: &str) -> bool {
+    name.starts_with(ENVIRONMENT_PREFIX) && !name.starts_with(CREDENTIALS_PREFIX)
 }
 
 /// Settings, and where each of them comes from.
@@ -367,7 +372,7 @@ fn unknown_variables(environment: &BTreeMap<String, String>) -> Vec<String> {
     };
     environment
         .keys()
-        .filter(|name| name.starts_with(ENVIRONMENT_PREFIX))
+        .filter(|name| is_ours(name))
         .filter(|name| !known.contains(name) && !CLIENT_VARIABLES.contains(&name.as_str()))
         .filter(|name| !from_kubernetes(name))
         .map(|name| match suggest::nearest(name, known.iter().map(String::as_str)) {

@@ -12,7 +12,7 @@ const MODULES_MAX: usize = 32;
 /// Longest name of a module.
 const MODULE_LEN_BYTES_MAX: usize = 64;
 /// Crates that users name without their prefix: `net` is `ipfs_kit_net`.
-const CRATES: [&str; 15] = [
+const CRATES: [&str; 16] = [
     "actors",
     "adapters",
     "api",
@@ -26,6 +26,7 @@ const CRATES: [&str; 15] = [
     "http",
     "net",
     "operations",
+    "remote",
     "store",
     "supervision",
 ];

@@ -130,7 +130,9 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "ipfs.bandwidth" => ["2GiB", "3MiB", "4000000B"][variant],
         "ipfs.peers" => ["5", "6", "7"][variant],
         "ipfs.timeout" => ["1s", "2s", "3s"][variant],
-        "ipfs.swarm_key" | "alerts.webhooks_file" => ["/a", "/b", "/c"][variant],
+        "ipfs.swarm_key" | "alerts.webhooks_file" | "remotes.credentials_file" => {
+            ["/a", "/b", "/c"][variant]
+        }
         "cluster.heartbeat" => ["2s", "3s", "4s"][variant],
         "cluster.lease" => ["11s", "12s", "1m"][variant],
         "cluster.repair_grace" => ["0s", "5m", "1h"][variant],

@@ -57,5 +57,13 @@ pub(super) fn check(settings: &Settings, origin_of: impl Fn(&str) -> Origin) -> 
         "listen",
         format!("a {} needs an address to listen on", settings.role),
     );
+    let credentials = &settings.remotes.credentials_file;
+    require(
+        !settings.tasks.readable.iter().any(|path| credentials.starts_with(path)),
+        "tasks.readable",
+        "remotes.credentials_file",
+        "tasks.readable contains remotes.credentials_file, so tasks could read it; move the file"
+            .to_owned(),
+    );
     problems
 }

@@ -148,6 +148,31 @@ fn unknown_variables_are_warnings_and_kubernetes_is_none() {
 }
 
 #[test]
+fn credentials_in_the_environment_are_neither_settings_nor_mistakes() {
+    let home = tempfile::tempdir().unwrap();
+    let mut sources = bare(home.path());
+    sources.environment.insert("IPFS_KIT_REMOTE_COLD_TOKEN".to_owned(), "hunter2".to_owned());
+    let loaded = load(&sources).unwrap();
+    assert_eq!(loaded.warnings, [""; 0]);
+    assert!(!format!("{loaded:?}").contains("hunter2"));
+    let default = home.path().join(".ipfs-kit/remotes.credentials");
+    assert_eq!(loaded.settings.credentials_file(), default);
+}
+
+#[test]
+fn tasks_may_not_read_the_credentials_file() {
+    let home = tempfile::tempdir().unwrap();
+    let load_with = |readable: &str| {
+        let text =
+            format!("remotes:\n  credentials_file: /a/b\ntasks:\n  readable: [{readable}]\n");
+        load(&with_file(home.path(), "c.yaml", &text))
+    };
+    assert_eq!(load_with("/a/c").unwrap().settings.credentials_file(), Path::new("/a/b"));
+    let error = load_with("/a").unwrap_err().to_string();
+    assert!(error.contains("tasks.readable contains remotes.credentials_file"), "{error}");
+}
+
+#[test]
 fn a_host_name_becomes_a_valid_name() {
     assert_eq!(host_name("my host!"), "my-host-");
     assert_eq!(host_name(""), "node");
