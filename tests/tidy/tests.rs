@@ -84,6 +84,18 @@ const BANNED: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "src/remote/Cargo.toml",
+        &[
+            "actix",
+            "raft",
+            "axum",
+            "clap",
+            "ipfs-kit-engine",
+            "ipfs-kit-http",
+            "ipfs-kit-operations",
+        ],
+    ),
+    (
         "src/client/Cargo.toml",
         &[
             "actix",
@@ -110,7 +122,10 @@ const BANNED: &[(&str, &[&str])] = &[
             "ipfs-kit-store",
         ],
     ),
-    ("actors/Cargo.toml", &["libp2p", "axum", "raft", "redb", "getrandom", "ipfs-kit-net"]),
+    (
+        "actors/Cargo.toml",
+        &["libp2p", "axum", "raft", "redb", "getrandom", "object_store", "ipfs-kit-net"],
+    ),
     (
         "operations/Cargo.toml",
         &["actix", "libp2p", "axum", "raft", "clap", "getrandom", "ipfs-kit-net"],

@@ -1,0 +1,195 @@
+//! The `RemoteClients` port: one cached client for each remote, whose requests run on a runtime's worker threads.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use bytes::Bytes;
+use ipfs_kit_actors::ports::remote::{
+    ListedObject, Registered, Registration, RemoteClient, RemoteClients, Reply,
+};
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_core::remote::objects::RemoteObject;
+use ipfs_kit_core::remote::{Remote, RemoteError, RemoteKind};
+use tokio::runtime::Handle;
+use tokio::task::JoinError;
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::credentials::Credentials;
+use crate::http::endpoint_error;
+use crate::pinning::Pinning;
+use crate::s3::S3;
+use crate::storacha::Storacha;
+
+/// How long credentials are used before they are read again.
+const RELOAD_AFTER: Duration = Duration::from_secs(2);
+/// How long an unused client is kept; its remote may have been removed.
+const EVICT_AFTER: Duration = Duration::from_secs(600);
+
+/// `None` if this node has no credentials for the remote.
+type Opened = Option<Arc<dyn RemoteClient>>;
+
+/// The clients of a node.
+pub struct Clients(Arc<Cache>);
+
+struct Cache {
+    credentials_file: PathBuf,
+    runtime: Handle,
+    /// By the remote's name.
+    entries: Mutex<BTreeMap<String, Entry>>,
+    /// Held while loading, so that concurrent callers share one client and its connections.
+    loading: Mutex<()>,
+}
+
+struct Entry {
+    inputs: Inputs,
+    loaded_at: Instant,
+    client: Opened,
+}
+
+/// What a client was made from. It is kept while these stay the same.
+#[derive(PartialEq)]
+struct Inputs {
+    remote: Remote,
+    credentials: Credentials,
+    delegation_modified: Option<SystemTime>,
+}
+
+impl Clients {
+    /// Nothing is read before the first use. `runtime` needs its I/O and time drivers.
+    pub fn new(credentials_file: PathBuf, runtime: Handle) -> Self {
+        let (entries, loading) = (Mutex::default(), Mutex::default());
+        Self(Arc::new(Cache { credentials_file, runtime, entries, loading }))
+    }
+}
+
+impl RemoteClients for Clients {
+    fn open<'a>(&'a self, remote: &'a Remote) -> Reply<'a, Opened> {
+        Box::pin(async move {
+            if let Some(client) = self.0.fresh(remote) {
+                return Ok(client);
+            }
+            let (cache, remote) = (Arc::clone(&self.0), remote.clone());
+            self.0.runtime.spawn_blocking(move || cache.load(remote)).await.map_err(aborted)?
+        })
+    }
+}
+
+impl Cache {
+    fn fresh(&self, remote: &Remote) -> Option<Opened> {
+        let entries = lock(&self.entries);
+        let entry = entries.get(&remote.name)?;
+        let is_fresh = entry.inputs.remote == *remote && entry.loaded_at.elapsed() < RELOAD_AFTER;
+        is_fresh.then(|| entry.client.clone())
+    }
+
+    /// It blocks, on the credentials and on the machine's certificates.
+    fn load(&self, remote: Remote) -> Result<Opened, RemoteError> {
+        let _loading = lock(&self.loading);
+        if let Some(client) = self.fresh(&remote) {
+            return Ok(client);
+        }
+        let name = remote.name.clone();
+        let credentials = Credentials::load(&self.credentials_file, &name)?;
+        let delegation_modified = credentials
+            .get("delegation_file")
+            .and_then(|path| std::fs::metadata(path).ok()?.modified().ok());
+        let inputs = Inputs { remote, credentials, delegation_modified };
+        let unchanged = lock(&self.entries)
+            .get(&name)
+            .filter(|entry| entry.inputs == inputs)
+            .map(|entry| entry.client.clone());
+        let client = match unchanged {
+            Some(client) => client,
+            None => self.create(&inputs)?,
+        };
+        let mut entries = lock(&self.entries);
+        entries.retain(|_, entry| entry.loaded_at.elapsed() < EVICT_AFTER);
+        entries.insert(name, Entry { inputs, loaded_at: Instant::now(), client: client.clone() });
+        Ok(client)
+    }
+
+    fn create(&self, inputs: &Inputs) -> Result<Opened, RemoteError> {
+        let Inputs { remote, credentials, .. } = inputs;
+        Ok(match remote.kind {
+            RemoteKind::S3 => S3::new(remote, credentials)?.map(|it| self.spawned(it)),
+            RemoteKind::Pinning => Pinning::new(remote, credentials)?.map(|it| self.spawned(it)),
+            RemoteKind::Storacha => Storacha::new(remote, credentials)?.map(|it| self.spawned(it)),
+        })
+    }
+
+    fn spawned(&self, client: impl RemoteClient + 'static) -> Arc<dyn RemoteClient> {
+        Arc::new(Spawned { client: Arc::new(client), runtime: self.runtime.clone() })
+    }
+}
+
+/// A panic cannot leave the cache inconsistent.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn aborted(error: JoinError) -> RemoteError {
+    let cause = if error.is_panic() { "an internal error" } else { "the node's shutdown" };
+    endpoint_error(format!("the request was aborted by {cause}"))
+}
+
+/// Runs each request of a client as a task, which is aborted when its reply is dropped.
+struct Spawned {
+    client: Arc<dyn RemoteClient>,
+    runtime: Handle,
+}
+
+impl Spawned {
+    fn run<T: Send + 'static>(
+        &self,
+        request: impl Future<Output = Result<T, RemoteError>> + Send + 'static,
+    ) -> Reply<'_, T> {
+        Box::pin(async move {
+            AbortOnDropHandle::new(self.runtime.spawn(request)).await.map_err(aborted)?
+        })
+    }
+}
+
+impl RemoteClient for Spawned {
+    fn check(&self) -> Reply<'_, ()> {
+        let client = Arc::clone(&self.client);
+        self.run(async move { client.check().await })
+    }
+
+    fn put<'a>(&'a self, object: &'a RemoteObject, bytes: Bytes) -> Reply<'a, Option<String>> {
+        let (client, object) = (Arc::clone(&self.client), object.clone());
+        self.run(async move { client.put(&object, bytes).await })
+    }
+
+    fn get<'a>(&'a self, object: &'a RemoteObject, range: Range<u64>) -> Reply<'a, Bytes> {
+        let (client, object) = (Arc::clone(&self.client), object.clone());
+        self.run(async move { client.get(&object, range).await })
+    }
+
+    fn list<'a>(&'a self, directory: &'a str, after: &'a str) -> Reply<'a, Vec<ListedObject>> {
+        let client = Arc::clone(&self.client);
+        let (directory, after) = (directory.to_owned(), after.to_owned());
+        self.run(async move { client.list(&directory, &after).await })
+    }
+
+    fn delete<'a>(&'a self, object: &'a RemoteObject) -> Reply<'a, ()> {
+        let (client, object) = (Arc::clone(&self.client), object.clone());
+        self.run(async move { client.delete(&object).await })
+    }
+
+    fn register(&self, registration: Registration) -> Reply<'_, Registered> {
+        let client = Arc::clone(&self.client);
+        self.run(async move { client.register(registration).await })
+    }
+
+    fn unregister<'a>(&'a self, root: Cid, handle: &'a str) -> Reply<'a, ()> {
+        let (client, handle) = (Arc::clone(&self.client), handle.to_owned());
+        self.run(async move { client.unregister(root, &handle).await })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,16 @@
+//! Clients of remotes: S3, pinning services and Storacha.
+//!
+//! A node uses [`Clients`], which implements the `RemoteClients` port. The CLI reads and writes ordinary objects through
+//! [`s3::open`]. Both take their secrets from [`credentials`].
+
+// Output goes through the log or the CLI, which escape control characters.
+#![warn(clippy::print_stderr, clippy::print_stdout)]
+
+mod clients;
+pub mod credentials;
+mod http;
+mod pinning;
+pub mod s3;
+mod storacha;
+
+pub use clients::Clients;

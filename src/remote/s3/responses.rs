@@ -1,0 +1,127 @@
+//! Reads S3's XML responses: what an error means, and whether a listing is complete.
+
+use ipfs_kit_core::remote::{RemoteError, RemoteFault};
+use reqwest::StatusCode;
+
+use super::keys::Keys;
+use crate::http::{endpoint_error, status_error};
+
+/// A longer word in a message may be a signature or part of a token.
+const WORD_BYTES_MAX: usize = 39;
+const WORDS_MAX: usize = 40;
+/// The limit of a key or a continuation token in a listing. They become part of later URLs.
+const ELEMENT_BYTES_MAX: usize = 8 << 10;
+
+/// The parts of an error response that are used. Each may be empty.
+pub(super) struct Rejection {
+    status: StatusCode,
+    code: String,
+    message: String,
+    /// The bucket's region, according to the server.
+    region: String,
+}
+
+impl Rejection {
+    pub fn new(status: StatusCode, body: &str, region_header: Option<&str>) -> Self {
+        let text = |name: &str| element(body, name).unwrap_or_default();
+        let region = region_header.map_or_else(|| text("Region"), str::to_owned);
+        Self { status, code: text("Code"), message: text("Message"), region }
+    }
+
+    /// A 404 may also be for the bucket, or from a server of another kind.
+    pub fn is_absent_object(&self) -> bool {
+        self.code == "NoSuchKey"
+    }
+
+    /// The error of a request that was signed for `region` with `keys`. Its fault is never one of damage.
+    pub fn error(&self, region: &str, keys: &Keys) -> RemoteError {
+        let fault = self.fault(region);
+        let texts = [&self.code, &self.message].map(|text| redacted(text, keys));
+        let texts: Vec<String> = texts.into_iter().filter(|text| !text.is_empty()).collect();
+        let mut detail = texts.join(": ");
+        if fault == Some(RemoteFault::Region) && !self.region.is_empty() {
+            let hint = format!("(the bucket's region is {})", redacted(&self.region, keys));
+            detail = format!("{detail} {hint}");
+        }
+        let error = status_error(self.status, detail.trim_start());
+        RemoteError { fault: fault.unwrap_or(error.fault), ..error }
+    }
+
+    /// The fault, unless the status alone decides it.
+    fn fault(&self, region: &str) -> Option<RemoteFault> {
+        let is_elsewhere = !self.region.is_empty() && self.region != region;
+        let says = |words: &str| self.message.contains(words);
+        Some(match self.code.as_str() {
+            "PermanentRedirect"
+            | "IllegalLocationConstraintException"
+            | "InvalidRegion"
+            | "InvalidRegionName" => RemoteFault::Region,
+            "AuthorizationHeaderMalformed" if is_elsewhere => RemoteFault::Region,
+            // The response to HEAD has no body.
+            "" if is_elsewhere && matches!(self.status.as_u16(), 301 | 400) => RemoteFault::Region,
+            "RequestTimeTooSkewed" => RemoteFault::Clock,
+            "AuthorizationHeaderMalformed"
+            | "InvalidAccessKeyId"
+            | "SignatureDoesNotMatch"
+            | "ExpiredToken"
+            | "InvalidToken"
+            | "TokenRefreshRequired" => RemoteFault::Credentials,
+            "SlowDown" => RemoteFault::Throttled,
+            "InvalidObjectState" | "QuotaExceeded" | "EntityTooLarge" => RemoteFault::Refused,
+            // Garage tells these apart only by their messages.
+            "InvalidRequest" if says("Date is too old") => RemoteFault::Clock,
+            "AccessDenied"
+                if says("No such key") || says("Invalid signature") || says("has expired") =>
+            {
+                RemoteFault::Credentials
+            }
+            "AccessDenied" if says("quota") => RemoteFault::Refused,
+            _ => return None,
+        })
+    }
+}
+
+/// Rejects what `object_store` would take for an empty or complete listing: any other XML, or a truncated page without
+/// a token. `token` is the one that was sent.
+pub(super) fn check_listing(body: &str, token: Option<&str>) -> Result<(), RemoteError> {
+    if !body.contains("<ListBucketResult") {
+        return Err(endpoint_error("the response is not an S3 listing"));
+    }
+    if body.split('<').any(|element| element.len() > ELEMENT_BYTES_MAX) {
+        return Err(endpoint_error("the listing has a key or token that is too long"));
+    }
+    let is_truncated = element(body, "IsTruncated").as_deref() == Some("true");
+    match element(body, "NextContinuationToken").filter(|next| !next.is_empty()) {
+        None if is_truncated => {
+            Err(endpoint_error("a truncated listing has no continuation token"))
+        }
+        Some(next) if Some(next.as_str()) == token => {
+            Err(endpoint_error("the server repeats a continuation token"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The text of the first element with this name, which has neither attributes nor children.
+fn element(xml: &str, name: &str) -> Option<String> {
+    const ENTITIES: [(&str, &str); 7] = [
+        ("&lt;", "<"),
+        ("&gt;", ">"),
+        ("&quot;", "\""),
+        ("&#34;", "\""),
+        ("&apos;", "'"),
+        ("&#39;", "'"),
+        ("&amp;", "&"),
+    ];
+    let (_, rest) = xml.split_once(&format!("<{name}>"))?;
+    let (text, _) = rest.split_once('<')?;
+    Some(ENTITIES.iter().fold(text.trim().to_owned(), |text, (from, to)| text.replace(from, to)))
+}
+
+/// The first words of a text from the server, without credentials and signatures.
+fn redacted(text: &str, keys: &Keys) -> String {
+    let words = text.split_whitespace().take(WORDS_MAX).map(|word| {
+        if word.len() > WORD_BYTES_MAX || keys.occur_in(word) { "[redacted]" } else { word }
+    });
+    words.collect::<Vec<_>>().join(" ")
+}

@@ -1,0 +1,134 @@
+//! The S3 client against servers on loopback.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+use axum::body::Body;
+use axum::extract::{Query, Request};
+use axum::response::Response;
+use ipfs_kit_core::remote::{RemoteKind, RemotePolicy};
+
+use super::*;
+
+mod errors;
+mod objects;
+
+const ID: &str = "GK0123456789abcdef01234567";
+const SECRET: &str = "hunter2";
+const ROOT: &str = "a b/cold-0000000000000000/";
+
+/// A request as the server received it.
+#[derive(Clone)]
+struct Received {
+    method: String,
+    path: String,
+    query: BTreeMap<String, String>,
+    headers: axum::http::HeaderMap,
+    body: Bytes,
+}
+
+struct Server {
+    url: String,
+    received: Arc<Mutex<Vec<Received>>>,
+}
+
+impl Server {
+    async fn start(respond: impl FnMut(&Received) -> Response + Send + 'static) -> Self {
+        let received = Arc::new(Mutex::new(Vec::new()));
+        let (log, respond) = (Arc::clone(&received), Arc::new(Mutex::new(respond)));
+        let handler = move |Query(query): Query<BTreeMap<String, String>>, request: Request| async move {
+            let (parts, body) = request.into_parts();
+            let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
+            let (method, path) = (parts.method.to_string(), parts.uri.path().to_owned());
+            let request = Received { method, path, query, headers: parts.headers, body };
+            log.lock().unwrap().push(request.clone());
+            let mut respond = respond.lock().unwrap();
+            (*respond)(&request)
+        };
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let app = axum::Router::new().fallback(handler);
+        tokio::spawn(async move { axum::serve(listener, app).await.unwrap() });
+        Self { url, received }
+    }
+
+    /// A server with one response to every request.
+    async fn always(status: u16, body: String) -> Self {
+        Self::start(move |_| response(status, &[], body.clone())).await
+    }
+
+    fn client(&self) -> S3 {
+        let remote = Remote {
+            name: "cold".to_owned(),
+            kind: RemoteKind::S3,
+            url: "s3://bucket/a b".to_owned(),
+            endpoint: Some(format!("{}/", self.url)),
+            region: None,
+            service_did: None,
+            prefix: "cold-0000000000000000".to_owned(),
+            policy: RemotePolicy::of(RemoteKind::S3),
+        };
+        S3::new(&remote, &credentials()).unwrap().unwrap()
+    }
+
+    fn requests(&self) -> Vec<Received> {
+        self.received.lock().unwrap().clone()
+    }
+}
+
+fn credentials() -> Credentials {
+    Credentials::of(&[("access_key_id", ID), ("secret_access_key", SECRET)])
+}
+
+fn pack() -> RemoteObject {
+    RemoteObject::named("packs/1.car".to_owned())
+}
+
+fn response(status: u16, headers: &[(&str, &str)], body: impl Into<Body>) -> Response {
+    let mut builder = Response::builder().status(status);
+    for (name, value) in headers {
+        builder = builder.header(*name, *value);
+    }
+    builder.body(body.into()).unwrap()
+}
+
+fn error_body(code: &str, message: &str) -> String {
+    format!("<Error><Code>{code}</Code><Message>{message}</Message></Error>")
+}
+
+fn listing(keys: &[String], next: Option<&str>) -> String {
+    let mut xml = format!("<ListBucketResult><IsTruncated>{}</IsTruncated>", next.is_some());
+    xml.extend(next.map(|next| format!("<NextContinuationToken>{next}</NextContinuationToken>")));
+    let rest = "<Size>7</Size><LastModified>2026-01-01T00:00:00Z</LastModified>";
+    xml.extend(keys.iter().map(|key| format!("<Contents><Key>{key}</Key>{rest}</Contents>")));
+    xml + "</ListBucketResult>"
+}
+
+#[test]
+fn aws_variables_are_used_only_without_other_keys() {
+    let id_of = |pairs: &[(&str, &str)], has_variables: bool| {
+        let variable = |name: &str| has_variables.then(|| name.to_owned());
+        let found = Keys::find(&Credentials::of(pairs), variable);
+        found.map(|keys| keys.map(|keys| keys.id)).map_err(|error| error.fault)
+    };
+    let (id, secret) = (("access_key_id", "a"), ("secret_access_key", "b"));
+    assert_eq!(id_of(&[], false), Ok(None));
+    assert_eq!(id_of(&[], true), Ok(Some("AWS_ACCESS_KEY_ID".to_owned())));
+    assert_eq!(id_of(&[id, secret], true), Ok(Some("a".to_owned())));
+    for pairs in [&[id][..], &[secret], &[id, secret, ("session_token", "a\nb")]] {
+        assert_eq!(id_of(pairs, true), Err(RemoteFault::Credentials));
+    }
+}
+
+#[test]
+fn a_bucket_is_in_the_path_except_on_aws() {
+    let url = |bucket, endpoint| store::bucket_url(bucket, endpoint, "eu-west-1");
+    assert_eq!(url("b", Some("http://host:9/s3/")).unwrap(), "http://host:9/s3/b");
+    assert_eq!(url("b", None).unwrap(), "https://b.s3.eu-west-1.amazonaws.com");
+    assert_eq!(url("b.c", None).unwrap(), "https://s3.eu-west-1.amazonaws.com/b.c");
+    for endpoint in ["host", "http://", "http://u:p@host", "http://host:port", "http://a{b}"] {
+        assert!(url("b", Some(endpoint)).is_err(), "{endpoint}");
+    }
+    assert!(url("..", None).is_err());
+    assert!(store::bucket_url("b", None, "host/").is_err());
+}
