@@ -27,6 +27,7 @@ use ipfs_kit_core::machine::volatile_warning;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_http::Tokens;
+use ipfs_kit_remote::Clients;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::folder::Folder;
 use tokio_util::sync::CancellationToken;
@@ -195,6 +196,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
         clock: Arc::new(SystemClock),
         announce: settings.ipfs.announced(),
         webhooks: webhooks(settings)?,
+        remote_clients: Arc::new(Clients::new(settings.credentials_file(), runtime.clone())),
         naming: naming::open(settings, &disk, executor.clone())?,
         jobs: Arc::new(ChildJobs::new(settings, &machine.size(), executor.clone())),
         executor,

@@ -8,13 +8,15 @@ use std::path::{Path, PathBuf};
 use ipfs_kit_actors::names::keystore::KEYS_DIR;
 use ipfs_kit_client::folder::{METRICS_TOKEN_FILE, TOKEN_FILE};
 use ipfs_kit_client::users::trusted_users;
+use ipfs_kit_config::CREDENTIALS_FILE;
 
 use super::error::{EngineError, file_error};
 pub use super::exposure::Exposure;
 use super::files::{IPFS_KEY_FILE, KEY_FILE};
 
 /// Files of a node's folder whose secrets last. The join token is none: it works once, at the next start.
-pub const SECRET_FILES: [&str; 4] = [KEY_FILE, IPFS_KEY_FILE, TOKEN_FILE, METRICS_TOKEN_FILE];
+pub const SECRET_FILES: [&str; 5] =
+    [KEY_FILE, IPFS_KEY_FILE, TOKEN_FILE, METRICS_TOKEN_FILE, CREDENTIALS_FILE];
 /// Bits that let anybody but the owner in.
 const OTHERS: u32 = 0o077;
 /// Bits that let others write to a folder.
