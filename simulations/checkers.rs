@@ -9,6 +9,7 @@ pub mod last;
 mod leases;
 mod moves;
 mod raft;
+pub mod remotes;
 pub mod rest;
 mod roles;
 mod tasks;
@@ -73,6 +74,7 @@ pub struct Checkers {
     alerts: alerts::Unreported,
     moves: moves::Moves,
     leases: leases::Leases,
+    copies: remotes::Copies,
     views: views::Views,
     zones: zones::Zones,
 }
@@ -127,6 +129,7 @@ impl Checkers {
         self.alerts.observe(cluster, now_ms, &mut found);
         self.leases.observe(cluster, ledger, now_ms, &mut found);
         found.extend(self.views.observe(cluster, now_ms));
+        found.extend(self.copies.observe(cluster, self.newest, now_ms));
         found.extend(self.zones.observe(cluster, ledger));
         if now_ms >= self.trees_at_ms {
             self.trees_at_ms = now_ms + TREES_EVERY_MS;

@@ -279,6 +279,7 @@ impl Cluster {
                 Some(role) => (machine.part, machine.role) = (Part::Member, *role),
                 None => machine.part = Part::Former,
             }
+            self.world.remote.provision(machine.host, machine.role);
         }
     }
 
@@ -388,6 +389,7 @@ impl Cluster {
             profile: "unixfs-v1-2025".to_owned(),
             hash_threads: 0,
         };
+        self.world.remote.provision(host, machine.role);
         let place = self.world.host(host);
         place.jobs.start_clock();
         let entropy = SimEntropy::new(self.world.seed, host, machine.runs);
@@ -396,6 +398,7 @@ impl Cluster {
             outside: Outside::default(),
             announce: Announce::None,
             webhooks: webhooks.collect(),
+            remote_clients: self.world.remote.clients(host),
             naming: Naming::default(),
             entrance: None,
             network: Some((place.network(), place.peers())),

@@ -11,6 +11,9 @@ const SHARED_FILES: u64 = 12;
 /// A file of several blocks: the profile cuts at 1 MiB.
 const LARGE_BYTES: u64 = 2_500_000;
 
+/// The largest file of a small tree, so that several fit into the smallest pack of a remote.
+const SMALL_BYTES_MAX: u64 = 2_000;
+
 /// Bytes of the files of a tree of crumbs.
 const CRUMB_BYTES: u64 = 40;
 /// Most files of such a tree.
@@ -37,6 +40,16 @@ impl Content {
     /// The run's tree of a number: one to six files, some of them shared with other trees.
     #[must_use]
     pub fn of(seed: u64, number: u64) -> Self {
+        Self::draw(seed, number, size)
+    }
+
+    /// As [`Content::of`], with small files only.
+    #[must_use]
+    pub fn small(seed: u64, number: u64) -> Self {
+        Self::draw(seed, number, |rng| rng.within(1..=SMALL_BYTES_MAX))
+    }
+
+    fn draw(seed: u64, number: u64, size: fn(&mut Rng) -> u64) -> Self {
         let mut rng = Rng::new(seed, &format!("content {number}"));
         let mut files = BTreeMap::new();
         // Its own file makes every tree another one.

@@ -4,6 +4,7 @@ use ipfs_kit_supervision::TaskInjection;
 
 use crate::world::HostId;
 use crate::world::net::{Conditions, Outage};
+use crate::world::remote::RemoteFailure;
 
 mod inject;
 
@@ -52,6 +53,8 @@ pub enum Fault {
     Heal,
     /// The whole network's delays and losses change.
     Conditions(Conditions),
+    /// The remote has these failures from now on.
+    Remote(Vec<RemoteFailure>),
     /// A machine's connections break.
     Disconnect {
         /// Which.

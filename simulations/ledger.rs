@@ -57,6 +57,8 @@ pub struct Ledger {
     items: BTreeMap<Cid, Item>,
     /// Roots that are pinned and let go without anybody reading them.
     crowd: BTreeSet<Cid>,
+    /// Roots that were added with a copy on a remote.
+    pub remote_roots: BTreeSet<Cid>,
     /// Tasks that were acknowledged, with the log index and the name.
     pub tasks: BTreeMap<TaskId, (u64, String)>,
     /// Tasks that ended before an outage that was longer than their retention. They may be gone.
@@ -116,6 +118,12 @@ impl Ledger {
     #[must_use]
     pub fn items(&self) -> &BTreeMap<Cid, Item> {
         &self.items
+    }
+
+    /// The violation of a wrong or failed read: REMOTE-2 if the root was added with a remote copy.
+    #[must_use]
+    pub fn read_violation(&self, cid: &Cid, otherwise: &'static str) -> &'static str {
+        if self.remote_roots.contains(cid) { "REMOTE-2" } else { otherwise }
     }
 
     /// A user saw what must not be.

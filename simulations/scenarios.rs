@@ -11,6 +11,7 @@ pub mod librarian;
 pub mod operator;
 pub mod rebalancing;
 pub mod registers;
+pub mod remotes;
 pub mod story;
 pub mod tasks;
 

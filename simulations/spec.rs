@@ -147,7 +147,7 @@ pub enum Check {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Expectations {
-    /// Most pins that may at any time have no complete replica on a running member.
+    /// Most pins that may at any time have no complete replica on a running member, and no copy on a remote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unavailable_pins: Option<u64>,
     /// Longest time without a leader that a majority of the masters follows and reaches.

@@ -20,6 +20,9 @@ const STEP: Duration = Duration::from_millis(20);
 /// Likewise with more machines than the built-in story has, since each check looks at all of them.
 const LARGE_STEP: Duration = Duration::from_millis(100);
 
+/// The violation of a wait that did not end in time.
+pub const LATE: &str = "LIVE-1";
+
 /// A run stops at the first step that breaks a promise.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{} promises are broken, the first: {}", found.len(), first(found))]
@@ -161,7 +164,7 @@ impl Stage {
             };
             if self.now_ms() >= until_ms {
                 let detail = format!("{what}: not within {within_ms} ms, {missing}");
-                return Err(Broken::new("LIVE-1", detail));
+                return Err(Broken::new(LATE, detail));
             }
             self.step().await?;
             self.pass(every_ms).await?;

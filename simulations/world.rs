@@ -7,6 +7,7 @@ pub mod executor;
 pub mod jobs;
 pub mod machine;
 pub mod net;
+pub mod remote;
 pub mod webhook;
 
 use std::fmt;
@@ -24,6 +25,7 @@ use self::executor::SimExecutor;
 use self::jobs::{JobRecord, SimJobs};
 use self::machine::SimMachine;
 use self::net::{Conditions, Outage, SimNetwork, SimPort};
+use self::remote::SimRemote;
 use crate::rng::Rng;
 use crate::trace::Trace;
 
@@ -109,6 +111,8 @@ pub struct World {
     pub trace: Trace,
     /// The network.
     pub net: SimNetwork,
+    /// The S3 bucket.
+    pub remote: SimRemote,
     /// What jobs did, on any machine.
     pub jobs: Shared<JobRecord>,
     /// The network without faults; [`World::calm`] applies it.
@@ -154,7 +158,8 @@ impl World {
         });
         let hosts = hosts.collect();
         let (normal, disk_latency_ms) = (Conditions::healthy(), 1);
-        Self { seed, trace, net, jobs, normal, disk_latency_ms, hosts, delivery }
+        let remote = SimRemote::new(seed, trace.clone());
+        Self { seed, trace, net, remote, jobs, normal, disk_latency_ms, hosts, delivery }
     }
 
     /// All machines in order.
@@ -182,9 +187,10 @@ impl World {
         host.disk.crash(outage);
     }
 
-    /// Ends every disturbance: healthy conditions, no partition, quick machines, right clocks.
+    /// Ends every disturbance: healthy conditions, no partition, quick machines, right clocks, a working remote.
     pub fn calm(&self) {
         self.net.heal();
+        self.remote.set_failures(Vec::new());
         self.net.set_conditions(self.normal.clone());
         for host in &self.hosts {
             self.net.set_slowness(host.id, 1);

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::collections::btree_map::{BTreeMap, Entry};
 
+use bytes::Bytes;
 use ipfs_kit_actors::content::leases::leased_import;
+use ipfs_kit_content::cid::Cid as ParsedCid;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::invariant::{self, Violation};
@@ -87,6 +89,14 @@ fn copies(name: &str, node: NodeId, blocks: &BlockStore, state: &ClusterState) -
 
 /// Every block at and below a root; an error names what is missing or damaged.
 pub fn keys_below(blocks: &BlockStore, root: &Cid) -> Result<BTreeSet<Key>, String> {
+    keys_from(root, |cid| blocks.get(cid).map_err(|error| error.to_string()))
+}
+
+/// As [`keys_below`], with blocks from any source.
+pub(super) fn keys_from(
+    root: &Cid,
+    get: impl Fn(ParsedCid) -> Result<Option<Bytes>, String>,
+) -> Result<BTreeSet<Key>, String> {
     let mut keys = BTreeSet::new();
     let mut walk = DagWalk::new([root.to_cid()], LeafMemory::All).map_err(|e| e.to_string())?;
     loop {
@@ -95,8 +105,7 @@ pub fn keys_below(blocks: &BlockStore, root: &Cid) -> Result<BTreeSet<Key>, Stri
             return Ok(keys);
         }
         for cid in wanted {
-            let block = blocks.get(cid).map_err(|error| error.to_string())?;
-            let block = block.ok_or_else(|| cid.to_string())?;
+            let block = get(cid)?.ok_or_else(|| cid.to_string())?;
             keys.insert(Key::from(cid));
             walk.visited(&cid, Some(&block)).map_err(|error| error.to_string())?;
         }

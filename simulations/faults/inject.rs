@@ -36,6 +36,7 @@ pub fn inject(cluster: &Cluster, fault: &Fault) {
         Fault::Freeze { host } => cluster.freeze(*host),
         Fault::Thaw { host } => cluster.thaw(*host),
         Fault::Conditions(conditions) => world.net.set_conditions(conditions.clone()),
+        Fault::Remote(failures) => world.remote.set_failures(failures.clone()),
         Fault::Disconnect { host } => world.net.cut(*host),
         Fault::NetworkFails { host } => world.net.fail_run(*host),
         Fault::ChildFails { host, which, how } => fail_child(cluster, *host, which, *how),

@@ -14,6 +14,7 @@ use crate::spec::random::WRITERS;
 use crate::stage::Stage;
 use crate::world::HostId;
 use crate::world::net::{Conditions, Outage};
+use crate::world::remote::RemoteFailure;
 
 /// A fault that lasts.
 struct Active {
@@ -106,6 +107,10 @@ impl ActiveFaults {
             self.of_group(Group::Network).for_each(|it| worsen(&mut conditions, &it.event));
             stage.apply(&Fault::Conditions(conditions));
         }
+        if kind == FaultKind::RemoteFailure {
+            let failures = self.of_group(group(kind)).map(|it| remote_failure(&it.event));
+            stage.apply(&Fault::Remote(failures.collect()));
+        }
         let Some(recorder) = &mut stage.recorder else { return };
         let shown = self.active.iter().filter_map(|active| match group(active.event.kind) {
             Group::Down | Group::Other(FaultKind::Freeze) => None,
@@ -134,7 +139,15 @@ fn worsen(conditions: &mut Conditions, event: &Event<FaultKind>) {
     delay(&mut conditions.spike_max_ms, event.spike);
 }
 
-/// What begins a fault. Those of the whole network are combined in [`ActiveFaults::changed`].
+fn remote_failure(event: &Event<FaultKind>) -> RemoteFailure {
+    RemoteFailure {
+        mode: event.mode.unwrap_or_default(),
+        per_mille: event.rate.map_or(1_000, |rate| rate.0),
+        latency_ms: event.latency.unwrap_or_default().0,
+    }
+}
+
+/// What begins a fault. Those of the whole network and of the remote are combined in [`ActiveFaults::changed`].
 fn beginning(event: &Event<FaultKind>, hosts: &[HostId]) -> Vec<Fault> {
     let each = |fault: &dyn Fn(HostId) -> Fault| hosts.iter().copied().map(fault).collect();
     let (longest_ms, by_ms) = (event.latency.unwrap_or_default().0, event.by.unwrap_or_default().0);
@@ -181,9 +194,11 @@ fn beginning(event: &Event<FaultKind>, hosts: &[HostId]) -> Vec<Fault> {
         FaultKind::ComponentKill => child(ChildFailure::Kill),
         FaultKind::TaskPanic => task(TaskInjection::Panic),
         FaultKind::TaskStall => task(TaskInjection::Stall(Duration::from_millis(longest_ms))),
-        FaultKind::PacketLoss | FaultKind::Latency | FaultKind::GossipLoss | FaultKind::Random => {
-            Vec::new()
-        }
+        FaultKind::PacketLoss
+        | FaultKind::Latency
+        | FaultKind::GossipLoss
+        | FaultKind::RemoteFailure
+        | FaultKind::Random => Vec::new(),
     }
 }
 

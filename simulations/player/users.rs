@@ -14,6 +14,7 @@ use crate::scenarios::librarian::Librarian;
 use crate::scenarios::operator::{self, AtWork};
 use crate::scenarios::rebalancing::Balancer;
 use crate::scenarios::registers::{RegisterUser, Target};
+use crate::scenarios::remotes::RemoteUser;
 use crate::scenarios::tasks::TaskUser;
 use crate::spec::Scenario;
 use crate::spec::workload::{STREAMS, Workload, WorkloadKind};
@@ -126,6 +127,7 @@ impl Users {
             WorkloadKind::SharedPins => shared(Target::Pins),
             WorkloadKind::SharedFiles => shared(Target::Files),
             WorkloadKind::RandomRebalancing => Balancer::new(stage).live().boxed_local(),
+            WorkloadKind::RandomRemote => RemoteUser::new(stage).live().boxed_local(),
         };
         State::Random(tokio::task::spawn_local(life))
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::state::ClusterState;
 
+use crate::checkers::remotes;
 use crate::ledger::Ledger;
 
 #[derive(Debug, Default)]
@@ -14,6 +15,8 @@ struct Pin {
     target: usize,
     /// Before that, it is being added and not unavailable.
     has_had_replica: bool,
+    /// With a verified copy on a remote it is available without any replica.
+    is_on_remote: bool,
     short_since_ms: Option<u64>,
 }
 
@@ -41,6 +44,7 @@ impl Pins {
             let known = self.pins.entry(cid.clone()).or_default();
             (known.holders, known.target) =
                 (pin.pinned_on().collect(), pin.spec.replicas_max.into());
+            known.is_on_remote = remotes::is_stored(state, cid);
             known.has_had_replica |= !known.holders.is_empty();
         }
     }
@@ -61,7 +65,7 @@ impl Pins {
         let mut counts = Counts { all: self.pins.len() as u64, ..Counts::default() };
         for pin in self.pins.values_mut() {
             let live = pin.holders.iter().filter(|node| up.binary_search(node).is_ok()).count();
-            counts.unavailable += u64::from(live == 0 && pin.has_had_replica);
+            counts.unavailable += u64::from(live == 0 && pin.has_had_replica && !pin.is_on_remote);
             counts.missing_replicas += pin.target.saturating_sub(live) as u64;
             pin.short_since_ms = (live < pin.target).then(|| pin.short_since_ms.unwrap_or(now_ms));
         }

@@ -15,6 +15,7 @@ use ipfs_kit_core::index::DEPTH_KEY;
 use ipfs_kit_core::ops::{
     CidRequest, Nothing, PinAdd, PinAddRequest, PinRm, PinRmRequest, PinStatus, StoreGc,
 };
+use ipfs_kit_core::remote::marks::REMOTE_KEY;
 use tokio::sync::mpsc;
 
 use crate::cluster::Cluster;
@@ -91,6 +92,7 @@ pub async fn add(
     options: AddOptions,
 ) -> Added {
     let ends = if options.expires_in_ms.is_some() { Ends::ByTime } else { Ends::Never };
+    let has_remote = options.metadata.contains_key(REMOTE_KEY);
     let (events, mut told) = mpsc::channel(64);
     let source = content.source();
     let what = format!("add {}, {:?}", content.name(), options.ack);
@@ -103,7 +105,9 @@ pub async fn add(
         tokio::task::spawn_local(async move {
             while let Some(event) = told.recv().await {
                 if let AddEvent::Imported { root, .. } = event {
-                    ledger.borrow_mut().ask(&root, content.clone(), ends);
+                    let mut ledger = ledger.borrow_mut();
+                    ledger.ask(&root, content.clone(), ends);
+                    ledger.remote_roots.extend(has_remote.then_some(root));
                 }
             }
         })
@@ -144,7 +148,8 @@ pub async fn read(
         } else {
             let (got, wanted) = (bytes.len(), expected.len());
             let detail = format!("{cid}/{name} through {at}: {got} bytes differ from {wanted}");
-            ledger.accuse("READ-1", detail);
+            let id = ledger.read_violation(cid, "READ-1");
+            ledger.accuse(id, detail);
         }
     }
     Ok(())
@@ -163,7 +168,8 @@ async fn read_file(node: &dyn Node, path: String) -> Result<Vec<u8>, Failure> {
 pub async fn read_back(stage: &mut Stage, at: HostId, cid: &Cid) -> Result<(), Broken> {
     let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
     let result = stage.during(read(&cluster, &ledger, at, cid)).await?;
-    result.map_err(|reason| Broken::new("READ-3", format!("{cid} through {at}: {reason}")))
+    let id = ledger.borrow().read_violation(cid, "READ-3");
+    result.map_err(|reason| Broken::new(id, format!("{cid} through {at}: {reason}")))
 }
 
 /// One user, who does one thing after the other.

@@ -7,7 +7,7 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::SharedPin;
 
 use super::operator::AtWork;
-use super::{client, files, librarian};
+use super::{client, files, librarian, remotes};
 use crate::checkers::last::Below;
 use crate::checkers::{alerts, at_rest, last};
 use crate::cluster::Cluster;
@@ -39,6 +39,9 @@ pub async fn run(stage: &mut Stage, operator: Option<AtWork>) -> Result<(), Brok
         begun.map_err(|_| Broken::new("LIVE-1", "the operator has not come to an end".into()))?;
     }
     stage.until("rest after the churn", REST_MS, at_rest).await?;
+    remotes::settle(stage).await?;
+    // Archived pins lose their replicas before they are read.
+    stage.until("rest after the uploads", REST_MS, at_rest).await?;
     scan(stage)?;
     stage.tell("everything is read");
     let ended = stage.cluster.borrow().ended().len();

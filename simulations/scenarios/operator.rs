@@ -27,6 +27,7 @@ use ipfs_kit_core::token::JoinToken;
 use tokio::task::JoinHandle;
 
 use super::client::ask;
+use crate::checkers::remotes;
 use crate::cluster::{Cluster, JoinSite, Part, join};
 use crate::rng::Rng;
 use crate::stage::Stage;
@@ -283,7 +284,8 @@ impl Operator {
         }
     }
 
-    /// Whether the cluster has given a member up, needs no vote of it, and every pin has a copy elsewhere.
+    /// Whether the cluster has given a member up, needs no vote of it, and every pin has a replica elsewhere or a
+    /// copy on a remote.
     fn is_spare(&self, node: NodeId) -> Option<bool> {
         let (_, leader) = self.cluster.borrow().leader()?;
         leader.state(|state| {
@@ -295,7 +297,10 @@ impl Operator {
                 .get(&node)
                 .is_none_or(|m| m.liveness == Liveness::Lost && m.raft == RaftStanding::None);
             is_lost
-                && state.pins().values().all(|pin| pin.read().pinned_on().any(|on| is_there(&on)))
+                && state.pins().iter().all(|(cid, pin)| {
+                    pin.read().pinned_on().any(|on| is_there(&on))
+                        || remotes::is_stored(state, &cid)
+                })
         })
     }
 

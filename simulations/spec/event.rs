@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::Settings;
 use super::members::{Count, Members};
 use crate::input::units::{Percent, Text, Time, scalar};
+use crate::world::remote::FailureMode;
 
 /// The keys that a kind of entry takes, apart from those that all entries of its list take.
 pub trait Keys: Copy + Serialize {
@@ -77,6 +78,8 @@ pub enum FaultKind {
     TaskPanic,
     /// One of the components' background tasks, the `nth`, stalls for `latency` when it next runs.
     TaskStall,
+    /// Requests to the remote fail in some `mode`: all of them, or those at a `rate`.
+    RemoteFailure,
     /// The seed draws faults of some `kinds` from `at` to `until`; each ends by then.
     Random,
 }
@@ -102,6 +105,7 @@ impl Keys for FaultKind {
             Self::ComponentPanic | Self::ComponentKill => (&["members"], &["component", "nth"]),
             Self::TaskPanic => (&["members"], &["nth"]),
             Self::TaskStall => (&["members", "latency"], &["nth"]),
+            Self::RemoteFailure => (&["mode"], &["for", "rate", "latency"]),
             Self::Random => (&[], &["kinds"]),
         }
     }
@@ -269,6 +273,9 @@ pub struct Event<K> {
     /// Of a partition. Default: both.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub direction: Option<Direction>,
+    /// Of a failure of the remote.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mode: Option<FailureMode>,
     /// The share of messages that is affected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<Percent>,

@@ -19,6 +19,7 @@ shipped![
     "full-disk",
     "gossip-blackout",
     "clock-jump",
+    "remote-outage",
     "growth",
     "mass-failure",
     "large-cluster",

@@ -8,9 +8,10 @@ use super::event::{Event, FaultKind, Offset};
 use super::members::Members;
 use super::workload::{Workload, WorkloadKind};
 use super::{Check, ClusterSpec, Expectations, Scenario};
-use crate::input::units::{Text, Time};
+use crate::input::units::{Percent, Text, Time};
 use crate::layout::{Layout, Wishes};
 use crate::rng::Rng;
+use crate::world::remote::FailureMode;
 
 type Fault = Event<FaultKind>;
 
@@ -27,6 +28,16 @@ const REBALANCING: u32 = 500;
 /// Likewise the users whose histories are checked for linearizability, who make most of a seed's requests.
 const SHARED_PINS: u32 = 400;
 const SHARED_FILES: u32 = 400;
+/// Of a thousand seeds without jumping clocks, so many have a remote.
+const REMOTE: u32 = 500;
+
+const FAILURE_MODES: [FailureMode; 5] = [
+    FailureMode::Unreachable,
+    FailureMode::Throttled,
+    FailureMode::Slow,
+    FailureMode::Corrupt,
+    FailureMode::LostResponse,
+];
 
 /// What the seed does not decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +76,9 @@ impl Story {
         };
         let mut rng = Rng::new(seed, "built-in story");
         let has_jump = rng.chance(CLOCK_JUMPS) || self.clock_jumps;
+        // A generator of its own, so that the remote shifts no other draw.
+        let mut remote_rng = Rng::new(seed, "remote of the story");
+        let has_remote = !has_jump && remote_rng.chance(REMOTE);
         let checks = [
             (Check::Demo, true),
             (Check::BulkPinning, rng.chance(BULK_PINNING)),
@@ -80,6 +94,7 @@ impl Story {
             (WorkloadKind::SharedFiles, if !has_jump && rng.chance(SHARED_FILES) { 2 } else { 0 }),
             (WorkloadKind::RandomOperator, rng.chance(OPERATOR).into()),
             (WorkloadKind::RandomRebalancing, rng.chance(REBALANCING).into()),
+            (WorkloadKind::RandomRemote, has_remote.into()),
         ];
         let workload = users.into_iter().flat_map(|(kind, count): (_, u8)| {
             let user = move |nth| Workload { kind, stream: nth, ..Workload::default() };
@@ -88,6 +103,9 @@ impl Story {
         let mut faults = vec![Fault::new(FaultKind::Random, 0)];
         if has_jump {
             faults.extend(jump(&mut rng, &layout, self.duration.0));
+        }
+        if has_remote {
+            faults.extend(remote_failures(&mut remote_rng, self.duration.0));
         }
         Scenario {
             name: "story".to_owned(),
@@ -104,6 +122,23 @@ impl Story {
             final_checks: true,
         }
     }
+}
+
+/// A few failures of the remote, which may overlap and which end within the duration.
+fn remote_failures(rng: &mut Rng, duration_ms: u64) -> Vec<Fault> {
+    let count = rng.within(2..=6);
+    let failure = |_| {
+        let at_ms = rng.within(0..=duration_ms);
+        let mode = rng.pick(&FAILURE_MODES).copied();
+        Fault {
+            mode,
+            rate: rng.chance(500).then(|| Percent(rng.within(100..=900) as u32)),
+            latency: (mode == Some(FailureMode::Slow)).then(|| Time(rng.within(200..=10_000))),
+            lasts: Some(Time(rng.within(500..=25_000).min(duration_ms - at_ms))),
+            ..Fault::new(FaultKind::RemoteFailure, at_ms)
+        }
+    };
+    (0..count).map(failure).collect()
 }
 
 /// The clocks of some masters are wrong for a while, or all masters are off for a month.

@@ -1,6 +1,7 @@
 //! Reading, validating, expanding and writing scenarios.
 
 use super::story::Story;
+use super::workload::WorkloadKind;
 use super::*;
 
 const BEGINNING: &str = "cluster: { masters: 3, workers: 2 }\nduration: 1m\n";
@@ -27,6 +28,8 @@ fn mistakes_are_reported_with_their_line() {
         ("faults:\n- { kind: crash, members: all, count: 0 }", 4, "not a valid count"),
         ("faults:\n- { kind: packet-loss, rate: 0.3 }", 4, "not a valid percentage"),
         ("faults:\n- { kind: cut-link, members: m1 }", 4, "two members"),
+        ("faults:\n- { kind: remote-failure }", 4, "needs the key mode"),
+        ("faults:\n- { kind: remote-failure, mode: slow }", 4, "needs a latency"),
         ("actions:\n- { kind: join, members: w1 }", 4, "only spares"),
         ("actions:\n- kind: configure\n  settings:\n    masters.wanted: 4", 6, "masters.wanted"),
         ("actions:\n- { kind: configure, settings: { colour: red } }", 4, "not a cluster setting"),
@@ -65,6 +68,18 @@ fn a_repetition_happens_with_its_probability_until_its_end() {
     let sometimes = |seed| faults(", probability: 25%", seed);
     assert_ne!(sometimes(1), sometimes(2));
     assert!((800..1_200).contains(&(0..100).map(|seed| sometimes(seed).len()).sum::<usize>()));
+}
+
+#[test]
+fn some_stories_without_clock_jumps_have_a_failing_remote() {
+    let mut with_remote = 0;
+    for story in (0..1_000).map(|seed| Story::default().draw(seed)) {
+        let has_user = story.workload.iter().any(|it| it.kind == WorkloadKind::RandomRemote);
+        assert_eq!(story.faults.iter().any(|it| it.kind == FaultKind::RemoteFailure), has_user);
+        assert!(!has_user || !story.checks.contains(&Check::Ttl));
+        with_remote += usize::from(has_user);
+    }
+    assert!((250..350).contains(&with_remote), "{with_remote}");
 }
 
 #[test]

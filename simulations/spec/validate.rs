@@ -11,6 +11,7 @@ use super::{Check, ClusterSpec, Scenario, Settings, random};
 use crate::input::Mistake;
 use crate::input::units::{Lined, Size, Time};
 use crate::layout::{Layout, MACHINES_MIN};
+use crate::world::remote::FailureMode;
 
 const MACHINES_MAX: usize = 500;
 const DURATION_MAX: Time = Time(24 * 3_600_000);
@@ -215,6 +216,10 @@ fn of_fault(fault: &Event<FaultKind>) -> Result<(), String> {
     })?;
     let is_back = fault.by.is_some_and(|by| by.0 < 0);
     require(fault.kind != FaultKind::SkipTime || !is_back, || "time only skips forward".into())?;
+    let is_slow = |mode: FailureMode| mode == FailureMode::Slow;
+    require(fault.mode.is_none_or(|mode| is_slow(mode) == fault.latency.is_some()), || {
+        "the mode slow needs a latency, and no other mode takes one".into()
+    })?;
     require(fault.component.is_none() || fault.nth.is_none(), || {
         "give either component or nth".into()
     })

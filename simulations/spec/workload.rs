@@ -47,6 +47,8 @@ pub enum WorkloadKind {
     RandomOperator,
     /// Starts, stops and configures rebalancing.
     RandomRebalancing,
+    /// Adds an S3 remote, and then adds, archives, restores, reads and unpins content that has a copy there.
+    RandomRemote,
 }
 
 impl Keys for WorkloadKind {
@@ -63,7 +65,8 @@ impl Keys for WorkloadKind {
             Self::RandomTasks
             | Self::RandomIndex
             | Self::RandomOperator
-            | Self::RandomRebalancing => (&[], &["from", "until"]),
+            | Self::RandomRebalancing
+            | Self::RandomRemote => (&[], &["from", "until"]),
         }
     }
 }

@@ -19,6 +19,7 @@ mod probes;
 mod promoted;
 mod raft;
 mod rebalance;
+mod remotes;
 mod removed;
 mod rights;
 mod silent;
