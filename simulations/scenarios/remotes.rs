@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::{self, Ack, AddOptions};
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     CidRequest, Nothing, Operation, PinArchive, PinArchiveRequest, PinRestore, PinRm, PinRmRequest,
     RemoteAdd, RemoteAddRequest, RemoteLs, RemoteOptions,
@@ -108,7 +109,7 @@ impl RemoteUser {
                 (40..=64, Some((cid, _))) => {
                     client::read(&self.cluster, &self.ledger, at, &cid).await
                 }
-                _ => self.add(at).await,
+                _ => self.add().await,
             };
         }
     }
@@ -147,7 +148,15 @@ impl RemoteUser {
         }
     }
 
-    async fn add(&mut self, at: HostId) -> Result<(), String> {
+    /// Adds through a master or a worker, because a leecher's users cannot choose a remote.
+    async fn add(&mut self) -> Result<(), String> {
+        let hosts: Vec<HostId> = {
+            let cluster = self.cluster.borrow();
+            let members =
+                cluster.members().filter(|it| it.role != Role::Leecher && it.is_running());
+            members.map(|machine| machine.host).collect()
+        };
+        let at = *self.rng.pick(&hosts).ok_or("no master or worker runs")?;
         let again = if self.rng.chance(300) { self.unpinned.pop() } else { None };
         let number = again.unwrap_or(self.next_tree);
         self.next_tree += 1;
