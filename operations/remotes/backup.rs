@@ -56,7 +56,11 @@ impl Operations {
         let bytes = self.on_bulk_lane(move || Bytes::from(backup::write(&state))).await?;
         let object = RemoteObject::named(backup_name(at_ms));
         client.put(&object, bytes.clone()).await?;
-        read_back(&*client, &object, &bytes).await?;
+        if let Err(error) = read_back(&*client, &object, &bytes).await {
+            // A restore would otherwise take it for the newest.
+            client.delete(&object).await?;
+            return Err(error.into());
+        }
         self.commit_step(remote, CatalogStep::BackUp(LatestBackup { at_ms, fingerprint })).await?;
         let mut older = client.list(BACKUPS, "").await?;
         older.retain(|it| backup_time_ms(&it.name).is_some_and(|older_ms| older_ms < at_ms));

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
+use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::remote::RemoteClient;
 use ipfs_kit_content::cid::cid_v1_raw;
 use ipfs_kit_content::pack::{Packed, index_hash};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::remote::catalog::{
-    COPY_PACKS_MAX, CatalogStep, PackFiles, STEP_ITEMS_MAX, SizeClass, StoredCopy,
+    COPY_PACKS_MAX, CatalogStep, PackFiles, PackState, STEP_ITEMS_MAX, SizeClass, StoredCopy,
 };
 use ipfs_kit_core::remote::objects::{Blob, PackId, RemoteObject};
 use ipfs_kit_core::remote::ranges::RANGE_BYTES_MAX;
@@ -20,7 +21,7 @@ use tokio::time::Instant;
 use super::Stopped;
 use super::driver::POLL;
 use super::packer::{Batch, PACKS_AT_ONCE, PackedPin, Packer};
-use crate::Operations;
+use crate::{Operations, not_leader};
 
 /// Pins of one round. Its last pack is not full.
 const ROOTS_MAX: usize = 32_768;
@@ -144,8 +145,11 @@ impl Operations {
             let (pack, index) = (pack.clone(), index.clone());
             files.blobs = self.on_bulk_lane(move || vec![blob(&pack), blob(&index)]).await?;
         }
+        let began = Instant::now();
         self.commit_step(remote, CatalogStep::Begin(id, files.clone())).await?;
+        self.check_still_uploading(remote, id, began).await?;
         let pack_url = client.put(&files.pack(id), pack.clone()).await?;
+        self.check_still_uploading(remote, id, began).await?;
         let index_url = client.put(&files.index(id), index.clone()).await?;
         for (blob, url) in files.blobs.iter_mut().zip([pack_url, index_url]) {
             blob.url = url.unwrap_or_default();
@@ -154,6 +158,22 @@ impl Operations {
         read_back(client, &files.index(id), &index).await?;
         self.remotes.of(remote).locate(id, &entries);
         Ok(self.commit_step(remote, CatalogStep::Finish(id, files)).await?)
+    }
+
+    /// A node that was paused for the grace period must not write objects that its successor has deleted and forgotten.
+    async fn check_still_uploading(
+        &self,
+        remote: &Remote,
+        id: PackId,
+        began: Instant,
+    ) -> Result<(), Failure> {
+        if began.elapsed() < Duration::from_millis(remote.policy.grace_ms / 4) {
+            return Ok(());
+        }
+        let state = self
+            .current_catalogs(|all| Some(all.get(&remote.name)?.packs().get(&id)?.state))
+            .await?;
+        if state == Some(PackState::Uploading) { Ok(()) } else { Err(not_leader()) }
     }
 
     /// Commits copies, in as many commands as they need.

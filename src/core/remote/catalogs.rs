@@ -71,8 +71,6 @@ pub struct PinFacts<'a> {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Catalogs {
     by_name: BTreeMap<String, Catalog>,
-    /// The remote whose parts are being loaded.
-    loading: Option<String>,
 }
 
 fn conflict(reason: impl Into<String>) -> Refusal {
@@ -231,10 +229,10 @@ impl Catalogs {
     /// Takes the next of the saved parts. After the last one, [`Catalogs::derive`] has to see every pin.
     pub fn load(&mut self, part: CatalogPart) {
         if let CatalogPart::Head { remote, .. } = &part {
-            self.loading = Some(remote.name.clone());
             self.by_name.insert(remote.name.clone(), Catalog::new((**remote).clone()));
         }
-        if let Some(catalog) = self.loading.as_ref().and_then(|name| self.by_name.get_mut(name)) {
+        // They are saved in the order of their names.
+        if let Some(catalog) = self.by_name.values_mut().next_back() {
             catalog.load(part);
         }
     }

@@ -16,6 +16,7 @@ use crate::pin::network::RECOVERED;
 use crate::pin::{Pin, PinSpec, SharedPin, direct};
 use crate::placement::capacity;
 use crate::records::{TableId, Write};
+use crate::remote::catalog::{CatalogStep, PackState};
 use crate::remote::catalogs::{Catalogs, PinFacts, RemoteOp};
 use crate::remote::{Remote, marks, upkeep};
 use crate::setting::config::Config;
@@ -172,12 +173,17 @@ impl ClusterState {
             RemoteOp::Step(..) => {}
         }
         self.remotes.apply(op, self.clock_ms);
-        if let RemoteOp::Step(_, step) = op {
-            for root in step.stored_roots() {
-                self.release_archived(root, out);
-                let pin = self.pins.get(root).map(SharedPin::read);
-                self.note_remotes(root, pin.as_ref());
+        let stored: Vec<Cid> = match op {
+            RemoteOp::Step(prefix, CatalogStep::Mark(packs, PackState::Stored)) => {
+                self.remotes.with_prefix(prefix)?.roots_in(packs)
             }
+            RemoteOp::Step(_, step) => step.stored_roots().cloned().collect(),
+            _ => Vec::new(),
+        };
+        for root in &stored {
+            self.release_archived(root, out);
+            let pin = self.pins.get(root).map(SharedPin::read);
+            self.note_remotes(root, pin.as_ref());
         }
         self.done()
     }

@@ -138,7 +138,6 @@ impl Catalog {
 
     fn mark(&mut self, ids: &[PackId], to: PackState, now_ms: u64) {
         use PackState::{Damaged, Deleting, Sparse, Stored};
-        let mut in_use = BTreeSet::new();
         for id in ids {
             let may = self.packs.get(id).is_some_and(|pack| match (pack.state, to) {
                 (Stored, Sparse) | (Stored | Sparse, Damaged) | (Damaged, Stored) => true,
@@ -147,17 +146,25 @@ impl Catalog {
             });
             if let Some(pack) = self.packs.get_mut(id).filter(|_| may) {
                 (pack.state, pack.since_ms) = (to, now_ms);
-                in_use.extend(self.used.contains_key(id).then_some(*id));
             }
         }
-        if in_use.is_empty() {
-            return;
-        }
-        let is_affected = |copy: &PinCopy| copy.packs.iter().any(|(id, _)| in_use.contains(id));
-        let affected = self.copies.iter().filter(|(_, copy)| is_affected(copy));
-        for root in affected.map(|(root, _)| root.clone()).collect::<Vec<_>>() {
+        for root in self.roots_in(ids) {
             self.derive(&root);
         }
+    }
+
+    /// The roots whose copies use one of these packs. It reads all copies, unless the packs are unused.
+    pub fn roots_in(&self, ids: &[PackId]) -> Vec<Cid> {
+        let used: BTreeSet<&PackId> = ids.iter().filter(|id| self.used.contains_key(id)).collect();
+        if used.is_empty() {
+            return Vec::new();
+        }
+        let is_affected = |copy: &PinCopy| copy.packs.iter().any(|(id, _)| used.contains(id));
+        self.copies
+            .iter()
+            .filter(|(_, copy)| is_affected(copy))
+            .map(|(root, _)| root.clone())
+            .collect()
     }
 
     fn store(&mut self, StoredCopy { root, packs, handle }: &StoredCopy, now_ms: u64) {
