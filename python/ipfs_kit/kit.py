@@ -11,7 +11,7 @@ import warnings
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from . import _native, daemon, names, settings
+from . import _native, _running, daemon, names, settings
 from .components import COMPONENTS, Component
 from .errors import IPFSError, Result, of_native
 from .tables import Table, Tables
@@ -70,6 +70,7 @@ class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
             warnings.warn(
                 f"this {self.settings.role} works alone for now: it waits for {ready.waits_for}", stacklevel=2
             )
+        _running.add(self)
 
     # Operations.
 
@@ -227,6 +228,7 @@ class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
     def stop(self) -> None:
         """Ends the node in order, and closes this kit."""
         self._is_closed = True
+        _running.remove(self)
         self._daemon.stop()
 
     stop_daemons = stop
@@ -234,6 +236,7 @@ class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
     def close(self) -> None:
         """Ends the use of the node. It goes on, if it is no leecher that was started for kits."""
         self._is_closed = True
+        _running.remove(self)
         self._daemon.release()
 
     def __exit__(self, *_: object) -> None:
