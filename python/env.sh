@@ -1,0 +1,114 @@
+# shellcheck shell=bash
+# Gives a test script a Python that has this clone's packages installed. Source it from bash with `set -euo pipefail`:
+#
+#   source python/env.sh
+#   python_env "$program" dask 'zarr>=3'
+#   "$python" cases.py
+#
+# python_env PROGRAM [PIP_ARGUMENT...] builds the wheels, installs them and the given packages in a virtual environment,
+# and sets `python` to its interpreter.
+#
+#   PROGRAM           An ipfs-kit binary, which is exported as IPFS_KIT_PROGRAM. The native module then comes from the
+#                     test build. If it is empty, both are release builds and the binary is installed as a wheel.
+#   IPFS_KIT_NATIVE   With PROGRAM: a prebuilt native module (libipfs_kit_native.so). Cargo is then not used.
+#
+# There is one environment per clone and list of packages, under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers/python. This
+# clone's packages are replaced on every call. `python_new_env` takes the same arguments and starts from an empty one.
+#
+# Both exit 77 if there is no Python 3.10 or newer, or if packages have to be installed and no index is reachable.
+
+_python_source=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+# A node reads every exported IPFS_KIT_ variable as a setting.
+export -n IPFS_KIT_NATIVE
+
+_python_skip() {
+  echo "SKIPPED: $1"
+  exit 77
+}
+
+_python_interpreter() {
+  local new_enough='import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))' name
+  for name in python3 python3.14 python3.13 python3.12 python3.11 python3.10; do
+    if command -v "$name" >/dev/null && "$name" -c "$new_enough" 2>/dev/null; then
+      echo "$name"
+      return
+    fi
+  done
+  return 1
+}
+
+_python_hash() { sha256sum | cut -c 1-12; }
+
+# DIRECTORY PIP_ARGUMENT...: creates the environment, unless it is complete.
+_python_venv() {
+  local interpreter
+  if [ -e "$1/installed" ] && "$1/bin/python" -c '' 2>/dev/null; then return; fi
+  interpreter=$(_python_interpreter) || _python_skip "Python 3.10 or newer with venv is not installed"
+  "$interpreter" -m venv --clear "$1"
+  # Probed separately, so that a package that cannot be installed is a failure and not a skip.
+  timeout 60 "$1/bin/python" -m pip download --quiet --no-deps --dest "$1/probe" fsspec 2>/dev/null ||
+    _python_skip "no Python package index is reachable"
+  "$1/bin/python" -m pip install --quiet "${@:2}"
+  touch "$1/installed"
+}
+
+# PROGRAM TOOLS WORK: builds the wheel of ipfskit without maturin. maturin selects one package, which changes the
+# features of its dependencies and compiles them all again. This selection has those of `cargo test --workspace`.
+_python_wheel_from_test_build() {
+  local tree=$3/tree native=${IPFS_KIT_NATIVE:-$CARGO_TARGET_DIR/debug/libipfs_kit_native.so} version
+  version=$("$1" --version)
+  [ -n "${IPFS_KIT_NATIVE:-}" ] || (cd "$_python_source" && cargo build --quiet --workspace --lib --test python)
+  mkdir "$tree"
+  cp -r "$_python_source/ipfs_kit" "$_python_source/README.md" "$tree/"
+  cp --remove-destination "$native" "$tree/ipfs_kit/_native.abi3.so"
+  sed -e 's/^requires = .*/requires = ["hatchling"]/' -e 's/^build-backend = .*/build-backend = "hatchling.build"/' \
+    -e "s/^dynamic = .*/version = \"${version##* }\"/" "$_python_source/pyproject.toml" >"$tree/pyproject.toml"
+  printf '[tool.hatch.build]\npackages = ["ipfs_kit"]\nignore-vcs = true\n' >>"$tree/pyproject.toml"
+  "$2/bin/python" -m build --quiet --wheel --no-isolation --outdir "$3/wheels" "$tree"
+}
+
+# PROGRAM TOOLS WORK: writes the wheels to WORK/wheels.
+_python_wheels() {
+  local directory
+  # `cargo test` sets these. ring's build script watches them, so all that depends on ring would be built again.
+  unset "${!CARGO_PKG_@}" "${!CARGO_MANIFEST_@}"
+  export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$_python_source/../target}
+  if [ -n "$1" ]; then
+    _python_wheel_from_test_build "$@"
+  else
+    for directory in . node; do
+      (cd "$_python_source/$directory" && "$2/bin/maturin" build --quiet --release --out "$3/wheels")
+    done
+  fi
+  "$2/bin/python" -m build --quiet --wheel --no-isolation --outdir "$3/wheels" "$_python_source/compat"
+}
+
+# reuse|new PROGRAM PIP_ARGUMENT...
+_python_install() {
+  local cache=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers/python binary=${2:+$(realpath "$2")} key
+  local builders=('maturin>=1.9,<2' 'hatchling>=1.26' build)
+  local tools work
+  tools=$cache/tools-$(echo "${builders[*]}" | _python_hash)
+  key=$({ echo "$_python_source $1 ${2:+test build} ${*:3}" && cat "$_python_source/pyproject.toml"; } | _python_hash)
+  [ "$1" = reuse ] || key=new-$(echo "$_python_source" | _python_hash)
+  work=$cache/$key
+  mkdir -p "$work"
+  (
+    export PIP_DISABLE_PIP_VERSION_CHECK=1
+    exec 9>"$work/lock"
+    flock 9
+    (flock 8 && _python_venv "$tools" "${builders[@]}") 8>"$tools.lock"
+    rm -rf "$work/tree" "$work/wheels"
+    _python_wheels "$binary" "$tools" "$work"
+    [ "$1" = reuse ] || rm -rf "$work/env"
+    [ ! -e "$work/env/installed" ] || ! "$work/env/bin/python" -c '' 2>/dev/null ||
+      "$work/env/bin/python" -m pip install --quiet --force-reinstall --no-deps "$work"/wheels/*.whl
+    _python_venv "$work/env" "$work"/wheels/*.whl "${@:3}"
+  )
+  python=$work/env/bin/python
+  [ -z "$binary" ] || export IPFS_KIT_PROGRAM=$binary
+}
+
+python_env() { _python_install reuse "$@"; }
+
+python_new_env() { _python_install new "$@"; }
