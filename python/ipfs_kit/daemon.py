@@ -19,7 +19,7 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any, TypeVar
 
-from . import _native
+from . import _native, _swarm
 from .errors import IPFSConfigurationError, IPFSConnectionError, IPFSError, of_native
 from .settings import CONFIG_VARIABLE, FOLDERS, VARIABLES, Settings
 
@@ -97,6 +97,14 @@ class Daemon:
             late = f"the node in {self.folder} does not get ready"
             wait_until(lambda: self._state() == READY, START_WITHIN, late)
         self._hold = self._held()
+        if self.settings.libp2p:
+            _swarm.warn_if_missing(self.settings, json.loads(self._status())["ipfs"])
+
+    def _status(self) -> str:
+        try:
+            return self.node.call("status")
+        except _native.NodeError as error:
+            raise of_native(error) from None
 
     def _held(self) -> _native.Hold:
         """One for all kits of this process: a node answers a bounded number of requests at a time."""
@@ -161,6 +169,8 @@ class Daemon:
             # The last file that is written.
             if (self.folder / "version").exists():
                 return True
+            # The name of an earlier cluster in this directory.
+            _note(self.folder).unlink(missing_ok=True)
             try:
                 run(arguments)
             except IPFSError as error:
@@ -173,8 +183,16 @@ class Daemon:
 
     def _listen(self) -> list[str]:
         """Flags for a member. Several on one machine need a name and a port each."""
+        if os.environ.get("IPFS_KIT_LISTEN"):
+            # The node takes its address from the variable, so a port that is free here would not make the name unique.
+            return ["--name", f"{socket.gethostname()[:55]}-{uuid.uuid4().hex[:8]}"]
         port = free_port()
         return ["--name", f"{socket.gethostname()}-{port}", "--listen", f"0.0.0.0:{port}"]
+
+    def _swarm_variables(self) -> dict[str, str]:
+        if not self.settings.libp2p:
+            return {}
+        return _swarm.variables(self.settings, run(["--folder", str(self.folder), "config", "show", "--origin"]))
 
     def _start(self) -> None:
         """Starts it apart from this process, and waits until it answers."""
@@ -183,7 +201,7 @@ class Daemon:
             arguments += ["--idle-exit", f"{self.settings.idle_exit:g}s"]
         # Its own until it answers: another one that is started at the same moment has much to say as well.
         log = self.folder / f"{LOG}.{uuid.uuid4().hex}"
-        pid = spawn(arguments, log)
+        pid = spawn(arguments, log, self._swarm_variables())
         ended = False
 
         def is_ready() -> bool:
@@ -238,10 +256,11 @@ def program() -> str:
     raise IPFSConfigurationError("ipfs-kit is not here", "E_CONFIG", "pip install ./python/node in a clone of the repository")
 
 
-def run(arguments: list[str], text: str = "") -> Any:
+def run(arguments: list[str], text: str = "", variables: Mapping[str, str] | None = None) -> Any:
     """Runs a command of the program to its end; what it prints, as a value."""
     command = [program(), "--output", "json", *arguments]
-    done = subprocess.run(command, input=text, capture_output=True, text=True, env=environment(), check=False)
+    env = {**environment(), **(variables or {})}
+    done = subprocess.run(command, input=text, capture_output=True, text=True, env=env, check=False)
     if done.returncode == 0:
         return json.loads(done.stdout) if done.stdout.strip() else None
     raise failure_in(done.stderr, f"ipfs-kit {arguments[2]} failed")
@@ -257,7 +276,7 @@ def failure_in(said: str, otherwise: str) -> IPFSError:
     return IPFSError(message, error["code"], error["hint"], error["retryable"])
 
 
-def spawn(arguments: list[str], log: Path) -> int:
+def spawn(arguments: list[str], log: Path, variables: Mapping[str, str] | None = None) -> int:
     """Starts a process that outlives this one and hears none of its signals."""
     flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
     actions = [
@@ -265,7 +284,8 @@ def spawn(arguments: list[str], log: Path) -> int:
         (os.POSIX_SPAWN_OPEN, 1, str(log), flags, 0o600),
         (os.POSIX_SPAWN_DUP2, 1, 2),
     ]
-    return os.posix_spawn(arguments[0], arguments, environment(), file_actions=actions, setsid=True)
+    env = {**environment(), **(variables or {})}
+    return os.posix_spawn(arguments[0], arguments, env, file_actions=actions, setsid=True)
 
 
 def environment() -> dict[str, str]:
@@ -307,9 +327,11 @@ def free_port() -> int:
 
 def remember_master(folder: Path, cluster_name: str) -> None:
     """Lets this user's workers on this machine find the cluster."""
-    notes = _notes()
-    notes.mkdir(mode=0o700, parents=True, exist_ok=True)
-    note = notes / f"{hashlib.sha256(bytes(folder)).hexdigest()[:16]}.json"
+    note = _note(folder)
+    # A kit that attaches without a name must not open a named cluster to the workers of every other.
+    if not cluster_name and note.exists():
+        return
+    note.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     replace(note, json.dumps({"folder": str(folder), "cluster_name": cluster_name}).encode())
 
 
@@ -331,6 +353,10 @@ def masters(cluster_name: str) -> Iterator[Path]:
     for folder, name in known.items():
         if name in ("", cluster_name) or not cluster_name:
             yield folder
+
+
+def _note(folder: Path) -> Path:
+    return _notes() / f"{hashlib.sha256(bytes(folder)).hexdigest()[:16]}.json"
 
 
 def _notes() -> Path:

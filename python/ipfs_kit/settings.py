@@ -33,7 +33,7 @@ VARIABLES = {
 CONFIG_VARIABLE = "IPFS_KIT_CONFIG_PATH"
 
 #: True for every node, so that there is nothing to enable.
-_ALWAYS = frozenset({"enable_libp2p", "enable_metadata_index", "enable_monitoring"})
+_ALWAYS = frozenset({"enable_metadata_index", "enable_monitoring"})
 
 _TRUE = ("true", "yes", "y", "on", "1")
 _FALSE = ("false", "no", "n", "off", "0")
@@ -65,6 +65,10 @@ class Settings:
     retry_for: float = 10.0
     #: Whether masters and workers offer `kit.cluster_manager`.
     cluster_management: bool = True
+    #: Whether a node that is started here runs the IPFS swarm, in `local` mode.
+    libp2p: bool = False
+    #: Whether that swarm accepts peers from other machines and serves blocks. It implies `libp2p`.
+    libp2p_serve: bool = False
 
 
 def load(given: Mapping[str, Any], file: str | os.PathLike[str] | None = None) -> Settings:
@@ -78,6 +82,7 @@ def load(given: Mapping[str, Any], file: str | os.PathLike[str] | None = None) -
         raise _wrong(f"there is no role {role!r}", f"one of {', '.join(ROLES)}")
     cluster_management = told.pop("enable_cluster_management", True)
     folder = told.pop("ipfs_path", None) or FOLDERS[role or "leecher"]
+    libp2p_serve = _boolean("libp2p_serve", told.pop("libp2p_serve", False))
     settings = Settings(
         role=role or "leecher",
         role_was_said=role is not None,
@@ -88,6 +93,8 @@ def load(given: Mapping[str, Any], file: str | os.PathLike[str] | None = None) -
         idle_exit=_seconds("idle_exit", told.pop("idle_exit", 60)),
         retry_for=_seconds("retry_for", told.pop("retry_for", 10)),
         cluster_management=_boolean("enable_cluster_management", cluster_management),
+        libp2p=_boolean("enable_libp2p", told.pop("enable_libp2p", False)) or libp2p_serve,
+        libp2p_serve=libp2p_serve,
     )
     unknown = sorted(key for key in told if key not in _ALWAYS)
     if unknown:

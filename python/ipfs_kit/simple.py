@@ -10,7 +10,7 @@ import os
 from collections.abc import Callable
 from typing import Any, BinaryIO
 
-from . import names
+from . import _ipns, names
 from .errors import IPFSContentNotFoundError, IPFSValidationError
 from .kit import ipfs_kit
 
@@ -101,6 +101,28 @@ class IPFSSimpleAPI(contextlib.AbstractContextManager["IPFSSimpleAPI"]):
     def list_pins(self) -> dict[str, Any]:
         """All pins, by CID."""
         return names.pin_ls(self.kit)["pins"]
+
+    def publish(
+        self, cid: str, key: str = "self", lifetime: str | float | None = None, ttl: str | float | None = None
+    ) -> dict[str, Any]:
+        """Points the IPNS name of ``key`` to a CID or path. The result has the name as ``name`` and ``ipns_name``.
+
+        ``self`` exists once the IPFS network has been on; ``kit.key_gen(name=...)`` generates other keys. Durations are
+        seconds or text such as ``"24h"``. If the record did not reach everyone it should, a warning says so.
+        """
+        return _ipns.publish(self.kit, cid, key, lifetime, ttl)
+
+    def resolve(self, name: str, *, nocache: bool = False) -> dict[str, Any]:
+        """Resolves an IPNS or DNSLink name. The result's ``path`` begins with ``/ipfs/``."""
+        return self.kit.ask("name.resolve", {"name": names.text(name, "name"), "nocache": nocache})
+
+    def connect(self, peer: str) -> dict[str, Any]:
+        """Connects to an IPFS peer, by a multiaddr that ends in ``/p2p/PEER_ID``. Needs ``enable_libp2p``."""
+        return self.kit.ask("swarm.connect", {"peer": names.text(peer, "peer")})
+
+    def peers(self) -> list[dict[str, Any]]:
+        """The connected IPFS peers. Needs ``enable_libp2p``; :meth:`cluster_peers` lists the cluster's members."""
+        return self.kit.ask("swarm.peers")["items"]
 
     def cluster_add(self, content: Any, replication: int | None = None, **options: Any) -> dict[str, Any]:
         """Adds with a number of copies."""
