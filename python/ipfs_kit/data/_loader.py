@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import itertools
 import operator
 import os
@@ -217,15 +218,14 @@ class TorchLoader:
     """The result of :meth:`DataLoader.to_pytorch`. Set the epoch and save the state on the :class:`DataLoader`."""
 
     def __init__(self, loader: DataLoader, num_workers: int, options: dict[str, Any]) -> None:
-        import torch.utils.data
-
+        data = importlib.import_module("torch.utils.data")
         if options.get("persistent_workers") or not options.get("in_order", True) or loader._worker is not None:
             raise ValueError("persistent_workers, in_order=False and an explicit worker would make the state inexact")
         _register_with_torch()
         if loader.batch_size is not None and loader.collate is None:
-            options = {"collate_fn": torch.utils.data.default_collate, **options}
+            options = {"collate_fn": data.default_collate, **options}
         self._loader = loader
-        self._torch = torch.utils.data.DataLoader(loader, batch_size=None, num_workers=num_workers, **options)
+        self._torch = data.DataLoader(loader, batch_size=None, num_workers=num_workers, **options)
 
     def __len__(self) -> int:
         return len(self._loader)

@@ -66,7 +66,8 @@ class Planner:
 
     def plan(self, samples: Sequence[int]) -> Plan:
         """One plan for all the samples, which may repeat."""
-        reads, sources = [], [0] * len(samples)
+        reads: list[Read] = []
+        sources = [0] * len(samples)
         for slots, shard, first in sorted(self._runs(samples), key=lambda run: run[0][0]):
             for slot in slots:
                 sources[slot] = len(reads)

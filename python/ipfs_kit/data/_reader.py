@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import queue
 import threading
 import time
@@ -35,7 +36,7 @@ def kit_of(given: Any) -> ipfs_kit:
     return getattr(given, "kit", given)
 
 
-class Reader:
+class Reader(contextlib.AbstractContextManager["Reader"]):
     """A pool of threads that read from one node.
 
     They are daemon threads, unlike those of ``ThreadPoolExecutor``, so a stalled request cannot keep the process from
@@ -46,14 +47,11 @@ class Reader:
         self.kit = kit
         self.tree = Tree(lambda: kit, IPFSMissingBlockError)
         self._timeout = timeout
-        self._unstarted = threads
+        self._threads = threads
         self._started = 0
         self._tasks: queue.SimpleQueue[tuple[futures.Future[Any], Callable[[], Any]] | None] = queue.SimpleQueue()
         self._responses = 0
         self._is_closed = False
-
-    def __enter__(self) -> Reader:
-        return self
 
     def __exit__(self, *_: object) -> None:
         self._is_closed = True
@@ -64,8 +62,7 @@ class Reader:
         """Queues a task. Tasks start in the order of submission."""
         future: futures.Future[T] = futures.Future()
         self._tasks.put((future, work))
-        if self._unstarted:
-            self._unstarted -= 1
+        if self._started < self._threads:
             self._started += 1
             threading.Thread(target=self._serve, name="ipfs-kit-data", daemon=True).start()
         return future
@@ -124,7 +121,7 @@ class Reader:
         while (task := self._tasks.get()) is not None and not self._is_closed:
             try:
                 task[0].set_result(task[1]())
-            except BaseException as error:
+            except BaseException as error:  # noqa: BLE001 - `wait` raises it
                 task[0].set_exception(error)
             # An idle thread must not keep the last result in memory.
             del task

@@ -354,7 +354,7 @@ def _version_key(version: str) -> tuple[list[Any], str]:
 
 def _indexed(metadata: dict[str, Any]) -> dict[str, str]:
     """The metadata that fits on a pin: strings, numbers, booleans and the list ``tags``."""
-    found = {}
+    found: dict[str, str] = {}
     for key, value in metadata.items():
         if key == "tags" and isinstance(value, list):
             value = ",".join(map(str, value))

@@ -1,0 +1,274 @@
+"""Formats, order, resuming and failures of the data loader. tests/peers/python_loader.sh adds PyTorch and a cluster."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import itertools
+import json
+import os
+import pickle
+import random
+import signal
+import tarfile
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.parquet as pq
+import pytest
+
+from ipfs_kit import IPFSConnectionError, IPFSMissingBlockError, IPFSTimeoutError, IPFSValidationError, daemon, ipfs_kit
+from ipfs_kit.data import DataLoader, Dataset, _index, _order
+
+#: Small enough for several windows and partitions.
+SHUFFLE_BYTES = 48 << 10
+SAMPLES = [{"__key__": f"dir/{n:03}", "cls": b"%d" % n, "seg.png": bytes([n]) * (n * 37 % 900)} for n in range(101)]
+
+
+@pytest.fixture(scope="module")
+def kit(shared_home: Path) -> Iterator[ipfs_kit]:
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        monkeypatch.setenv("XDG_CACHE_HOME", str(shared_home / "cache"))
+        kit = ipfs_kit()
+        yield kit
+        kit.stop()
+
+
+@pytest.fixture(scope="module")
+def tars(kit: ipfs_kit, shared_home: Path) -> Dataset:
+    files = {"a.tar": tar(SAMPLES[:60]), "b/c.tar": tar(SAMPLES[60:]), "empty.tar": tar([]), "README.md": b"text"}
+    return Dataset(add(kit, shared_home / "tars", files))
+
+
+class Recorder:
+    """A kit that records the range of each read, and can fail some."""
+
+    def __init__(self, kit: ipfs_kit) -> None:
+        self._kit, self.ask = kit, kit.ask
+        self.reads: list[int] = []
+        self.failures: list[Exception] = []
+
+    def read(self, path: str, offset: int, length: int) -> bytes:
+        if self.failures:
+            raise self.failures.pop()
+        self.reads.append(length)
+        return self._kit.read(path, offset, length)
+
+
+def tar(samples: Iterable[dict[str, Any]], tar_format: int = tarfile.USTAR_FORMAT) -> bytes:
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w", format=tar_format) as archive:
+        for sample in samples:
+            for field in sorted(sample.keys() - {"__key__"}):
+                info = tarfile.TarInfo(f"{sample['__key__']}.{field}")
+                info.size = len(sample[field])
+                archive.addfile(info, io.BytesIO(sample[field]))
+    return buffer.getvalue()
+
+
+def add(kit: ipfs_kit, directory: Path, files: dict[str, bytes]) -> str:
+    for name, content in files.items():
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_bytes(content)
+    return kit.ipfs_add(directory)["cid"]
+
+
+def loader(dataset: Dataset, batch_size: int | None = None, **options: Any) -> DataLoader:
+    return DataLoader(dataset, batch_size, **{"seed": 7, "shuffle_bytes": SHUFFLE_BYTES, **options})
+
+
+def in_turn(shares: Iterable[Iterable[Any]]) -> list[Any]:
+    return [item for items in itertools.zip_longest(*shares) for item in items if item is not None]
+
+
+def test_the_order_is_that_of_state_version_1() -> None:
+    shards = [_index.Shard(str(n), 0, None, range(0, 3000 * (200 + n), 3000)) for n in range(5)]
+    windows = _order.windows(_order.chunks(shards, 1 << 20), 1 << 20, "7/3", 0)
+    order = [number for _, samples in windows for number in samples]
+    assert sorted(order) == list(range(1005))
+    assert hashlib.sha256(json.dumps(order).encode()).hexdigest()[:16] == "d6a868713ab28d69"
+
+
+def test_seed_and_epoch_select_the_order(tars: Dataset) -> None:
+    first = loader(tars)
+    order = list(first.order())
+    assert list(first) == list(first) == [SAMPLES[number] for number in order]
+    assert order != list(loader(tars, seed=8).order())
+    first.set_epoch(1)
+    assert order != list(first.order())
+    assert list(loader(tars, shuffle=False)) == list(tars) == SAMPLES
+
+
+@pytest.mark.parametrize(("world_size", "workers"), [(1, 3), (2, 1), (3, 2), (4, 3)])
+def test_ranks_and_workers_share_one_global_order(tars: Dataset, world_size: int, workers: int) -> None:
+    ranks = []
+    for rank in range(world_size):
+        options = {"rank": rank, "world_size": world_size, "num_workers": workers}
+        batches = in_turn(loader(tars, 5, worker=worker, **options) for worker in range(workers))
+        assert len(batches) == len(loader(tars, 5, rank=rank, world_size=world_size))
+        ranks.append(itertools.chain.from_iterable(batches))
+    assert in_turn(ranks) == [SAMPLES[number] for number in loader(tars).order()]
+
+
+def test_drop_last_gives_every_rank_the_same_full_batches(tars: Dataset) -> None:
+    for rank in range(3):
+        one = loader(tars, 10, rank=rank, world_size=3, drop_last=True, collate=len)
+        assert list(one) == [10] * len(one) == [10, 10, 10]
+
+
+def test_stopping_at_20_points_equals_the_uninterrupted_run(tars: Dataset) -> None:
+    stops = [0, *sorted(random.Random(1).sample(range(1, len(SAMPLES)), 20)), None]
+    first = loader(tars)
+    first.set_epoch(2)
+    state, seen = first.state_dict(), []
+    for start, stop in itertools.pairwise(stops):
+        resumed = loader(tars)
+        resumed.load_state_dict(json.loads(json.dumps(state)))
+        resumed.set_epoch(2)
+        seen += itertools.islice(resumed, stop and stop - start)
+        state = resumed.state_dict()
+    assert seen == list(first)
+    resumed.load_state_dict(state)
+    assert list(resumed) == []
+    assert list(resumed) == seen
+
+
+def test_a_state_resumes_with_other_ranks_and_batches(tars: Dataset) -> None:
+    before = loader(tars, 3, rank=1, world_size=2)
+    list(itertools.islice(before, 5))
+    after = [loader(tars, rank=rank, world_size=4) for rank in range(4)]
+    for one in after:
+        one.load_state_dict(before.state_dict())
+    assert in_turn(after) == list(loader(tars))[30:]
+
+
+@pytest.mark.parametrize("change", [{"version": 2}, {"seed": 8}, {"dataset": "x"}, {"position": 102}, {"worker": [1]}])
+def test_a_state_of_another_order_is_refused(tars: Dataset, change: dict[str, Any]) -> None:
+    with pytest.raises(ValueError, match=next(iter(change))):
+        loader(tars).load_state_dict(loader(tars).state_dict() | change)
+
+
+def test_random_access_and_pickling(tars: Dataset) -> None:
+    copy = pickle.loads(pickle.dumps(loader(tars))).dataset
+    assert copy[-1] == SAMPLES[-1]
+    assert copy.__getitems__([70, 3, 70, 4]) == [SAMPLES[number] for number in (70, 3, 70, 4)]
+    with pytest.raises(IndexError):
+        copy[len(SAMPLES)]
+
+
+@pytest.mark.parametrize("tar_format", [tarfile.USTAR_FORMAT, tarfile.GNU_FORMAT, tarfile.PAX_FORMAT])
+def test_long_names_in_tars(kit: ipfs_kit, tar_format: int) -> None:
+    samples = [{"__key__": f"{'d' * 120}/é{n}", "a": b"1", "b": b""} for n in range(2)]
+    assert list(Dataset(kit.ipfs_add_bytes(tar(samples, tar_format))["cid"], "webdataset")) == samples
+
+
+def test_a_damaged_tar_is_not_a_shorter_one(kit: ipfs_kit) -> None:
+    whole = tar(SAMPLES[1:4])
+    for damaged in (whole[:2048], whole[:2600], whole[:2048] + b"x" + whole[2049:]):
+        with pytest.raises(IPFSValidationError, match="truncated|no valid tar header"):
+            Dataset(kit.ipfs_add_bytes(damaged)["cid"], "webdataset")
+
+
+def test_json_lines(kit: ipfs_kit, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_index, "SCAN_BYTES", 5)
+    root = add(kit, tmp_path, {"a.jsonl": b'\xef\xbb\xbf{"a": 1}\r\n\n  \n [2, 3]\nnull', "bad.jsonl": b"1\n{\n"})
+    assert list(Dataset(root, pattern="a*")) == list(Dataset(f"ipfskit://{root}/a.jsonl")) == [{"a": 1}, [2, 3], None]
+    with pytest.raises(IPFSValidationError, match="bad.jsonl: the sample at offset 2"):
+        list(Dataset(root))
+
+
+def test_parquet(kit: ipfs_kit, tmp_path: Path) -> None:
+    rows = [{"part": "ab"[n // 50], "n": n, "text": str(n), "list": [n]} for n in range(100)]
+    pq.write_to_dataset(pa.Table.from_pylist(rows), tmp_path, ["part"], row_group_size=20)
+    root = add(kit, tmp_path, {"_SUCCESS": b""})
+    shuffled = loader(Dataset(root))
+    assert list(shuffled) == [rows[number] for number in shuffled.order()]
+    assert Dataset(root, columns=["list", "part"])[77] == {"list": [77], "part": "b"}
+    with pytest.raises(IPFSValidationError, match="no column 'other'"):
+        Dataset(root, columns=["other"])[0]
+
+
+def test_files_links_and_mutable_paths(kit: ipfs_kit, tmp_path: Path) -> None:
+    (tmp_path / "link").symlink_to("cat")
+    root = add(kit, tmp_path, {"cat/1.jpg": b"cat", "empty": b"", "labels.jsonl": b"1"})
+    with pytest.raises(IPFSValidationError, match="mixes the formats"):
+        Dataset(root)
+    with pytest.raises(IPFSValidationError, match="no samples"):
+        Dataset(root, pattern="*.png")
+    kit.ask("files.cp", {"from": f"/ipfs/{root}", "to": "/images"})
+    dataset = Dataset("ipfskit://files/images", "files")
+    assert dataset.cid == root
+    expected = {"cat/1.jpg": b"cat", "empty": b"", "labels.jsonl": b"1", "link/1.jpg": b"cat"}
+    assert [(sample["__key__"], sample["data"]) for sample in dataset] == list(expected.items())
+
+
+def test_an_index_saves_the_scan(kit: ipfs_kit, tars: Dataset) -> None:
+    recorder, index = Recorder(kit), tars.save_index()
+    assert len(Dataset(tars.cid, kit=recorder)) == len(SAMPLES)
+    assert recorder.reads == []
+    assert list(Dataset(tars.cid, index=index)) == SAMPLES
+    with pytest.raises(IPFSValidationError, match="is the sample index of"):
+        Dataset(f"{tars.cid}/b", index=index)
+    with pytest.raises(IPFSValidationError, match="not a sample index"):
+        Dataset(tars.cid, index=f"{tars.cid}/README.md")
+
+
+def test_reads_are_long_disjoint_and_within_the_budget(kit: ipfs_kit) -> None:
+    content = tar({"__key__": str(n), "bin": bytes(20_000)} for n in range(256))
+    recorder = Recorder(kit)
+    dataset = Dataset(kit.ipfs_add_bytes(content)["cid"], "webdataset", kit=recorder)
+    recorder.reads.clear()
+    for rank in range(4):
+        assert len(list(DataLoader(dataset, rank=rank, world_size=4, shuffle_bytes=2 << 20))) == 64
+    assert sum(recorder.reads) <= len(content)
+    assert len(recorder.reads) < 64
+
+    recorder.reads.clear()
+    sample_bytes, budget = 20_992, 1 << 20
+    ahead = [
+        sum(recorder.reads) - taken * sample_bytes
+        for taken, _ in enumerate(DataLoader(dataset, shuffle_bytes=2 << 20, prefetch_bytes=budget))
+    ]
+    assert budget // 4 < max(ahead) <= budget
+
+
+def test_a_transient_error_is_retried(kit: ipfs_kit, tars: Dataset) -> None:
+    recorder = Recorder(kit)
+    recorder.failures.append(IPFSConnectionError("the holder is gone", "E_UNAVAILABLE"))
+    assert list(Dataset(tars.cid, kit=recorder)) == SAMPLES
+    assert recorder.failures == []
+
+
+def test_a_missing_block_is_an_error_and_the_epoch_can_be_resumed(kit: ipfs_kit, tmp_path: Path) -> None:
+    root = add(kit, tmp_path, {name: f"content of {name}".encode() for name in "abc"})
+    failing = DataLoader(root, shuffle=False, transform=lambda sample: sample["__key__"])
+    kit.ask("pin.rm", {"cid": root})
+    kit.ask("block.rm", {"cid": kit.ipfs_stat_path(f"{root}/b")["cid"]})
+    kit.ask("cache.evict", {"all": True})
+    samples = iter(failing)
+    assert next(samples) == "a"
+    with pytest.raises(IPFSMissingBlockError):
+        next(samples)
+    with pytest.raises(RuntimeError, match="has failed"):
+        next(samples)
+    kit.ipfs_add(tmp_path)
+    failing.load_state_dict(failing.state_dict())
+    assert list(failing) == ["b", "c"]
+
+
+def test_a_stalled_node_is_an_error(kit: ipfs_kit, tars: Dataset) -> None:
+    dataset, node = Dataset(tars.cid), daemon.process_of(kit.settings.folder)
+    dataset.timeout = 0.2
+    os.kill(node, signal.SIGSTOP)
+    try:
+        with pytest.raises(IPFSTimeoutError):
+            list(DataLoader(dataset))
+    finally:
+        os.kill(node, signal.SIGCONT)
+
+
+def test_stop_iteration_in_a_transform_does_not_end_the_epoch(tars: Dataset) -> None:
+    with pytest.raises(RuntimeError):
+        list(DataLoader(tars, transform=lambda _: next(iter(()))))

@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# Compares ipfs_kit.data.DataLoader with webdataset on samples of 100 KB, and prints the ratios of one run. It fails on
+# wrong content, but not on a result.
+#
+# The loader reads through a leecher from one master. Warm, it is compared with webdataset on local tars; cold, with
+# webdataset over the gateway of a Kubo that has all blocks. Both shuffle and run in one process. A time covers opening
+# the data set and one epoch, and is the median of the repetitions. The page cache is warm throughout.
+#
+# Usage: tests/peers/python_loader_bench.sh --program FILE [--samples N] [--repetitions N]
+#
+#   --program FILE       a release build of ipfs-kit; must come first
+#   --samples N          default 5000, which fits in the leecher's default disk cache
+#   --repetitions N      default 3
+#
+# The native module is a debug build unless IPFS_KIT_NATIVE names a release build of libipfs_kit_native.so.
+# Exits 77 if Python 3.10 is missing, or Kubo or the packages can't be installed.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+[ "${1:-}" = --program ] && [ $# -ge 2 ] || { echo "usage: $0 --program FILE [OPTION..]" >&2; exit 2; }
+
+source "$here/../../python/env.sh"
+kubo=$("$here/install.sh" kubo) || exit
+python_env "$2" webdataset
+
+exec "$python" -B "$here/python_loader_bench_cases.py" --kubo "$kubo" "$@"
