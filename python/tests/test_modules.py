@@ -13,6 +13,7 @@ import pytest
 
 from ipfs_kit import IPFSConfigurationError, IPFSValidationError, daemon, ipfs_kit
 from ipfs_kit_py import cli
+from ipfs_kit_py.ai_ml_integration import DatasetManager, IPFSDataLoader, ModelRegistry
 from ipfs_kit_py.arrow_metadata_index import ArrowMetadataIndex
 from ipfs_kit_py.cluster import ClusterManager, NodeRole, RoleManager
 from ipfs_kit_py.ipfs import ipfs_py
@@ -193,6 +194,38 @@ def test_metadata_index(master: ipfs_kit, worker: ipfs_kit, shared_home: Path, i
     if not is_standalone:
         snapshot = index.publish_index_dag()["dag_cid"]
         assert "manifest.json" in {entry["name"] for entry in worker.ipfs_ls(snapshot)["items"]}
+
+
+def test_model_registry(master: ipfs_kit, worker: ipfs_kit) -> None:
+    here, there = ModelRegistry(master.ipfs), ModelRegistry(ipfs_py(kit=worker))
+    first = here.add_model(b"weights 1", "net", framework="torch")
+    assert here.store_model(b"weights 2", "net")["version"] == "2"
+    assert here.add_model(b"again", "net", "1")["code"] == "E_DESTINATION"
+    assert there.load_model("net")["data"] == b"weights 2"
+    assert Path(there.load_model("net", "1", "net.pt")["path"]).read_bytes() == b"weights 1"
+    assert there.list_models()["models"]["net"]["1"]["metadata"] == {"framework": "torch"}
+    assert here.delete_model("net", "2")["success"] and here.get_model_cid("net") == first["cid"]
+    assert here.load_model("absent")["error_type"] == "content_not_found"
+    with pytest.raises(TypeError, match="save the dict"):
+        here.add_model({"weight": 1}, "net")
+
+
+def test_dataset_manager_and_loader(master: ipfs_kit, leecher: ipfs_kit) -> None:
+    manager, loader = DatasetManager(master), IPFSDataLoader(leecher, batch_size=8)
+    Path("rows.jsonl").write_text("".join(f'{{"n": {number}}}\n' for number in range(30)))
+    cid = manager.add_dataset("rows.jsonl", "rows", format="jsonl")["cid"]
+    assert manager.get_dataset_cid("rows") == manager.list_datasets()["datasets"]["rows"]["1"]["cid"] == cid
+    assert loader.load_dataset(manager.load_dataset("rows")["dataset"])["total_samples"] == 30
+
+    assert loader.load_dataset(cid, format="jsonl")["success"] and len(loader) == 4
+    first, second = ([row["n"] for batch in loader for row in batch] for _ in range(2))
+    assert sorted(first) == sorted(second) == list(range(30)) and first != second
+    assert loader.to_pytorch_dataset()[7] == {"n": 7}
+
+    assert not loader.load_dataset(f"{cid}/absent")["success"]
+    with pytest.raises(RuntimeError, match="no data set"):
+        iter(loader)
+    assert manager.delete_dataset("rows", "1")["success"] and manager.list_datasets()["count"] == 0
 
 
 def test_cli(master: ipfs_kit, capfd: pytest.CaptureFixture[str]) -> None:
