@@ -169,8 +169,9 @@ class Daemon:
             # The last file that is written.
             if (self.folder / "version").exists():
                 return True
-            # The name of an earlier cluster in this directory.
-            _note(self.folder).unlink(missing_ok=True)
+            if self.settings.role == "master":
+                # The name of an earlier cluster in this directory.
+                _note(self.folder).unlink(missing_ok=True)
             try:
                 run(arguments)
             except IPFSError as error:

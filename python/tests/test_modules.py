@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import importlib
 import json
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -226,6 +228,18 @@ def test_dataset_manager_and_loader(master: ipfs_kit, leecher: ipfs_kit) -> None
     with pytest.raises(RuntimeError, match="no data set"):
         iter(loader)
     assert manager.delete_dataset("rows", "1")["success"] and manager.list_datasets()["count"] == 0
+
+
+def test_the_manual_lists_every_method() -> None:
+    source = Path(os.environ.get("PYTHON_TESTS_SOURCE") or Path(__file__).parent)
+    manual = (source / "../../docs/python-modules.md").read_text()
+    rows = re.findall(
+        r"^\| `(\w+)` \| `(\w+)`[^|]*\| (.*) \|$", manual.partition("## The IPFS network")[0], re.MULTILINE
+    )
+    assert len(rows) == 14
+    for module, name, methods in rows:
+        offered = dir(getattr(importlib.import_module(f"ipfs_kit_py.{module}"), name))
+        assert {one for one in offered if one[0] != "_"} == {"kit", "close", *re.findall(r"`(\w+)`", methods)}
 
 
 def test_cli(master: ipfs_kit, capfd: pytest.CaptureFixture[str]) -> None:

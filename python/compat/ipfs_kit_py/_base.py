@@ -59,7 +59,9 @@ class KitClient:
     def _settings(self) -> settings.Settings:
         if self._kit is not None:
             return self._kit.settings
-        return settings.load({key: self._given[key] for key in self._given.keys() - {"config"}}, self._given.get("config"))
+        return settings.load(
+            {key: self._given[key] for key in self._given.keys() - {"config"}}, self._given.get("config")
+        )
 
     def _is_running(self) -> bool:
         return daemon.process_of(self._settings().folder) is not None

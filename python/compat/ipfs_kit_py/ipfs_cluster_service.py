@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from ._member import Member
 from ._base import result
+from ._member import Member
 
 __all__ = ["ipfs_cluster_service"]
 

@@ -36,7 +36,9 @@ class storacha_kit(KitClient):
         return self._space(space)
 
     @result
-    def w3_up(self, file_path: str | os.PathLike[str], space: str | None = None, timeout: float = 600) -> dict[str, Any]:
+    def w3_up(
+        self, file_path: str | os.PathLike[str], space: str | None = None, timeout: float = 600
+    ) -> dict[str, Any]:
         """Adds and pins a file or directory, and waits for up to ``timeout`` seconds until its copy is verified.
 
         After a timeout the pin stays, and the node keeps trying.
