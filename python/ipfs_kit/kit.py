@@ -11,7 +11,9 @@ import warnings
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from . import _native, _running, daemon, names, settings
+from . import _flags, _native, _running, daemon, names, settings
+from ._attached import AttachedNode, Endpoint
+from ._operations import Operations
 from .components import COMPONENTS, Component
 from .errors import IPFSError, Result, of_native
 from .tables import Table, Tables
@@ -33,11 +35,13 @@ class Ready:
         return "ready" if self else f"not ready: waits for {self.waits_for}"
 
 
-class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
+class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
     """A node, and everything that it does, under one roof.
 
     It attaches to the node that runs in its folder and starts one where none does. A leecher that was started for it
     ends a while after its last user; masters and workers stay until :meth:`stop`.
+
+    With ``api="HOST:PORT"`` and ``api_token`` or ``api_token_file``, it attaches to the node at that address instead.
 
     :param metadata: ``role``, ``cluster_name``, ``ipfs_path`` and others, see the README.
     :param config: A YAML or JSON file with the same keys; ``metadata`` and the environment go before it.
@@ -55,15 +59,20 @@ class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
         if metadata is not None and not isinstance(metadata, Mapping):
             raise TypeError(f"metadata is a mapping, not {type(metadata).__name__}")
         told = settings.merge(settings.merge(resources or {}, metadata or {}), arguments)
+        self._endpoint = Endpoint.take(told)
         self.settings = settings.load(told, config)
         self._is_closed = False
-        self._daemon = daemon.Daemon(self.settings)
+        if self._endpoint is None:
+            self._daemon = daemon.Daemon(self.settings)
+        else:
+            self._daemon = AttachedNode(self.settings, self._endpoint)
+            self.settings = self._daemon.settings
         self._join_at = 0.0
         #: Why no cluster takes this node.
         self._refused: str | None = None
         self._daemon.attach()
         self._role = self._known_role()
-        if self._role == "master":
+        if self._role == "master" and self._endpoint is None:
             daemon.remember_master(self.settings.folder, self.settings.cluster_name)
         ready = self.cluster_ready
         if self.settings.wants_cluster and not ready:
@@ -98,12 +107,12 @@ class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
         on_bytes: Callable[[int], object] | None = None,
     ) -> Any:
         """Runs an operation of the registry and returns what the node says; a failure is raised."""
-        text = json.dumps(dict(request or {}))
+        text = json.dumps(_flags.request(operation, dict(request or {}), self.ask))
         return self._with_node(lambda node: _call(node, operation, text, on_bytes))
 
     def add_bytes(self, data: bytes, options: Mapping[str, Any]) -> Any:
         """Adds bytes as one file; what the node says."""
-        text = json.dumps(dict(options))
+        text = json.dumps(_flags.request("add", options, self.ask))
         return json.loads(self._with_node(lambda node: node.add_bytes(text, data)))
 
     def read(self, path: str, offset: int = 0, length: int | None = None) -> bytes:
@@ -174,8 +183,7 @@ class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
 
     def __dir__(self) -> list[str]:
         components = [name for name in COMPONENTS if hasattr(self, name)]
-        operations = [name.replace(".", "_") for name in _native.operations()]
-        return sorted({*object.__dir__(self), *components, *operations, *names.TABLE})
+        return sorted({*object.__dir__(self), *components, *names.TABLE})
 
     # The node.
 
@@ -226,7 +234,9 @@ class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
         self._join_at = float("inf")
 
     def stop(self) -> None:
-        """Ends the node in order, and closes this kit."""
+        """Ends the node in order, and closes this kit. It fails for a node that was attached by address."""
+        if self._endpoint is not None:
+            return self._daemon.stop()
         self._is_closed = True
         _running.remove(self)
         self._daemon.stop()
@@ -244,13 +254,15 @@ class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
 
     def __reduce__(self) -> tuple[Any, ...]:
         # Another process attaches to the same node.
+        if self._endpoint is not None:
+            return ipfs_kit, ({**self._endpoint.arguments(), "retry_for": self.settings.retry_for},)
         return _again, (self.settings,)
 
     # For people.
 
     def __repr__(self) -> str:
         if self._is_closed:
-            return f"<ipfs_kit of {self.settings.folder}: closed>"
+            return f"<ipfs_kit of {self._endpoint.api if self._endpoint else self.settings.folder}: closed>"
         told = ", ".join(f"{key} {value}" for key, value in self._glance().items())
         return f"<ipfs_kit: {told}>"
 
@@ -268,7 +280,7 @@ class ipfs_kit(contextlib.AbstractContextManager["ipfs_kit"]):
         view = status["view"]
         glance = {
             "role": self.role,
-            "folder": self.settings.folder,
+            **({"api": self._endpoint.api} if self._endpoint else {"folder": self.settings.folder}),
             "cluster": f"{view['alive']} members, {view['pins']} pins" if view else "none",
             "stored": f"{status['usage']['used_bytes'] / 1e6:.1f} MB",
         }

@@ -33,17 +33,21 @@ class Entry:
     roles: frozenset[str]
     #: Whether it is about a cluster, so that there is nothing to do it without one.
     needs_cluster: bool
+    #: The operation that receives the function's ``**options``; its fields appear in the generated signature.
+    options: str | None = None
 
 
 TABLE: dict[str, Entry] = {}
 
 
-def named(*names: str, roles: frozenset[str] = EVERYONE, needs_cluster: bool = False) -> Callable[[Run], Run]:
+def named(
+    *names: str, roles: frozenset[str] = EVERYONE, needs_cluster: bool = False, options: str | None = None
+) -> Callable[[Run], Run]:
     """Enters a function under its names."""
 
     def enter(run: Run) -> Run:
         for name in names:
-            TABLE[name] = Entry(run, roles, needs_cluster)
+            TABLE[name] = Entry(run, roles, needs_cluster, options)
         return run
 
     return enter
@@ -66,7 +70,7 @@ def as_added(answer: dict[str, Any], name: str) -> dict[str, Any]:
 # Content.
 
 
-@named("ipfs_add", "ipfs_add_file", "ipfs_add_path", "ipfs_upload")
+@named("ipfs_add", "ipfs_add_file", "ipfs_add_path", "ipfs_upload", options="add")
 def add(
     kit: ipfs_kit,
     path: Any,
@@ -82,7 +86,7 @@ def add(
     return as_added(answer, os.path.basename(os.path.abspath(path)))
 
 
-@named("ipfs_add_bytes", "ipfs_add_str")
+@named("ipfs_add_bytes", "ipfs_add_str", options="add")
 def add_bytes(kit: ipfs_kit, data: bytes | str, name: str = "", **options: Any) -> dict[str, Any]:
     """Adds bytes or text as one file and pins it."""
     return as_added(kit.add_bytes(as_bytes(data), {"name": name, **options}), name)
@@ -148,7 +152,7 @@ def stat(kit: ipfs_kit, path: Any) -> dict[str, Any]:
 # Pins.
 
 
-@named("ipfs_add_pin", "ipfs_pin_add")
+@named("ipfs_add_pin", "ipfs_pin_add", options="pin.add")
 def pin_add(kit: ipfs_kit, pin: Any, recursive: bool = True, **options: Any) -> dict[str, Any]:
     """Keeps a CID: on members of the cluster, or here without one."""
     if not recursive:
@@ -163,7 +167,7 @@ def pin_rm(kit: ipfs_kit, pin: Any, recursive: bool = True) -> dict[str, Any]:
     return kit.ask("pin.rm", {"cid": text(pin, "pin")})
 
 
-@named("ipfs_pin_ls", "ipfs_ls_pin")
+@named("ipfs_pin_ls", "ipfs_ls_pin", options="pin.ls")
 def pin_ls(kit: ipfs_kit, **options: Any) -> dict[str, Any]:
     """All pins, by CID."""
     pins = {pin["cid"]: pin for pin in pages(kit, "pin.ls", options, "after")}
@@ -195,7 +199,7 @@ def block_get(kit: ipfs_kit, cid: Any) -> dict[str, Any]:
     return {"data": base64.b64decode(answer["bytes"]), "size": answer["size_bytes"]}
 
 
-@named("ipfs_block_put", "block_put")
+@named("ipfs_block_put", "block_put", options="block.put")
 def block_put(kit: ipfs_kit, data: bytes | str, codec: str = "raw", **options: Any) -> dict[str, Any]:
     """Stores bytes as one block."""
     return as_added(
@@ -209,13 +213,13 @@ def dag_get(kit: ipfs_kit, path: Any) -> dict[str, Any]:
     return {"data": kit.ask("dag.get", {"path": text(path, "path")})}
 
 
-@named("ipfs_dag_put", "dag_put")
+@named("ipfs_dag_put", "dag_put", options="dag.put")
 def dag_put(kit: ipfs_kit, data: Any, pin: bool = True, **options: Any) -> dict[str, Any]:
     """Stores a value as one block."""
     return as_added(kit.ask("dag.put", {"value": data, "pin": pin, **options}), "")
 
 
-@named("add_car_to_ipfs", "load_car")
+@named("add_car_to_ipfs", "load_car", options="dag.import")
 def load_car(kit: ipfs_kit, path: Any, **options: Any) -> dict[str, Any]:
     """Takes in a CAR and pins its roots."""
     answer = kit.ask("dag.import", {"path": os.path.abspath(text(path, "path")), **options})
@@ -272,17 +276,18 @@ def cluster_health(kit: ipfs_kit) -> dict[str, Any]:
     return {"health": health}
 
 
-@named("ipfs_cluster_ctl_add_pin", roles=MASTERS, needs_cluster=True)
+@named("ipfs_cluster_ctl_add_pin", roles=MASTERS, needs_cluster=True, options="pin.add")
 def cluster_add_pin(
     kit: ipfs_kit,
     path: Any,
     name: str = "",
     metadata: dict[str, str] | None = None,
     replication: int | None = None,
+    **options: Any,
 ) -> dict[str, Any]:
     """Keeps a CID, or a local file or folder, on members."""
     path = text(path, "path")
-    options: dict[str, Any] = {"name": name, "metadata": metadata or {}}
+    options |= {"name": name, "metadata": metadata or {}}
     if replication is not None:
         options |= {"replicas_min": replication, "replicas_max": replication}
     if os.path.exists(path):

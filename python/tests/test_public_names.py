@@ -1,6 +1,6 @@
 """Programs written against a release keep working: every name in public_names.txt still accepts the same calls.
 
-Operations that a kit takes from the native module (``kit.pin_status``) are not listed; they belong to the node's API.
+The generated methods for operations (``kit.pin_status``) are not listed; they belong to the node's API.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from typing import Any, TypeVar
 import pytest
 
 from ipfs_kit import AsyncIPFSSimpleAPI, IPFSKit, IPFSSimpleAPI
+from ipfs_kit._operations import Operations
 from ipfs_kit.components import COMPONENTS, Component
 from ipfs_kit.filesystem import IPFSKitFileSystem
 from ipfs_kit.names import TABLE
@@ -125,11 +126,12 @@ class FakeKit:
 
 def members(cls: type, recorded: set[str]) -> Names:
     """Members that our own classes define, and recorded ones wherever they are now inherited from."""
-    ours = [base for base in cls.__mro__ if is_ours(base)]
+    bases = [base for base in cls.__mro__ if base is not Operations]
+    ours = [base for base in bases if is_ours(base)]
     found = dynamic_members(cls)
     found |= {name: "attribute" for base in ours for name in instance_attributes(base) if not name.startswith("_")}
     own = {name for base in ours for name in vars(base) if not name.startswith("_") or name in SPECIAL_METHODS}
-    for name in own | {name for name in recorded if any(name in vars(base) for base in cls.__mro__)}:
+    for name in own | {name for name in recorded if any(name in vars(base) for base in bases)}:
         value = getattr(cls, name)
         if name in SPECIAL_METHODS - {"__call__"}:
             found[name] = "special method"

@@ -1,0 +1,102 @@
+"""A node that is reached by its API address, usually on another machine. The kit neither starts nor stops it."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+import tempfile
+import weakref
+from collections.abc import Callable, MutableMapping
+from pathlib import Path
+from typing import Any, TypeVar
+
+from . import _native, daemon
+from .errors import IPFSConfigurationError, IPFSConnectionError, of_native
+from .settings import Settings
+
+T = TypeVar("T")
+
+#: Arguments that configure a local node.
+_LOCAL = ("role", "ipfs_path", "cluster_name", "token")
+
+
+@dataclasses.dataclass(frozen=True)
+class Endpoint:
+    """An API address and its credentials, under the names of the kit's arguments."""
+
+    api: str
+    api_token: str | None = dataclasses.field(repr=False)
+    api_token_file: str | None
+
+    @classmethod
+    def take(cls, arguments: MutableMapping[str, Any]) -> Endpoint | None:
+        """Removes its keys from a kit's arguments. Returns ``None`` if they name no address."""
+        api, token, file = (arguments.pop(field.name, None) for field in dataclasses.fields(cls))
+        if api is None:
+            if token is not None or file is not None:
+                raise _invalid("an API token is given without an address", 'add api="HOST:PORT"')
+            return None
+        for name, value in (("api", api), ("api_token", token)):
+            if not isinstance(value, (str, type(None))):
+                raise TypeError(f"{name} must be a string, not {type(value).__name__}")
+        for name in _LOCAL:
+            if arguments.get(name) is not None:
+                hint = "pass an API token as api_token" if name == "token" else "omit one of them"
+                raise _invalid(f"{name} configures a local node and cannot be combined with api", hint)
+        if "://" in api:
+            raise _invalid("api is a URL", "use HOST:PORT or unix:PATH; the client does not speak HTTPS")
+        if token is not None and file is not None:
+            raise _invalid("api_token and api_token_file are both given", "omit one of them")
+        # Otherwise the client would use the token of the local leecher.
+        if token is None and file is None and not api.startswith("unix:"):
+            raise _invalid(f"the node at {api} requires a token", "add api_token or api_token_file")
+        return cls(api, token, None if file is None else os.path.abspath(Path(file).expanduser()))
+
+    def arguments(self) -> dict[str, str]:
+        """The arguments with which another kit or a file system attaches to the same node."""
+        return {name: value for name, value in dataclasses.asdict(self).items() if value is not None}
+
+
+class AttachedNode(daemon.Daemon):
+    """Replaces the management of a local node's process with a plain connection."""
+
+    def __init__(self, settings: Settings, endpoint: Endpoint) -> None:
+        # A role or a join token from the environment is meant for local nodes.
+        super().__init__(dataclasses.replace(settings, role="leecher", role_was_said=False, token=None))
+        self._address = endpoint.api
+        file = endpoint.api_token_file if endpoint.api_token is None else self._unnamed_file(endpoint.api_token)
+        try:
+            self.node = _native.Node(self.folder, endpoint.api, file, settings.retry_for)
+        except ValueError as error:
+            raise _invalid(str(error), "use HOST:PORT or unix:PATH") from None
+
+    def _unnamed_file(self, token: str) -> str:
+        """The client reads its token from a path, and again after a fork. This file has no name in any directory."""
+        with tempfile.TemporaryFile() as file:
+            file.write(token.encode())
+            descriptor = os.dup(file.fileno())
+        weakref.finalize(self, os.close, descriptor).atexit = False
+        return f"/proc/self/fd/{descriptor}"
+
+    def with_node(self, work: Callable[[_native.Node], T]) -> T:
+        """Runs a request. If nothing listens at the address, no node is started."""
+        try:
+            return work(self.node)
+        except _native.NodeError as error:
+            failure = of_native(error)
+        if failure.code == "E_NO_NODE":
+            hint = "check that the node runs, and its settings api.listen and api.expose"
+            raise IPFSConnectionError(f"no node answers at {self._address}", failure.code, hint, True)
+        raise failure
+
+    def attach(self) -> None:
+        """Checks the address and the token."""
+        self.ask("status")
+
+    def stop(self) -> None:
+        """Always fails, because the API has no operation that stops a node."""
+        raise _invalid(f"a kit cannot stop the node at {self._address}", "use close() to disconnect")
+
+
+def _invalid(problem: str, hint: str) -> IPFSConfigurationError:
+    return IPFSConfigurationError(problem, "E_CONFIG", hint)
