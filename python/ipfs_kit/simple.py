@@ -7,10 +7,11 @@ import contextlib
 import io
 import json
 import os
+import warnings
 from collections.abc import Callable
 from typing import Any, BinaryIO
 
-from . import _ipns, names
+from . import names
 from .errors import IPFSContentNotFoundError, IPFSValidationError
 from .kit import ipfs_kit
 
@@ -110,7 +111,11 @@ class IPFSSimpleAPI(contextlib.AbstractContextManager["IPFSSimpleAPI"]):
         ``self`` exists once the IPFS network has been on; ``kit.key_gen(name=...)`` generates other keys. Durations are
         seconds or text such as ``"24h"``. If the record did not reach everyone it should, a warning says so.
         """
-        return _ipns.publish(self.kit, cid, key, lifetime, ttl)
+        durations = {name: value for name, value in (("lifetime", lifetime), ("ttl", ttl)) if value is not None}
+        answer = self.kit.ask("name.publish", {"path": names.text(cid, "cid"), "key": key, **durations})
+        for warning in answer["warnings"]:
+            warnings.warn(warning, stacklevel=2)
+        return {**answer, "ipns_name": answer["name"]}
 
     def resolve(self, name: str, *, nocache: bool = False) -> dict[str, Any]:
         """Resolves an IPNS or DNSLink name. The result's ``path`` begins with ``/ipfs/``."""

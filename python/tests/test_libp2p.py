@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from ipfs_kit import AsyncIPFSSimpleAPI, IPFSError, IPFSSimpleAPI, IPFSValidationError, daemon, ipfs_kit
+from ipfs_kit_py.ipfs import ipfs_py
 from ipfs_kit_py.libp2p_peer import IPFSLibp2pPeer
 
 LOOPBACK = "/ip4/127.0.0.1/tcp/0"
@@ -88,6 +89,16 @@ def test_pubsub(client: IPFSSimpleAPI, server: IPFSLibp2pPeer) -> None:
     daemon.wait_until(lambda: server.list_topics() == [], 60, "the subscription stays")
     with pytest.raises(IPFSError, match="topic"):
         server.subscribe_to_topic("long" * 1000, received.put)
+
+
+def test_a_node_that_is_attached_by_address(server: IPFSLibp2pPeer) -> None:
+    address, local = f"unix:{server.kit.settings.folder}/api.sock", ipfs_kit()
+    with IPFSLibp2pPeer(api=address) as attached:
+        attached.subscribe_to_topic("attached", print)
+        assert "attached" in server.list_topics()
+    node = ipfs_py(api=address)
+    assert node.is_daemon_healthy() and node.stop_daemon()["error_type"] == "configuration_error"
+    assert daemon.process_of(local.settings.folder) and daemon.process_of(server.kit.settings.folder)
 
 
 def test_the_setting_lasts_for_one_run_and_restarts_no_node(home: Path) -> None:

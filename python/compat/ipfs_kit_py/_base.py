@@ -6,7 +6,8 @@ import functools
 from collections.abc import Callable, Mapping
 from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar
 
-from ipfs_kit import IPFSError, Result, daemon, ipfs_kit, names, settings
+from ipfs_kit import IPFSConfigurationError, IPFSError, Result, daemon, ipfs_kit, names, settings
+from ipfs_kit._attached import Endpoint
 
 Parameters = ParamSpec("Parameters")
 Self = TypeVar("Self", bound="KitClient")
@@ -19,7 +20,7 @@ class KitClient:
     :param kit: An existing kit to use instead.
     """
 
-    #: Settings that apply unless the caller gives others.
+    #: Settings of a local node that apply unless the caller gives others.
     _DEFAULTS: ClassVar[Mapping[str, Any]] = {}
 
     def __init__(
@@ -33,7 +34,7 @@ class KitClient:
         given = settings.merge(settings.merge(resources or {}, metadata or {}), arguments)
         if kit is not None and given:
             raise TypeError(f"give either a kit or settings, not both: {', '.join(sorted(given))}")
-        self._given = {**self._DEFAULTS, **given}
+        self._given = given if given.get("api") else {**self._DEFAULTS, **given}
         self._kit = kit
         self._owns_kit = kit is None
 
@@ -50,33 +51,50 @@ class KitClient:
             self._kit.close()
             self._kit = None
 
-    def __enter__(self: Self) -> Self:
+    def __enter__(self: Self) -> Self:  # noqa: PYI019 - typing.Self needs Python 3.11
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _endpoint(self) -> Endpoint | None:
+        """The API address, if the node is attached by one. The data directory then belongs to another node."""
+        return Endpoint.take(dict(self._given)) if self._kit is None else self._kit._endpoint
+
     def _settings(self) -> settings.Settings:
-        if self._kit is not None:
-            return self._kit.settings
-        return settings.load(
-            {key: self._given[key] for key in self._given.keys() - {"config"}}, self._given.get("config")
-        )
+        if self._kit is not None or self._endpoint() is not None:
+            return self.kit.settings
+        given = dict(self._given)
+        file = given.pop("config", None)
+        return settings.load(given, file)
 
     def _is_running(self) -> bool:
+        if self._endpoint() is not None:
+            # A node that does not answer may still be running, so that is an error.
+            return bool(self.kit.ask("status"))
         return daemon.process_of(self._settings().folder) is not None
 
     def _stop(self) -> None:
-        # Not `kit.stop()`, which would close a kit that the caller gave, and needs a running node to create one.
-        daemon.Daemon(self._settings()).stop()
+        if self._endpoint() is not None:
+            # Raises: a node cannot be stopped through its API.
+            self.kit.stop()
+        else:
+            # `kit.stop()` would close a kit that the caller gave, and creating a kit would start the node.
+            daemon.Daemon(self._settings()).stop()
         self.close()
 
     def _command(self, *arguments: str) -> list[str]:
-        """Arguments that run a command of the binary on this node."""
-        # Starts the node if it is not running.
+        """Arguments that run a command of the binary on this node, which is started if necessary."""
         self.kit.ask("status")
-        folder = self.kit.settings.folder
-        return ["--folder", str(folder), *arguments]
+        folder, endpoint = self.kit.settings.folder, self._endpoint()
+        # Always explicit, because the binary would otherwise follow IPFS_KIT_API, which a kit ignores.
+        flags = [f"--api={endpoint.api}" if endpoint else f"--api=unix:{folder / 'api.sock'}"]
+        if endpoint and endpoint.api_token is not None:
+            message = "this method runs the binary, which reads an API token only from a file"
+            raise IPFSConfigurationError(message, "E_CONFIG", "use api_token_file instead of api_token")
+        if endpoint and endpoint.api_token_file is not None:
+            flags.append(f"--token-file={endpoint.api_token_file}")
+        return ["--folder", str(folder), *arguments[:1], *flags, *arguments[1:]]
 
 
 def result(

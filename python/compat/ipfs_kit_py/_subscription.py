@@ -73,7 +73,7 @@ def _deliver(
             message = json.loads(line)
             try:
                 handler({**message, "data": base64.b64decode(message["data"])})
-            except Exception:
+            except Exception:  # noqa: BLE001 - it is logged, and later messages are still delivered
                 _log.exception("a pubsub handler failed")
         if not cancelled.is_set():
             _log.error("a pubsub subscription has ended: %s", _failure(process))

@@ -141,7 +141,7 @@ class IPFSDataLoader(_WithClient):
         self._epochs: _Epochs | None = None
 
     @result
-    def load_dataset(self, dataset_cid: str | Dataset, **options: Any) -> dict[str, Any]:
+    def load_dataset(self, /, dataset_cid: str | Dataset, **options: Any) -> dict[str, Any]:
         """Selects the data set. The options are those of :class:`ipfs_kit.data.DataLoader`, such as ``seed``."""
         # After a failure, iterating must not return the previous data set.
         self.clear()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, ClassVar
 
 from ipfs_kit import IPFSConfigurationError
 
@@ -15,7 +15,7 @@ __all__ = ["ipfs_cluster_follow"]
 class ipfs_cluster_follow(Member):
     """Starts and stops a worker, and lists its replicas. Methods return result dictionaries."""
 
-    _DEFAULTS = {"role": "worker"}
+    _DEFAULTS: ClassVar = {"role": "worker"}
 
     ipfs_follow_list = forward("ipfs_follow_list")
     ipfs_follow_ls = forward("ipfs_follow_ls")

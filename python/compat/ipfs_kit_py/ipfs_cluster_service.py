@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, ClassVar
 
 from ._base import result
 from ._member import Member
@@ -13,7 +13,7 @@ __all__ = ["ipfs_cluster_service"]
 class ipfs_cluster_service(Member):
     """Starts and stops a master. Methods return result dictionaries."""
 
-    _DEFAULTS = {"role": "master"}
+    _DEFAULTS: ClassVar = {"role": "master"}
 
     @result
     def ipfs_cluster_service_start(self) -> dict[str, Any]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Callable
-from typing import Any
+from typing import Any, ClassVar
 
 from ipfs_kit import names
 
@@ -17,7 +17,7 @@ __all__ = ["IPFSLibp2pPeer"]
 class IPFSLibp2pPeer(KitClient):
     """The node as an IPFS peer. It serves blocks only with the setting ``libp2p_serve``. Failures are raised."""
 
-    _DEFAULTS = {"enable_libp2p": True}
+    _DEFAULTS: ClassVar = {"enable_libp2p": True}
 
     def __init__(self, *args: Any, **arguments: Any) -> None:
         super().__init__(*args, **arguments)
