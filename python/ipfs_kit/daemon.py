@@ -279,14 +279,15 @@ def failure_in(said: str, otherwise: str) -> IPFSError:
 
 def spawn(arguments: list[str], log: Path, variables: Mapping[str, str] | None = None) -> int:
     """Starts a process that outlives this one and hears none of its signals."""
-    flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
-    actions = [
-        (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),
-        (os.POSIX_SPAWN_OPEN, 1, str(log), flags, 0o600),
-        (os.POSIX_SPAWN_DUP2, 1, 2),
-    ]
     env = {**environment(), **(variables or {})}
-    return os.posix_spawn(arguments[0], arguments, env, file_actions=actions, setsid=True)
+    # Not `os.posix_spawn`: it cannot start a session in a Python that was built for an old glibc, as conda-forge's is.
+    with open(os.open(log, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as output:
+        process = subprocess.Popen(
+            arguments, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=env, start_new_session=True
+        )
+    # The caller waits by process ID. This keeps `subprocess` from reaping the process, or warning that it still runs.
+    process.returncode = 0
+    return process.pid
 
 
 def environment() -> dict[str, str]:
