@@ -155,7 +155,7 @@ def s3_kit_transfers_files_with_garage(network: Network) -> None:
     assert list(s3.kit.ipfs_pin_ls()["pins"]) == [uploaded["cid"]]
 
     garage.bucket.put("taken/.hidden", b"another object")
-    assert error_of(lambda: s3.s3_export(uploaded["cid"], "taken", BUCKET)).code == "E_CONFLICT"
+    assert error_of(lambda: s3.s3_export(uploaded["cid"], "taken", BUCKET)).code == "E_DESTINATION"
     assert garage.bucket.get("taken/.hidden") == b"another object"
     assert error_of(lambda: s3.s3_import("absent", BUCKET)).code == "E_NOT_FOUND"
     refused = error_of(lambda: client(garage.reader).s3_ul_dir(tree, "refused", BUCKET))
