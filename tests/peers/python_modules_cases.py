@@ -169,14 +169,14 @@ def storacha_kit_stores_and_removes_uploads(network: Network) -> None:
     assert list(storacha.space_ls()["spaces"]) == [REMOTE]
     assert storacha.w3_up(path, "other")["error_type"] == "configuration_error"
 
-    cid = storacha.w3_up(path)["cid"]
+    cid = storacha.w3_up(path, timeout=TIMEOUT_SECONDS)["cid"]
     local = storacha.kit.ipfs_add_bytes(os.urandom(100))["cid"]
     assert [upload["cid"] for upload in storacha.w3_list()["uploads"]] == [cid]
     assert storacha.w3_cat(cid)["data"] == path.read_bytes()
     assert storacha.w3_remove(local)["error_type"] == "content_not_found"
 
     assert storacha.kit.save_car(local, car)["success"]
-    assert storacha.w3_up_car(car)["cid"] == local
+    assert storacha.w3_up_car(car, timeout=TIMEOUT_SECONDS)["cid"] == local
     assert storacha.space_info()["stored_pins"] == 2
     assert set(service.call("uploads")) == {cid, local}
 
