@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import hashlib
 import os
 import tempfile
 import weakref
@@ -25,7 +26,7 @@ class Endpoint:
     """An API address and its credentials, under the names of the kit's arguments."""
 
     api: str
-    api_token: str | None = dataclasses.field(repr=False)
+    api_token: str | None
     api_token_file: str | None
 
     @classmethod
@@ -52,17 +53,31 @@ class Endpoint:
             raise _invalid(f"the node at {api} requires a token", "add api_token or api_token_file")
         return cls(api, token, None if file is None else os.path.abspath(Path(file).expanduser()))
 
+    def __repr__(self) -> str:
+        # It tells tokens apart without revealing them.
+        digest = self.api_token and hashlib.sha256(self.api_token.encode()).hexdigest()[:12]
+        return f"Endpoint(api={self.api!r}, token_digest={digest!r}, api_token_file={self.api_token_file!r})"
+
     def arguments(self) -> dict[str, str]:
         """The arguments with which another kit or a file system attaches to the same node."""
         return {name: value for name, value in dataclasses.asdict(self).items() if value is not None}
 
 
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class AttachedSettings(Settings):
+    """The settings of a kit that attaches by address. Those that configure a local node have no effect."""
+
+    endpoint: Endpoint
+    #: Not a directory, so that code which takes the node for a local one fails and does not create another.
+    folder: Path = Path(os.devnull)
+
+
 class AttachedNode(daemon.Daemon):
     """Replaces the management of a local node's process with a plain connection."""
 
-    def __init__(self, settings: Settings, endpoint: Endpoint) -> None:
-        # A role or a join token from the environment is meant for local nodes.
-        super().__init__(dataclasses.replace(settings, role="leecher", role_was_said=False, token=None))
+    def __init__(self, settings: AttachedSettings) -> None:
+        super().__init__(settings)
+        endpoint = settings.endpoint
         self._address = endpoint.api
         file = endpoint.api_token_file if endpoint.api_token is None else self._unnamed_file(endpoint.api_token)
         try:

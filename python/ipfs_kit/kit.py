@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from . import _flags, _native, _running, daemon, names, settings
-from ._attached import AttachedNode, Endpoint
+from ._attached import AttachedNode, AttachedSettings, Endpoint
 from ._operations import Operations
 from .components import COMPONENTS, Component
 from .errors import IPFSError, Result, of_native
@@ -59,14 +59,19 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
         if metadata is not None and not isinstance(metadata, Mapping):
             raise TypeError(f"metadata is a mapping, not {type(metadata).__name__}")
         told = settings.merge(settings.merge(resources or {}, metadata or {}), arguments)
-        self._endpoint = Endpoint.take(told)
-        self.settings = settings.load(told, config)
+        endpoint = Endpoint.take(told)
+        loaded = settings.load(told, config)
+        if endpoint is not None:
+            loaded = AttachedSettings(
+                endpoint=endpoint, retry_for=loaded.retry_for, cluster_management=loaded.cluster_management
+            )
+        self._open(loaded)
+
+    def _open(self, of: settings.Settings) -> None:
+        self.settings = of
         self._is_closed = False
-        if self._endpoint is None:
-            self._daemon = daemon.Daemon(self.settings)
-        else:
-            self._daemon = AttachedNode(self.settings, self._endpoint)
-            self.settings = self._daemon.settings
+        self._endpoint = of.endpoint if isinstance(of, AttachedSettings) else None
+        self._daemon = AttachedNode(of) if isinstance(of, AttachedSettings) else daemon.Daemon(of)
         self._join_at = 0.0
         #: Why no cluster takes this node.
         self._refused: str | None = None
@@ -77,7 +82,7 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
         ready = self.cluster_ready
         if self.settings.wants_cluster and not ready:
             warnings.warn(
-                f"this {self.settings.role} works alone for now: it waits for {ready.waits_for}", stacklevel=2
+                f"this {self.settings.role} works alone for now: it waits for {ready.waits_for}", stacklevel=3
             )
         _running.add(self)
 
@@ -254,8 +259,6 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
 
     def __reduce__(self) -> tuple[Any, ...]:
         # Another process attaches to the same node.
-        if self._endpoint is not None:
-            return ipfs_kit, ({**self._endpoint.arguments(), "retry_for": self.settings.retry_for},)
         return _again, (self.settings,)
 
     # For people.
@@ -315,15 +318,6 @@ def _token_of_local_master(wanted: settings.Settings) -> str | None:
 
 
 def _again(of: settings.Settings) -> ipfs_kit:
-    return ipfs_kit(
-        {
-            "role": of.role if of.role_was_said else None,
-            "cluster_name": of.cluster_name,
-            "ipfs_path": of.folder,
-            "token": of.token,
-            "auto_start_daemons": of.auto_start,
-            "idle_exit": of.idle_exit,
-            "retry_for": of.retry_for,
-            "enable_cluster_management": of.cluster_management,
-        }
-    )
+    kit = ipfs_kit.__new__(ipfs_kit)
+    kit._open(of)
+    return kit

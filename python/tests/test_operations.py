@@ -144,7 +144,7 @@ def test_a_kit_attaches_by_address_and_token(master: ipfs_kit, address: str, hom
         cid = kit.ipfs_add(home / "file", replicas=1)["cid"]
         assert master.read(cid) == pickle.loads(pickle.dumps(kit)).read(cid) == b"over TCP"
         assert kit.role == "master" and kit.cluster_ready and kit in _running.kits()
-        assert address in repr(kit) and token not in repr(kit) + repr(kit._endpoint)
+        assert address in repr(kit) and token not in repr(kit) + repr(kit.settings)
         child = multiprocessing.get_context("fork").Process(target=kit.read, args=(cid,))
         child.start()
         child.join()
