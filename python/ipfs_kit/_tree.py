@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import contextlib
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from . import names
 from .errors import (
@@ -35,6 +35,16 @@ NO_SUCH_KEY = (FileNotFoundError, IsADirectoryError, NotADirectoryError)
 T = TypeVar("T")
 #: An entry as the node's ``stat`` and ``ls`` return it.
 Item = dict[str, Any]
+
+
+class Reader(Protocol):
+    """The methods of a kit that a tree uses."""
+
+    def ask(self, operation: str, request: Mapping[str, Any], /) -> Any: ...
+
+    def read(self, path: str, offset: int, length: int | None, /) -> bytes: ...
+
+    def stream(self, path: str, /) -> contextlib.AbstractContextManager[Iterator[bytes]]: ...
 
 
 class InvalidPathError(IPFSContentNotFoundError, IPFSValidationError):
@@ -98,7 +108,7 @@ class Tree:
     :param missing_block: The class to raise when no reachable node has a block.
     """
 
-    def __init__(self, kit: Callable[[], ipfs_kit], missing_block: type[IPFSError]) -> None:
+    def __init__(self, kit: Callable[[], Reader], missing_block: type[IPFSError]) -> None:
         self._kit = kit
         self._missing_block = missing_block
         self._component = functools.lru_cache(CACHED_COMPONENTS)(self._lookup)
@@ -124,8 +134,8 @@ class Tree:
 
     def children(self, directory: Entry) -> list[Entry]:
         """A directory's entries as the node lists them. Pass each to :meth:`complete` before using its type or size."""
-        with self._translated():
-            items = names.ls(self._kit(), directory.real_path)["items"]
+        with translated(self._missing_block):
+            items = names.ls(cast("ipfs_kit", self._kit()), directory.real_path)["items"]
         return [
             Entry(f"{directory.path}/{item['name']}", f"{directory.real_path}/{item['name']}", item, item.get("target"))
             for item in items
@@ -144,7 +154,7 @@ class Tree:
         """Reads a range of a file; to its end if ``length`` is ``None``."""
 
         def request(real_path: str) -> bytes:
-            with self._translated():
+            with translated(self._missing_block):
                 return self._kit().read(real_path, offset, length)
 
         try:
@@ -156,7 +166,7 @@ class Tree:
 
     def stream(self, file: Entry) -> Iterator[bytes]:
         """Yields a file's content as it arrives."""
-        with self._translated(), self._kit().stream(file.real_path) as pieces:
+        with translated(self._missing_block), self._kit().stream(file.real_path) as pieces:
             yield from pieces
 
     def _following(self, path: str, request: Callable[[str], T]) -> tuple[str, T]:
@@ -223,25 +233,26 @@ class Tree:
             return None
 
     def _stat(self, path: str) -> Item:
-        with self._translated():
+        with translated(self._missing_block):
             return self._kit().ask("stat", {"path": path})
 
-    @contextlib.contextmanager
-    def _translated(self) -> Iterator[None]:
-        """Keeps every failure other than a nonexistent path from looking like one."""
-        try:
-            yield
-        except IPFSContentNotFoundError as error:
-            if error.reason == "no_such_path":
-                raise
-            raise self._missing_block(error.message, error.code, error.hint, error.recoverable, error.reason) from None
-        except IPFSError as error:
-            if error.code != "E_USAGE":
-                raise
-            raise InvalidPathError(error.message, error.code, error.hint, reason="no_such_path") from None
-        except NO_SUCH_KEY as error:
-            # This is about a local file, such as the binary or the data directory.
-            raise IPFSConnectionError(f"the node cannot be started: {error}", "E_NO_NODE") from error
+
+@contextlib.contextmanager
+def translated(missing_block: type[IPFSError]) -> Iterator[None]:
+    """Keeps every failure other than a nonexistent path from looking like one."""
+    try:
+        yield
+    except IPFSContentNotFoundError as error:
+        if error.reason == "no_such_path":
+            raise
+        raise missing_block(error.message, error.code, error.hint, error.recoverable, error.reason) from None
+    except IPFSError as error:
+        if error.code != "E_USAGE":
+            raise
+        raise InvalidPathError(error.message, error.code, error.hint, reason="no_such_path") from None
+    except NO_SUCH_KEY as error:
+        # This is about a local file, such as the binary or the data directory.
+        raise IPFSConnectionError(f"the node cannot be started: {error}", "E_NO_NODE") from error
 
 
 def link_error(path: str, link: str, problem: str) -> IPFSLinkError:

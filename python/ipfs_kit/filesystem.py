@@ -1,6 +1,6 @@
-"""Content as files, for all that reads through fsspec: ``ipfskit://CID/path``.
+"""Content as files, for all that reads through fsspec: ``ipfskit://CID/path`` and ``ipfskit://files/path``.
 
-Nothing here changes what is there: a CID names the same bytes for ever, and the caches of fsspec never go stale.
+A CID names the same bytes for ever. ``files/`` is the mutable namespace; ``_writing`` has the methods that change it.
 
 fsspec's base classes turn many errors into ``False`` or an empty result. The overrides here do that only for a path
 that does not exist, never for a missing block or an unreachable node.
@@ -12,22 +12,24 @@ import asyncio
 import contextlib
 import io
 import os
-from collections.abc import AsyncIterator, Callable, Iterator
+import time
+from collections.abc import AsyncIterator, Iterator
 from datetime import datetime, timezone
 from typing import Any
 
 import fsspec
-from fsspec.asyn import AsyncFileSystem
 from fsspec.callbacks import DEFAULT_CALLBACK, Callback
 from fsspec.mapping import FSMap
 from fsspec.spec import AbstractBufferedFile
 
-from . import _listing, _ranges
+from . import _listing, _namespace, _nodes, _ranges
+from ._readahead import ReadAhead
 from ._tree import NO_SUCH_KEY, Entry, Tree
-from .errors import IPFSContentNotFoundError, IPFSError, IPFSMissingBlockError
+from ._writing import WritableFile, WritableFileSystem
+from .errors import IPFSContentNotFoundError, IPFSMissingBlockError
 from .kit import ipfs_kit
 
-#: Bytes that a file reads ahead.
+#: Most bytes that a file reads ahead in one request, or buffers in memory when it is written.
 BLOCK = 8 << 20
 #: Ranges with less than this between them are read as one.
 GAP = 64 << 10
@@ -35,17 +37,18 @@ GAP = 64 << 10
 MERGED = 64 << 20
 
 
-class IPFSKitFileSystem(AsyncFileSystem):
-    """Reads what is in IPFS through a node on this machine.
+class IPFSKitFileSystem(WritableFileSystem):
+    """Reads content by CID, and reads and writes the mutable namespace ``files/``.
 
-    :param folder: The node's folder; the leecher of :class:`ipfs_kit` without it.
+    Without arguments it uses the kits that are open in this process, and then the default leecher.
+
+    :param folder: The data directory of the only node to use.
     :param settings: As :class:`ipfs_kit` takes them.
     """
 
     protocol = ("ipfskit", "ipfs")
     root_marker = ""
     cachable = True
-    _missing_block: type[IPFSError] = IPFSMissingBlockError
 
     def __init__(
         self,
@@ -54,19 +57,19 @@ class IPFSKitFileSystem(AsyncFileSystem):
         loop: Any = None,
         **settings: Any,
     ) -> None:
-        super().__init__(asynchronous=asynchronous, loop=loop)
-        self._told = {"ipfs_path": folder and os.fspath(folder), **settings}
-        self._kit: ipfs_kit | None = None
-        self._tree = Tree(lambda: self.kit, self._missing_block)
+        adopted = settings.pop("_adopted", None)
+        nodes = _nodes.Nodes({"ipfs_path": folder and os.fspath(folder), **settings}, adopted)
+        super().__init__(nodes, asynchronous, loop)
 
     @property
     def kit(self) -> ipfs_kit:
-        """The node; started when it is first needed, and in a forked child the same one."""
-        if self._kit is None:
-            # Threads that come at once may each make one: they share the node, and the first kit stays.
-            made = ipfs_kit(self._told)
-            self._kit = self._kit or made
-        return self._kit
+        """The kit whose namespace is ``files/``. Its node is started when it is first needed."""
+        return self._nodes.primary()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # The process that receives this has no open kits, and would use another node.
+        kits = self._nodes.exported()
+        return (_with_kits, (type(self), self.storage_args, self.storage_options, kits)) if kits else super().__reduce__()
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
@@ -75,12 +78,14 @@ class IPFSKitFileSystem(AsyncFileSystem):
         path = os.fspath(path)
         for start in ("ipfskit://", "ipfs://", "/ipfs/", "ipfs/"):
             path = path.removeprefix(start)
-        return path.strip("/")
+        path = path.strip("/")
+        return _namespace.normalized(path) if _namespace.is_mutable(path) else path
 
     # What there is.
 
     async def _info(self, path: str, **_: Any) -> dict[str, Any]:
-        return await self._run(lambda: self._tree.stat(self._strip_protocol(path)).info())
+        path = self._strip_protocol(path)
+        return await self._run(lambda: self._read(path, lambda tree: tree.stat(path).info()))
 
     async def _isdir(self, path: str) -> bool:
         return await self._type(path) == "directory"
@@ -96,14 +101,11 @@ class IPFSKitFileSystem(AsyncFileSystem):
 
     def lexists(self, path: str, **_: Any) -> bool:
         """Like ``exists``, but also true for a link that cannot be followed."""
-        try:
-            self._tree.lstat(self._strip_protocol(path))
-        except FileNotFoundError:
-            return False
-        return True
+        return self._kind(self._strip_protocol(path)) is not None
 
     async def _ls(self, path: str, detail: bool = True, **_: Any) -> list[Any]:
-        return await self._run(lambda: _listing.ls(self._tree, self._strip_protocol(path), detail))
+        path = self._strip_protocol(path)
+        return await self._run(lambda: self._read(path, lambda tree: _listing.ls(tree, path, detail)))
 
     def walk(
         self,
@@ -114,8 +116,10 @@ class IPFSKitFileSystem(AsyncFileSystem):
         **options: Any,
     ) -> Iterator[_listing.Level]:
         """``"omit"`` skips only a path that does not exist. A function as ``on_error`` skips unreadable entries."""
-        walk = _listing.Walk(self._tree, topdown, on_error, options.get("detail", False), options.get("_pattern"))
-        return walk.start(self._strip_protocol(path), maxdepth)
+        path = self._strip_protocol(path)
+        tree = self._tree_for(path)
+        walk = _listing.Walk(tree, topdown, on_error, options.get("detail", False), options.get("_pattern"))
+        yield from walk.start(path, maxdepth)
 
     async def _walk(self, path: str, *args: Any, **options: Any) -> AsyncIterator[_listing.Level]:
         levels = self.walk(path, *args, **options)
@@ -127,30 +131,25 @@ class IPFSKitFileSystem(AsyncFileSystem):
         return await super()._glob(path, maxdepth, _pattern=self._strip_protocol(path), **options)
 
     def ukey(self, path: str) -> str:
-        """The CID: what it names never changes."""
+        """The CID, which changes whenever the content at a mutable path does."""
         return str(self.info(path)["cid"])
 
     checksum = ukey
 
     def modified(self, path: str) -> datetime:
-        """When its writer says; 1970 if nobody did. It has not changed since."""
-        return datetime.fromtimestamp(self.info(path).get("mtime", 0), timezone.utc)
+        """The recorded time. Without one, 1970 below a CID, and now for a mutable path, so that no cache keeps it."""
+        unknown = time.time() if _namespace.is_mutable(self._strip_protocol(path)) else 0
+        return datetime.fromtimestamp(self.info(path).get("mtime", unknown), timezone.utc)
 
     # What is in it.
 
-    async def _cat_file(self, path: str, start: int | None = None, end: int | None = None, **_: Any) -> bytes:
+    def cat_file(self, path: str, start: int | None = None, end: int | None = None, **_: Any) -> bytes:
+        """Reads a file, or a range of it, in the calling thread."""
         path = self._strip_protocol(path)
-        first, last = _ranges.offset(start) or 0, _ranges.offset(end)
+        return self._read(path, lambda tree: _read_range(tree, path, start, end))
 
-        def read() -> bytes:
-            if first >= 0 and (last is None or last > first):
-                return self._tree.read(path, first, None if last is None else last - first)
-            # Negative offsets need the size, and an empty range must still fail if there is no such file.
-            file = self._tree.stat_file(path)
-            span = range(file.item["size_bytes"])[first:last]
-            return self._tree.read(file.real_path, span.start, len(span)) if span else b""
-
-        return await self._run(read)
+    async def _cat_file(self, path: str, start: int | None = None, end: int | None = None, **_: Any) -> bytes:
+        return await self._run(lambda: self.cat_file(path, start, end))
 
     async def _cat(self, path: Any, recursive: bool = False, on_error: str = "raise", **options: Any) -> Any:
         """``"omit"`` skips only paths that are not files."""
@@ -208,20 +207,21 @@ class IPFSKitFileSystem(AsyncFileSystem):
         if outfile is None and hasattr(lpath, "write"):
             outfile = lpath
 
-        def copy(source: Entry, file: Any) -> None:
+        def copy(tree: Tree, source: Entry, file: Any) -> None:
             callback.set_size(source.item["size_bytes"])
-            for piece in self._tree.stream(source):
+            for piece in tree.stream(source):
                 file.write(piece)
                 callback.relative_update(len(piece))
 
         def get() -> None:
+            tree = self._tree_for(rpath)
             if outfile is not None:
-                copy(self._tree.stat_file(rpath), outfile)
-            elif (source := self._tree.stat(rpath)).is_directory:
+                copy(tree, tree.stat_file(rpath), outfile)
+            elif (source := tree.stat(rpath)).is_directory:
                 os.makedirs(lpath, exist_ok=True)
             else:
                 with _created(lpath) as file:
-                    copy(source, file)
+                    copy(tree, source, file)
 
         await self._run(get)
 
@@ -234,14 +234,10 @@ class IPFSKitFileSystem(AsyncFileSystem):
     def _open(
         self, path: str, mode: str = "rb", block_size: int | None = None, cache_options: Any = None, **settings: Any
     ) -> AbstractBufferedFile:
+        autocommit = settings.pop("autocommit", True)
         if mode != "rb":
-            raise OSError(f"{path} can't be opened to write: what a CID names never changes")
-        settings.pop("autocommit", None)
+            return WritableFile(self, path, mode, block_size or BLOCK, autocommit)
         return IPFSKitFile(self, path, mode, block_size or BLOCK, cache_options=cache_options, **settings)
-
-    async def _run(self, work: Callable[[], Any]) -> Any:
-        """The client waits without the interpreter's lock."""
-        return await asyncio.get_running_loop().run_in_executor(None, work)
 
 
 class _SimpleAPIFileSystem(IPFSKitFileSystem):
@@ -262,21 +258,41 @@ class _Mapper(FSMap):
 
 
 class IPFSKitFile(AbstractBufferedFile):
-    """A file that is read where it is needed."""
+    """A file that is read where it is needed. A mutable file keeps the content that it had when it was opened."""
 
     def __init__(self, fs: IPFSKitFileSystem, path: str, *args: Any, **options: Any) -> None:
-        self._real_path = path
+        self._tree, self._real_path = fs._tree, path
+        if _namespace.is_mutable(path):
+            self._tree, entry = fs._read(path, lambda tree: (tree, tree.stat_file(path)))
+            self._real_path, self._details, options["size"] = entry.item["cid"], entry.info(), None
         # A caller that passes the size wants no request before the first read.
-        if options.get("size") is None:
+        elif options.get("size") is None:
             entry = fs._tree.stat_file(path)
             self._real_path, self._details = entry.real_path, entry.info()
         super().__init__(fs, path, *args, **options)
+        if "cache_type" not in options:
+            self.cache = ReadAhead(self.blocksize, self._fetch_range, self.size)
 
     def _fetch_range(self, start: int, end: int) -> bytes:
-        return self.fs._tree.read(self._real_path, start, end - start)
+        return self._tree.read(self._real_path, start, end - start)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return _open_again, (self.fs, self.path, self.blocksize, self.tell())
+        path = self._real_path if _namespace.is_mutable(self.path) else self.path
+        return _open_again, (self.fs, path, self.blocksize, self.tell())
+
+
+def _read_range(tree: Tree, path: str, start: int | None, end: int | None) -> bytes:
+    first, last = _ranges.offset(start) or 0, _ranges.offset(end)
+    if first >= 0 and (last is None or last > first):
+        return tree.read(path, first, None if last is None else last - first)
+    # Negative offsets need the size, and an empty range must still fail if there is no such file.
+    file = tree.stat_file(path)
+    span = range(file.item["size_bytes"])[first:last]
+    return tree.read(file.real_path, span.start, len(span)) if span else b""
+
+
+def _with_kits(kind: type[IPFSKitFileSystem], args: Any, options: Any, kits: list[Any]) -> IPFSKitFileSystem:
+    return kind(*args, **{**options, "_adopted": _nodes.adopt(kits)})
 
 
 def _open_again(fs: IPFSKitFileSystem, path: str, block_size: int, at: int) -> io.IOBase:

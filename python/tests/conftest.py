@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ipfs_kit import daemon
+from ipfs_kit import _running, daemon
 from ipfs_kit.filesystem import IPFSKitFileSystem
 
 
@@ -36,6 +36,10 @@ def _home(path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     # fsspec keeps file systems, and with them the node of another home.
     IPFSKitFileSystem.clear_instance_cache()
     yield path
+    # A later file system would use these kits, and start their nodes again.
+    for kit in _running.kits():
+        if kit.settings.folder.is_relative_to(path):
+            kit.close()
     for socket in path.glob("**/api.sock"):
         if pid := node_at(socket.parent):
             with contextlib.suppress(ProcessLookupError):
