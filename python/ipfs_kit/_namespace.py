@@ -63,7 +63,9 @@ def components(path: str) -> list[str]:
 
 def _unescaped(text: str) -> str:
     with contextlib.suppress(UnicodeError):
-        raw = _ESCAPE.sub(lambda found: bytes.fromhex(found[1].decode()) if found[1] else found[2] or b"", text.encode())
+        raw = _ESCAPE.sub(
+            lambda found: bytes.fromhex(found[1].decode()) if found[1] else found[2] or b"", text.encode()
+        )
         if raw not in (b"", b".", b"..") and b"/" not in raw and b"\0" not in raw:
             return raw.decode()
     raise IPFSValidationError(f"{text!r} is not a valid name", "E_USAGE", "use UTF-8 without slashes and nul bytes")

@@ -7,6 +7,7 @@ import dataclasses
 import functools
 import hashlib
 import os
+import pickle
 import weakref
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeVar
@@ -28,7 +29,6 @@ _forked: list[ipfs_kit] = []
 _forking: list[ipfs_kit] = []
 #: The kits that unpickled file systems brought from other processes, by the key of :func:`adopt`.
 _adopted: dict[str, list[_Foreign]] = {}
-_is_member: weakref.WeakKeyDictionary[ipfs_kit, bool] = weakref.WeakKeyDictionary()
 
 
 class _Foreign:
@@ -46,7 +46,7 @@ class _Foreign:
 
 def adopt(kits: list[settings.Settings]) -> str:
     """Registers the kits of another process. The key is text, because fsspec and zarr copy options as JSON."""
-    key = hashlib.sha256(repr(kits).encode()).hexdigest()
+    key = hashlib.sha256(pickle.dumps(kits)).hexdigest()
     _adopted.setdefault(key, [_Foreign(kit) for kit in kits])
     return key
 
@@ -144,9 +144,8 @@ def _unlisted(kit: ipfs_kit) -> ipfs_kit:
 
 
 def _member(kit: ipfs_kit) -> bool:
-    if kit not in _is_member:
-        _is_member[kit] = kit.settings.role != "leecher" or kit.role != "leecher"
-    return _is_member[kit]
+    # Not `role`, which sends a request.
+    return kit._role != "leecher"
 
 
 def _open_kits() -> list[ipfs_kit]:
