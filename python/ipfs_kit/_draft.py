@@ -7,6 +7,7 @@ merges the draft with the current root, and replaces the smallest subtree that h
 from __future__ import annotations
 
 import base64
+import contextlib
 import copy
 import pathlib
 import threading
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 
 #: How often a commit merges again because others changed the subtree that it replaces.
 COMMIT_ATTEMPTS = 32
+#: Bytes of a path that is within the node's limits for names and depth.
+SHORT_PATH = 255
 #: The UnixFS message of a directory without a mode or modification time.
 _PLAIN_DIRECTORY = b"\x08\x01"
 _BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
@@ -203,6 +206,10 @@ class Draft(Namespace):
         return node
 
     def _put(self, at: list[str], node: Node, overwrite: bool) -> None:
+        if len((path := "/" + "/".join(at)).encode()) > SHORT_PATH:
+            # Only the node knows its limits, and it does not check a subtree that is linked.
+            with contextlib.suppress(FileNotFoundError):
+                self.ask("files.flush", path=path)
         old = self._find(at)
         if old is not None and not overwrite:
             raise ExistsError(f"{_shown(at)} already exists", "E_DESTINATION")
@@ -266,7 +273,13 @@ class Draft(Namespace):
                 "Data": {"/": {"bytes": base64.b64encode(node.data).decode().rstrip("=")}},
                 "Links": [{"Hash": {"/": to.cid}, "Name": name, "Tsize": to.dag_size} for name, to in links.items()],
             }
-            block = self.ask("dag.put", value=value, codec="dag-pb")
+            try:
+                block = self.ask("dag.put", value=value, codec="dag-pb")
+            except IPFSError as error:
+                if error.code != "E_TOO_LARGE":
+                    raise
+                message = f"a directory of {len(links)} entries is too large for a transaction"
+                raise IPFSValidationError(message, error.code, "write to a temporary path, and move it") from None
             cid = _to_v0(block["cid"]) if node.is_v0 else block["cid"]
             node.saved = Link(cid, block["size_bytes"] + sum(to.dag_size for to in links.values()))
         return node.saved

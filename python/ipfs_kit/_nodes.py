@@ -76,8 +76,8 @@ class Nodes:
 
     def exported(self) -> list[settings.Settings]:
         """What another process needs to use the same nodes; the primary is first."""
-        kits = [*self._foreign, *sorted(self._local(), key=lambda kit: not _member(kit))]
-        return [kit.settings for kit in kits]
+        local = sorted(self._local(), key=lambda kit: not _member(kit))
+        return [kit.settings for kit in self._foreign] + [kit.settings for kit in local]
 
     def ask(self, operation: str, request: Mapping[str, Any]) -> Any:
         return self._first(request["path"], lambda kit: kit.ask(operation, request))
@@ -115,11 +115,10 @@ class Nodes:
         kits = self._local()
         known = self._served_by.get(root, lambda: None)()
         if known is not None and not known._is_closed:
-            kits = [known, *(kit for kit in kits if kit is not known)]
-            yield functools.partial(_same, kits[0])
+            yield functools.partial(_same, known)
         yield from self._foreign
         yield from (functools.partial(_same, kit) for kit in kits if kit is not known)
-        if not kits or (not self._is_explicit and settings.load({}) not in [kit.settings for kit in kits]):
+        if not kits or settings.load({}) not in [kit.settings for kit in kits]:
             yield self._default
 
     def _local(self) -> list[ipfs_kit]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import threading
 from collections.abc import Callable
@@ -23,7 +24,7 @@ class _Prefetch(threading.Thread):
     def __init__(self, fetcher: Fetcher, first: int, end: int) -> None:
         super().__init__(name="ipfskit-prefetch")
         self.first = first
-        self._fetch = lambda: fetcher(first, end)
+        self._fetch = functools.partial(fetcher, first, end)
         self._process = os.getpid()
         self._data = b""
 

@@ -267,7 +267,7 @@ class WritableFileSystem(AsyncFileSystem):
 
     async def _matches(self, path: str, maxdepth: int | None = None) -> list[str]:
         """Expands a glob pattern, unless an entry has exactly that name."""
-        if not has_magic(path) or await self._run(lambda: self._kind(path)):
+        if not has_magic(path) or await self._run(lambda: self._kind(path) is not None):
             return [path]
         matches: list[str] = await self._glob(path, maxdepth=maxdepth)
         if not matches:

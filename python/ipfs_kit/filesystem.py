@@ -69,7 +69,9 @@ class IPFSKitFileSystem(WritableFileSystem):
     def __reduce__(self) -> tuple[Any, ...]:
         # The process that receives this has no open kits, and would use another node.
         kits = self._nodes.exported()
-        return (_with_kits, (type(self), self.storage_args, self.storage_options, kits)) if kits else super().__reduce__()
+        if not kits:
+            return super().__reduce__()
+        return _with_kits, (type(self), self.storage_args, self.storage_options, kits)
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:

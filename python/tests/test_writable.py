@@ -94,6 +94,7 @@ def test_changes_and_their_errors(fs: IPFSKitFileSystem, top: str, in_transactio
             (OSError, fs.rmdir, (f"{top}/d",)),
             (PermissionError, fs.mv, ("bafkqaaa", f"{top}/x")),
             (ValueError, fs.mv, (f"{top}/d", f"{top}/d/inner")),
+            (ValueError, fs.pipe, (f"{top}/{'n' * 2000}", b"")),
             (ValueError, fs.pipe, (f"{top}/nul\0", b"")),
         ]
         for expected, call, arguments in refusals:

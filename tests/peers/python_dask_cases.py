@@ -77,7 +77,7 @@ def test_an_overwritten_data_set_is_read_again(client: Client) -> None:
 def test_the_examples_of_the_readme_run(client: Client) -> None:
     section = Path(__file__).parents[2].joinpath("python/README.md").read_text().partition("\n## fsspec\n")[2]
     examples = re.findall(r"^```python\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
-    exec("\n".join(examples), {})
+    exec("\n".join(examples), {})  # noqa: S102
     assert dask.dataframe.read_parquet("ipfskit://files/demo/numbers")["n"].sum().compute() == 6
 
 
