@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import os
+import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -15,9 +17,11 @@ from ipfs_kit.data import Registry
 
 @pytest.fixture(scope="module", params=["leecher", "master"])
 def kit(shared_home: Path, request: pytest.FixtureRequest) -> Iterator[ipfs_kit]:
-    kit = ipfs_kit(role=request.param)
-    yield kit
-    kit.stop()
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        monkeypatch.setenv("XDG_CACHE_HOME", str(shared_home / "cache"))
+        kit = ipfs_kit(role=request.param)
+        yield kit
+        kit.stop()
 
 
 @pytest.fixture
@@ -101,3 +105,12 @@ def test_a_failed_add_leaves_no_pin_and_a_newer_record_is_refused(registry: Regi
     kit.ask("files.cp", {"from": f"/ipfs/{record}", "to": f"{registry.root}/models/new/1", "parents": True})
     with pytest.raises(IPFSValidationError, match="has version 2"):
         registry.models.list()
+
+
+def test_the_manual_runs(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(home / "cache"))
+    tests = Path(os.environ.get("PYTHON_TESTS_SOURCE") or Path(__file__).parent)
+    manual = (tests.parents[1] / "docs/python-data.md").read_text()
+    blocks = re.findall(r"^```python\n(.*?)^```", manual, re.MULTILINE | re.DOTALL)
+    assert blocks
+    exec("\n".join(blocks), {})  # noqa: S102 - the manual is part of the repository

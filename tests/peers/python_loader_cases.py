@@ -136,7 +136,7 @@ def an_epoch_survives_killed_holders(network):
     first.process.kill()
     seen += itertools.islice(samples, 150)
     first.process.wait()
-    first.up(network="off")
+    first.up()
     second.process.kill()
     seen += samples
     assert seen == list(loader.order())

@@ -3,12 +3,22 @@
 import io
 import os
 import random
+import socket
 import tarfile
 
 from compare_nodes import wait_for
 from swarm_nodes import OwnPeer
 
 from ipfs_kit import ipfs_kit
+
+
+class Member(OwnPeer):
+    """A node of the cluster that is not an IPFS peer."""
+
+    def up(self):
+        self.start(["up"], {}, lambda: self.run("status", check=False) and 1)
+        wait_for("the node has the cluster's state", lambda: self.json("status")["view"])
+        return self
 
 
 def isolate(network):
@@ -24,21 +34,16 @@ def kit_of(node):
 
 
 def start_master(network):
-    return network.member("--role", "master", "--name", "m1", network="off")
+    return _start(network, "master", "m1", None, {})
 
 
 def start_worker(network, master, name):
-    return network.member("--join", _token(master, "worker"), "--role", "worker", "--name", name, network="off")
+    return _start(network, "worker", name, master, {})
 
 
 def start_leecher(network, master, name, *, cache=True):
-    init = ["--join", _token(master, "leecher"), "--role", "leecher", "--name", name, "--listen", "127.0.0.1:0"]
-    leecher = network.keep(OwnPeer(network.options.program, network.path(), *init))
-    if not cache:
-        leecher.environment |= {"IPFS_KIT_CACHE_MAX": "0B", "IPFS_KIT_CACHE_DISK_MAX": "0B"}
-    leecher.up(network="off")
-    wait_for(f"{name} has joined", lambda: leecher.json("status")["view"])
-    return leecher
+    settings = {} if cache else {"IPFS_KIT_CACHE_MAX": "0B", "IPFS_KIT_CACHE_DISK_MAX": "0B"}
+    return _start(network, "leecher", name, master, settings)
 
 
 def payload(number, size):
@@ -58,5 +63,12 @@ def write_tars(directory, samples, size, per_tar):
     return directory
 
 
-def _token(master, role):
-    return master.text("-q", "cluster", "token", "create", "--role", role)
+def _start(network, role, name, master, settings):
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        address = f"127.0.0.1:{free.getsockname()[1]}"
+    init = ["--role", role, "--name", name, "--listen", address, "--advertise", address]
+    if master is not None:
+        init += ["--join", master.text("-q", "cluster", "token", "create", "--role", role)]
+    member = network.keep(Member(network.options.program, network.path(), *init))
+    member.environment |= settings
+    return member.up()
