@@ -8,6 +8,7 @@
 #   --rounds N           run each case N times, with new nodes
 #   --only PATTERN       run only the cases whose name matches this regular expression
 #
+# IPFS_KIT_NATIVE may name a prebuilt native module, from `cargo build --package ipfs-kit-python`.
 # PyTorch comes from conda-forge, whose build needs no CUDA libraries, and is cached in ~/.cache/ipfs-kit-peers.
 # Ends with "N passed, M failed". Exits 77 if micromamba or Python 3.10 is missing, or no package index is reachable.
 set -euo pipefail
@@ -27,6 +28,12 @@ if [ ! -e "$torch/installed" ]; then
   ) 9>"$torch.lock"
 fi
 
+# The native module is built on its own, as for a wheel. In a build of the workspace, actix enables tokio's parking_lot
+# feature, whose global table of threads is corrupt after a fork and crashes PyTorch's workers.
+if [ -z "${IPFS_KIT_NATIVE:-}" ]; then
+  (cd "$here/../.." && cargo build --quiet --package ipfs-kit-python)
+  IPFS_KIT_NATIVE=${CARGO_TARGET_DIR:-$here/../../target}/debug/libipfs_kit_native.so
+fi
 source "$here/../../python/env.sh"
 python_env "$2"
 # Our packages use Python's stable ABI, so PyTorch's interpreter can import them whatever its version is.

@@ -12,14 +12,18 @@
 #   --samples N          default 5000, which fits in the leecher's default disk cache
 #   --repetitions N      default 3
 #
-# The native module is a debug build unless IPFS_KIT_NATIVE names a release build of libipfs_kit_native.so.
+# It makes a release build of the native module, unless IPFS_KIT_NATIVE names one.
 # Exits 77 if Python 3.10 is missing, or Kubo or the packages can't be installed.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 [ "${1:-}" = --program ] && [ $# -ge 2 ] || { echo "usage: $0 --program FILE [OPTION..]" >&2; exit 2; }
 
-source "$here/../../python/env.sh"
 kubo=$("$here/install.sh" kubo) || exit
+if [ -z "${IPFS_KIT_NATIVE:-}" ]; then
+  (cd "$here/../.." && cargo build --quiet --release --package ipfs-kit-python)
+  IPFS_KIT_NATIVE=${CARGO_TARGET_DIR:-$here/../../target}/release/libipfs_kit_native.so
+fi
+source "$here/../../python/env.sh"
 python_env "$2" webdataset
 
 exec "$python" -B "$here/python_loader_bench_cases.py" --kubo "$kubo" "$@"
