@@ -137,6 +137,9 @@ struct Line {
     #[serde(default, rename = "claim_count")]
     #[schemars(with = "serde_json::Value")]
     _claim_count: IgnoredAny,
+    #[serde(default, rename = "remotes", deserialize_with = "listed_remotes")]
+    #[schemars(with = "Vec<serde_json::Value>")]
+    _remotes: (),
     #[serde(default, rename = "replicas", deserialize_with = "listed")]
     #[schemars(with = "Vec<serde_json::Value>")]
     _replicas: (),
@@ -149,6 +152,16 @@ fn listed<'de, D: Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
         de::Error::custom(
             "replicas lists existing replicas and is read-only; set replicas_min and \
              replicas_max",
+        )
+    })
+}
+
+/// The remote copies of a listing. A list of names is refused, because ignoring it would leave the pin without a copy.
+fn listed_remotes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
+    let copies = Vec::<BTreeMap<String, IgnoredAny>>::deserialize(deserializer);
+    copies.map(drop).map_err(|_| {
+        de::Error::custom(
+            "remotes lists existing copies and is read-only; set the metadata ipfs-kit.remote",
         )
     })
 }

@@ -14,7 +14,7 @@ use crate::id::{ClusterId, NodeId};
 use crate::invariant::check_state;
 use crate::level::Level;
 use crate::member::Role;
-use crate::ops::BlockLocation;
+use crate::ops::{BlockLocation, PinAddRequest};
 use crate::pin::ReplicaState;
 use crate::setting::Setting;
 use crate::state::ClusterState;
@@ -293,6 +293,19 @@ fn the_policy_spares_a_pin_that_was_read() {
     step(&mut world, CatalogStep::Read(vec![cid(2)]));
     assert!(run(&mut world, RemoteOp::ArchiveUnread(archiving.prefix, unread)));
     assert_eq!([replicas(&world, 1), replicas(&world, 2)], [(0, 0), (1, 2)]);
+}
+
+#[test]
+fn a_listed_pin_with_a_copy_is_a_request_to_pin() {
+    let world = archived();
+    let pin = world.state.pins()[&cid(1)].read();
+    let info = crate::query::pin_info(&world.state, &std::collections::BTreeSet::new(), &pin);
+    let mut line = serde_json::to_value(info).unwrap();
+    assert_eq!(line["remotes"][0]["remote"], "a");
+    let request: PinAddRequest = serde_json::from_value(line.clone()).unwrap();
+    assert_eq!(request.metadata, pin.spec.metadata);
+    line["remotes"] = serde_json::json!(["a"]);
+    assert!(serde_json::from_value::<PinAddRequest>(line).is_err());
 }
 
 #[test]
