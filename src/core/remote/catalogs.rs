@@ -117,6 +117,15 @@ impl Catalogs {
         named.any(|name| self.get(name).is_some_and(|catalog| catalog.can_serve(root)))
     }
 
+    /// Whether an archived claim with this metadata can do without replicas. A pinning service fetches from a replica,
+    /// so it has to have its copy first.
+    pub fn can_replace_replicas(&self, root: &Cid, metadata: &Metadata) -> bool {
+        let is_fetching =
+            |it: &Catalog| !it.remote.kind.has_packs() && !it.copies().contains_key(root);
+        self.can_serve(root, metadata, None)
+            && !marks::remotes(metadata).filter_map(|name| self.get(name)).any(is_fetching)
+    }
+
     /// A root's copies on the remotes that this metadata names.
     pub fn copies_of(&self, root: &Cid, metadata: &Metadata) -> Vec<RemoteCopyInfo> {
         let state = RemoteCopyState::Pending;

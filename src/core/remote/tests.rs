@@ -308,6 +308,43 @@ fn a_listed_pin_with_a_copy_is_a_request_to_pin() {
     assert!(serde_json::from_value::<PinAddRequest>(line).is_err());
 }
 
+/// Pin 1 is to be archived on `a`, and also names the pinning service whose prefix is returned.
+fn archiving_with_a_service() -> (World, String) {
+    let (mut world, kind) = (world(), RemoteKind::Pinning);
+    let (url, policy) = ("https://pins.example".into(), RemotePolicy::of(kind));
+    assert!(run(&mut world, RemoteOp::Add(Remote { kind, url, policy, ..remote("p") })));
+    claim(&mut world, 1, "", &[(marks::REMOTE_KEY, "a,p")]);
+    world.report(1, 2, ReplicaState::Pinned);
+    archive(&mut world, 1);
+    (world, remote("p").prefix)
+}
+
+#[test]
+fn replicas_stay_until_a_pinning_service_has_its_copy_or_is_removed() {
+    for is_removed in [false, true] {
+        let (mut world, service) = archiving_with_a_service();
+        upload(&mut world, 1);
+        store(&mut world, 1, 1, 100);
+        let register = CatalogStep::Register(vec![cid(1)]);
+        assert!(run(&mut world, RemoteOp::Step(service.clone(), register)));
+        assert_eq!(replicas(&world, 1), (1, 2));
+        let copy = StoredCopy { root: cid(1), packs: Vec::new(), handle: "request".into() };
+        let op = match is_removed {
+            true => RemoteOp::Detach(service, vec![cid(1)]),
+            false => RemoteOp::Step(service, CatalogStep::Store(vec![copy])),
+        };
+        assert!(run(&mut world, op));
+        assert_eq!(replicas(&world, 1), (0, 0));
+    }
+}
+
+#[test]
+fn a_claim_with_only_a_pinning_service_left_is_not_archived() {
+    let (mut world, _) = archiving_with_a_service();
+    assert!(run(&mut world, RemoteOp::Detach(remote("a").prefix, vec![cid(1)])));
+    assert!(!marks::is_archived(&world.state.pins()[&cid(1)].read().spec.metadata));
+}
+
 #[test]
 fn a_remote_has_no_place_for_a_secret() {
     for endpoint in ["https://key:secret@host", "https://host/?token=secret", "host", "https://"] {

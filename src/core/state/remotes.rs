@@ -16,7 +16,7 @@ use crate::pin::network::RECOVERED;
 use crate::pin::{Pin, PinSpec, SharedPin, direct};
 use crate::placement::capacity;
 use crate::records::{TableId, Write};
-use crate::remote::catalog::{CatalogStep, PackState};
+use crate::remote::catalog::{Catalog, CatalogStep, PackState};
 use crate::remote::catalogs::{Catalogs, PinFacts, RemoteOp};
 use crate::remote::{Remote, marks, upkeep};
 use crate::setting::config::Config;
@@ -208,12 +208,14 @@ impl ClusterState {
     /// A new claim without replicas, if it is archived and has its copy already.
     pub(super) fn as_archived(&self, wanted: &PlacedClaim) -> Option<PlacedClaim> {
         let PinSpec { cid, metadata, .. } = &wanted.placed.spec;
-        (marks::is_archived(metadata) && self.remotes.can_serve(cid, metadata, None)).then(|| {
-            let mut archived = wanted.clone();
-            archived.placed.holders.clear();
-            (archived.placed.spec.replicas_min, archived.placed.spec.replicas_max) = (0, 0);
-            archived
-        })
+        (marks::is_archived(metadata) && self.remotes.can_replace_replicas(cid, metadata)).then(
+            || {
+                let mut archived = wanted.clone();
+                archived.placed.holders.clear();
+                (archived.placed.spec.replicas_min, archived.placed.spec.replicas_max) = (0, 0);
+                archived
+            },
+        )
     }
 
     /// Takes the replicas from the archived claims on a root that have a copy.
@@ -221,7 +223,7 @@ impl ClusterState {
         let is_ready = |claim: &Claim| {
             claim.replicas_max > 0
                 && marks::is_archived(&claim.metadata)
-                && self.remotes.can_serve(root, &claim.metadata, None)
+                && self.remotes.can_replace_replicas(root, &claim.metadata)
         };
         let ready: Vec<_> =
             self.claims(root).into_iter().filter(is_ready).map(|it| it.id).collect();
@@ -277,8 +279,14 @@ impl ClusterState {
 
     fn detach(&mut self, root: &Cid, name: &str, out: &mut Vec<Change>) {
         self.edit_claims(root, out, |claim| marks::toggle(&mut claim.metadata, name, false));
+        let readable = self.remotes.all().map(Catalog::remote).filter(|it| it.kind.has_packs());
+        let readable: Vec<String> = readable.map(|it| it.name.clone()).collect();
+        let names_readable =
+            |claim: &Claim| readable.iter().any(|it| marks::names(&claim.metadata, it));
         // These were waiting for a copy that will not come.
-        self.unarchive(root, |claim| marks::remotes(&claim.metadata).next().is_none(), out);
+        self.unarchive(root, |claim| !names_readable(claim), out);
+        // Others were waiting only for this remote.
+        self.release_archived(root, out);
     }
 
     /// The roots with a claim that has neither replicas nor a copy that was stored.
