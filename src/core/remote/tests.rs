@@ -346,6 +346,22 @@ fn a_claim_with_only_a_pinning_service_left_is_not_archived() {
 }
 
 #[test]
+fn the_last_replica_stays_if_the_copy_is_found_damaged_before_it_is_released() {
+    let mut world = world();
+    pin(&mut world, 1);
+    upload(&mut world, 1);
+    store(&mut world, 1, 1, 100);
+    archive(&mut world, 1);
+    mark(&mut world, 1, PackState::Damaged);
+    let revision = world.state.pins()[&cid(1)].read().revision;
+    world.run(Op::Reassign { cid: cid(1), revision, add: Vec::new(), remove: vec![NodeId(2)] });
+    assert_eq!(world.state.pins()[&cid(1)].read().replicas.len(), 1);
+    upload(&mut world, 2);
+    store(&mut world, 1, 2, 100);
+    assert_eq!(replicas(&world, 1), (0, 0));
+}
+
+#[test]
 fn a_remote_has_no_place_for_a_secret() {
     for endpoint in ["https://key:secret@host", "https://host/?token=secret", "host", "https://"] {
         let rule = Remote { endpoint: Some(endpoint.into()), ..remote("a") }.check().unwrap_err();

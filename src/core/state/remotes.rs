@@ -173,6 +173,10 @@ impl ClusterState {
             RemoteOp::Step(..) => {}
         }
         self.remotes.apply(op, self.clock_ms);
+        if let RemoteOp::Step(prefix, CatalogStep::Mark(packs, PackState::Damaged)) = op {
+            let damaged = self.remotes.with_prefix(prefix)?.roots_in(packs);
+            damaged.iter().for_each(|root| self.keep_replica(root, out));
+        }
         let stored: Vec<Cid> = match op {
             RemoteOp::Step(prefix, CatalogStep::Mark(packs, PackState::Stored)) => {
                 self.remotes.with_prefix(prefix)?.roots_in(packs)
@@ -231,6 +235,25 @@ impl ClusterState {
             self.edit_claims(root, out, |claim| {
                 if ready.contains(&claim.id) {
                     (claim.replicas_min, claim.replicas_max) = (0, 0);
+                }
+            });
+        }
+    }
+
+    /// Keeps a replica that still exists for the archived claims whose copies are damaged, until one is stored again.
+    fn keep_replica(&mut self, root: &Cid, out: &mut Vec<Change>) {
+        if self.pins.get(root).is_none_or(|pin| pin.read().pinned_on().next().is_none()) {
+            return;
+        }
+        let is_exposed = |claim: &Claim| {
+            claim.replicas_max == 0 && !self.remotes.can_serve(root, &claim.metadata, None)
+        };
+        let exposed: Vec<_> =
+            self.claims(root).into_iter().filter(is_exposed).map(|it| it.id).collect();
+        if !exposed.is_empty() {
+            self.edit_claims(root, out, |claim| {
+                if exposed.contains(&claim.id) {
+                    (claim.replicas_min, claim.replicas_max) = (1, 1);
                 }
             });
         }
