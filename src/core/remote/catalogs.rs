@@ -161,6 +161,14 @@ impl Catalogs {
                     "content cannot be archived on a pinning service, because it cannot be read back",
                 ))
             }
+            // Packs that the restored state counts on may have been deleted since its backup.
+            RemoteOp::Archive(prefix, _) | RemoteOp::ArchiveUnread(prefix, _)
+                if self.with_prefix(prefix)?.needs_reconcile() =>
+            {
+                Err(conflict(
+                    "the cluster was restored; reconcile the remote before archiving on it",
+                ))
+            }
             RemoteOp::Detach(prefix, _)
             | RemoteOp::Remove(prefix)
             | RemoteOp::Step(prefix, _)

@@ -362,6 +362,23 @@ fn the_last_replica_stays_if_the_copy_is_found_damaged_before_it_is_released() {
 }
 
 #[test]
+fn a_restored_cluster_archives_nothing_until_it_is_reconciled() {
+    let mut world = world();
+    let mut archiving = remote("a");
+    archiving.policy.archive_after_ms = Some(5_000);
+    assert!(run(&mut world, RemoteOp::Set(archiving.clone())));
+    pin(&mut world, 1);
+    upload(&mut world, 1);
+    store(&mut world, 1, 1, 100);
+    world.state.restore(ClusterId([8; 16]), 2, &spec(9, Role::Master), 0).unwrap();
+    let now_ms = wait(&mut world, 5_000);
+    assert_eq!(world.state.unread_page(&archiving, None, now_ms).0, []);
+    assert!(!run(&mut world, RemoteOp::Archive(archiving.prefix.clone(), cid(1))));
+    step(&mut world, CatalogStep::Reconcile);
+    assert_eq!(world.state.unread_page(&archiving, None, now_ms).0, [cid(1)]);
+}
+
+#[test]
 fn a_remote_has_no_place_for_a_secret() {
     for endpoint in ["https://key:secret@host", "https://host/?token=secret", "host", "https://"] {
         let rule = Remote { endpoint: Some(endpoint.into()), ..remote("a") }.check().unwrap_err();

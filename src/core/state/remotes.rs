@@ -89,7 +89,8 @@ impl ClusterState {
         after: Option<&Cid>,
         now_ms: u64,
     ) -> (Vec<Cid>, Option<Cid>) {
-        let Ok(catalog) = self.remotes.with_prefix(&remote.prefix) else {
+        let catalog = self.remotes.with_prefix(&remote.prefix).ok();
+        let Some(catalog) = catalog.filter(|it| !it.needs_reconcile()) else {
             return (Vec::new(), None);
         };
         let is_meant = |claim: &Claim| {
