@@ -130,7 +130,7 @@ pub struct Catalog {
     revision: u64,
     /// Derived: how many copies use each pack, and the sum of their bytes in it. Shared blocks count repeatedly.
     used: BTreeMap<PackId, (u64, u64)>,
-    /// Derived from the pins, like the two below. Applying a command never reads them.
+    /// Derived from the pins, like the two below. They are the same on every master, whether or not it has restarted.
     wanted: BTreeMap<Cid, Wanted>,
     /// Pins to upload.
     due: BTreeSet<(SizeClass, Cid)>,

@@ -379,6 +379,24 @@ fn a_restored_cluster_archives_nothing_until_it_is_reconciled() {
 }
 
 #[test]
+fn a_remote_is_not_removed_while_a_claim_names_it() {
+    let mut world = world();
+    claim(&mut world, 1, "", &[(marks::REMOTE_KEY, "a")]);
+    assert!(!run(&mut world, RemoteOp::Remove(remote("a").prefix)));
+    assert!(run(&mut world, RemoteOp::Detach(remote("a").prefix, vec![cid(1)])));
+    assert!(run(&mut world, RemoteOp::Remove(remote("a").prefix)));
+}
+
+#[test]
+fn a_new_remote_knows_the_pins_that_named_it_before() {
+    let mut world = World::with_workers(2);
+    pin(&mut world, 1);
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    assert!(run(&mut world, RemoteOp::Add(remote("a"))));
+    assert!(catalog(&world).is_due(&cid(1)));
+}
+
+#[test]
 fn a_remote_has_no_place_for_a_secret() {
     for endpoint in ["https://key:secret@host", "https://host/?token=secret", "host", "https://"] {
         let rule = Remote { endpoint: Some(endpoint.into()), ..remote("a") }.check().unwrap_err();

@@ -133,6 +133,11 @@ impl ClusterState {
                     Err(conflict(format!("{name} has the only copy of {root}")))
                 })
             }
+            RemoteOp::Remove(prefix)
+                if self.remotes.with_prefix(prefix)?.roots().next().is_some() =>
+            {
+                Err(conflict("a pin has named the remote meanwhile; remove it again".into()))
+            }
             RemoteOp::Archive(_, root) | RemoteOp::Restore(root)
                 if !self.pins.contains_key(root) =>
             {
@@ -174,6 +179,10 @@ impl ClusterState {
             RemoteOp::Step(..) => {}
         }
         self.remotes.apply(op, self.clock_ms);
+        if matches!(op, RemoteOp::Add(_)) {
+            // Older metadata may name it already, and a master that loads this state must derive the same.
+            self.derive_remotes();
+        }
         if let RemoteOp::Step(prefix, CatalogStep::Mark(packs, PackState::Damaged)) = op {
             let damaged = self.remotes.with_prefix(prefix)?.roots_in(packs);
             damaged.iter().for_each(|root| self.keep_replica(root, out));
@@ -200,7 +209,7 @@ impl ClusterState {
         }
     }
 
-    /// After loading.
+    /// After loading, and for a new remote. It reads every pin.
     pub(super) fn derive_remotes(&mut self) {
         if self.remotes.is_empty() {
             return;
