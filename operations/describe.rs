@@ -51,7 +51,9 @@ impl Histogram {
     }
 
     fn groups(&self) -> Vec<DescribedPins> {
-        let groups = self.buckets.iter().map(|((replicas, _), (count, bytes))| DescribedPins {
+        // Archived pins take no space on the members, and a scenario cannot have 0 replicas.
+        let held = self.buckets.iter().filter(|((replicas, _), _)| *replicas > 0);
+        let groups = held.map(|((replicas, _), (count, bytes))| DescribedPins {
             count: *count,
             size_bytes: u64::try_from(bytes / u128::from(*count)).unwrap_or(u64::MAX),
             replicas: *replicas,
