@@ -79,7 +79,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: RemoteCommand) -> 
         RemoteCommand::Set(args) => set(session, args).await,
         RemoteCommand::Ls => {
             let list = session.client.run::<RemoteLs>(&Nothing {}).await?;
-            session.print_rows_of(&list, &list.items, LIST)?;
+            session.print_all(&list.items, LIST)?;
             Ok(Done::Fully)
         }
         RemoteCommand::Rm { name } => rm(session, name).await,

@@ -143,7 +143,7 @@ class Member(Peer):
 
     def usage(self) -> dict[str, Any]:
         """What `remote status` says about the remote."""
-        return next(it for it in self.json("call", "remote.status")["items"] if it["remote"]["name"] == REMOTE)
+        return self.json("remote", "status", REMOTE)[0]
 
     def alerts(self) -> list[str]:
         return [alert["kind"] for alert in self.json("alerts", "ls")]

@@ -125,7 +125,7 @@ def foreign_pin(network: Network, service: Service) -> None:
     wait_for("the foreign pin is complete", lambda: requests(service) == foreign)
 
     def status() -> dict:
-        return origin.master.json("call", "remote.status")["items"][0]
+        return origin.master.json("remote", "status", REMOTE)[0]
 
     origin.master.run("pin", "add", cid, "--name", "own", "--remote", REMOTE)
     if isinstance(service, ClusterService):

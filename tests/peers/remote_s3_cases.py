@@ -60,7 +60,7 @@ def rm_refuses_an_only_copy(site: Site) -> None:
     master.run("pin", "restore", cid)
     packs = site.settle(master)
     master.run("-y", "remote", "rm", REMOTE)
-    assert master.json("call", "remote.ls")["items"] == []
+    assert master.json("remote", "ls") == []
     eventually("the pin names no remote", lambda: master.copies(cid) == {})
     time.sleep(2 * GRACE_SECONDS)
     assert site.packs() == packs

@@ -79,7 +79,7 @@ pub(super) async fn status<W: Write>(session: &mut Session<W>, name: Option<Stri
         (Some(_), Some(usage)) if session.out.format() == Format::Table => {
             session.print(usage, FIELDS, "/pending_pins")?;
         }
-        _ => session.print_rows_of(&list, &list.items, LIST)?,
+        _ => session.print_all(&list.items, LIST)?,
     }
     for problem in list.items.iter().flat_map(problems) {
         session.say(&problem);

@@ -90,7 +90,7 @@ fn status_shows_a_failure_and_refuses_an_unknown_name() {
     room.served.node.answer("remote.status", Ok(list.clone()));
     for line in ["remote status", "remote status a"] {
         assert!(room.succeed(line).contains("failing (throttled)"), "{line}");
-        assert_eq!(room.json(line), list, "{line}");
+        assert_eq!(room.json(line), list["items"], "{line}");
     }
     assert_eq!(room.fail("remote status b").code(), "E_NOT_FOUND");
 }
