@@ -33,7 +33,10 @@ impl StopSignal {
     /// The failure of a command that it ended.
     pub fn error(self) -> CliError {
         CliError::new(Code::Interrupted, "interrupted")
-            .hint("an interrupted add or import leaves nothing behind; other operations may still complete")
+            .hint(
+                "an add or dag import leaves nothing behind unless its pin was committed; remote import keeps \
+                 its downloads, and resumes when run again; other operations may still complete",
+            )
             .ended_by(self.exit_code())
     }
 }

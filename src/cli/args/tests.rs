@@ -48,6 +48,7 @@ fn the_documented_lines_parse() {
         "ipfs-kit dag import x.car --replicas 0 --remote a --remote b",
         "ipfs-kit pin archive photos --remote a --no-wait",
         "ipfs-kit remote add a https://pins.example --kind pinning --default",
+        "ipfs-kit remote import s3://bucket/photos --replicas 0 --remote a",
         "ipfs-kit remote status",
         "ipfs-kit node ls",
         "ipfs-kit node show",
