@@ -10,11 +10,13 @@ use tracing_subscriber::{Layer, Registry, fmt};
 
 use super::plain::{LogLines, say};
 
-/// libp2p is chatty; what an operator needs of it is told by the network's own events.
-const QUIET: [(&str, LogLevel); 4] = [
+/// libp2p is chatty; what an operator needs of it is told by the network's own events. `object_store` logs every
+/// retry; `remote status` shows the failures that last.
+const QUIET: [(&str, LogLevel); 5] = [
     ("libp2p", LogLevel::Warn),
     ("libp2p_gossipsub", LogLevel::Error),
     ("libp2p_kad", LogLevel::Error),
+    ("object_store", LogLevel::Warn),
     ("yamux", LogLevel::Warn),
 ];
 

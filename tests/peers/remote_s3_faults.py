@@ -9,6 +9,7 @@ from remote_servers import REGION, Key
 
 ALERT = "remote-failing"
 CORRUPT_STATUS = 9
+VERBOSE_LOG = "debug,object_store=trace,hyper_util=trace"
 # Covers the timeouts and retries of a request, and the pause before the next attempt.
 RETRY_SECONDS = 300
 
@@ -56,10 +57,10 @@ def secrets_appear_nowhere(site: Site) -> None:
     master.credentials_file = site.network.path()
     master.set_credentials({REMOTE: key, "wrong": wrong})
     master.environment["IPFS_KIT_REMOTES_CREDENTIALS_FILE"] = str(master.credentials_file)
-    master.environment["IPFS_KIT_LOG_LEVEL"] = "debug"
+    master.environment["IPFS_KIT_LOG_LEVEL"] = VERBOSE_LOG
     worker = site.joiner(master.up(), "worker", "w1", has_credentials=False)
     worker.environment |= {
-        "IPFS_KIT_LOG_LEVEL": "debug",
+        "IPFS_KIT_LOG_LEVEL": VERBOSE_LOG,
         f"IPFS_KIT_REMOTE_{REMOTE.upper()}_ACCESS_KEY_ID": key.id,
         f"IPFS_KIT_REMOTE_{REMOTE.upper()}_SECRET_ACCESS_KEY": key.secret,
     }

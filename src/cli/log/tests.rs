@@ -69,5 +69,7 @@ fn modules_have_levels_of_their_own_and_libraries_are_quiet() {
     assert!(passes("trace,libp2p_swarm=debug", "libp2p_swarm", Level::DEBUG), "unless asked for");
     assert!(!passes("off", "libp2p_swarm", Level::ERROR), "off is off");
     assert!(!passes("error", "libp2p_swarm", Level::WARN));
+    assert!(!passes("info", "object_store::client::retry", Level::INFO));
+    assert!(passes("info,object_store=info", "object_store::client::retry", Level::INFO));
     assert!(!passes("info,raft=off", "raft", Level::ERROR));
 }
