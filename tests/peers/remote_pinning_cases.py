@@ -45,7 +45,7 @@ def ipfs_cluster(network: Network) -> Service:
 
 def ipfs_kit(network: Network) -> Service:
     """A cluster of one master, which accepts a request before it has the content."""
-    master = network.member("--role", "master", "--name", "service")
+    master = network.member("--role", "master", "--name", "service", "--replicas", "1")
     return served(master, token_of_new_user(master, "alice"))
 
 
@@ -54,7 +54,7 @@ class Origin:
 
     def __init__(self, network: Network, service: Service) -> None:
         self.network = network
-        self.master: OwnPeer = network.member("--role", "master", "--name", "m1")
+        self.master: OwnPeer = network.member("--role", "master", "--name", "m1", "--replicas", "1")
         self.set_token(service.token)
         self.prefix: str = self.master.json("remote", "add", REMOTE, service.url, "--kind", "pinning")["prefix"]
 

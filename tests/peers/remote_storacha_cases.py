@@ -58,7 +58,7 @@ def start_master(network: Network, service: Service, credentials: dict[str, str]
     """Starts a cluster of one master, and adds the remote."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         address = f"127.0.0.1:{free.getsockname()[1]}"
-    init = ["--listen", address, "--advertise", address, "--role", "master", "--name", "m1"]
+    init = ["--listen", address, "--advertise", address, "--role", "master", "--name", "m1", "--replicas", "1"]
     node = network.keep(OwnPeer(network.options.program, network.path(), *init))
     path = node.directory / "remotes.credentials"
     path.touch(0o600)
@@ -88,7 +88,7 @@ def add_and_wait(node: OwnPeer, path: Path) -> str:
 
 def local_bytes(node: OwnPeer) -> int:
     node.run("store", "gc")
-    return node.json("store", "stat")["used_bytes"]
+    return node.json("store", "stat")["block_bytes"]
 
 
 def check_passes_and_leaves_nothing(network: Network) -> None:
