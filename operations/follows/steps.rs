@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Whole;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::following::row::Follow;
 use ipfs_kit_core::following::{Replication, Step, Versions};
 use ipfs_kit_core::id::Cid;
@@ -13,6 +14,7 @@ use ipfs_kit_core::records::{Records, TableId};
 
 use crate::pins::place;
 use crate::refusals::{check_own, check_pinnable};
+use crate::remotes::claims::with_remotes;
 use crate::{Caller, Operations};
 
 /// How often rows and claims are read while there are follows. These reads are local.
@@ -63,6 +65,7 @@ impl Operations {
         };
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
         consensus.state.read(|state| {
+            let pin = with_remotes(state, pin, Owner::Cluster)?;
             let (spec, constraint) = self.wanted(pin, state, now_ms)?;
             place(state, &Fleet::of(state), spec, constraint, &avoid).map(drop)
         })

@@ -11,6 +11,7 @@ use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{
     self, CidRequest, Handles, Nothing, PinAddRequest, PinArchiveRequest, PinInfo,
 };
+use ipfs_kit_core::pin::network::RECOVERED;
 use ipfs_kit_core::remote::catalogs::{Catalogs, RemoteOp};
 use ipfs_kit_core::remote::{Remote, marks};
 use ipfs_kit_core::state::ClusterState;
@@ -94,6 +95,17 @@ pub(crate) fn with_remotes(
     let has_packs = |name| catalogs.get(name).is_some_and(|it| it.remote().kind.has_packs());
     if !marks::remotes(metadata).any(has_packs) {
         return Err(cannot_archive());
+    }
+    // The restored state may count on packs that were deleted since its backup. Only reconciling itself may go on.
+    let needs_reconcile = |name: &&str| catalogs.get(name).is_some_and(|it| it.needs_reconcile());
+    if let Some(name) = marks::remotes(metadata).find(needs_reconcile)
+        && request.name != RECOVERED
+    {
+        return Err(failure(
+            Code::Conflict,
+            format!("the cluster was restored, so nothing can be archived on {name} yet"),
+        )
+        .hint("run `remote.reconcile` first, or request at least one replica"));
     }
     if owner != Owner::Cluster {
         return Err(failure(

@@ -193,7 +193,7 @@ pub(crate) static ABSENT: &[(&[&str], &str)] = &[
     (&["key/export"], "use `ipfs-kit key export`"),
     (&["key/sign", "key/verify"], "keys sign only IPNS records"),
     (&["mount", "p2p", "name/pubsub", "pubsub/reset"], "there is no such feature"),
-    (&["pin/remote"], "a pin is replicated by the cluster itself"),
+    (&["pin/remote"], "use `ipfs-kit remote add --kind pinning` and `ipfs-kit pin add --remote`"),
     (
         &["provide", "bitswap/reprovide", "routing/reprovide", "stats/provide", "stats/reprovide"],
         "the setting `ipfs.announce` chooses what is announced",

@@ -9,7 +9,7 @@ use ipfs_kit_actors::api::{self, Items};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::PAGE_MAX;
 use ipfs_kit_core::ops::{
-    self, BlockRef, CidRequest, PinInfo, PinLsRequest, PinStatusKind, RefsOptions,
+    self, BlockRef, CidRequest, PinInfo, PinLsRequest, PinStatusKind, RefsOptions, RemoteCopyState,
 };
 use serde_json::{Value, json};
 
@@ -244,6 +244,19 @@ fn is_walkable(pin: &PinInfo) -> bool {
     !pin.direct && !pin.cid.is_raw() && (pin.replicas_live > 0 || pin.durable_copies() > 0)
 }
 
+/// Why a pin is not complete.
+fn defect(pin: &PinInfo) -> Option<String> {
+    if matches!(pin.status, PinStatusKind::Failed | PinStatusKind::Pinning) {
+        return Some(format!(
+            "{} of {} replicas are complete",
+            pin.replicas_live, pin.replicas_min
+        ));
+    }
+    let is_damaged = pin.remotes.iter().any(|copy| copy.state == RemoteCopyState::Damaged);
+    (pin.replicas_max == 0 && is_damaged)
+        .then(|| "the pin is archived, and a remote copy is damaged".to_owned())
+}
+
 pub(crate) async fn verify(call: Call) -> Outcome {
     if call.flag("verbose") && call.flag("quiet") {
         return Err(failed("the --verbose and --quiet options can not be used at the same time"));
@@ -258,9 +271,7 @@ pub(crate) async fn verify(call: Call) -> Outcome {
             };
             let Some(pin) = pin.filter(|pin| !pin.direct) else { continue };
             let cid = call.cid_text(&pin.cid);
-            if matches!(pin.status, PinStatusKind::Failed | PinStatusKind::Pinning) {
-                let why =
-                    format!("{} of {} replicas are complete", pin.replicas_live, pin.replicas_min);
+            if let Some(why) = defect(&pin) {
                 out.send(json!({ "Cid": cid, "BadNodes": [{ "Cid": cid, "Err": why }] })).await;
             } else if call.flag("verbose") {
                 out.send(json!({ "Cid": cid, "Ok": true })).await;
