@@ -45,7 +45,7 @@ def ipfs_cluster(network: Network) -> Service:
 
 def ipfs_kit(network: Network) -> Service:
     """A cluster of one master, which accepts a request before it has the content."""
-    master = network.member("--role", "master", "--name", "service")
+    master = network.member("--role", "master", "--name", "service", "--replicas", "1")
     return served(master, token_of_new_user(master, "alice"))
 
 
@@ -54,7 +54,7 @@ class Origin:
 
     def __init__(self, network: Network, service: Service) -> None:
         self.network = network
-        self.master: OwnPeer = network.member("--role", "master", "--name", "m1")
+        self.master: OwnPeer = network.member("--role", "master", "--name", "m1", "--replicas", "1")
         self.set_token(service.token)
         self.prefix: str = self.master.json("remote", "add", REMOTE, service.url, "--kind", "pinning")["prefix"]
 
@@ -125,7 +125,7 @@ def foreign_pin(network: Network, service: Service) -> None:
     wait_for("the foreign pin is complete", lambda: requests(service) == foreign)
 
     def status() -> dict:
-        return origin.master.json("call", "remote.status")["items"][0]
+        return origin.master.json("remote", "status", REMOTE)[0]
 
     origin.master.run("pin", "add", cid, "--name", "own", "--remote", REMOTE)
     if isinstance(service, ClusterService):
