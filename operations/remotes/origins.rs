@@ -1,6 +1,7 @@
 //! The addresses from which a pinning service can fetch a pin: those of its holders on the IPFS network.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
@@ -40,8 +41,8 @@ impl Operations {
         }
         let mut ranked = Vec::new();
         for holder in holders {
-            if !known.contains_key(&holder) {
-                known.insert(holder, self.addresses_of(holder).await);
+            if let Entry::Vacant(entry) = known.entry(holder) {
+                entry.insert(self.addresses_of(holder).await);
             }
             let is_local = |it: &str| it.starts_with("/ip4/127.") || it.starts_with("/ip6/::1/");
             let addresses = known.get(&holder).into_iter().flatten().enumerate();

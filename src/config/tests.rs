@@ -118,7 +118,7 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "api.requests" | "gateway.requests" | "gateway.client_requests" | "gateway.client_rate" => {
             ["1", "2", "3"][variant]
         }
-        "gateway.bandwidth" => ["2GiB", "3MiB", "4000000B"][variant],
+        "gateway.bandwidth" | "ipfs.bandwidth" => ["2GiB", "3MiB", "4000000B"][variant],
         "api.body_idle" | "gateway.timeout" => ["1s", "10m", "1h"][variant],
         "ipfs.network" => ["local", "public", "local"][variant],
         "ipfs.listen" | "ipfs.advertise" | "ipfs.bootstrap" | "ipfs.peering" => {
@@ -127,7 +127,6 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "ipfs.announce" => ["all", "none", "all"][variant],
         "ipfs.serve" => ["false", "true", "false"][variant],
         "ipfs.mdns" | "ipfs.loopback_dht" => ["true", "false", "true"][variant],
-        "ipfs.bandwidth" => ["2GiB", "3MiB", "4000000B"][variant],
         "ipfs.peers" => ["5", "6", "7"][variant],
         "ipfs.timeout" => ["1s", "2s", "3s"][variant],
         "ipfs.swarm_key" | "alerts.webhooks_file" | "remotes.credentials_file" => {

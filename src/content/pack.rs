@@ -57,7 +57,7 @@ pub enum PackError {
 }
 
 fn header(number: u64) -> Vec<u8> {
-    let label = format!("ipfs-kit pack {number:016x}");
+    let label = format!("ipfs-kit-pack {number:016x}");
     let hash = Multihash::wrap(IDENTITY, label.as_bytes()).expect("30 bytes fit into a multihash");
     car::header(&[Cid::new_v1(Codec::Raw.code(), hash)]).expect("one root fits into a header")
 }

@@ -187,7 +187,7 @@ fn parse_cid(text: &str) -> Option<Cid> {
 }
 
 fn probe_cid() -> Cid {
-    let hash = Multihash::wrap(IDENTITY, b"ipfs-kit probe").expect("14 bytes fit into a multihash");
+    let hash = Multihash::wrap(IDENTITY, b"ipfs-kit-probe").expect("14 bytes fit into a multihash");
     Cid::new_v1(Codec::Raw.code(), hash)
 }
 
