@@ -14,7 +14,7 @@ use crate::id::{ClusterId, NodeId};
 use crate::invariant::check_state;
 use crate::level::Level;
 use crate::member::Role;
-use crate::ops::BlockLocation;
+use crate::ops::{BlockLocation, PinAddRequest};
 use crate::pin::ReplicaState;
 use crate::setting::Setting;
 use crate::state::ClusterState;
@@ -293,6 +293,107 @@ fn the_policy_spares_a_pin_that_was_read() {
     step(&mut world, CatalogStep::Read(vec![cid(2)]));
     assert!(run(&mut world, RemoteOp::ArchiveUnread(archiving.prefix, unread)));
     assert_eq!([replicas(&world, 1), replicas(&world, 2)], [(0, 0), (1, 2)]);
+}
+
+#[test]
+fn a_listed_pin_with_a_copy_is_a_request_to_pin() {
+    let world = archived();
+    let pin = world.state.pins()[&cid(1)].read();
+    let info = crate::query::pin_info(&world.state, &std::collections::BTreeSet::new(), &pin);
+    let mut line = serde_json::to_value(info).unwrap();
+    assert_eq!(line["remotes"][0]["remote"], "a");
+    let request: PinAddRequest = serde_json::from_value(line.clone()).unwrap();
+    assert_eq!(request.metadata, pin.spec.metadata);
+    line["remotes"] = serde_json::json!(["a"]);
+    assert!(serde_json::from_value::<PinAddRequest>(line).is_err());
+}
+
+/// Pin 1 is to be archived on `a`, and also names the pinning service whose prefix is returned.
+fn archiving_with_a_service() -> (World, String) {
+    let (mut world, kind) = (world(), RemoteKind::Pinning);
+    let (url, policy) = ("https://pins.example".into(), RemotePolicy::of(kind));
+    assert!(run(&mut world, RemoteOp::Add(Remote { kind, url, policy, ..remote("p") })));
+    claim(&mut world, 1, "", &[(marks::REMOTE_KEY, "a,p")]);
+    world.report(1, 2, ReplicaState::Pinned);
+    archive(&mut world, 1);
+    (world, remote("p").prefix)
+}
+
+#[test]
+fn replicas_stay_until_a_pinning_service_has_its_copy_or_is_removed() {
+    for is_removed in [false, true] {
+        let (mut world, service) = archiving_with_a_service();
+        upload(&mut world, 1);
+        store(&mut world, 1, 1, 100);
+        let register = CatalogStep::Register(vec![cid(1)]);
+        assert!(run(&mut world, RemoteOp::Step(service.clone(), register)));
+        assert_eq!(replicas(&world, 1), (1, 2));
+        let copy = StoredCopy { root: cid(1), packs: Vec::new(), handle: "request".into() };
+        let op = match is_removed {
+            true => RemoteOp::Detach(service, vec![cid(1)]),
+            false => RemoteOp::Step(service, CatalogStep::Store(vec![copy])),
+        };
+        assert!(run(&mut world, op));
+        assert_eq!(replicas(&world, 1), (0, 0));
+    }
+}
+
+#[test]
+fn a_claim_with_only_a_pinning_service_left_is_not_archived() {
+    let (mut world, _) = archiving_with_a_service();
+    assert!(run(&mut world, RemoteOp::Detach(remote("a").prefix, vec![cid(1)])));
+    assert!(!marks::is_archived(&world.state.pins()[&cid(1)].read().spec.metadata));
+}
+
+#[test]
+fn the_last_replica_stays_if_the_copy_is_found_damaged_before_it_is_released() {
+    let mut world = world();
+    pin(&mut world, 1);
+    upload(&mut world, 1);
+    store(&mut world, 1, 1, 100);
+    archive(&mut world, 1);
+    mark(&mut world, 1, PackState::Damaged);
+    let revision = world.state.pins()[&cid(1)].read().revision;
+    world.run(Op::Reassign { cid: cid(1), revision, add: Vec::new(), remove: vec![NodeId(2)] });
+    assert_eq!(world.state.pins()[&cid(1)].read().replicas.len(), 1);
+    upload(&mut world, 2);
+    store(&mut world, 1, 2, 100);
+    assert_eq!(replicas(&world, 1), (0, 0));
+}
+
+#[test]
+fn a_restored_cluster_archives_nothing_until_it_is_reconciled() {
+    let mut world = world();
+    let mut archiving = remote("a");
+    archiving.policy.archive_after_ms = Some(5_000);
+    assert!(run(&mut world, RemoteOp::Set(archiving.clone())));
+    pin(&mut world, 1);
+    upload(&mut world, 1);
+    store(&mut world, 1, 1, 100);
+    world.state.restore(ClusterId([8; 16]), 2, &spec(9, Role::Master), 0).unwrap();
+    let now_ms = wait(&mut world, 5_000);
+    assert_eq!(world.state.unread_page(&archiving, None, now_ms).0, []);
+    assert!(!run(&mut world, RemoteOp::Archive(archiving.prefix.clone(), cid(1))));
+    step(&mut world, CatalogStep::Reconcile);
+    assert_eq!(world.state.unread_page(&archiving, None, now_ms).0, [cid(1)]);
+}
+
+#[test]
+fn a_remote_is_not_removed_while_a_claim_names_it() {
+    let mut world = world();
+    claim(&mut world, 1, "", &[(marks::REMOTE_KEY, "a")]);
+    assert!(!run(&mut world, RemoteOp::Remove(remote("a").prefix)));
+    assert!(run(&mut world, RemoteOp::Detach(remote("a").prefix, vec![cid(1)])));
+    assert!(run(&mut world, RemoteOp::Remove(remote("a").prefix)));
+}
+
+#[test]
+fn a_new_remote_knows_the_pins_that_named_it_before() {
+    let mut world = World::with_workers(2);
+    pin(&mut world, 1);
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    assert!(run(&mut world, RemoteOp::Add(remote("a"))));
+    assert!(catalog(&world).is_due(&cid(1)));
 }
 
 #[test]

@@ -16,7 +16,7 @@ use crate::pin::network::RECOVERED;
 use crate::pin::{Pin, PinSpec, SharedPin, direct};
 use crate::placement::capacity;
 use crate::records::{TableId, Write};
-use crate::remote::catalog::{CatalogStep, PackState};
+use crate::remote::catalog::{Catalog, CatalogStep, PackState};
 use crate::remote::catalogs::{Catalogs, PinFacts, RemoteOp};
 use crate::remote::{Remote, marks, upkeep};
 use crate::setting::config::Config;
@@ -89,7 +89,8 @@ impl ClusterState {
         after: Option<&Cid>,
         now_ms: u64,
     ) -> (Vec<Cid>, Option<Cid>) {
-        let Ok(catalog) = self.remotes.with_prefix(&remote.prefix) else {
+        let catalog = self.remotes.with_prefix(&remote.prefix).ok();
+        let Some(catalog) = catalog.filter(|it| !it.needs_reconcile()) else {
             return (Vec::new(), None);
         };
         let is_meant = |claim: &Claim| {
@@ -132,6 +133,11 @@ impl ClusterState {
                     Err(conflict(format!("{name} has the only copy of {root}")))
                 })
             }
+            RemoteOp::Remove(prefix)
+                if self.remotes.with_prefix(prefix)?.roots().next().is_some() =>
+            {
+                Err(conflict("a pin has named the remote meanwhile; remove it again".into()))
+            }
             RemoteOp::Archive(_, root) | RemoteOp::Restore(root)
                 if !self.pins.contains_key(root) =>
             {
@@ -173,6 +179,14 @@ impl ClusterState {
             RemoteOp::Step(..) => {}
         }
         self.remotes.apply(op, self.clock_ms);
+        if matches!(op, RemoteOp::Add(_)) {
+            // Older metadata may name it already, and a master that loads this state must derive the same.
+            self.derive_remotes();
+        }
+        if let RemoteOp::Step(prefix, CatalogStep::Mark(packs, PackState::Damaged)) = op {
+            let damaged = self.remotes.with_prefix(prefix)?.roots_in(packs);
+            damaged.iter().for_each(|root| self.keep_replica(root, out));
+        }
         let stored: Vec<Cid> = match op {
             RemoteOp::Step(prefix, CatalogStep::Mark(packs, PackState::Stored)) => {
                 self.remotes.with_prefix(prefix)?.roots_in(packs)
@@ -195,7 +209,7 @@ impl ClusterState {
         }
     }
 
-    /// After loading.
+    /// After loading, and for a new remote. It reads every pin.
     pub(super) fn derive_remotes(&mut self) {
         if self.remotes.is_empty() {
             return;
@@ -208,12 +222,14 @@ impl ClusterState {
     /// A new claim without replicas, if it is archived and has its copy already.
     pub(super) fn as_archived(&self, wanted: &PlacedClaim) -> Option<PlacedClaim> {
         let PinSpec { cid, metadata, .. } = &wanted.placed.spec;
-        (marks::is_archived(metadata) && self.remotes.can_serve(cid, metadata, None)).then(|| {
-            let mut archived = wanted.clone();
-            archived.placed.holders.clear();
-            (archived.placed.spec.replicas_min, archived.placed.spec.replicas_max) = (0, 0);
-            archived
-        })
+        (marks::is_archived(metadata) && self.remotes.can_replace_replicas(cid, metadata)).then(
+            || {
+                let mut archived = wanted.clone();
+                archived.placed.holders.clear();
+                (archived.placed.spec.replicas_min, archived.placed.spec.replicas_max) = (0, 0);
+                archived
+            },
+        )
     }
 
     /// Takes the replicas from the archived claims on a root that have a copy.
@@ -221,7 +237,7 @@ impl ClusterState {
         let is_ready = |claim: &Claim| {
             claim.replicas_max > 0
                 && marks::is_archived(&claim.metadata)
-                && self.remotes.can_serve(root, &claim.metadata, None)
+                && self.remotes.can_replace_replicas(root, &claim.metadata)
         };
         let ready: Vec<_> =
             self.claims(root).into_iter().filter(is_ready).map(|it| it.id).collect();
@@ -229,6 +245,25 @@ impl ClusterState {
             self.edit_claims(root, out, |claim| {
                 if ready.contains(&claim.id) {
                     (claim.replicas_min, claim.replicas_max) = (0, 0);
+                }
+            });
+        }
+    }
+
+    /// Keeps a replica that still exists for the archived claims whose copies are damaged, until one is stored again.
+    fn keep_replica(&mut self, root: &Cid, out: &mut Vec<Change>) {
+        if self.pins.get(root).is_none_or(|pin| pin.read().pinned_on().next().is_none()) {
+            return;
+        }
+        let is_exposed = |claim: &Claim| {
+            claim.replicas_max == 0 && !self.remotes.can_serve(root, &claim.metadata, None)
+        };
+        let exposed: Vec<_> =
+            self.claims(root).into_iter().filter(is_exposed).map(|it| it.id).collect();
+        if !exposed.is_empty() {
+            self.edit_claims(root, out, |claim| {
+                if exposed.contains(&claim.id) {
+                    (claim.replicas_min, claim.replicas_max) = (1, 1);
                 }
             });
         }
@@ -277,8 +312,14 @@ impl ClusterState {
 
     fn detach(&mut self, root: &Cid, name: &str, out: &mut Vec<Change>) {
         self.edit_claims(root, out, |claim| marks::toggle(&mut claim.metadata, name, false));
+        let readable = self.remotes.all().map(Catalog::remote).filter(|it| it.kind.has_packs());
+        let readable: Vec<String> = readable.map(|it| it.name.clone()).collect();
+        let names_readable =
+            |claim: &Claim| readable.iter().any(|it| marks::names(&claim.metadata, it));
         // These were waiting for a copy that will not come.
-        self.unarchive(root, |claim| marks::remotes(&claim.metadata).next().is_none(), out);
+        self.unarchive(root, |claim| !names_readable(claim), out);
+        // Others were waiting only for this remote.
+        self.release_archived(root, out);
     }
 
     /// The roots with a claim that has neither replicas nor a copy that was stored.
