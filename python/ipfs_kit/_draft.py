@@ -156,11 +156,14 @@ class Draft(Namespace):
     def _replace(self, at: list[str], old: Link | None, new: Link) -> bool:
         """Returns ``False``, and changes nothing, if the path no longer has ``old``."""
         path = "/" + "/".join(at)
+        condition = {} if old is None else {"replace": True, "expected": old.cid}
         try:
-            if old is not None and self.ask("files.flush", path=path)["cid"] != old.cid:
-                return False
-            self.ask("files.cp", **{"from": f"/ipfs/{new.cid}"}, to=path, replace=old is not None)
+            self.ask("files.cp", **{"from": f"/ipfs/{new.cid}"}, to=path, **condition)
         except (FileExistsError, FileNotFoundError):
+            return False
+        except IPFSError as error:
+            if error.code != "E_CONFLICT":
+                raise
             return False
         return True
 

@@ -60,6 +60,8 @@ class IPFSSimpleAPI(contextlib.AbstractContextManager["IPFSSimpleAPI"]):
         from .filesystem import _SimpleAPIFileSystem
 
         settings = self.kit.settings
+        if self.kit._endpoint is not None:
+            return _SimpleAPIFileSystem(**self.kit._endpoint.arguments(), retry_for=settings.retry_for).open(path, mode)
         return _SimpleAPIFileSystem(
             folder=settings.folder,
             auto_start_daemons=settings.auto_start,

@@ -156,7 +156,8 @@ def test_a_kit_attaches_by_address_and_token(master: ipfs_kit, address: str, hom
         assert kit.health()["ready"]
     assert kit not in _running.kits()
     with IPFSSimpleAPI(api=address, api_token_file=master.settings.folder / "api.token") as api:
-        assert api.cat(cid) == b"over TCP"
+        with api.open(cid) as file:
+            assert api.cat(cid) == file.read() == b"over TCP"
     assert [path.name for path in home.iterdir()] == ["file"], "a local node was created"
 
 
