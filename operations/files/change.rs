@@ -44,6 +44,7 @@ impl Operations {
         cid: Cid,
         to: MfsPath,
         options: PutOptions,
+        expected: Option<Cid>,
         caller: Caller,
     ) -> Result<FilesChanged, Failure> {
         self.check_not_denied(&cid)?;
@@ -58,7 +59,8 @@ impl Operations {
                 self.ask::<ops::DagStat>(request).await?;
             }
         }
-        let edit = Arc::new(Edit::Put(to, Box::new(cid.to_cid()), options));
+        let expected = expected.map(|expected| Box::new(expected.to_cid()));
+        let edit = Arc::new(Edit::Put(to, Box::new(cid.to_cid()), options, expected));
         self.replicate_ahead(Arc::clone(&edit), caller).await?;
         self.edit_files(edit, Some(guard), caller).await
     }
@@ -78,6 +80,9 @@ impl Handles<ops::FilesCp, Caller> for Operations {
         let options = PutOptions { parents: request.parents, replace, format: None };
         let mut to = parse_path(&request.to)?;
         if !request.from.starts_with("/ipfs/") {
+            if request.expected.is_some() {
+                return Err(failure(Code::Usage, "expected needs a source in /ipfs/".into()));
+            }
             let edit = Edit::Copy(parse_path(&request.from)?, to, options);
             return self.edit_files(Arc::new(edit), None, caller).await;
         }
@@ -86,7 +91,7 @@ impl Handles<ops::FilesCp, Caller> for Operations {
             to = to.join(name).map_err(bad_path)?;
         }
         let cid = self.resolve_cid(&request.from).await?;
-        self.link_content(cid, to, options, caller).await
+        self.link_content(cid, to, options, request.expected, caller).await
     }
 }
 

@@ -19,7 +19,8 @@ use tokio::sync::oneshot;
 /// A call of one of the editing methods of [`Tree`].
 pub(super) enum Edit {
     Mkdir(MfsPath, MkdirOptions),
-    Put(MfsPath, Box<Cid>, PutOptions),
+    /// The last field is the CID that the path must have.
+    Put(MfsPath, Box<Cid>, PutOptions, Option<Box<Cid>>),
     Copy(MfsPath, MfsPath, PutOptions),
     Move(MfsPath, MfsPath),
     Remove(MfsPath, RemoveOptions),
@@ -38,7 +39,14 @@ impl Edit {
     ) -> Result<(), MfsError> {
         match self {
             Self::Mkdir(path, options) => tree.mkdir(path, *options, local),
-            Self::Put(path, cid, options) => tree.put(path, **cid, *options, local),
+            Self::Put(path, cid, options, expected) => {
+                if let Some(expected) = expected
+                    && tree.stat(path, local)?.cid != **expected
+                {
+                    return Err(MfsError::Conflict { path: path.to_string() });
+                }
+                tree.put(path, **cid, *options, local)
+            }
             Self::Copy(from, to, options) => tree.copy(from, to, *options, local),
             Self::Move(from, to) => tree.rename(from, to, local),
             Self::Remove(path, options) => tree.remove(path, *options, local),

@@ -78,7 +78,7 @@ impl Operations {
                 Ok(_) => {}
                 Err(error) if error.code == Code::NotFound => {
                     let options = PutOptions { parents: true, ..PutOptions::default() };
-                    return self.link_content(root, path, options, caller).await.map(drop);
+                    return self.link_content(root, path, options, None, caller).await.map(drop);
                 }
                 Err(error) => return Err(error),
             }

@@ -71,7 +71,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: FilesCommand) -> V
             client.run::<ops::FilesMkdir>(&request).await?
         }
         FilesCommand::Cp { from, to, parents, force } => {
-            let request = FilesCpRequest { from, to, parents, force, replace: false };
+            let request = FilesCpRequest { from, to, parents, force, ..FilesCpRequest::default() };
             client.run::<ops::FilesCp>(&request).await?
         }
         FilesCommand::Mv { from, to } => {
@@ -146,7 +146,13 @@ async fn sync<W: Write>(
     let added = session.client.add_walk(&options, walk, |_| {}, on_event).await;
     progress.finish();
     let from = format!("/ipfs/{}", added?.0.root);
-    let request = FilesCpRequest { from, to: path, parents: true, force: false, replace: true };
+    let request = FilesCpRequest {
+        from,
+        to: path,
+        parents: true,
+        replace: true,
+        ..FilesCpRequest::default()
+    };
     Ok(session.client.run::<ops::FilesCp>(&request).await?)
 }
 

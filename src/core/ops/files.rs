@@ -95,6 +95,9 @@ pub struct FilesCpRequest {
     /// Replace anything at the destination, including a directory, in one step.
     #[serde(default)]
     pub replace: bool,
+    /// Fail with `E_CONFLICT` if the destination has another CID than this one. The source must be `/ipfs/…`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected: Option<Cid>,
 }
 
 /// An entry to move.

@@ -258,8 +258,13 @@ pub(crate) async fn cp(call: Call) -> Outcome {
     }
     let from = if from.is_empty() { "/".to_owned() } else { from };
     let (parents, force) = (call.flag("parents"), call.flag("force"));
-    let request =
-        FilesCpRequest { from: from.clone(), to: to.clone(), parents, force, replace: false };
+    let request = FilesCpRequest {
+        from: from.clone(),
+        to: to.clone(),
+        parents,
+        force,
+        ..FilesCpRequest::default()
+    };
     let Err(error) = call.run::<ops::FilesCp>(request).await else { return Ok(Reply::Empty) };
     Err(failed(if error.is(Code::NotUnixfs) {
         "cp: source must be a valid UnixFS (dag-pb or raw codec)".to_owned()
