@@ -107,6 +107,7 @@ _python_install() {
   )
   python=$work/env/bin/python
   [ -z "$binary" ] || export IPFS_KIT_PROGRAM=$binary
+  [ -z "$binary" ] || [ -n "${IPFS_KIT_NATIVE:-}" ] || export PYTHON_TESTS_WORKSPACE_BUILD=1
 }
 
 python_env() { _python_install reuse "$@"; }

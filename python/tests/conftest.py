@@ -14,6 +14,15 @@ from ipfs_kit import _running, daemon
 from ipfs_kit.filesystem import IPFSKitFileSystem
 
 
+@pytest.fixture(params=["fork", "spawn"])
+def start_method(request: pytest.FixtureRequest) -> str:
+    # In a build of the workspace, actix enables tokio's parking_lot feature, whose table of waiting threads can be
+    # corrupt after a fork. The wheel is built without it, and `python/test.sh` runs these cases on the wheel.
+    if request.param == "fork" and os.environ.get("PYTHON_TESTS_WORKSPACE_BUILD"):
+        pytest.skip("the native module of the test build is not safe to fork while a kit is open")
+    return str(request.param)
+
+
 @pytest.fixture
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """An empty home, from which commands run."""

@@ -145,10 +145,6 @@ def test_a_kit_attaches_by_address_and_token(master: ipfs_kit, address: str, hom
         assert master.read(cid) == pickle.loads(pickle.dumps(kit)).read(cid) == b"over TCP"
         assert kit.role == "master" and kit.cluster_ready and kit in _running.kits()
         assert address in repr(kit) and token not in repr(kit) + repr(kit.settings)
-        child = multiprocessing.get_context("fork").Process(target=kit.read, args=(cid,))
-        child.start()
-        child.join()
-        assert child.exitcode == 0
         with pytest.raises(IPFSError, match="scope"):
             kit.ask("user.add", {"name": "alice"})
         with pytest.raises(IPFSConfigurationError, match="cannot stop"):
@@ -159,6 +155,15 @@ def test_a_kit_attaches_by_address_and_token(master: ipfs_kit, address: str, hom
         with api.open(cid) as file:
             assert api.cat(cid) == file.read() == b"over TCP"
     assert [path.name for path in home.iterdir()] == ["file"], "a local node was created"
+
+
+def test_a_child_uses_an_attached_kit(master: ipfs_kit, address: str, start_method: str) -> None:
+    with ipfs_kit(api=address, api_token_file=master.settings.folder / "api.token") as kit:
+        cid = kit.add_bytes(b"for a child", {})["root"]
+        child = multiprocessing.get_context(start_method).Process(target=kit.read, args=(cid,))
+        child.start()
+        child.join()
+        assert child.exitcode == 0
 
 
 def test_a_failure_to_attach_starts_no_node(address: str, home: Path) -> None:

@@ -176,10 +176,9 @@ def append_in_child(fs: IPFSKitFileSystem, path: str) -> None:
     fs.pipe(path, fs.cat(path) + b" child")
 
 
-@pytest.mark.parametrize("method", ["fork", "spawn"])
-def test_a_child_uses_the_same_node(fs: IPFSKitFileSystem, top: str, method: str) -> None:
+def test_a_child_uses_the_same_node(fs: IPFSKitFileSystem, top: str, start_method: str) -> None:
     fs.pipe(top, b"parent")
-    child = multiprocessing.get_context(method).Process(target=append_in_child, args=(fs, top))
+    child = multiprocessing.get_context(start_method).Process(target=append_in_child, args=(fs, top))
     child.start()
     child.join()
     assert fs.cat(top) == b"parent child"

@@ -54,6 +54,12 @@ const loopback = {
 
 const context = await createContext({ http: loopback, assert: { fail: console.error } })
 
+// The test context's own delegations expire after 30 seconds, and every upload would then fail.
+for (const { invocationConfig: config } of [context.indexingService, context.claimsService]) {
+  const capabilities = [{ can: 'assert/*', with: config.with }]
+  config.proofs = [await delegate({ issuer: config.audience, audience: config.issuer, capabilities, expiration: Infinity })]
+}
+
 // The package has the handlers, but leaves these two routes to whoever deploys it.
 async function route(request) {
   if (request.method === 'POST' && request.url === '/') {
