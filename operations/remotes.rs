@@ -11,7 +11,8 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::remote::catalog::{Catalog, CatalogStep};
-use ipfs_kit_core::remote::catalogs::{Catalogs, RemoteOp};
+use ipfs_kit_core::remote::catalogs::Catalogs;
+use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{self, Remote, RemoteError, RemoteFault};
 
 use crate::records::write_failure;
@@ -102,7 +103,7 @@ impl Operations {
     /// On any node: the remotes that it has heard of.
     fn known_remotes(&self) -> Vec<Remote> {
         match self.parts.view() {
-            Some(view) => view.read(|view| remote::in_records(view.records()).collect()),
+            Some(view) => view.read(|view| remote::rows::in_records(view.records()).collect()),
             None => {
                 self.parts.own_remotes.read(|all| all.all().map(|it| it.remote().clone()).collect())
             }

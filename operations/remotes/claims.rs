@@ -12,7 +12,8 @@ use ipfs_kit_core::ops::{
     self, CidRequest, Handles, Nothing, PinAddRequest, PinArchiveRequest, PinInfo,
 };
 use ipfs_kit_core::pin::network::RECOVERED;
-use ipfs_kit_core::remote::catalogs::{Catalogs, RemoteOp};
+use ipfs_kit_core::remote::catalogs::Catalogs;
+use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{Remote, marks};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::task::is_task_claim;

@@ -11,7 +11,7 @@ use ipfs_kit_core::ops::{
     RemoteUsageList,
 };
 use ipfs_kit_core::remote::catalog::{Catalog, STEP_ITEMS_MAX};
-use ipfs_kit_core::remote::catalogs::RemoteOp;
+use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{self, Remote, RemoteKind, RemotePolicy};
 use ipfs_kit_core::rights::Right;
 

@@ -3,8 +3,8 @@
 use futures_util::{StreamExt, TryStreamExt, stream};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::remote::catalog::{CatalogStep, PackFiles, PackState, STEP_ITEMS_MAX};
-use ipfs_kit_core::remote::catalogs::RemoteOp;
 use ipfs_kit_core::remote::objects::PackId;
+use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{Remote, RemoteError, upkeep};
 
 use super::Stopped;

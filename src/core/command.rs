@@ -10,7 +10,7 @@ use crate::index::{Head, ShardId};
 use crate::member::{Cordon, Liveness, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport};
 use crate::rebalance::rows::RebalanceStep;
-use crate::remote::catalogs::RemoteOp;
+use crate::remote::op::RemoteOp;
 use crate::role::decision::Decision;
 use crate::setting::record::{TableId, Write};
 use crate::setting::{Setting, config};

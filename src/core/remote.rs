@@ -9,15 +9,15 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::records::{Records, TableId};
-
 pub mod catalog;
 pub mod catalogs;
 mod error;
 pub mod locator;
 pub mod marks;
 pub mod objects;
+pub mod op;
 pub mod ranges;
+pub mod rows;
 #[cfg(test)]
 mod tests;
 pub mod upkeep;
@@ -124,11 +124,6 @@ pub fn is_name(name: &str) -> bool {
         && name.starts_with(|first: char| first.is_ascii_lowercase())
         && name.bytes().all(is_allowed)
         && name != marks::NO_REMOTE
-}
-
-/// The remotes as a view has them. A row that a newer version has written may be missing.
-pub fn in_records(records: Records<'_>) -> impl Iterator<Item = Remote> {
-    records.after(TableId::REMOTES, "").filter_map(|row| serde_json::from_slice(&row.value).ok())
 }
 
 /// The prefix of a new remote.

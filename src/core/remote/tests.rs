@@ -3,8 +3,8 @@
 use super::catalog::{
     Catalog, CatalogStep, LatestBackup, PackFiles, PackState, SizeClass, StoredCopy,
 };
-use super::catalogs::RemoteOp;
 use super::objects::PackId;
+use super::op::RemoteOp;
 use super::*;
 use crate::claim::{Owner, Which};
 use crate::command::{Op, Outcome, Placed, PlacedClaim};

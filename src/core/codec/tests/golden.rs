@@ -95,7 +95,7 @@ fn current() -> Samples {
         remote::catalog::CatalogPart,
         remote::catalog::CatalogStep,
         remote::catalog::PackState,
-        remote::catalogs::RemoteOp,
+        remote::op::RemoteOp,
         role::decision::Why,
         role::floors::Factor,
         setting::Setting,

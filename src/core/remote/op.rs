@@ -1,0 +1,46 @@
+//! The commands that change the remotes.
+
+use serde::{Deserialize, Serialize};
+
+use super::Remote;
+use super::catalog::CatalogStep;
+use crate::id::Cid;
+
+/// A change of the remotes. Each names a remote by its prefix, so it cannot reach a later one of the same name.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub enum RemoteOp {
+    /// Adds a remote.
+    Add(Remote),
+    /// Replaces a remote's options.
+    Set(Remote),
+    /// Removes a remote from the claims on these roots, and forgets their copies. Refused for an only copy.
+    Detach(String, Vec<Cid>),
+    /// Removes a remote that has no copies.
+    Remove(String),
+    /// Changes a remote's catalog.
+    Step(String, CatalogStep),
+    /// Archives the cluster's claims on a root, and has them name the remote.
+    Archive(String, Cid),
+    /// Archives those of the cluster's claims on these roots that name the remote, unless they were read meanwhile.
+    ArchiveUnread(String, Vec<Cid>),
+    /// Gives the archived claims on a root their replicas back.
+    Restore(Cid),
+}
+
+impl RemoteOp {
+    /// What it does, in a few words.
+    pub fn in_words(&self) -> String {
+        match self {
+            Self::Add(remote) => format!("add the remote {}", remote.prefix),
+            Self::Set(remote) => format!("change the remote {}", remote.prefix),
+            Self::Detach(remote, roots) => format!("{} roots leave {remote}", roots.len()),
+            Self::Remove(remote) => format!("remove the remote {remote}"),
+            Self::Step(remote, step) => format!("{remote}: {}", step.in_words()),
+            Self::Archive(remote, root) => format!("archive {root} on {remote}"),
+            Self::ArchiveUnread(remote, roots) => {
+                format!("archive {} roots on {remote}", roots.len())
+            }
+            Self::Restore(root) => format!("restore {root}"),
+        }
+    }
+}
