@@ -181,7 +181,7 @@ class Operations:
     @forwarded
     def alerts_silence(
         self,
-        kind: Literal["quorum-lost", "pins-unavailable", "quorum-at-risk", "pins-under-replicated", "repair-paused", "member-lost", "disk-filling", "corrupt-blocks", "restart-loop", "clock-skew", "slow-raft-disk", "webhook-failing"],
+        kind: Literal["quorum-lost", "pins-unavailable", "quorum-at-risk", "pins-under-replicated", "repair-paused", "member-lost", "disk-filling", "corrupt-blocks", "restart-loop", "clock-skew", "slow-raft-disk", "webhook-failing", "remote-failing"],
         for_ms: int | None = None,
         *,
         for_: str | float | timedelta | None = None,
@@ -952,6 +952,7 @@ class Operations:
         from_: str,
         to: str,
         *,
+        expected: str | None = None,
         force: bool = False,
         parents: bool = False,
         replace: bool = False,
@@ -963,6 +964,8 @@ class Operations:
 
         :param from_: An absolute path in the namespace, or ``/ipfs/CID/name/…``.
         :param to: The new entry's absolute path. If it ends in ``/``, the source's name is appended.
+        :param expected: Fail with ``E_CONFLICT`` if the destination has another CID than this one. The source must
+            be ``/ipfs/…``.
         :param force: Replace a file at the destination.
         :param parents: Create missing parent directories.
         :param replace: Replace anything at the destination, including a directory, in one step.
@@ -1659,6 +1662,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         origin: int | None = None,
+        remotes: Sequence[Any] | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
@@ -1815,6 +1819,7 @@ class Operations:
         expires_ms: int | None = None,
         kind: Literal["unknown", "file", "directory", "symlink"] = "unknown",
         origin: int | None = None,
+        remotes: Sequence[Any] | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
@@ -2033,6 +2038,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         origin: int | None = None,
+        remotes: Sequence[Any] | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
@@ -2608,6 +2614,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: str = "",
         origin: int | None = None,
+        remotes: Sequence[Any] | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
@@ -2633,8 +2640,8 @@ class Operations:
         :param direct: Keep only the root block. A recursive claim on the same root takes precedence.
         :param kind: The type of a root, as known when it was added.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``replicas``, ``replicas_live``, ``replicas_max``,
-            ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
+            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
         """
 
     @forwarded
@@ -2645,6 +2652,19 @@ class Operations:
 
         :param node: The member; empty means the node that receives the request, except when removing a member.
         :return: A result with ``index``, ``node``.
+        """
+
+    @forwarded
+    def pin_archive(self, cid: str, *, remote: str | None = None, correlation_id: str | None = None) -> Result:
+        """Release a pin's replicas once it has a verified copy on a remote.
+
+        Runs ``pin.archive``. Only for masters and workers.
+
+        :param cid: The root CID of the DAG.
+        :param remote: Default: the pin's remote, the default remote, or the only one.
+        :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
+            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
+            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
         """
 
     @forwarded
@@ -2715,8 +2735,8 @@ class Operations:
         :param replicas_max: Target number of replicas; the cluster's default if omitted.
         :param replicas_min: Minimum number of replicas; the cluster's default if omitted.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``replicas``, ``replicas_live``, ``replicas_max``,
-            ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
+            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
         """
 
     @forwarded
@@ -2785,8 +2805,20 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``replicas``, ``replicas_live``, ``replicas_max``,
-            ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
+            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+        """
+
+    @forwarded
+    def pin_restore(self, cid: str, *, correlation_id: str | None = None) -> Result:
+        """Give an archived pin its replicas back.
+
+        Runs ``pin.restore``. Only for masters and workers.
+
+        :param cid: The root CID of the DAG.
+        :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
+            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
+            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
         """
 
     @forwarded
@@ -2818,8 +2850,8 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``replicas``, ``replicas_live``, ``replicas_max``,
-            ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
+            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
         """
 
     @forwarded
@@ -2860,8 +2892,8 @@ class Operations:
         :param new_name: The name of the claim on ``to``, if it differs.
         :param unpin: Remove the claim on ``from`` once ``to`` has its minimum number of replicas.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``replicas``, ``replicas_live``, ``replicas_max``,
-            ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
+            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
         """
 
     @forwarded
@@ -2883,8 +2915,8 @@ class Operations:
         :param status: Its last seen status; if omitted, the call returns immediately.
         :param within_ms: How long to wait for a change, in milliseconds; at most ``PinWaitRequest::WITHIN_MAX_MS``.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``replicas``, ``replicas_live``, ``replicas_max``,
-            ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
+            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
         """
 
     @forwarded
@@ -2970,6 +3002,165 @@ class Operations:
         :param recursive: Also list the links of linked blocks, depth first.
         :param unique: List each CID once.
         :return: A result with ``items``.
+        """
+
+    @forwarded
+    def remote_add(
+        self,
+        name: str,
+        url: str,
+        *,
+        endpoint: str | None = None,
+        region: str | None = None,
+        default: bool | None = None,
+        grace: str | float | timedelta | None = None,
+        archive_after: str | float | timedelta | None = None,
+        backup_every: str | float | timedelta | None = None,
+        pack_size: int | str | None = None,
+        kind: Literal["s3", "pinning", "storacha"] | None = None,
+        options: Mapping[str, Any] | None = None,
+        service_did: str | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
+        """Add a remote: an S3 bucket, a pinning service or a Storacha space.
+
+        Runs ``remote.add``.
+
+        :param name: Lower-case letters, digits and ``-``.
+        :param url: ``s3://BUCKET[/PATH]``, or the base URL of the service.
+        :param endpoint: URL of the S3 server.
+        :param region: Region of the bucket.
+        :param default: Copy new pins that name no remote to this one.
+        :param grace: How long to keep a pack that no pin uses.
+        :param archive_after: Archive pins unread for this time, or "never".
+        :param backup_every: Time between backups of the state, or "never".
+        :param pack_size: Target size of a pack.
+        :param kind: Default: ``s3``.
+        :param options: What differs from the defaults. Keys: ``archive_after_ms``, ``backup_every_ms``,
+            ``endpoint``, ``grace_ms``, ``is_default``, ``pack_bytes``, ``region``.
+        :param service_did: Storacha: the DID of the service.
+        :return: A result with ``endpoint``, ``kind``, ``name``, ``policy``, ``prefix``, ``region``,
+            ``service_did``, ``url``.
+        """
+
+    @forwarded
+    def remote_backup(self, name: str, *, correlation_id: str | None = None) -> Result:
+        """Store a backup of the cluster state on a remote now.
+
+        Runs ``remote.backup``. Only for masters.
+
+        :param name: The remote's name.
+        :return: A result with ``bytes``, ``index``, ``name``.
+        """
+
+    @forwarded
+    def remote_check(self, name: str, *, correlation_id: str | None = None) -> Result:
+        """Write, read and delete a probe on a remote, from every master.
+
+        Runs ``remote.check``.
+
+        :param name: The remote's name.
+        :return: A result with ``items``, ``ok``.
+        """
+
+    @forwarded
+    def remote_ls(self, *, correlation_id: str | None = None) -> Result:
+        """List the remotes.
+
+        Runs ``remote.ls``.
+
+        :return: A result with ``items``.
+        """
+
+    @forwarded
+    def remote_reconcile(
+        self,
+        name: str,
+        *,
+        action: Literal["report", "adopt", "delete"] = "report",
+        after: str | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
+        """List, adopt or delete the packs that the state does not know (paginated).
+
+        Runs ``remote.reconcile``.
+
+        :param name: The remote's name.
+        :param action: After the last page of ``adopt`` or ``delete``, deletions and backups resume.
+        :param after: The ``next`` of the previous page.
+        :return: A result with ``damaged``, ``next``, ``pinned``, ``unknown``.
+        """
+
+    @forwarded
+    def remote_rm(self, name: str, *, correlation_id: str | None = None) -> Result:
+        """Remove a remote; nothing is deleted there.
+
+        Runs ``remote.rm``.
+
+        :param name: The remote's name.
+        :return: A result with ``endpoint``, ``kind``, ``name``, ``policy``, ``prefix``, ``region``,
+            ``service_did``, ``url``.
+        """
+
+    @forwarded
+    def remote_set(
+        self,
+        name: str,
+        options: Mapping[str, Any],
+        *,
+        endpoint: str | None = None,
+        region: str | None = None,
+        default: bool | None = None,
+        grace: str | float | timedelta | None = None,
+        archive_after: str | float | timedelta | None = None,
+        backup_every: str | float | timedelta | None = None,
+        pack_size: int | str | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
+        """Change a remote's options.
+
+        Runs ``remote.set``.
+
+        :param name: The remote's name.
+        :param options: What changes. Keys: ``archive_after_ms``, ``backup_every_ms``, ``endpoint``, ``grace_ms``,
+            ``is_default``, ``pack_bytes``, ``region``.
+        :param endpoint: URL of the S3 server.
+        :param region: Region of the bucket.
+        :param default: Copy new pins that name no remote to this one.
+        :param grace: How long to keep a pack that no pin uses.
+        :param archive_after: Archive pins unread for this time, or "never".
+        :param backup_every: Time between backups of the state, or "never".
+        :param pack_size: Target size of a pack.
+        :return: A result with ``endpoint``, ``kind``, ``name``, ``policy``, ``prefix``, ``region``,
+            ``service_did``, ``url``.
+        """
+
+    @forwarded
+    def remote_status(self, *, correlation_id: str | None = None) -> Result:
+        """Show what each remote holds, what is pending, and what fails.
+
+        Runs ``remote.status``.
+
+        :return: A result with ``items``.
+        """
+
+    @forwarded
+    def remote_verify(
+        self,
+        name: str,
+        *,
+        after: str | None = None,
+        percent: int | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
+        """Read a remote's packs and verify every block (paginated).
+
+        Runs ``remote.verify``.
+
+        :param name: The remote's name.
+        :param after: The ``next`` of the previous page.
+        :param percent: The probability with which each pack is read, from 1 to 100 percent. Default: 100.
+        :return: A result with ``bytes``, ``damaged``, ``next``, ``packs``, ``packs_left``.
         """
 
     @forwarded
