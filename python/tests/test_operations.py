@@ -151,9 +151,9 @@ def test_a_kit_attaches_by_address_and_token(master: ipfs_kit, address: str, hom
             kit.stop()
         assert kit.health()["ready"]
     assert kit not in _running.kits()
-    with IPFSSimpleAPI(api=address, api_token_file=master.settings.folder / "api.token") as api:
-        with api.open(cid) as file:
-            assert api.cat(cid) == file.read() == b"over TCP"
+    token_file = master.settings.folder / "api.token"
+    with IPFSSimpleAPI(api=address, api_token_file=token_file) as api, api.open(cid) as file:
+        assert api.cat(cid) == file.read() == b"over TCP"
     assert [path.name for path in home.iterdir()] == ["file"], "a local node was created"
 
 
