@@ -24,6 +24,8 @@ pub(super) const EARLY_DELTAS_MAX: usize = 256;
 pub(super) const RETRY_MS: u64 = 200;
 /// When a master that was of no use has another chance.
 pub(super) const FORGIVE_MS: u64 = 10_000;
+/// How long a node that has just caught up may still be connecting to the leader, whose gossip it misses until then.
+pub(super) const CONNECTING_MS: u64 = 1_000;
 /// How long an answer may take, beside the time for which the master may hold the question.
 const ANSWER_WITHIN_MS: u64 = 3_000;
 
@@ -40,9 +42,9 @@ pub(super) struct Follower {
     distrust_until_ms: u64,
     /// Epoch and index of the view that was there before it was begun.
     known: (u64, u64),
-    /// The view was the cluster's at least once since it was begun.
-    has_caught_up: bool,
-    /// A delta has moved the view since it caught up.
+    /// When the view was first the cluster's since it was begun.
+    caught_up_ms: Option<u64>,
+    /// Since it caught up, gossip has moved the view, or had time to.
     has_followed: bool,
     /// How often a question was of no use lately.
     tries: u32,
@@ -117,7 +119,7 @@ impl Follower {
 
     /// The view is begun anew, and is to have at least what it has now.
     pub fn begin(&mut self, view: &View) {
-        self.has_caught_up = false;
+        self.caught_up_ms = None;
         self.has_followed = false;
         if view.epoch() != 0 {
             self.known = (view.epoch(), view.index());
@@ -136,7 +138,8 @@ impl Follower {
     /// Asks a master, if something may be missing and no question is open.
     pub fn follow(&mut self, now_ms: u64, view: &View, out: &mut Vec<Effect>) {
         let lags = self.lags_for(now_ms, GAP_PATIENCE_MS);
-        let trusts_gossip = self.has_caught_up && !lags && now_ms >= self.distrust_until_ms;
+        let trusts_gossip =
+            self.caught_up_ms.is_some() && !lags && now_ms >= self.distrust_until_ms;
         if self.question != Question::None || trusts_gossip {
             return;
         }
@@ -144,7 +147,7 @@ impl Follower {
             self.tries = 0;
         }
         let (from, epoch, scope) = (view.index(), view.epoch(), view.scope());
-        let wait_ms = if lags || !self.has_caught_up { 0 } else { HOLD_MS_MAX };
+        let wait_ms = if lags || self.caught_up_ms.is_none() { 0 } else { HOLD_MS_MAX };
         self.question = Question::Asked { index: from };
         out.push(Effect::Ask {
             tries: self.tries,
@@ -245,8 +248,8 @@ impl Follower {
                 let lagged = self.lags_since_ms.is_some();
                 let moved = self.take_deltas(now_ms, view, deltas, out);
                 let lags = self.compare(now_ms, view, &beacon);
-                self.has_caught_up |= !lags;
-                if moved && self.has_caught_up {
+                self.caught_up_ms = self.caught_up_ms.or((!lags).then_some(now_ms));
+                if moved && self.caught_up_ms.is_some() {
                     self.distrust_until_ms = now_ms + DISTRUST_MS;
                 }
                 let index = view.index();
@@ -298,7 +301,8 @@ impl Follower {
         for delta in deltas {
             moved |= self.take_delta(now_ms, view, delta, out);
         }
-        self.has_followed |= moved && self.has_caught_up;
+        let is_connected = self.caught_up_ms.is_some_and(|at_ms| now_ms >= at_ms + CONNECTING_MS);
+        self.has_followed |= moved && is_connected;
         self.advance_early(now_ms, view, out);
         moved
     }
@@ -383,7 +387,7 @@ impl Follower {
 
     /// What happened before this node had caught up could come by no other way than the feed, and is not counted.
     fn count(&mut self, way: Way, out: &mut Vec<Effect>) {
-        if self.has_caught_up {
+        if self.caught_up_ms.is_some() {
             self.has_followed = true;
             out.push(Effect::Arrived(way));
         }

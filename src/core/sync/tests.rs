@@ -1,7 +1,8 @@
 //! The machine's rules, one after the other, against a log that the fixture writes.
 
 use super::follower::{
-    DISTRUST_MS, EARLY_DELTAS_MAX, FORGIVE_MS, GAP_PATIENCE_MS, LEFT_BEHIND_MS, RETRY_MS,
+    CONNECTING_MS, DISTRUST_MS, EARLY_DELTAS_MAX, FORGIVE_MS, GAP_PATIENCE_MS, LEFT_BEHIND_MS,
+    RETRY_MS,
 };
 use super::*;
 use crate::command::Op;

@@ -227,12 +227,12 @@ fn what_was_gossiped_before_a_newcomer_listened_is_no_repair() {
     let mut node = Node::new(WORKER, View::of(&world.state, Scope::Holder(WORKER)));
     node.at(0, Input::Started);
     node.at(10, feed([], beacon(&world)));
-    let repairs = [20, 30].map(|now_ms| {
+    let repairs = [20, 30, 120, 10 + CONNECTING_MS, 20 + CONNECTING_MS].map(|now_ms| {
         let news = pins(&mut world, 1);
         let effects = node.at(now_ms, feed([&news[0]], beacon(&world)));
         effects.iter().filter(|effect| matches!(effect, Effect::Arrived(Way::Feed))).count()
     });
-    assert_eq!(repairs, [0, 1]);
+    assert_eq!(repairs, [0, 0, 0, 0, 1]);
 }
 
 #[test]
