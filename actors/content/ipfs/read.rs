@@ -129,7 +129,7 @@ pub struct FileReader {
 impl FileReader {
     /// A reader of the bytes `range` of the file `root`. Dropping it ends what is under way.
     pub fn new(root: Cid, range: std::ops::Range<u64>, blocks: Blocks) -> Self {
-        let cursor = FileCursor::with_look_ahead(root, range, LOOK_AHEAD);
+        let cursor = FileCursor::with_look_ahead(root, range, LOOK_AHEAD).in_batches(BATCH);
         let (asked, in_vain) = (BTreeSet::new(), BTreeSet::new());
         Self { cursor, blocks, asked, in_vain, under_way: FuturesUnordered::new() }
     }
@@ -191,6 +191,10 @@ impl FileReader {
         }
         match found {
             Ok(found) => {
+                // A search ends with its first block, for example where only that one is cached.
+                let mut rest = cids;
+                rest.retain(|cid| found.iter().all(|(came, _)| came != cid));
+                self.ask(&rest, None);
                 for (cid, bytes) in found {
                     self.in_vain.remove(&cid);
                     self.cursor.provide(cid, bytes)?;

@@ -98,6 +98,35 @@ fn look_ahead_is_bounded_and_takes_blocks_in_any_order() {
 }
 
 #[test]
+fn look_ahead_advances_in_batches() {
+    let params = ImportParams { chunk_len_bytes: 10, ..ImportParams::default() };
+    let (store, root) = import(params, &counted(230));
+    let requests = |batch| {
+        let mut cursor = FileCursor::with_look_ahead(root, 0..u64::MAX, 8).in_batches(batch);
+        let (mut content, mut sizes) = (Vec::new(), Vec::new());
+        loop {
+            let cids = match cursor.step().unwrap() {
+                Step::Done => break,
+                Step::Need(cids) => cids,
+                Step::Data(piece) => {
+                    content.extend_from_slice(&piece);
+                    cursor.look_ahead()
+                }
+            };
+            sizes.extend((!cids.is_empty()).then_some(cids.len()));
+            for cid in cids {
+                cursor.provide(cid, store.blocks.borrow()[&cid].clone()).unwrap();
+            }
+        }
+        assert_eq!(content, counted(230));
+        sizes
+    };
+    assert_eq!(requests(1).len(), 17);
+    assert_eq!(requests(4), [1, 7, 4, 4, 4, 4]);
+    assert_eq!(requests(100), [1, 7, 8, 8]);
+}
+
+#[test]
 fn blocks_nobody_asked_for_are_refused() {
     let (_, root) = import(ImportParams::default(), b"content");
     let mut cursor = FileCursor::new(root, 0..7);
