@@ -29,6 +29,7 @@ pub(crate) fn task(operations: Arc<Operations>) -> ChildSpec {
             biased;
             () = it.drive_remotes() => {}
             () = it.report_reads_forever() => {}
+            () = it.load_stalled_forever() => {}
         }
     })
 }

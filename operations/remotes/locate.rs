@@ -1,6 +1,7 @@
 //! Finds blocks in the packs, on a master or a standalone node. Each pack's index is read once, when it is first needed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -120,10 +121,18 @@ impl Operations {
 
     /// An error means that the block may be in a pack whose index is not loaded.
     async fn load_for_reader(&self, remote: &Remote, cid: &Cid) -> Result<(), Failure> {
-        let late =
-            |_| RemoteError::new(RemoteFault::Endpoint, "its indexes are still being read").into();
-        let loaded = tokio::time::timeout(LOAD_WITHIN, self.load_indexes(remote, Some(cid))).await;
-        match loaded.map_err(late).flatten() {
+        let late = RemoteError::new(RemoteFault::Endpoint, "its indexes are still being read");
+        let memory = self.remotes.of(remote);
+        if memory.is_stalled.load(Relaxed) {
+            return Err(late.failure(&remote.name));
+        }
+        let loading = tokio::time::timeout(LOAD_WITHIN, self.load_indexes(remote, Some(cid)));
+        let Ok(loaded) = loading.await else {
+            memory.is_stalled.store(true, Relaxed);
+            self.remotes.stalled.notify_one();
+            return Err(late.failure(&remote.name));
+        };
+        match loaded {
             Ok(true) => Ok(()),
             Ok(false) => {
                 let error =
@@ -131,6 +140,31 @@ impl Operations {
                 Err(error.failure(&remote.name))
             }
             Err(stopped) => Err(Stopped::failure(stopped, remote)),
+        }
+    }
+
+    /// Continues loading where a reader has timed out, so that a hanging remote does not delay every search.
+    pub(super) async fn load_stalled_forever(&self) {
+        loop {
+            let mut remotes: Vec<Remote> =
+                self.read_catalogs(|all| all.all().map(|it| it.remote().clone()).collect());
+            remotes.retain(|remote| self.remotes.of(remote).is_stalled.load(Relaxed));
+            if remotes.is_empty() {
+                self.remotes.stalled.notified().await;
+                continue;
+            }
+            join_all(remotes.iter().map(|remote| self.load_stalled(remote))).await;
+        }
+    }
+
+    async fn load_stalled(&self, remote: &Remote) {
+        match self.load_indexes(remote, None).await {
+            Ok(_) => self.remotes.of(remote).is_stalled.store(false, Relaxed),
+            Err(stopped) => {
+                let reason = stopped.failure(remote).message;
+                tracing::warn!(%reason, "the indexes of a remote could not be read");
+                tokio::time::sleep(FAILURE_TTL).await;
+            }
         }
     }
 
@@ -175,6 +209,7 @@ impl Operations {
                 loading.failed = Some((Instant::now(), error.clone()));
             }
             loaded?;
+            memory.is_stalled.store(false, Relaxed);
         }
         Ok(true)
     }

@@ -26,6 +26,8 @@ pub(crate) struct Memory {
     by_prefix: Shared<BTreeMap<String, Arc<RemoteMemory>>>,
     /// Wakes the driver when a remote was added.
     pub(super) added: Notify,
+    /// Wakes the loading of indexes when a reader has timed out.
+    pub(super) stalled: Notify,
     /// Whether a standalone node's pins are as its catalogs last saw them.
     pub(super) knows_own_pins: AtomicBool,
     /// Whether a remote archives unread pins.
@@ -80,6 +82,8 @@ pub(super) struct RemoteMemory {
     /// Where both are needed, the state is locked first.
     pub(super) locator: Shared<Locator>,
     pub(super) loading: Mutex<Loading>,
+    /// A reader has timed out, and no index has arrived since. Other readers then don't wait.
+    pub(super) is_stalled: AtomicBool,
     /// Held from a request about a root until its result is committed.
     pub(super) registering: Mutex<()>,
     pub(super) backing_up: Mutex<()>,

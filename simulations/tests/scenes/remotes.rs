@@ -7,7 +7,8 @@ use ipfs_kit_core::alert::table::AlertTable;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     CidRequest, ClusterConfigSet, ConfigSetRequest, Operation, PinArchive, PinArchiveRequest,
-    PinRestore, PinRm, PinRmRequest, PinStatus, RemoteAdd, RemoteCopyState, RemoteOptions,
+    PinRestore, PinRm, PinRmRequest, PinStatus, RemoteAdd, RemoteCids, RemoteCopyState,
+    RemoteLocate, RemoteOptions,
 };
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::cluster::Cluster;
@@ -167,6 +168,39 @@ fn a_failing_remote_raises_an_alert_and_delays_no_add() {
             remotes::settle(stage).await?;
             until_alert(stage, false).await?;
         }
+        Ok(())
+    });
+}
+
+#[test]
+fn a_hanging_remote_delays_only_the_first_lookup() {
+    play_scene(457, async |stage| {
+        let remote = begin(stage, 0).await?;
+        let cid = add(stage, Content::small(457, 0), 0).await?;
+        remotes::settle(stage).await?;
+        // The next leader has not loaded the indexes.
+        let (old, _) = stage.cluster.borrow().leader().unwrap();
+        let hanging =
+            RemoteFailure { mode: FailureMode::Slow, per_mille: 1_000, latency_ms: 300_000 };
+        remote.set_failures(vec![hanging]);
+        stage.cluster.borrow_mut().crash(old, Outage::Power);
+        let (_, leader) =
+            stage.until("a leader", WITHIN_MS, |it| it.leader().ok_or("none".into())).await?;
+        stage.pass(2_000).await?;
+
+        let locate = || leader.operate::<RemoteLocate>(RemoteCids { cids: vec![cid.clone()] });
+        stage.during(locate()).await?.unwrap_err();
+        for _ in 0..3 {
+            let began_ms = stage.now_ms();
+            stage.during(locate()).await?.unwrap_err();
+            let took_ms = stage.now_ms() - began_ms;
+            assert!(took_ms < 1_000, "the lookup took {took_ms} virtual ms");
+            stage.pass(3_000).await?;
+        }
+
+        remote.set_failures(Vec::new());
+        stage.pass(hanging.latency_ms).await?;
+        assert_eq!(stage.during(locate()).await?.unwrap().blocks[0].len(), 1);
         Ok(())
     });
 }
