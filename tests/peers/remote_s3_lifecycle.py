@@ -1,6 +1,7 @@
 """The case `lifecycle` of remote_s3.sh: content is archived, read, restored, repaired and deleted, and survives the
 loss of every node."""
 
+import json
 import time
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,9 @@ def archive(site: Site, master: Member, cids: list[str]) -> None:
     for cid in cids:
         eventually(f"{cid} has no replicas", lambda cid=cid: master.is_archived(cid))
         assert master.copies(cid) == {REMOTE: "stored"}
+    rows = master.text("index", "export", "pins", "--where", "remotes.state == stored", "--columns", "cid,remotes")
+    listed = {row["cid"]: [copy["remote"] for copy in row["remotes"]] for row in map(json.loads, rows.splitlines())}
+    assert listed == {cid: [REMOTE] for cid in cids}, rows
     site.wait_until_empty()
 
 

@@ -1,14 +1,19 @@
 //! The tables `pins` and `placements`. They have the index's own pins too.
 
 use std::rc::Rc;
+use std::sync::Arc;
 
+use arrow_array::ArrayRef;
 use ipfs_kit_core::access::Visibility;
+use ipfs_kit_core::claim::Claim;
 use ipfs_kit_core::codec::sealed_len;
+use ipfs_kit_core::ops::RemoteCopyInfo;
 use ipfs_kit_core::pin::{Pin, ReplicaState};
 use ipfs_kit_core::query::pin_status;
 use ipfs_kit_core::state::ClusterState;
 
 use super::{Position, Slice, Source};
+use crate::columns::{Rows, joined};
 use crate::record::{TIER, owner_name};
 
 /// The pin at a position, some of whose rows may be left, and those behind it.
@@ -25,6 +30,14 @@ fn pins_from(
     pins.map(|pin| Rc::new(pin.read()))
 }
 
+fn copy_columns(copies: Rows<'_, RemoteCopyInfo>) -> ArrayRef {
+    Arc::new(joined(vec![
+        ("remote", copies.text(|copy| Some(&copy.remote))),
+        ("state", copies.word(|copy| copy.state)),
+        ("stored_at", copies.time(|copy| copy.stored_ms)),
+    ]))
+}
+
 pub(super) fn claims(
     &Source { state, away, visibility, .. }: &Source<'_>,
     after: Option<&Position>,
@@ -37,6 +50,9 @@ pub(super) fn claims(
             },
         )
     });
+    let copies = |(pin, claim, _): &(Rc<Pin>, Claim, _)| {
+        state.remotes().copies_of(&pin.spec.cid, &claim.metadata)
+    };
     Slice::of(
         rows,
         after,
@@ -65,6 +81,7 @@ pub(super) fn claims(
                 ("size_bytes", rows.count(|(pin, ..)| pin.spec.size_bytes)),
                 ("origin", rows.shown(|(pin, ..)| pin.spec.origin)),
                 ("revision", rows.count(|(pin, ..)| Some(pin.revision))),
+                ("remotes", rows.list(copies, copy_columns)),
             ]
         },
     )
