@@ -52,6 +52,10 @@ async fn stage<T>(
     }
 }
 
+pub(crate) fn runs_in_child(step: &Step) -> bool {
+    step.kind.is_child() && !(step.kind == Kind::Analyze && step.args == ["dag"])
+}
+
 fn stopped() -> JobFailure {
     JobFailure::new(
         FailureClass::NodeLost,
@@ -88,9 +92,7 @@ impl Operations {
 
     async fn attempt(&self, job: &Job, step: &Step, ending: &mut Ending) -> Result<(), JobFailure> {
         let spec = &job.work.spec;
-        let output = if step.kind.is_child()
-            && !(step.kind == Kind::Analyze && step.args == ["dag"])
-        {
+        let output = if runs_in_child(step) {
             let fetch = async {
                 let launch = self.launch(&job.work, step).await.map_err(classed)?;
                 Ok((launch, self.fill_folder(job).await?))

@@ -123,6 +123,7 @@ impl Handles<ops::NodeMoving, Caller> for Operations {
                 .state
                 .read(|state| drain::look(state, node, after, LOOK_PINS, &mut moving));
             if after.is_none() {
+                moving.jobs = consensus.state.read(|state| drain::jobs(state, node));
                 return Ok(moving);
             }
             tokio::task::yield_now().await;

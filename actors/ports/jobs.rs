@@ -12,6 +12,7 @@ use ipfs_kit_core::machine::Sandbox;
 use ipfs_kit_core::task::LeaseId;
 use ipfs_kit_core::task::job::{Confinement, JobFailure, JobLimits};
 use ipfs_kit_core::task::messages::Capacity;
+use ipfs_kit_core::task::spec::Kind;
 
 use crate::api::ImportSource;
 use crate::news::News;
@@ -28,6 +29,9 @@ pub trait Jobs: Send + Sync {
 
     /// The clock of leases, in milliseconds: monotonic, and going on while the process or the machine stands still.
     fn now_ms(&self) -> u64;
+
+    /// Checks the arguments of a built-in kind without running it.
+    fn check_args(&self, kind: Kind, args: &[String]) -> Result<(), JobFailure>;
 
     /// An empty folder for one job, which goes with its last handle. Blocks.
     fn folder(&self, lease: LeaseId) -> io::Result<Arc<dyn JobFolder>>;
@@ -57,6 +61,8 @@ pub enum InputPart {
     File(Bytes),
     /// More of the file that was put last.
     More(Bytes),
+    /// The file that was put last may be executed.
+    Executable,
 }
 
 /// What to run.

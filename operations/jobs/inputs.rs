@@ -153,9 +153,9 @@ impl Filling<'_> {
             self.node.on_disk(move || folder.put(&path, part))
         };
         match entry.kind {
-            WalkKind::Directory => put(InputPart::Directory).await,
-            WalkKind::Symlink { target } => put(InputPart::Symlink(target)).await,
-            WalkKind::File { bytes: Some(bytes), .. } => put(InputPart::File(bytes)).await,
+            WalkKind::Directory => return put(InputPart::Directory).await,
+            WalkKind::Symlink { target } => return put(InputPart::Symlink(target)).await,
+            WalkKind::File { bytes: Some(bytes), .. } => put(InputPart::File(bytes)).await?,
             WalkKind::File { bytes: None, .. } => {
                 let file = self.node.open_file(&entry.cid.to_string(), ByteRange::default()).await;
                 let mut parts = file.map_err(classed)?.bytes;
@@ -163,8 +163,11 @@ impl Filling<'_> {
                 while let Some(part) = parts.try_next().await.map_err(classed)? {
                     put(InputPart::More(part)).await?;
                 }
-                Ok(())
             }
         }
+        if entry.attributes.mode.is_some_and(|mode| mode & 0o111 != 0) {
+            put(InputPart::Executable).await?;
+        }
+        Ok(())
     }
 }

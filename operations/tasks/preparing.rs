@@ -18,6 +18,7 @@ use ipfs_kit_core::task::shared_claim_name;
 use ipfs_kit_core::task::spec::{FanOut, TaskSpec};
 
 use crate::content::split_path;
+use crate::jobs::runs_in_child;
 use crate::small_files::OneFile;
 use crate::{Caller, Operations, failure};
 
@@ -55,6 +56,12 @@ impl Handles<ops::TaskRun, Caller> for Operations {
 
 impl Handles<ops::TaskCheck, Caller> for Operations {
     async fn handle(&self, mut spec: TaskSpec, caller: Caller) -> Result<Explanation, Failure> {
+        for step in spec.steps().filter(|step| runs_in_child(step) && step.args_file.is_none()) {
+            self.parts.jobs.check_args(step.kind, &step.args).map_err(|invalid| {
+                failure(Code::Usage, format!("{}: {}", step.kind, invalid.reason))
+                    .hint("correct the arguments; every job would fail with them")
+            })?;
+        }
         let (_, symlinks) = self.prepare(&mut spec).await?;
         let mut explanation = self.ask_for::<ops::TaskForecast>(spec, caller).await?;
         if symlinks > 0 {

@@ -18,6 +18,7 @@ use ipfs_kit_core::invariant::Violation;
 use ipfs_kit_core::machine::Sandbox;
 use ipfs_kit_core::task::job::{Confinement, FailureClass, JobFailure};
 use ipfs_kit_core::task::messages::{Capacity, Resources};
+use ipfs_kit_core::task::spec::Kind;
 use ipfs_kit_core::task::{ItemId, LeaseId};
 
 use crate::trace::Trace;
@@ -88,6 +89,10 @@ impl Jobs for SimJobs {
     fn now_ms(&self) -> u64 {
         self.pauses
             .read(|(missed_ms, since_ms)| since_ms.unwrap_or(self.trace.now_ms()) - missed_ms)
+    }
+
+    fn check_args(&self, _: Kind, _: &[String]) -> Result<(), JobFailure> {
+        Ok(())
     }
 
     fn folder(&self, lease: LeaseId) -> io::Result<Arc<dyn JobFolder>> {

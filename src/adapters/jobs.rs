@@ -12,9 +12,9 @@ use ipfs_kit_config::Settings;
 use ipfs_kit_core::machine::Sandbox;
 use ipfs_kit_core::role::probe::Probe;
 use ipfs_kit_core::task::LeaseId;
-use ipfs_kit_core::task::job::{CHILD_VERB, Confinement};
+use ipfs_kit_core::task::job::{CHILD_VERB, Confinement, JobFailure};
 use ipfs_kit_core::task::messages::{Capacity, Resources, WASM_LABEL};
-use ipfs_kit_core::task::spec::is_name;
+use ipfs_kit_core::task::spec::{Kind, is_name};
 use ipfs_kit_executor::{Pool, lease_clock_ms};
 
 mod folder;
@@ -111,6 +111,10 @@ impl Jobs for ChildJobs {
 
     fn now_ms(&self) -> u64 {
         lease_clock_ms()
+    }
+
+    fn check_args(&self, kind: Kind, args: &[String]) -> Result<(), JobFailure> {
+        ipfs_kit_executor::check_args(kind, args)
     }
 
     fn folder(&self, LeaseId { item, token }: LeaseId) -> io::Result<Arc<dyn JobFolder>> {

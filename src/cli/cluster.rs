@@ -108,8 +108,8 @@ pub async fn members<W: Write>(session: &mut Session<W>, command: MemberCommand)
         MemberCommand::Promote { node } => return moves::change(session, node, Role::Master).await,
         MemberCommand::Demote { node } => return moves::change(session, node, Role::Worker).await,
         MemberCommand::Join { .. } => unreachable!("it ran before a node was looked for"),
-        MemberCommand::Drain { node } => {
-            return moves::drain(session, node.unwrap_or_default()).await;
+        MemberCommand::Drain { node, deadline } => {
+            return moves::drain(session, node.unwrap_or_default(), deadline).await;
         }
         MemberCommand::Cordon { node } => {
             let request = NodeRequest { node: node.unwrap_or_default() };

@@ -1,5 +1,6 @@
 //! `node promote`, `demote` and `drain`: what takes a while is foretold, asked about and shown step by step.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::time::Duration;
 
@@ -23,6 +24,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// How often in a row nothing may have moved, and nothing be movable, before a drain ends unfinished: the planner may be
 /// about to try another member.
 const STUCK_LOOKS: u32 = 15;
+const TASKS_NAMED_MAX: usize = 8;
 
 /// Says, when a command ends before what it shows, that only the command has ended.
 struct Watching {
@@ -141,7 +143,11 @@ fn shown<T>(answer: Result<T, Error>) -> Result<Option<T>, CliError> {
 }
 
 /// Runs `node drain`.
-pub async fn drain<W: Write>(session: &mut Session<W>, node: String) -> VerbResult {
+pub async fn drain<W: Write>(
+    session: &mut Session<W>,
+    node: String,
+    deadline: Option<Duration>,
+) -> VerbResult {
     let found = find(session, node).await?;
     let request = NodeRequest { node: found.peer.clone() };
     if found.role == Role::Master {
@@ -156,8 +162,15 @@ pub async fn drain<W: Write>(session: &mut Session<W>, node: String) -> VerbResu
              node uncordon {node} cancels it"
         )),
     };
-    let moving = until_moved(session, &request).await?;
+    let (moving, is_late) = until_moved(session, &request, deadline).await?;
     watching.done();
+    if is_late {
+        let what = format!("{} is not drained yet: {}", whom(&found), remaining(&moving));
+        let hint = format!(
+            "the drain continues; ipfs-kit node drain {node} waits again, and ipfs-kit task cancel N stops a task"
+        );
+        return Err(CliError::new(Code::Timeout, what).hint(hint).into());
+    }
     if moving.pins > 0 {
         return Err(stuck(&found, &moving).into());
     }
@@ -186,28 +199,46 @@ async fn warn_of_master<W: Write>(session: &Session<W>, found: &NodeInfo) -> Res
     Ok(())
 }
 
-/// Looks until nothing is left, or nothing that could be moved.
+/// Polls until nothing is left, or nothing that could be moved. `true`: the deadline came first.
 async fn until_moved<W: Write>(
     session: &Session<W>,
     request: &NodeRequest,
-) -> Result<Moving, CliError> {
+    deadline: Option<Duration>,
+) -> Result<(Moving, bool), CliError> {
     let (mut progress, mut last, mut stuck_looks) = (session.progress("draining", None), None, 0);
+    let began = tokio::time::Instant::now();
     loop {
-        if let Some(moving) = shown(session.client.run::<NodeMoving>(request).await)? {
-            let now = (moving.pins, moving.stuck_count);
+        let answer = session.client.run::<NodeMoving>(request).await;
+        let is_late = deadline.is_some_and(|deadline| began.elapsed() >= deadline);
+        if let Some(moving) = if is_late { Some(answer?) } else { shown(answer)? } {
+            let now = (moving.pins, moving.stuck_count, moving.jobs.len());
             if last != Some(now) {
-                let left = format!("{} pins left, {}", moving.pins, display_size(moving.bytes));
-                progress.stage(left);
+                progress.stage(remaining(&moving));
                 (last, stuck_looks) = (Some(now), 0);
             }
             stuck_looks += 1;
-            if moving.pins == 0 || (moving.pins == moving.stuck_count && stuck_looks > STUCK_LOOKS)
-            {
-                return Ok(moving);
+            let is_stuck = moving.pins == moving.stuck_count && stuck_looks > STUCK_LOOKS;
+            let is_over = moving.jobs.is_empty() && (moving.pins == 0 || is_stuck);
+            if is_over || is_late {
+                return Ok((moving, !is_over));
             }
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
+}
+
+/// `3 pins left, 1 MiB; 2 jobs of task 7`.
+fn remaining(moving: &Moving) -> String {
+    let mut by_task = BTreeMap::<_, usize>::new();
+    moving.jobs.iter().for_each(|job| *by_task.entry(job.task).or_default() += 1);
+    let mut text = format!("{} pins left, {}", moving.pins, display_size(moving.bytes));
+    for (task, count) in by_task.iter().take(TASKS_NAMED_MAX) {
+        text += &format!("; {count} {} of task {task}", if *count == 1 { "job" } else { "jobs" });
+    }
+    if by_task.len() > TASKS_NAMED_MAX {
+        text += &format!("; {} jobs in all", moving.jobs.len());
+    }
+    text
 }
 
 fn stuck(found: &NodeInfo, moving: &Moving) -> CliError {

@@ -17,7 +17,7 @@ use ipfs_kit_core::remote::marks;
 
 use super::args::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinUpdateArgs, WaitFor};
 use super::error::{CliError, Done, VerbResult, ended};
-use super::output::Column;
+use super::output::{Column, Format};
 use super::remote::watch::Watch;
 use super::session::{Session, to_value};
 use columns::{FIELDS, LIST};
@@ -231,26 +231,40 @@ async fn known_pin(client: &Client, cid: &Cid) -> Result<PinInfo, CliError> {
 async fn ls<W: Write>(session: &mut Session<W>, args: PinLsArgs) -> VerbResult {
     let status = args.status.map(Into::into);
     let mut left = args.limit.map_or(usize::MAX, |limit| limit.try_into().unwrap_or(usize::MAX));
+    let shows_system = args.all || args.name.is_some() || session.out.format() != Format::Table;
     let limit = Some(PAGE_PINS.min(left));
     let mut request = PinLsRequest { after: args.after, limit, name: args.name, status };
     // The first page comes before the first byte, so that a failure leaves no half table.
     let said = session.client.run::<PinLs>(&request).await;
     let known = known_pins(&session.client, &request);
     let (mut page, undecided) = session.or_last_known(said, known).await?;
-    let mut rows = session.out.rows(LIST);
+    let (mut rows, mut omitted) = (session.out.rows(LIST), 0);
     loop {
-        for pin in &page.items {
-            rows.push(&to_value(pin)?)?;
+        let is_shown = |pin: &&PinInfo| {
+            let is_shown = shows_system || !pin.is_system();
+            omitted += usize::from(!is_shown);
+            is_shown
+        };
+        for pin in page.items.iter().filter(is_shown).take(left) {
+            let mut row = to_value(pin)?;
+            if pin.is_system() {
+                row["system"] = true.into();
+            }
+            rows.push(&row)?;
+            left -= 1;
         }
-        left = left.saturating_sub(page.items.len());
         let Some(next) = page.next.filter(|_| left > 0) else { break };
-        (request.after, request.limit) = (Some(next), Some(PAGE_PINS.min(left)));
+        let limit = PAGE_PINS.min(left.saturating_add(omitted));
+        (request.after, request.limit) = (Some(next), Some(limit));
         page = match undecided {
             Some(_) => known_pins(&session.client, &request).await?,
             None => session.client.run::<PinLs>(&request).await?,
         };
     }
     rows.finish()?;
+    if omitted > 0 {
+        session.say(&format!("pins of tasks that are not shown: {omitted}; --all includes them"));
+    }
     ended(undecided)
 }
 

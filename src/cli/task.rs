@@ -1,6 +1,7 @@
 //! `task …`.
 
 use std::io::Write;
+use std::time::Duration;
 
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
@@ -20,6 +21,8 @@ use super::session::{Session, to_value};
 
 pub mod spec;
 pub mod watch;
+
+const EXPLAIN_WITHIN: Duration = Duration::from_secs(5);
 
 const ID: Column = Column::text("TASK", "/id");
 const NAME: Column = Column::text("NAME", "/name");
@@ -135,6 +138,7 @@ async fn submit<W: Write>(session: &mut Session<W>, args: TaskRunArgs) -> VerbRe
     if submitted.skipped_symlinks > 0 {
         session.say(&format!("skipped symbolic links: {}", submitted.skipped_symlinks));
     }
+    warn_without_worker(session, submitted.id).await;
     if is_watched {
         session.say(&format!(
             "task {} was submitted, and continues if you stop watching",
@@ -144,6 +148,23 @@ async fn submit<W: Write>(session: &mut Session<W>, args: TaskRunArgs) -> VerbRe
     }
     session.print(&submitted, &[ID], "/id")?;
     Ok(Done::Fully)
+}
+
+/// The task is committed, so a failure to explain it must not fail the command.
+async fn warn_without_worker<W: Write>(session: &Session<W>, id: TaskId) {
+    let request = TaskRequest { id };
+    let asking = tokio::time::timeout(EXPLAIN_WITHIN, session.client.run::<TaskExplain>(&request));
+    let Ok(Ok(Explanation { reasons, workers, .. })) = asking.await else {
+        return session.detail("it is not known whether a worker can run the task");
+    };
+    if reasons.iter().any(|reason| reason == Explanation::NO_WORKER) {
+        let example =
+            workers.iter().find_map(|it| Some(format!(" ({} {})", it.node, it.obstacle.as_ref()?)));
+        session.say(&format!(
+            "warning: no worker can run task {id} now{}; it stays queued, and ipfs-kit task explain {id} shows why",
+            example.unwrap_or_default()
+        ));
+    }
 }
 
 async fn watched<W: Write>(session: &mut Session<W>, id: TaskId) -> VerbResult {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use crate::constraint::Constraint;
 use crate::id::NodeId;
 use crate::member::{Liveness, Member};
-use crate::ops::{Moving, StuckPin};
+use crate::ops::{AssignedJob, Moving, StuckPin};
 use crate::pin::{Pin, ReplicaState};
 use crate::placement::{Fleet, Rejection, Wish};
 use crate::state::{ClusterState, Slot};
@@ -43,6 +43,12 @@ pub fn look(
         }
     }
     last.filter(|_| seen == count)
+}
+
+/// The jobs that stopping a member now would interrupt.
+pub fn jobs(state: &ClusterState, node: NodeId) -> Vec<AssignedJob> {
+    let items = state.tasks().leases_of(node).map(|(lease, ..)| lease.item);
+    items.map(|item| AssignedJob { task: item.task, item: item.number }).collect()
 }
 
 /// Why a member's copy of a pin can't go; `None` if it will.

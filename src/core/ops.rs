@@ -101,7 +101,7 @@ pub use members::{
     Joined, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, TokenCreateRequest, TokenCreated,
     TokenInfo, TokenList, TokenRequest,
 };
-pub use moves::{Masters, Moving, RoleForecast, RoleStep, StuckPin};
+pub use moves::{AssignedJob, Masters, Moving, RoleForecast, RoleStep, StuckPin};
 pub use names::{
     NameImportRequest, NameInfo, NamePage, NamePublishRequest, NamePublished, NameRequest,
     NameResolveRequest, NameResolved, RecordUsed,

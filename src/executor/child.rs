@@ -1,21 +1,19 @@
-//! The node's hold on a child and on the process group that it leads.
+//! The node's hold on a child and on the session that it leads.
 
 use std::io::{self, PipeReader, Read, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{self, Command, ExitStatus};
 use std::time::Duration;
 
-use rustix::io::Errno;
-use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
+use rustix::io::retry_on_intr;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 
-use crate::group;
+use crate::session;
 
-/// How long a child may take to accept a job, and a killed process to go.
+/// How long a child may take to accept a job.
 const PATIENCE: Duration = Duration::from_secs(30);
-const RECHECK: Duration = Duration::from_millis(1);
 
 #[derive(Debug)]
 pub(crate) struct Child {
@@ -37,7 +35,6 @@ impl Child {
         let process = Command::new(program)
             .args(args)
             .env_clear()
-            .process_group(0)
             .stdin(OwnedFd::from(other_end))
             .stdout(writer.try_clone()?)
             .stderr(writer)
@@ -59,39 +56,28 @@ impl Child {
         Ok(answer)
     }
 
-    pub(crate) fn group(&self) -> Pid {
+    /// The session that the child creates before it reads its job.
+    pub(crate) fn session(&self) -> Pid {
         Pid::from_child(&self.process)
     }
 
-    pub(crate) fn signal(&self, signal: Signal) -> io::Result<()> {
-        if !self.is_reaped {
-            kill_process_group(self.group(), signal)?;
-        }
-        Ok(())
-    }
-
-    /// Kills the group, and returns when none of it runs any more.
-    #[expect(clippy::disallowed_methods, reason = "only a parent is told of a process's end")]
+    /// Kills the session, and returns when none of it runs any more.
     pub(crate) fn end(&mut self) -> io::Result<ExitStatus> {
-        self.signal(Signal::KILL)?;
+        self.process.kill()?;
+        session::unless_gone(kill_process_group(self.session(), Signal::KILL))?;
+        // It is reaped last, so that no other session can get its number meanwhile.
+        let unreaped = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        retry_on_intr(|| waitid(WaitId::Pid(self.session()), unreaped))?;
+        let killed = session::kill(self.session());
         self.is_reaped = true;
-        let status = self.process.wait()?;
-        for _ in 0..PATIENCE.as_millis() / RECHECK.as_millis() {
-            if test_kill_process_group(self.group()) == Err(Errno::SRCH)
-                || !group::members(self.group().as_raw_pid())?.any(|process| process.is_alive())
-            {
-                return Ok(status);
-            }
-            std::thread::sleep(RECHECK);
-        }
-        Err(io::Error::other("a killed process is stuck in the kernel"))
+        killed.and(self.process.wait())
     }
 }
 
 impl Drop for Child {
     fn drop(&mut self) {
         if !self.is_reaped {
-            // Should this fail, the child still ends its group when the socket closes.
+            // Should this fail, the child still ends its session when the socket closes.
             drop(self.end());
         }
     }

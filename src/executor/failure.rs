@@ -23,8 +23,6 @@ pub enum Limit {
     Cpu,
     /// [`JobLimits::disk_bytes`].
     Disk,
-    /// [`JobLimits::log_bytes`].
-    Log,
     /// [`JobLimits::processes`].
     Processes,
     /// [`JobLimits::fuel`].
@@ -39,7 +37,6 @@ impl Limit {
             Self::Wall => (limits.wall_ms, "ms", "wall_ms"),
             Self::Cpu => (limits.cpu_ms.unwrap_or_default(), "ms of CPU time", "cpu_ms"),
             Self::Disk => (limits.disk_bytes, "bytes of disk", "disk_bytes"),
-            Self::Log => (limits.log_bytes, "bytes of log", "log_bytes"),
             Self::Processes => (limits.processes.into(), "processes", "processes"),
             Self::Fuel => (limits.fuel.unwrap_or_default(), "units of fuel", "fuel"),
         };

@@ -13,6 +13,8 @@ use crate::walk::Walk;
 
 /// Empty files take no bytes, but they take inodes, and memory of whoever adds the output.
 const ENTRIES_MAX: usize = 100_000;
+/// File systems refuse writes somewhat before their last block is used.
+const FREE_BYTES_MIN: u64 = 1 << 20;
 
 pub(crate) fn prepare(job: &Job) -> Result<(), JobFailure> {
     job.folder.join(INPUTS).metadata().or_worker("find the job's inputs")?;
@@ -50,6 +52,14 @@ pub(crate) fn check_size(job: &Job, deleted_bytes: u64) -> Result<(), JobFailure
         }
     }
     Ok(())
+}
+
+/// Whether the job's file system has run out of blocks or inodes. A total of 0 means that it does not count them.
+pub(crate) fn is_disk_full(job: &Job) -> bool {
+    rustix::fs::statvfs(&job.folder).is_ok_and(|disk| {
+        (disk.f_blocks > 0 && disk.f_bavail.saturating_mul(disk.f_frsize) < FREE_BYTES_MIN)
+            || (disk.f_files > 0 && disk.f_favail == 0)
+    })
 }
 
 /// Lets the node read and remove all that the job has left. No process of the job may be alive: it could swap a file

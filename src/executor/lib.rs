@@ -1,14 +1,14 @@
 //! The executor: runs one job in a child process, confined and within limits.
 //!
 //! ```text
-//!  node                                    a process group of its own
+//!  node                                    a session of its own
 //!  Pool::run --- the job, on a socket -->  serve: confines itself, then works,
 //!    watches <-- the outcome ------------         or starts a program and waits for it
 //!    log     <-- stdout and stderr ------
 //! ```
 //!
 //! The node watches the limits, since a job can't be trusted to. The child watches the socket: when that closes, the
-//! node is gone, and the child kills its group. Confinement can't be undone, so a child serves one job.
+//! node is gone, and the child kills its session. Confinement can't be undone, so a child serves one job.
 //!
 //! `docs/executors.md` says what is promised, and what is not.
 
@@ -16,18 +16,19 @@ mod child;
 mod confine;
 mod failure;
 mod folder;
-mod group;
 mod job;
 mod kinds;
 mod lease;
 mod meter;
 mod pool;
 mod serve;
+mod session;
 mod walk;
 mod watch;
 
 pub use failure::{Limit, check_exit_code};
 pub use job::{INPUTS, Job, OUTPUT, Program, SCRATCH};
+pub use kinds::check_args;
 pub use lease::lease_clock_ms;
 pub use pool::Pool;
 pub use serve::{serve, serve_engine};

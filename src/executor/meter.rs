@@ -3,11 +3,12 @@
 use std::time::{Duration, Instant};
 
 use ipfs_kit_core::task::job::JobFailure;
+use rustix::process::Pid;
 
 use crate::failure::{Blame, Limit};
 use crate::folder;
-use crate::group::{self, Process};
 use crate::job::{Job, Program};
+use crate::session::{self, Process};
 
 /// The time between two looks at a job.
 pub(crate) const TICK: Duration = Duration::from_millis(10);
@@ -17,22 +18,36 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 pub(crate) struct Meter<'a> {
     job: &'a Job,
-    group: i32,
+    session: Pid,
     start: Instant,
     next_look: Duration,
     next_walk: Duration,
     was_over: bool,
+    was_disk_full: bool,
 }
 
 impl<'a> Meter<'a> {
     #[expect(clippy::disallowed_methods, reason = "times real processes, which are not simulated")]
-    pub(crate) fn start(job: &'a Job, group: i32) -> Self {
+    pub(crate) fn start(job: &'a Job, session: Pid) -> Self {
         let start = Instant::now();
-        Self { job, group, start, next_look: TICK, next_walk: TICK, was_over: false }
+        Self {
+            job,
+            session,
+            start,
+            next_look: TICK,
+            next_walk: TICK,
+            was_over: false,
+            was_disk_full: false,
+        }
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
         self.start.elapsed()
+    }
+
+    /// Whether the disk is full, or was at an earlier poll: a program may delete its files before it exits.
+    pub(crate) fn saw_full_disk(&self) -> bool {
+        self.was_disk_full || folder::is_disk_full(self.job)
     }
 
     /// Costs nothing between two ticks, however often it is called.
@@ -43,11 +58,12 @@ impl<'a> Meter<'a> {
         if self.elapsed() < self.next_look {
             return Ok(());
         }
+        self.was_disk_full = self.saw_full_disk();
         let processes = self.count()?;
         self.check_usage(&processes)?;
         let before = self.elapsed();
         if before >= self.next_walk {
-            folder::check_size(self.job, group::deleted_bytes(&processes))?;
+            folder::check_size(self.job, session::deleted_bytes(&processes))?;
             let after = self.elapsed();
             self.next_walk = after + PAUSE_MAX.min((after - before) * PAUSE_PER_WALK);
         }
@@ -59,7 +75,7 @@ impl<'a> Meter<'a> {
         // The child that only waits for a program is ours, not the job's.
         let ours = usize::from(matches!(self.job.program, Program::Exec { .. }));
         let allowed = self.job.limits.processes as usize + ours;
-        let members = group::members(self.group).or_worker("list the job's processes")?;
+        let members = session::members(self.session).or_worker("list the job's processes")?;
         let processes: Vec<_> = members.take(allowed + 1).collect();
         if processes.len() > allowed {
             return Err(Limit::Processes.exceeded(&self.job.limits));

@@ -1,6 +1,7 @@
 //! The child's side: takes one job, confines itself, does the job and reports.
 
 use std::io::{self, Write};
+use std::net::Shutdown;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
@@ -10,17 +11,17 @@ use std::sync::Arc;
 use std::thread;
 
 use ipfs_kit_core::task::job::{Confinement, JobFailure};
-use rustix::io::retry_on_intr;
+use rustix::io::{Errno, retry_on_intr};
 use rustix::process::{
     Pid, Signal, WaitOptions, getpid, kill_process_group, set_child_subreaper,
-    set_parent_process_death_signal, wait,
+    set_parent_process_death_signal, setsid, wait,
 };
 
 use crate::confine::{calls, files, resources};
 use crate::failure::{Blame, check_status, in_one_line, transient};
 use crate::job::{Job, Outcome, PROBE, Program, SCRATCH};
 use crate::kinds::{analyze, transform};
-use crate::lease;
+use crate::{lease, session};
 
 const PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
@@ -59,6 +60,7 @@ fn answer<T>(
     work: impl FnOnce(&Job, T) -> Result<(), JobFailure>,
 ) -> io::Result<()> {
     let mut control = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    setsid()?;
     // What is the same for all jobs is done before one waits for it.
     let seccomp = resources::give_up_privileges().and_then(|()| calls::restrict());
     let mut line = String::new();
@@ -78,9 +80,13 @@ fn answer<T>(
         Ok(Confinement { landlock, seccomp })
     });
     let sent = control.write_all(&serde_json::to_vec(&outcome.map_err(in_one_line))?);
-    if matches!(job.program, Program::Exec { .. }) {
-        // The node would kill what the program has left behind, but it may die first.
-        kill_process_group(getpid(), Signal::KILL)?;
+    // The node would kill what the program has left behind, but it may die first.
+    if !matches!(wait(WaitOptions::NOHANG), Err(Errno::CHILD)) {
+        // Ends the lease. Only the thread that watches it can find the processes.
+        control.shutdown(Shutdown::Read)?;
+        loop {
+            thread::park();
+        }
     }
     sent
 }
@@ -89,14 +95,21 @@ fn answer<T>(
 fn enter(job: &Job) -> Result<bool, JobFailure> {
     std::env::set_current_dir(&job.folder).or_worker("enter the job's directory")?;
     resources::limit_forks(&job.limits).or_worker("limit the job's processes")?;
-    let landlock = files::restrict(job)?;
-    thread::Builder::new().spawn(die_with_lease).or_worker("start a thread")?;
+    let watch_lease = || thread::Builder::new().spawn(die_with_lease).or_worker("start a thread");
+    // The thread needs `/proc` to find a program's processes. Other kinds run in this process, so all of it is confined.
+    let landlock = if matches!(job.program, Program::Exec { .. }) {
+        watch_lease().and_then(|_| files::restrict(job))?
+    } else {
+        files::restrict(job).and_then(|landlock| watch_lease().map(|_| landlock))?
+    };
     resources::limit(&job.limits).or_worker("set the job's limits")?;
     Ok(landlock)
 }
 
 fn die_with_lease() {
     lease::outlast();
+    // It fails where `/proc` is hidden, and there the job has only this process.
+    drop(session::kill(getpid()));
     if kill_process_group(getpid(), Signal::KILL).is_err() {
         process::abort();
     }
@@ -106,7 +119,7 @@ fn exec(path: &Path, job: &Job) -> Result<(), JobFailure> {
     // This process has to outlive the program's grace. Unlike an ignored signal, a handled one is not inherited.
     signal_hook::flag::register(Signal::TERM.as_raw(), Arc::default())
         .or_worker("handle signals")?;
-    // Orphans are reaped here, so that their processor time stays in the group.
+    // Orphans are reaped here, so that their processor time stays in the session.
     set_child_subreaper(Some(getpid())).or_worker("adopt the job's processes")?;
     let scratch = job.folder.join(SCRATCH);
     let program = Command::new(path)

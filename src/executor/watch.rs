@@ -5,20 +5,21 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use ipfs_kit_core::limits::TASK_LOG_BYTES_MAX;
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::process::Signal;
 
 use crate::child::Child;
-use crate::failure::{Blame, Limit, of_signal, transient};
-use crate::folder;
+use crate::failure::{Blame, of_signal, transient};
 use crate::job::{Job, Outcome};
 use crate::lease::{GRACE, lease_clock_ms};
 use crate::meter::{Meter, TICK};
+use crate::{folder, session};
 
 const READ_BYTES: usize = 16 << 10;
 const REPORT_BYTES_MAX: u64 = 4 << 10;
+const TRUNCATED: &[u8] = b"\n[the log is truncated; raise the limit log_bytes]\n";
 
 pub(crate) fn cancelled() -> JobFailure {
     JobFailure::new(FailureClass::NodeLost, "the job was cancelled on its worker")
@@ -29,7 +30,8 @@ pub(crate) struct Watch<'a> {
     child: Child,
     meter: Meter<'a>,
     log: &'a mut dyn FnMut(&[u8]),
-    log_bytes_left: u64,
+    /// `None` once the log is truncated.
+    log_bytes_left: Option<u64>,
     is_log_open: bool,
     report: Vec<u8>,
     cancelled_at: Option<Duration>,
@@ -39,10 +41,12 @@ impl<'a> Watch<'a> {
     pub(crate) fn new(job: &'a Job, child: Child, log: &'a mut dyn FnMut(&[u8])) -> Self {
         Self {
             job,
-            meter: Meter::start(job, child.group().as_raw_pid()),
+            meter: Meter::start(job, child.session()),
             child,
             log,
-            log_bytes_left: job.limits.log_bytes,
+            log_bytes_left: Some(
+                job.limits.log_bytes.min(TASK_LOG_BYTES_MAX - TRUNCATED.len() as u64),
+            ),
             is_log_open: true,
             report: Vec::new(),
             cancelled_at: None,
@@ -60,6 +64,12 @@ impl<'a> Watch<'a> {
         followed.and(drained).and(reclaimed)?;
         // Before the outcome: a program whose write was refused at the limit just says that it failed.
         folder::check_size(self.job, 0)?;
+        // Also after a success: a program may ignore a failed write, and leave an incomplete result.
+        if self.meter.saw_full_disk() {
+            return Err(transient(
+                "the worker's disk was full while the job ran; free some space there",
+            ));
+        }
         let confinement = self.outcome(status)?;
         folder::check_output(self.job)?;
         Ok(confinement)
@@ -83,7 +93,7 @@ impl<'a> Watch<'a> {
                 Some(at) if self.meter.elapsed() > at + GRACE => return Ok(()),
                 None if is_over => {
                     self.cancelled_at = Some(self.meter.elapsed());
-                    self.child.signal(Signal::TERM).or_worker("signal the job")?;
+                    session::terminate(self.child.session()).or_worker("signal the job")?;
                 }
                 // A child that takes no line now has ended, or is told at the next turn.
                 None if until_ms != told_ms && self.renew(until_ms) => told_ms = until_ms,
@@ -115,19 +125,20 @@ impl<'a> Watch<'a> {
             read => read.or_worker("read the job's log")? as u64,
         };
         self.is_log_open = read > 0;
-        let allowed = read.min(self.log_bytes_left);
-        self.log_bytes_left -= allowed;
+        let Some(left) = self.log_bytes_left else { return Ok(self.is_log_open) };
+        let allowed = read.min(left);
+        self.log_bytes_left = left.checked_sub(read);
         if allowed > 0 {
             (self.log)(&buffer[..allowed as usize]);
         }
         if allowed < read {
-            return Err(Limit::Log.exceeded(&self.job.limits));
+            (self.log)(TRUNCATED);
         }
         Ok(self.is_log_open)
     }
 
     fn drain_log(&mut self) -> Result<(), JobFailure> {
-        while self.pass_log()? {}
+        while self.log_bytes_left.is_some() && self.pass_log()? {}
         Ok(())
     }
 

@@ -1,5 +1,7 @@
 //! Tasks on the smallest clusters, with real child processes.
 
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 
 use serde_json::Value;
@@ -120,7 +122,6 @@ async fn bad_tasks_fail_by_their_class_and_the_worker_goes_on() {
         (script("--time", "200ms", "while :; do :; done"), "(resource)"),
         (script("--memory", "32MiB", "head -c 200M /dev/zero | tail | sleep 600"), "(resource)"),
         (script("--disk", "1MiB", "yes > output/flood"), "(resource)"),
-        (script("--name", "log", "yes"), "(resource)"),
         (script("--name", "forks", "for i in $(seq 200); do sleep 600 & done; wait"), "(resource)"),
     ];
     for (args, class) in &bad {
@@ -130,7 +131,6 @@ async fn bad_tasks_fail_by_their_class_and_the_worker_goes_on() {
             &[class],
         );
     }
-    assert_eq!(master.says(&["task", "logs", "9"]).await.len(), 1 << 20);
     assert_eq!(
         master.json(&["task", "ls", "--state", "failed"]).await.as_array().unwrap().len(),
         bad.len()
@@ -173,5 +173,98 @@ async fn a_killed_workers_jobs_run_again_unless_they_may_run_only_once() {
     let worker = Node::up(&worker.folder_after_kill().await, SETTINGS).await;
     master.until(&["task", "items", &again], |items| items[0]["attempts"] == 2).await;
     master.run(&["-q", "task", "result", &once]).await.refused(1, "E_TASK", &["(node lost)"]);
+    worker.stop().await;
+}
+
+#[tokio::test]
+async fn an_input_keeps_its_execute_permission_and_may_print_too_much() {
+    let place = Place::new();
+    let (master, _worker, _) = cluster(&place).await;
+    let script = "#!/bin/sh\nyes | head -c 2M\ntest -x inputs/00/a.csv || echo ran >output/a\n";
+    std::fs::set_permissions(place.file("data/run", script), Permissions::from_mode(0o755))
+        .unwrap();
+    let root =
+        master.says(&["-q", "add", "--preserve-mode", place.path("data").to_str().unwrap()]).await;
+    let task = run(&master, &["-i", root.trim(), "exec", "sh", "--", "-c", "inputs/00/run"]).await;
+    assert_eq!(output(&master, &task, "a").await, "ran\n");
+    assert!(
+        master.says(&["task", "logs", "1"]).await[1 << 20..].starts_with("\n[the log is truncated")
+    );
+}
+
+#[tokio::test]
+async fn a_dry_run_refuses_invalid_arguments() {
+    let place = Place::new();
+    let (master, _worker, root) = cluster(&place).await;
+    let dry = ["task", "run", "--dry-run", "--each", &root];
+    for (args, reason) in [
+        (&["transform", "fliter", "field=age"][..], "unknown verb"),
+        (&["transform", "compress", "level=12"], "0 to 9"),
+        (&["analyze", "colour=red"], "unknown argument"),
+        (&["analyze", "--reduce", "transform convert"], "needs a format"),
+    ] {
+        master.run(&[&dry[..], args].concat()).await.refused(2, "E_USAGE", &[reason]);
+    }
+    master.says(&[&dry[..], &["analyze", "dag"]].concat()).await;
+}
+
+#[tokio::test]
+async fn a_task_that_no_worker_can_run_is_queued_with_a_warning() {
+    let place = Place::new();
+    let (master, _worker, _) = cluster(&place).await;
+    let queued = master.run(&["task", "run", "exec", "ls"]).await;
+    assert!(queued.status.success());
+    assert!(queued.stderr.contains("does not allow the program ls"), "{}", queued.stderr);
+    assert_eq!(master.run(&["task", "run", "exec", "sh"]).await.stderr, "");
+}
+
+#[tokio::test]
+async fn the_table_of_pins_omits_those_that_only_tasks_keep() {
+    let place = Place::new();
+    let (master, _worker, root) = cluster(&place).await;
+    run(&master, &["analyze", "--each", &root]).await;
+    let kept = master.json(&["task", "items", "1"]).await[0]["result"].take();
+    master
+        .says(&["pin", "add", kept.as_str().unwrap(), "--name", "task force", "--expire", "1h"])
+        .await;
+    let table = master.run(&["pin", "ls"]).await;
+    assert_eq!(table.stdout.lines().count(), 1 + 2, "{}", table.stdout);
+    assert!(table.stderr.contains("not shown: 3"), "{}", table.stderr);
+    for (flags, rows) in
+        [(&["--all"][..], 5), (&["--limit", "2"], 2), (&["--name", "task list"], 1)]
+    {
+        let table = master.says(&[&["pin", "ls"], flags].concat()).await;
+        assert_eq!(table.lines().count(), 1 + rows, "{flags:?}: {table}");
+    }
+    let all = master.json(&["pin", "ls"]).await;
+    assert_eq!(all.as_array().unwrap().iter().filter(|pin| pin["system"] == true).count(), 3);
+}
+
+#[tokio::test]
+async fn a_drain_waits_for_jobs_until_its_deadline() {
+    let place = Place::new();
+    let (master, worker, _) = cluster(&place).await;
+    // It takes the replicas, but allows no shell.
+    let _spare = place.worker("spare", &master).await;
+    let go = place.path("go");
+    let script = format!("until test -e {}; do sleep 0.1; done; sleep 2", go.display());
+    let id = submit(&master, &["--at-most-once", "exec", "sh", "--", "-c", &script]).await;
+    master.until(&["task", "show", &id], |task| task["state"] == "running").await;
+    let late = master.run(&["-q", "node", "drain", "n2", "--deadline", "1s"]).await;
+    place.file("go", "");
+    master.says(&["node", "drain", "n2"]).await;
+    worker.stop().await;
+    assert_eq!(master.json(&["task", "show", &id]).await["state"], "succeeded");
+    late.refused(62, "E_TIMEOUT", &["1 job of task 1"]);
+}
+
+#[tokio::test]
+async fn stopping_a_worker_uses_up_no_retry() {
+    let place = Place::new();
+    let (master, worker, _) = cluster(&place).await;
+    let id = submit(&master, &["--retries", "0", "exec", "sh", "--", "-c", "exec sleep 600"]).await;
+    master.until(&["task", "show", &id], |task| task["state"] == "running").await;
+    let worker = Node::up(&worker.stopped().await, SETTINGS).await;
+    master.until(&["task", "items", &id], |items| items[0]["attempts"] == 2).await;
     worker.stop().await;
 }

@@ -150,14 +150,13 @@ fn a_memory_bomb_is_ended() {
 
 #[test]
 fn floods_of_disk_and_log_are_ended() {
-    for (fd, limit) in
-        [("call $create_a (i32.const 4)", "disk_bytes"), ("i32.const 1", "log_bytes")]
-    {
+    let flood = |fd: &str| {
         let flood = "(loop (call $write (local.get 0) (i32.const 100)) (br 0))";
         Case::new(&format!("(local.set 0 ({fd})) {flood}"))
             .limit(|limits| (limits.disk_bytes, limits.log_bytes) = (1000, 1000))
-            .fails(Resource, limit);
-    }
+    };
+    flood("call $create_a (i32.const 4)").fails(Resource, "disk_bytes");
+    flood("i32.const 1").limit(|limits| limits.wall_ms = 1000).fails(Resource, "wall_ms");
 }
 
 #[test]

@@ -90,6 +90,7 @@ pub(super) fn put(mut at: PathBuf, path: &[Vec<u8>], part: InputPart) -> io::Res
         InputPart::Symlink(target) => symlink(OsStr::from_bytes(&target), at),
         InputPart::File(bytes) => File::create_new(at)?.write_all(&bytes),
         InputPart::More(bytes) => File::options().append(true).open(at)?.write_all(&bytes),
+        InputPart::Executable => fs::set_permissions(at, fs::Permissions::from_mode(0o700)),
     }
 }
 

@@ -61,12 +61,16 @@ pub enum MemberCommand {
     },
     /// Cordon a member and move its pins to other members [default: this node]
     ///
-    /// Returns when the member holds no pins. If some pins cannot be moved, lists them with the reason and fails.
-    /// They stay on the member until they can be moved. The member stays in the cluster, cordoned, until `node uncordon`.
+    /// Returns when the member holds no pins and runs no jobs. If some pins cannot be moved, lists them with the reason
+    /// and fails. They stay on the member until they can be moved.
+    /// The member stays in the cluster, cordoned, until `node uncordon`.
     Drain {
         /// Number (n3), peer ID or name of the member; for one named n3, write name:n3
         #[arg(value_parser = NonEmptyStringValueParser::new())]
         node: Option<String>,
+        /// Stop waiting after this time, and fail with what is left; the drain and the jobs continue
+        #[arg(long, value_name = "DURATION", value_parser = duration)]
+        deadline: Option<Duration>,
     },
     /// Return a cordoned or drained member to service [default: this node]
     Uncordon {

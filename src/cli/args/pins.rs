@@ -175,6 +175,9 @@ pub struct PinLsArgs {
     /// Show only pins after this CID, such as the last one of the previous page
     #[arg(long, value_name = "CID")]
     pub after: Option<Cid>,
+    /// Include the results, logs and file lists of tasks in the table; JSON and `--name` always include them
+    #[arg(long)]
+    pub all: bool,
 }
 
 /// A pin's copies in one word, as `pin ls` shows it.

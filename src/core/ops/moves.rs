@@ -3,8 +3,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::later;
 use crate::id::{Cid, NodeId};
 use crate::member::Role;
+use crate::task::TaskId;
 
 /// The predicted effects of a role change.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -69,12 +71,25 @@ pub struct Moving {
     pub stuck: Vec<StuckPin>,
     /// Total number of pins that can't be moved.
     pub stuck_count: u64,
+    /// The jobs that it still has to finish.
+    #[serde(default, with = "later")]
+    #[schemars(with = "Vec<AssignedJob>")]
+    pub jobs: Vec<AssignedJob>,
+}
+
+/// An item of a task that is leased to a member.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AssignedJob {
+    /// The task id, unique within the cluster.
+    pub task: TaskId,
+    /// The item number, from 0.
+    pub item: u32,
 }
 
 impl Moving {
     /// Nothing, as long as nobody has looked.
     pub fn of(node: NodeId) -> Self {
-        Self { node, pins: 0, bytes: 0, stuck: Vec::new(), stuck_count: 0 }
+        Self { node, pins: 0, bytes: 0, stuck: Vec::new(), stuck_count: 0, jobs: Vec::new() }
     }
 }
 

@@ -13,6 +13,7 @@ use crate::id::{Cid, NodeId};
 use crate::member::Liveness;
 use crate::pin::{ContentKind, ReplicaState};
 use crate::pin_tracker::Desire;
+use crate::task::is_generated_claim_name;
 
 /// A pin and its replicas.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -221,6 +222,15 @@ pub struct PinPage {
 }
 
 impl PinInfo {
+    /// Whether only tasks keep it, as a result, log or list. A pin with more claims than are listed does not count.
+    pub fn is_system(&self) -> bool {
+        let is_of_task =
+            |claim: &ClaimInfo| claim.expires_ms.is_some() && is_generated_claim_name(&claim.name);
+        self.claim_count == self.claims.len() as u64
+            && self.claim_count > 0
+            && self.claims.iter().all(is_of_task)
+    }
+
     /// Copies that a member has durably, whether it is heard of now or not; lost members don't count.
     pub fn durable_copies(&self) -> u16 {
         let is_durable = |replica: &&ReplicaInfo| {

@@ -264,6 +264,11 @@ pub struct Explanation {
     pub workers: Vec<WorkerFit>,
 }
 
+impl Explanation {
+    /// The reason of a task that waiting alone will not start.
+    pub const NO_WORKER: &str = "no worker can run it";
+}
+
 /// How a worker suits a task.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct WorkerFit {

@@ -22,7 +22,7 @@ pub struct JobLimits {
     pub cpu_ms: Option<u64>,
     /// Inputs, in bytes; output and scratch files together may have as many again.
     pub disk_bytes: u64,
-    /// Standard output and standard error together, in bytes.
+    /// Standard output and standard error together, in bytes; the rest is discarded.
     pub log_bytes: u64,
     /// Open files of each process.
     pub open_files: u32,

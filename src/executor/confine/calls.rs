@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::io;
 
 use nix::libc;
-use seccompiler::SeccompCmpOp::{Eq, Gt, MaskedEq, Ne};
+use nix::unistd::{Pid, getpgid};
+use seccompiler::SeccompCmpOp::{Eq, MaskedEq, Ne};
 use seccompiler::{
     BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition,
     SeccompFilter, SeccompRule, TargetArch,
@@ -25,9 +26,8 @@ const REFUSED: &[i64] = &[
     libc::SYS_process_vm_readv,
     libc::SYS_process_vm_writev,
     libc::SYS_pidfd_getfd,
-    // Leaving the group by which the job is measured and killed.
+    // Leaving the session by which the job is measured and killed.
     libc::SYS_setsid,
-    libc::SYS_setpgid,
     // Memory that no process is charged for, or that belongs to others.
     libc::SYS_shmget,
     libc::SYS_shmat,
@@ -99,12 +99,15 @@ fn refusals(arch: TargetArch) -> Result<BpfProgram, BackendError> {
         let rule = SeccompRule::new(conditions.collect::<Result<_, _>>()?);
         rule.map(|rule| rules.entry(call).or_default().push(rule))
     };
-    // A filter can't tell whose a process is. Where Landlock can't either, the node and other groups are still spared.
+    // A filter can't tell whose a process is. Where Landlock can't either, the node is still spared.
     let node = std::os::unix::process::parent_id().cast_signed();
     for call in SIGNALLING {
         refuse(*call, &[(0, Eq, node)])?;
     }
-    refuse(libc::SYS_kill, &[(0, Gt, i32::MAX), (0, Ne, -std::process::id().cast_signed())])?;
+    refuse(libc::SYS_kill, &[(0, Eq, -1)])?;
+    if let Ok(group @ 2..) = getpgid(Some(Pid::from_raw(node))).map(Pid::as_raw) {
+        refuse(libc::SYS_kill, &[(0, Eq, -group)])?;
+    }
     refuse(libc::SYS_prlimit64, &[(0, Ne, 0)])?;
     // Runtimes use pairs of streams as pipes. Datagrams could be sent to any address.
     refuse(libc::SYS_socketpair, &[(0, Ne, libc::AF_UNIX)])?;

@@ -92,7 +92,7 @@ fn enforce(shared: &[&Path]) -> Result<RulesetStatus, RulesetError> {
         .scope(Scope::from_all(VERSION))?
         .create()?
         .add_rules(path_beneath_rules(["."], AccessFs::ReadDir))?
-        .add_rules(path_beneath_rules([INPUTS], AccessFs::ReadFile))?
+        .add_rules(path_beneath_rules([INPUTS], AccessFs::ReadFile | AccessFs::Execute))?
         .add_rules(path_beneath_rules([OUTPUT, SCRATCH], own))?
         .add_rules(path_beneath_rules(shared, AccessFs::from_read(VERSION)))?
         .add_rules(path_beneath_rules(devices, AccessFs::WriteFile | AccessFs::IoctlDev))?

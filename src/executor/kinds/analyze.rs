@@ -41,8 +41,12 @@ enum Table {
     Malformed { malformed: String },
 }
 
+pub(super) fn parse(args: &[String]) -> Result<Reading, JobFailure> {
+    Reading::parse(&Arguments::parse(args, &Reading::KEYS)?)
+}
+
 pub(crate) fn run(args: &[String]) -> Result<(), JobFailure> {
-    let reading = Reading::parse(&Arguments::parse(args, &Reading::KEYS)?)?;
+    let reading = parse(args)?;
     write_one("analysis.jsonl", |output| {
         each_file("analyze", |input| {
             serde_json::to_writer(&mut *output, &analyze(&reading, input)?)?;

@@ -7,16 +7,13 @@ use std::path::Path;
 use ipfs_kit_core::task::job::JobFailure;
 use ipfs_kit_tabular::{Error, Format, Number, Record, text, write_row};
 
-use super::arguments::Arguments;
 use super::files::{Input, each_entry, each_file, write_one};
 use super::reading::{Reading, format_named_by, invalid, report_blank_rows};
 
 const AS_BYTES: &str = "as=bytes joins the files as they are";
 
 /// Tables are written in the format that `name` has, or else in that of the first one.
-pub(super) fn run(name: &str, arguments: &Arguments<'_>) -> Result<(), JobFailure> {
-    let reading = Reading::parse(arguments)?;
-    let as_bytes = arguments.is("as", "bytes")?;
+pub(super) fn run(name: &str, reading: &Reading, as_bytes: bool) -> Result<(), JobFailure> {
     let mut formats = Vec::new();
     each_entry("concatenate", |input| {
         formats.extend(input.metadata.is_file().then(|| reading.format(input)));
@@ -33,9 +30,9 @@ pub(super) fn run(name: &str, arguments: &Arguments<'_>) -> Result<(), JobFailur
     write_one(name, |output| {
         each_file("concatenate", |input| match (reading.format(input), to) {
             (Some(from), Some(to)) if !as_bytes => {
-                append_csv(&reading, input, (from, to), &mut header, output)
+                append_csv(reading, input, (from, to), &mut header, output)
             }
-            (Some(Format::JsonLines), _) if !as_bytes => append_lines(&reading, input, output),
+            (Some(Format::JsonLines), _) if !as_bytes => append_lines(reading, input, output),
             (Some(_), _) if !as_bytes => {
                 Err(invalid(format!("other inputs are not CSV; {AS_BYTES}")))
             }

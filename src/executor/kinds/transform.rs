@@ -21,24 +21,70 @@ use crate::job::OUTPUT;
 
 const VERBS: &str = "copy, concat, filter, convert, archive, compress or decompress";
 
-pub(crate) fn run(args: &[String]) -> Result<(), JobFailure> {
+/// A verb with valid arguments.
+pub(super) enum Verb<'a> {
+    Copy,
+    Concat { name: &'a str, reading: Reading, as_bytes: bool },
+    Filter(Reading, Box<Condition<'a>>),
+    Convert(Reading, Format),
+    Archive(&'a str),
+    Compress(Compression),
+    Decompress,
+}
+
+pub(super) fn parse(args: &[String]) -> Result<Verb<'_>, JobFailure> {
     let Some((verb, words)) = args.split_first() else {
         return Err(user(format!("transform needs a verb; use {VERBS}")));
     };
+    let for_tables = |keys: &[&str]| {
+        let arguments = Arguments::parse(words, &[keys, &Reading::KEYS].concat())?;
+        Reading::parse(&arguments).map(|reading| (arguments, reading))
+    };
     match verb.as_str() {
-        "copy" => copy(words),
-        "concat" => concat(words),
-        "filter" => filter(words),
-        "convert" => convert(words),
-        "archive" => archive(words),
-        "compress" => compress(words),
-        "decompress" => decompress(words),
+        "copy" => Arguments::parse(words, &[]).map(|_| Verb::Copy),
+        "concat" => {
+            let (arguments, reading) = for_tables(&["name", "as"])?;
+            let name = output_name(&arguments)?.unwrap_or("concat");
+            Ok(Verb::Concat { name, reading, as_bytes: arguments.is("as", "bytes")? })
+        }
+        "filter" => {
+            let (arguments, reading) = for_tables(&Condition::keys())?;
+            let condition = Condition::parse(&arguments, reading.options.decimal)?;
+            Ok(Verb::Filter(reading, Box::new(condition)))
+        }
+        "convert" => {
+            let (arguments, reading) = for_tables(&["to"])?;
+            let to = arguments.value("to", FORMATS, Format::named)?;
+            let missing = || user("convert needs a format; give to=csv, to=tsv or to=jsonl");
+            Ok(Verb::Convert(reading, to.ok_or_else(missing)?))
+        }
+        "archive" => {
+            let name = output_name(&Arguments::parse(words, &["name"])?)?;
+            Ok(Verb::Archive(name.unwrap_or("archive.tar")))
+        }
+        "compress" => {
+            let level = |text: &str| text.parse().ok().filter(|level| *level <= 9);
+            let level = Arguments::parse(words, &["level"])?.value("level", "0 to 9", level)?;
+            Ok(Verb::Compress(level.map_or_else(Compression::default, Compression::new)))
+        }
+        "decompress" => Arguments::parse(words, &[]).map(|_| Verb::Decompress),
         _ => Err(user(format!("unknown verb {verb:?}; use {VERBS}"))),
     }
 }
 
-fn copy(words: &[String]) -> Result<(), JobFailure> {
-    Arguments::parse(words, &[])?;
+pub(crate) fn run(args: &[String]) -> Result<(), JobFailure> {
+    match parse(args)? {
+        Verb::Copy => copy(),
+        Verb::Concat { name, reading, as_bytes } => super::concat::run(name, &reading, as_bytes),
+        Verb::Filter(reading, condition) => filter(&reading, &condition),
+        Verb::Convert(reading, to) => convert(&reading, to),
+        Verb::Archive(name) => archive(name),
+        Verb::Compress(level) => compress(level),
+        Verb::Decompress => decompress(),
+    }
+}
+
+fn copy() -> Result<(), JobFailure> {
     each_entry("copy", |input| {
         let target = Path::new(OUTPUT).join(&input.name);
         if input.metadata.is_dir() {
@@ -51,49 +97,36 @@ fn copy(words: &[String]) -> Result<(), JobFailure> {
     })
 }
 
-fn concat(words: &[String]) -> Result<(), JobFailure> {
-    let arguments = Arguments::parse(words, &[&["name", "as"][..], &Reading::KEYS].concat())?;
-    super::concat::run(output_name(&arguments)?.unwrap_or("concat"), &arguments)
-}
-
-fn filter(words: &[String]) -> Result<(), JobFailure> {
-    let arguments = Arguments::parse(words, &[&Condition::keys()[..], &Reading::KEYS].concat())?;
-    let reading = Reading::parse(&arguments)?;
-    let condition = Condition::parse(&arguments, reading.options.decimal)?;
+fn filter(reading: &Reading, condition: &Condition<'_>) -> Result<(), JobFailure> {
     let mut seen = SeenFields::default();
     each_file("filter", |input| {
         let (format, output) = (reading.required_format(input)?, create(&input.name)?);
         match format {
             Format::JsonLines => {
-                rows::copy_json_lines(&reading, input, Some((&condition, &mut seen)), output)
+                rows::copy_json_lines(reading, input, Some((condition, &mut seen)), output)
             }
-            _ => rows::copy_csv(&reading, input, (format, format), Some(&condition), output),
+            _ => rows::copy_csv(reading, input, (format, format), Some(condition), output),
         }
     })?;
     seen.check(condition.field)
 }
 
-fn convert(words: &[String]) -> Result<(), JobFailure> {
-    let arguments = Arguments::parse(words, &[&["to"][..], &Reading::KEYS].concat())?;
-    let reading = Reading::parse(&arguments)?;
-    let to = arguments.value("to", FORMATS, Format::named)?;
-    let to = to.ok_or_else(|| user("convert needs a format; give to=csv, to=tsv or to=jsonl"))?;
+fn convert(reading: &Reading, to: Format) -> Result<(), JobFailure> {
     each_file("convert", |input| {
         let output = create(&input.name.with_extension(to.extension()))?;
         match (reading.required_format(input)?, to) {
             (Format::JsonLines, Format::JsonLines) => {
-                rows::copy_json_lines(&reading, input, None, output)
+                rows::copy_json_lines(reading, input, None, output)
             }
-            (Format::JsonLines, _) => rows::json_lines_to_csv(&reading, input, to, output),
-            (from, Format::JsonLines) => rows::csv_to_json_lines(&reading, input, from, output),
-            formats => rows::copy_csv(&reading, input, formats, None, output),
+            (Format::JsonLines, _) => rows::json_lines_to_csv(reading, input, to, output),
+            (from, Format::JsonLines) => rows::csv_to_json_lines(reading, input, from, output),
+            formats => rows::copy_csv(reading, input, formats, None, output),
         }
     })
 }
 
-fn archive(words: &[String]) -> Result<(), JobFailure> {
-    let arguments = Arguments::parse(words, &["name"])?;
-    write_one(output_name(&arguments)?.unwrap_or("archive.tar"), |output| {
+fn archive(name: &str) -> Result<(), JobFailure> {
+    write_one(name, |output| {
         let mut archive = tar::Builder::new(output);
         each_entry("archive", |input| {
             let Input { name, path, metadata } = input;
@@ -123,17 +156,13 @@ fn header(kind: EntryType, mode: u32, size: u64) -> Header {
     header
 }
 
-fn compress(words: &[String]) -> Result<(), JobFailure> {
-    let level = Arguments::parse(words, &["level"])?
-        .value("level", "0 to 9", |text| text.parse().ok().filter(|level| *level <= 9))?
-        .map_or_else(Compression::default, Compression::new);
+fn compress(level: Compression) -> Result<(), JobFailure> {
     each_file("compress", |input| {
         save(GzEncoder::new(input.open()?, level), &input.name.with_added_extension("gz"))
     })
 }
 
-fn decompress(words: &[String]) -> Result<(), JobFailure> {
-    Arguments::parse(words, &[])?;
+fn decompress() -> Result<(), JobFailure> {
     each_file("decompress", |input| {
         let name = match input.name.extension().and_then(|extension| extension.to_str()) {
             Some("gz") => input.name.with_extension(""),

@@ -38,7 +38,6 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
                 rustix::fs::memfd_create("a", rustix::fs::MemfdFlags::empty()).map_err(Into::into),
             );
             probe("setsid", rustix::process::setsid().map_err(Into::into));
-            probe("setpgid", rustix::process::setpgid(None, None).map_err(Into::into));
         }
         _ => return Ok(ipfs_kit_executor::serve()),
     }

@@ -30,7 +30,9 @@ fn landlock_is_reported_exactly_when_it_keeps_a_job_in() {
 #[test]
 fn seccomp_is_reported_exactly_when_it_keeps_a_job_in() {
     let node = std::process::id();
-    let mut case = Case::shell(&format!(r#""$0" probe; kill -0 {node} 2>&- && echo node; true"#));
+    let group = nix::unistd::getpgrp().as_raw().max(1);
+    let signals = format!("for p in {node} -{group}; do kill -s 0 -- $p 2>&- && echo $p; done");
+    let mut case = Case::shell(&format!(r#""$0" probe; {signals}; true"#));
     let confinement = case.run(&pool(0)).unwrap();
     assert_eq!(case.log == "streams\n", confinement.seccomp, "{}", case.log);
 }

@@ -42,6 +42,21 @@ fn nothing_outlives_a_job_that_succeeds() {
     assert!(!is_alive(&Case::shell("(sleep 100 & echo $!)").succeeds().log));
 }
 
+#[test]
+fn a_program_can_create_and_signal_process_groups() {
+    assert_eq!(Case::shell("timeout 0.1 sleep 50; echo $?").succeeds().log, "124\n");
+    let script = "bash -c 'set -m; sleep 50 & kill -KILL -- -$!; wait $!; echo $?' 2>/dev/null";
+    assert_eq!(Case::shell(script).succeeds().log, "137\n");
+}
+
+#[test]
+fn no_process_group_outlives_its_job() {
+    let script = "bash -c 'set -m; sleep 100 & echo $!'";
+    assert!(!is_alive(&Case::shell(script).succeeds().log));
+    let script = format!("{script}; kill -KILL $PPID; sleep 100");
+    assert!(!is_alive(&Case::shell(&script).fails(Transient, "signal 9").log));
+}
+
 /// Cancels a script as soon as it has logged something, and returns its log.
 fn cancel(script: &str) -> String {
     let log = RefCell::new(Vec::new());
@@ -66,7 +81,9 @@ fn a_cancelled_job_that_stays_is_killed() {
 #[test]
 fn grandchildren_die_with_a_node_that_is_killed() {
     let case = Case::shell("");
-    let args = ["node", case.job.folder.to_str().unwrap(), "sleep 100 & echo $!; wait"];
+    // `timeout` moves into a process group of its own.
+    let script = "timeout 100 sh -c 'sleep 100 & echo $!; wait'; true";
+    let args = ["node", case.job.folder.to_str().unwrap(), script];
     let mut node = Command::new(CHILD).args(args).stdout(Stdio::piped()).spawn().unwrap();
     let line = BufReader::new(node.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
     let pid = Pid::from_raw(line.parse().unwrap()).unwrap();

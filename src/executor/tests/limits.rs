@@ -1,9 +1,11 @@
 //! Jobs that take too much. Each bomb has a bound of its own, in case the limit fails.
 
+use std::process::Command;
+
 use ipfs_kit_core::task::job::FailureClass::Resource;
 use ipfs_kit_core::task::job::JobLimits;
 
-use crate::case::{Case, MIB, is_alive};
+use crate::case::{CHILD, Case, MIB, is_alive};
 
 #[test]
 fn an_endless_loop_or_a_stall_ends_by_the_clock() {
@@ -54,9 +56,42 @@ fn a_flood_of_empty_files_is_ended() {
 }
 
 #[test]
-fn a_log_flood_is_cut_off_at_the_limit() {
-    let case = Case::shell("yes").limit(|limits| limits.log_bytes = 100_000);
-    assert_eq!(case.fails(Resource, "log_bytes").log.len(), 100_000);
+fn a_long_log_is_cut_and_the_job_continues() {
+    let case = Case::shell("yes | head -c 3000000; echo done >output/a");
+    let case = case.limit(|limits| limits.log_bytes = 100_000).succeeds();
+    assert_eq!(case.log.split_at(100_000).0, "y\n".repeat(50_000));
+    assert_eq!(&case.log[100_000..], "\n[the log is truncated; raise the limit log_bytes]\n");
+    assert_eq!(case.text("a"), "done\n");
+    Case::shell("yes").limit(|limits| limits.wall_ms = 300).fails(Resource, "wall_ms");
+}
+
+#[test]
+fn processes_in_other_groups_count() {
+    Case::shell(r#"timeout 50 "$0" hold 90; true"#)
+        .limit(|limits| limits.memory_bytes = 64 * MIB)
+        .fails(Resource, "memory_bytes");
+}
+
+#[test]
+fn a_full_disk_is_the_workers_fault_even_if_the_program_ignores_it() {
+    let on_small_disk = |script: &str| {
+        let disk = tempfile::tempdir().unwrap();
+        let node =
+            r#"mount -t tmpfs -o size=4m none "$1" && mkdir "$1/inputs" && exec "$0" node "$@""#;
+        let mut unshare = Command::new("unshare");
+        unshare.args(["-Urm", "sh", "-c", node, CHILD]).arg(disk.path()).arg(script).output()
+    };
+    if !on_small_disk("true").is_ok_and(|ended| ended.status.success()) {
+        return eprintln!("SKIPPED: no file system can be mounted in a user namespace");
+    }
+    for (script, class) in [
+        ("head -c 9000000 /dev/zero >scratch/a", "Transient"),
+        ("head -c 9000000 /dev/zero >output/a; true", "Transient"),
+        ("head -c 9000 /dev/zero >output/a; false", "User"),
+    ] {
+        let error = String::from_utf8(on_small_disk(script).unwrap().stderr).unwrap();
+        assert!(error.contains(class), "{script}: {error}");
+    }
 }
 
 #[test]

@@ -65,7 +65,7 @@ impl Scheduler {
         {
             "the workers that could run it are busy"
         } else {
-            "no worker can run it"
+            Explanation::NO_WORKER
         };
         Explanation { items: spec.item_count(), reasons: vec![reason.to_owned()], workers }
     }
