@@ -169,7 +169,8 @@ class Draft(Namespace):
 
     def _merge(self, at: list[str], base: Link | None, ours: Node | None, theirs: Link | None) -> Node | None:
         """A three-way merge. The result is ``theirs`` itself if it needs no change."""
-        if ours == base or ours == theirs:
+        # Equal changes conflict too: both writers may have incremented a counter, or created the same lock file.
+        if ours == base:
             return theirs
         before, edited, current = self._directory(base), self._directory(ours), self._directory(theirs)
         if edited is None or current is None:
@@ -179,7 +180,7 @@ class Draft(Namespace):
         if theirs == base and isinstance(ours, Link):
             return ours
         entries = {}
-        for name in {*edited.entries, *current.entries}:
+        for name in {*edited.entries, *current.entries, *(before.entries if before else ())}:
             node = self._merge([*at, name], _link(before, name), edited.entries.get(name), _link(current, name))
             if node is not None:
                 entries[name] = node

@@ -160,6 +160,10 @@ class Namespace:
 
     def link(self, path: str, cid: str, overwrite: bool) -> None:
         """Puts content at a path, and creates its parents. A directory is never overwritten."""
+        if path == PREFIX:
+            # The node would take "/" for the directory to copy into, and name the entry after its CID.
+            kind, code = (DirectoryError, "E_NOT_A_FILE") if overwrite else (ExistsError, "E_DESTINATION")
+            raise kind(f"{path} is a directory", code)
         self._create("files.cp", **{"from": f"/ipfs/{cid}"}, to=absolute(path), force=overwrite)
 
     def makedirs(self, path: str) -> None:

@@ -1,4 +1,4 @@
-"""The methods of the file system that change ``files/...``, its writable files and its transactions."""
+"""The methods of the file system that change ``files/...``, and its transactions."""
 
 from __future__ import annotations
 
@@ -13,23 +13,20 @@ import stat
 import threading
 from collections.abc import Callable
 from glob import has_magic
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 import fsspec.transaction
 from fsspec.asyn import AsyncFileSystem, get_loop, sync
 from fsspec.callbacks import DEFAULT_CALLBACK, Callback
-from fsspec.spec import AbstractBufferedFile
 
 from ._draft import Draft
 from ._namespace import (
     PREFIX,
     Content,
-    ExistsError,
     Namespace,
     NotEmptyError,
     ParentError,
     Snapshot,
-    Spool,
     components,
     is_mutable,
     not_found,
@@ -37,9 +34,6 @@ from ._namespace import (
 from ._nodes import Nodes
 from ._tree import DirectoryError, Tree, translated
 from .errors import IPFSError, IPFSMissingBlockError, IPFSValidationError
-
-if TYPE_CHECKING:
-    from types import TracebackType
 
 #: Snapshots that one read tries while garbage collection removes replaced roots.
 READ_ATTEMPTS = 3
@@ -317,89 +311,18 @@ class WritableFileSystem(AsyncFileSystem):
             self._move(source, target)
 
     def _move(self, source: str, target: str) -> None:
-        if self._kind(source) is None:
+        if (kind := self._kind(source)) is None:
             raise not_found(source)
         if source == target:
             return
         if source == PREFIX or target.startswith(f"{source}/"):
             raise IPFSValidationError(f"{source} cannot be moved into itself", "E_USAGE")
+        if kind == "directory" and self._kind(target) not in (None, "directory"):
+            raise ParentError(f"the directory {source} cannot replace the file {target}", "E_USAGE")
         namespace = self._namespace()
         if target != PREFIX and self._kind(posixpath.dirname(target)) != "directory":
             namespace.makedirs(posixpath.dirname(target))
         namespace.move(source, target)
-
-
-class WritableFile(AbstractBufferedFile):
-    """Appears at its path, complete, when it is closed. Until then, more than one block is kept in a temporary file."""
-
-    def __init__(self, fs: WritableFileSystem, path: str, mode: str, block_size: int, autocommit: bool) -> None:
-        if mode not in ("wb", "xb", "ab"):
-            raise NotImplementedError(f"the mode {mode!r} is not supported; use rb, wb, xb or ab")
-        self._path = fs._writable(path)
-        self._process = os.getpid()
-        self._namespace = fs._namespace()
-        self._spool: Spool | None = None
-        #: Set from closing until the commit.
-        self._content: Content | None = None
-        kind = fs._kind(self._path)
-        if kind is not None and mode == "xb":
-            raise ExistsError(f"{path} already exists", "E_DESTINATION")
-        if kind == "directory":
-            raise DirectoryError(f"{path} is a directory, not a file", "E_NOT_A_FILE")
-        if kind is not None and mode == "ab":
-            self._spool, tree = Spool(), fs._tree_for(self._path)
-            for piece in tree.stream(tree.stat_file(self._path)):
-                self._spool.append(piece)
-        # In a transaction, the draft defers the commit.
-        super().__init__(fs, path, mode, block_size, autocommit or isinstance(self._namespace, Draft))
-        self.loc = os.path.getsize(self._spool) if self._spool else 0
-
-    def _upload_chunk(self, final: bool = False) -> bool:
-        if self._process != os.getpid():
-            raise RuntimeError(f"{self.path} was opened before a fork; open it again in the child")
-        try:
-            if self._spool is not None or not final:
-                self._spool = self._spool or Spool()
-                self._spool.append(self.buffer.getvalue())
-        except BaseException:
-            # Closing must not commit a file that lacks a part.
-            self.discard()
-            raise
-        if final:
-            self._content, self._spool = self._spool or self.buffer.getvalue(), None
-            if self.autocommit:
-                self._link()
-        return True
-
-    def _link(self) -> None:
-        content, self._content = self._content, None
-        if content is not None:
-            self._namespace.link(self._path, self._namespace.store(content), overwrite=self.mode != "xb")
-
-    def commit(self) -> None:
-        """Closes the file and puts it at its path, if that has not happened."""
-        self.close()
-        self._link()
-
-    def discard(self) -> None:
-        """Closes the file without changing its path."""
-        self.closed = True
-        self._content = self._spool = None
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
-        if kind is None:
-            self.close()
-        else:
-            self.discard()
-
-    def __del__(self) -> None:
-        if not self.closed and self._process == os.getpid():
-            self.close()
-
-    def __hash__(self) -> int:
-        return id(self)
 
 
 def _outermost(paths: list[str]) -> list[str]:

@@ -25,7 +25,8 @@ from fsspec.spec import AbstractBufferedFile
 from . import _listing, _namespace, _nodes, _ranges
 from ._readahead import ReadAhead
 from ._tree import NO_SUCH_KEY, Entry, Tree
-from ._writing import WritableFile, WritableFileSystem
+from ._writable_file import WritableFile
+from ._writing import WritableFileSystem
 from .errors import IPFSContentNotFoundError, IPFSMissingBlockError
 from .kit import ipfs_kit
 
@@ -35,6 +36,8 @@ BLOCK = 8 << 20
 GAP = 64 << 10
 #: Most bytes in one read for several ranges.
 MERGED = 64 << 20
+#: Options that libraries pass to any file system. As settings of a kit, they would select the default leecher.
+_IGNORED_OPTIONS = ("auto_mkdir", "use_listings_cache", "listings_expiry_time", "max_paths")
 
 
 class IPFSKitFileSystem(WritableFileSystem):
@@ -58,8 +61,11 @@ class IPFSKitFileSystem(WritableFileSystem):
         **settings: Any,
     ) -> None:
         adopted = settings.pop("_adopted", None)
+        batch_size = settings.pop("batch_size", None)
+        settings = {key: value for key, value in settings.items() if key not in _IGNORED_OPTIONS}
         nodes = _nodes.Nodes({"ipfs_path": folder and os.fspath(folder), **settings}, adopted)
         super().__init__(nodes, asynchronous, loop)
+        self.batch_size = batch_size
 
     @property
     def kit(self) -> ipfs_kit:
@@ -254,6 +260,18 @@ class _Mapper(FSMap):
         if on_error != "omit":
             return super().getitems(keys, on_error)
         return _omit(super().getitems(keys, "return"), (KeyError,))
+
+    def clear(self) -> None:
+        """Removes all keys. fsspec's own ignores every error."""
+        with contextlib.suppress(FileNotFoundError):
+            self.fs.rm(self.root, recursive=True)
+        self.fs.makedirs(self.root, exist_ok=True)
+
+    def __delitem__(self, key: str) -> None:
+        try:
+            self.fs.rm_file(self._key_to_str(key))
+        except self.missing_exceptions as error:
+            raise KeyError(key) from error
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _Mapper, super().__reduce__()[1]

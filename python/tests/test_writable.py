@@ -109,6 +109,22 @@ def test_changes_and_their_errors(fs: IPFSKitFileSystem, top: str, in_transactio
     assert contents(fs, top) == {"new/e/a": b"2", r"moved/tab\x09": b"3"}
 
 
+def test_the_root_is_a_directory_like_any_other(fs: IPFSKitFileSystem, top: str) -> None:
+    name = uuid.uuid4().hex
+    fs.pipe(f"{top}/{name}/a", b"1")
+    fs.copy(f"{top}/{name}", "files", recursive=True)
+    assert fs.cat(f"files/{name}/a") == b"1"
+    with pytest.raises(IsADirectoryError):
+        fs.pipe("files", b"1")
+
+
+def test_a_moved_directory_does_not_replace_a_file(fs: IPFSKitFileSystem, top: str) -> None:
+    fs.pipe({f"{top}/d/a": b"1", f"{top}/file": b"2"})
+    with pytest.raises(NotADirectoryError):
+        fs.mv(f"{top}/d", f"{top}/file")
+    assert contents(fs, top) == {"d/a": b"1", "file": b"2"}
+
+
 def test_a_transaction_is_one_root_that_keeps_other_changes(
     fs: IPFSKitFileSystem, other: IPFSKitFileSystem, kit: ipfs_kit, top: str
 ) -> None:
@@ -143,6 +159,41 @@ def test_a_failed_transaction_changes_nothing(fs: IPFSKitFileSystem, other: IPFS
         fs.pipe({f"{top}/a": b"1", f"{top}/both": b"ours"})
         other.pipe(f"{top}/both", b"theirs")
     assert contents(fs, top) == {"both": b"theirs"}
+
+
+@pytest.mark.parametrize("change", ["increment", "create", "move"])
+def test_equal_changes_conflict(fs: IPFSKitFileSystem, other: IPFSKitFileSystem, top: str, change: str) -> None:
+    fs.pipe(f"{top}/n", b"1")
+    with pytest.raises(IPFSError, match="E_CONFLICT"), fs.transaction:
+        for name, writer in (("ours", fs), ("theirs", other)):
+            if change == "increment":
+                writer.pipe(f"{top}/n", b"%d" % (int(writer.cat(f"{top}/n")) + 1))
+            elif change == "create":
+                writer.open(f"{top}/lock", "xb").close()
+            else:
+                writer.mv(f"{top}/n", f"{top}/{name}")
+
+
+def test_a_mapping_reports_a_failed_removal(fs: IPFSKitFileSystem, top: str, tmp_path: Path) -> None:
+    mapping = fs.get_mapper(top)
+    mapping.clear()
+    mapping.update(a=b"1", b=b"2")
+    unreachable = IPFSKitFileSystem(tmp_path, auto_start_daemons=False).get_mapper(top)
+    for failing, error in ((unreachable, IPFSConnectionError), (fs.get_mapper(fs.ukey(top)), PermissionError)):
+        with pytest.raises(error):
+            failing.clear()
+        with pytest.raises(error):
+            del failing["a"]
+    del mapping["a"]
+    with pytest.raises(KeyError):
+        del mapping["a"]
+    mapping.clear()
+    assert fs.ls(top) == []
+
+
+@pytest.mark.parametrize("options", [{"use_listings_cache": False}, {"auto_mkdir": True}, {"batch_size": 2}])
+def test_options_of_fsspec_do_not_select_another_node(kit: ipfs_kit, options: dict[str, Any]) -> None:
+    assert IPFSKitFileSystem(**options).kit is kit
 
 
 def test_a_commit_merges_again_after_a_late_write(
