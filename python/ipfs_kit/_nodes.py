@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeVar
 
 from . import _running, settings
-from .errors import IPFSConfigurationError, IPFSConnectionError, IPFSContentNotFoundError
+from .errors import IPFSConfigurationError, IPFSConnectionError, IPFSContentNotFoundError, IPFSMissingBlockError
 from .kit import _again, ipfs_kit
 
 #: Root CIDs for which the kit that had them is remembered.
@@ -80,17 +80,17 @@ class Nodes:
         return [kit.settings for kit in self._foreign] + [kit.settings for kit in local]
 
     def ask(self, operation: str, request: Mapping[str, Any]) -> Any:
-        return self._first(request["path"], lambda kit: kit.ask(operation, request))
+        return self.first(request["path"], lambda kit: kit.ask(operation, request))
 
     def read(self, path: str, offset: int, length: int | None) -> bytes:
-        return self._first(path, lambda kit: kit.read(path, offset, length))
+        return self.first(path, lambda kit: kit.read(path, offset, length))
 
     @contextlib.contextmanager
     def stream(self, path: str) -> Iterator[Iterator[bytes]]:
         with contextlib.ExitStack() as stack:
-            yield self._first(path, lambda kit: stack.enter_context(kit.stream(path)))
+            yield self.first(path, lambda kit: stack.enter_context(kit.stream(path)))
 
-    def _first(self, path: str, request: Callable[[ipfs_kit], T]) -> T:
+    def first(self, path: str, request: Callable[[ipfs_kit], T]) -> T:
         """Goes on to the next node only if one is unreachable or lacks a block. Other answers hold for all nodes."""
         root = path.partition("/")[0]
         failures: list[OSError] = []
@@ -98,7 +98,7 @@ class Nodes:
             try:
                 kit = candidate()
                 answer = request(kit)
-            except (IPFSConnectionError, IPFSContentNotFoundError) as error:
+            except (IPFSConnectionError, IPFSContentNotFoundError, IPFSMissingBlockError) as error:
                 if error.reason == "no_such_path":
                     raise
                 failures.append(error)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import gzip
 import hashlib
 import io
 import itertools
 import json
+import multiprocessing
 import os
 import pickle
 import random
@@ -20,7 +22,8 @@ import pyarrow.parquet as pq
 import pytest
 
 from ipfs_kit import IPFSConnectionError, IPFSMissingBlockError, IPFSTimeoutError, IPFSValidationError, daemon, ipfs_kit
-from ipfs_kit.data import DataLoader, Dataset, _index, _order
+from ipfs_kit.data import DataLoader, Dataset, Registry, _index, _order
+from ipfs_kit.filesystem import IPFSKitFileSystem
 
 #: Small enough for several windows and partitions.
 SHUFFLE_BYTES = 48 << 10
@@ -171,11 +174,44 @@ def test_a_damaged_tar_is_not_a_shorter_one(kit: ipfs_kit) -> None:
             Dataset(kit.ipfs_add_bytes(damaged)["cid"], "webdataset")
 
 
+def test_data_after_the_end_of_a_tar_is_not_dropped(kit: ipfs_kit) -> None:
+    whole = tar(SAMPLES[1:4])
+    for content in (whole + tar(SAMPLES[4:6]), whole[:2048] + bytes(512) + whole[2560:]):
+        with pytest.raises(IPFSValidationError, match="after the end-of-archive marker"):
+            Dataset(kit.ipfs_add_bytes(content)["cid"], "webdataset")
+
+
+def test_an_unsorted_tar_does_not_yield_partial_samples(kit: ipfs_kit) -> None:
+    members = [{"__key__": key, field: b""} for field in ("jpg", "cls") for key in "ab"]
+    with pytest.raises(IPFSValidationError, match="'a' are not adjacent"):
+        Dataset(kit.ipfs_add_bytes(tar(members))["cid"], "webdataset")
+    assert list(Dataset(kit.ipfs_add_bytes(tar(SAMPLES[:2] * 2))["cid"], "webdataset")) == SAMPLES[:2] * 2
+
+
+def test_a_shard_is_not_taken_for_a_readme_or_license(kit: ipfs_kit, tmp_path: Path) -> None:
+    files = {"cars.jsonl": b"1", "license_plates.jsonl": b"2", "readme.jsonl": b"3", "LICENSE-2.0": b"", "README": b""}
+    assert list(Dataset(add(kit, tmp_path, files))) == [1, 2, 3]
+
+
+def test_a_compressed_shard_is_not_skipped(kit: ipfs_kit, tmp_path: Path) -> None:
+    root = add(kit, tmp_path, {"a.jsonl": b"1", "b.jsonl.gz": gzip.compress(b"2"), "code.tgz": b""})
+    with pytest.raises(IPFSValidationError, match="b.jsonl.gz is compressed"):
+        Dataset(root, "jsonl")
+    assert list(Dataset(root, "jsonl", pattern="[ac]*")) == [1]
+
+
+@pytest.mark.parametrize("problem", ["UTF-16", "UTF-16-BE", "UTF-32", "compressed"])
+def test_json_lines_that_are_not_utf_8_have_no_length(kit: ipfs_kit, problem: str) -> None:
+    content = gzip.compress(b"1\n2\n") if problem == "compressed" else "1\r\n2\r\n".encode(problem)
+    with pytest.raises(IPFSValidationError, match=problem):
+        Dataset(kit.ipfs_add_bytes(content)["cid"], "jsonl")
+
+
 def test_json_lines(kit: ipfs_kit, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_index, "SCAN_BYTES", 5)
     root = add(kit, tmp_path, {"a.jsonl": b'\xef\xbb\xbf{"a": 1}\r\n\n  \n [2, 3]\nnull', "bad.jsonl": b"1\n{\n"})
     assert list(Dataset(root, pattern="a*")) == list(Dataset(f"ipfskit://{root}/a.jsonl")) == [{"a": 1}, [2, 3], None]
-    with pytest.raises(IPFSValidationError, match="bad.jsonl: the sample at offset 2"):
+    with pytest.raises(IPFSValidationError, match="bad.jsonl: the sample at offset 2 .* record 2 is not one JSON"):
         list(Dataset(root))
 
 
@@ -188,6 +224,11 @@ def test_parquet(kit: ipfs_kit, tmp_path: Path) -> None:
     assert Dataset(root, columns=["list", "part"])[77] == {"list": [77], "part": "b"}
     with pytest.raises(IPFSValidationError, match="no column 'other'"):
         Dataset(root, columns=["other"])[0]
+
+
+def test_parquet_with_string_views(kit: ipfs_kit, tmp_path: Path) -> None:
+    pq.write_table(pa.table({"text": pa.array(list("abc"), pa.string_view())}), tmp_path / "a.parquet")
+    assert Dataset(add(kit, tmp_path, {})).__getitems__([2, 0]) == [{"text": "c"}, {"text": "a"}]
 
 
 def test_files_links_and_mutable_paths(kit: ipfs_kit, tmp_path: Path) -> None:
@@ -272,3 +313,35 @@ def test_a_stalled_node_is_an_error(kit: ipfs_kit, tars: Dataset) -> None:
 def test_stop_iteration_in_a_transform_does_not_end_the_epoch(tars: Dataset) -> None:
     with pytest.raises(RuntimeError):
         list(DataLoader(tars, transform=lambda _: next(iter(()))))
+
+
+def test_mutable_paths_are_those_of_the_file_system(home: Path) -> None:
+    master, leecher = ipfs_kit(role="master"), ipfs_kit()
+    IPFSKitFileSystem(leecher.settings.folder).pipe("files/a.jsonl", b'"leecher"')
+    IPFSKitFileSystem().pipe("files/a.jsonl", b'"master"')
+    assert list(Dataset("ipfskit://files/a.jsonl", "jsonl")) == ["master"]
+    assert Registry().kit is master
+
+
+def test_the_name_of_a_mutable_file_gives_its_format(kit: ipfs_kit) -> None:
+    IPFSKitFileSystem(kit.settings.folder).pipe("files/rows.jsonl", b"1\n2")
+    assert list(Dataset("ipfskit://files/rows.jsonl", kit=kit)) == [1, 2]
+
+
+def test_reading_from_the_default_leecher_does_not_redirect_writes(home: Path) -> None:
+    with ipfs_kit() as leecher:
+        cid = leecher.ipfs_add_bytes(b'"only here"')["cid"]
+    own = ipfs_kit(ipfs_path=home / "own")
+    dataset = Dataset(cid, "jsonl")
+    assert list(dataset) == ["only here"]
+    assert IPFSKitFileSystem().kit is own
+
+
+@pytest.mark.parametrize("start_method", ["fork"], indirect=True)
+def test_a_forked_child_opens_a_data_set_of_its_parents_kit(home: Path, start_method: str) -> None:
+    own = ipfs_kit(ipfs_path=home / "own")
+    cid = own.ipfs_add_bytes(b'"parent"')["cid"]
+    child = multiprocessing.get_context(start_method).Process(target=Dataset, args=(cid, "jsonl"))
+    child.start()
+    child.join()
+    assert child.exitcode == 0

@@ -107,6 +107,43 @@ def test_a_failed_add_leaves_no_pin_and_a_newer_record_is_refused(registry: Regi
         registry.models.list()
 
 
+def test_hidden_files_are_not_dropped_silently(registry: Registry, kit: ipfs_kit, tmp_path: Path) -> None:
+    # The layout of a PyTorch distributed checkpoint.
+    (tmp_path / "__0_0.distcp").write_bytes(b"tensors")
+    (tmp_path / ".metadata").write_bytes(b"layout")
+    with pytest.warns(UserWarning, match=r"\.metadata"):
+        without = registry.models.add("net", tmp_path)
+    assert registry.models.add("net", tmp_path, hidden=False).cid == without.cid
+    assert kit.read(f"{registry.models.add('net', tmp_path, hidden=True).cid}/.metadata") == b"layout"
+
+
+def test_a_version_has_the_content_of_its_links(registry: Registry, kit: ipfs_kit, tmp_path: Path) -> None:
+    # The layout of the Hugging Face cache.
+    (tmp_path / "blob").write_bytes(b"linked")
+    (tmp_path / "snapshot").mkdir()
+    (tmp_path / "snapshot/weights").symlink_to("../blob")
+    assert kit.read(registry.models.add("net", tmp_path / "snapshot/weights").cid) == b"linked"
+    with pytest.raises(IPFSValidationError, match="weights is a symbolic link"):
+        registry.models.add("net", tmp_path / "snapshot")
+    assert registry.models.add("net", tmp_path).version == "2"
+
+
+def test_an_empty_path_is_not_the_working_directory(registry: Registry) -> None:
+    with pytest.raises(IPFSValidationError, match="path is empty"):
+        registry.models.add("net", "", hidden=False)
+
+
+def test_a_direct_pin_does_not_count_as_keeping_the_content(registry: Registry, kit: ipfs_kit, tmp_path: Path) -> None:
+    (tmp_path / "weights").write_bytes(b"below a direct pin")
+    cid = kit.ipfs_add(tmp_path, pin=False)["cid"]
+    kit.ask("pin.add", {"cid": cid, "name": "own", "direct": True})
+    assert kit.ask("pin.status", {"cid": cid})["direct"]
+    registry.models.add("net", cid)
+    assert not kit.ask("pin.status", {"cid": cid}).get("direct")
+    registry.models.remove("net", 1)
+    assert is_pinned(kit, cid)
+
+
 def test_the_manual_runs(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(home / "cache"))
     tests = Path(os.environ.get("PYTHON_TESTS_SOURCE") or Path(__file__).parent)

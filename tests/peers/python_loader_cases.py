@@ -21,6 +21,7 @@ from torchdata.stateful_dataloader import StatefulDataLoader
 
 from ipfs_kit import IPFSError
 from ipfs_kit.data import DataLoader, Dataset, Registry
+from ipfs_kit_py.ai_ml_integration import IPFSDataLoader
 
 EXAMPLE = Path(__file__).parents[2] / "examples/training/train.py"
 SMALL, LARGE = 2_000, 100_000
@@ -111,6 +112,13 @@ def map_style(network):
     assert sorted(flat(batch["cls"] for batch in batches)) == list(range(203))
 
 
+def each_iteration_of_the_compat_loader_is_an_epoch(network):
+    loader = IPFSDataLoader()
+    assert loader.load_dataset(network.shared(start).small, transform=number_of)["success"]
+    orders = [flat(loader.to_pytorch()), flat(loader.to_pytorch()), flat(loader)]
+    assert len(set(map(tuple, orders))) == 3
+
+
 def memory_is_flat_over_three_epochs(network):
     loader, peaks = large_loader(network.shared(start)), []
 
@@ -176,6 +184,7 @@ CASES = [
     resumes_in_stateful_data_loader,
     spawned_workers,
     map_style,
+    each_iteration_of_the_compat_loader_is_an_epoch,
     memory_is_flat_over_three_epochs,
     the_example_trains_and_resumes,
     an_epoch_survives_killed_holders,

@@ -5,6 +5,7 @@ They are built on :mod:`ipfs_kit.data`.
 
 from __future__ import annotations
 
+import itertools
 import os
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -47,12 +48,13 @@ class ModelRegistry(_WithClient):
         version: str | None = None,
         framework: str | None = None,
         metadata: Mapping[str, Any] | None = None,
+        hidden: bool | None = None,
     ) -> dict[str, Any]:
         """Pins a saved model as a new version, by default the next integer. It is a path, bytes or a CID."""
         if not isinstance(model, (str, bytes, os.PathLike)):
             raise TypeError(f"save the {type(model).__name__} with its framework, and pass the path or the bytes")
         described = {**(metadata or {}), **({"framework": framework} if framework else {})}
-        return self._models.add(model_name, model, version, metadata=described).to_dict()
+        return self._models.add(model_name, model, version, metadata=described, hidden=hidden).to_dict()
 
     store_model = add_model
 
@@ -95,9 +97,11 @@ class DatasetManager(_WithClient):
         version: str | None = None,
         format: str | None = None,
         metadata: Mapping[str, Any] | None = None,
+        hidden: bool | None = None,
     ) -> dict[str, Any]:
         """Pins a path, bytes or a CID as a new version. With a ``format`` of the loader, its samples are indexed."""
-        return self._datasets.add(dataset_name, dataset_path, version, metadata=metadata, format=format).to_dict()
+        entry = self._datasets.add(dataset_name, dataset_path, version, metadata=metadata, format=format, hidden=hidden)
+        return entry.to_dict()
 
     store_dataset = add_dataset
 
@@ -148,13 +152,13 @@ class IPFSDataLoader(_WithClient):
         if not isinstance(dataset_cid, Dataset):
             options["kit"] = self.kit
         loader = DataLoader(dataset_cid, self.batch_size, shuffle=self.shuffle, **options)
-        self._epochs = _Epochs(loader, loader)
+        self._epochs = _Epochs(loader, loader, itertools.count())
         return {"cid": loader.dataset.cid, "format": loader.dataset.format, "total_samples": len(loader.dataset)}
 
     def to_pytorch(self, num_workers: int = 0, **options: Any) -> _Epochs:
         """Batches as tensors, from PyTorch's worker processes. Options go to ``torch.utils.data.DataLoader``."""
-        loader = self._loaded().loader
-        return _Epochs(loader, loader.to_pytorch(num_workers, **options))
+        epochs = self._loaded()
+        return _Epochs(epochs.loader, epochs.loader.to_pytorch(num_workers, **options), epochs.iterations)
 
     def to_pytorch_dataset(self) -> Dataset:
         """The samples as a map-style data set."""
@@ -179,14 +183,14 @@ class IPFSDataLoader(_WithClient):
 class _Epochs:
     """Advances the epoch on each iteration after the first, because callers of this package do not set it."""
 
-    def __init__(self, loader: DataLoader, batches: DataLoader | TorchLoader) -> None:
+    def __init__(self, loader: DataLoader, batches: DataLoader | TorchLoader, iterations: Iterator[int]) -> None:
         self.loader, self._batches = loader, batches
-        self._has_started = False
+        #: Shared by all views of a loader, because a program may call `to_pytorch` in every epoch.
+        self.iterations = iterations
 
     def __iter__(self) -> Iterator[Any]:
-        if self._has_started:
+        if next(self.iterations) > 0:
             self.loader.set_epoch(self.loader.epoch + 1)
-        self._has_started = True
         return iter(self._batches)
 
     def __len__(self) -> int:

@@ -12,8 +12,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from .. import _running
-from ..errors import IPFSMissingBlockError, IPFSValidationError
+from .._namespace import is_mutable
+from .._nodes import Nodes
+from ..errors import IPFSValidationError
 from ..kit import ipfs_kit
 from . import _index, _order, _parquet
 from ._index import Index
@@ -33,7 +34,7 @@ class Dataset:
     :param columns: The Parquet columns to read; all by default.
     :param index: A CID from :meth:`save_index`, which saves listing and scanning the files.
     :param timeout: Seconds without any data from the node, after which a read raises ``IPFSTimeoutError``.
-    :param kit: By default, the first of this process's kits that has the data set, or else the default leecher.
+    :param kit: By default, the one that ``ipfskit://`` uses for the source.
     """
 
     def __init__(
@@ -57,6 +58,8 @@ class Dataset:
         self.kit, root, item = _locate(source, kit, timeout)
         with Reader(self.kit, timeout) as reader:
             if index is None:
+                if format is None and item["kind"] != "directory":
+                    format = _index.format_by_extension(_path_of(source))
                 self._index = _cached_index(reader, root, item, format, pattern)
             else:
                 self._index = _stored_index(reader, index, item["cid"], format, pattern)
@@ -118,19 +121,21 @@ def _locate(source: str, given: Any, timeout: float) -> tuple[ipfs_kit, str, dic
     """Returns the kit to read through, an immutable path of the source, and its description."""
     if not isinstance(source, str):
         raise TypeError(f"a data set is given as a CID or a path below one, not as {type(source).__name__}")
-    if given is None:
-        for kit in _running.kits():
-            with contextlib.suppress(IPFSMissingBlockError):
-                return kit, *resolve(kit, source, timeout)
-    kit = ipfs_kit() if given is None else kit_of(given)
+    if given is None and not is_mutable(path := _path_of(source)):
+        return Nodes({}, None).first(path, lambda kit: (kit, *resolve(kit, source, timeout)))
+    kit = kit_of(given)
     return kit, *resolve(kit, source, timeout)
+
+
+def _path_of(source: str) -> str:
+    return source.removeprefix("ipfskit://").removeprefix("ipfs://").removeprefix("/ipfs/").rstrip("/")
 
 
 def resolve(kit: ipfs_kit, source: str, timeout: float) -> tuple[str, dict[str, Any]]:
     """Returns an immutable path of the source, and what ``stat`` says about it."""
-    path = source.removeprefix("ipfskit://").removeprefix("ipfs://").removeprefix("/ipfs/").rstrip("/")
+    path = _path_of(source)
     with Reader(kit, timeout) as reader:
-        if path.partition("/")[0] == "files":
+        if is_mutable(path):
             item = reader.run(lambda: reader.ask("files.stat", {"path": path.removeprefix("files") or "/"}))
             return item["cid"], item
         item = reader.run(lambda: reader.ask("stat", {"path": path}))
@@ -153,9 +158,7 @@ def _stored_index(reader: Reader, index: str, cid: str, format: str | None, patt
 
 def _cached_index(reader: Reader, root: str, item: dict[str, Any], format: str | None, pattern: str | None) -> Index:
     """The cache only saves time, so a file that cannot be read or written is ignored."""
-    # The name of a single file decides its format.
-    name = None if item["kind"] == "directory" else root.rpartition("/")[2]
-    key = hashlib.sha256(json.dumps([_index.VERSION, item["cid"], name, format, pattern]).encode()).hexdigest()
+    key = hashlib.sha256(json.dumps([_index.VERSION, item["cid"], format, pattern]).encode()).hexdigest()
     path = Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "ipfs-kit", "sample-indexes", key)
     with contextlib.suppress(OSError, ValueError):
         if path.stat().st_size <= _index.INDEX_BYTES_MAX:

@@ -27,8 +27,12 @@ SCAN_BYTES = 4 << 20
 
 _BY_EXTENSION = {"jsonl": "jsonl", "ndjson": "jsonl", "parquet": "parquet", "pq": "parquet", "tar": "webdataset"}
 _COMPRESSED = re.compile(r"\.(tgz|(tar|jsonl|ndjson)\.(gz|bz2|xz|zst))$", re.IGNORECASE)
-#: Files that commonly accompany shards.
-_AUXILIARY = re.compile(r"(^|/)([._][^=/]*(/|$)|(readme|licen[cs]e)[^/]*$)|\.(md|txt|json|ya?ml)$", re.IGNORECASE)
+#: The first bytes of gzip, bzip2, xz, Zstandard and zip.
+_COMPRESSED_STARTS = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd", b"PK\x03\x04")
+#: Never shards, as in Hadoop and pyarrow: `_temporary/0.parquet`, `._0.tar`.
+_HIDDEN = re.compile(r"(^|/)[._][^=/]*(/|$)")
+#: Files that commonly accompany shards, unless they have a shard's extension.
+_AUXILIARY = re.compile(r"(^|/)(readme|licen[cs]e)[^/]*$|\.(md|txt|json|ya?ml)$", re.IGNORECASE)
 _NOT_BLANK = re.compile(rb"[^ \t\r\n]")
 _BYTE_ORDER_MARK = b"\xef\xbb\xbf"
 
@@ -93,12 +97,13 @@ def build(reader: Reader, root: str, item: dict[str, Any], format: str | None, p
     if item["kind"] == "directory":
         files = reader.run(lambda: list(_walk(reader, root, "", None, (item["cid"],))))
         files = [file for file in files if pattern is None or fnmatch.fnmatchcase(file.path, pattern)]
+        _refuse_compressed(root, files, format)
         format = format or _detect(root, [file.path for file in files])
         # An explicit pattern also selects files with unusual extensions.
         if format != "files" and (pattern is None or any(_format_of(file.path) == format for file in files)):
             files = [file for file in files if _format_of(file.path) == format]
     else:
-        files, format = [Shard("", item["size_bytes"])], format or _format_of(root.rpartition("/")[2])
+        files = [Shard("", item["size_bytes"])]
         if format is None:
             raise IPFSValidationError(f"{root} is a single file of unknown format", "E_USAGE", "pass `format`")
     files.sort(key=lambda file: file.path)
@@ -127,15 +132,27 @@ def _walk(reader: Reader, root: str, prefix: str, target: str | None, parents: t
                 yield from _walk(reader, root, f"{path}/", cid, (*parents, item["cid"]))
 
 
+def format_by_extension(path: str) -> str | None:
+    """``None`` for a file that is not a shard."""
+    return _BY_EXTENSION.get(path.rpartition(".")[2].lower())
+
+
 def _format_of(path: str) -> str | None:
-    return None if _AUXILIARY.search(path) else _BY_EXTENSION.get(path.rpartition(".")[2].lower())
+    return None if _HIDDEN.search(path) else format_by_extension(path)
+
+
+def _refuse_compressed(root: str, files: list[Shard], format: str | None) -> None:
+    """Selecting shards by extension would otherwise leave out their samples."""
+    for file in files:
+        found = _COMPRESSED.search(file.path)
+        if found and not _HIDDEN.search(file.path) and format in (None, format_by_extension(found[2] or "tar")):
+            hint = 'decompress it, exclude it with `pattern`, or pass format="files" to get each file as a sample'
+            raise IPFSValidationError(f"{root}/{file.path} is compressed and cannot be read by range", "E_USAGE", hint)
 
 
 def _detect(root: str, paths: list[str]) -> str:
-    if compressed := next(filter(_COMPRESSED.search, paths), None):
-        hint = 'decompress it, or pass format="files" to get each file as a sample'
-        raise IPFSValidationError(f"{root}/{compressed} is compressed and cannot be read by range", "E_USAGE", hint)
-    found = {_format_of(path) or "files" for path in paths if not _AUXILIARY.search(path)}
+    visible = itertools.filterfalse(_HIDDEN.search, paths)
+    found = {_format_of(path) or "files" for path in visible if _format_of(path) or not _AUXILIARY.search(path)}
     if len(found) > 1:
         message = f"{root} mixes the formats {' and '.join(sorted(found))}"
         raise IPFSValidationError(message, "E_USAGE", "pass `format` or `pattern`")
@@ -172,6 +189,8 @@ def _lines(reader: Reader, path: str, size: int) -> Iterator[int]:
     in_line = False
     for start in range(0, size, SCAN_BYTES):
         data = reader.read(path, start, min(start + SCAN_BYTES, size))
+        if start == 0:
+            _check_encoding(path, data)
         at = len(_BYTE_ORDER_MARK) if start == 0 and data.startswith(_BYTE_ORDER_MARK) else 0
         while True:
             if in_line and (at := data.find(b"\n", at)) < 0:
@@ -183,6 +202,14 @@ def _lines(reader: Reader, path: str, size: int) -> Iterator[int]:
             at = found.start()
             yield start + at
     yield size
+
+
+def _check_encoding(path: str, first: bytes) -> None:
+    """Splitting anything but UTF-8 at newline bytes gives a wrong number of samples."""
+    if first.startswith(_COMPRESSED_STARTS):
+        raise malformed(path, "it is compressed and cannot be read by range; decompress it")
+    if not (encoding := json.detect_encoding(first)).startswith("utf-8"):
+        raise malformed(path, f"it is encoded in {encoding.upper()}; save JSON Lines as UTF-8")
 
 
 def _is_consistent(shard: Shard, format: str) -> bool:

@@ -84,7 +84,16 @@ def partitions(path: str) -> dict[str, str | None]:
     }
 
 
-def rows(table: Any, constants: dict[str, str | None]) -> Iterator[dict[str, Any]]:
+def rows(table: Any, numbers: list[int], constants: dict[str, str | None]) -> Iterator[dict[str, Any]]:
+    """The given rows, in that order."""
+    try:
+        return _converted(table.take(numbers), constants)
+    except NotImplementedError:
+        # pyarrow has no `take` for some types, such as string views.
+        return (row for number in numbers for row in _converted(table.slice(number, 1), constants))
+
+
+def _converted(table: Any, constants: dict[str, str | None]) -> Iterator[dict[str, Any]]:
     """Converts lazily, because Python objects are several times as large as Arrow's."""
     for start in range(0, table.num_rows, CONVERTED_ROWS):
         for row in table.slice(start, CONVERTED_ROWS).to_pylist():

@@ -110,7 +110,11 @@ class Planner:
                     else:
                         sample = {"__key__": shard.path, "data": data}
                 except ValueError as error:
-                    raise malformed(path, f"the sample at offset {offsets[number]} is invalid: {error}") from None
+                    problem = str(error)
+                    if isinstance(error, json.JSONDecodeError):
+                        # Its own line number counts from the start of the sample.
+                        problem = f"record {number + 1} is not one JSON value on one line ({error.msg})"
+                    raise malformed(path, f"the sample at offset {offsets[number]} is invalid: {problem}") from None
                 yield sample
 
         size = max(end - start, len(numbers) * SAMPLE_BYTES_MIN)
@@ -136,7 +140,7 @@ class Planner:
                 if not stored:
                     return (dict(constants) for _ in numbers)
             table = file.row_group(footer, group, stored)
-            return _parquet.rows(table.take([number - shard.rows[group] for number in numbers]), constants)
+            return _parquet.rows(table, [number - shard.rows[group] for number in numbers], constants)
 
         return Read(max(shard.offsets[group + 1] - shard.offsets[group], len(numbers) * SAMPLE_BYTES_MIN), load)
 

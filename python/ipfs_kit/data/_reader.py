@@ -10,7 +10,7 @@ from collections.abc import Callable
 from concurrent import futures
 from typing import Any, TypeVar
 
-from .. import _running
+from .._nodes import Nodes
 from .._tree import Tree
 from ..errors import IPFSContentNotFoundError, IPFSError, IPFSMissingBlockError, IPFSTimeoutError, IPFSValidationError
 from ..kit import ipfs_kit
@@ -30,9 +30,9 @@ def malformed(what: str, problem: str) -> IPFSValidationError:
 
 
 def kit_of(given: Any) -> ipfs_kit:
-    """Accepts a kit or an ``IPFSSimpleAPI``. ``None`` is this process's newest kit, or else the default leecher."""
+    """Accepts a kit or an ``IPFSSimpleAPI``. ``None`` is the kit of ``ipfskit://files/``."""
     if given is None:
-        return next(iter(_running.kits()), None) or ipfs_kit()
+        return Nodes({}, None).primary()
     return getattr(given, "kit", given)
 
 

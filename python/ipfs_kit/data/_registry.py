@@ -22,6 +22,7 @@ from typing import Any
 from .. import names
 from ..errors import IPFSContentNotFoundError, IPFSError, IPFSMissingBlockError, IPFSPinningError, IPFSValidationError
 from ..kit import ipfs_kit
+from . import _local
 from ._dataset import Dataset, resolve
 from ._reader import kit_of, malformed
 
@@ -82,7 +83,7 @@ class Entry:
 class Registry:
     """Data sets and models with versions, metadata and lineage.
 
-    :param kit: By default, this process's newest kit, or else the default leecher.
+    :param kit: By default, the kit of ``ipfskit://files/``.
     :param root: The registry's directory in the mutable files.
     """
 
@@ -146,6 +147,7 @@ class Collection:
         parents: Iterable[Entry | str] = (),
         format: str | None = None,
         replicas: int | None = None,
+        hidden: bool | None = None,
     ) -> Entry:
         """Pins content and records it as a new version. An existing version raises ``E_DESTINATION``.
 
@@ -155,6 +157,7 @@ class Collection:
         :param parents: Entries, references or CIDs that it was made from.
         :param format: For a data set: also builds and pins its sample index, so that loaders need not scan it.
         :param replicas: Default: the cluster's setting.
+        :param hidden: Whether to add names that begin with a dot. By default they are omitted with a warning.
         """
         _checked("name", name)
         if version is not None and _checked("version", version) in self.versions(name):
@@ -167,7 +170,7 @@ class Collection:
         pin: dict[str, Any] = {"name": f"{self.kind}/{name}/{uuid.uuid4().hex[:12]}"}
         if replicas is not None:
             pin |= {"replicas_min": replicas, "replicas_max": replicas}
-        cid = self._store(content, pin)
+        cid = self._store(content, pin, hidden)
         now = time.time_ns() // 1_000_000
         entry = Entry(self.kind, name, "", cid, described, sources, now, pin["name"], _kit=self._kit)
         try:
@@ -232,7 +235,7 @@ class Collection:
         entry = self._registry.get(parent) if isinstance(parent, str) else parent
         return {"ref": entry.ref, "cid": entry.cid}
 
-    def _store(self, content: str | bytes | os.PathLike[str], pin: dict[str, Any]) -> str:
+    def _store(self, content: str | bytes | os.PathLike[str], pin: dict[str, Any], hidden: bool | None = None) -> str:
         # A standalone node has one pin per CID. Replacing the user's would let `remove` delete it.
         is_standalone = self._is_standalone()
         if isinstance(content, str) and _CID.fullmatch(content):
@@ -242,12 +245,15 @@ class Collection:
             if isinstance(content, (bytes, bytearray, memoryview)):
                 cid = self._kit.add_bytes(bytes(content), options)["root"]
             else:
-                cid = self._kit.ask("add", {"path": os.path.abspath(content), **options})["root"]
+                cid = self._kit.ask("add", _local.add_request(content, hidden) | options)["root"]
             if not is_standalone:
                 return cid
         if is_standalone:
             with contextlib.suppress(IPFSContentNotFoundError):
-                self._kit.ask("pin.status", {"cid": cid})
+                own = self._kit.ask("pin.status", {"cid": cid})
+                if own.get("direct"):
+                    # It keeps only the root block.
+                    self._kit.ask("pin.add", {"cid": cid, "name": own["name"], "metadata": own["metadata"]})
                 return cid
         status = self._kit.ask("pin.add", {"cid": cid, **pin})
         deadline = time.monotonic() + REPLICATION_TIMEOUT

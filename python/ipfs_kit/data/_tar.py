@@ -5,12 +5,15 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
 BLOCK = 512
 #: Limit of a PAX header or a GNU long name.
 EXTENSION_BYTES_MAX = 1 << 20
+#: Bytes after the end of the archive that are checked at a time.
+PADDING_BYTES = 1 << 20
 
 _END = bytes(BLOCK)
 _FILES = (b"0", b"\0", b"7")
@@ -25,8 +28,13 @@ def scan(read: Slice, size: int) -> Iterator[int]:
     """Yields the offset of each sample, then the end of the last one. Raises ``ValueError`` for a damaged archive."""
     key, end = None, 0
     fields: set[str] = set()
+    # The fields of earlier samples. A key may repeat, but then not with other fields.
+    earlier: dict[str | None, str] = {}
     for member_key, field, start, data, length in _members(read, size, whole=True):
         if member_key != key:
+            earlier[key] = sys.intern("/".join(fields))
+            if member_key in earlier and field not in earlier[member_key].split("/"):
+                raise ValueError(f"the members of the sample {member_key!r} are not adjacent; use tar's --sort=name")
             key, fields = member_key, set()
             yield start
         if field in fields:
@@ -54,6 +62,7 @@ def _members(read: Slice, size: int, *, whole: bool) -> Iterator[tuple[str, str,
             raise ValueError("the archive is truncated")
         header = read(at, at + BLOCK)
         if header == _END:
+            _check_padding(read, at, size)
             return
         if whole and not _has_checksum(header):
             raise ValueError(f"there is no valid tar header at offset {at}")
@@ -77,6 +86,12 @@ def _members(read: Slice, size: int, *, whole: bool) -> Iterator[tuple[str, str,
         elif kind not in _IGNORED:
             raise ValueError(f"{name!r} is a link or a special file; use tar's --dereference and --hard-dereference")
         first, extended = at, {}
+
+
+def _check_padding(read: Slice, end: int, size: int) -> None:
+    """A zeroed header looks like the end of the archive, and so does the boundary of concatenated archives."""
+    if any(read(at, min(at + PADDING_BYTES, size)).strip(b"\0") for at in range(end, size, PADDING_BYTES)):
+        raise ValueError(f"there is data after the end-of-archive marker at offset {end}; join tars with `tar -A`")
 
 
 def _padded(length: int) -> int:
