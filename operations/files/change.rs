@@ -126,8 +126,9 @@ impl Handles<ops::FilesRm, Caller> for Operations {
         caller: Caller,
     ) -> Result<FilesChanged, Failure> {
         let options = RemoveOptions { recursive: request.recursive, force: request.force };
-        self.edit_files(Arc::new(Edit::Remove(parse_path(&request.path)?, options)), None, caller)
-            .await
+        let expected = request.expected.map(|expected| Box::new(expected.to_cid()));
+        let edit = Edit::Remove(parse_path(&request.path)?, options, expected);
+        self.edit_files(Arc::new(edit), None, caller).await
     }
 }
 

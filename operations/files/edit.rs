@@ -23,7 +23,8 @@ pub(super) enum Edit {
     Put(MfsPath, Box<Cid>, PutOptions, Option<Box<Cid>>),
     Copy(MfsPath, MfsPath, PutOptions),
     Move(MfsPath, MfsPath),
-    Remove(MfsPath, RemoveOptions),
+    /// The last field is as in `Put`.
+    Remove(MfsPath, RemoveOptions, Option<Box<Cid>>),
     Chcid(MfsPath, CidFormat),
     Chmod(MfsPath, u32),
     Touch(MfsPath, Mtime),
@@ -37,19 +38,17 @@ impl Edit {
         tree: &mut Tree,
         local: &(impl BlockSource + BlockSink),
     ) -> Result<(), MfsError> {
+        if let Self::Put(path, .., Some(expected)) | Self::Remove(path, _, Some(expected)) = self
+            && tree.stat(path, local)?.cid != **expected
+        {
+            return Err(MfsError::Conflict { path: path.to_string() });
+        }
         match self {
             Self::Mkdir(path, options) => tree.mkdir(path, *options, local),
-            Self::Put(path, cid, options, expected) => {
-                if let Some(expected) = expected
-                    && tree.stat(path, local)?.cid != **expected
-                {
-                    return Err(MfsError::Conflict { path: path.to_string() });
-                }
-                tree.put(path, **cid, *options, local)
-            }
+            Self::Put(path, cid, options, _) => tree.put(path, **cid, *options, local),
             Self::Copy(from, to, options) => tree.copy(from, to, *options, local),
             Self::Move(from, to) => tree.rename(from, to, local),
-            Self::Remove(path, options) => tree.remove(path, *options, local),
+            Self::Remove(path, options, _) => tree.remove(path, *options, local),
             Self::Chcid(path, format) => tree.chcid(path, *format, local),
             Self::Chmod(path, mode) => tree.chmod(path, *mode, local),
             Self::Touch(path, mtime) => tree.touch(path, *mtime, local),

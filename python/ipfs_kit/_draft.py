@@ -112,6 +112,14 @@ class Draft(Namespace):
                 raise DirectoryError(f"{path} is a directory", "E_NOT_A_FILE")
             del self._edit(at[:-1]).entries[at[-1]]
 
+    def remove_if_empty(self, path: str) -> bool:
+        with self._lock:
+            directory = self._directory(self._existing(components(path)))
+            if directory is None or directory.entries:
+                return False
+            self.remove(path, recursive=True)
+            return True
+
     def move(self, source: str, target: str) -> None:
         with self._lock:
             old, new = components(source), components(target)

@@ -177,6 +177,19 @@ class Namespace:
     def remove(self, path: str, recursive: bool) -> None:
         self.ask("files.rm", path=absolute(path), recursive=recursive)
 
+    def remove_if_empty(self, path: str) -> bool:
+        """Returns ``False``, and changes nothing, unless the path is an empty directory that nobody is changing."""
+        stat = self.ask("files.stat", path=absolute(path))
+        if stat["kind"] != "directory" or self.ask("ls", path=stat["cid"], names_only=True)["items"]:
+            return False
+        try:
+            self.ask("files.rm", path=absolute(path), recursive=True, expected=stat["cid"])
+        except IPFSError as error:
+            if error.code != "E_CONFLICT":
+                raise
+            return False
+        return True
+
     def move(self, source: str, target: str) -> None:
         """Like ``mv``: a file at the target is replaced, and a directory there receives the source."""
         self.ask("files.mv", **{"from": absolute(source)}, to=absolute(target))

@@ -221,9 +221,10 @@ class WritableFileSystem(AsyncFileSystem):
         path = self._writable(path)
         if self._read(path, lambda tree: tree.lstat(path))["kind"] != "directory":
             raise ParentError(f"{path} is not a directory", "E_USAGE")
-        if self._children(path):
+        # The root itself always exists.
+        was_empty = not self._children(path) if path == PREFIX else self._namespace().remove_if_empty(path)
+        if not was_empty:
             raise NotEmptyError(f"{path} is not empty", "E_USAGE", "rm() with recursive=True removes its entries too")
-        self._remove(path, recursive=True)
 
     async def _rm_file(self, path: str, **_: Any) -> None:
         await self._run(lambda: self._remove(self._writable(path), recursive=False))

@@ -15,6 +15,7 @@ import pytest
 
 from ipfs_kit import IPFSError, ipfs_kit
 from ipfs_kit._draft import Draft
+from ipfs_kit._namespace import Namespace
 from ipfs_kit._readahead import FIRST_WINDOW, ReadAhead
 from ipfs_kit.errors import IPFSConnectionError, IPFSMissingBlockError
 from ipfs_kit.filesystem import IPFSKitFileSystem
@@ -287,3 +288,20 @@ def test_read_ahead_grows_only_while_reads_are_sequential() -> None:
     for at in random.Random(1).sample(range(0, len(data), 2 * FIRST_WINDOW), 20):
         assert cache._fetch(at, at + 10) == data[at : at + 10]
     assert set(fetched) == {FIRST_WINDOW}
+
+
+def test_rmdir_keeps_a_file_that_is_written_after_its_check(
+    fs: IPFSKitFileSystem, other: IPFSKitFileSystem, top: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ask = Namespace.ask
+
+    def write_first(namespace: Namespace, operation: str, /, **request: Any) -> Any:
+        if operation == "files.rm":
+            other.pipe_file(f"{top}/late", b"kept")
+        return ask(namespace, operation, **request)
+
+    fs.mkdir(top)
+    monkeypatch.setattr(Namespace, "ask", write_first)
+    with pytest.raises(OSError, match="not empty"):
+        fs.rmdir(top)
+    assert contents(fs, top) == {"late": b"kept"}

@@ -78,7 +78,8 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: FilesCommand) -> V
             client.run::<ops::FilesMv>(&FilesMvRequest { from, to }).await?
         }
         FilesCommand::Rm { path, recursive, force } => {
-            client.run::<ops::FilesRm>(&FilesRmRequest { path, recursive, force }).await?
+            let request = FilesRmRequest { path, recursive, force, expected: None };
+            client.run::<ops::FilesRm>(&request).await?
         }
         FilesCommand::Sync { dir, path, hidden } => sync(session, dir, path, hidden).await?,
     };

@@ -122,6 +122,9 @@ pub struct FilesRmRequest {
     /// Remove the entry whatever it is, and accept a path that does not exist.
     #[serde(default)]
     pub force: bool,
+    /// Fail with `E_CONFLICT` if the entry has another CID than this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected: Option<Cid>,
 }
 
 /// A new CID format for a directory. Its entries keep their CIDs.

@@ -316,8 +316,8 @@ async fn rm_one(call: &Call, path: &str) -> Result<(), Error> {
         return Err(failed("cannot delete root"));
     }
     let (recursive, force) = (call.flag("recursive"), call.flag("force"));
-    match call.run::<ops::FilesRm>(FilesRmRequest { path: path.to_owned(), recursive, force }).await
-    {
+    let request = FilesRmRequest { path: path.to_owned(), recursive, force, expected: None };
+    match call.run::<ops::FilesRm>(request).await {
         Ok(_) => Ok(()),
         Err(error) if says(&error, " is a directory") => {
             Err(failed("path is a directory, use -r to remove directories"))
