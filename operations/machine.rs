@@ -19,7 +19,9 @@ impl Operations {
             Role::Master => self.parts.view().is_some_and(|view| !view.read(has_workers)),
             Role::Leecher => false,
         };
-        let sandbox = self.parts.jobs.sandbox().warning().filter(|_| runs_jobs);
-        volatile.into_iter().chain(sandbox).collect()
+        let jobs = &self.parts.jobs;
+        let denied = jobs.warnings().iter().map(ToString::to_string);
+        let of_jobs = jobs.sandbox().warning().into_iter().chain(denied).filter(|_| runs_jobs);
+        volatile.into_iter().chain(of_jobs).collect()
     }
 }

@@ -27,6 +27,9 @@ pub trait Jobs: Send + Sync {
     /// Whether they are confined as the operator asks.
     fn sandbox(&self) -> Sandbox;
 
+    /// What the system denies that the allowed programs may need.
+    fn warnings(&self) -> &[&'static str];
+
     /// The clock of leases, in milliseconds: monotonic, and going on while the process or the machine stands still.
     fn now_ms(&self) -> u64;
 

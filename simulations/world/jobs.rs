@@ -77,6 +77,10 @@ impl SimJobs {
 }
 
 impl Jobs for SimJobs {
+    fn warnings(&self) -> &[&'static str] {
+        &[]
+    }
+
     fn sandbox(&self) -> Sandbox {
         Sandbox::Sufficient
     }

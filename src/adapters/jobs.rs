@@ -20,6 +20,7 @@ use ipfs_kit_executor::{Pool, lease_clock_ms};
 mod folder;
 mod output;
 mod programs;
+mod system;
 #[cfg(test)]
 mod tests;
 
@@ -45,6 +46,7 @@ pub fn pool() -> Pool {
 pub struct ChildJobs {
     capacity: Capacity,
     sandbox: Sandbox,
+    warnings: Vec<&'static str>,
     place: PathBuf,
     programs: Arc<Programs>,
     executor: Arc<dyn Executor>,
@@ -86,7 +88,16 @@ impl ChildJobs {
         });
         let sandbox = Sandbox::judge(tasks.sandbox, available);
         let capacity = sandbox.offer(capacity);
-        Self { capacity, sandbox, place, programs: Arc::new(programs), executor }
+        let mut warnings = Vec::new();
+        let has_programs = !programs.allowed.is_empty();
+        if has_programs || programs.wasm.is_some() {
+            warnings.extend(system::jit_warning());
+        }
+        // Without Landlock, jobs use the machine's `/dev/shm`.
+        if has_programs && available.landlock {
+            warnings.extend(system::shm_warning(&programs.pool));
+        }
+        Self { capacity, sandbox, warnings, place, programs: Arc::new(programs), executor }
     }
 }
 
@@ -107,6 +118,10 @@ impl Jobs for ChildJobs {
 
     fn sandbox(&self) -> Sandbox {
         self.sandbox
+    }
+
+    fn warnings(&self) -> &[&'static str] {
+        &self.warnings
     }
 
     fn now_ms(&self) -> u64 {

@@ -3,3 +3,4 @@
 pub(crate) mod calls;
 pub(crate) mod files;
 pub(crate) mod resources;
+pub(crate) mod shm;

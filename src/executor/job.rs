@@ -15,6 +15,10 @@ pub const SCRATCH: &str = "scratch";
 
 /// Sent instead of a job, it asks a child for the [`Confinement`] that a job would get.
 pub(crate) const PROBE: &str = "probe\n";
+/// Sent instead of a job, it asks whether a private `/dev/shm` works. The child repeats the line if so.
+pub(crate) const PROBE_SHM: &str = "probe shm\n";
+/// Sent before a job that gets a private `/dev/shm`.
+pub(crate) const WITH_SHM: &str = "shm ";
 
 pub(crate) type Outcome = Result<Confinement, JobFailure>;
 

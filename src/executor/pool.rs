@@ -3,14 +3,15 @@
 use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use ipfs_kit_core::task::job::{Confinement, JobFailure};
 
 use crate::child::Child;
+use crate::confine::shm;
 use crate::failure::{Blame, in_one_line};
 use crate::folder;
-use crate::job::{Job, PROBE, Program};
+use crate::job::{Job, PROBE, PROBE_SHM, Program, WITH_SHM};
 use crate::lease::lease_clock_ms;
 use crate::watch::{Watch, cancelled};
 
@@ -21,13 +22,14 @@ pub struct Pool {
     args: Vec<String>,
     spares: usize,
     idle: Mutex<VecDeque<Child>>,
+    has_private_shm: OnceLock<bool>,
 }
 
 impl Pool {
     /// A pool whose children are `program` with `args`, which must call [`serve`](fn@crate::serve). From the first
     /// job on, it keeps `spares` of them waiting.
     pub fn new(program: PathBuf, args: Vec<String>, spares: usize) -> Self {
-        Self { program, args, spares, idle: Mutex::default() }
+        Self { program, args, spares, idle: Mutex::default(), has_private_shm: OnceLock::new() }
     }
 
     /// The confinement that jobs get on this system. It blocks while a child tries it: confinement can't be undone,
@@ -35,6 +37,15 @@ impl Pool {
     pub fn probe(&self) -> io::Result<Confinement> {
         let answer = Child::start(&self.program, &self.args)?.ask(PROBE.as_bytes())?;
         Ok(serde_json::from_slice(&answer)?)
+    }
+
+    /// Whether programs get a `/dev/shm` of their own. The first call blocks while a child tries it.
+    pub fn has_private_shm(&self) -> io::Result<bool> {
+        if let Some(known) = self.has_private_shm.get() {
+            return Ok(*known);
+        }
+        let answer = Child::start(&self.program, &self.args)?.ask(PROBE_SHM.as_bytes())?;
+        Ok(*self.has_private_shm.get_or_init(|| answer == PROBE_SHM.as_bytes()))
     }
 
     /// Runs a job and blocks until none of its processes is left. On success its output is within the limits and holds
@@ -69,7 +80,11 @@ impl Pool {
     }
 
     fn hand_over(&self, job: &Job, until_ms: u64) -> Result<Child, JobFailure> {
-        let mut line = serde_json::to_vec(job).or_worker("encode the job")?;
+        let mut line = Vec::new();
+        if shm::suits(job) && self.has_private_shm().or_worker("test for namespaces")? {
+            line.extend(WITH_SHM.bytes());
+        }
+        serde_json::to_writer(&mut line, job).or_worker("encode the job")?;
         line.extend(format!("\n{until_ms}\n").bytes());
         if let Program::Wasm { executor, .. } = &job.program {
             return send_to_new(executor, &[], &line);

@@ -17,9 +17,9 @@ use rustix::process::{
     set_parent_process_death_signal, setsid, wait,
 };
 
-use crate::confine::{calls, files, resources};
+use crate::confine::{calls, files, resources, shm};
 use crate::failure::{Blame, check_status, in_one_line, transient};
-use crate::job::{Job, Outcome, PROBE, Program, SCRATCH};
+use crate::job::{Job, Outcome, PROBE, PROBE_SHM, Program, SCRATCH, WITH_SHM};
 use crate::kinds::{analyze, transform};
 use crate::{lease, session};
 
@@ -61,19 +61,26 @@ fn answer<T>(
 ) -> io::Result<()> {
     let mut control = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     setsid()?;
-    // What is the same for all jobs is done before one waits for it.
-    let seccomp = resources::give_up_privileges().and_then(|()| calls::restrict());
+    let restrict = || resources::give_up_privileges().and_then(|()| calls::restrict());
     let mut line = String::new();
     if io::stdin().read_line(&mut line)? == 0 {
         return Ok(());
     }
     if line == PROBE {
-        let available = Confinement { landlock: files::probe(), seccomp: seccomp.unwrap_or(false) };
+        let seccomp = restrict().unwrap_or(false);
+        let available = Confinement { landlock: files::probe(), seccomp };
         return control.write_all(&serde_json::to_vec(&available)?);
     }
+    if line == PROBE_SHM {
+        shm::bind(Path::new(shm::PATH)).and_then(|()| restrict())?;
+        return control.write_all(line.as_bytes());
+    }
     control.set_read_timeout(Some(lease::LOOK))?;
-    let job: Job = serde_json::from_str(&line)?;
-    let outcome: Outcome = seccomp.or_worker("confine the job").and_then(|seccomp| {
+    let with_shm = line.strip_prefix(WITH_SHM);
+    let job: Job = serde_json::from_str(with_shm.unwrap_or(&line))?;
+    let mounted = with_shm.map_or(Ok(()), |_| shm::bind(&job.folder.join(SCRATCH)));
+    let outcome: Outcome = mounted.or_worker("mount the job's /dev/shm").and_then(|()| {
+        let seccomp = restrict().or_worker("confine the job")?;
         let loaded = load(&job)?;
         let landlock = enter(&job)?;
         work(&job, loaded)?;

@@ -63,29 +63,51 @@ async fn members_on_tmpfs_warn_and_are_promoted_only_by_an_operator() {
     worker.until(&["status"], |status| status["warnings"].to_string().contains("Raft log")).await;
 }
 
-/// Makes the kernel look like one without Landlock to this thread and the processes that it starts.
-fn hide_landlock() -> bool {
-    let Ok(arch) = TargetArch::try_from(std::env::consts::ARCH) else { return false };
-    let rules = [(libc::SYS_landlock_create_ruleset, Vec::new())];
-    let missing = SeccompAction::Errno(libc::ENOSYS.cast_unsigned());
-    let filter = SeccompFilter::new(rules.into(), SeccompAction::Allow, missing, arch).unwrap();
-    let program: BpfProgram = filter.try_into().unwrap();
-    seccompiler::apply_filter(&program).is_ok()
+/// Runs a test in which the kernel seems to lack a system call, also to the processes that the test starts.
+fn without_call(call: i64, test: impl AsyncFnOnce() + Send) {
+    let hide = || {
+        let Ok(arch) = TargetArch::try_from(std::env::consts::ARCH) else { return false };
+        let rules = [(call, Vec::new())];
+        let missing = SeccompAction::Errno(libc::ENOSYS.cast_unsigned());
+        let filter = SeccompFilter::new(rules.into(), SeccompAction::Allow, missing, arch).unwrap();
+        let program: BpfProgram = filter.try_into().unwrap();
+        seccompiler::apply_filter(&program).is_ok()
+    };
+    // The filter can't be removed, and the test's own thread may go on to run other tests.
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            if !hide() {
+                eprintln!("skipped: a system call can't be hidden without seccomp");
+                return;
+            }
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            runtime.unwrap().block_on(test());
+        });
+    });
+}
+
+#[test]
+fn a_node_that_cannot_mount_warns_and_still_runs_programs() {
+    without_call(libc::SYS_mount, async || {
+        let settings = [
+            ("IPFS_KIT_TASKS_PROGRAMS", "/bin/sh"),
+            ("IPFS_KIT_TASKS_MEMORY", "4GiB"),
+            ("IPFS_KIT_TASKS_DISK", "16GiB"),
+        ];
+        let place = Place::new();
+        let master = place.master("m").await;
+        assert!(!warnings(&master).await.contains("/dev/shm"), "it allows no program");
+        let master = Node::up(&master.stopped().await, &settings).await;
+        master.until(&["task", "kinds"], |kinds| kinds[7]["programs"][0] == "sh").await;
+        master.says(&["task", "run", "--watch", "exec", "sh"]).await;
+        let is_confined = &master.json(&["task", "items", "1"]).await[0]["confinement"]["landlock"];
+        assert_eq!(*is_confined, warnings(&master).await.contains("jobs have no /dev/shm"));
+    });
 }
 
 #[test]
 fn a_worker_without_landlock_warns_and_can_leave_jobs_to_others() {
-    // The filter can't be removed, and the test's own thread may go on to run other tests.
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            if !hide_landlock() {
-                eprintln!("skipped: Landlock can't be hidden without seccomp");
-                return;
-            }
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            runtime.unwrap().block_on(without_landlock());
-        });
-    });
+    without_call(libc::SYS_landlock_create_ruleset, without_landlock);
 }
 
 async fn without_landlock() {

@@ -2,11 +2,12 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
 
-use ipfs_kit_core::task::job::FailureClass::{Transient, User};
+use ipfs_kit_core::task::job::FailureClass::{Resource, Transient, User};
 use ipfs_kit_executor::Program;
 
-use crate::case::{Case, pool};
+use crate::case::{Case, MIB, pool};
 
 #[test]
 fn landlock_is_reported_exactly_when_it_keeps_a_job_in() {
@@ -75,4 +76,41 @@ fn the_output_is_fit_to_be_read() {
 fn the_probe_predicts_the_confinement_of_a_job() {
     let pool = pool(0);
     assert_eq!(pool.probe().unwrap(), Case::shell("true").run(&pool).unwrap());
+}
+
+fn has_namespaces() -> bool {
+    let bind = ["-Urm", "mount", "--bind", "/dev/shm", "/dev/shm"];
+    let has = Command::new("unshare").args(bind).output().is_ok_and(|ended| ended.status.success());
+    if !has {
+        eprintln!("SKIPPED: nothing can be mounted in a user namespace");
+    }
+    has
+}
+
+#[test]
+fn shared_memory_is_private_and_counts_as_disk_space() {
+    if !has_namespaces() {
+        return;
+    }
+    let _of_another_program = tempfile::NamedTempFile::new_in("/dev/shm").unwrap();
+    let case = Case::shell("echo 1 >/dev/shm/own && ls -A /dev/shm && id -u").succeeds();
+    assert_eq!(case.log, format!("own\n{}\n", rustix::process::geteuid().as_raw()));
+    Case::shell("head -c 600000 /dev/zero | tee /dev/shm/a >/dev/shm/b")
+        .limit(|limits| limits.disk_bytes = MIB)
+        .fails(Resource, "disk_bytes");
+}
+
+#[test]
+fn shared_memory_hides_nothing_that_the_operator_shares() {
+    let model = tempfile::NamedTempFile::new_in("/dev/shm").unwrap();
+    fs::write(&model, "weights").unwrap();
+    let program = Program::Exec { path: "/bin/cat".into(), readable: vec![model.path().into()] };
+    assert_eq!(Case::new(program, &[model.path().to_str().unwrap()]).succeeds().log, "weights");
+}
+
+#[test]
+fn a_program_has_no_capabilities() {
+    let program = Program::Exec { path: "/bin/grep".into(), readable: vec!["/proc".into()] };
+    let case = Case::new(program, &["CapPrm", "/proc/self/status"]).succeeds();
+    assert_eq!(case.log, "CapPrm:\t0000000000000000\n");
 }
