@@ -8,8 +8,9 @@ import json
 import os
 import time
 import warnings
-from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import Any, TypeVar
 
 from . import _flags, _native, _running, daemon, names, settings
 from ._attached import AttachedNode, AttachedSettings, Endpoint
@@ -20,6 +21,8 @@ from .tables import Table, Tables
 
 #: Seconds between two looks for a cluster that is not there yet.
 JOIN_LOOK = 2.0
+
+_T = TypeVar("_T")
 
 
 class Ready:
@@ -132,6 +135,44 @@ class ipfs_kit(Operations, contextlib.AbstractContextManager["ipfs_kit"]):
             yield iter(download.read, b"")
         except _native.NodeError as error:
             raise of_native(error) from None
+
+    def map(
+        self,
+        function: Callable[[Path], _T],
+        paths: str | Iterable[str],
+        *,
+        python: str | None = None,
+        progress: bool | None = None,
+        allow_pickle: bool = False,
+        max_result_size: int | str = "256MiB",
+        **options: Any,
+    ) -> list[_T]:
+        """Calls a function on the workers, once for each matching file, and returns the results in input order.
+
+        The first failure cancels the task and raises an ``IPFSError`` with the remote traceback. Ctrl-C cancels it too.
+
+        :param function: Receives the path of a read-only copy of its file. Every member can read what it captures.
+        :param paths: A file, directory or pattern such as ``"CID/**/*.csv"``, or several. Matches are sorted by path.
+        :param python: The interpreter's file name in ``tasks.programs``. Default: ``python3.N``, ``python3`` or
+            ``python``. Its minor version must be the caller's.
+        :param progress: Whether to draw a progress bar on standard error. Default: in a terminal or notebook.
+        :param allow_pickle: Allows results other than plain data. A worker can then run code in this process.
+        :param max_result_size: Limit on the total size of the serialised results.
+        :param options: ``label``, ``cpus``, ``memory``, ``disk``, ``time``, ``limits``, ``retries``, ``at_most_once``,
+            ``lease``, ``name``, ``namespace``, ``priority``, ``keep`` and ``replicas``, as for :meth:`task_run`.
+        """
+        from ._map import task
+
+        return task.run(
+            self,
+            function,
+            paths,
+            python=python,
+            progress=progress,
+            allow_pickle=allow_pickle,
+            max_result_size=max_result_size,
+            options=options,
+        )
 
     @property
     def tables(self) -> Tables:

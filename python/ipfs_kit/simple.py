@@ -4,16 +4,22 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
+import functools
 import io
 import json
 import os
+import threading
 import warnings
-from collections.abc import Callable
-from typing import Any, BinaryIO
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Any, BinaryIO, TypeVar
 
 from . import names
 from .errors import IPFSContentNotFoundError, IPFSValidationError
 from .kit import ipfs_kit
+
+_T = TypeVar("_T")
 
 
 class IPFSSimpleAPI(contextlib.AbstractContextManager["IPFSSimpleAPI"]):
@@ -147,6 +153,10 @@ class IPFSSimpleAPI(contextlib.AbstractContextManager["IPFSSimpleAPI"]):
         """The cluster's members."""
         return names.peers(self.kit)["peers"]
 
+    def map(self, function: Callable[[Path], _T], paths: str | Iterable[str], **options: Any) -> list[_T]:
+        """Calls a function on the workers, once for each matching file; see :meth:`ipfs_kit.map`."""
+        return self.kit.map(function, paths, **options)
+
     def close(self) -> None:
         """Ends the use of the node."""
         self.kit.close()
@@ -175,6 +185,25 @@ class AsyncIPFSSimpleAPI:
     async def __aexit__(self, *_: object) -> None:
         if self._api is not None:
             await asyncio.to_thread(self._api.close)
+
+    async def map(self, function: Callable[[Path], _T], paths: str | Iterable[str], **options: Any) -> list[_T]:
+        """See :meth:`ipfs_kit.map`. Cancelling the call cancels the cluster's task."""
+        from ._map.task import cancellation
+
+        if self._api is None:
+            self._api = await asyncio.to_thread(self._make)
+        cancelled, context = threading.Event(), contextvars.copy_context()
+        context.run(cancellation.set, cancelled)
+        # A future and not a task, because `asyncio.run` cancels all tasks when it exits, even shielded ones.
+        work = functools.partial(self._api.map, function, paths, **options)
+        call = asyncio.get_running_loop().run_in_executor(None, context.run, work)
+        try:
+            return await asyncio.shield(call)
+        except asyncio.CancelledError:
+            cancelled.set()
+            # The thread needs the kit for its cleanup, and the caller may close it next.
+            await asyncio.gather(call, return_exceptions=True)
+            raise
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
         if name.startswith("_") or not callable(getattr(IPFSSimpleAPI, name, None)):

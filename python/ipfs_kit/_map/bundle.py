@@ -1,0 +1,75 @@
+"""Packs a function, with the code that runs it, into a zip file from which a bare interpreter can import."""
+
+from __future__ import annotations
+
+import inspect
+import io
+import marshal
+import sys
+import types
+import zipfile
+from collections.abc import Callable
+from importlib import resources
+from typing import Any
+
+import cloudpickle
+
+from ..errors import IPFSValidationError, Result
+from . import job
+
+#: Pickled functions contain bytecode, which can crash any other implementation or minor version.
+VERSION = f"{sys.implementation.name} {sys.version_info.major}.{sys.version_info.minor}"
+
+# Valid in every Python, including 2, so that the check comes before any syntax error.
+_BOOTSTRAP = """\
+import os, sys
+name = sys.implementation.name if sys.version_info[0] > 2 else "python"
+found = "%s %d.%d" % ((name,) + sys.version_info[:2])
+if found != "{version}":
+    sys.exit("Python version mismatch: the caller runs {version} and the worker runs %s; "
+             "select matching workers with python= or label=" % found)
+sys.path.insert(0, os.path.abspath("inputs/{bundle}"))
+import _ipfs_kit_job
+_ipfs_kit_job.main({allow_pickle})
+"""
+
+
+def arguments(allow_pickle: bool) -> list[str]:
+    """The interpreter's arguments."""
+    return ["-u", "-c", _BOOTSTRAP.format(version=VERSION, bundle=job.BUNDLE, allow_pickle=allow_pickle)]
+
+
+class _Pickler(cloudpickle.Pickler):
+    def __init__(self, file: io.BytesIO) -> None:
+        super().__init__(file)
+        self.source_files: set[str] = set()
+
+    def reducer_override(self, value: Any) -> Any:
+        if isinstance(value, types.CodeType):
+            self.source_files.add(value.co_filename)
+            # Some versions of cloudpickle drop the file name, which tracebacks need.
+            return marshal.loads, (marshal.dumps(value),)
+        if isinstance(value, Result):
+            return dict, (dict(value),)
+        if any(str(base.__module__).startswith("ipfs_kit.") for base in type(value).__mro__):
+            # Kits and file systems pickle their tokens, and every member can read the bundle.
+            raise TypeError(f"it refers to an instance of {type(value).__name__}, and a job cannot connect to a node")
+        return super().reducer_override(value)
+
+
+def pack(function: Callable[..., Any]) -> tuple[bytes, set[str]]:
+    """Returns the zip file, and the names of the source files whose code is in it."""
+    pickled, packed = io.BytesIO(), io.BytesIO()
+    pickler = _Pickler(pickled)
+    try:
+        pickler.dump(function)
+    except Exception as error:
+        hint = "check the variables that it uses; create files and locks inside the function"
+        raise IPFSValidationError(f"cannot pickle the function: {error}", "E_USAGE", hint) from error
+    with zipfile.ZipFile(packed, "w") as archive:
+        archive.writestr(job.FUNCTION, pickled.getvalue())
+        archive.writestr("_ipfs_kit_job.py", inspect.getsource(job))
+        for file in resources.files(cloudpickle).iterdir():
+            if file.name.endswith(".py"):
+                archive.writestr(f"cloudpickle/{file.name}", file.read_bytes())
+    return packed.getvalue(), pickler.source_files
