@@ -8,6 +8,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{self, Command, ExitCode, ExitStatus, Stdio};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use ipfs_kit_core::task::job::{Confinement, JobFailure};
@@ -24,6 +25,9 @@ use crate::kinds::{analyze, transform};
 use crate::{lease, session};
 
 const PATH: &str = "/usr/local/bin:/usr/bin:/bin";
+
+/// Set before the job's processes are killed at the end of the lease.
+static IS_LEASE_OVER: AtomicBool = AtomicBool::new(false);
 
 /// The `main` of a pool's child. It must be called before any thread is started: only the calling thread, and those
 /// that it starts, are confined.
@@ -86,6 +90,10 @@ fn answer<T>(
         work(&job, loaded)?;
         Ok(Confinement { landlock, seccomp })
     });
+    // The outcome may be due to the killing: a failure, or even a success with part of the output.
+    while IS_LEASE_OVER.load(Ordering::SeqCst) {
+        thread::park();
+    }
     let sent = control.write_all(&serde_json::to_vec(&outcome.map_err(in_one_line))?);
     // The node would kill what the program has left behind, but it may die first.
     if !matches!(wait(WaitOptions::NOHANG), Err(Errno::CHILD)) {
@@ -115,6 +123,7 @@ fn enter(job: &Job) -> Result<bool, JobFailure> {
 
 fn die_with_lease() {
     lease::outlast();
+    IS_LEASE_OVER.store(true, Ordering::SeqCst);
     // It fails where `/proc` is hidden, and there the job has only this process.
     drop(session::kill(getpid()));
     if kill_process_group(getpid(), Signal::KILL).is_err() {
