@@ -1068,6 +1068,7 @@ class Operations:
         self,
         path: str,
         *,
+        expected: str | None = None,
         force: bool = False,
         recursive: bool = False,
         correlation_id: str | None = None,
@@ -1077,6 +1078,7 @@ class Operations:
         Runs ``files.rm``.
 
         :param path: The entry's absolute path.
+        :param expected: Fail with ``E_CONFLICT`` if the entry has another CID than this one.
         :param force: Remove the entry whatever it is, and accept a path that does not exist.
         :param recursive: Remove a directory with its contents.
         :return: A result with ``revision``, ``root``.
