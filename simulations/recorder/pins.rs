@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::state::ClusterState;
 
-use crate::checkers::remotes;
 use crate::ledger::Ledger;
 
 #[derive(Debug, Default)]
@@ -44,7 +43,8 @@ impl Pins {
             let known = self.pins.entry(cid.clone()).or_default();
             (known.holders, known.target) =
                 (pin.pinned_on().collect(), pin.spec.replicas_max.into());
-            known.is_on_remote = remotes::is_stored(state, cid);
+            // Wrong responses can make the cluster mark a copy as damaged. REMOTE-1 checks that it is intact.
+            known.is_on_remote = state.remotes().all().any(|it| it.copies().contains_key(cid));
             known.has_had_replica |= !known.holders.is_empty();
         }
     }
