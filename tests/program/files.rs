@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::harness::{Node, PATIENCE, Place};
+use super::harness::{Node, PATIENCE, Place, free_address};
 
 /// The empty directory, as Kubo has it.
 const EMPTY: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
@@ -79,7 +79,8 @@ async fn a_standalone_node_keeps_its_files_through_garbage_collection_and_a_kill
 async fn members_share_one_namespace_and_a_joining_node_brings_its_files() {
     let place = Place::new();
     let master = place.master("m").await;
-    let worker = place.node("w", &[]).await;
+    let address = free_address();
+    let worker = place.node("w", &["--listen", &address, "--advertise", &address]).await;
     write(&place, &worker, "/own", "from before").await;
     worker.says(&["node", "join", &master.token(&[]).await]).await;
     master.until(&["files", "stat", "/imported/w/own"], |stat| stat["size_bytes"] == 11).await;
