@@ -22,6 +22,7 @@ mod content;
 mod crowd;
 mod decisions;
 mod failover;
+mod fan_out;
 mod figure;
 mod forward;
 mod gateway;
@@ -242,6 +243,11 @@ const BENCHES: &[Bench] = &[
         name: "tasks",
         what: "tasks that do nothing on 3 masters and 3 workers: rate, spread, start; locality",
         run: tasks::tasks,
+    },
+    Bench {
+        name: "fan-out",
+        what: "10,000 items with results, compared with Ray, Dask and xargs; 100,000 items; memory, pins and reuse",
+        run: fan_out::fan_out,
     },
     Bench {
         name: "scheduling",
