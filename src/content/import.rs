@@ -19,6 +19,7 @@ mod emit;
 mod file;
 mod layout;
 mod leaves;
+mod linked;
 mod path;
 mod pool;
 mod rolling;
@@ -29,6 +30,7 @@ mod tree;
 pub(crate) mod tests;
 
 pub use file::{FileImporter, ImportedFile};
+pub use linked::link_tree;
 pub use tree::{ImportedEntry, ImportedTree, Totals, TreeBuilder};
 
 /// Where finished blocks go.

@@ -19,6 +19,8 @@ use crate::unixfs::{Attributes, Data, DataType};
 const SPARE_LEN_BYTES: usize = 16 * 1024 * 1024;
 /// Smallest read-ahead buffer, so that small chunks do not cause small reads.
 const READ_AHEAD_LEN_BYTES_MIN: usize = 64 * 1024;
+/// Shorter files need no buffer for a whole chunk.
+const SMALL_FILE_LEN_BYTES: usize = 32 * 1024;
 
 /// A leaf whose identifier is still to be computed.
 #[derive(Debug)]
@@ -39,8 +41,17 @@ pub(super) struct Chunker {
 
 #[derive(Debug)]
 enum Cutter {
+    /// Becomes `Fixed` at the first large file: setting up its buffers takes longer than importing a small one.
+    SmallFiles {
+        buffer: Vec<u8>,
+        chunk_len_bytes: usize,
+    },
     Fixed(FixedSize),
-    Rabin { input: ReadAhead, min_len_bytes: usize, avg_len_bytes: usize },
+    Rabin {
+        input: ReadAhead,
+        min_len_bytes: usize,
+        avg_len_bytes: usize,
+    },
     Buzhash(ReadAhead),
 }
 
@@ -55,7 +66,10 @@ impl Chunker {
             (LeafFormat::DagPb, Layout::Trickle) => Some(DataType::Raw),
         };
         let cutter = match params.boundaries {
-            Boundaries::Fixed => Cutter::Fixed(FixedSize::new(wrap, max_len_bytes)),
+            Boundaries::Fixed => Cutter::SmallFiles {
+                buffer: vec![0; max_len_bytes.min(SMALL_FILE_LEN_BYTES)],
+                chunk_len_bytes: max_len_bytes,
+            },
             Boundaries::Rabin { min_len_bytes, avg_len_bytes } => {
                 Cutter::Rabin { input: ReadAhead::new(max_len_bytes), min_len_bytes, avg_len_bytes }
             }
@@ -67,6 +81,16 @@ impl Chunker {
     /// The next leaf. The reader must stay the same until a leaf is the last.
     pub(super) fn next(&mut self, reader: &mut dyn Read) -> io::Result<Leaf> {
         match &mut self.cutter {
+            Cutter::SmallFiles { buffer, chunk_len_bytes } => {
+                let len = fill(reader, buffer)?;
+                if len < buffer.len() {
+                    let block = copied_block(self.wrap, &buffer[..len]);
+                    return Ok(Leaf { block, content_len_bytes: len as u64, is_last: true });
+                }
+                let head = mem::take(buffer);
+                self.cutter = Cutter::Fixed(FixedSize::new(self.wrap, *chunk_len_bytes));
+                self.next(&mut head.as_slice().chain(reader))
+            }
             Cutter::Fixed(fixed) => fixed.next(reader, self.wrap),
             Cutter::Rabin { input, min_len_bytes, avg_len_bytes } => {
                 let (min, avg) = (*min_len_bytes, *avg_len_bytes);

@@ -81,6 +81,10 @@ enum Step {
         attributes: Attributes,
     },
     Close,
+    Link {
+        name: String,
+        child: Box<Child>,
+    },
     Symlink {
         name: String,
         target: Box<[u8]>,
@@ -226,6 +230,19 @@ impl<'s> TreeBuilder<'s> {
         self.assembly.other(step, &mut self.state)
     }
 
+    /// Adds a link to existing content, which counts towards the DAG size but not towards the totals.
+    pub(super) fn add_link(
+        &mut self,
+        path: &[u8],
+        cid: Cid,
+        tsize: u64,
+    ) -> Result<(), ImportError> {
+        let (parents, name) = path::split(path)?;
+        self.enter(&parents)?;
+        let child = Box::new(Child { cid, tsize, content_len_bytes: 0 });
+        self.assembly.other(Step::Link { name: name.to_owned(), child }, &mut self.state)
+    }
+
     /// Closes the tree.
     ///
     /// # Errors
@@ -315,6 +332,7 @@ impl Consumer for TreeState<'_> {
                 Ok(())
             }
             Step::Close => self.close(out),
+            Step::Link { name, child } => self.add(&name, EntryKind::File, *child),
             Step::Symlink { name, target, attributes } => {
                 let child = symlink::emit(&target, self.params.kept(attributes), out)?;
                 self.totals.symlinks += 1;
