@@ -94,7 +94,7 @@ async fn reach(client: &Client, id: TaskId, state: TaskState) -> Result<()> {
 
 /// Submits batches, waits until all have succeeded, and returns the first task.
 async fn bulk(client: &Client, batches: u64) -> Result<TaskId> {
-    let request = TasksSubmitRequest { tasks: vec![noop(); BATCH as usize] };
+    let request = TasksSubmitRequest { tasks: vec![noop(); BATCH as usize], manifest: None };
     let first = client.run::<TasksSubmit>(&request).await?.id;
     for _ in 1..batches {
         client.run::<TasksSubmit>(&request).await?;
@@ -166,7 +166,8 @@ fn child_ms(program: &Program, place: &Path, count: u64) -> Result<f64> {
         std::fs::create_dir(folder.path().join(INPUTS))?;
         std::fs::write(folder.path().join(INPUTS).join("empty"), "")?;
         let (program, limits) = (ipfs_kit_executor::Program::Analyze, JobLimits::default());
-        let job = Job { program, args: Vec::new(), folder: folder.path().to_owned(), limits };
+        let job =
+            Job { program, args: Vec::new(), folder: folder.path().to_owned(), limits, gpus: None };
         std::thread::sleep(REST);
         let begun = Instant::now();
         pool.run(&job, &|| false, &mut |_| {})?;

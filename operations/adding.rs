@@ -427,7 +427,7 @@ fn replication_failure(pin: &PinInfo) -> Failure {
         .hint("the cluster keeps retrying at a low rate; `pin.status` shows the progress")
 }
 
-fn import_failure(error: &ImportError) -> Failure {
+pub(super) fn import_failure(error: &ImportError) -> Failure {
     let message = with_causes(error);
     match error {
         ImportError::Read { .. } => failure(Code::Read, message)

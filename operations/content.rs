@@ -35,6 +35,7 @@ mod warm;
 
 use listing::{Listing, info};
 use walk::Walking;
+pub(crate) use walk::single_block_file;
 use warm::FileBytes;
 
 /// How long what was read from is asked first.

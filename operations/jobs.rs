@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use ipfs_kit_actors::api::{AddOptions, Failure, ImportSource};
-use ipfs_kit_actors::ports::jobs::{Launch, Program};
+use ipfs_kit_actors::ports::jobs::{JobControl, Launch, Program};
 use ipfs_kit_actors::tasks::runner::Job;
 use ipfs_kit_core::error_code::{Class, Code, Reason};
 use ipfs_kit_core::id::Cid;
@@ -13,13 +13,17 @@ use ipfs_kit_core::ops::{CidRequest, PinStatus};
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
 use ipfs_kit_core::task::messages::{Ending, Work};
 use ipfs_kit_core::task::shared_claim_name;
-use ipfs_kit_core::task::spec::{Kind, Step};
+use ipfs_kit_core::task::spec::{Kind, Step, TaskSpec};
 
 use super::Operations;
 use crate::small_files::{OneFile, unwatched};
 
+mod batch;
+mod directories;
 mod in_node;
 mod inputs;
+mod merge;
+mod slot;
 
 /// How long the log of a job that was stopped may take to be stored: somebody may wait to start it again.
 const LAST_LOG_WITHIN: Duration = Duration::from_secs(2);
@@ -50,6 +54,37 @@ async fn stage<T>(
         () = job.control.stopped() => Err(stopped()),
         done = tokio::time::timeout(Duration::from_millis(within_ms), stage) => done.map_err(late)?,
     }
+}
+
+/// Storing that ends with its time, or shortly after its job was stopped.
+async fn unless_given_up<T>(
+    control: &JobControl,
+    spec: &TaskSpec,
+    store: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, JobFailure> {
+    let given_up = async {
+        let within = Duration::from_millis(spec.timeouts.publish_ms);
+        if tokio::time::timeout(within, control.stopped()).await.is_err() {
+            return JobFailure::new(FailureClass::Transient, "timed out");
+        }
+        tokio::time::sleep(LAST_LOG_WITHIN).await;
+        stopped()
+    };
+    tokio::select! {
+        biased;
+        stored = store => stored.map_err(|it| if control.may_run() { classed(it) } else { stopped() }),
+        failure = given_up => Err(failure),
+    }
+}
+
+fn lose_log(ending: &mut Ending, cause: &JobFailure) {
+    let reason = format!("{}: {}", Ending::LOG_NOT_STORED, cause.reason);
+    tracing::warn!("{reason}");
+    // An earlier failure keeps its class, but must not hide that the log is gone.
+    ending.failure = Some(match ending.failure.take() {
+        Some(first) => JobFailure::new(first.class, format!("{reason}; {}", first.reason)),
+        None => JobFailure::new(cause.class, reason),
+    });
 }
 
 pub(crate) fn runs_in_child(step: &Step) -> bool {
@@ -95,7 +130,7 @@ impl Operations {
         let output = if runs_in_child(step) {
             let fetch = async {
                 let launch = self.launch(&job.work, step).await.map_err(classed)?;
-                Ok((launch, self.fill_folder(job).await?))
+                Ok((launch, self.fill_folder(job, None, None).await?))
             };
             let fetched = stage(job, ("fetching the inputs", spec.timeouts.start_ms), fetch).await;
             let (launch, folder) = fetched?;
@@ -106,7 +141,7 @@ impl Operations {
             ending.confinement = Some(ran.confinement);
             ran.output
         } else {
-            stage(job, ("running the job", spec.limits.wall_ms), self.run_in_node(job, step.kind))
+            stage(job, ("running the job", spec.limits.wall_ms), self.run_in_node(job, None))
                 .await?
         };
         let Some(output) = output else { return Ok(()) };
@@ -117,7 +152,7 @@ impl Operations {
         Ok(())
     }
 
-    /// Under its task's name, unless it is only for a reduce step or very many have claimed the same.
+    /// Under its task's name, unless it is only for a reduce step.
     async fn store_result(
         &self,
         work: &Work,
@@ -127,19 +162,25 @@ impl Operations {
         unwatched(|events| async move {
             let (imported, flight) = self.import(output, &options, &events).await?;
             if work.spec.last_item().is_none_or(|last| last == item.number) {
-                let claims =
-                    match self.ask::<PinStatus>(CidRequest { cid: imported.root.clone() }).await {
-                        Err(failure) if failure.code == Code::NotFound => 0,
-                        pin => pin?.claim_count,
-                    };
-                if claims < limits::TASK_CLAIMS_MAX as u64 {
-                    options.name = item.task.claim_name(&work.spec.name);
-                }
+                options = self.result_claim(work, &imported.root).await?;
             }
             self.keep_imported(&imported, flight, &options, &events, self.local_caller()).await
         })
         .await
         .map(|added| added.root)
+    }
+
+    /// Under its task's name, unless very many have claimed the same.
+    async fn result_claim(&self, work: &Work, root: &Cid) -> Result<AddOptions, Failure> {
+        let claims = match self.ask::<PinStatus>(CidRequest { cid: root.clone() }).await {
+            Err(failure) if failure.code == Code::NotFound => 0,
+            pin => pin?.claim_count,
+        };
+        let mut options = claimed(work, "result");
+        if claims < limits::TASK_CLAIMS_MAX as u64 {
+            options.name = work.lease.item.task.claim_name(&work.spec.name);
+        }
+        Ok(options)
     }
 
     async fn launch(&self, work: &Work, step: &Step) -> Result<Launch, Failure> {
@@ -157,7 +198,13 @@ impl Operations {
             Some(file) => self.load_list(file, limits::REQUEST_BYTES_MAX).await?,
             None => step.args.clone(),
         };
-        Ok(Launch { program, args, limits: work.spec.limits })
+        Ok(Launch {
+            program,
+            args,
+            limits: work.spec.limits,
+            gpus: work.spec.gpus(step),
+            has_next: false,
+        })
     }
 
     /// What a job prints may be all that it is run for, so it has not succeeded unless that is stored too.
@@ -168,30 +215,9 @@ impl Operations {
         }
         (job.publishing)();
         let store = self.store(Box::new(OneFile { name: "", bytes }), claimed(&job.work, "log"));
-        let given_up = async {
-            let within = Duration::from_millis(job.work.spec.timeouts.publish_ms);
-            if tokio::time::timeout(within, job.control.stopped()).await.is_ok() {
-                tokio::time::sleep(LAST_LOG_WITHIN).await;
-            }
-        };
-        let stored = tokio::select! {
-            biased;
-            stored = store => stored.map_err(|failure| failure.message),
-            () = given_up => Err("timed out".to_owned()),
-        };
-        match stored {
+        match unless_given_up(&job.control, &job.work.spec, store).await {
             Ok(log) => ending.log = Some(log),
-            Err(reason) => {
-                let reason = format!("{}: {reason}", Ending::LOG_NOT_STORED);
-                tracing::warn!(task = %job.work.lease.item.task, "{reason}");
-                // An earlier failure keeps its class, but must not hide that the log is gone.
-                ending.failure = Some(match ending.failure.take() {
-                    Some(first) => {
-                        JobFailure::new(first.class, format!("{reason}; {}", first.reason))
-                    }
-                    None => JobFailure::new(FailureClass::Transient, reason),
-                });
-            }
+            Err(failure) => lose_log(ending, &failure),
         }
     }
 }

@@ -103,7 +103,7 @@ const DIRECT_WITHIN: Duration = Duration::from_secs(5);
 const LEADER_PAUSE: Duration = Duration::from_millis(40);
 
 /// The paths of a fan-out, once they are read.
-type List = Arc<OnceCell<Vec<String>>>;
+type List = Arc<OnceCell<Arc<[String]>>>;
 
 /// Runs operations. Shared by the local interfaces and the other members' requests.
 pub struct Operations {

@@ -11,7 +11,7 @@ use ipfs_kit_actors::node::service::Service;
 use ipfs_kit_actors::node::{Cluster, Parts};
 use ipfs_kit_actors::ports::Webhook;
 use ipfs_kit_actors::shared::Shared;
-use ipfs_kit_actors::tasks::runner::Job;
+use ipfs_kit_actors::tasks::runner::{BatchJob, Job, Updates};
 use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::index::ShardId;
@@ -111,6 +111,10 @@ impl Service for Operations {
 
     fn perform(self: Arc<Self>, job: Job) -> BoxFuture<'static, Ending> {
         Box::pin(async move { self.do_job(&job).await })
+    }
+
+    fn perform_batch(self: Arc<Self>, batch: BatchJob) -> BoxFuture<'static, Updates> {
+        Box::pin(async move { self.do_batch(&batch).await })
     }
 
     fn flush_index(self: Arc<Self>, shard: ShardId) -> BoxFuture<'static, Result<(), Failure>> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::TryStreamExt;
+use futures_util::{TryFutureExt, TryStreamExt};
 use ipfs_kit_actors::api::{
     AddEvent, AddOptions, Attributes, ByteRange, Failure, ImportError, ImportSink, ImportSource,
     OpenFile,
@@ -90,8 +90,8 @@ impl Operations {
         Ok((file.cid.clone(), bytes_of(file).await?))
     }
 
-    /// One line of a fan-out's list, which is read once for all items that start here.
-    pub(super) async fn list_item(&self, cid: &Cid, item: u32) -> Result<Option<String>, Failure> {
+    /// A fan-out's list or manifest, which is read once for all items that start here.
+    pub(super) async fn cached_list(&self, cid: &Cid) -> Result<Arc<[String]>, Failure> {
         let list = self.lists.write(|lists| {
             let known = lists.iter().position(|(of, _)| of == cid).and_then(|at| lists.remove(at));
             let list = known.map(|(_, list)| list).unwrap_or_default();
@@ -99,9 +99,8 @@ impl Operations {
             lists.push_front((cid.clone(), Arc::clone(&list)));
             list
         });
-        let list =
-            list.get_or_try_init(|| self.load_list(cid, limits::TASK_LIST_BYTES_MAX)).await?;
-        Ok(list.get(item as usize).cloned())
+        let load = || self.load_list(cid, limits::TASK_MANIFEST_BYTES_MAX).map_ok(Arc::from);
+        list.get_or_try_init(load).await.cloned()
     }
 
     /// A file of at most so many bytes with a JSON list of texts.

@@ -21,6 +21,7 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_core::task::batch::BatchedSubmission;
 use ipfs_kit_core::task::messages::TaskOp;
 use ipfs_kit_core::task::spec::{Kind, TaskSpec};
 use ipfs_kit_core::task::table::{Entry, Tasks};
@@ -30,6 +31,7 @@ use super::{Caller, Operations, busy, failure, no_cluster, not_leader};
 
 mod logs;
 mod preparing;
+mod reuse;
 
 /// Longest wait of one request, in milliseconds.
 const WAIT_MS_MAX: u64 = 10_000;
@@ -115,7 +117,7 @@ impl Operations {
     /// The command that submits these for the caller.
     async fn submission(
         &self,
-        mut specs: Vec<TaskSpec>,
+        TasksSubmitRequest { tasks: mut specs, manifest }: TasksSubmitRequest,
         caller: Caller,
     ) -> Result<TaskOp, Failure> {
         self.check_level(Feature::Tasks, "tasks").await?;
@@ -127,6 +129,9 @@ impl Operations {
             if spec.results.chunker.as_deref().is_some_and(is_rolling) {
                 let what = "the rabin and buzhash chunkers in tasks";
                 self.check_level(Feature::RollingChunkers, what).await?;
+            }
+            if spec.schedule.gpus > 0 {
+                self.check_level(Feature::Gpus, "GPUs").await?;
             }
             check_kinds(spec, caller)?;
             if !caller.principal.has(Scope::Admin) {
@@ -146,7 +151,14 @@ impl Operations {
                 spec.schedule.namespace = by.to_string();
             }
         }
-        Ok(TaskOp::Submit { by, specs })
+        let Some(manifest) = manifest else { return Ok(TaskOp::Submit { by, specs }) };
+        self.check_level(Feature::Batches, "batches").await?;
+        let Ok([spec]) = <[TaskSpec; 1]>::try_from(specs) else {
+            return Err(failure(Code::Usage, "a manifest belongs to exactly one task".into())
+                .hint("submit fan-outs with `task.run`"));
+        };
+        let reused = self.reusable(&spec, &manifest).await.unwrap_or_default();
+        Ok(TaskOp::SubmitBatched(Box::new(BatchedSubmission { by, spec, manifest, reused })))
     }
 
     async fn change_tasks(&self, op: TaskOp, caller: Caller) -> Result<Outcome, Failure> {
@@ -182,7 +194,7 @@ impl Handles<ops::TasksSubmit, Caller> for Operations {
         request: TasksSubmitRequest,
         caller: Caller,
     ) -> Result<TaskSubmitted, Failure> {
-        let op = self.submission(request.tasks, caller).await?;
+        let op = self.submission(request, caller).await?;
         match self.change_tasks(op, caller).await? {
             Outcome::Submitted { first, index } => {
                 Ok(TaskSubmitted { id: first, index, skipped_symlinks: 0 })
@@ -197,7 +209,8 @@ impl Handles<ops::TasksSubmit, Caller> for Operations {
 
 impl Handles<ops::TaskForecast, Caller> for Operations {
     async fn handle(&self, spec: TaskSpec, caller: Caller) -> Result<Explanation, Failure> {
-        let op = self.submission(vec![spec.clone()], caller).await?;
+        let request = TasksSubmitRequest { tasks: vec![spec.clone()], manifest: None };
+        let op = self.submission(request, caller).await?;
         self.linearizable(|state| state.judge_task(&op)).await?.map_err(refused)?;
         Ok(self.survey().await?.foresee(&spec))
     }
@@ -304,7 +317,7 @@ impl Handles<ops::TaskLs, Caller> for Operations {
 impl Handles<ops::TaskItems, Caller> for Operations {
     async fn handle(&self, request: TaskItemsRequest, caller: Caller) -> Result<ItemPage, Failure> {
         self.task(request.id, caller, |Entry { task, .. }| {
-            let mut rest = (0..).zip(&task.items).skip(request.from as usize);
+            let mut rest = (0..).zip(task.visible_items()).skip(request.from as usize);
             let page = rest.by_ref().take(limits::PAGE_MAX);
             ItemPage {
                 items: page.map(|(number, item)| ItemInfo::of(task, number, item)).collect(),

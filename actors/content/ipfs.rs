@@ -20,7 +20,7 @@ pub mod read;
 mod serve;
 
 pub use find::{FindBlocks, FindError, FindSome, stored, stored_range};
-pub use import::{ImportPlan, Imported, ImportedBlocks};
+pub use import::{ImportPlan, Imported, ImportedBlocks, import_blocking, store_tree};
 pub use serve::{ServeBlocks, ServeHave, ServeProof, prove};
 
 /// What the actor is made of; everything in it survives its restarts.
@@ -73,7 +73,7 @@ impl Handler<Import> for IpfsActor {
         let (blocks, executor) = (self.deps.blocks.clone(), self.deps.executor.clone());
         Answer::later("import", async move {
             let Import { source, plan, events } = import;
-            let job = move || import::run(source, &plan, &blocks, &events);
+            let job = move || import_blocking(source, &plan, &blocks, &events);
             let done = work(&*executor, WorkLane::Bulk, job).await;
             done.unwrap_or(Err(ImportError::Cancelled))
         })

@@ -306,9 +306,10 @@ impl ClusterPart {
     }
 
     pub(super) fn runner(&self, world: &World, service: &Arc<dyn Service>) -> runner::Deps {
-        let Cluster { node, requests, guide, rpc, scheduler, .. } = self.cluster.clone();
-        let (jobs, service) = (Arc::clone(&world.jobs), Arc::clone(service));
-        let perform = Arc::new(move |job| Arc::clone(&service).perform(job));
-        runner::Deps { node, requests, guide, rpc, scheduler, jobs, perform }
+        let Cluster { node, requests, guide, rpc, scheduler, view, .. } = self.cluster.clone();
+        let (jobs, one, many) = (Arc::clone(&world.jobs), Arc::clone(service), Arc::clone(service));
+        let perform = Arc::new(move |job| Arc::clone(&one).perform(job));
+        let perform_batch = Arc::new(move |batch| Arc::clone(&many).perform_batch(batch));
+        runner::Deps { node, requests, guide, rpc, scheduler, jobs, perform, perform_batch, view }
     }
 }

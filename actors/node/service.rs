@@ -21,7 +21,7 @@ use crate::node::parts::{Cluster, Parts};
 use crate::ports::Webhook;
 use crate::shared::Shared;
 use crate::supervision::ChildSpec;
-use crate::tasks::runner::Job;
+use crate::tasks::runner::{BatchJob, Job, Updates};
 
 /// Makes a node's service, over its shells and the role that they run in now.
 pub type MakeService = fn(Parts, Shared<Role>) -> Arc<dyn Service>;
@@ -50,6 +50,9 @@ pub trait Service: RemoteReader {
 
     /// Does a job of a task; see [`crate::tasks::runner::Perform`].
     fn perform(self: Arc<Self>, job: Job) -> BoxFuture<'static, Ending>;
+
+    /// Does a batch of jobs; see [`crate::tasks::runner::PerformBatch`].
+    fn perform_batch(self: Arc<Self>, batch: BatchJob) -> BoxFuture<'static, Updates>;
 
     /// Flushes a shard of the index, as long as this node leads.
     fn flush_index(self: Arc<Self>, shard: ShardId)

@@ -46,6 +46,9 @@ pub trait JobFolder: Send + Sync {
     /// name is taken, the error is [`io::ErrorKind::AlreadyExists`].
     fn put(&self, path: &[Vec<u8>], part: InputPart) -> io::Result<()>;
 
+    /// Empties it for the next job of its batch, and says whether that job can use it. Blocks.
+    fn recycle(&self) -> bool;
+
     /// Runs a program for as long as `control` lets it, and ends when nothing of it runs any more.
     fn run(
         self: Arc<Self>,
@@ -69,6 +72,7 @@ pub enum InputPart {
 }
 
 /// What to run.
+#[derive(Clone)]
 pub struct Launch {
     /// The program.
     pub program: Program,
@@ -76,9 +80,14 @@ pub struct Launch {
     pub args: Vec<String>,
     /// What it may use.
     pub limits: JobLimits,
+    /// GPUs to reserve for it.
+    pub gpus: u32,
+    /// Whether the same launch is likely to follow in this folder, so that its sandbox is worth keeping.
+    pub has_next: bool,
 }
 
 /// What a child process can be.
+#[derive(Clone)]
 pub enum Program {
     /// The kind `analyze`.
     Analyze,

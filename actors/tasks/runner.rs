@@ -8,10 +8,12 @@ use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
 use futures_util::future::BoxFuture;
 use ipfs_kit_core::command::RequestId;
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::proto::{Gossip, Request, Response, Topic};
 use ipfs_kit_core::task::LeaseId;
-use ipfs_kit_core::task::messages::{CheckIn, Ending, Orders, Reports, RunnerId, Work};
+use ipfs_kit_core::task::batch::{Batch, BatchAction};
+use ipfs_kit_core::task::messages::{CheckIn, Ending, Orders, Progress, Reports, RunnerId, Work};
 use ipfs_kit_core::task::runner::{Effect, Input, Runner};
 
 use crate::cluster::guide::Guide;
@@ -19,6 +21,7 @@ use crate::cluster::request_ids::RequestIds;
 use crate::cluster::rpc::Rpc;
 use crate::deadlines;
 use crate::ports::jobs::{JobControl, Jobs};
+use crate::shared::SharedView;
 use crate::supervision::{ActorRef, Answer, Ctx, supervised};
 use crate::tasks::messages::{CheckInCame, NoticeCame};
 use crate::tasks::scheduler::SchedulerActor;
@@ -41,6 +44,31 @@ pub struct Job {
 /// Does a job, within its timeouts; ends when nothing of it runs any more.
 pub type Perform = Arc<dyn Fn(Job) -> BoxFuture<'static, Ending> + Send + Sync>;
 
+/// How far some jobs of a batch have got.
+pub type Updates = Vec<(LeaseId, Progress)>;
+
+/// A batch to do.
+pub struct BatchJob {
+    /// What its jobs have in common.
+    pub work: Work,
+    /// What to do.
+    pub action: BatchAction,
+    /// Its jobs, in order.
+    pub items: Vec<(LeaseId, JobControl)>,
+    /// Reports progress early. A report may be dropped.
+    pub report: Box<dyn Fn(Updates) + Send + Sync>,
+}
+
+impl BatchJob {
+    /// One of its jobs. The batch reports its progress.
+    pub fn job(&self, lease: LeaseId, control: JobControl) -> Job {
+        Job { work: Work { lease, ..self.work.clone() }, control, publishing: Box::new(|| ()) }
+    }
+}
+
+/// [`Perform`] for a batch. It returns the final progress of every job, also of those that it has reported.
+pub type PerformBatch = Arc<dyn Fn(BatchJob) -> BoxFuture<'static, Updates> + Send + Sync>;
+
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
 pub struct Deps {
@@ -58,6 +86,10 @@ pub struct Deps {
     pub jobs: Arc<dyn Jobs>,
     /// Does them.
     pub perform: Perform,
+    /// Does batches of them.
+    pub perform_batch: PerformBatch,
+    /// Has the cluster's level.
+    pub view: SharedView,
 }
 
 /// Asks for a part of a running job's log.
@@ -120,6 +152,7 @@ impl RunnerActor {
                     }
                 }
                 Effect::Start(work, until_ms) => self.start_job(ctx, *work, until_ms),
+                Effect::StartBatch(batch, until_ms) => self.start_batch(ctx, *batch, until_ms),
                 Effect::Renew(lease, until_ms) => {
                     self.running.get(&lease).into_iter().for_each(|job| job.renew(until_ms));
                 }
@@ -139,6 +172,25 @@ impl RunnerActor {
                 ctx.cancel_future(later);
             }
         }
+    }
+
+    fn start_batch(&mut self, ctx: &mut Ctx<Self>, batch: Batch, until_ms: u64) {
+        let (Batch { work, leases, action }, own) = (batch, ctx.own_ref());
+        let control = |lease| (lease, JobControl::new(Arc::clone(&self.deps.jobs), until_ms));
+        let items: Vec<_> = leases.into_iter().map(control).collect();
+        self.running.extend(items.iter().cloned());
+        let report = Box::new(move |updates| {
+            if let Err(reason) = own.tell(Happened(Input::Batch(updates))) {
+                tracing::debug!(%reason, "jobs count as running until their batch has ended");
+            }
+        });
+        let guards: Vec<_> = items.iter().map(|(_, control)| StopOnDrop(control.clone())).collect();
+        let batch = (self.deps.perform_batch)(BatchJob { work, action, items, report });
+        ctx.task("job", None, async move {
+            let updates = batch.await;
+            drop(guards);
+            Happened(Input::Batch(updates))
+        });
     }
 
     fn start_job(&mut self, ctx: &mut Ctx<Self>, work: Work, until_ms: u64) {
@@ -163,7 +215,12 @@ impl RunnerActor {
 impl Deps {
     async fn check_in(&self, reports: Reports, tries: u32) -> Option<Orders> {
         let leader = self.guide.for_leader(tries)?;
-        let check_in = CheckIn { capacity: self.jobs.capacity(), reports };
+        let mut capacity = self.jobs.capacity();
+        if !self.view.read(|view| view.level().has(Feature::Gpus)) {
+            // The leader may be of a version that refuses a check-in with them.
+            capacity.resources.gpus = 0;
+        }
+        let check_in = CheckIn { capacity, reports };
         let answer = if leader == self.node {
             let asked = self.scheduler.ask_within(CheckInCame(check_in), CHECK_IN_WITHIN).await;
             asked.map_err(|error| error.to_string())
@@ -173,6 +230,7 @@ impl Deps {
         };
         match answer {
             Ok(Response::Orders(orders)) => Some(orders),
+            Ok(Response::BatchOrders(orders, batches)) => Some(Orders { batches, ..orders }),
             other => {
                 tracing::debug!(%leader, ?other, "a check-in has no answer");
                 None
@@ -193,6 +251,11 @@ impl Handler<Happened> for RunnerActor {
     fn handle(&mut self, Happened(input): Happened, ctx: &mut Ctx<Self>) {
         match &input {
             Input::Ended(lease, _) => drop(self.running.remove(lease)),
+            Input::Batch(updates) => {
+                for (lease, _) in updates.iter().filter(|(_, progress)| progress.is_final()) {
+                    self.running.remove(lease);
+                }
+            }
             Input::Answer(Some(_)) => self.tries = 0,
             Input::Answer(None) => self.tries = self.tries.wrapping_add(1),
             _ => {}

@@ -220,7 +220,7 @@ impl SchedulerActor {
         let (calls, pause_ms) = leading.with(|scheduler, sight| {
             let tasks = sight.state.tasks();
             let answered = waiting.into_iter().filter_map(|(CheckIn { reports, .. }, reply)| {
-                let sent = reply.send(Response::Orders(orders(tasks, &reports)));
+                let sent = reply.send(orders(tasks, &reports).into());
                 sent.is_ok().then_some(reports.runner.node)
             });
             (scheduler.calls(sight, &answered.collect()), Scheduler::pause_ms(tasks))

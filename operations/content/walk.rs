@@ -18,7 +18,7 @@ use ipfs_kit_core::limits;
 use ipfs_kit_store::blocks::BlockStore;
 
 use super::{Blocks, Error, read_failure};
-use ipfs_kit_actors::api::{Failure, WalkEntry, WalkKind, Walked};
+use ipfs_kit_actors::api::{Attributes, Failure, WalkEntry, WalkKind, Walked};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::ipfs::read::here::{Advance, advance};
 use ipfs_kit_actors::content::ipfs::{FindError, stored};
@@ -339,6 +339,12 @@ fn root_of(entry: &DirectoryEntry) -> Root {
         Some(Codec::Raw | Codec::DagPb) => Ok(*cid),
         _ => Err(with_causes(&ReadError::Codec { cid: *cid, codec: cid.codec() })),
     }
+}
+
+/// The bytes and attributes of a file that has no other block than this.
+pub(crate) fn single_block_file(root: Cid, block: Bytes) -> Option<(Bytes, Attributes)> {
+    let file = Resolved::of_block(root, &block).ok().filter(|it| it.kind == EntryKind::File)?;
+    Some((whole_file(root, file.size_bytes, block)?, file.attributes()))
 }
 
 /// The bytes of a file that is all in its root block.

@@ -12,6 +12,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::task::job::JobFailure;
 use ipfs_kit_core::task::spec::{Kind, TaskSpec};
 
+use super::inputs::OwnInput;
 use super::{Output, classed, stopped};
 use crate::content::split_path;
 use crate::small_files::OneFile;
@@ -19,9 +20,14 @@ use crate::{Operations, failure};
 
 impl Operations {
     /// Runs `pin`, `unpin`, `retrieve` or `analyze dag` on each input.
-    pub(super) async fn run_in_node(&self, job: &Job, kind: Kind) -> Result<Output, JobFailure> {
+    pub(super) async fn run_in_node(
+        &self,
+        job: &Job,
+        own: Option<OwnInput>,
+    ) -> Result<Output, JobFailure> {
+        let kind = job.work.spec.step(job.work.lease.item.number).kind;
         let mut shapes = String::new();
-        for (name, path) in self.inputs(job).await? {
+        for (name, path) in self.inputs(job, own.as_ref()).await? {
             let cid = self.cid_at(path).await.map_err(classed)?;
             if !job.control.may_run() {
                 return Err(stopped());

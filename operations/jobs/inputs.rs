@@ -3,18 +3,21 @@
 use std::io;
 use std::sync::Arc;
 
-use futures_util::TryStreamExt;
-use ipfs_kit_actors::api::{ByteRange, WalkEntry, WalkKind, Walked};
+use bytes::Bytes;
+use futures_util::{FutureExt, TryStreamExt};
+use ipfs_kit_actors::api::{Attributes, ByteRange, WalkEntry, WalkKind, Walked};
 use ipfs_kit_actors::ports::jobs::{InputPart, JobFolder};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::tasks::runner::Job;
 use ipfs_kit_content::name;
+use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
 use ipfs_kit_core::task::messages::TaskResult;
 use ipfs_kit_core::task::spec::{Input, Kind, Source};
 
 use super::{classed, stopped};
 use crate::Operations;
+use crate::content::single_block_file;
 
 /// What an entry counts as beside its bytes, so that a DAG of empty folders has an end too.
 const ENTRY_BYTES: u64 = 4096;
@@ -22,7 +25,15 @@ const ENTRY_BYTES: u64 = 4096;
 /// An input's path in the job's folder, and the path of its content.
 pub(super) type Named = (String, String);
 
-fn users(reason: String) -> JobFailure {
+/// An item's own input, as its fan-out's manifest has it.
+pub(super) struct OwnInput {
+    pub name: String,
+    pub cid: Cid,
+    /// Its root block, if that is at hand.
+    pub block: Option<Bytes>,
+}
+
+pub(super) fn users(reason: String) -> JobFailure {
     JobFailure::new(FailureClass::User, reason)
 }
 
@@ -41,6 +52,25 @@ fn named_results(name: &str, result: &TaskResult) -> Vec<Named> {
     }
 }
 
+fn path_of(name: &str) -> Result<Vec<Vec<u8>>, JobFailure> {
+    let path: Vec<Vec<u8>> = name.split('/').map(name::parse).collect();
+    match path.iter().find_map(|part| name::impossible(part)) {
+        Some(reason) => Err(users(format!("{name} can't be an input: {reason}"))),
+        None => Ok(path),
+    }
+}
+
+fn take_room(room_bytes: &mut u64, bytes: u64) -> Result<(), JobFailure> {
+    let left = room_bytes.checked_sub(bytes.saturating_add(ENTRY_BYTES));
+    let reason = "the inputs are larger than the limit on disk space; raise it";
+    *room_bytes = left.ok_or_else(|| JobFailure::new(FailureClass::Resource, reason))?;
+    Ok(())
+}
+
+fn is_executable(attributes: Attributes) -> bool {
+    attributes.mode.is_some_and(|mode| mode & 0o111 != 0)
+}
+
 /// A folder that is being filled.
 struct Filling<'a> {
     node: &'a Operations,
@@ -49,9 +79,13 @@ struct Filling<'a> {
 }
 
 impl Operations {
-    /// All inputs of a job. A task without a result may be an input only for the order of execution, so it is an error
-    /// only if that leaves a built-in kind with nothing to process.
-    pub(super) async fn inputs(&self, job: &Job) -> Result<Vec<Named>, JobFailure> {
+    /// All inputs of a job, its own last. A task without a result may be an input only for the order of execution, so
+    /// it is an error only if that leaves a built-in kind with nothing to process.
+    pub(super) async fn inputs(
+        &self,
+        job: &Job,
+        own: Option<&OwnInput>,
+    ) -> Result<Vec<Named>, JobFailure> {
         let work = &job.work;
         let (spec, item) = (&work.spec, work.lease.item);
         let mut inputs: Vec<Input> = spec.parsed_inputs().collect();
@@ -59,14 +93,16 @@ impl Operations {
             Some(fan_out) if item.number >= fan_out.count => {
                 inputs = vec![Input { name: String::new(), source: Source::Task(item.task) }];
             }
-            Some(fan_out) => {
-                let own = self.list_item(&fan_out.list, item.number).await.map_err(classed)?;
-                let own = own.and_then(|text| Input::parse(inputs.len(), &text));
+            Some(fan_out) if own.is_none() => {
+                let list = self.cached_list(&fan_out.list).await.map_err(classed)?;
+                let own = list
+                    .get(item.number as usize)
+                    .and_then(|text| Input::parse(inputs.len(), text));
                 let missing =
                     || users(format!("{} has no path for item {}", fan_out.list, item.number));
                 inputs.push(own.ok_or_else(missing)?);
             }
-            None => {}
+            _ => {}
         }
         let (mut named, mut without_result) = (Vec::new(), Vec::new());
         for Input { name, source } in inputs {
@@ -84,6 +120,7 @@ impl Operations {
                 }
             }
         }
+        named.extend(own.map(|own| (own.name.clone(), own.cid.to_string())));
         let is_program = matches!(spec.step(item.number).kind, Kind::Exec | Kind::Wasm);
         for task in without_result {
             let note = format!("the input task:{task} has no result");
@@ -95,14 +132,35 @@ impl Operations {
         Ok(named)
     }
 
-    /// A new folder with a job's inputs in it.
-    pub(super) async fn fill_folder(&self, job: &Job) -> Result<Arc<dyn JobFolder>, JobFailure> {
-        let work = &job.work;
-        let (jobs, lease) = (Arc::clone(&self.parts.jobs), work.lease);
-        let folder = self.on_disk(move || jobs.folder(lease)).await?;
-        let mut filling = Filling { node: self, folder, room_bytes: work.spec.limits.disk_bytes };
-        for (name, path) in self.inputs(job).await? {
-            filling.add(&name, &path).await?;
+    /// A folder with a job's inputs in it: that of the previous job of its batch, or a new one.
+    pub(super) async fn fill_folder(
+        &self,
+        job: &Job,
+        own: Option<OwnInput>,
+        previous: Option<Arc<dyn JobFolder>>,
+    ) -> Result<Arc<dyn JobFolder>, JobFailure> {
+        let mut inputs = self.inputs(job, own.as_ref()).await?;
+        let (mut room_bytes, mut parts) = (job.work.spec.limits.disk_bytes, Vec::new());
+        // A small file is written along with the folder, which saves a change of threads.
+        let small = own.and_then(|own| single_block_file(own.cid.to_cid(), own.block?));
+        if let Some((bytes, attributes)) = small
+            && let Some((name, _)) = inputs.pop()
+        {
+            let path = path_of(&name)?;
+            take_room(&mut room_bytes, bytes.len() as u64)?;
+            parts.push((path.clone(), InputPart::File(bytes)));
+            parts.extend(is_executable(attributes).then_some((path, InputPart::Executable)));
+        }
+        let (jobs, lease) = (Arc::clone(&self.parts.jobs), job.work.lease);
+        let open = move || {
+            let folder =
+                previous.filter(|it| it.recycle()).map_or_else(|| jobs.folder(lease), Ok)?;
+            parts.into_iter().try_for_each(|(path, part)| folder.put(&path, part))?;
+            Ok(folder)
+        };
+        let mut filling = Filling { node: self, folder: self.on_disk(open).await?, room_bytes };
+        for (name, path) in inputs {
+            filling.add(&name, &path).boxed().await?;
         }
         Ok(filling.folder)
     }
@@ -129,10 +187,7 @@ impl Operations {
 
 impl Filling<'_> {
     async fn add(&mut self, name: &str, content: &str) -> Result<(), JobFailure> {
-        let top: Vec<Vec<u8>> = name.split('/').map(name::parse).collect();
-        if let Some(reason) = top.iter().find_map(|part| name::impossible(part)) {
-            return Err(users(format!("{name} can't be an input: {reason}")));
-        }
+        let top = path_of(name)?;
         let mut walk = self.node.walk_tree(content).await.map_err(classed)?;
         while let Some(walked) = walk.try_next().await.map_err(classed)? {
             match walked {
@@ -145,9 +200,7 @@ impl Filling<'_> {
 
     async fn write(&mut self, path: Vec<Vec<u8>>, entry: WalkEntry) -> Result<(), JobFailure> {
         let bytes = if let WalkKind::File { size_bytes, .. } = entry.kind { size_bytes } else { 0 };
-        let left = self.room_bytes.checked_sub(bytes.saturating_add(ENTRY_BYTES));
-        let reason = "the inputs are larger than the limit on disk space; raise it";
-        self.room_bytes = left.ok_or_else(|| JobFailure::new(FailureClass::Resource, reason))?;
+        take_room(&mut self.room_bytes, bytes)?;
         let put = |part| {
             let (folder, path) = (Arc::clone(&self.folder), path.clone());
             self.node.on_disk(move || folder.put(&path, part))
@@ -159,13 +212,13 @@ impl Filling<'_> {
             WalkKind::File { bytes: None, .. } => {
                 let file = self.node.open_file(&entry.cid.to_string(), ByteRange::default()).await;
                 let mut parts = file.map_err(classed)?.bytes;
-                put(InputPart::File(bytes::Bytes::new())).await?;
+                put(InputPart::File(Bytes::new())).await?;
                 while let Some(part) = parts.try_next().await.map_err(classed)? {
                     put(InputPart::More(part)).await?;
                 }
             }
         }
-        if entry.attributes.mode.is_some_and(|mode| mode & 0o111 != 0) {
+        if is_executable(entry.attributes) {
             put(InputPart::Executable).await?;
         }
         Ok(())

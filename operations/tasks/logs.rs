@@ -80,7 +80,10 @@ impl Operations {
         caller: Caller,
     ) -> Result<(Item, bool), Failure> {
         let look = |entry: &Entry| {
-            Some((entry.task.items.get(number as usize)?.clone(), entry.task.end.is_some()))
+            Some((
+                entry.task.visible_items().get(number as usize)?.clone(),
+                entry.task.end.is_some(),
+            ))
         };
         self.task(task, caller, look).await?.ok_or_else(|| {
             failure(Code::NotFound, format!("task {task} has no item {number}"))

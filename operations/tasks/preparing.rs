@@ -3,9 +3,13 @@
 use std::collections::BTreeSet;
 use std::mem;
 
-use futures_util::TryStreamExt;
+use bytes::Bytes;
+use futures_util::future::try_join_all;
+use futures_util::{TryFutureExt, TryStreamExt};
 use globset::{GlobBuilder, GlobMatcher};
 use ipfs_kit_actors::api::{AddOptions, Failure, WalkEntry, WalkKind, Walked};
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_content::cid::cid_v1_raw;
 use ipfs_kit_content::name;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::Cid;
@@ -15,38 +19,88 @@ use ipfs_kit_core::ops::{
     self, Dispatcher, Explanation, Handles, TaskSubmitted, TasksSubmitRequest,
 };
 use ipfs_kit_core::task::shared_claim_name;
-use ipfs_kit_core::task::spec::{FanOut, TaskSpec};
+use ipfs_kit_core::task::spec::{FanOut, Input, Step, TaskSpec};
 
 use crate::content::split_path;
 use crate::jobs::runs_in_child;
+use crate::refusals::stopping;
 use crate::small_files::OneFile;
 use crate::{Caller, Operations, failure};
 
 /// Entries that one pattern is tried on: a small DAG can name folders without end.
 const ENTRIES_MAX: u32 = 10_000_000;
 
+/// Where the CID of a list belongs.
+enum Field {
+    RunArgs,
+    ReduceArgs,
+    List,
+    Manifest,
+}
+
+/// What has to be stored for a task.
+#[derive(Default)]
+struct Lists {
+    files: Vec<(Field, Bytes)>,
+    /// Needed only if the cluster runs the task in batches.
+    manifest: Option<Bytes>,
+    /// Symbolic links that its patterns match.
+    skipped_symlinks: u64,
+}
+
+impl Lists {
+    /// Returns a placeholder for the list's CID, which is known only once it is stored.
+    fn add(&mut self, field: Field, texts: Vec<String>) -> Result<Cid, Failure> {
+        self.files.push((field, encode(texts, limits::TASK_LIST_BYTES_MAX)?));
+        Ok(cid_v1_raw(&[]).into())
+    }
+}
+
+fn encode(texts: Vec<String>, bytes_max: usize) -> Result<Bytes, Failure> {
+    let text = serde_json::Value::from(texts).to_string();
+    if text.len() > bytes_max {
+        Err(too_many("32 MiB of arguments or paths"))
+    } else {
+        Ok(text.into())
+    }
+}
+
 impl Handles<ops::TaskRun, Caller> for Operations {
     async fn handle(&self, mut spec: TaskSpec, caller: Caller) -> Result<TaskSubmitted, Failure> {
-        let (lists, skipped_symlinks) = self.prepare(&mut spec).await?;
-        if !lists.is_empty() {
-            // Nothing is stored for a task that is refused.
-            self.ask_for::<ops::TaskForecast>(spec.clone(), caller).await?;
+        let Lists { mut files, manifest, skipped_symlinks } = self.prepare(&mut spec).await?;
+        // Nothing is stored for a task that is refused.
+        if !files.is_empty()
+            && self.ask_for::<ops::TaskForecast>(spec.clone(), caller).await?.batched
+        {
+            files.extend(manifest.map(|bytes| (Field::Manifest, bytes)));
         }
         let life_ms = match self.role() {
             Role::Leecher => spec.keep_ms(0),
             Role::Master | Role::Worker => spec.results.keep_ms.max(limits::TASK_RETENTION_MS),
         };
         let replicas_max = spec.results.replicas.filter(|_| self.role() == Role::Leecher);
-        for list in lists {
+        let store = |(field, bytes)| {
             let options = AddOptions {
                 name: shared_claim_name("list", life_ms, replicas_max),
                 expires_in_ms: Some(life_ms),
                 replicas_max,
                 ..AddOptions::default()
             };
-            self.store(Box::new(list), options).await?;
+            self.store(Box::new(OneFile { name: "", bytes }), options)
+                .map_ok(move |cid| (field, cid))
+        };
+        let mut manifest = None;
+        for (field, cid) in try_join_all(files.into_iter().map(store)).await? {
+            match field {
+                Field::RunArgs => spec.run.args_file = Some(cid),
+                Field::ReduceArgs => {
+                    spec.reduce = spec.reduce.map(|it| Step { args_file: Some(cid), ..it })
+                }
+                Field::List => spec.fan_out = spec.fan_out.map(|it| FanOut { list: cid, ..it }),
+                Field::Manifest => manifest = Some(cid),
+            }
         }
-        let request = TasksSubmitRequest { tasks: vec![spec] };
+        let request = TasksSubmitRequest { tasks: vec![spec], manifest };
         Ok(TaskSubmitted {
             skipped_symlinks,
             ..self.ask_for::<ops::TasksSubmit>(request, caller).await?
@@ -62,7 +116,7 @@ impl Handles<ops::TaskCheck, Caller> for Operations {
                     .hint("correct the arguments; every job would fail with them")
             })?;
         }
-        let (_, symlinks) = self.prepare(&mut spec).await?;
+        let symlinks = self.prepare(&mut spec).await?.skipped_symlinks;
         let mut explanation = self.ask_for::<ops::TaskForecast>(spec, caller).await?;
         if symlinks > 0 {
             explanation.reasons.push(format!("symbolic links that get no item: {symlinks}"));
@@ -72,44 +126,51 @@ impl Handles<ops::TaskCheck, Caller> for Operations {
 }
 
 impl Operations {
-    /// Replaces what is long in a task by CIDs, and returns the files that have to be stored for them and the number of
-    /// symbolic links that its patterns match.
-    async fn prepare(&self, spec: &mut TaskSpec) -> Result<(Vec<OneFile>, u64), Failure> {
-        let (mut files, mut symlinks) = (Vec::new(), 0);
-        for step in [Some(&mut spec.run), spec.reduce.as_mut()] {
+    /// Takes what is long out of a task.
+    async fn prepare(&self, spec: &mut TaskSpec) -> Result<Lists, Failure> {
+        let mut lists = Lists::default();
+        for (field, step) in
+            [(Field::RunArgs, Some(&mut spec.run)), (Field::ReduceArgs, spec.reduce.as_mut())]
+        {
             if let Some(step) = step.filter(|step| step.has_long_args() && step.args_file.is_none())
             {
-                step.args_file = Some(self.listed(mem::take(&mut step.args), &mut files).await?);
+                step.args_file = Some(lists.add(field, mem::take(&mut step.args))?);
             }
         }
-        if !spec.each.is_empty() {
-            let (mut paths, mut roots) = (Vec::new(), BTreeSet::new());
-            for pattern in mem::take(&mut spec.each) {
-                let (root, skipped) = self.expand(&pattern, &mut paths).await?;
-                roots.insert(root);
-                symlinks += skipped;
-            }
-            let roots = roots.into_iter().take(limits::TASK_INPUTS_MAX).collect();
-            let count = paths.len() as u32;
-            spec.fan_out =
-                Some(FanOut { list: self.listed(paths, &mut files).await?, count, roots });
+        if spec.each.is_empty() {
+            return Ok(lists);
         }
-        Ok((files, symlinks))
+        let (mut paths, mut roots) = (Vec::new(), BTreeSet::new());
+        for pattern in mem::take(&mut spec.each) {
+            let (root, skipped) = self.expand(&pattern, &mut paths).await?;
+            roots.insert(root);
+            lists.skipped_symlinks += skipped;
+        }
+        let roots = roots.into_iter().take(limits::TASK_INPUTS_MAX).collect();
+        let (count, position) = (paths.len() as u32, spec.inputs.len());
+        let write = move || {
+            let line = |(path, cid): &(String, Cid)| {
+                let name = Input::parse(position, path).map(|input| input.name);
+                format!("{cid} {}", name.unwrap_or_default())
+            };
+            lists.manifest =
+                Some(encode(paths.iter().map(line).collect(), limits::TASK_MANIFEST_BYTES_MAX)?);
+            let list = lists.add(Field::List, paths.into_iter().map(|(path, _)| path).collect());
+            list.map(|list| (list, lists))
+        };
+        let (list, lists) =
+            work(&*self.parts.executor, WorkLane::Bulk, write).await.map_err(|_| stopping())??;
+        spec.fan_out = Some(FanOut { list, count, roots });
+        Ok(lists)
     }
 
-    async fn listed(&self, texts: Vec<String>, files: &mut Vec<OneFile>) -> Result<Cid, Failure> {
-        let bytes = bytes::Bytes::from(serde_json::Value::from(texts).to_string());
-        if bytes.len() > limits::TASK_LIST_BYTES_MAX {
-            return Err(too_many("32 MiB of arguments or paths"));
-        }
-        files.push(OneFile { name: "", bytes: bytes.clone() });
-        let options = AddOptions { only_hash: true, ..AddOptions::default() };
-        self.store(Box::new(OneFile { name: "", bytes }), options).await
-    }
-
-    /// Adds the paths of the files that a pattern means, in order; returns its root and the number of symbolic
+    /// Adds the paths and CIDs of the files that a pattern means, in order; returns its root and the number of symbolic
     /// links that it matches.
-    async fn expand(&self, pattern: &str, paths: &mut Vec<String>) -> Result<(Cid, u64), Failure> {
+    async fn expand(
+        &self,
+        pattern: &str,
+        paths: &mut Vec<(String, Cid)>,
+    ) -> Result<(Cid, u64), Failure> {
         let (base, glob) = split_pattern(pattern)?;
         // Once, so that all items read the same version of a name.
         let base = self.immutable_path(base).await?;
@@ -125,8 +186,10 @@ impl Operations {
             if seen == ENTRIES_MAX {
                 return Err(too_many("ten million entries to choose from"));
             }
-            let below = match walked {
-                Walked::Entry(WalkEntry { path, kind: WalkKind::File { .. }, .. }) => text(&path),
+            let (below, cid) = match walked {
+                Walked::Entry(WalkEntry { path, cid, kind: WalkKind::File { .. }, .. }) => {
+                    (text(&path), cid)
+                }
                 Walked::Entry(WalkEntry { path, kind: WalkKind::Symlink { .. }, .. }) => {
                     symlinks += u64::from(is_match(&text(&path)));
                     continue;
@@ -140,11 +203,9 @@ impl Operations {
                 }
             };
             if is_match(&below) {
-                paths.push(if below.is_empty() {
-                    base.to_owned()
-                } else {
-                    format!("{base}/{below}")
-                });
+                let path =
+                    if below.is_empty() { base.to_owned() } else { format!("{base}/{below}") };
+                paths.push((path, cid));
             }
             if paths.len() > limits::TASK_ITEMS_MAX as usize {
                 return Err(too_many("100000 items"));
@@ -157,7 +218,7 @@ impl Operations {
                 .reason(Reason::NoSuchPath)
                 .hint("`ls` lists the entries; **/ matches any number of directories"));
         }
-        paths[before..].sort_unstable_by(|one, next| one.split('/').cmp(next.split('/')));
+        paths[before..].sort_unstable_by(|(one, _), (next, _)| one.split('/').cmp(next.split('/')));
         Ok((split_path(base)?.0, symlinks))
     }
 }

@@ -109,6 +109,7 @@ _TASK = {
     "priority": _flag(_INTEGER, "schedule/priority", "Priority from 0 to 255."),
     "label": _flag(_NAMES, "schedule/labels", "Labels that the worker must have."),
     "cpus": _flag(Form("float", _thousandths), "schedule/cpu_millis", "CPUs to reserve for each run."),
+    "gpus": _flag(_INTEGER, "schedule/gpus", "GPUs to reserve for each run of exec."),
     "retries": _flag(_INTEGER, "schedule/retries", "Retries after transient failures."),
     "at_most_once": _flag(_BOOLEAN, "schedule/at_most_once", "Never retry once the task may have started."),
     "memory": _flag(_SIZE, "limits/memory_bytes", "Memory limit of each run."),

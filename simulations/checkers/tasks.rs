@@ -42,13 +42,13 @@ fn check_items(
     jobs: &JobRecord,
     found: &mut Vec<Violation>,
 ) {
-    for (number, item) in (0..).zip(&task.items) {
+    for (number, item) in (0..).zip(task.visible_items()) {
         let id = ItemId { task: id, number };
         let starts = jobs.starts.get(&id).map_or(&[][..], Vec::as_slice);
         // TASK-4: a result is that of the last job that was started, and it is pinned.
         let last = || starts.last().map(|token| result_of(LeaseId { item: id, token: *token }));
         let is_kept = |cid| state.pins().contains_key(cid) || ledger.old_roots.contains(cid);
-        let is_right = |cid| Some(cid) == last().as_ref() && is_kept(cid);
+        let is_right = |cid| Some(cid) == last().as_ref() && item.result_pin().is_some_and(is_kept);
         if item.stage == Stage::Succeeded && !item.result().is_some_and(is_right) {
             let detail = format!("{id:?} was started under {starts:?}, and has {:?}", item.last);
             found.push(Violation { id: "TASK-4", detail });

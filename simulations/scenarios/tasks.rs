@@ -92,7 +92,9 @@ impl TaskUser {
             0 => spec.run = Step::of(Kind::Noop, &[]),
             1 => spec.inputs.extend(rng.pick(&trees).cloned()),
             2 => spec.inputs.extend(rng.pick(&self.mine).map(|(id, _)| format!("task:{id}"))),
-            3 => {
+            3 | 4 => {
+                // Short enough for batches, some of which overrun their time.
+                spec.run = work(rng.within(0..=20).pow(2), how);
                 spec.each.extend(rng.pick(&trees).cloned());
                 spec.reduce = rng.chance(500).then(|| work(100, ""));
             }

@@ -86,7 +86,8 @@ impl Jobs for SimJobs {
     }
 
     fn capacity(&self) -> Capacity {
-        let resources = Resources { cpu_millis: 4_000, memory_bytes: 1 << 34, disk_bytes: 1 << 40 };
+        let resources =
+            Resources { cpu_millis: 4_000, memory_bytes: 1 << 34, disk_bytes: 1 << 40, gpus: 0 };
         Capacity { resources, programs: [PROGRAM.to_owned()].into(), ..Capacity::default() }
     }
 
@@ -135,6 +136,10 @@ impl Folder {
 impl JobFolder for Folder {
     fn put(&self, _: &[Vec<u8>], _: InputPart) -> io::Result<()> {
         Ok(())
+    }
+
+    fn recycle(&self) -> bool {
+        false
     }
 
     fn run(

@@ -18,6 +18,7 @@ use ipfs_kit_core::task::spec::{Kind, is_name};
 use ipfs_kit_executor::{Pool, lease_clock_ms};
 
 mod folder;
+mod gpus;
 mod output;
 mod programs;
 mod system;
@@ -25,6 +26,7 @@ mod system;
 mod tests;
 
 use folder::Folder;
+use gpus::Gpus;
 use programs::Programs;
 
 /// The executable that runs WebAssembly, beside this program.
@@ -67,10 +69,12 @@ impl ChildJobs {
             allowed: tasks.programs.iter().filter_map(|path| allowed(path)).collect(),
             readable: tasks.readable.clone(),
             wasm,
+            gpus: Gpus::find(&tasks.gpu_directories),
             modules: settings.folder.join(MODULES),
         };
         let or_half = |bytes, of: Option<u64>| if bytes > 0 { bytes } else { of.unwrap_or(0) / 2 };
         let resources = Resources {
+            gpus: programs.gpus.count,
             cpu_millis: tasks.cpus.or(machine.processors).unwrap_or(1).saturating_mul(1_000),
             memory_bytes: or_half(tasks.memory_bytes, machine.memory_total_bytes),
             disk_bytes: or_half(tasks.disk_bytes, machine.disk_free_bytes),
@@ -140,6 +144,7 @@ impl Jobs for ChildJobs {
         let path = self.place.join(format!("{}-{}-{token}", item.task, item.number));
         let folder = Folder {
             path,
+            idle: Default::default(),
             programs: Arc::clone(&self.programs),
             executor: Arc::clone(&self.executor),
         };

@@ -176,6 +176,13 @@ async fn watched<W: Write>(session: &mut Session<W>, id: TaskId) -> VerbResult {
 async fn result<W: Write>(session: &mut Session<W>, id: TaskId) -> VerbResult {
     let task = watch::to_its_end(session, id).await?;
     match &task {
+        // Scripts read the items here.
+        TaskInfo { result: Some(cid), has_item_results: true, items: count, .. }
+            if *count > 1 || session.out.format() == Format::Table =>
+        {
+            items(session, id).await?;
+            session.say(&format!("the result directory is {cid}"));
+        }
         TaskInfo { result: None, items: 2.., .. } => _ = items(session, id).await?,
         _ if session.out.format() != Format::Table => session.print(&task, TASK, "/result")?,
         TaskInfo { result: Some(cid), .. } => session.out.line(&cid.to_string())?,

@@ -323,6 +323,12 @@ const OTHERS: &[Key] = &[
         "Directories that those programs may read and devices that they may use, in addition to the system directories.",
     ),
     key(
+        "tasks.gpu_directories",
+        Form::Paths,
+        "/dev",
+        "Directories with the device files (nvidia0, nvidia1, ...) of the GPUs that tasks may reserve; an empty list offers none.",
+    ),
+    key(
         "tasks.sandbox",
         Form::Choice(&["preferred", "required", "optional"]),
         "preferred",

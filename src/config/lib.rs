@@ -243,6 +243,8 @@ pub struct TaskSettings {
     pub programs: Vec<PathBuf>,
     /// What those may read beside the system's folders.
     pub readable: Vec<PathBuf>,
+    /// Where the device files of GPUs are.
+    pub gpu_directories: Vec<PathBuf>,
     /// What to do if Landlock or seccomp is unavailable.
     pub sandbox: SandboxPolicy,
 }

@@ -87,13 +87,17 @@ pub enum Feature {
     Describing,
     /// There are remotes, and claims without replicas.
     Remotes,
+    /// Fan-outs run in batches, and have a result directory.
+    Batches,
+    /// Tasks can reserve GPUs.
+    Gpus,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(11);
+    pub const KNOWN: Self = Self(12);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -121,6 +125,7 @@ impl Level {
             | Feature::GuardedReleases
             | Feature::Describing => 10,
             Feature::Remotes => 11,
+            Feature::Batches | Feature::Gpus => 12,
         };
         self.0 >= since
     }

@@ -151,7 +151,13 @@ pub const TASK_CLAIMS_MAX: usize = 64;
 /// Most leases of one worker.
 pub const LEASES_MAX: usize = 256;
 /// Most leases that a worker reports on: its own, and some that have just become void.
-pub const LEASE_REPORTS_MAX: usize = 2 * LEASES_MAX;
+pub const LEASE_REPORTS_MAX: usize = 4 * LEASES_MAX;
+/// Items in one batch of a fan-out.
+pub const BATCH_ITEMS_MAX: usize = 128;
+/// Leases of one worker that are not the first of their batch. They do not count towards [`LEASES_MAX`].
+pub const BATCHED_LEASES_MAX: usize = 5 * BATCH_ITEMS_MAX;
+/// Bytes of a fan-out's manifest. A file's CID may be longer than that of its root in the list.
+pub const TASK_MANIFEST_BYTES_MAX: usize = 2 * TASK_LIST_BYTES_MAX;
 /// Most programs that a worker's operator may allow.
 pub const TASK_PROGRAMS_MAX: usize = 64;
 

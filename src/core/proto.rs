@@ -18,6 +18,7 @@ use crate::member::{Member, MemberSpec};
 use crate::pin::{ReplicaReport, SharedPin};
 use crate::role::probe::Probe;
 use crate::task::LeaseId;
+use crate::task::batch::Batch;
 use crate::task::messages::{CheckIn, Notice, Orders, Reports};
 use crate::token::JoinToken;
 
@@ -273,6 +274,15 @@ pub enum Response {
         /// Its reason.
         reason: Reason,
     },
+    /// [`Response::Orders`] with its batches, for which the positional encoding has no field.
+    BatchOrders(Orders, Vec<Batch>),
+}
+
+impl From<Orders> for Response {
+    fn from(mut orders: Orders) -> Self {
+        let batches = std::mem::take(&mut orders.batches);
+        if batches.is_empty() { Self::Orders(orders) } else { Self::BatchOrders(orders, batches) }
+    }
 }
 
 impl Response {

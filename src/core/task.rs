@@ -12,8 +12,11 @@ use std::str::FromStr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub mod batch;
+mod gpus;
 pub mod job;
 pub mod messages;
+pub mod reuse;
 pub mod row;
 pub mod runner;
 pub mod scheduler;
@@ -33,6 +36,11 @@ impl TaskId {
     /// The name of the claims on its results.
     pub fn claim_name(self, name: &str) -> String {
         format!("task {self} {name}").trim_end().to_owned()
+    }
+
+    /// The name of the claims on its batches. The comma sets it apart from every [`Self::claim_name`].
+    pub fn batch_claim_name(self) -> String {
+        format!("task {self}, batch")
     }
 }
 

@@ -19,7 +19,7 @@ const FREE_BYTES_MIN: u64 = 1 << 20;
 pub(crate) fn prepare(job: &Job) -> Result<(), JobFailure> {
     job.folder.join(INPUTS).metadata().or_worker("find the job's inputs")?;
     for name in [OUTPUT, SCRATCH] {
-        fs::create_dir(job.folder.join(name)).or_worker(format_args!("create {name}/"))?;
+        fs::create_dir_all(job.folder.join(name)).or_worker(format_args!("create {name}/"))?;
     }
     Ok(())
 }

@@ -19,6 +19,10 @@ pub(crate) const PROBE: &str = "probe\n";
 pub(crate) const PROBE_SHM: &str = "probe shm\n";
 /// Sent before a job that gets a private `/dev/shm`.
 pub(crate) const WITH_SHM: &str = "shm ";
+/// Sent to a child that waits, it runs its job again on the inputs that are in the folder now.
+pub(crate) const AGAIN: &str = "again\n";
+/// Follows the outcome if the child waits for [`AGAIN`] instead of exiting.
+pub(crate) const WAITING: u8 = b'\n';
 
 pub(crate) type Outcome = Result<Confinement, JobFailure>;
 
@@ -47,6 +51,15 @@ pub enum Program {
     },
 }
 
+/// The GPUs of a native program.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct GpuAccess {
+    /// The numbers of those that are reserved for it.
+    pub visible: Vec<u32>,
+    /// All device files of the driver. CUDA's numbering depends on which of them it can open.
+    pub devices: Vec<PathBuf>,
+}
+
 /// One run of a program.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Job {
@@ -54,10 +67,12 @@ pub struct Job {
     pub program: Program,
     /// Its arguments, without its own name.
     pub args: Vec<String>,
-    /// A folder for this run alone, with [`INPUTS`] filled and neither [`OUTPUT`] nor [`SCRATCH`].
+    /// A folder for this run alone, with [`INPUTS`] filled and nothing in [`OUTPUT`] or [`SCRATCH`].
     pub folder: PathBuf,
     /// What it may use.
     pub limits: JobLimits,
+    /// Its GPUs.
+    pub gpus: Option<GpuAccess>,
 }
 
 impl Job {
@@ -70,7 +85,7 @@ impl Job {
             Program::Exec { path, readable } => iter::once(path).chain(readable).collect(),
             Program::Wasm { executor, module, cache } => vec![executor, module, cache],
         };
-        for path in paths {
+        for path in paths.into_iter().chain(job.gpus.iter_mut().flat_map(|it| &mut it.devices)) {
             *path = std::path::absolute(&path)?;
         }
         Ok(job)

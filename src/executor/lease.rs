@@ -1,11 +1,13 @@
 //! The end of a job's lease. The child watches it too, since a node that is frozen stops nothing.
 //!
-//! After the job, each line on the socket is a new end.
+//! After the job, each line on the socket is a new end, or the request to run it again.
 
 use std::io::{self, BufRead, ErrorKind};
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
+
+use crate::job::AGAIN;
 
 /// The time between SIGTERM and SIGKILL.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
@@ -19,10 +21,14 @@ pub fn lease_clock_ms() -> u64 {
 }
 
 /// In the child: returns when the node is gone, or the lease and its grace are over.
-pub(crate) fn outlast() {
+pub(crate) fn outlast(again: impl Fn()) {
     let (mut until_ms, mut line) = (u64::MAX, String::new());
     loop {
         match io::stdin().lock().read_line(&mut line) {
+            Ok(1..) if line == AGAIN => {
+                line.clear();
+                again();
+            }
             Ok(1..) => until_ms = line.split_off(0).trim().parse().unwrap_or(0),
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
                 if lease_clock_ms() >= until_ms.saturating_add(GRACE.as_millis() as u64) {

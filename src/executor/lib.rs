@@ -8,7 +8,8 @@
 //! ```
 //!
 //! The node watches the limits, since a job can't be trusted to. The child watches the socket: when that closes, the
-//! node is gone, and the child kills its session. Confinement can't be undone, so a child serves one job.
+//! node is gone, and the child kills its session. Confinement can't be undone, so a child serves one job, which
+//! it may repeat on other inputs in the same folder.
 //!
 //! `docs/executors.md` says what is promised, and what is not.
 
@@ -27,8 +28,8 @@ mod walk;
 mod watch;
 
 pub use failure::{Limit, check_exit_code};
-pub use job::{INPUTS, Job, OUTPUT, Program, SCRATCH};
+pub use job::{GpuAccess, INPUTS, Job, OUTPUT, Program, SCRATCH};
 pub use kinds::check_args;
 pub use lease::lease_clock_ms;
-pub use pool::Pool;
+pub use pool::{IdleChild, Pool};
 pub use serve::{serve, serve_engine};

@@ -11,7 +11,7 @@ use crate::child::Child;
 use crate::confine::shm;
 use crate::failure::{Blame, in_one_line};
 use crate::folder;
-use crate::job::{Job, PROBE, PROBE_SHM, Program, WITH_SHM};
+use crate::job::{AGAIN, Job, PROBE, PROBE_SHM, Program, WITH_SHM};
 use crate::lease::lease_clock_ms;
 use crate::watch::{Watch, cancelled};
 
@@ -23,6 +23,23 @@ pub struct Pool {
     spares: usize,
     idle: Mutex<VecDeque<Child>>,
     has_private_shm: OnceLock<bool>,
+}
+
+/// A confined child whose job has succeeded and left no process behind. Dropping it blocks until it is killed.
+#[derive(Debug)]
+pub struct IdleChild {
+    child: Child,
+    job: Job,
+    /// It ends itself some time after this.
+    until_ms: u64,
+}
+
+impl IdleChild {
+    fn resume(mut self, job: &Job, until_ms: u64) -> Option<Child> {
+        let suits = self.job == *job && lease_clock_ms() < self.until_ms;
+        let request = format!("{until_ms}\n{AGAIN}");
+        (suits && self.child.send(request.as_bytes()).is_ok()).then_some(self.child)
+    }
 }
 
 impl Pool {
@@ -69,14 +86,35 @@ impl Pool {
         until_ms: &dyn Fn() -> u64,
         log: &mut dyn FnMut(&[u8]),
     ) -> Result<Confinement, JobFailure> {
-        if lease_clock_ms() >= until_ms() {
+        self.run_after(None, job, until_ms, log).map(|(confinement, _)| confinement)
+    }
+
+    /// The same in the child of the previous run, if that was of an equal job. Returns the child if it can run another.
+    pub fn run_after(
+        &self,
+        previous: Option<IdleChild>,
+        job: &Job,
+        until_ms: &dyn Fn() -> u64,
+        log: &mut dyn FnMut(&[u8]),
+    ) -> Result<(Confinement, Option<IdleChild>), JobFailure> {
+        let told_ms = until_ms();
+        if lease_clock_ms() >= told_ms {
             return Err(cancelled());
         }
-        let job = job.with_absolute_paths().or_worker("find the job's files")?;
-        folder::prepare(&job)?;
-        self.hand_over(&job, until_ms())
-            .and_then(|child| Watch::new(&job, child, log).finish(until_ms))
-            .map_err(in_one_line)
+        let child = match previous.and_then(|idle| idle.resume(job, told_ms)) {
+            Some(child) => child,
+            None => {
+                let job = job.with_absolute_paths().or_worker("find the job's files")?;
+                folder::prepare(&job)?;
+                self.hand_over(&job, told_ms).map_err(in_one_line)?
+            }
+        };
+        let (confinement, child) =
+            Watch::new(job, child, log).finish(until_ms).map_err(in_one_line)?;
+        Ok((
+            confinement,
+            child.map(|child| IdleChild { child, job: job.clone(), until_ms: told_ms }),
+        ))
     }
 
     fn hand_over(&self, job: &Job, until_ms: u64) -> Result<Child, JobFailure> {

@@ -9,18 +9,19 @@ use std::path::Path;
 use std::process::{self, Command, ExitCode, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 
 use ipfs_kit_core::task::job::{Confinement, JobFailure};
 use rustix::io::{Errno, retry_on_intr};
 use rustix::process::{
-    Pid, Signal, WaitOptions, getpid, kill_process_group, set_child_subreaper,
-    set_parent_process_death_signal, setsid, wait,
+    DumpableBehavior, Pid, Signal, WaitOptions, getpid, kill_process_group, set_child_subreaper,
+    set_dumpable_behavior, set_parent_process_death_signal, setsid, wait,
 };
 
 use crate::confine::{calls, files, resources, shm};
 use crate::failure::{Blame, check_status, in_one_line, transient};
-use crate::job::{Job, Outcome, PROBE, PROBE_SHM, Program, SCRATCH, WITH_SHM};
+use crate::job::{GpuAccess, Job, Outcome, PROBE, PROBE_SHM, Program, SCRATCH, WAITING, WITH_SHM};
 use crate::kinds::{analyze, transform};
 use crate::{lease, session};
 
@@ -32,13 +33,31 @@ static IS_LEASE_OVER: AtomicBool = AtomicBool::new(false);
 /// The `main` of a pool's child. It must be called before any thread is started: only the calling thread, and those
 /// that it starts, are confined.
 pub fn serve() -> ExitCode {
-    let work = |job: &Job, ()| match &job.program {
+    exit_code(answer(prepare, |job, ()| run(job)))
+}
+
+fn prepare(job: &Job) -> Result<(), JobFailure> {
+    if !matches!(job.program, Program::Exec { .. }) {
+        return Ok(());
+    }
+    // This process has to outlive the program's grace. Unlike an ignored signal, a handled one is not inherited.
+    signal_hook::flag::register(Signal::TERM.as_raw(), Arc::default())
+        .or_worker("handle signals")?;
+    if job.gpus.is_some() {
+        // The program may write to `/proc`, which must not include the memory of this process.
+        set_dumpable_behavior(DumpableBehavior::NotDumpable).or_worker("protect the executor")?;
+    }
+    // Orphans are reaped here, so that their CPU time stays in the session.
+    set_child_subreaper(Some(getpid())).or_worker("adopt the job's processes")
+}
+
+fn run(job: &Job) -> Result<(), JobFailure> {
+    match &job.program {
         Program::Analyze => analyze::run(&job.args),
         Program::Transform => transform::run(&job.args),
         Program::Exec { path, .. } => exec(path, job),
         Program::Wasm { .. } => Err(transient("this executor runs no modules; check the worker")),
-    };
-    exit_code(answer(|_| Ok(()), work))
+    }
 }
 
 /// The `main` of the executable that [`Program::Wasm`] names. `load` can still reach the module and its cache, and must
@@ -65,52 +84,77 @@ fn answer<T>(
 ) -> io::Result<()> {
     let mut control = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     setsid()?;
-    let restrict = || resources::give_up_privileges().and_then(|()| calls::restrict());
+    let restrict = |memfd| resources::give_up_privileges().and_then(|()| calls::restrict(memfd));
     let mut line = String::new();
     if io::stdin().read_line(&mut line)? == 0 {
         return Ok(());
     }
     if line == PROBE {
-        let seccomp = restrict().unwrap_or(false);
+        let seccomp = restrict(false).unwrap_or(false);
         let available = Confinement { landlock: files::probe(), seccomp };
         return control.write_all(&serde_json::to_vec(&available)?);
     }
     if line == PROBE_SHM {
-        shm::bind(Path::new(shm::PATH)).and_then(|()| restrict())?;
+        shm::bind(Path::new(shm::PATH)).and_then(|()| restrict(false))?;
         return control.write_all(line.as_bytes());
     }
     control.set_read_timeout(Some(lease::LOOK))?;
     let with_shm = line.strip_prefix(WITH_SHM);
     let job: Job = serde_json::from_str(with_shm.unwrap_or(&line))?;
     let mounted = with_shm.map_or(Ok(()), |_| shm::bind(&job.folder.join(SCRATCH)));
-    let outcome: Outcome = mounted.or_worker("mount the job's /dev/shm").and_then(|()| {
-        let seccomp = restrict().or_worker("confine the job")?;
+    let (again, requests) = sync_channel(1);
+    let mut outcome: Outcome = mounted.or_worker("mount the job's /dev/shm").and_then(|()| {
+        let seccomp = restrict(job.gpus.is_some()).or_worker("confine the job")?;
         let loaded = load(&job)?;
-        let landlock = enter(&job)?;
+        let landlock = enter(&job, again)?;
         work(&job, loaded)?;
         Ok(Confinement { landlock, seccomp })
     });
+    while report(&mut control, &job, &outcome)? && requests.recv().is_ok() {
+        outcome = run(&job).and(outcome);
+    }
+    Ok(())
+}
+
+/// Whether a run leaves nothing that could affect the next one, once the node has emptied the job's directories.
+fn is_repeatable(job: &Job, confinement: Confinement) -> bool {
+    // The limit on CPU time would apply to the sum of all runs.
+    job.limits.cpu_ms.is_none()
+        && match job.program {
+            Program::Analyze | Program::Transform => true,
+            Program::Exec { .. } => confinement.landlock,
+            Program::Wasm { .. } => false,
+        }
+}
+
+/// Sends an outcome, and says whether this process waits for another run.
+fn report(control: &mut UnixStream, job: &Job, outcome: &Outcome) -> io::Result<bool> {
     // The outcome may be due to the killing: a failure, or even a success with part of the output.
     while IS_LEASE_OVER.load(Ordering::SeqCst) {
         thread::park();
     }
-    let sent = control.write_all(&serde_json::to_vec(&outcome.map_err(in_one_line))?);
+    let is_alone = matches!(wait(WaitOptions::NOHANG), Err(Errno::CHILD));
+    let waits = is_alone && outcome.as_ref().is_ok_and(|applied| is_repeatable(job, *applied));
+    let mut message = serde_json::to_vec(&outcome.clone().map_err(in_one_line))?;
+    message.extend(waits.then_some(WAITING));
+    let sent = control.write_all(&message);
     // The node would kill what the program has left behind, but it may die first.
-    if !matches!(wait(WaitOptions::NOHANG), Err(Errno::CHILD)) {
+    if !is_alone {
         // Ends the lease. Only the thread that watches it can find the processes.
         control.shutdown(Shutdown::Read)?;
         loop {
             thread::park();
         }
     }
-    sent
+    sent.map(|()| waits)
 }
 
 /// Says whether Landlock applies.
-fn enter(job: &Job) -> Result<bool, JobFailure> {
+fn enter(job: &Job, again: SyncSender<()>) -> Result<bool, JobFailure> {
     std::env::set_current_dir(&job.folder).or_worker("enter the job's directory")?;
     resources::limit_forks(&job.limits).or_worker("limit the job's processes")?;
-    let watch_lease = || thread::Builder::new().spawn(die_with_lease).or_worker("start a thread");
+    let watch_lease =
+        || thread::Builder::new().spawn(move || die_with_lease(&again)).or_worker("start a thread");
     // The thread needs `/proc` to find a program's processes. Other kinds run in this process, so all of it is confined.
     let landlock = if matches!(job.program, Program::Exec { .. }) {
         watch_lease().and_then(|_| files::restrict(job))?
@@ -121,8 +165,9 @@ fn enter(job: &Job) -> Result<bool, JobFailure> {
     Ok(landlock)
 }
 
-fn die_with_lease() {
-    lease::outlast();
+fn die_with_lease(again: &SyncSender<()>) {
+    // The node asks only after an outcome, so there is room.
+    lease::outlast(|| _ = again.try_send(()));
     IS_LEASE_OVER.store(true, Ordering::SeqCst);
     // It fails where `/proc` is hidden, and there the job has only this process.
     drop(session::kill(getpid()));
@@ -132,16 +177,12 @@ fn die_with_lease() {
 }
 
 fn exec(path: &Path, job: &Job) -> Result<(), JobFailure> {
-    // This process has to outlive the program's grace. Unlike an ignored signal, a handled one is not inherited.
-    signal_hook::flag::register(Signal::TERM.as_raw(), Arc::default())
-        .or_worker("handle signals")?;
-    // Orphans are reaped here, so that their processor time stays in the session.
-    set_child_subreaper(Some(getpid())).or_worker("adopt the job's processes")?;
     let scratch = job.folder.join(SCRATCH);
     let program = Command::new(path)
         .args(&job.args)
         .env_clear()
         .envs([("PATH", Path::new(PATH)), ("HOME", &scratch), ("TMPDIR", &scratch)])
+        .envs(job.gpus.iter().flat_map(gpu_variables))
         .stdin(Stdio::null())
         .spawn()
         .or_task(format_args!("start {}", path.display()))?;
@@ -154,4 +195,9 @@ fn exec(path: &Path, job: &Job) -> Result<(), JobFailure> {
             return check_status(ExitStatus::from_raw(status.as_raw()), &job.limits);
         }
     }
+}
+
+fn gpu_variables(gpus: &GpuAccess) -> [(&'static str, String); 2] {
+    let visible: Vec<String> = gpus.visible.iter().map(u32::to_string).collect();
+    [("CUDA_VISIBLE_DEVICES", visible.join(",")), ("CUDA_DEVICE_ORDER", "PCI_BUS_ID".to_owned())]
 }

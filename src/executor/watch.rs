@@ -6,13 +6,13 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use ipfs_kit_core::limits::TASK_LOG_BYTES_MAX;
-use ipfs_kit_core::task::job::{FailureClass, JobFailure};
+use ipfs_kit_core::task::job::{Confinement, FailureClass, JobFailure};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 
 use crate::child::Child;
 use crate::failure::{Blame, of_signal, transient};
-use crate::job::{Job, Outcome};
+use crate::job::{Job, Outcome, WAITING};
 use crate::lease::{GRACE, lease_clock_ms};
 use crate::meter::{Meter, TICK};
 use crate::{folder, session};
@@ -53,9 +53,16 @@ impl<'a> Watch<'a> {
         }
     }
 
-    pub(crate) fn finish(mut self, until_ms: &dyn Fn() -> u64) -> Outcome {
+    /// Also returns the child if it waits for another run.
+    pub(crate) fn finish(
+        mut self,
+        until_ms: &dyn Fn() -> u64,
+    ) -> Result<(Confinement, Option<Child>), JobFailure> {
         let followed = self.follow(until_ms);
-        let status = self.child.end().or_worker("kill the job's processes")?;
+        let status = match self.is_waiting() {
+            true => ExitStatus::default(),
+            false => self.child.end().or_worker("kill the job's processes")?,
+        };
         let drained = self.drain_log();
         let reclaimed = folder::reclaim(self.job).or_task("read the job's files");
         if self.cancelled_at.is_some() {
@@ -72,7 +79,13 @@ impl<'a> Watch<'a> {
         }
         let confinement = self.outcome(status)?;
         folder::check_output(self.job)?;
-        Ok(confinement)
+        // The rest of a truncated log is still in the pipe.
+        let is_reusable = self.is_waiting() && self.log_bytes_left.is_some();
+        Ok((confinement, is_reusable.then_some(self.child)))
+    }
+
+    fn is_waiting(&self) -> bool {
+        self.report.last() == Some(&WAITING)
     }
 
     fn follow(&mut self, until_ms: &dyn Fn() -> u64) -> Result<(), JobFailure> {
@@ -142,11 +155,11 @@ impl<'a> Watch<'a> {
         Ok(())
     }
 
-    /// Says whether the child has ended its report, which it does by exiting.
+    /// Says whether the child has ended its report, which it does by exiting or by saying that it waits.
     fn read_report(&mut self) -> Result<bool, JobFailure> {
         let room = REPORT_BYTES_MAX - self.report.len() as u64;
         match (&self.child.control).take(room).read_to_end(&mut self.report) {
-            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(false),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(self.is_waiting()),
             Err(error) if error.kind() == ErrorKind::ConnectionReset => Ok(true),
             read => read.map(|_| true).or_worker("read the job's outcome"),
         }

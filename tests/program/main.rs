@@ -31,6 +31,8 @@ mod describe;
 #[cfg(test)]
 mod disk;
 #[cfg(test)]
+mod fan_outs;
+#[cfg(test)]
 mod faulty_peers;
 #[cfg(test)]
 mod files;

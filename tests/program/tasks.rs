@@ -10,7 +10,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use super::harness::{Node, PATIENCE, Place, spawn_kit};
 
 /// A worker that allows a shell, whatever the size of this machine.
-const SETTINGS: &[(&str, &str)] = &[
+pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("IPFS_KIT_TASKS_PROGRAMS", "/bin/sh"),
     ("IPFS_KIT_TASKS_CPUS", "2"),
     ("IPFS_KIT_TASKS_MEMORY", "4GiB"),
@@ -19,7 +19,7 @@ const SETTINGS: &[(&str, &str)] = &[
 const NOWHERE: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
 
 /// A master, a worker, and the root of some files.
-async fn cluster(place: &Place) -> (Node, Node, String) {
+pub(super) async fn cluster(place: &Place) -> (Node, Node, String) {
     let master = place.master("m").await;
     let worker = Node::up(&place.worker("w", &master).await.stopped().await, SETTINGS).await;
     master.until(&["task", "kinds"], |kinds| kinds[7]["programs"][0] == "sh").await;
@@ -31,16 +31,16 @@ async fn cluster(place: &Place) -> (Node, Node, String) {
     (master, worker, root.trim().to_owned())
 }
 
-async fn submit(node: &Node, args: &[&str]) -> String {
+pub(super) async fn submit(node: &Node, args: &[&str]) -> String {
     node.says(&[&["-q", "task", "run"], args].concat()).await.trim().to_owned()
 }
 
 /// Runs a task that has to succeed.
-async fn run(node: &Node, args: &[&str]) -> Value {
+pub(super) async fn run(node: &Node, args: &[&str]) -> Value {
     node.json(&[&["task", "run", "--watch"], args].concat()).await
 }
 
-async fn output(node: &Node, task: &Value, name: &str) -> String {
+pub(super) async fn output(node: &Node, task: &Value, name: &str) -> String {
     node.says(&["cat", &format!("{}/{name}", task["result"].as_str().unwrap())]).await
 }
 

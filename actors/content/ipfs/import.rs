@@ -6,7 +6,8 @@ use std::num::NonZero;
 
 use ipfs_kit_content::cid::Block;
 use ipfs_kit_content::import::{
-    BlockSink, FileImporter, Hashing, ImportError as ContentError, SinkError, TreeBuilder,
+    BlockSink, FileImporter, Hashing, ImportError as ContentError, ImportedTree, SinkError,
+    TreeBuilder,
 };
 use ipfs_kit_content::profile::ImportParams;
 use ipfs_kit_core::error_code::Code;
@@ -42,6 +43,8 @@ pub struct ImportPlan {
 pub enum ImportedBlocks {
     /// They are stored.
     Stored,
+    /// They are stored, and the caller syncs the store.
+    Unsynced,
     /// Nobody keeps them: only the root is wanted.
     Forgotten,
 }
@@ -63,6 +66,28 @@ pub struct Imported {
     pub bytes: u64,
     /// Blocks, repetitions included.
     pub blocks: u64,
+    /// The size that a link to the root states.
+    pub dag_size_bytes: u64,
+}
+
+impl Imported {
+    fn of_tree(tree: &ImportedTree) -> Self {
+        Self {
+            root: Cid::from(&tree.cid),
+            kind: ContentKind::Directory,
+            files: tree.totals.files,
+            directories: tree.totals.directories,
+            symlinks: tree.totals.symlinks,
+            bytes: tree.totals.file_bytes,
+            blocks: tree.totals.blocks,
+            dag_size_bytes: tree.dag_size_bytes,
+        }
+    }
+}
+
+/// The importer has just computed the CIDs from these bytes.
+fn verified(blocks: Vec<Block>) -> Vec<VerifiedBlock> {
+    blocks.into_iter().map(|block| VerifiedBlock::already_checked(block.cid, block.data)).collect()
 }
 
 struct StoreSink<'a> {
@@ -82,12 +107,7 @@ impl BlockSink for StoreSink<'_> {
             return Err(SinkError::new("cancelled"));
         }
         let Some(store) = self.blocks else { return Ok(()) };
-        // The importer has just computed the CIDs from these bytes.
-        let verified: Vec<VerifiedBlock> = blocks
-            .into_iter()
-            .map(|block| VerifiedBlock::already_checked(block.cid, block.data))
-            .collect();
-        store.put_verified(&verified).map(drop).map_err(|error| {
+        store.put_verified(&verified(blocks)).map(drop).map_err(|error| {
             self.full.set(is_full(&error));
             SinkError::new(error)
         })
@@ -95,13 +115,13 @@ impl BlockSink for StoreSink<'_> {
 }
 
 /// Imports a tree and makes it durable, if it is to be stored. Runs on a thread for blocking work.
-pub(super) fn run(
+pub fn import_blocking(
     source: Box<dyn ImportSource>,
     plan: &ImportPlan,
     blocks: &BlockStore,
     events: &mpsc::Sender<AddEvent>,
 ) -> Result<Imported, ImportError> {
-    let kept = (plan.blocks == ImportedBlocks::Stored).then_some(blocks);
+    let kept = (plan.blocks != ImportedBlocks::Forgotten).then_some(blocks);
     let sink = StoreSink { blocks: kept, events, full: Cell::new(false) };
     let hashing = NonZero::new(plan.hash_threads).map_or(Hashing::Inline, Hashing::Threads);
     let progress = RefCell::new(Progress { files: 0, bytes: 0, told: (0, 0), events });
@@ -116,7 +136,7 @@ pub(super) fn run(
     };
     let imported = source.drive(&mut intake).and_then(|()| intake.finish());
     let imported = imported.map_err(|error| refine(error, &sink))?;
-    if let Some(blocks) = kept {
+    if plan.blocks == ImportedBlocks::Stored {
         blocks.sync().map_err(|error| store_error(is_full(&error), &error))?;
     }
     let event = AddEvent::Imported {
@@ -127,6 +147,17 @@ pub(super) fn run(
     // Nobody may be listening any more; then whoever waits for the result decides.
     let _ = events.try_send(event);
     Ok(imported)
+}
+
+/// Stores the blocks of a tree of links, and makes them and all earlier blocks durable. Blocks.
+pub fn store_tree(
+    tree: &ImportedTree,
+    blocks: Vec<Block>,
+    store: &BlockStore,
+) -> Result<Imported, ImportError> {
+    store.put_verified(&verified(blocks)).map_err(|error| store_error(is_full(&error), &error))?;
+    store.sync().map_err(|error| store_error(is_full(&error), &error))?;
+    Ok(Imported { bytes: tree.dag_size_bytes, ..Imported::of_tree(tree) })
 }
 
 /// The sink's own reason, where it was the cause.
@@ -220,16 +251,7 @@ impl<'a> Intake<'a, '_> {
                 reason: "the upload is empty".into(),
             });
         };
-        let tree = tree.finish().map_err(import_error)?;
-        Ok(Imported {
-            root: Cid::from(&tree.cid),
-            kind: ContentKind::Directory,
-            files: tree.totals.files,
-            directories: tree.totals.directories,
-            symlinks: tree.totals.symlinks,
-            bytes: tree.totals.file_bytes,
-            blocks: tree.totals.blocks,
-        })
+        Ok(Imported::of_tree(&tree.finish().map_err(import_error)?))
     }
 }
 
@@ -267,6 +289,7 @@ impl ImportSink for Intake<'_, '_> {
                 symlinks: 0,
                 bytes: file.size_bytes,
                 blocks: file.blocks,
+                dag_size_bytes: file.dag_size_bytes,
             });
         } else {
             let tree = self.tree()?;
@@ -299,6 +322,7 @@ impl ImportSink for Intake<'_, '_> {
             symlinks: 1,
             bytes: 0,
             blocks: link.blocks,
+            dag_size_bytes: link.dag_size_bytes,
         });
         Ok(())
     }

@@ -56,6 +56,7 @@ impl Case {
         };
         let job = Job {
             program,
+            gpus: None,
             args: vec!["map".into()],
             folder: self.path("job"),
             limits: self.limits,

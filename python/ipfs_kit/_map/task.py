@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 #: The arguments of ``task_run`` that ``map`` passes on.
 OPTIONS = frozenset(
-    {"name", "namespace", "priority", "label", "cpus", "retries", "at_most_once"}
+    {"name", "namespace", "priority", "label", "cpus", "gpus", "retries", "at_most_once"}
     | {"memory", "disk", "time", "limits", "lease", "keep", "replicas"}
 )
 #: Minimum TTL of the function's pin. It matches that of the task's file list.

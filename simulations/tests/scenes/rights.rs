@@ -222,7 +222,10 @@ fn a_task_is_its_submitters_and_leechers_have_only_what_they_are_allowed() {
         story::gather(stage).await?;
         let (at, handle) = leader(stage);
         let to = node(stage, at);
-        let of = |step, count| TasksSubmitRequest { tasks: vec![TaskSpec::of(step); count] };
+        let of = |step, count| TasksSubmitRequest {
+            tasks: vec![TaskSpec::of(step); count],
+            manifest: None,
+        };
         let (long, noop) = (|| tasks::work(60_000, ""), || Step::of(TaskKind::Noop, &[]));
         let id = asked::<TasksSubmit>(stage, WORKER, to, of(long(), 1)).await?.expect("it may").id;
         for from in [LEECHER, WORKERS[1]] {

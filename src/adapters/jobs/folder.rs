@@ -12,15 +12,18 @@ use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{ImportError, ImportSink, ImportSource};
 use ipfs_kit_actors::ports::jobs::{InputPart, JobControl, JobFolder, Launch, Ran};
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
+use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::name;
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
-use ipfs_kit_executor::{INPUTS, Job, OUTPUT};
+use ipfs_kit_executor::{INPUTS, IdleChild, Job, OUTPUT, SCRATCH};
 
 use super::output;
 use super::programs::Programs;
 
 pub(super) struct Folder {
     pub path: PathBuf,
+    /// The child that is confined to it, between two jobs of a batch.
+    pub idle: Shared<Option<IdleChild>>,
     pub programs: Arc<Programs>,
     pub executor: Arc<dyn Executor>,
 }
@@ -28,12 +31,16 @@ pub(super) struct Folder {
 impl Folder {
     fn run_child(self: Arc<Self>, launch: Launch, control: &JobControl) -> Result<Ran, JobFailure> {
         let program = self.programs.find(launch.program, &self.path)?;
-        let job =
-            Job { program, args: launch.args, folder: self.path.clone(), limits: launch.limits };
-        let confinement =
+        let reserved = self.programs.gpus.reserve(launch.gpus)?;
+        let (folder, gpus) = (self.path.clone(), reserved.access());
+        let job = Job { program, args: launch.args, folder, limits: launch.limits, gpus };
+        let (previous, until_ms) = (self.idle.write(Option::take), || control.until_ms());
+        let (confinement, idle) =
             self.programs
                 .pool
-                .run_leased(&job, &|| control.until_ms(), &mut |bytes| control.print(bytes))?;
+                .run_after(previous, &job, &until_ms, &mut |bytes| control.print(bytes))?;
+        drop(reserved);
+        self.idle.write(|kept| *kept = idle.filter(|_| launch.has_next));
         // A folder that can't be read is not taken for an empty one: its import says what is wrong.
         let is_empty =
             fs::read_dir(self.path.join(OUTPUT)).is_ok_and(|mut all| all.next().is_none());
@@ -44,6 +51,12 @@ impl Folder {
 impl JobFolder for Folder {
     fn put(&self, path: &[Vec<u8>], part: InputPart) -> io::Result<()> {
         put(self.path.join(INPUTS), path, part)
+    }
+
+    fn recycle(&self) -> bool {
+        // The directories themselves stay, because the child's rights are tied to them.
+        self.idle.read(Option::is_some)
+            && [INPUTS, OUTPUT, SCRATCH].iter().all(|name| empty(&self.path.join(name)).is_ok())
     }
 
     fn run(
@@ -62,8 +75,12 @@ impl JobFolder for Folder {
 
 impl Drop for Folder {
     fn drop(&mut self) {
-        let path = std::mem::take(&mut self.path);
-        self.executor.run(WorkLane::Bulk, Box::new(move || remove(&path)));
+        let (path, idle) = (std::mem::take(&mut self.path), self.idle.write(Option::take));
+        let clean_up = move || {
+            drop(idle);
+            remove(&path);
+        };
+        self.executor.run(WorkLane::Bulk, Box::new(clean_up));
     }
 }
 
@@ -101,6 +118,16 @@ fn true_folder(path: &Path) -> io::Result<()> {
     } else {
         fs::create_dir(path)
     }
+}
+
+fn empty(path: &Path) -> io::Result<()> {
+    fs::read_dir(path)?.try_for_each(|entry| {
+        let entry = entry?;
+        match entry.file_type()?.is_dir() {
+            true => fs::remove_dir_all(entry.path()),
+            false => fs::remove_file(entry.path()),
+        }
+    })
 }
 
 /// Removes a folder, also where a job has taken its own rights away.

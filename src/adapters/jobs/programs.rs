@@ -9,11 +9,14 @@ use ipfs_kit_actors::ports::jobs::Program;
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
 use ipfs_kit_executor::{Pool, Program as Executable};
 
+use super::gpus::Gpus;
+
 /// Compiled modules that are kept; the oldest go first.
 const MODULES_MAX: usize = 32;
 
 pub(super) struct Programs {
     pub pool: Pool,
+    pub gpus: Gpus,
     /// What the operator has allowed, by name.
     pub allowed: BTreeMap<String, PathBuf>,
     /// What those may read beside the system's folders.

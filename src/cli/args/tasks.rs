@@ -107,6 +107,9 @@ pub struct TaskRunArgs {
     /// CPUs to reserve for each run, such as 0.5
     #[arg(long, value_name = "N", value_parser = thousandths)]
     pub cpus: Option<u32>,
+    /// GPUs to reserve for each run of exec; sets CUDA_VISIBLE_DEVICES
+    #[arg(long, value_name = "N")]
+    pub gpus: Option<u32>,
     /// Memory limit of each run [default: 512MiB]
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub memory: Option<u64>,
@@ -134,7 +137,7 @@ pub struct TaskRunArgs {
     /// Chunker for result files: size-BYTES, rabin, rabin-AVG, rabin-MIN-AVG-MAX or buzhash
     #[arg(long, value_parser = chunker)]
     pub chunker: Option<String>,
-    /// Run even if an identical task already has a result
+    /// Run even if an identical task or item already has a result
     #[arg(long)]
     pub no_reuse: bool,
     /// Wait for the task to finish, showing progress

@@ -166,7 +166,8 @@ fn run_here(pool: &Pool, path: &str, source: &Path, place: &Path) -> std::io::Re
     copy.parent().map(std::fs::create_dir_all).transpose()?;
     std::fs::copy(if path.contains('/') { source.join(below) } else { source.to_owned() }, copy)?;
     let (program, limits) = (Program::Analyze, JobLimits::default());
-    let job = Job { program, args: Vec::new(), folder: folder.path().to_owned(), limits };
+    let job =
+        Job { program, args: Vec::new(), folder: folder.path().to_owned(), limits, gpus: None };
     pool.run(&job, &|| false, &mut |_| {}).map_err(std::io::Error::other)?;
     std::fs::read(folder.path().join(OUTPUT).join(ANALYSIS))
 }

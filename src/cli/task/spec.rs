@@ -78,6 +78,7 @@ pub(super) fn of(args: TaskRunArgs) -> Result<TaskSpec, CliError> {
     set(&mut spec.schedule.namespace, args.namespace);
     set(&mut spec.schedule.priority, args.priority);
     set(&mut spec.schedule.cpu_millis, args.cpus);
+    set(&mut spec.schedule.gpus, args.gpus);
     set(&mut spec.schedule.retries, args.retries);
     set(&mut spec.limits.memory_bytes, args.memory);
     set(&mut spec.limits.disk_bytes, args.disk);

@@ -89,8 +89,9 @@ impl Change {
             (ClientOp::Release(cid, _, which), _) => Self::unpinned(cid, which),
             (ClientOp::SwapFiles(swap), _) => Self::committed(&swap.root),
             // Not the specifications, which may hold secrets.
-            (ClientOp::Task(TaskOp::Submit { specs, .. }), Outcome::Submitted { first, .. }) => {
-                let json = format!(r#"{{"id":{},"count":{}}}"#, first.0, specs.len());
+            (ClientOp::Task(op), Outcome::Submitted { first, .. }) => {
+                let count = if let TaskOp::Submit { specs, .. } = op { specs.len() } else { 1 };
+                let json = format!(r#"{{"id":{},"count":{count}}}"#, first.0);
                 Self { operation: "tasks.submit", json }
             }
             (ClientOp::Task(TaskOp::Cancel(id)), _) => task("task.cancel", id.0),

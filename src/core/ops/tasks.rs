@@ -19,6 +19,10 @@ use crate::task::table::Entry;
 pub struct TasksSubmitRequest {
     /// At most 1024, without `each`.
     pub tasks: Vec<TaskSpec>,
+    /// For a single fan-out that is to run in batches, the file with its items' CIDs; `task.run` fills it in.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "Option<Cid>")]
+    pub manifest: Option<Cid>,
 }
 
 /// Tasks that are committed.
@@ -116,7 +120,7 @@ pub struct TaskInfo {
     pub state: TaskState,
     /// Why it failed.
     pub failure: Option<JobFailure>,
-    /// The output directory; a fan-out without a reduce step has one for each item instead.
+    /// The output directory; for a fan-out without a reduce step, the outputs of its items by input path.
     pub result: Option<Cid>,
     /// The identical task whose result was reused.
     pub reused: Option<TaskId>,
@@ -136,6 +140,10 @@ pub struct TaskInfo {
     pub ended_ms: Option<u64>,
     /// The log index of its last change.
     pub revision: u64,
+    /// Whether it is a fan-out without a reduce step, so that its results are those of its items.
+    #[serde(default, with = "later")]
+    #[schemars(with = "bool")]
+    pub has_item_results: bool,
 }
 
 impl TaskInfo {
@@ -150,7 +158,7 @@ impl TaskInfo {
             by: task.by,
             state: entry.state(),
             failure: task.end.as_ref().and_then(|end| end.failure.clone()),
-            result: task.result().filter(|_| task.has_succeeded()).cloned(),
+            result: task.result().filter(|_| task.has_succeeded()).or(task.directory()).cloned(),
             reused: task.reused,
             items: task.spec.item_count(),
             running: entry.leased,
@@ -160,6 +168,7 @@ impl TaskInfo {
             started_ms: task.started_ms,
             ended_ms: task.end.as_ref().map(|end| end.at_ms),
             revision: task.revision,
+            has_item_results: task.spec.last_item().is_none(),
         }
     }
 }
@@ -262,6 +271,10 @@ pub struct Explanation {
     pub reasons: Vec<String>,
     /// How each worker suits it now.
     pub workers: Vec<WorkerFit>,
+    /// Whether its items are run and stored in batches.
+    #[serde(default, with = "later")]
+    #[schemars(with = "bool")]
+    pub batched: bool,
 }
 
 impl Explanation {

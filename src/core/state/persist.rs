@@ -18,6 +18,7 @@ use crate::pin::SharedPin;
 use crate::remote::catalog::CatalogPart;
 use crate::setting::Setting;
 use crate::task::TaskId;
+use crate::task::batch::SavedBatching;
 use crate::task::row::Task;
 
 /// Items in one piece.
@@ -73,6 +74,8 @@ pub(crate) enum Piece {
     Sizes(Vec<(Cid, u64)>),
     Activity(Vec<AuditEntry>),
     Remote(CatalogPart),
+    /// A task that runs in batches; it is not among the [`Piece::Tasks`].
+    BatchedTask(TaskId, Box<Task>, SavedBatching),
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -170,6 +173,10 @@ impl ClusterState {
         let last = self.tasks.last;
         let (mut rows, mut items) = (Vec::new(), 0);
         for (id, entry) in self.tasks.after(TaskId::default()) {
+            if let Some(saved) = entry.task.saved_batching() {
+                put(&Piece::BatchedTask(id, Box::new(entry.task.clone()), saved))?;
+                continue;
+            }
             items += entry.task.items.len();
             rows.push((id, entry.task.clone()));
             if items >= PIECE_ITEMS_MAX {
@@ -345,6 +352,7 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
             state.tasks.last = last;
             rows.into_iter().for_each(|(id, task)| state.tasks.insert(id, task));
         }
+        Piece::BatchedTask(id, task, saved) => state.tasks.insert(id, task.with_batching(saved)),
         Piece::Stamps { first, stamps } => {
             // Pins that are loaded get their numbers in the order in which they were saved.
             for (slot, stamp) in (first..state.pins.len() as u32).zip(stamps) {

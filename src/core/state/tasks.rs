@@ -1,21 +1,19 @@
-//! Commands about tasks, as far as they concern the rest of the state: who may submit what, and claims on reused
-//! results.
+//! Commands about tasks, as far as they concern the rest of the state: who may submit what.
 
 use super::ClusterState;
-use crate::claim::Owner;
-use crate::command::{Outcome, Placed, PlacedClaim};
-use crate::constraint::Constraint;
+use crate::command::Outcome;
 use crate::delta::Change;
 use crate::id::NodeId;
-use crate::limits;
-use crate::member::{Member, Role};
-use crate::pin::PinSpec;
+use crate::member::Role;
 use crate::setting::config::{Config, Key};
+use crate::task::TaskRefusal;
 use crate::task::job::JobLimits;
 use crate::task::messages::TaskOp;
-use crate::task::spec::{Kind, TaskSpec, Timeouts};
+use crate::task::row::Task;
+use crate::task::spec::{Kind, TaskSpec, Timeouts, require};
 use crate::task::table::{Moment, Tasks};
-use crate::task::{TaskId, TaskRefusal, shared_claim_name};
+
+mod claims;
 
 impl ClusterState {
     /// All tasks.
@@ -33,10 +31,10 @@ impl ClusterState {
     /// Why not.
     pub fn judge_task(&self, op: &TaskOp) -> Result<(), TaskRefusal> {
         match op {
-            TaskOp::Submit { by, specs } => {
-                self.tasks.judge_submit(*by, specs)?;
-                self.check_task_quota(specs)?;
-                self.judge_leecher(*by, specs)
+            TaskOp::Submit { by, specs } => self.judge_submit(*by, specs),
+            TaskOp::SubmitBatched(asked) => {
+                require(asked.spec.is_batchable(), "only a fan-out with outputs has a manifest")?;
+                self.judge_submit(asked.by, std::slice::from_ref(&asked.spec))
             }
             TaskOp::Cancel(task) => self.tasks.judge_cancel(*task),
             TaskOp::Retry(task) => {
@@ -47,6 +45,12 @@ impl ClusterState {
             }
             TaskOp::Round(_) => Ok(()),
         }
+    }
+
+    fn judge_submit(&self, by: NodeId, specs: &[TaskSpec]) -> Result<(), TaskRefusal> {
+        self.tasks.judge_submit(by, specs)?;
+        self.check_task_quota(specs)?;
+        self.judge_leecher(by, specs)
     }
 
     /// Workers act for the cluster, so a task must not do for a leecher what its own users may not.
@@ -93,51 +97,31 @@ impl ClusterState {
     }
 
     pub(super) fn execute_task(&mut self, op: &TaskOp, out: &mut Vec<Change>) -> Outcome {
-        let now = self.moment();
+        let (now, first) = (self.moment(), self.tasks.next_id());
         match op {
             TaskOp::Submit { by, specs } => {
-                let first = self.tasks.next_id();
                 for spec in specs {
-                    let equal = self.claim_equal(spec, out);
-                    self.tasks.submit(now, *by, spec, equal);
+                    let mut task = Task::queued(now, *by, spec);
+                    self.reuse_task(&mut task, out);
+                    self.tasks.submit(now, task);
                 }
-                self.tasks.sweep(now);
-                return Outcome::Submitted { first, index: self.index };
+            }
+            TaskOp::SubmitBatched(asked) => {
+                let task = self.batched_task(asked, out);
+                self.tasks.submit(now, task);
             }
             TaskOp::Cancel(task) => self.tasks.cancel(now, *task),
-            TaskOp::Retry(task) => self.tasks.retry(now, *task, |cid| self.pins.contains_key(cid)),
+            TaskOp::Retry(task) => {
+                self.renew_batches(*task, out);
+                self.tasks.retry(now, *task, |cid| self.pins.contains_key(cid));
+            }
             TaskOp::Round(round) => self.tasks.apply_round(now, round),
         }
-        Outcome::Done { index: self.index }
-    }
-
-    /// An equal task whose result is as durable as the next task wants it, and is claimed for that one now.
-    fn claim_equal(&mut self, spec: &TaskSpec, out: &mut Vec<Change>) -> Option<TaskId> {
-        let equal = self.tasks.reusable(spec.reuse_key().filter(|_| spec.results.reuse)?)?;
-        let pin = self.pins.get(self.tasks.get(equal).ok()?.task.result()?)?.read();
-        let (min, replicas_max) = self.result_copies(spec);
-        // A cluster that is too small for its default has lowered the minimum.
-        let replicas_min = spec.results.replicas.unwrap_or(min.min(pin.spec.replicas_min.max(1)));
-        let is_present = |node: &NodeId| self.members.get(node).is_some_and(Member::is_present);
-        if pin.pinned_on().filter(is_present).count() < replicas_min.into() {
-            return None;
+        if matches!(op, TaskOp::Submit { .. } | TaskOp::SubmitBatched(_)) {
+            self.tasks.sweep(now);
+            return Outcome::Submitted { first, index: self.index };
         }
-        let name = match self.claim_count(&pin.spec.cid) < limits::TASK_CLAIMS_MAX {
-            true => self.tasks.next_id().claim_name(&spec.name),
-            false => shared_claim_name("result", spec.results.keep_ms, spec.results.replicas),
-        };
-        let spec = PinSpec {
-            name,
-            metadata: Default::default(),
-            replicas_min,
-            replicas_max,
-            expires_ms: Some(self.clock_ms.saturating_add(spec.results.keep_ms)),
-            ..pin.spec
-        };
-        let placed = Placed { spec, holders: Vec::new() };
-        let claim = PlacedClaim { placed, constraint: Constraint::default() };
-        self.judge_claim(Owner::Cluster, &claim).ok()?;
-        self.claim(Owner::Cluster, &claim, out);
-        Some(equal)
+        self.settle_batches(out);
+        Outcome::Done { index: self.index }
     }
 }

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::batch::{Batch, BatchedSubmission, Storage};
+use super::gpus::EncodedCapacity;
 use super::job::{Confinement, FailureClass, JobFailure};
 use super::spec::{TaskSpec, is_name};
 use super::{ItemId, LeaseId, TaskId};
@@ -28,6 +30,9 @@ pub struct RunnerId {
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema, Debug,
 )]
 pub struct Resources {
+    /// GPUs. They are encoded among the labels of a [`Capacity`].
+    #[serde(skip)]
+    pub gpus: u32,
     /// Thousandths of a CPU.
     pub cpu_millis: u32,
     /// Memory in bytes.
@@ -40,6 +45,7 @@ impl Resources {
     /// What is too little here for that, if anything.
     pub fn lacks(self, wanted: Self) -> Option<&'static str> {
         let short = [
+            (self.gpus < wanted.gpus, "GPU capacity"),
             (self.cpu_millis < wanted.cpu_millis, "cpu"),
             (self.memory_bytes < wanted.memory_bytes, "memory"),
             (self.disk_bytes < wanted.disk_bytes, "disk space"),
@@ -51,6 +57,7 @@ impl Resources {
     #[must_use]
     pub fn minus(self, taken: Self) -> Self {
         Self {
+            gpus: self.gpus.saturating_sub(taken.gpus),
             cpu_millis: self.cpu_millis.saturating_sub(taken.cpu_millis),
             memory_bytes: self.memory_bytes.saturating_sub(taken.memory_bytes),
             disk_bytes: self.disk_bytes.saturating_sub(taken.disk_bytes),
@@ -63,6 +70,7 @@ pub const WASM_LABEL: &str = "wasm";
 
 /// What a worker offers to tasks.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize, Debug)]
+#[serde(from = "EncodedCapacity", into = "EncodedCapacity")]
 pub struct Capacity {
     /// For all its jobs together.
     pub resources: Resources,
@@ -121,6 +129,27 @@ pub enum Progress {
     Publishing,
     /// Nothing of the job runs any more.
     Ended(Box<Ending>),
+    /// The same for a job of a batch that has a result or a log.
+    Stored(Box<Ending>, Box<Storage>),
+    /// Its batch took too long, so it was not started. That counts as no attempt.
+    Returned,
+}
+
+impl Progress {
+    /// Whether the worker has given up the lease.
+    pub fn is_final(&self) -> bool {
+        matches!(self, Self::Ended(_) | Self::Stored(..) | Self::Returned)
+    }
+
+    /// Cuts the reason of a failure to what a report may have.
+    pub(super) fn bounded(mut self) -> Self {
+        if let Self::Ended(ending) | Self::Stored(ending, _) = &mut self
+            && let Some(JobFailure { reason, .. }) = &mut ending.failure
+        {
+            reason.truncate(reason.floor_char_boundary(limits::REASON_LEN_BYTES_MAX));
+        }
+        self
+    }
 }
 
 /// What a runner says of its leases.
@@ -139,7 +168,9 @@ impl Reports {
         self.leases.len() <= limits::LEASE_REPORTS_MAX
             && self.leases.is_sorted_by(|one, next| one.0 < next.0)
             && self.leases.iter().all(|(_, progress)| match progress {
-                Progress::Ended(ending) => ending.failure.as_ref().is_none_or(is_short),
+                Progress::Ended(ending) | Progress::Stored(ending, _) => {
+                    ending.failure.as_ref().is_none_or(is_short)
+                }
                 _ => true,
             })
     }
@@ -187,6 +218,9 @@ pub struct Orders {
     pub work: Vec<Work>,
     /// What else has changed.
     pub notice: Notice,
+    /// What to start in batches; see [`crate::proto::Response::BatchOrders`].
+    #[serde(skip)]
+    pub batches: Vec<Batch>,
 }
 
 /// All that a worker needs for a job.
@@ -232,6 +266,8 @@ pub enum Choice {
     HoldersBusy,
     /// It was least loaded.
     LeastLoaded,
+    /// The item is in the batch that begins with the item of this number.
+    InBatch(u32),
 }
 
 /// The transitions of one scheduling round, applied in this order. Each is ignored if it is stale by then.
@@ -265,6 +301,8 @@ pub enum TaskOp {
     Retry(TaskId),
     /// What the scheduler has decided.
     Round(Box<Round>),
+    /// Adds a fan-out that runs in batches.
+    SubmitBatched(Box<BatchedSubmission>),
 }
 
 impl TaskOp {
@@ -272,6 +310,7 @@ impl TaskOp {
     pub fn in_words(&self) -> String {
         match self {
             Self::Submit { by, specs } => format!("{by} submits {} tasks", specs.len()),
+            Self::SubmitBatched(asked) => format!("{} submits a fan-out", asked.by),
             Self::Cancel(task) => format!("cancel task {task}"),
             Self::Retry(task) => format!("retry task {task}"),
             Self::Round(round) => format!(

@@ -6,10 +6,12 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::TaskId;
+use super::batch::{Batching, Storage};
 use super::job::{FailureClass, JobFailure};
 use super::messages::{Choice, Ending, Resources, RunnerId, TaskResult, WASM_LABEL};
 use super::spec::{Kind, Schedule, TaskSpec};
+use super::table::Moment;
+use super::{ItemId, LeaseId, TaskId};
 use crate::id::{Cid, NodeId};
 
 /// The longest first back-off; it doubles with each failure.
@@ -75,8 +77,11 @@ pub struct Task {
     pub end: Option<End>,
     /// The task whose result it took instead of running.
     pub reused: Option<TaskId>,
-    /// Its items.
+    /// Its items, and then its merge.
     pub items: Vec<Item>,
+    /// `None` unless it runs in batches. It is saved beside the row.
+    #[serde(skip)]
+    pub batching: Option<Box<Batching>>,
 }
 
 /// How a task ended.
@@ -139,6 +144,14 @@ pub struct Lease {
     pub is_publishing: bool,
 }
 
+impl Lease {
+    /// The first lease of its batch, which is itself outside of one.
+    pub fn batch(self, item: ItemId) -> LeaseId {
+        let number = if let Choice::InBatch(first) = self.choice { first } else { item.number };
+        LeaseId { item: ItemId { number, ..item }, token: self.token }
+    }
+}
+
 /// An attempt that is over.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Attempt {
@@ -146,6 +159,9 @@ pub struct Attempt {
     pub lease: Lease,
     /// How it ended.
     pub ending: Ending,
+    /// Where its outputs are, if it ran in a batch. It is saved beside the row.
+    #[serde(skip)]
+    pub storage: Option<Box<Storage>>,
 }
 
 /// What decides which workers can take an item, and whose share it counts for.
@@ -164,9 +180,16 @@ pub struct Needs {
 impl Needs {
     /// Those of one item.
     pub fn of(spec: &TaskSpec, item: u32) -> Self {
+        let namespace = spec.schedule.namespace.clone();
+        if item == spec.item_count() {
+            // The merge only links what is stored, which any worker can do.
+            let (resources, labels, program) = Default::default();
+            return Self { namespace, resources, labels, program };
+        }
         let step = spec.step(item);
         let of_child = |bytes| if step.kind.is_child() { bytes } else { 0 };
         let resources = Resources {
+            gpus: spec.gpus(step),
             cpu_millis: spec.schedule.cpu_millis.unwrap_or(step.kind.cpu_millis()),
             memory_bytes: of_child(spec.limits.memory_bytes),
             disk_bytes: of_child(spec.limits.disk_bytes.saturating_mul(2)),
@@ -174,7 +197,7 @@ impl Needs {
         let mut labels = spec.schedule.labels.clone();
         labels.extend((step.kind == Kind::Wasm).then(|| WASM_LABEL.to_owned()));
         let program = (step.kind == Kind::Exec).then(|| step.program.clone());
-        Self { namespace: spec.schedule.namespace.clone(), resources, labels, program }
+        Self { namespace, resources, labels, program }
     }
 }
 
@@ -211,6 +234,21 @@ impl Item {
         }
     }
 
+    /// An item of another task with this one's result. Only that is claimed anew, so it has no log.
+    pub(crate) fn reused(&self) -> Self {
+        let mut last = self.last.clone();
+        if let Some(last) = &mut last {
+            last.ending.log = None;
+            last.storage.take_if(|_| self.result().is_none());
+        }
+        Self { stage: Stage::Succeeded, last, ..Self::default() }
+    }
+
+    /// Whether it has succeeded without running.
+    pub fn is_reused(&self) -> bool {
+        self.stage == Stage::Succeeded && self.attempts == 0
+    }
+
     /// An attempt is over. The back-off has full jitter (Brooker, "Exponential Backoff and Jitter", 2015).
     pub(super) fn end(
         &mut self,
@@ -237,6 +275,21 @@ impl Item {
 }
 
 impl Task {
+    pub(crate) fn queued(now: Moment, by: NodeId, spec: &TaskSpec) -> Self {
+        Self {
+            spec: spec.clone(),
+            by,
+            queued_ms: now.clock_ms,
+            started_ms: None,
+            revision: now.index,
+            is_blocked: spec.references().next().is_some(),
+            end: None,
+            reused: None,
+            items: vec![Item::default(); spec.item_count() as usize],
+            batching: None,
+        }
+    }
+
     /// Whether it has ended well.
     pub fn has_succeeded(&self) -> bool {
         self.end.as_ref().is_some_and(|end| end.state == TaskState::Succeeded)

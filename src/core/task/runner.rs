@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::LeaseId;
+use super::batch::Batch;
 use super::messages::{Ending, Notice, Orders, Progress, Reports, RunnerId, Work};
 use crate::limits;
 
@@ -27,6 +28,8 @@ pub enum Input {
     Publishing(LeaseId),
     /// A job is over.
     Ended(LeaseId, Box<Ending>),
+    /// Jobs of a batch have got this far. It may repeat what was said before.
+    Batch(Vec<(LeaseId, Progress)>),
     /// [`Runner::due_ms`] has come.
     Tick,
 }
@@ -40,6 +43,8 @@ pub enum Effect {
     Gossip(Reports),
     /// Start a job that may go on until then.
     Start(Box<Work>, u64),
+    /// The same for a batch.
+    StartBatch(Box<Batch>, u64),
     /// A job may go on until then.
     Renew(LeaseId, u64),
     /// Stop a job, and say when it is over.
@@ -101,12 +106,11 @@ impl Runner {
         match input {
             // Jobs tend to end together, and the next tick reports them together.
             Input::Ended(lease, ending) => return self.end(now_ms, lease, ending, out),
-            Input::Publishing(lease) => {
-                let held = self.held.get_mut(&lease);
-                if let Some(held) = held.filter(|held| held.progress == Progress::Running) {
-                    held.progress = Progress::Publishing;
-                    self.check_in_by(now_ms);
-                }
+            Input::Publishing(lease) => self.advance(now_ms, lease, Progress::Publishing),
+            Input::Batch(leases) => {
+                leases
+                    .into_iter()
+                    .for_each(|(lease, progress)| self.advance(now_ms, lease, progress));
             }
             Input::Notice(notice) => {
                 self.take_notice(notice, out);
@@ -120,8 +124,7 @@ impl Runner {
                 self.held.iter().map(|(lease, held)| (*lease, held.progress.clone())).collect();
             // One that asks for no work travels with the heartbeats, and renews leases however busy the way is.
             leases.retain(|(_, progress)| self.is_heard || *progress != Progress::Accepted);
-            let ended =
-                leases.iter().filter(|(_, progress)| matches!(progress, Progress::Ended(_)));
+            let ended = leases.iter().filter(|(_, progress)| progress.is_final());
             self.sent = Some(Sent { at_ms: now_ms, ended: ended.map(|(id, _)| *id).collect() });
             out.push(Effect::CheckIn(Reports { runner: self.id, leases }));
         }
@@ -131,13 +134,31 @@ impl Runner {
         self.check_in_ms = Some(self.check_in_ms.map_or(at_ms, |due_ms| due_ms.min(at_ms)));
     }
 
-    fn end(&mut self, now_ms: u64, lease: LeaseId, mut ending: Box<Ending>, out: &mut Vec<Effect>) {
-        if let Some(failure) = &mut ending.failure {
-            failure
-                .reason
-                .truncate(failure.reason.floor_char_boundary(limits::REASON_LEN_BYTES_MAX));
+    fn advance(&mut self, now_ms: u64, lease: LeaseId, progress: Progress) {
+        let is_news = |held: &&mut Held| match held.progress {
+            Progress::Running => true,
+            Progress::Publishing => progress.is_final(),
+            _ => false,
+        };
+        if let Some(held) = self.held.get_mut(&lease).filter(is_news) {
+            held.term.take_if(|_| progress.is_final());
+            held.progress = progress.bounded();
+            self.check_in_by(now_ms);
         }
-        let progress = Progress::Ended(ending);
+    }
+
+    /// Whether a lease is waiting for its work, and so starts now.
+    fn start(&mut self, now_ms: u64, lease: LeaseId, term: Term) -> bool {
+        let held = self.held.get_mut(&lease).filter(|_| now_ms < term.until_ms);
+        let Some(held) = held.filter(|held| held.progress == Progress::Accepted) else {
+            return false;
+        };
+        *held = Held { progress: Progress::Running, term: Some(term) };
+        true
+    }
+
+    fn end(&mut self, now_ms: u64, lease: LeaseId, ending: Box<Ending>, out: &mut Vec<Effect>) {
+        let progress = Progress::Ended(ending).bounded();
         let is_quiet = now_ms >= self.gossip_from_ms;
         self.gossip_from_ms = now_ms + GOSSIP_PAUSE_MS;
         if is_quiet {
@@ -169,7 +190,7 @@ impl Runner {
         self.is_heard = orders.is_some();
         // First, so that nothing is renewed that may have been given to another meanwhile.
         self.stop_lapsed(now_ms, out);
-        let Some(Orders { work, notice }) = orders else {
+        let Some(Orders { work, notice, batches }) = orders else {
             self.check_in_ms = (!self.held.is_empty()).then_some(now_ms + REPEAT_MS);
             return;
         };
@@ -181,14 +202,21 @@ impl Runner {
                 out.push(Effect::Renew(*lease, term.until_ms));
             }
         }
-        for work in work {
+        let term_of = |work: &Work| {
             let lease_ms = work.spec.timeouts.lease_ms;
-            let until_ms = sent.at_ms.saturating_add(lease_ms);
-            let held = self.held.get_mut(&work.lease).filter(|_| now_ms < until_ms);
-            if let Some(held) = held.filter(|held| held.progress == Progress::Accepted) {
-                *held =
-                    Held { progress: Progress::Running, term: Some(Term { lease_ms, until_ms }) };
-                out.push(Effect::Start(Box::new(work), until_ms));
+            Term { lease_ms, until_ms: sent.at_ms.saturating_add(lease_ms) }
+        };
+        for work in work {
+            let term = term_of(&work);
+            if self.start(now_ms, work.lease, term) {
+                out.push(Effect::Start(Box::new(work), term.until_ms));
+            }
+        }
+        for mut batch in batches {
+            let term = term_of(&batch.work);
+            batch.leases.retain(|lease| self.start(now_ms, *lease, term));
+            if !batch.leases.is_empty() {
+                out.push(Effect::StartBatch(Box::new(batch), term.until_ms));
             }
         }
         let pause_ms = |held: &Held| match (&held.progress, held.term) {

@@ -18,12 +18,14 @@ use super::{ItemId, LeaseId};
 use crate::id::NodeId;
 use crate::state::ClusterState;
 
+mod batch_sizes;
 mod explain;
 mod fleet;
 mod granting;
 mod orders;
 mod workers;
 
+use batch_sizes::BatchSizes;
 use fleet::Fleet;
 pub use orders::orders;
 use workers::{Workers, takers};
@@ -84,6 +86,7 @@ pub struct Scheduler {
     cancelled: BTreeSet<LeaseId>,
     /// When each namespace was served last, in grants.
     served: BTreeMap<String, u64>,
+    batch_sizes: BatchSizes,
     gossip_from_ms: u64,
     look_from_ms: u64,
 }
@@ -98,6 +101,7 @@ impl Scheduler {
             backing_off: BTreeMap::new(),
             cancelled: BTreeSet::new(),
             served: BTreeMap::new(),
+            batch_sizes: BatchSizes::default(),
             gossip_from_ms: 0,
             look_from_ms: 0,
         }
@@ -120,9 +124,10 @@ impl Scheduler {
         check_ins.iter().for_each(|check_in| self.workers.hear(sight.now_ms, check_in));
         let checked = check_ins.iter().filter_map(|one| news(tasks, &one.reports, |_| true));
         // Gossip renews no lease, so it must not begin one either.
-        let is_ending = |progress: &Progress| matches!(progress, Progress::Ended(_));
-        let gossiped = endings.iter().filter_map(|reports| news(tasks, reports, is_ending));
+        let gossiped = endings.iter().filter_map(|it| news(tasks, it, Progress::is_final));
         let mut round = Round { reports: checked.chain(gossiped).collect(), ..Round::default() };
+        let age_ms = |token| Some(sight.now_ms - self.granted.get(&token)?);
+        self.batch_sizes.measure(tasks, &round.reports, age_ms);
         // Not without tasks: no check-in may bring an entry into a cluster whose programs don't all know them.
         let mut is_due = !self.has_committed && !check_ins.is_empty() && !tasks.is_idle();
         if sight.now_ms >= self.look_from_ms {
@@ -133,7 +138,8 @@ impl Scheduler {
         }
         if !tasks.queues().is_empty() && self.has_met_all(sight) {
             let mut fleet = Fleet::of(sight.state, sight.away, &self.workers, &round.reports);
-            round.grants = granting::grants(&mut fleet, &mut self.served, ROUND_MAX);
+            round.grants =
+                granting::grants(&mut fleet, &mut self.served, &self.batch_sizes, ROUND_MAX);
             let takers: Vec<NodeId> = fleet.rooms.into_keys().collect();
             self.workers.note_grants(&round.grants, &takers);
         }

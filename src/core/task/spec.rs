@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::job::JobLimits;
-use super::{TaskId, TaskRefusal};
+use super::{TaskId, TaskRefusal, gpus};
 use crate::codec;
 use crate::id::Cid;
 use crate::limits;
@@ -42,7 +42,8 @@ pub struct TaskSpec {
     #[serde(default)]
     pub reduce: Option<Step>,
     /// Where it runs and when.
-    #[serde(default)]
+    #[serde(default, with = "gpus")]
+    #[schemars(with = "Schedule")]
     pub schedule: Schedule,
     /// Resource limits of each run. Its memory and disk space are reserved on the worker.
     #[serde(default)]
@@ -94,6 +95,9 @@ pub struct Schedule {
     pub priority: u8,
     /// Thousandths of a CPU to reserve for each run. Default: depends on the kind.
     pub cpu_millis: Option<u32>,
+    /// GPUs to reserve for each run of an `exec` step. Default: none.
+    #[serde(skip_serializing_if = "gpus::is_zero")]
+    pub gpus: u32,
     /// Labels that a worker must have.
     pub labels: BTreeSet<String>,
     /// Maximum concurrent items on one worker.
@@ -110,6 +114,7 @@ impl Default for Schedule {
             namespace: "default".to_owned(),
             priority: 0,
             cpu_millis: None,
+            gpus: 0,
             labels: BTreeSet::new(),
             per_worker: None,
             retries: 3,
@@ -229,6 +234,21 @@ impl TaskSpec {
         self.results.keep_ms.max(if is_interim { limits::TASK_RETENTION_MS } else { 0 })
     }
 
+    /// How long a batch is kept while its task is unfinished. It has to last until the merge.
+    pub fn batch_keep_ms(&self) -> u64 {
+        self.results.keep_ms.max(limits::TASK_RETENTION_MS)
+    }
+
+    /// Whether it is a fan-out whose items can have outputs, and so gain from batches.
+    pub fn is_batchable(&self) -> bool {
+        self.fan_out.is_some() && self.run.kind.is_child()
+    }
+
+    /// The GPUs that a step gets.
+    pub fn gpus(&self, step: &Step) -> u32 {
+        if step.kind == Kind::Exec { self.schedule.gpus } else { 0 }
+    }
+
     /// What an item runs.
     pub fn step(&self, item: u32) -> &Step {
         self.reduce.as_ref().filter(|_| item == self.map_count()).unwrap_or(&self.run)
@@ -319,6 +339,8 @@ impl TaskSpec {
             "the limits on memory, disk, processes and open files are above 0",
         )?;
         require(self.schedule.per_worker != Some(0), "per_worker is at least 1")?;
+        let uses_gpus = self.steps().any(|step| self.gpus(step) == self.schedule.gpus);
+        require(uses_gpus, "only exec can use GPUs")?;
         let copies = self.results.replicas.unwrap_or(1);
         require((1..=limits::REPLICAS_MAX).contains(&copies), "results have 1 to 64 copies")
     }
@@ -330,6 +352,6 @@ pub fn is_name(text: &str) -> bool {
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._+-".contains(&byte))
 }
 
-pub(super) fn require(holds: bool, rule: impl fmt::Display) -> Result<(), TaskRefusal> {
+pub(crate) fn require(holds: bool, rule: impl fmt::Display) -> Result<(), TaskRefusal> {
     if holds { Ok(()) } else { Err(TaskRefusal::Invalid { rule: rule.to_string() }) }
 }

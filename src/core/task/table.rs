@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::row::{Item, Lease, Needs, Stage, Task};
 use super::spec::ReuseKey;
 use super::{ItemId, LeaseId, TaskId, TaskRefusal};
-use crate::id::NodeId;
+use crate::id::{Cid, NodeId};
 
 mod entry;
 mod transitions;
@@ -60,7 +60,7 @@ impl Tasks {
     }
 
     /// The tasks with higher numbers than this one.
-    pub fn after(&self, task: TaskId) -> impl Iterator<Item = (TaskId, &Entry)> {
+    pub fn after(&self, task: TaskId) -> impl DoubleEndedIterator<Item = (TaskId, &Entry)> {
         let later = self.entries.range((Bound::Excluded(task), Bound::Unbounded));
         later.map(|(task, entry)| (*task, &**entry))
     }
@@ -188,6 +188,15 @@ impl Tasks {
                 }
             });
         }
+    }
+
+    /// Records that one pin now keeps the results of all batches.
+    pub(crate) fn move_outputs(&mut self, now: Moment, task: TaskId, merged: &Cid) {
+        self.edit(task, now, |Entry { task, .. }| {
+            task.batching.iter_mut().for_each(|it| it.pins.retain(|pin| pin == merged));
+            let stored = task.items.iter_mut().filter_map(|it| it.last.as_mut()?.storage.as_mut());
+            stored.for_each(|storage| storage.pin = merged.clone());
+        });
     }
 
     /// Replaces one item.

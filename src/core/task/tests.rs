@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::batch::Batch;
 use super::job::{FailureClass, JobFailure};
 use super::messages::{Capacity, CheckIn, Ending, Reports, Resources, RunnerId, TaskOp, Work};
 use super::row::TaskState;
@@ -14,6 +15,7 @@ use crate::fixture::{World, cid};
 use crate::id::{Incarnation, NodeId};
 use crate::state::ClusterState;
 
+mod batches;
 mod leases;
 mod life;
 mod placing;
@@ -57,19 +59,35 @@ struct Rig {
     endings: Vec<Reports>,
     running: BTreeMap<LeaseId, NodeId>,
     started: Vec<Work>,
+    batches: Vec<(NodeId, Batch)>,
 }
 
 impl Rig {
     /// Workers from n2 on, with so many processors each.
     fn new(workers: u64, cpus: u32) -> Self {
-        let resources =
-            Resources { cpu_millis: cpus * 1_000, memory_bytes: 1 << 50, disk_bytes: 1 << 50 };
+        let resources = Resources {
+            cpu_millis: cpus * 1_000,
+            memory_bytes: 1 << 50,
+            disk_bytes: 1 << 50,
+            gpus: 2,
+        };
         let capacity = Capacity { resources, ..Capacity::default() };
         let runner = |node| (node, (Runner::new(runner_id(node, 1)), capacity.clone()));
         let runners = (2..2 + workers).map(NodeId).map(runner).collect();
         let (world, scheduler) = (World::with_workers(workers), Scheduler::new(0));
-        let (cut, check_ins, endings, running, started) = Default::default();
-        Self { world, now_ms: 0, scheduler, runners, cut, check_ins, endings, running, started }
+        let (cut, check_ins, endings, running, started, batches) = Default::default();
+        Self {
+            world,
+            now_ms: 0,
+            scheduler,
+            runners,
+            cut,
+            check_ins,
+            endings,
+            running,
+            started,
+            batches,
+        }
     }
 
     /// Applies a command, and sees that a master that starts from a checkpoint has the same.
@@ -107,6 +125,7 @@ impl Rig {
                     self.running.insert(work.lease, node);
                     self.started.push(*work);
                 }
+                Effect::StartBatch(batch, _) => self.batches.push((node, *batch)),
                 Effect::Renew(..) => {}
                 Effect::Stop(lease) => {
                     self.running.remove(&lease);

@@ -65,11 +65,13 @@ const X32: i64 = 0x4000_0000;
 const X32_OWN: [i64; 5] = [521, 524, 536, 539, 540];
 const SOCKET_TYPE: u64 = 0xf;
 
-/// Says whether the kernel took the filters.
-pub(crate) fn restrict() -> io::Result<bool> {
+/// Says whether the kernel took the filters. CUDA does not start without `memfd_create`.
+pub(crate) fn restrict(allows_memfd: bool) -> io::Result<bool> {
     let Ok(arch) = TargetArch::try_from(std::env::consts::ARCH) else { return Ok(false) };
-    let filters =
-        [refusals(arch).map_err(io::Error::other)?, no_memfd(arch).map_err(io::Error::other)?];
+    let mut filters = vec![refusals(arch).map_err(io::Error::other)?];
+    if !allows_memfd {
+        filters.push(no_memfd(arch).map_err(io::Error::other)?);
+    }
     match filters.iter().try_for_each(|filter| seccompiler::apply_filter(filter)) {
         Ok(()) => Ok(true),
         Err(seccompiler::Error::Seccomp(error))

@@ -50,12 +50,21 @@ const SYSTEM: &[&str] = &[
     "/dev/zero",
 ];
 
+/// What CUDA reads when it starts.
+const CUDA: &[&str] = &["/proc", "/sys", "/usr/local/cuda"];
+
 /// Keeps this thread to the job's folder, which is the working directory. Says whether the kernel does so.
 pub(crate) fn restrict(job: &Job) -> Result<bool, JobFailure> {
     let mut shared: Vec<&Path> = Vec::new();
     if let Program::Exec { path, readable } = &job.program {
         shared.extend(SYSTEM.iter().map(Path::new));
         shared.extend(readable.iter().chain([path]).map(PathBuf::as_path));
+    }
+    let mut writable: Vec<&Path> = Vec::new();
+    if let Some(gpus) = &job.gpus {
+        // CUDA names its threads in `/proc/self/task/*/comm`, and a rule can't name processes that do not exist yet.
+        writable.extend(gpus.devices.iter().map(PathBuf::as_path).chain([Path::new("/proc")]));
+        shared.extend(CUDA.iter().map(Path::new).chain(writable.iter().copied()));
     }
     // Rules can only allow, so nothing can be cut out of a path that holds the node's files or those of other jobs.
     let holds_job =
@@ -67,7 +76,8 @@ pub(crate) fn restrict(job: &Job) -> Result<bool, JobFailure> {
             path.display()
         )));
     }
-    let status = enforce(&shared).map_err(io::Error::other).or_worker("apply landlock")?;
+    let status =
+        enforce(&shared, &writable).map_err(io::Error::other).or_worker("apply landlock")?;
     Ok(status != RulesetStatus::NotEnforced)
 }
 
@@ -80,9 +90,10 @@ pub(crate) fn probe() -> bool {
     restrict().is_ok_and(|status| status != RulesetStatus::NotEnforced)
 }
 
-fn enforce(shared: &[&Path]) -> Result<RulesetStatus, RulesetError> {
+fn enforce(shared: &[&Path], writable: &[&Path]) -> Result<RulesetStatus, RulesetError> {
     let all = AccessFs::from_all(VERSION);
     let own = all & !(AccessFs::MakeChar | AccessFs::MakeBlock);
+    let write = AccessFs::WriteFile | AccessFs::Truncate | AccessFs::IoctlDev;
     let devices = shared
         .iter()
         .filter(|path| path.metadata().is_ok_and(|file| file.file_type().is_char_device()));
@@ -95,7 +106,7 @@ fn enforce(shared: &[&Path]) -> Result<RulesetStatus, RulesetError> {
         .add_rules(path_beneath_rules([INPUTS], AccessFs::ReadFile | AccessFs::Execute))?
         .add_rules(path_beneath_rules([OUTPUT, SCRATCH], own))?
         .add_rules(path_beneath_rules(shared, AccessFs::from_read(VERSION)))?
-        .add_rules(path_beneath_rules(devices, AccessFs::WriteFile | AccessFs::IoctlDev))?
+        .add_rules(path_beneath_rules(devices.chain(writable), write))?
         .restrict_self()?;
     Ok(status.ruleset)
 }

@@ -33,7 +33,7 @@ impl Case {
         fs::create_dir_all(folder.join(INPUTS)).unwrap();
         let args = args.iter().map(ToString::to_string).collect();
         let limits = JobLimits { wall_ms: 60_000, ..JobLimits::default() };
-        Self { node, job: Job { program, args, folder, limits }, log: String::new() }
+        Self { node, job: Job { program, args, folder, limits, gpus: None }, log: String::new() }
     }
 
     pub fn transform(words: &str) -> Self {

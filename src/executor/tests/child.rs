@@ -14,6 +14,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["node", folder, script] => {
             let job = Job {
+                gpus: None,
                 program: Program::Exec { path: "/bin/sh".into(), readable: Vec::new() },
                 args: vec!["-c".into(), script.into()],
                 folder: folder.into(),

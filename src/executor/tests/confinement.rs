@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use ipfs_kit_core::task::job::FailureClass::{Resource, Transient, User};
-use ipfs_kit_executor::Program;
+use ipfs_kit_executor::{GpuAccess, Program};
 
 use crate::case::{Case, MIB, pool};
 
@@ -113,4 +113,24 @@ fn a_program_has_no_capabilities() {
     let program = Program::Exec { path: "/bin/grep".into(), readable: vec!["/proc".into()] };
     let case = Case::new(program, &["CapPrm", "/proc/self/status"]).succeeds();
     assert_eq!(case.log, "CapPrm:\t0000000000000000\n");
+}
+
+#[test]
+fn only_a_job_with_gpus_gets_what_cuda_needs() {
+    let script = r#"exec 2>/dev/null; echo "[$CUDA_VISIBLE_DEVICES]"; "$0" probe | grep memfd
+        sh -c 'echo name >/proc/self/task/$$/comm && echo comm'
+        (: >>../nvidia0) && echo device; (: >>/proc/$PPID/mem) && echo memory; true"#;
+    for (has_gpus, log) in [(true, "[0,2]\nmemfd\ncomm\ndevice\n"), (false, "[]\n")] {
+        let mut case = Case::shell(script);
+        let device = case.node.path().join("nvidia0");
+        fs::write(&device, "").unwrap();
+        case.job.gpus = has_gpus.then(|| GpuAccess { visible: vec![0, 2], devices: vec![device] });
+        let applied = case.run(&pool(0)).unwrap();
+        assert_eq!(
+            case.log == log,
+            has_gpus || (applied.landlock && applied.seccomp),
+            "{}",
+            case.log
+        );
+    }
 }

@@ -6,4 +6,5 @@ mod confinement;
 mod kinds;
 mod lifetime;
 mod limits;
+mod repeating;
 mod tables;

@@ -106,6 +106,7 @@ fn current() -> Samples {
         state::Claimed,
         state::Piece,
         table::Scope,
+        task::batch::BatchAction,
         task::TaskRefusal,
         task::job::FailureClass,
         task::messages::Choice,

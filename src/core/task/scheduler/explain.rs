@@ -6,6 +6,7 @@ use super::fleet::{Fleet, Misfit};
 use super::workers::{excuse, runners, takers};
 use super::{Scheduler, Sight};
 use crate::id::NodeId;
+use crate::level::Feature;
 use crate::member::Member;
 use crate::ops::{Explanation, KindInfo, WorkerFit};
 use crate::task::messages::{Capacity, Choice, WASM_LABEL};
@@ -67,7 +68,11 @@ impl Scheduler {
         } else {
             Explanation::NO_WORKER
         };
-        Explanation { items: spec.item_count(), reasons: vec![reason.to_owned()], workers }
+        let batched = match sight.state.tasks().get(task) {
+            Ok(entry) => entry.task.batching.is_some(),
+            Err(_) => spec.is_batchable() && sight.state.level().has(Feature::Batches),
+        };
+        Explanation { items: spec.item_count(), reasons: vec![reason.to_owned()], workers, batched }
     }
 
     /// Every kind, and who can run it.
@@ -96,17 +101,19 @@ fn history(tasks: &Tasks, entry: &Entry) -> Vec<String> {
         return vec![format!("it reused the result of the identical task {equal}")];
     }
     let mut went = BTreeMap::<(NodeId, &str), u32>::new();
-    for lease in task.items.iter().filter_map(Item::last_lease) {
+    let items = task.visible_items();
+    for lease in items.iter().filter(|item| !item.is_reused()).filter_map(Item::last_lease) {
         let why = match lease.choice {
             Choice::HoldsInputs => "holds the inputs",
             Choice::HoldersBusy => {
                 "was least loaded while all holders of the inputs were at capacity"
             }
+            Choice::InBatch(_) => "had the first item of the batch",
             Choice::LeastLoaded => "was least loaded",
         };
         *went.entry((lease.node, why)).or_default() += 1;
     }
-    let part = |count| match task.items.len() {
+    let part = |count| match items.len() {
         1 => "it".to_owned(),
         all => format!("{count} of {all} items"),
     };
@@ -117,16 +124,23 @@ fn history(tasks: &Tasks, entry: &Entry) -> Vec<String> {
             format!("{} {verb} assigned to {node}, which {why}", part(count))
         })
         .collect();
+    if let count @ 1.. = items.iter().filter(|item| item.is_reused()).count() {
+        lines.push(format!("{} reused the results of earlier tasks", part(count as u32)));
+    }
     if let Some(end) = &task.end {
         let why = end.failure.as_ref().map(|why| format!(", {why}")).unwrap_or_default();
         lines.push(format!("it has finished: {}{why}", end.state));
         return lines;
     }
+    if let Some(merge) = task.merge() {
+        let why = merge.failure().map(|why| format!("; the last attempt failed: {why}"));
+        lines.push(format!("the outputs of its items are being merged{}", why.unwrap_or_default()));
+    }
     let is_open = |task: &&TaskId| tasks.get(**task).is_ok_and(|entry| entry.task.end.is_none());
     lines.extend(
         entry.references.iter().filter(is_open).map(|id| format!("it is waiting for task {id}")),
     );
-    let failed = task.items.iter().filter(|item| matches!(item.stage, Stage::BackingOff { .. }));
+    let failed = items.iter().filter(|item| matches!(item.stage, Stage::BackingOff { .. }));
     if let Some(why) = failed.clone().find_map(Item::failure) {
         lines.push(format!("{} will be retried: {why}", part(failed.count() as u32)));
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::workers::{Workers, takers};
 use crate::id::{Cid, NodeId};
+use crate::limits::BATCHED_LEASES_MAX;
 use crate::state::ClusterState;
 use crate::task::messages::{Capacity, Choice, Progress, Reports, Resources};
 use crate::task::row::Needs;
@@ -33,7 +34,10 @@ pub(super) enum Misfit<'a> {
 pub(super) struct Room<'a> {
     capacity: &'a Capacity,
     free: Resources,
+    /// A batch counts as one.
     leases: usize,
+    /// The other leases of its batches.
+    batched: usize,
     window: usize,
     turn: u64,
 }
@@ -90,6 +94,7 @@ impl<'a> Fleet<'a> {
                     capacity,
                     free: capacity.resources,
                     leases: 0,
+                    batched: 0,
                     window: workers.window(node),
                     turn,
                 },
@@ -100,23 +105,35 @@ impl<'a> Fleet<'a> {
         let mut fleet = Self { state, rooms, by_load, shares, counted, turns: workers.turns };
         let reported = reports.iter().flat_map(|reports| &reports.leases);
         let reported: BTreeMap<LeaseId, &Progress> = reported.map(|(id, is)| (*id, is)).collect();
+        let mut batches = BTreeMap::<LeaseId, (&Entry, NodeId, bool)>::new();
         for (id, entry, lease) in state.tasks().leases() {
-            let mut taken = entry.needs.resources;
-            match (reported.get(&id), lease.is_publishing) {
-                (Some(Progress::Ended(_)), _) => continue,
-                // Its process is gone, and its files are still there.
-                (Some(Progress::Publishing), _) | (_, true) => {
-                    taken = Resources { disk_bytes: taken.disk_bytes, ..Resources::default() };
-                }
-                _ => {}
+            let is_running = match reported.get(&id) {
+                Some(progress) if progress.is_final() => continue,
+                Some(Progress::Publishing) => false,
+                _ => !lease.is_publishing,
+            };
+            if entry.task.batching.is_none() {
+                fleet.count(id.item.task, entry, lease.node, is_running);
+            } else if let Some((.., any_runs)) = batches.get_mut(&lease.batch(id.item)) {
+                *any_runs |= is_running;
+                fleet.count_batched(lease.node);
+            } else {
+                batches.insert(lease.batch(id.item), (entry, lease.node, is_running));
             }
-            fleet.count(id.item.task, entry, lease.node, taken);
+        }
+        for (id, (entry, node, is_running)) in batches {
+            fleet.count(id.item.task, entry, node, is_running);
         }
         fleet.by_load = fleet.rooms.iter().map(|(node, room)| (room.load(), *node)).collect();
         fleet
     }
 
-    fn count(&mut self, task: TaskId, entry: &'a Entry, node: NodeId, taken: Resources) {
+    fn count(&mut self, task: TaskId, entry: &'a Entry, node: NodeId, is_running: bool) {
+        let mut taken = entry.needs.resources;
+        if !is_running {
+            // Its process is gone, and its files are still there.
+            taken = Resources { disk_bytes: taken.disk_bytes, ..Resources::default() };
+        }
         *self.shares.entry(&entry.needs.namespace).or_default() += 1 + u64::from(taken.cpu_millis);
         if entry.task.spec.schedule.per_worker.is_some() {
             *self.counted.entry((task, node)).or_default() += 1;
@@ -125,6 +142,18 @@ impl<'a> Fleet<'a> {
             room.free = room.free.minus(taken);
             room.leases += 1;
         }
+    }
+
+    pub fn count_batched(&mut self, node: NodeId) {
+        self.rooms.entry(node).and_modify(|room| room.batched += 1);
+    }
+
+    /// How many items may follow the first of a batch. Each CPU has room for one that runs and one that is stored.
+    pub fn batch_room(&self, node: NodeId, needs: &Needs) -> usize {
+        let Some(room) = self.rooms.get(&node) else { return 0 };
+        let slots = room.capacity.resources.cpu_millis / needs.resources.cpu_millis.max(1_000);
+        let share = BATCHED_LEASES_MAX.div_ceil(2 * slots.max(1) as usize);
+        share.min(BATCHED_LEASES_MAX.saturating_sub(room.batched))
     }
 
     pub fn share(&self, namespace: &str) -> u64 {
@@ -141,7 +170,10 @@ impl<'a> Fleet<'a> {
     pub fn holders(&self, spec: &TaskSpec) -> BTreeMap<NodeId, u64> {
         let inputs = spec.parsed_inputs().filter_map(|input| match input.source {
             Source::Content { root, .. } => Some(root),
-            Source::Task(task) => self.state.tasks().get(task).ok()?.task.result().cloned(),
+            Source::Task(task) => {
+                let task = &self.state.tasks().get(task).ok()?.task;
+                task.result().or(task.directory()).cloned()
+            }
         });
         let fanned = spec.fan_out.iter().flat_map(|fan_out| fan_out.roots.iter().cloned());
         let roots: BTreeSet<Cid> = inputs.chain(fanned).collect();
@@ -176,7 +208,7 @@ impl<'a> Fleet<'a> {
             .or_else(|| last.filter(fits))?;
 
         self.by_load.remove(&(self.rooms[&node].load(), node));
-        self.count(item.task, entry, node, entry.needs.resources);
+        self.count(item.task, entry, node, true);
         self.turns += 1;
         let room = self.rooms.get_mut(&node)?;
         room.turn = self.turns;

@@ -4,9 +4,11 @@
 
 use std::collections::{BTreeMap, btree_set};
 
+use super::batch_sizes::BatchSizes;
 use super::fleet::Fleet;
 use crate::id::NodeId;
-use crate::task::messages::Grant;
+use crate::task::messages::{Choice, Grant};
+use crate::task::table::Entry;
 use crate::task::{ItemId, TaskId};
 
 /// A queue, as far as this round has got in it.
@@ -29,8 +31,13 @@ impl<'a> Heads<'a> {
         }
     }
 
-    /// The namespace's next grant; `None` if there is no more in this round.
-    fn grant(&mut self, fleet: &mut Fleet<'a>) -> Option<Grant> {
+    /// Adds the namespace's next grant or batch; `None` if there is no more in this round.
+    fn grant(
+        &mut self,
+        fleet: &mut Fleet<'a>,
+        sizes: &BatchSizes,
+        grants: &mut Vec<Grant>,
+    ) -> Option<()> {
         loop {
             let mut head = self.0.first_entry()?;
             let (task, cursor) = (head.key().1, head.get_mut());
@@ -42,8 +49,16 @@ impl<'a> Heads<'a> {
                     false => fleet.holders(&entry.task.spec),
                 });
                 if let Some((node, choice)) = fleet.place(item, entry, holders) {
-                    cursor.from = number + 1;
-                    return Some(Grant { item, node, choice });
+                    grants.push(Grant { item, node, choice });
+                    let room =
+                        (sizes.of(task, entry) - 1).min(fleet.batch_room(node, &entry.needs));
+                    for next in followers(entry, number).take(room) {
+                        fleet.count_batched(node);
+                        let item = ItemId { task, number: next };
+                        grants.push(Grant { item, node, choice: Choice::InBatch(number) });
+                    }
+                    cursor.from = grants.last()?.item.number + 1;
+                    return Some(());
                 }
                 if !fleet.has_room(&entry.needs) {
                     fleet.reserve(&entry.needs);
@@ -57,10 +72,18 @@ impl<'a> Heads<'a> {
     }
 }
 
-/// At most `max` grants. `served` says when each namespace had its last one, which decides between equal shares.
+/// The items that may follow one in its batch. One that has lost two workers may be the cause, and so runs alone.
+fn followers(entry: &Entry, first: u32) -> impl Iterator<Item = u32> {
+    let ready = std::iter::successors(Some(first), |last| entry.next_ready(last + 1));
+    ready.take_while(|number| entry.task.items[*number as usize].losses < 2).skip(1)
+}
+
+/// At most `max` grants, and the rest of the last batch. `served` says when each namespace had its last one, which
+/// decides between equal shares.
 pub(super) fn grants(
     fleet: &mut Fleet,
     served: &mut BTreeMap<String, u64>,
+    sizes: &BatchSizes,
     max: usize,
 ) -> Vec<Grant> {
     let mut namespaces = BTreeMap::<&str, Heads>::new();
@@ -76,8 +99,7 @@ pub(super) fn grants(
     while grants.len() < max
         && let Some(((.., name), mut heads)) = turns.pop_first()
     {
-        if let Some(grant) = heads.grant(fleet) {
-            grants.push(grant);
+        if heads.grant(fleet, sizes, &mut grants).is_some() {
             served.insert(name.to_owned(), fleet.turns);
             turns.insert((fleet.share(name), Some(fleet.turns), name), heads);
         }

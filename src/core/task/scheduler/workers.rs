@@ -6,7 +6,7 @@ use crate::id::NodeId;
 use crate::limits::LEASES_MAX;
 use crate::member::{Liveness, Member, Role};
 use crate::state::ClusterState;
-use crate::task::messages::{Capacity, CheckIn, Grant, RunnerId};
+use crate::task::messages::{Capacity, CheckIn, Choice, Grant, RunnerId};
 
 /// How long grants wait for a worker that was summoned for the first time.
 const MEETING_MS: u64 = 250;
@@ -112,7 +112,7 @@ impl Workers {
     }
 
     pub fn note_grants(&mut self, grants: &[Grant], takers: &[NodeId]) {
-        for grant in grants {
+        for grant in grants.iter().filter(|grant| !matches!(grant.choice, Choice::InBatch(_))) {
             self.turns += 1;
             let worker = self.known.entry(grant.node).or_default();
             (worker.turn, worker.lead) = (self.turns, worker.lead + 1);

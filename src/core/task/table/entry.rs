@@ -21,7 +21,7 @@ const ITEM_BYTES: u64 = 320;
 pub struct Entry {
     /// The row.
     pub task: Task,
-    /// What the items need whose turn it is: first those of the fan-out, then the reduce step.
+    /// What the items need whose turn it is: first those of the fan-out, then the reduce step, then the merge.
     pub needs: Arc<Needs>,
     /// The tasks whose results it takes.
     pub references: Vec<TaskId>,
@@ -67,13 +67,25 @@ impl Entry {
         self.count(number, 1);
     }
 
+    pub(super) fn queue_merge(&mut self) {
+        // Without doubling the memory of a large fan-out.
+        self.task.items.reserve_exact(1);
+        self.task.items.push(Item::default());
+        self.count(self.task.spec.item_count(), 1);
+    }
+
     fn count(&mut self, number: u32, by: i32) {
+        let is_merge = number == self.task.spec.item_count();
+        if is_merge {
+            self.needs = Arc::new(Needs::of(&self.task.spec, number));
+        }
         let add = |sum: &mut u32| *sum = sum.saturating_add_signed(by);
         match self.task.items[number as usize].stage {
             Stage::Queued if by > 0 => _ = self.queued.insert(number),
             Stage::Queued => _ = self.queued.remove(number),
             Stage::BackingOff { .. } => {}
             Stage::Leased(_) => add(&mut self.leased),
+            Stage::Failed | Stage::Succeeded if is_merge => {}
             Stage::Failed => add(&mut self.failed),
             Stage::Succeeded => {
                 add(&mut self.succeeded);
@@ -93,6 +105,9 @@ impl Entry {
     pub fn next_ready(&self, from: u32) -> Option<u32> {
         if self.task.end.is_some() || self.task.is_blocked {
             return None;
+        }
+        if self.task.merge().is_some() {
+            return self.queued.range(from.max(self.task.spec.item_count())..).next();
         }
         let next = self.queued.range(from..).next()?;
         (next < self.task.spec.map_count() || self.is_reducing()).then_some(next)

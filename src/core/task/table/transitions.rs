@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::entry::weight;
-use super::{Moment, Tasks};
+use super::{Entry, Moment, Tasks};
 use crate::codec;
 use crate::id::{Cid, NodeId};
 use crate::limits;
+use crate::task::batch::Storage;
 use crate::task::job::{FailureClass, JobFailure};
 use crate::task::messages::{Ending, Grant, Progress, Round, RunnerId};
 use crate::task::row::{Attempt, End, Item, Lease, Needs, Stage, Task, TaskState};
-use crate::task::spec::{TaskSpec, require};
+use crate::task::spec::{Schedule, TaskSpec, require};
 use crate::task::{ItemId, LeaseId, TaskId, TaskRefusal};
 
 /// Tasks that expire, and tasks that are forgotten, in one command.
@@ -57,36 +58,10 @@ impl Tasks {
         TaskId(self.last.0 + 1)
     }
 
-    /// Adds a task. With an equal one whose result is kept for it, it has succeeded at once.
-    pub(crate) fn submit(
-        &mut self,
-        now: Moment,
-        by: NodeId,
-        spec: &TaskSpec,
-        equal: Option<TaskId>,
-    ) {
+    /// Adds a task. One that has reused a result may succeed at once.
+    pub(crate) fn submit(&mut self, now: Moment, task: Task) {
         let id = self.next_id();
         self.last = id;
-        let mut task = Task {
-            spec: spec.clone(),
-            by,
-            queued_ms: now.clock_ms,
-            started_ms: None,
-            revision: now.index,
-            is_blocked: spec.references().next().is_some(),
-            end: None,
-            reused: equal,
-            items: vec![Item::default(); spec.item_count() as usize],
-        };
-        if let Some(equal) = equal.and_then(|equal| self.entries.get(&equal)) {
-            task.is_blocked = false;
-            task.items.iter_mut().for_each(|item| item.stage = Stage::Succeeded);
-            // Only the result is claimed anew: logs and the results of other items may go at any time.
-            if let (Some(own), Some(done)) = (task.items.last_mut(), equal.task.items.last()) {
-                own.last.clone_from(&done.last);
-                own.last.iter_mut().for_each(|last| last.ending.log = None);
-            }
-        }
         self.insert(id, task);
         self.settle(now, vec![id]);
     }
@@ -119,11 +94,17 @@ impl Tasks {
     /// Queues what has not succeeded, and what has but whose result is not `kept` any more.
     pub(crate) fn retry(&mut self, now: Moment, id: TaskId, kept: impl Fn(&Cid) -> bool) {
         let Some(mut task) = self.remove(id) else { return };
+        task.items.truncate(task.spec.item_count() as usize);
         let is_done =
-            |item: &Item| item.stage == Stage::Succeeded && item.result().is_none_or(&kept);
+            |item: &Item| item.stage == Stage::Succeeded && item.result_pin().is_none_or(&kept);
         for item in task.items.iter_mut().filter(|item| !is_done(item)) {
             (item.stage, item.failures, item.losses) = (Stage::Queued, 0, 0);
         }
+        // The next merge must not link to logs that have expired.
+        for last in task.items.iter_mut().filter_map(|item| item.last.as_mut()) {
+            last.storage.take_if(|storage| !kept(&storage.pin));
+        }
+        task.batching.iter_mut().for_each(|batching| batching.pins.retain(&kept));
         (task.queued_ms, task.revision) = (now.clock_ms, now.index);
         self.insert(id, Task { started_ms: None, end: None, is_blocked: true, ..task });
         self.settle(now, vec![id]);
@@ -159,7 +140,7 @@ impl Tasks {
             }
         }
         for id in &round.lapsed {
-            self.end_attempt(now, *id, Ending::lost(Ending::LAPSED));
+            self.end_attempt(now, *id, Ending::lost(Ending::LAPSED), None);
         }
         for id in &round.woken {
             if self.backing_off.contains(id) {
@@ -187,7 +168,9 @@ impl Tasks {
             }
             Progress::Running => false,
             Progress::Publishing => lease.runner == Some(runner) && !lease.is_publishing,
-            Progress::Ended(_) => lease.runner == Some(runner),
+            Progress::Ended(_) | Progress::Stored(..) | Progress::Returned => {
+                lease.runner == Some(runner)
+            }
         }
     }
 
@@ -195,19 +178,31 @@ impl Tasks {
         if !self.is_news(runner, id, progress) {
             return;
         }
-        if let Progress::Ended(ending) = progress {
-            return self.end_attempt(now, id, (**ending).clone());
-        }
-        self.move_item(now, id.item, |item| {
-            item.attempts += u32::from(*progress == Progress::Accepted);
-            if let Stage::Leased(lease) = &mut item.stage {
-                lease.runner = Some(runner);
-                lease.is_publishing = *progress == Progress::Publishing;
+        match progress.clone() {
+            Progress::Ended(ending) => self.end_attempt(now, id, *ending, None),
+            Progress::Stored(ending, storage) => self.end_attempt(now, id, *ending, Some(storage)),
+            Progress::Returned => self.move_item(now, id.item, |item| {
+                (item.stage, item.attempts) = (Stage::Queued, item.attempts.saturating_sub(1));
+            }),
+            Progress::Accepted | Progress::Running | Progress::Publishing => {
+                self.move_item(now, id.item, |item| {
+                    item.attempts += u32::from(*progress == Progress::Accepted);
+                    if let Stage::Leased(lease) = &mut item.stage {
+                        lease.runner = Some(runner);
+                        lease.is_publishing = *progress == Progress::Publishing;
+                    }
+                })
             }
-        });
+        }
     }
 
-    fn end_attempt(&mut self, now: Moment, id: LeaseId, ending: Ending) {
+    fn end_attempt(
+        &mut self,
+        now: Moment,
+        id: LeaseId,
+        ending: Ending,
+        storage: Option<Box<Storage>>,
+    ) {
         let (Some((entry, lease)), Some((_, item))) = (self.lease(id), self.item(id.item)) else {
             return;
         };
@@ -216,7 +211,17 @@ impl Tasks {
             hash.as_bytes().first_chunk().copied().map_or(0, u64::from_le_bytes)
         };
         let mut item = item.clone();
-        item.end(Attempt { lease, ending }, &entry.task.spec.schedule, draw);
+        // A merge has no side effects, so it is retried whatever the task says.
+        let own = entry.task.merge().map(|_| Schedule::default());
+        let schedule = own.as_ref().unwrap_or(&entry.task.spec.schedule);
+        item.end(Attempt { lease, ending, storage }, schedule, draw);
+        if let (Some(Storage { pin, .. }), Some(batching)) = (item.storage(), &entry.task.batching)
+            && !batching.pins.contains(pin)
+        {
+            self.edit(id.item.task, now, |entry| {
+                entry.task.batching.iter_mut().for_each(|it| _ = it.pins.insert(pin.clone()));
+            });
+        }
         self.put_item(id.item, now, item);
         self.settle(now, vec![id.item.task]);
     }
@@ -245,13 +250,31 @@ impl Tasks {
                     }
                     Err(why) => open.extend(self.end(now, id, TaskState::Failed, Some(why))),
                 }
-            } else if entry.succeeded == spec.item_count() {
-                open.extend(self.end(now, id, TaskState::Succeeded, None));
-            } else if entry.failed > 0 && entry.failed + entry.succeeded >= spec.map_count() {
-                let first = task.items.iter().find(|item| item.stage == Stage::Failed);
-                let why = first.and_then(Item::failure).cloned();
-                open.extend(self.end(now, id, TaskState::Failed, why));
+            } else if entry.succeeded == spec.item_count()
+                || (entry.failed > 0 && entry.failed + entry.succeeded >= spec.map_count())
+            {
+                open.extend(self.finish(now, id));
             }
+        }
+    }
+
+    /// Ends a task whose items have ended, after its merge; returns those that have to be settled for it.
+    fn finish(&mut self, now: Moment, id: TaskId) -> Vec<TaskId> {
+        let task = self.entries.get(&id).map(|entry| &entry.task);
+        let Some(task) = task.filter(|task| task.end.is_none()) else { return Vec::new() };
+        let decisive = match task.merge() {
+            None if task.wants_merge() => {
+                self.edit(id, now, Entry::queue_merge);
+                return Vec::new();
+            }
+            Some(merge) if !merge.state().is_final() => return Vec::new(),
+            Some(_) if task.wants_directory() => &task.items[..],
+            // A merge that only saves pins does not decide the outcome.
+            _ => task.visible_items(),
+        };
+        match decisive.iter().find(|item| item.stage == Stage::Failed) {
+            Some(first) => self.end(now, id, TaskState::Failed, first.failure().cloned()),
+            None => self.end(now, id, TaskState::Succeeded, None),
         }
     }
 

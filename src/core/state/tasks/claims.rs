@@ -1,0 +1,159 @@
+//! The claims that the state makes and ends for tasks: on reused results, and on the batches of fan-outs.
+
+use std::collections::BTreeMap;
+
+use crate::claim::{Claim, Owner};
+use crate::command::{Placed, PlacedClaim};
+use crate::constraint::Constraint;
+use crate::delta::Change;
+use crate::id::{Cid, NodeId};
+use crate::level::Feature;
+use crate::limits;
+use crate::member::Member;
+use crate::pin::{PinSpec, direct};
+use crate::state::ClusterState;
+use crate::task::batch::{BatchedSubmission, Batching};
+use crate::task::reuse::may_reuse;
+use crate::task::row::{Item, Stage, Task};
+use crate::task::spec::TaskSpec;
+use crate::task::{TaskId, shared_claim_name};
+
+impl ClusterState {
+    /// A claim with the replicas that a task wants on a pinned root, and whether it has them now.
+    fn task_claim(
+        &self,
+        root: &Cid,
+        spec: &TaskSpec,
+        (name, life_ms): (String, u64),
+    ) -> Option<(PlacedClaim, bool)> {
+        let pin = self.pins.get(root)?.read();
+        let (min, replicas_max) = self.result_copies(spec);
+        // A cluster that is too small for its default has lowered the minimum.
+        let replicas_min = spec.results.replicas.unwrap_or(min.min(pin.spec.replicas_min.max(1)));
+        let is_present = |node: &NodeId| self.members.get(node).is_some_and(Member::is_present);
+        // Masters of earlier versions do not check this, and all must decide alike.
+        let is_direct = self.level().has(Feature::Batches) && direct::is_direct(&pin.spec.metadata);
+        let is_durable =
+            pin.pinned_on().filter(is_present).count() >= replicas_min.into() && !is_direct;
+        let spec = PinSpec {
+            name,
+            metadata: Default::default(),
+            replicas_min,
+            replicas_max,
+            expires_ms: Some(self.clock_ms.saturating_add(life_ms)),
+            ..pin.spec
+        };
+        let placed = Placed { spec, holders: Vec::new() };
+        let claim = PlacedClaim { placed, constraint: Constraint::default() };
+        self.judge_claim(Owner::Cluster, &claim).ok()?;
+        Some((claim, is_durable))
+    }
+
+    fn batch_claim(&self, root: &Cid, id: TaskId, spec: &TaskSpec) -> Option<(PlacedClaim, bool)> {
+        self.task_claim(root, spec, (id.batch_claim_name(), spec.batch_keep_ms()))
+    }
+
+    /// Gives the next task the result of an equal one, if that is as durable as it wants.
+    pub(super) fn reuse_task(&mut self, task: &mut Task, out: &mut Vec<Change>) -> Option<()> {
+        let spec = &task.spec;
+        let id = self.tasks.reusable(spec.reuse_key().filter(|_| spec.results.reuse)?)?;
+        let equal = &self.tasks.get(id).ok()?.task;
+        // Jobs read what the manifest names, and the key covers only the list.
+        let manifest = task.batching.as_ref().map(|own| &own.manifest);
+        if equal.batching.as_ref().is_some_and(|it| Some(&it.manifest) != manifest) {
+            return None;
+        }
+        let name = match self.claim_count(equal.result()?) < limits::TASK_CLAIMS_MAX {
+            true => self.tasks.next_id().claim_name(&spec.name),
+            false => shared_claim_name("result", spec.results.keep_ms, spec.results.replicas),
+        };
+        let claim = self.task_claim(equal.result()?, spec, (name, spec.results.keep_ms));
+        let (claim, _) = claim.filter(|(_, is_durable)| *is_durable)?;
+        *task.items.last_mut()? = equal.visible_items().last()?.reused();
+        task.items.iter_mut().for_each(|item| item.stage = Stage::Succeeded);
+        (task.reused, task.is_blocked) = (Some(id), false);
+        self.claim(Owner::Cluster, &claim, out);
+        Some(())
+    }
+
+    /// The row of the next task, with the results that it can reuse.
+    pub(super) fn batched_task(
+        &mut self,
+        asked: &BatchedSubmission,
+        out: &mut Vec<Change>,
+    ) -> Task {
+        let BatchedSubmission { by, spec, manifest, reused } = asked;
+        let mut task = Task::queued(self.moment(), *by, spec);
+        let batching = |pins| Some(Box::new(Batching { manifest: manifest.clone(), pins }));
+        task.batching = batching(Default::default());
+        if self.reuse_task(&mut task, out).is_some() {
+            return task;
+        }
+        let mut claims = BTreeMap::<Cid, Option<PlacedClaim>>::new();
+        let mut is_durable = |pin: &Cid| {
+            let claim = || {
+                let (claim, is_durable) = self.batch_claim(pin, self.tasks.next_id(), spec)?;
+                is_durable.then_some(claim)
+            };
+            claims.entry(pin.clone()).or_insert_with(claim).is_some()
+        };
+        for range in reused {
+            let earlier = self.tasks.get(range.task).ok().map(|entry| &entry.task);
+            let is_alike = |it: &&Task| it.batching.is_some() && may_reuse(spec, &it.spec);
+            let Some(earlier) = earlier.filter(is_alike) else { continue };
+            let own = range.start as usize..spec.map_count() as usize;
+            let theirs = range.earlier_start as usize..earlier.spec.map_count() as usize;
+            for (own, theirs) in own.zip(theirs).take(range.count as usize) {
+                let done: &Item = &earlier.items[theirs];
+                let has_run = done.stage == Stage::Succeeded && done.last.is_some();
+                if has_run && done.result_pin().is_none_or(&mut is_durable) {
+                    task.items[own] = done.reused();
+                }
+            }
+        }
+        claims.retain(|_, claim| claim.is_some());
+        claims.values().flatten().for_each(|claim| self.claim(Owner::Cluster, claim, out));
+        task.batching = batching(claims.into_keys().collect());
+        task
+    }
+
+    /// Keeps the batches of a task that is retried until it ends again.
+    pub(super) fn renew_batches(&mut self, id: TaskId, out: &mut Vec<Change>) {
+        let Ok(entry) = self.tasks.get(id) else { return };
+        let pins = entry.task.batching.iter().flat_map(|batching| &batching.pins);
+        let claims: Vec<_> =
+            pins.filter_map(|pin| self.batch_claim(pin, id, &entry.task.spec)).collect();
+        claims.iter().for_each(|(claim, _)| self.claim(Owner::Cluster, claim, out));
+    }
+
+    /// For the fan-outs that this entry has finished, ends the claims that a merge has replaced, and gives the others
+    /// their final expiry.
+    pub(super) fn settle_batches(&mut self, out: &mut Vec<Change>) {
+        let changed = self.tasks.changed_after((self.index, TaskId::default()));
+        let finished = changed.filter(|(_, entry)| entry.leased == 0).filter_map(|(id, entry)| {
+            let task = &entry.task;
+            let expires_ms = task.end.as_ref()?.at_ms.saturating_add(task.spec.keep_ms(0));
+            Some((id, task.batching.as_ref()?.pins.clone(), task.merged_pin().cloned(), expires_ms))
+        });
+        for (id, pins, merged, expires_ms) in finished.collect::<Vec<_>>() {
+            let name = id.batch_claim_name();
+            let is_own = |claim: &Claim| claim.owner == Owner::Cluster && claim.name == name;
+            // If its claim was removed meanwhile, the batches are all that keeps the results.
+            let merged = merged.filter(|pin| self.pins.contains_key(pin));
+            let set_expiry = |claim: &mut Claim| {
+                if is_own(claim) {
+                    claim.expires_ms = Some(expires_ms);
+                }
+            };
+            for pin in &pins {
+                match merged.as_ref().is_some_and(|merged| merged != pin) {
+                    true => self.end_claims(pin, is_own, out),
+                    false => self.edit_claims(pin, out, set_expiry),
+                }
+            }
+            if let Some(merged) = merged {
+                self.tasks.move_outputs(self.moment(), id, &merged);
+            }
+        }
+    }
+}

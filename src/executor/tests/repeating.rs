@@ -1,0 +1,51 @@
+//! One child for the jobs of a batch.
+
+use ipfs_kit_core::task::job::{FailureClass, JobFailure};
+use ipfs_kit_executor::{IdleChild, Pool};
+
+use crate::case::{Case, is_alive, pool};
+
+/// The log of one run, and the child if it waits.
+fn run(
+    pool: &Pool,
+    case: &Case,
+    previous: Option<IdleChild>,
+) -> Result<(String, Option<IdleChild>), JobFailure> {
+    let mut log = String::new();
+    let print = &mut |bytes: &[u8]| log += &String::from_utf8_lossy(bytes);
+    let (_, idle) = pool.run_after(previous, &case.job, &|| u64::MAX, print)?;
+    Ok((log, idle))
+}
+
+#[test]
+fn a_child_repeats_only_its_own_job_and_ends_when_it_is_dropped() {
+    let (pool, case) = (pool(0), Case::shell("echo $PPID"));
+    let (first, idle) = run(&pool, &case, None).unwrap();
+    let (second, idle) = run(&pool, &case, idle).unwrap();
+    assert_eq!(first == second, pool.probe().unwrap().landlock);
+    let (other, _) = run(&pool, &Case::shell("echo $PPID"), idle).unwrap();
+    assert!(other != second && !is_alive(&second) && !is_alive(&other));
+}
+
+#[test]
+fn a_child_is_not_kept_if_its_run_could_affect_the_next() {
+    for case in [
+        Case::shell("sleep 600 &"),
+        Case::shell("yes | head -c 50000").limit(|limits| limits.log_bytes = 10),
+        Case::shell("true").limit(|limits| limits.cpu_ms = Some(60_000)),
+    ] {
+        assert!(run(&pool(0), &case, None).unwrap().1.is_none(), "{:?}", case.job.args);
+    }
+}
+
+#[test]
+fn a_repeated_run_has_its_own_outcome_and_limits() {
+    for (script, class) in
+        [("exit 3", FailureClass::User), ("yes >output/a", FailureClass::Resource)]
+    {
+        let case = Case::shell(". inputs/script").limit(|limits| limits.disk_bytes = 1_000);
+        let (pool, case) = (pool(0), case.input("script", "true"));
+        let (_, idle) = run(&pool, &case, None).unwrap();
+        assert_eq!(run(&pool, &case.input("script", script), idle).unwrap_err().class, class);
+    }
+}
