@@ -80,12 +80,14 @@ fn listener(path: &str) -> [&'static str; 3] {
     }
 }
 
+const PATHS: [&str; 3] = ["/a", "/b", "/c"];
+
 /// A text for each key that is valid, no default, and different for each `variant`.
 fn sample(path: &str, variant: usize) -> &'static str {
     match path {
         "role" => ["worker", "master", "leecher"][variant],
         "name" | "zone" | "api.group" => ["a", "b", "c"][variant],
-        "folder" | "tasks.programs" | "tasks.readable" => ["/a", "/b", "/c"][variant],
+        "folder" | "tasks.programs" | "tasks.readable" | "tasks.gpu_directories" => PATHS[variant],
         "listen" | "advertise" => ["10.0.0.1:1", "10.0.0.2:2,[::1]:3", "host.example:4"][variant],
         "api.listen" => ["127.0.0.1:1", "unix:/s", "[::1]:3"][variant],
         "storage.max"
@@ -113,7 +115,7 @@ fn sample(path: &str, variant: usize) -> &'static str {
             ["true", "false", "true"][variant]
         }
         "api.tls_certificate" | "api.tls_key" | "gateway.tls_certificate" | "gateway.tls_key" => {
-            ["/a", "/b", "/c"][variant]
+            PATHS[variant]
         }
         "api.requests" | "gateway.requests" | "gateway.client_requests" | "gateway.client_rate" => {
             ["1", "2", "3"][variant]
@@ -129,9 +131,7 @@ fn sample(path: &str, variant: usize) -> &'static str {
         "ipfs.mdns" | "ipfs.loopback_dht" => ["true", "false", "true"][variant],
         "ipfs.peers" => ["5", "6", "7"][variant],
         "ipfs.timeout" => ["1s", "2s", "3s"][variant],
-        "ipfs.swarm_key" | "alerts.webhooks_file" | "remotes.credentials_file" => {
-            ["/a", "/b", "/c"][variant]
-        }
+        "ipfs.swarm_key" | "alerts.webhooks_file" | "remotes.credentials_file" => PATHS[variant],
         "cluster.heartbeat" => ["2s", "3s", "4s"][variant],
         "cluster.lease" => ["11s", "12s", "1m"][variant],
         "cluster.repair_grace" => ["0s", "5m", "1h"][variant],

@@ -59,10 +59,11 @@ pub(super) async fn analyze(
     story.say(&format!("task {id} analyzes {count} files on three workers"));
 
     let worker = cluster.find("worker-1").unwrap_or(0);
-    let done = reach(&client, id, count / 4).await?.succeeded;
+    // Early, because a few batches finish the short form.
+    let done = reach(&client, id, count.div_ceil(100)).await?.succeeded;
     story.say(&format!("kill -9 worker-1, after {done} files"));
     cluster.kill(worker).await?;
-    let done = reach(&client, id, count / 2).await?.succeeded;
+    let done = reach(&client, id, count.div_ceil(50)).await?.succeeded;
     let leader = leader_of(cluster).await?;
     story.say(&format!("kill -9 {}, the leader, after {done} files", cluster.nodes()[leader].name));
     cluster.kill(leader).await?;
@@ -74,7 +75,7 @@ pub(super) async fn analyze(
         cluster.spawn(at)?;
         cluster.wait_ready(at).await?;
     }
-    report.tasks = reach(&client, id, count).await?.succeeded;
+    report.tasks = reach(&client, id, u32::MAX).await?.succeeded;
     report.tasks_per_s = round(f64::from(count) / begun.elapsed().as_secs_f64());
     let (equal, repeated) = compare(&client, id, source, cluster.path()).await?;
     report.tasks_ok = report.tasks == count && equal == count;
@@ -107,7 +108,7 @@ async fn files(client: &Client, root: &Cid, all: bool) -> Result<Vec<(String, u6
     Ok(files)
 }
 
-/// Waits until so many items have succeeded.
+/// Waits until so many items have succeeded, or the task has ended.
 async fn reach(client: &Client, id: TaskId, count: u32) -> Result<TaskInfo, CliError> {
     let mut request = TaskWaitRequest { id, after: Some(0), within_ms: 1_000 };
     let mut moved = Instant::now();
