@@ -1,14 +1,28 @@
 #!/usr/bin/env bash
 # Builds dist/ipfs-kit-VERSION-linux-ARCH.tar.gz and its checksum from this checkout. Building needs the Rust
 # toolchain; installing the package does not. The archive is reproducible for a given commit, toolchain and system.
+#
+# Usage: packaging/build-release.sh [--binaries DIR]
+#
+# With --binaries, it compiles nothing: it packages ipfs-kit, ipfs-kit-wasm and ipfs-kit-sim from DIR, with the
+# fastest compression.
 set -euo pipefail
+source "$(dirname "$0")/arguments.sh"
+parse_arguments "ipfs-kit ipfs-kit-wasm ipfs-kit-sim" "$@"
 cd "$(dirname "$0")/.."
 
-target="${CARGO_TARGET_DIR:-target}"
-cargo build --profile dist --locked --package ipfs-kit --bin ipfs-kit
-# A separate invocation: Cargo would otherwise enable the simulator's test-only features in ipfs-kit too.
-cargo build --release --locked --package ipfs-kit-simulations --bin ipfs-kit-sim
-program="$target/dist/ipfs-kit"
+if [ -n "$binaries" ]; then
+  program=$binaries/ipfs-kit executor=$binaries/ipfs-kit-wasm simulator=$binaries/ipfs-kit-sim
+  compression=--fast
+else
+  target="${CARGO_TARGET_DIR:-target}"
+  cargo build --profile dist --locked --package ipfs-kit --bin ipfs-kit
+  # A separate invocation: Cargo would otherwise enable the simulator's test-only features in ipfs-kit too.
+  cargo build --release --locked --package ipfs-kit-simulations --bin ipfs-kit-sim
+  cargo build --release --locked --manifest-path executors/wasm/Cargo.toml --target-dir "$target/wasm"
+  program=$target/dist/ipfs-kit executor=$target/wasm/release/ipfs-kit-wasm simulator=$target/release/ipfs-kit-sim
+  compression=--best
+fi
 version=$("$program" version | sed -n '1s/^ipfs-kit //p')
 name="ipfs-kit-$version-linux-$(uname -m)"
 epoch="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}"
@@ -16,8 +30,7 @@ epoch="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}"
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 root="$stage/$name"
-install -D -m 0755 "$program" "$root/bin/ipfs-kit"
-install --strip -m 0755 "$target/release/ipfs-kit-sim" "$root/bin/ipfs-kit-sim"
+install -D --strip -m 0755 -t "$root/bin" "$program" "$executor" "$simulator"
 "$root/bin/ipfs-kit" man "$root/man" >/dev/null
 mkdir "$root/completions"
 "$root/bin/ipfs-kit" completions bash > "$root/completions/ipfs-kit.bash"
@@ -38,6 +51,6 @@ mv "$stage/SHA256SUMS" "$root"
 
 mkdir -p dist
 tar --create --directory "$stage" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$epoch" \
-  --mode='u+rwX,go+rX,go-w' "$name" | gzip --no-name --best > "dist/$name.tar.gz"
+  --mode='u+rwX,go+rX,go-w' "$name" | gzip --no-name "$compression" > "dist/$name.tar.gz"
 (cd dist && sha256sum "$name.tar.gz" | tee "$name.tar.gz.sha256")
 echo "dist/$name.tar.gz: $(stat -c %s "dist/$name.tar.gz") bytes, for $(cat "$root/PLATFORM")"

@@ -23,13 +23,17 @@ cd "$here"
 
 echo "checking the release"
 sha256sum --check --quiet --strict SHA256SUMS
-{ ./bin/ipfs-kit version && ./bin/ipfs-kit-sim --version; } >/dev/null || {
-  echo "install.sh: the binary does not run on this system; it was built for $(cat PLATFORM)" >&2
+# The executor has no options, and exits with 0 if it gets no job.
+{ ./bin/ipfs-kit version && ./bin/ipfs-kit-sim --version && ./bin/ipfs-kit-wasm </dev/null; } >/dev/null || {
+  echo "install.sh: a binary does not run on this system; it was built for $(cat PLATFORM)" >&2
   exit 1
 }
 
-install -D -m 0755 bin/ipfs-kit "$prefix/bin/ipfs-kit"
-install -D -m 0755 bin/ipfs-kit-sim "$prefix/bin/ipfs-kit-sim"
+# Replace each binary atomically: a running node may start ipfs-kit-wasm at any time.
+for binary in ipfs-kit-wasm ipfs-kit-sim ipfs-kit; do
+  install -D -m 0755 "bin/$binary" "$prefix/bin/.$binary.new"
+  mv -f "$prefix/bin/.$binary.new" "$prefix/bin/$binary"
+done
 for page in man/*.1; do
   install -D -m 0644 "$page" "$prefix/share/man/man1/${page#man/}"
 done
@@ -44,6 +48,7 @@ done
 find simulations -type f | while read -r file; do
   install -D -m 0644 "$file" "$prefix/share/ipfs-kit/$file"
 done
+install -D -m 0644 programs.conf "$prefix/share/ipfs-kit/programs.conf"
 install -D -m 0755 uninstall.sh "$prefix/share/ipfs-kit/uninstall.sh"
 echo "installed $("$prefix/bin/ipfs-kit" version | head -n 1) under $prefix"
 

@@ -26,7 +26,7 @@ if [ -e "$unit" ]; then
     systemctl daemon-reload
   fi
 fi
-rm -f "$prefix/bin/ipfs-kit" "$prefix/bin/ipfs-kit-sim" \
+rm -f "$prefix/bin/ipfs-kit" "$prefix/bin/ipfs-kit-sim" "$prefix/bin/ipfs-kit-wasm" \
   "$prefix"/share/man/man1/ipfs-kit.1 "$prefix"/share/man/man1/ipfs-kit-*.1 \
   "$prefix/share/bash-completion/completions/ipfs-kit" "$prefix/share/zsh/site-functions/_ipfs-kit" \
   "$prefix/share/fish/vendor_completions.d/ipfs-kit.fish"

@@ -69,16 +69,14 @@ _python_wheel_from_test_build() {
 
 # PROGRAM TOOLS WORK: writes the wheels to WORK/wheels.
 _python_wheels() {
-  local directory
   # `cargo test` sets these. ring's build script watches them, so all that depends on ring would be built again.
   unset "${!CARGO_PKG_@}" "${!CARGO_MANIFEST_@}"
   export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$_python_source/../target}
   if [ -n "$1" ]; then
     _python_wheel_from_test_build "$@"
   else
-    for directory in . node; do
-      (cd "$_python_source/$directory" && "$2/bin/maturin" build --quiet --release --out "$3/wheels")
-    done
+    (cd "$_python_source" && "$2/bin/maturin" build --quiet --release --out "$3/wheels")
+    PATH="$2/bin:$PATH" "$2/bin/python" -m build --quiet --wheel --no-isolation --outdir "$3/wheels" "$_python_source/node"
   fi
   "$2/bin/python" -m build --quiet --wheel --no-isolation --outdir "$3/wheels" "$_python_source/compat"
 }
@@ -86,7 +84,7 @@ _python_wheels() {
 # reuse|new PROGRAM PIP_ARGUMENT...
 _python_install() {
   local cache=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers/python binary=${2:+$(realpath "$2")} key
-  local builders=('maturin>=1.9,<2' 'hatchling>=1.26' build)
+  local builders=('maturin>=1.9,<2' 'hatchling>=1.26' 'wheel>=0.42' build)
   local tools work
   tools=$cache/tools-$(echo "${builders[*]}" | _python_hash)
   key=$({ echo "$_python_source $1 ${2:+test build} ${*:3}" && cat "$_python_source/pyproject.toml"; } | _python_hash)

@@ -70,6 +70,7 @@ unpack_package() {
   tar -xzf "$archive" -C "$package" --strip-components 1
   (cd "$package" && sha256sum --check --quiet --strict SHA256SUMS)
   demo "$package/bin/ipfs-kit"
+  "$package/bin/ipfs-kit-wasm" </dev/null || fail "the package has no working WebAssembly executor"
 
   cmp simulations/scenario.schema.json "$package/simulations/scenario.schema.json"
   diff -r simulations/shipped "$package/simulations/shipped"
@@ -113,6 +114,7 @@ install_with_pip() {
   local binary
   binary=$(cd "$work" && "$env/bin/python" -c 'import ipfs_kit.daemon, ipfs_kit_py; print(ipfs_kit.daemon.program())')
   [ "$binary" = "$(realpath "$env/bin/ipfs-kit")" ] || fail "the package uses $binary and not the binary from the wheel"
+  "$binary-wasm" </dev/null || fail "the wheel has no working WebAssembly executor"
   demo "$binary"
 }
 
