@@ -342,21 +342,32 @@ fn a_row_without_its_test_is_noticed() {
 /// Everything that is compiled here, with its licence. What cargo would have to fetch first is not asked for.
 #[test]
 fn third_parties_are_as_agreed() {
+    check_third_parties("Cargo.lock");
+}
+
+#[test]
+#[ignore = "downloads wasmtime's sources; .ci/run runs it"]
+fn third_parties_of_the_wasm_executor_are_as_agreed() {
+    check_third_parties("executors/wasm/Cargo.lock");
+}
+
+/// Checks the workspace that has this lock file against `deny.toml`.
+fn check_third_parties(lock: &str) {
     let read = |path: &str| std::fs::read_to_string(root().join(path)).unwrap();
     let agreed = Agreed::read(&read("deny.toml"));
     let mut violations = Vec::new();
     let mut broken = |path: &str, rule: String| {
         violations.push(Violation { path: path.into(), line: 0, rule });
     };
-    for source in agreed.strange_sources(&read("Cargo.lock")) {
-        broken("Cargo.lock", format!("{source} is no source that deny.toml allows"));
+    for source in agreed.strange_sources(&read(lock)) {
+        broken(lock, format!("{source} is no source that deny.toml allows"));
     }
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let args = ["tree", "--workspace", "--locked", "--edges=normal,build,dev", "--prefix=none"];
     let tree = std::process::Command::new(cargo)
         .args(args)
         .args(["--format", "{p}|{l}"])
-        .current_dir(root())
+        .current_dir(root().join(lock).parent().unwrap())
         .output()
         .unwrap();
     assert!(tree.status.success(), "{}", String::from_utf8_lossy(&tree.stderr));
@@ -369,7 +380,7 @@ fn third_parties_are_as_agreed() {
         let Some((package, licence)) = line.split_once('|') else { continue };
         let name = package.split(' ').next().unwrap_or_default();
         if let Some(rule) = agreed.objection(name, licence) {
-            broken("Cargo.lock", rule);
+            broken(lock, rule);
         }
     }
     none(violations);
