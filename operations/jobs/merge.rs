@@ -23,6 +23,11 @@ use crate::refusals::stopping;
 #[cfg(test)]
 mod tests;
 
+/// Bytes of outputs that a merge moves under one pin.
+const COPY_BYTES_MAX: u64 = 1 << 30;
+/// Attempts after which it leaves them where they are.
+const COPY_ATTEMPTS_MAX: u32 = 2;
+
 impl Operations {
     pub(super) async fn merge(
         &self,
@@ -44,7 +49,7 @@ impl Operations {
         of: &Work,
         outputs: &[ItemOutput],
     ) -> Result<Progress, Failure> {
-        if !fits_one_pin(of, outputs) {
+        if !uses_one_pin(of, outputs) {
             return Ok(Progress::Ended(Box::default()));
         }
         Ok(stored(None, self.pin_batch(of, numbered(of, outputs.iter())).await?))
@@ -57,7 +62,7 @@ impl Operations {
     ) -> Result<Progress, Failure> {
         let directory = self.link(of, self.results_by_path(of, outputs).await?).await?;
         let root = Cid::from(&directory.tree.cid);
-        if !fits_one_pin(of, outputs) {
+        if !uses_one_pin(of, outputs) {
             return Ok(stored(Some(root), self.pin_own_blocks(of, directory).await?));
         }
         let results =
@@ -107,10 +112,12 @@ fn stored(result: Option<Cid>, pin: Cid) -> Progress {
     Progress::Stored(Box::new(Ending { result, ..Ending::default() }), Box::new(storage))
 }
 
-/// Each replica of a pin is on one worker. More than one job may write stays spread over the cluster.
-fn fits_one_pin(of: &Work, outputs: &[ItemOutput]) -> bool {
+/// Each replica of a pin is on one worker, so large outputs stay spread over the cluster. So do those that could not be
+/// copied in earlier attempts: that must not fail a task whose items have succeeded.
+fn uses_one_pin(of: &Work, outputs: &[ItemOutput]) -> bool {
     let links = outputs.iter().flat_map(|it| it.result.iter().chain(&it.log));
-    links.map(|(_, bytes)| *bytes).fold(0, u64::saturating_add) <= of.spec.limits.disk_bytes
+    let bytes = links.map(|(_, bytes)| *bytes).fold(0, u64::saturating_add);
+    of.attempt <= COPY_ATTEMPTS_MAX && bytes <= of.spec.limits.disk_bytes.min(COPY_BYTES_MAX)
 }
 
 /// The path of each item's result: that of its input, with the root if there are several. `None` if two conflict.

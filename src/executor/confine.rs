@@ -2,5 +2,6 @@
 
 pub(crate) mod calls;
 pub(crate) mod files;
+pub(crate) mod kernel_settings;
 pub(crate) mod resources;
 pub(crate) mod shm;

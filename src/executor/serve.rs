@@ -19,7 +19,7 @@ use rustix::process::{
     set_dumpable_behavior, set_parent_process_death_signal, setsid, wait,
 };
 
-use crate::confine::{calls, files, resources, shm};
+use crate::confine::{calls, files, kernel_settings, resources, shm};
 use crate::failure::{Blame, check_status, in_one_line, transient};
 use crate::job::{GpuAccess, Job, Outcome, PROBE, PROBE_SHM, Program, SCRATCH, WAITING, WITH_SHM};
 use crate::kinds::{analyze, transform};
@@ -104,6 +104,9 @@ fn answer<T>(
     let mounted = with_shm.map_or(Ok(()), |_| shm::bind(&job.folder.join(SCRATCH)));
     let (again, requests) = sync_channel(1);
     let mut outcome: Outcome = mounted.or_worker("mount the job's /dev/shm").and_then(|()| {
+        if job.gpus.is_some() {
+            kernel_settings::protect(with_shm.is_some()).or_worker("confine a job with GPUs")?;
+        }
         let seccomp = restrict(job.gpus.is_some()).or_worker("confine the job")?;
         let loaded = load(&job)?;
         let landlock = enter(&job, again)?;

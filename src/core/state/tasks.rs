@@ -109,6 +109,7 @@ impl ClusterState {
             TaskOp::SubmitBatched(asked) => {
                 let task = self.batched_task(asked, out);
                 self.tasks.submit(now, task);
+                self.settle_batches(out);
             }
             TaskOp::Cancel(task) => self.tasks.cancel(now, *task),
             TaskOp::Retry(task) => {

@@ -113,6 +113,13 @@ impl Item {
         self.last.as_ref()?.storage.as_deref()
     }
 
+    /// Whether another item may take its outcome. Logs are not reused, so a log must not be its only output.
+    pub(crate) fn is_reusable(&self) -> bool {
+        let ending = self.last.as_ref().map(|last| &last.ending);
+        self.stage == Stage::Succeeded
+            && ending.is_some_and(|it| it.result.is_some() || it.log.is_none())
+    }
+
     /// The pin that keeps its result.
     pub fn result_pin(&self) -> Option<&Cid> {
         self.result().map(|result| self.storage().map_or(result, |storage| &storage.pin))

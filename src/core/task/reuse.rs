@@ -6,7 +6,7 @@ use roaring::RoaringBitmap;
 
 use super::TaskId;
 use super::batch::ReusedRange;
-use super::row::{Item, Stage};
+use super::row::Item;
 use super::spec::TaskSpec;
 use crate::id::Cid;
 use crate::state::ClusterState;
@@ -37,9 +37,7 @@ pub(crate) fn may_reuse(spec: &TaskSpec, earlier: &TaskSpec) -> bool {
 /// The newest candidates, newest first.
 pub fn candidates(state: &ClusterState, spec: &TaskSpec) -> Vec<Candidate> {
     let is_usable = |(_, item): &(u32, &Item)| {
-        item.stage == Stage::Succeeded
-            && item.last.is_some()
-            && item.result_pin().is_none_or(|pin| state.pins().contains_key(pin))
+        item.is_reusable() && item.result_pin().is_none_or(|pin| state.pins().contains_key(pin))
     };
     let newest = state.tasks().after(TaskId::default()).rev().filter_map(|(id, entry)| {
         let task = &entry.task;

@@ -237,10 +237,7 @@ impl Item {
     /// An item of another task with this one's result. Only that is claimed anew, so it has no log.
     pub(crate) fn reused(&self) -> Self {
         let mut last = self.last.clone();
-        if let Some(last) = &mut last {
-            last.ending.log = None;
-            last.storage.take_if(|_| self.result().is_none());
-        }
+        last.iter_mut().for_each(|last| last.ending.log = None);
         Self { stage: Stage::Succeeded, last, ..Self::default() }
     }
 

@@ -134,3 +134,10 @@ fn only_a_job_with_gpus_gets_what_cuda_needs() {
         );
     }
 }
+
+#[test]
+fn a_job_with_gpus_cannot_change_the_kernels_settings() {
+    let mut case = Case::shell("! test -w /proc/sys/kernel/core_pattern");
+    case.job.gpus = Some(GpuAccess { visible: vec![0], devices: Vec::new() });
+    case.succeeds();
+}

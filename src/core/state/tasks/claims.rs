@@ -53,6 +53,14 @@ impl ClusterState {
         self.task_claim(root, spec, (id.batch_claim_name(), spec.batch_keep_ms()))
     }
 
+    fn result_claim(&self, root: &Cid, id: TaskId, spec: &TaskSpec) -> Option<(PlacedClaim, bool)> {
+        let name = match self.claim_count(root) < limits::TASK_CLAIMS_MAX {
+            true => id.claim_name(&spec.name),
+            false => shared_claim_name("result", spec.results.keep_ms, spec.results.replicas),
+        };
+        self.task_claim(root, spec, (name, spec.results.keep_ms))
+    }
+
     /// Gives the next task the result of an equal one, if that is as durable as it wants.
     pub(super) fn reuse_task(&mut self, task: &mut Task, out: &mut Vec<Change>) -> Option<()> {
         let spec = &task.spec;
@@ -63,11 +71,7 @@ impl ClusterState {
         if equal.batching.as_ref().is_some_and(|it| Some(&it.manifest) != manifest) {
             return None;
         }
-        let name = match self.claim_count(equal.result()?) < limits::TASK_CLAIMS_MAX {
-            true => self.tasks.next_id().claim_name(&spec.name),
-            false => shared_claim_name("result", spec.results.keep_ms, spec.results.replicas),
-        };
-        let claim = self.task_claim(equal.result()?, spec, (name, spec.results.keep_ms));
+        let claim = self.result_claim(equal.result()?, self.tasks.next_id(), spec);
         let (claim, _) = claim.filter(|(_, is_durable)| *is_durable)?;
         *task.items.last_mut()? = equal.visible_items().last()?.reused();
         task.items.iter_mut().for_each(|item| item.stage = Stage::Succeeded);
@@ -105,8 +109,7 @@ impl ClusterState {
             let theirs = range.earlier_start as usize..earlier.spec.map_count() as usize;
             for (own, theirs) in own.zip(theirs).take(range.count as usize) {
                 let done: &Item = &earlier.items[theirs];
-                let has_run = done.stage == Stage::Succeeded && done.last.is_some();
-                if has_run && done.result_pin().is_none_or(&mut is_durable) {
+                if done.is_reusable() && done.result_pin().is_none_or(&mut is_durable) {
                     task.items[own] = done.reused();
                 }
             }
@@ -126,34 +129,58 @@ impl ClusterState {
         claims.iter().for_each(|(claim, _)| self.claim(Owner::Cluster, claim, out));
     }
 
-    /// For the fan-outs that this entry has finished, ends the claims that a merge has replaced, and gives the others
-    /// their final expiry.
+    /// Updates the claims of the batched fan-outs that this entry has changed.
     pub(super) fn settle_batches(&mut self, out: &mut Vec<Change>) {
         let changed = self.tasks.changed_after((self.index, TaskId::default()));
-        let finished = changed.filter(|(_, entry)| entry.leased == 0).filter_map(|(id, entry)| {
-            let task = &entry.task;
-            let expires_ms = task.end.as_ref()?.at_ms.saturating_add(task.spec.keep_ms(0));
-            Some((id, task.batching.as_ref()?.pins.clone(), task.merged_pin().cloned(), expires_ms))
-        });
-        for (id, pins, merged, expires_ms) in finished.collect::<Vec<_>>() {
-            let name = id.batch_claim_name();
-            let is_own = |claim: &Claim| claim.owner == Owner::Cluster && claim.name == name;
-            // If its claim was removed meanwhile, the batches are all that keeps the results.
-            let merged = merged.filter(|pin| self.pins.contains_key(pin));
-            let set_expiry = |claim: &mut Claim| {
-                if is_own(claim) {
-                    claim.expires_ms = Some(expires_ms);
-                }
-            };
-            for pin in &pins {
-                match merged.as_ref().is_some_and(|merged| merged != pin) {
-                    true => self.end_claims(pin, is_own, out),
-                    false => self.edit_claims(pin, out, set_expiry),
-                }
-            }
-            if let Some(merged) = merged {
-                self.tasks.move_outputs(self.moment(), id, &merged);
-            }
+        let batched = changed.filter(|(_, entry)| entry.task.batching.is_some());
+        for id in batched.map(|(id, _)| id).collect::<Vec<_>>() {
+            self.release_batches(id, out);
+            self.renew_result(id, out);
         }
     }
+
+    /// Once a task has finished, ends the claims that its merge has replaced, and gives the others their final expiry.
+    fn release_batches(&mut self, id: TaskId, out: &mut Vec<Change>) -> Option<()> {
+        let task = &self.tasks.get(id).ok().filter(|entry| entry.leased == 0)?.task;
+        let expires_ms = task.end.as_ref()?.at_ms.saturating_add(task.spec.keep_ms(0));
+        // If the merge's pins have gone meanwhile, the batches are all that keeps the outputs.
+        let logs = task.merge().and_then(|merge| merge.last.as_ref()?.ending.log.as_ref());
+        let is_kept =
+            |pin: &&Cid| logs.into_iter().chain([*pin]).all(|it| self.pins.contains_key(it));
+        let merged = task.merged_pin().filter(is_kept).cloned();
+        let set_expiry = |claim: &mut Claim| {
+            if is_batch_claim(claim, id) {
+                claim.expires_ms = Some(expires_ms);
+            }
+        };
+        for pin in &task.batching.as_ref()?.pins.clone() {
+            match merged.as_ref().is_some_and(|merged| merged != pin) {
+                true => self.end_claims(pin, |claim| is_batch_claim(claim, id), out),
+                false => self.edit_claims(pin, out, set_expiry),
+            }
+        }
+        self.tasks.move_outputs(self.moment(), id, &merged?);
+        Some(())
+    }
+
+    /// A result must not expire while its task waits for the merge; its time counts from the task's end.
+    fn renew_result(&mut self, id: TaskId, out: &mut Vec<Change>) -> Option<()> {
+        let task = &self.tasks.get(id).ok()?.task;
+        let directory = task.merged_pin().and(task.directory());
+        let root = task.merge().and(task.result().or(directory))?.clone();
+        let has_ended = task.end.is_some();
+        let (claim, _) = match has_ended {
+            true => self.result_claim(&root, id, &task.spec)?,
+            false => self.batch_claim(&root, id, &task.spec)?,
+        };
+        self.claim(Owner::Cluster, &claim, out);
+        if has_ended {
+            self.end_claims(&root, |claim| is_batch_claim(claim, id), out);
+        }
+        Some(())
+    }
+}
+
+fn is_batch_claim(claim: &Claim, task: TaskId) -> bool {
+    claim.owner == Owner::Cluster && claim.name == task.batch_claim_name()
 }

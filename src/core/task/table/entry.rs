@@ -15,6 +15,8 @@ const PRIORITY_MS: u64 = 60_000;
 const TASK_BYTES: u64 = 1024;
 /// Memory of an item that has ended.
 const ITEM_BYTES: u64 = 320;
+/// What an item of a batch needs in addition.
+const STORAGE_BYTES: u64 = 64;
 
 /// A task in the table.
 #[derive(Clone, PartialEq, Debug)]
@@ -44,6 +46,7 @@ pub(super) fn weight(spec: &TaskSpec) -> u64 {
 
 impl Entry {
     pub(super) fn of(task: Task) -> Self {
+        let stored = task.batching.as_ref().map_or(0, |_| task.spec.map_count());
         let mut entry = Self {
             needs: Arc::new(Needs::of(&task.spec, 0)),
             references: task.spec.references().collect(),
@@ -51,7 +54,7 @@ impl Entry {
             succeeded: 0,
             failed: 0,
             queued: RoaringBitmap::new(),
-            bytes: weight(&task.spec),
+            bytes: weight(&task.spec) + STORAGE_BYTES * u64::from(stored),
             task,
         };
         (0..entry.task.items.len() as u32).for_each(|number| entry.count(number, 1));

@@ -100,6 +100,13 @@ impl Tasks {
         for item in task.items.iter_mut().filter(|item| !is_done(item)) {
             (item.stage, item.failures, item.losses) = (Stage::Queued, 0, 0);
         }
+        // A task that was cancelled during its merge has a finished reduce step, which must follow its inputs.
+        if let (Some(_), Some(_), [inputs @ .., reduce]) =
+            (&task.batching, &task.spec.reduce, &mut task.items[..])
+            && inputs.iter().any(|item| item.stage == Stage::Queued)
+        {
+            reduce.stage = Stage::Queued;
+        }
         // The next merge must not link to logs that have expired.
         for last in task.items.iter_mut().filter_map(|item| item.last.as_mut()) {
             last.storage.take_if(|storage| !kept(&storage.pin));

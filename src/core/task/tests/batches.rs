@@ -178,3 +178,30 @@ fn items_are_reused_only_for_the_same_work_and_while_their_results_are_durable()
         assert_eq!(rig.world.state.claim_count(&cid(DIRECTORY)), 1 + usize::from(reused[0]));
     }
 }
+
+#[test]
+fn an_item_whose_only_output_is_its_log_is_not_reused() {
+    let mut rig = Rig::new(1, 1);
+    let task = rig.submit_batched(fan_out(1), Vec::new());
+    rig.run_batches(|_| Ending { log: Some(cid(5)), ..Ending::default() });
+    assert_eq!(rig.state(task), TaskState::Succeeded);
+    let all = ReusedRange { start: 0, count: 1, task, earlier_start: 0 };
+    rig.submit_batched(fan_out(1), vec![all]);
+    assert_eq!(rig.run_batches(result), [1]);
+}
+
+#[test]
+fn a_reduced_result_is_kept_from_the_end_of_the_merge() {
+    let mut rig = Rig::new(1, 1);
+    let mut spec = fan_out(3);
+    (spec.reduce, spec.results.keep_ms) = (Some(spec.run.clone()), 60_000);
+    let task = rig.submit_batched(spec, Vec::new());
+    rig.run_batches(result);
+    rig.pin_as(7, task.claim_name(""));
+    rig.end(made(7));
+    assert_eq!(rig.world.state.claim_count(&cid(7)), 2);
+    rig.end_batch(|_| Progress::Ended(Box::new(failed(FailureClass::User))));
+    let end = rig.task(task).end.clone().unwrap();
+    let expiries: Vec<_> = rig.world.state.claims(&cid(7)).iter().map(|it| it.expires_ms).collect();
+    assert_eq!((end.state, expiries), (TaskState::Succeeded, vec![Some(end.at_ms + 60_000)]));
+}
