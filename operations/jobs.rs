@@ -23,6 +23,7 @@ mod directories;
 mod in_node;
 mod inputs;
 mod merge;
+mod outputs;
 mod slot;
 
 /// How long the log of a job that was stopped may take to be stored: somebody may wait to start it again.
@@ -130,7 +131,7 @@ impl Operations {
         let output = if runs_in_child(step) {
             let fetch = async {
                 let launch = self.launch(&job.work, step).await.map_err(classed)?;
-                Ok((launch, self.fill_folder(job, None, None).await?))
+                Ok((launch, self.fill_folder(job, None, None).await?.0))
             };
             let fetched = stage(job, ("fetching the inputs", spec.timeouts.start_ms), fetch).await;
             let (launch, folder) = fetched?;
@@ -204,6 +205,8 @@ impl Operations {
             limits: work.spec.limits,
             gpus: work.spec.gpus(step),
             has_next: false,
+            input: None,
+            lease: work.lease,
         })
     }
 

@@ -10,7 +10,7 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::machine::Sandbox;
 use ipfs_kit_core::task::LeaseId;
-use ipfs_kit_core::task::job::{Confinement, JobFailure, JobLimits};
+use ipfs_kit_core::task::job::{Confinement, FailureClass, JobFailure, JobLimits};
 use ipfs_kit_core::task::messages::Capacity;
 use ipfs_kit_core::task::spec::Kind;
 
@@ -74,6 +74,8 @@ pub enum InputPart {
 /// What to run.
 #[derive(Clone)]
 pub struct Launch {
+    /// The job.
+    pub lease: LeaseId,
     /// The program.
     pub program: Program,
     /// Its arguments.
@@ -84,6 +86,41 @@ pub struct Launch {
     pub gpus: u32,
     /// Whether the same launch is likely to follow in this folder, so that its sandbox is worth keeping.
     pub has_next: bool,
+    /// The only input, in place of all that is in the folder. Writing it with the run saves a change of threads.
+    pub input: Option<InputFile>,
+}
+
+/// A small input file.
+#[derive(Clone)]
+pub struct InputFile {
+    /// Its path among the inputs.
+    pub path: Vec<Vec<u8>>,
+    /// Its content.
+    pub bytes: Bytes,
+    /// Whether it may be executed.
+    pub is_executable: bool,
+}
+
+impl InputFile {
+    /// Adds it to a folder. Blocks.
+    pub fn put(&self, folder: &dyn JobFolder) -> io::Result<()> {
+        folder.put(&self.path, InputPart::File(self.bytes.clone()))?;
+        if self.is_executable { folder.put(&self.path, InputPart::Executable) } else { Ok(()) }
+    }
+}
+
+/// How a job fails if its inputs can't be written.
+pub fn input_failure(error: &io::Error) -> JobFailure {
+    let (class, reason) = match error.kind() {
+        io::ErrorKind::AlreadyExists => {
+            (FailureClass::User, "two inputs have the same name; rename one with NAME=".to_owned())
+        }
+        io::ErrorKind::InvalidFilename | io::ErrorKind::InvalidInput => {
+            (FailureClass::User, format!("can't write an input as a file: {error}"))
+        }
+        _ => (FailureClass::Transient, format!("the inputs can't be written: {error}")),
+    };
+    JobFailure::new(class, reason)
 }
 
 /// What a child process can be.
@@ -105,6 +142,8 @@ pub struct Ran {
     pub confinement: Confinement,
     /// Its output folder, unless that is empty.
     pub output: Option<Box<dyn ImportSource>>,
+    /// Whether the output is in memory, so that the folder may be used again before it is imported.
+    pub is_in_memory: bool,
 }
 
 /// What a job and its runner share: whether it may go on, and what it has printed. Usable from any thread.

@@ -16,12 +16,13 @@ use ipfs_kit_core::task::messages::{Ending, Progress};
 use tokio::time::{Instant, timeout_at};
 
 use super::directories::numbered;
-use super::slot::{Finished, Slot};
-use super::{lose_log, unless_given_up};
+use super::outputs::Finished;
+use super::slot::Slot;
+use super::{Output, lose_log, unless_given_up};
 use crate::Operations;
 
 /// How long finished items wait for the one that is running at the end of the batch's time.
-const LAST_ITEM_WITHIN: Duration = Duration::from_millis(200);
+const LAST_ITEM_WITHIN: Duration = Duration::from_millis(100);
 
 type Waiting = VecDeque<(LeaseId, JobControl)>;
 
@@ -68,7 +69,13 @@ impl Operations {
     }
 
     /// Stores the outputs of the finished items, and returns the waiting ones to the queue.
-    async fn close(&self, batch: &BatchJob, finished: Vec<Finished>, waiting: Waiting) -> Updates {
+    async fn close(
+        &self,
+        batch: &BatchJob,
+        ran: Vec<(Finished, Output)>,
+        waiting: Waiting,
+    ) -> Updates {
+        let finished = self.import_rest(batch, ran).await;
         let (to_store, empty): (Vec<_>, Vec<_>) =
             finished.into_iter().partition(Finished::has_output);
         let ended = empty.into_iter().map(|it| (it.lease, Progress::Ended(Box::new(it.ending))));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::{FutureExt, TryStreamExt};
 use ipfs_kit_actors::api::{Attributes, ByteRange, WalkEntry, WalkKind, Walked};
-use ipfs_kit_actors::ports::jobs::{InputPart, JobFolder};
+use ipfs_kit_actors::ports::jobs::{InputFile, InputPart, JobFolder, input_failure};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::tasks::runner::Job;
 use ipfs_kit_content::name;
@@ -132,37 +132,39 @@ impl Operations {
         Ok(named)
     }
 
-    /// A folder with a job's inputs in it: that of the previous job of its batch, or a new one.
+    /// A folder with a job's inputs in it: that of the previous job of its batch, or a new one. A small file that
+    /// is the only input may be left for the launch.
     pub(super) async fn fill_folder(
         &self,
         job: &Job,
         own: Option<OwnInput>,
         previous: Option<Arc<dyn JobFolder>>,
-    ) -> Result<Arc<dyn JobFolder>, JobFailure> {
+    ) -> Result<(Arc<dyn JobFolder>, Option<InputFile>), JobFailure> {
         let mut inputs = self.inputs(job, own.as_ref()).await?;
-        let (mut room_bytes, mut parts) = (job.work.spec.limits.disk_bytes, Vec::new());
-        // A small file is written along with the folder, which saves a change of threads.
+        let (mut room_bytes, mut file) = (job.work.spec.limits.disk_bytes, None);
         let small = own.and_then(|own| single_block_file(own.cid.to_cid(), own.block?));
         if let Some((bytes, attributes)) = small
             && let Some((name, _)) = inputs.pop()
         {
             let path = path_of(&name)?;
             take_room(&mut room_bytes, bytes.len() as u64)?;
-            parts.push((path.clone(), InputPart::File(bytes)));
-            parts.extend(is_executable(attributes).then_some((path, InputPart::Executable)));
+            file = Some(InputFile { path, bytes, is_executable: is_executable(attributes) });
+            if let Some(folder) = previous.as_ref().filter(|_| inputs.is_empty()) {
+                return Ok((Arc::clone(folder), file));
+            }
         }
         let (jobs, lease) = (Arc::clone(&self.parts.jobs), job.work.lease);
         let open = move || {
             let folder =
                 previous.filter(|it| it.recycle()).map_or_else(|| jobs.folder(lease), Ok)?;
-            parts.into_iter().try_for_each(|(path, part)| folder.put(&path, part))?;
+            file.iter().try_for_each(|file| file.put(&*folder))?;
             Ok(folder)
         };
         let mut filling = Filling { node: self, folder: self.on_disk(open).await?, room_bytes };
         for (name, path) in inputs {
             filling.add(&name, &path).boxed().await?;
         }
-        Ok(filling.folder)
+        Ok((filling.folder, None))
     }
 
     async fn on_disk<T: Send + 'static>(
@@ -170,18 +172,7 @@ impl Operations {
         job: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> Result<T, JobFailure> {
         let done = work(&*self.parts.executor, WorkLane::Bulk, job).await.map_err(|_| stopped())?;
-        done.map_err(|error| match error.kind() {
-            io::ErrorKind::AlreadyExists => {
-                users("two inputs have the same name; rename one with NAME=".to_owned())
-            }
-            io::ErrorKind::InvalidFilename | io::ErrorKind::InvalidInput => {
-                users(format!("can't write an input as a file: {error}"))
-            }
-            _ => JobFailure::new(
-                FailureClass::Transient,
-                format!("the inputs can't be written: {error}"),
-            ),
-        })
+        done.map_err(|error| input_failure(&error))
     }
 }
 

@@ -139,7 +139,7 @@ impl JobFolder for Folder {
     }
 
     fn recycle(&self) -> bool {
-        false
+        true
     }
 
     fn run(
@@ -147,11 +147,13 @@ impl JobFolder for Folder {
         launch: Launch,
         control: JobControl,
     ) -> BoxFuture<'static, Result<Ran, JobFailure>> {
+        // The items of a batch share a folder.
+        let this = Self { jobs: self.jobs.clone(), lease: launch.lease };
         Box::pin(async move {
             let run_ms: u64 = launch.args.first().and_then(|ms| ms.parse().ok()).unwrap_or(0);
-            let attempt = self.start();
+            let attempt = this.start();
             for _ in 0..=run_ms / ACT_MS {
-                self.act();
+                this.act();
                 tokio::time::sleep(Duration::from_millis(ACT_MS.min(run_ms))).await;
                 if !control.may_run() {
                     return Err(JobFailure::new(FailureClass::NodeLost, "it was stopped"));
@@ -161,8 +163,13 @@ impl JobFolder for Folder {
                 Some(FAILS) => Err(JobFailure::new(FailureClass::User, FAILS)),
                 Some(FLAKY) if attempt == 1 => Err(JobFailure::new(FailureClass::Transient, FLAKY)),
                 _ => {
-                    let output = Box::new(Output(self.lease));
-                    Ok(Ran { confinement: Confinement::default(), output: Some(output) })
+                    let is_in_memory = this.lease.item.number.is_multiple_of(2);
+                    let output = Box::new(Output(this.lease));
+                    Ok(Ran {
+                        confinement: Confinement::default(),
+                        output: Some(output),
+                        is_in_memory,
+                    })
                 }
             }
         })

@@ -145,6 +145,7 @@ impl Jobs for ChildJobs {
         let folder = Folder {
             path,
             idle: Default::default(),
+            input: Default::default(),
             programs: Arc::clone(&self.programs),
             executor: Arc::clone(&self.executor),
         };

@@ -153,9 +153,9 @@ pub const LEASES_MAX: usize = 256;
 /// Most leases that a worker reports on: its own, and some that have just become void.
 pub const LEASE_REPORTS_MAX: usize = 4 * LEASES_MAX;
 /// Items in one batch of a fan-out.
-pub const BATCH_ITEMS_MAX: usize = 128;
+pub const BATCH_ITEMS_MAX: usize = 160;
 /// Leases of one worker that are not the first of their batch. They do not count towards [`LEASES_MAX`].
-pub const BATCHED_LEASES_MAX: usize = 5 * BATCH_ITEMS_MAX;
+pub const BATCHED_LEASES_MAX: usize = 4 * BATCH_ITEMS_MAX;
 /// Bytes of a fan-out's manifest. A file's CID may be longer than that of its root in the list.
 pub const TASK_MANIFEST_BYTES_MAX: usize = 2 * TASK_LIST_BYTES_MAX;
 /// Most programs that a worker's operator may allow.

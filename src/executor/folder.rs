@@ -28,28 +28,59 @@ fn written(job: &Job) -> impl Iterator<Item = io::Result<(PathBuf, Metadata)>> {
     [OUTPUT, SCRATCH].into_iter().flat_map(|name| Walk::new(job.folder.join(name)))
 }
 
-/// Counts lengths, not blocks: a sparse file is as large as any other once it is read.
-pub(crate) fn check_size(job: &Job, deleted_bytes: u64) -> Result<(), JobFailure> {
-    let mut bytes = deleted_bytes;
-    for (count, entry) in written(job).enumerate() {
-        if entry.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied) {
-            return Err(user(
-                "the job created a directory that can't be measured; keep directories readable",
-            ));
-        }
-        let (_, metadata) = entry.or_task("measure the job's files")?;
+/// What a job has written.
+#[derive(Default)]
+pub(crate) struct Written {
+    /// Lengths, not blocks: a sparse file is as large as any other once it is read.
+    bytes: u64,
+    entries: usize,
+    has_output_directory: bool,
+    /// Something in the output that can't be imported.
+    special: Option<PathBuf>,
+}
+
+impl Written {
+    fn count(&mut self, metadata: &Metadata) {
+        self.entries += 1;
         if !metadata.is_dir() {
-            bytes = bytes.saturating_add(metadata.len());
+            self.bytes = self.bytes.saturating_add(metadata.len());
         }
-        if bytes > job.limits.disk_bytes {
+    }
+
+    pub(crate) fn check_size(&self, job: &Job) -> Result<(), JobFailure> {
+        if self.bytes > job.limits.disk_bytes {
             return Err(Limit::Disk.exceeded(&job.limits));
         }
-        if count >= ENTRIES_MAX {
+        if self.entries > ENTRIES_MAX {
             return Err(resource(format!(
                 "the job created more than {ENTRIES_MAX} files and directories; \
                  split it, or write an archive"
             )));
         }
+        Ok(())
+    }
+
+    pub(crate) fn check_output(&self, job: &Job) -> Result<(), JobFailure> {
+        if !self.has_output_directory {
+            return Err(user("the job removed or replaced output/; write into it instead"));
+        }
+        let Some(path) = &self.special else { return Ok(()) };
+        let path = path.strip_prefix(&job.folder).unwrap_or(path).display();
+        Err(user(format!("{path} is not a file, directory or link; keep it in scratch/")))
+    }
+}
+
+/// For a job that is running.
+pub(crate) fn check_size(job: &Job, deleted_bytes: u64) -> Result<(), JobFailure> {
+    let mut total = Written { bytes: deleted_bytes, ..Written::default() };
+    for entry in written(job) {
+        if entry.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied) {
+            return Err(user(
+                "the job created a directory that can't be measured; keep directories readable",
+            ));
+        }
+        total.count(&entry.or_task("measure the job's files")?.1);
+        total.check_size(job)?;
     }
     Ok(())
 }
@@ -64,31 +95,21 @@ pub(crate) fn is_disk_full(job: &Job) -> bool {
 
 /// Lets the node read and remove all that the job has left. No process of the job may be alive: it could swap a file
 /// for a link.
-pub(crate) fn reclaim(job: &Job) -> io::Result<()> {
+pub(crate) fn reclaim(job: &Job) -> io::Result<Written> {
+    let (mut total, output) = (Written::default(), job.folder.join(OUTPUT));
     for entry in written(job) {
         let (path, metadata) = entry?;
         let needed = if metadata.is_dir() { 0o700 } else { 0o400 };
         let mode = metadata.permissions().mode();
         if !metadata.is_symlink() && mode & needed != needed {
-            fs::set_permissions(path, Permissions::from_mode(mode | needed))?;
+            fs::set_permissions(&path, Permissions::from_mode(mode | needed))?;
+        }
+        total.count(&metadata);
+        if metadata.is_dir() {
+            total.has_output_directory |= path == output;
+        } else if !metadata.is_file() && !metadata.is_symlink() && path.starts_with(&output) {
+            total.special.get_or_insert(path);
         }
     }
-    Ok(())
-}
-
-pub(crate) fn check_output(job: &Job) -> Result<(), JobFailure> {
-    let output = job.folder.join(OUTPUT);
-    if output.is_symlink() || !output.is_dir() {
-        return Err(user("the job removed or replaced output/; write into it instead"));
-    }
-    for entry in Walk::new(output) {
-        let (path, metadata) = entry.or_task("read the job's output")?;
-        if !(metadata.is_file() || metadata.is_dir() || metadata.is_symlink()) {
-            let path = path.strip_prefix(&job.folder).unwrap_or(&path).display();
-            return Err(user(format!(
-                "{path} is not a file, directory or link; keep it in scratch/"
-            )));
-        }
-    }
-    Ok(())
+    Ok(total)
 }

@@ -30,15 +30,12 @@ pub struct Pool {
 pub struct IdleChild {
     child: Child,
     job: Job,
-    /// It ends itself some time after this.
-    until_ms: u64,
 }
 
 impl IdleChild {
     fn resume(mut self, job: &Job, until_ms: u64) -> Option<Child> {
-        let suits = self.job == *job && lease_clock_ms() < self.until_ms;
         let request = format!("{until_ms}\n{AGAIN}");
-        (suits && self.child.send(request.as_bytes()).is_ok()).then_some(self.child)
+        (self.job == *job && self.child.send(request.as_bytes()).is_ok()).then_some(self.child)
     }
 }
 
@@ -111,10 +108,7 @@ impl Pool {
         };
         let (confinement, child) =
             Watch::new(job, child, log).finish(until_ms).map_err(in_one_line)?;
-        Ok((
-            confinement,
-            child.map(|child| IdleChild { child, job: job.clone(), until_ms: told_ms }),
-        ))
+        Ok((confinement, child.map(|child| IdleChild { child, job: job.clone() })))
     }
 
     fn hand_over(&self, job: &Job, until_ms: u64) -> Result<Child, JobFailure> {

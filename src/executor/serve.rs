@@ -9,7 +9,6 @@ use std::path::Path;
 use std::process::{self, Command, ExitCode, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 
 use ipfs_kit_core::task::job::{Confinement, JobFailure};
@@ -98,22 +97,21 @@ fn answer<T>(
         shm::bind(Path::new(shm::PATH)).and_then(|()| restrict(false))?;
         return control.write_all(line.as_bytes());
     }
-    control.set_read_timeout(Some(lease::LOOK))?;
+    control.set_nonblocking(true)?;
     let with_shm = line.strip_prefix(WITH_SHM);
     let job: Job = serde_json::from_str(with_shm.unwrap_or(&line))?;
     let mounted = with_shm.map_or(Ok(()), |_| shm::bind(&job.folder.join(SCRATCH)));
-    let (again, requests) = sync_channel(1);
     let mut outcome: Outcome = mounted.or_worker("mount the job's /dev/shm").and_then(|()| {
         if job.gpus.is_some() {
             kernel_settings::protect(with_shm.is_some()).or_worker("confine a job with GPUs")?;
         }
         let seccomp = restrict(job.gpus.is_some()).or_worker("confine the job")?;
         let loaded = load(&job)?;
-        let landlock = enter(&job, again)?;
+        let landlock = enter(&job)?;
         work(&job, loaded)?;
         Ok(Confinement { landlock, seccomp })
     });
-    while report(&mut control, &job, &outcome)? && requests.recv().is_ok() {
+    while report(&mut control, &job, &outcome)? {
         outcome = run(&job).and(outcome);
     }
     Ok(())
@@ -130,7 +128,7 @@ fn is_repeatable(job: &Job, confinement: Confinement) -> bool {
         }
 }
 
-/// Sends an outcome, and says whether this process waits for another run.
+/// Sends an outcome, and says whether the node has then asked for another run.
 fn report(control: &mut UnixStream, job: &Job, outcome: &Outcome) -> io::Result<bool> {
     // The outcome may be due to the killing: a failure, or even a success with part of the output.
     while IS_LEASE_OVER.load(Ordering::SeqCst) {
@@ -140,6 +138,7 @@ fn report(control: &mut UnixStream, job: &Job, outcome: &Outcome) -> io::Result<
     let waits = is_alone && outcome.as_ref().is_ok_and(|applied| is_repeatable(job, *applied));
     let mut message = serde_json::to_vec(&outcome.clone().map_err(in_one_line))?;
     message.extend(waits.then_some(WAITING));
+    let socket = waits.then(|| io::stdin().lock());
     let sent = control.write_all(&message);
     // The node would kill what the program has left behind, but it may die first.
     if !is_alone {
@@ -149,15 +148,14 @@ fn report(control: &mut UnixStream, job: &Job, outcome: &Outcome) -> io::Result<
             thread::park();
         }
     }
-    sent.map(|()| waits)
+    sent.map(|()| socket.is_some_and(|socket| lease::await_request(socket).is_ok()))
 }
 
 /// Says whether Landlock applies.
-fn enter(job: &Job, again: SyncSender<()>) -> Result<bool, JobFailure> {
+fn enter(job: &Job) -> Result<bool, JobFailure> {
     std::env::set_current_dir(&job.folder).or_worker("enter the job's directory")?;
     resources::limit_forks(&job.limits).or_worker("limit the job's processes")?;
-    let watch_lease =
-        || thread::Builder::new().spawn(move || die_with_lease(&again)).or_worker("start a thread");
+    let watch_lease = || thread::Builder::new().spawn(die_with_lease).or_worker("start a thread");
     // The thread needs `/proc` to find a program's processes. Other kinds run in this process, so all of it is confined.
     let landlock = if matches!(job.program, Program::Exec { .. }) {
         watch_lease().and_then(|_| files::restrict(job))?
@@ -168,9 +166,8 @@ fn enter(job: &Job, again: SyncSender<()>) -> Result<bool, JobFailure> {
     Ok(landlock)
 }
 
-fn die_with_lease(again: &SyncSender<()>) {
-    // The node asks only after an outcome, so there is room.
-    lease::outlast(|| _ = again.try_send(()));
+fn die_with_lease() {
+    lease::outlast();
     IS_LEASE_OVER.store(true, Ordering::SeqCst);
     // It fails where `/proc` is hidden, and there the job has only this process.
     drop(session::kill(getpid()));

@@ -68,9 +68,9 @@ impl<'a> Watch<'a> {
         if self.cancelled_at.is_some() {
             return Err(cancelled());
         }
-        followed.and(drained).and(reclaimed)?;
+        let written = followed.and(drained).and(reclaimed)?;
         // Before the outcome: a program whose write was refused at the limit just says that it failed.
-        folder::check_size(self.job, 0)?;
+        written.check_size(self.job)?;
         // Also after a success: a program may ignore a failed write, and leave an incomplete result.
         if self.meter.saw_full_disk() {
             return Err(transient(
@@ -78,7 +78,7 @@ impl<'a> Watch<'a> {
             ));
         }
         let confinement = self.outcome(status)?;
-        folder::check_output(self.job)?;
+        written.check_output(self.job)?;
         // The rest of a truncated log is still in the pipe.
         let is_reusable = self.is_waiting() && self.log_bytes_left.is_some();
         Ok((confinement, is_reusable.then_some(self.child)))

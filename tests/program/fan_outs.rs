@@ -11,7 +11,7 @@ const FILES: usize = 60;
 async fn numbers(place: &Place, node: &Node) -> String {
     if std::fs::create_dir(place.path("numbers")).is_ok() {
         for number in 0..FILES {
-            place.file(&format!("numbers/{number:02}"), &format!("{number:02}"));
+            place.file(&format!("numbers/{number:02}"), format!("{number:02}"));
         }
     }
     node.says(&["-q", "add", place.path("numbers").to_str().unwrap()]).await.trim().to_owned()

@@ -10,26 +10,33 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{ImportError, ImportSink, ImportSource};
-use ipfs_kit_actors::ports::jobs::{InputPart, JobControl, JobFolder, Launch, Ran};
+use ipfs_kit_actors::ports::jobs::{
+    InputFile, InputPart, JobControl, JobFolder, Launch, Ran, input_failure,
+};
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::name;
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
 use ipfs_kit_executor::{INPUTS, IdleChild, Job, OUTPUT, SCRATCH};
 
-use super::output;
+use super::output::{self, SmallOutput};
 use super::programs::Programs;
 
 pub(super) struct Folder {
     pub path: PathBuf,
     /// The child that is confined to it, between two jobs of a batch.
     pub idle: Shared<Option<IdleChild>>,
+    /// The path of the only input, if it came with a launch.
+    pub input: Shared<Option<Vec<Vec<u8>>>>,
     pub programs: Arc<Programs>,
     pub executor: Arc<dyn Executor>,
 }
 
 impl Folder {
     fn run_child(self: Arc<Self>, launch: Launch, control: &JobControl) -> Result<Ran, JobFailure> {
+        if let Some(file) = &launch.input {
+            self.replace_input(file).map_err(|error| input_failure(&error))?;
+        }
         let program = self.programs.find(launch.program, &self.path)?;
         let reserved = self.programs.gpus.reserve(launch.gpus)?;
         let (folder, gpus) = (self.path.clone(), reserved.access());
@@ -42,9 +49,42 @@ impl Folder {
         drop(reserved);
         self.idle.write(|kept| *kept = idle.filter(|_| launch.has_next));
         // A folder that can't be read is not taken for an empty one: its import says what is wrong.
-        let is_empty =
-            fs::read_dir(self.path.join(OUTPUT)).is_ok_and(|mut all| all.next().is_none());
-        Ok(Ran { confinement, output: if is_empty { None } else { Some(Box::new(Output(self))) } })
+        let small = SmallOutput::read(&self.path.join(OUTPUT));
+        let is_in_memory = small.is_some();
+        let output: Option<Box<dyn ImportSource>> = match small {
+            Some(small) if small.is_empty() => None,
+            Some(small) => Some(Box::new(small)),
+            None => Some(Box::new(Output(self))),
+        };
+        Ok(Ran { confinement, output, is_in_memory })
+    }
+
+    /// Empties these directories, if there is a child to use them. They stay, because its rights are tied to them.
+    fn clear(&self, names: &[&str]) -> bool {
+        self.idle.read(Option::is_some)
+            && names.iter().all(|name| empty(&self.path.join(name)).is_ok())
+    }
+
+    fn replace_input(&self, file: &InputFile) -> io::Result<()> {
+        let inputs = self.path.join(INPUTS);
+        // Making and removing the directories above it costs more than the file itself.
+        let is_sibling = |old: &Vec<_>| old.iter().rev().skip(1).eq(file.path.iter().rev().skip(1));
+        let is_clear = match self.input.write(Option::take).filter(is_sibling) {
+            Some(old) => {
+                self.clear(&[OUTPUT, SCRATCH])
+                    && fs::remove_file(inputs.join(OsStr::from_bytes(&old.join(&b'/')))).is_ok()
+            }
+            None => self.recycle(),
+        };
+        if !is_clear {
+            drop(self.idle.write(Option::take));
+            remove(&self.path);
+            // This fails if anything of the previous job is left.
+            fs::create_dir(&self.path)?;
+        }
+        file.put(self)?;
+        self.input.write(|input| *input = Some(file.path.clone()));
+        Ok(())
     }
 }
 
@@ -54,9 +94,8 @@ impl JobFolder for Folder {
     }
 
     fn recycle(&self) -> bool {
-        // The directories themselves stay, because the child's rights are tied to them.
-        self.idle.read(Option::is_some)
-            && [INPUTS, OUTPUT, SCRATCH].iter().all(|name| empty(&self.path.join(name)).is_ok())
+        self.input.write(Option::take);
+        self.clear(&[INPUTS, OUTPUT, SCRATCH])
     }
 
     fn run(

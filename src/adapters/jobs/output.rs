@@ -1,11 +1,50 @@
 //! A job's output on its way into the store.
 
+use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use ipfs_kit_actors::api::{Attributes, ImportError, ImportSink};
+use ipfs_kit_actors::api::{Attributes, ImportError, ImportSink, ImportSource};
+
+/// Files of a [`SmallOutput`].
+const SMALL_FILES_MAX: usize = 16;
+/// Their bytes.
+const SMALL_BYTES_MAX: u64 = 64 << 10;
+
+/// An output of a few small files without directories, by name.
+pub(super) struct SmallOutput(Vec<(OsString, Vec<u8>)>);
+
+impl SmallOutput {
+    /// `None` if the output is anything else, or can't be read.
+    pub fn read(top: &Path) -> Option<Self> {
+        let (mut files, mut room_bytes) = (Vec::new(), SMALL_BYTES_MAX);
+        for entry in fs::read_dir(top).ok()? {
+            let entry = entry.ok().filter(|_| files.len() < SMALL_FILES_MAX)?;
+            let len = entry.metadata().ok().filter(fs::Metadata::is_file)?.len();
+            room_bytes = room_bytes.checked_sub(len)?;
+            let mut bytes = vec![0; len as usize];
+            File::open(entry.path()).ok()?.read_exact(&mut bytes).ok()?;
+            files.push((entry.file_name(), bytes));
+        }
+        Some(Self(files))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl ImportSource for SmallOutput {
+    fn drive(self: Box<Self>, sink: &mut dyn ImportSink) -> Result<(), ImportError> {
+        let plain = Attributes::default();
+        sink.directory(&[], plain)?;
+        self.0
+            .iter()
+            .try_for_each(|(name, bytes)| sink.file(name.as_bytes(), plain, &mut &bytes[..]))
+    }
+}
 
 /// Hands over a folder in which nothing runs any more. Links stay links: a job may point them at the node's secrets.
 pub(super) fn import(top: &Path, sink: &mut dyn ImportSink) -> Result<(), ImportError> {

@@ -15,7 +15,7 @@ use super::{LeaseId, TaskId};
 use crate::id::{Cid, NodeId};
 
 /// How long a batch should run, in milliseconds. After that its worker returns the items that it has not started.
-pub const BATCH_MS: u64 = 500;
+pub const BATCH_MS: u64 = 600;
 
 /// What masters keep of a batched fan-out, beside its items.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]

@@ -84,7 +84,7 @@ fn short_items_run_in_growing_batches_whose_pins_the_directory_replaces() {
     let mut rig = Rig::new(1, 1);
     let task = rig.submit_batched(fan_out(400), Vec::new());
     let sizes = rig.run_batches(result);
-    assert_eq!((sizes[0], sizes.iter().max(), sizes.iter().sum()), (1, Some(&128), 400));
+    assert_eq!((sizes[0], sizes.iter().max(), sizes.iter().sum()), (1, Some(&160), 400));
     assert_eq!((rig.state(task), rig.pins().len()), (TaskState::Running, sizes.len()));
     rig.build_directory(task);
     assert_eq!(rig.task(task).directory(), Some(&cid(DIRECTORY)));
