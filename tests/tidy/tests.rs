@@ -346,7 +346,6 @@ fn third_parties_are_as_agreed() {
 }
 
 #[test]
-#[ignore = "downloads wasmtime's sources; .ci/run runs it"]
 fn third_parties_of_the_wasm_executor_are_as_agreed() {
     check_third_parties("executors/wasm/Cargo.lock");
 }
