@@ -12,8 +12,10 @@ use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::proto::{Gossip, Request, Response, Topic};
 use ipfs_kit_core::task::LeaseId;
-use ipfs_kit_core::task::batch::{Batch, BatchAction};
-use ipfs_kit_core::task::messages::{CheckIn, Ending, Orders, Progress, Reports, RunnerId, Work};
+use ipfs_kit_core::task::batch::BatchAction;
+use ipfs_kit_core::task::messages::{
+    Batch, CheckIn, Ending, Orders, Progress, Reports, RunnerId, Work,
+};
 use ipfs_kit_core::task::runner::{Effect, Input, Runner};
 
 use crate::cluster::guide::Guide;

@@ -1,5 +1,5 @@
-//! The results and logs of a batch on their way into the store. Each is imported by itself, so that an invalid one fails
-//! only its item.
+//! The results and logs of a batch on their way into the store. Each is imported by itself, so that an invalid one
+//! fails only its item.
 
 use ipfs_kit_actors::api::ImportSource;
 use ipfs_kit_actors::content::guard::Guard;

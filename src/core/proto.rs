@@ -18,8 +18,7 @@ use crate::member::{Member, MemberSpec};
 use crate::pin::{ReplicaReport, SharedPin};
 use crate::role::probe::Probe;
 use crate::task::LeaseId;
-use crate::task::batch::Batch;
-use crate::task::messages::{CheckIn, Notice, Orders, Reports};
+use crate::task::messages::{Batch, CheckIn, Notice, Orders, Reports};
 use crate::token::JoinToken;
 
 mod failure;

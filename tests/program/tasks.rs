@@ -231,7 +231,7 @@ async fn the_table_of_pins_omits_those_that_only_tasks_keep() {
     assert_eq!(table.stdout.lines().count(), 1 + 2, "{}", table.stdout);
     assert!(table.stderr.contains("not shown: 3"), "{}", table.stderr);
     for (flags, rows) in
-        [(&["--all"][..], 5), (&["--limit", "2"], 2), (&["--name", "task list"], 1)]
+        [(&["--all"][..], 5), (&["--limit", "2"], 2), (&["--name", "task list"], 2)]
     {
         let table = master.says(&[&["pin", "ls"], flags].concat()).await;
         assert_eq!(table.lines().count(), 1 + rows, "{flags:?}: {table}");

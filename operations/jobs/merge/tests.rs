@@ -1,3 +1,5 @@
+//! The names in a result directory.
+
 use super::result_paths;
 
 fn paths(list: &[&str]) -> Option<Vec<String>> {

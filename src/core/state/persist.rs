@@ -18,8 +18,7 @@ use crate::pin::SharedPin;
 use crate::remote::catalog::CatalogPart;
 use crate::setting::Setting;
 use crate::task::TaskId;
-use crate::task::batch::SavedBatching;
-use crate::task::row::Task;
+use crate::task::row::{SavedBatching, Task};
 
 /// Items in one piece.
 const PIECE_ITEMS_MAX: usize = 1024;

@@ -5,14 +5,17 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::batch::{Batch, BatchedSubmission, Storage};
-use super::gpus::EncodedCapacity;
+use super::batch::{BatchAction, BatchedSubmission, Storage};
 use super::job::{Confinement, FailureClass, JobFailure};
 use super::spec::{TaskSpec, is_name};
 use super::{ItemId, LeaseId, TaskId};
 use crate::codec;
 use crate::id::{Cid, Incarnation, NodeId};
 use crate::limits;
+
+mod encoding;
+
+use encoding::EncodedCapacity;
 
 /// One life of a worker's runner. A later one compares greater, and begins only when all jobs of earlier ones are over.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug)]
@@ -234,6 +237,17 @@ pub struct Work {
     pub spec: TaskSpec,
     /// The results that it takes: those of other tasks, and for a reduce step those of its own.
     pub results: Vec<(TaskId, TaskResult)>,
+}
+
+/// Leases of one task that a worker starts together.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Batch {
+    /// The work of the first lease; the others differ only in their input.
+    pub work: Work,
+    /// All of its leases, in order.
+    pub leases: Vec<LeaseId>,
+    /// What to do.
+    pub action: BatchAction,
 }
 
 /// What a task has made.

@@ -10,9 +10,12 @@ use super::batch::{Batching, Storage};
 use super::job::{FailureClass, JobFailure};
 use super::messages::{Choice, Ending, Resources, RunnerId, TaskResult, WASM_LABEL};
 use super::spec::{Kind, Schedule, TaskSpec};
-use super::table::Moment;
 use super::{ItemId, LeaseId, TaskId};
 use crate::id::{Cid, NodeId};
+
+mod batching;
+
+pub(crate) use batching::SavedBatching;
 
 /// The longest first back-off; it doubles with each failure.
 const BACK_OFF_MS: u64 = 1_000;
@@ -272,21 +275,6 @@ impl Item {
 }
 
 impl Task {
-    pub(crate) fn queued(now: Moment, by: NodeId, spec: &TaskSpec) -> Self {
-        Self {
-            spec: spec.clone(),
-            by,
-            queued_ms: now.clock_ms,
-            started_ms: None,
-            revision: now.index,
-            is_blocked: spec.references().next().is_some(),
-            end: None,
-            reused: None,
-            items: vec![Item::default(); spec.item_count() as usize],
-            batching: None,
-        }
-    }
-
     /// Whether it has ended well.
     pub fn has_succeeded(&self) -> bool {
         self.end.as_ref().is_some_and(|end| end.state == TaskState::Succeeded)

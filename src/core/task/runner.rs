@@ -6,8 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::LeaseId;
-use super::batch::Batch;
-use super::messages::{Ending, Notice, Orders, Progress, Reports, RunnerId, Work};
+use super::messages::{Batch, Ending, Notice, Orders, Progress, Reports, RunnerId, Work};
 use crate::limits;
 
 /// Longest time between two check-ins while there are leases.

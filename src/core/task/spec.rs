@@ -7,11 +7,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::job::JobLimits;
-use super::{TaskId, TaskRefusal, gpus};
+use super::{TaskId, TaskRefusal};
 use crate::codec;
 use crate::id::Cid;
 use crate::limits;
 
+mod encoding;
 mod input;
 mod kind;
 
@@ -42,7 +43,7 @@ pub struct TaskSpec {
     #[serde(default)]
     pub reduce: Option<Step>,
     /// Where it runs and when.
-    #[serde(default, with = "gpus")]
+    #[serde(default, with = "encoding")]
     #[schemars(with = "Schedule")]
     pub schedule: Schedule,
     /// Resource limits of each run. Its memory and disk space are reserved on the worker.
@@ -96,7 +97,7 @@ pub struct Schedule {
     /// Thousandths of a CPU to reserve for each run. Default: depends on the kind.
     pub cpu_millis: Option<u32>,
     /// GPUs to reserve for each run of an `exec` step. Default: none.
-    #[serde(skip_serializing_if = "gpus::is_zero")]
+    #[serde(skip_serializing_if = "encoding::is_zero")]
     pub gpus: u32,
     /// Labels that a worker must have.
     pub labels: BTreeSet<String>,

@@ -7,7 +7,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use super::row::{Item, Lease, Needs, Stage, Task};
-use super::spec::ReuseKey;
+use super::spec::{ReuseKey, TaskSpec};
 use super::{ItemId, LeaseId, TaskId, TaskRefusal};
 use crate::id::{Cid, NodeId};
 
@@ -21,6 +21,23 @@ pub use entry::Entry;
 pub(crate) struct Moment {
     pub index: u64,
     pub clock_ms: u64,
+}
+
+impl Task {
+    pub(crate) fn queued(now: Moment, by: NodeId, spec: &TaskSpec) -> Self {
+        Self {
+            spec: spec.clone(),
+            by,
+            queued_ms: now.clock_ms,
+            started_ms: None,
+            revision: now.index,
+            is_blocked: spec.references().next().is_some(),
+            end: None,
+            reused: None,
+            items: vec![Item::default(); spec.item_count() as usize],
+            batching: None,
+        }
+    }
 }
 
 /// Tasks with items to grant, the most urgent first.

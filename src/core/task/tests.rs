@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::batch::Batch;
 use super::job::{FailureClass, JobFailure};
-use super::messages::{Capacity, CheckIn, Ending, Reports, Resources, RunnerId, TaskOp, Work};
+use super::messages::{
+    Batch, Capacity, CheckIn, Ending, Reports, Resources, RunnerId, TaskOp, Work,
+};
 use super::row::TaskState;
 use super::runner::{Effect, Input, Runner};
 use super::scheduler::{Scheduler, Sight, orders};

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use crate::codec;
 use crate::limits;
 use crate::task::LeaseId;
-use crate::task::batch::{Batch, BatchAction};
-use crate::task::messages::{Orders, Progress, Reports, Work};
+use crate::task::batch::BatchAction;
+use crate::task::messages::{Batch, Orders, Progress, Reports, Work};
 use crate::task::table::{Entry, Tasks};
 
 /// Bytes of work after which the rest waits for the next check-in.

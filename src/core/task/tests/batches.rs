@@ -52,6 +52,7 @@ impl Rig {
             self.pin_as(pin, work.lease.item.task.batch_claim_name());
             sizes.push(self.end_batch(|number| stored(ending(number), pin)));
         }
+        self.pass(200);
         sizes
     }
 
