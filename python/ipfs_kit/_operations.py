@@ -3383,9 +3383,9 @@ class Operations:
         Runs ``task.cancel``.
 
         :param id: The task id, unique within the cluster.
-        :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``id``, ``items``, ``kind``, ``name``,
-            ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``, ``running``, ``started_ms``,
-            ``state``, ``succeeded``.
+        :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``has_item_results``, ``id``,
+            ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``,
+            ``running``, ``started_ms``, ``state``, ``succeeded``.
         """
 
     @forwarded
@@ -3398,6 +3398,7 @@ class Operations:
         priority: int | None = None,
         label: str | Sequence[str] | None = None,
         cpus: float | None = None,
+        gpus: int | None = None,
         retries: int | None = None,
         at_most_once: bool | None = None,
         memory: int | str | None = None,
@@ -3429,6 +3430,7 @@ class Operations:
         :param priority: Priority from 0 to 255.
         :param label: Labels that the worker must have.
         :param cpus: CPUs to reserve for each run.
+        :param gpus: GPUs to reserve for each run of exec.
         :param retries: Retries after transient failures.
         :param at_most_once: Never retry once the task may have started.
         :param memory: Memory limit of each run.
@@ -3451,11 +3453,11 @@ class Operations:
         :param reduce: What is run on the results of all items of a fan-out. Keys: ``args``, ``args_file``,
             ``kind``, ``program``.
         :param results: How results are stored. Keys: ``chunker``, ``keep_ms``, ``replicas``, ``reuse``.
-        :param schedule: Where it runs and when. Keys: ``at_most_once``, ``cpu_millis``, ``labels``, ``namespace``,
-            ``per_worker``, ``priority``, ``retries``.
+        :param schedule: Where it runs and when. Keys: ``at_most_once``, ``cpu_millis``, ``gpus``, ``labels``,
+            ``namespace``, ``per_worker``, ``priority``, ``retries``.
         :param timeouts: How long the stages around a run may take. Keys: ``lease_ms``, ``publish_ms``,
             ``queue_ms``, ``start_ms``.
-        :return: A result with ``items``, ``reasons``, ``workers``.
+        :return: A result with ``batched``, ``items``, ``reasons``, ``workers``.
         """
 
     @forwarded
@@ -3484,7 +3486,7 @@ class Operations:
         Runs ``task.explain``.
 
         :param id: The task id, unique within the cluster.
-        :return: A result with ``items``, ``reasons``, ``workers``.
+        :return: A result with ``batched``, ``items``, ``reasons``, ``workers``.
         """
 
     @forwarded
@@ -3557,9 +3559,9 @@ class Operations:
         Runs ``task.retry``.
 
         :param id: The task id, unique within the cluster.
-        :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``id``, ``items``, ``kind``, ``name``,
-            ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``, ``running``, ``started_ms``,
-            ``state``, ``succeeded``.
+        :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``has_item_results``, ``id``,
+            ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``,
+            ``running``, ``started_ms``, ``state``, ``succeeded``.
         """
 
     @forwarded
@@ -3572,6 +3574,7 @@ class Operations:
         priority: int | None = None,
         label: str | Sequence[str] | None = None,
         cpus: float | None = None,
+        gpus: int | None = None,
         retries: int | None = None,
         at_most_once: bool | None = None,
         memory: int | str | None = None,
@@ -3603,6 +3606,7 @@ class Operations:
         :param priority: Priority from 0 to 255.
         :param label: Labels that the worker must have.
         :param cpus: CPUs to reserve for each run.
+        :param gpus: GPUs to reserve for each run of exec.
         :param retries: Retries after transient failures.
         :param at_most_once: Never retry once the task may have started.
         :param memory: Memory limit of each run.
@@ -3625,8 +3629,8 @@ class Operations:
         :param reduce: What is run on the results of all items of a fan-out. Keys: ``args``, ``args_file``,
             ``kind``, ``program``.
         :param results: How results are stored. Keys: ``chunker``, ``keep_ms``, ``replicas``, ``reuse``.
-        :param schedule: Where it runs and when. Keys: ``at_most_once``, ``cpu_millis``, ``labels``, ``namespace``,
-            ``per_worker``, ``priority``, ``retries``.
+        :param schedule: Where it runs and when. Keys: ``at_most_once``, ``cpu_millis``, ``gpus``, ``labels``,
+            ``namespace``, ``per_worker``, ``priority``, ``retries``.
         :param timeouts: How long the stages around a run may take. Keys: ``lease_ms``, ``publish_ms``,
             ``queue_ms``, ``start_ms``.
         :return: A result with ``id``, ``index``, ``skipped_symlinks``.
@@ -3639,9 +3643,9 @@ class Operations:
         Runs ``task.show``.
 
         :param id: The task id, unique within the cluster.
-        :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``id``, ``items``, ``kind``, ``name``,
-            ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``, ``running``, ``started_ms``,
-            ``state``, ``succeeded``.
+        :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``has_item_results``, ``id``,
+            ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``,
+            ``running``, ``started_ms``, ``state``, ``succeeded``.
         """
 
     @forwarded
@@ -3671,18 +3675,26 @@ class Operations:
         :param id: The task id, unique within the cluster.
         :param within_ms: Maximum wait in milliseconds; at most 10000.
         :param after: Return as soon as the task's revision exceeds this. Default: when the task has finished.
-        :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``id``, ``items``, ``kind``, ``name``,
-            ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``, ``running``, ``started_ms``,
-            ``state``, ``succeeded``.
+        :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``has_item_results``, ``id``,
+            ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``,
+            ``running``, ``started_ms``, ``state``, ``succeeded``.
         """
 
     @forwarded
-    def tasks_submit(self, tasks: Sequence[Mapping[str, Any]], *, correlation_id: str | None = None) -> Result:
+    def tasks_submit(
+        self,
+        tasks: Sequence[Mapping[str, Any]],
+        *,
+        manifest: str | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
         """Submit many tasks atomically.
 
         Runs ``tasks.submit``.
 
         :param tasks: At most 1024, without ``each``.
+        :param manifest: For a single fan-out that is to run in batches, the file with its items' CIDs; ``task.run``
+            fills it in.
         :return: A result with ``id``, ``index``, ``skipped_symlinks``.
         """
 
