@@ -237,7 +237,7 @@ impl Item {
         }
     }
 
-    /// An item of another task with this one's result. Only that is claimed anew, so it has no log.
+    /// An item of another task with this one's result. Only that gets a new claim, so it has no log.
     pub(crate) fn reused(&self) -> Self {
         let mut last = self.last.clone();
         last.iter_mut().for_each(|last| last.ending.log = None);
