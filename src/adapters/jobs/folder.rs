@@ -79,8 +79,8 @@ impl Folder {
         if !is_clear {
             drop(self.idle.write(Option::take));
             remove(&self.path);
-            // This fails if anything of the previous job is left.
-            fs::create_dir(&self.path)?;
+            // This fails if anything of the previous job is left, which is not this job's fault.
+            fs::create_dir(&self.path).map_err(io::Error::other)?;
         }
         file.put(self)?;
         self.input.write(|input| *input = Some(file.path.clone()));
