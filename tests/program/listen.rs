@@ -22,7 +22,11 @@ async fn an_address_that_does_not_come_up_is_a_warning_and_the_node_works() {
     let status = master.json(&["status"]).await;
     let warnings = status["warnings"].to_string();
     assert!(warnings.contains(NOBODYS), "{warnings}");
-    let doctor = master.json(&["doctor"]).await;
+    // A node responds before it has a leader, and doctor fails until then.
+    let is_ready = |checks: &serde_json::Value| {
+        checks.as_array().unwrap().iter().all(|it| it["status"] != "fail")
+    };
+    let doctor = master.until(&["doctor"], is_ready).await;
     assert_eq!(finding(&doctor, NOBODYS)["status"], "warn", "{doctor}");
     assert!(master.log().contains("this address is not listened on"), "{}", master.log());
     // Members come in over the other one.
