@@ -13,6 +13,14 @@ fn finding<'a>(doctor: &'a serde_json::Value, part: &str) -> &'a serde_json::Val
     found.unwrap_or_else(|| panic!("{part:?} is not in {doctor}"))
 }
 
+/// A node responds before it has a leader, and doctor fails until then.
+async fn passing_doctor(node: &Node) -> serde_json::Value {
+    let passes = |checks: &serde_json::Value| {
+        checks.as_array().unwrap().iter().all(|it| it["status"] != "fail")
+    };
+    node.until(&["doctor"], passes).await
+}
+
 #[tokio::test]
 async fn an_address_that_does_not_come_up_is_a_warning_and_the_node_works() {
     let place = Place::new();
@@ -22,11 +30,7 @@ async fn an_address_that_does_not_come_up_is_a_warning_and_the_node_works() {
     let status = master.json(&["status"]).await;
     let warnings = status["warnings"].to_string();
     assert!(warnings.contains(NOBODYS), "{warnings}");
-    // A node responds before it has a leader, and doctor fails until then.
-    let is_ready = |checks: &serde_json::Value| {
-        checks.as_array().unwrap().iter().all(|it| it["status"] != "fail")
-    };
-    let doctor = master.until(&["doctor"], is_ready).await;
+    let doctor = passing_doctor(&master).await;
     assert_eq!(finding(&doctor, NOBODYS)["status"], "warn", "{doctor}");
     assert!(master.log().contains("this address is not listened on"), "{}", master.log());
     // Members come in over the other one.
@@ -70,7 +74,7 @@ async fn a_machine_without_ipv6_is_served_over_ipv4() {
     let master = Node::up(&folder, &[WITHOUT_IPV6]).await;
     let warnings = master.json(&["status"]).await["warnings"].to_string();
     assert!(warnings.contains("[::]:4701"), "{warnings}");
-    let doctor = master.json(&["doctor"]).await;
+    let doctor = passing_doctor(&master).await;
     assert_eq!(finding(&doctor, "[::]:4701")["status"], "warn", "{doctor}");
     master.works("over IPv4").await;
     master.stop().await;
