@@ -127,6 +127,18 @@ impl Operations {
         Ok(Walking::new(resolved, here, blocks, executor).entries())
     }
 
+    /// [`Self::walk_tree`] for callers that use neither the sizes nor the bytes of files. It reads only the blocks that
+    /// tell an entry's kind, and does not cache them.
+    pub(super) async fn walk_names(
+        &self,
+        path: &str,
+    ) -> Result<BoxStream<'static, Result<Walked, Failure>>, Failure> {
+        let (blocks, resolved) = self.resolve(path).await?;
+        let blocks = Blocks { purpose: Purpose::Warm, ..blocks };
+        let (here, executor) = (self.parts.blocks.clone(), self.parts.executor.clone());
+        Ok(Walking::new(resolved, here, blocks, executor).skipping_raw_blocks().entries())
+    }
+
     async fn resolve(&self, path: &str) -> Result<(Blocks, Resolved), Failure> {
         let path = self.immutable_path(path).await?;
         let (root, rest) = split_path(&path)?;

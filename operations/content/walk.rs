@@ -53,8 +53,14 @@ impl Walking {
         blocks: Blocks,
         executor: Arc<dyn Executor>,
     ) -> Self {
-        let walk = Walk { here, root: Some(root), open: Vec::new() };
+        let walk = Walk { here, root: Some(root), open: Vec::new(), skips_raw: false };
         Self { walk, blocks, executor, lacking: Vec::new() }
+    }
+
+    /// Does not read raw blocks, which can only be files. Their entries have no bytes and a size of 0.
+    pub(super) fn skipping_raw_blocks(mut self) -> Self {
+        self.walk.skips_raw = true;
+        self
     }
 
     /// The entries; an error is the last item.
@@ -141,6 +147,7 @@ struct Walk {
     here: BlockStore,
     root: Option<Resolved>,
     open: Vec<OpenDirectory>,
+    skips_raw: bool,
 }
 
 /// The root of an entry, or why the entry is left out.
@@ -211,9 +218,10 @@ impl OpenDirectory {
     }
 
     /// Those of the root blocks ahead that are not here, each once.
-    fn lacking(&self, here: &BlockStore) -> Vec<Cid> {
+    fn lacking(&self, here: &BlockStore, skips_raw: bool) -> Vec<Cid> {
         let mut lacking = Vec::new();
-        for cid in self.ahead.iter().filter_map(|(_, root)| root.as_ref().ok()) {
+        let roots = self.ahead.iter().filter_map(|(_, root)| root.as_ref().ok());
+        for cid in roots.filter(|cid| !(skips_raw && is_raw(cid))) {
             if !self.came.contains_key(cid) && !here.has(*cid) && !lacking.contains(cid) {
                 lacking.push(*cid);
             }
@@ -248,21 +256,24 @@ impl Walk {
                 continue;
             };
             let looked = match root {
+                Ok(cid) if self.skips_raw && is_raw(cid) => {
+                    look_at(*cid, &Bytes::new()).map(|resolved| (resolved, None))
+                }
                 Ok(cid) => {
                     // It stays there for the next entry with the same content.
                     let came = directory.came.get(cid).cloned();
                     let Some(block) =
                         came.map_or_else(|| stored(&self.here, *cid), |b| Ok(Some(b)))?
                     else {
-                        return Ok(Pause::Lacks(directory.lacking(&self.here)));
+                        return Ok(Pause::Lacks(directory.lacking(&self.here, self.skips_raw)));
                     };
-                    look_at(*cid, &block).map(|resolved| (resolved, block))
+                    look_at(*cid, &block).map(|resolved| (resolved, Some(block)))
                 }
                 Err(reason) => Err(reason.clone()),
             };
             let Some((name, _)) = directory.ahead.pop_front() else { continue };
             batch.push(match looked {
-                Ok((resolved, block)) => Walked::Entry(self.enter(name, &resolved, Some(block))),
+                Ok((resolved, block)) => Walked::Entry(self.enter(name, &resolved, block)),
                 Err(reason) => Walked::LeftOut { path: self.path_of(&name), reason },
             });
         }
@@ -318,6 +329,10 @@ impl Walk {
     }
 }
 
+fn is_raw(cid: &Cid) -> bool {
+    Codec::of(cid) == Some(Codec::Raw)
+}
+
 /// What an entry is, or why nobody can say: what is wrong with its block is so for everybody and says nothing about
 /// the others.
 fn look_at(cid: Cid, block: &Bytes) -> Result<Resolved, String> {
@@ -349,7 +364,7 @@ pub(crate) fn single_block_file(root: Cid, block: Bytes) -> Option<(Bytes, Attri
 
 /// The bytes of a file that is all in its root block.
 fn whole_file(root: Cid, size_bytes: u64, block: Bytes) -> Option<Bytes> {
-    if Codec::of(&root) == Some(Codec::Raw) {
+    if is_raw(&root) {
         return Some(block);
     }
     let mut cursor = FileCursor::with_look_ahead(root, 0..size_bytes, 1);

@@ -175,7 +175,7 @@ impl Operations {
         // Once, so that all items read the same version of a name.
         let base = self.immutable_path(base).await?;
         let base = base.as_ref();
-        let (mut walk, before) = (self.walk_tree(base).await?, paths.len());
+        let (mut walk, before) = (self.walk_names(base).await?, paths.len());
         let text = |path: &[Vec<u8>]| {
             path.iter().map(|part| name::text(part)).collect::<Vec<_>>().join("/")
         };

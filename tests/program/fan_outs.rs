@@ -119,6 +119,18 @@ async fn only_items_whose_input_or_name_has_changed_run_again() {
 }
 
 #[tokio::test]
+async fn listing_the_inputs_does_not_download_them() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let root = numbers(&place, &master).await;
+    master.says(&["cluster", "config", "set", "leechers.tasks_max", "100"]).await;
+    let leecher = place.member("l", &master, "leecher").await;
+    leecher.says(&["task", "run", "analyze", "--each", &root, "--dry-run"]).await;
+    let cached = leecher.json(&["call", "cache.ls", "{}"]).await;
+    assert!(cached["total"].as_u64().unwrap() <= 2, "only the root, in two tiers: {cached}");
+}
+
+#[tokio::test]
 async fn gpus_are_reserved_for_one_job_at_a_time() {
     let place = Place::new();
     let devices = place.path("dev");

@@ -82,13 +82,17 @@ fn tree() -> (Cid, Vec<Block>) {
 /// Walks over what is in the store and, where it lacks something, over what `others` have. Says how often they were
 /// asked.
 fn walk(root: Cid, here: &[Block], others: &[Block]) -> (Vec<Walked>, usize) {
+    walk_with(root, here, others, false)
+}
+
+fn walk_with(root: Cid, here: &[Block], others: &[Block], skips_raw: bool) -> (Vec<Walked>, usize) {
     let options = BlockStoreOptions::new([7; 16], matches);
     let (store, _) = BlockStore::open(Arc::new(SimDisk::new(1)), "blocks", options).unwrap();
     let verified = here.iter().map(|b| VerifiedBlock::already_checked(b.cid, b.data.clone()));
     store.put_verified(&verified.collect::<Vec<_>>()).unwrap();
     let block = here.iter().chain(others).find(|block| block.cid == root).unwrap();
     let resolved = Resolved::of_block(root, &block.data).unwrap();
-    let mut walk = Walk { here: store, root: Some(resolved), open: Vec::new() };
+    let mut walk = Walk { here: store, root: Some(resolved), open: Vec::new(), skips_raw };
     let (mut entries, mut asked) = (Vec::new(), 0);
     loop {
         let mut batch = Batch::default();
@@ -98,6 +102,7 @@ fn walk(root: Cid, here: &[Block], others: &[Block]) -> (Vec<Walked>, usize) {
             Pause::Ended => return (entries, asked),
             Pause::Full => {}
             Pause::Lacks(cids) => {
+                assert!(!(skips_raw && cids.iter().any(is_raw)), "{cids:?}");
                 asked += 1;
                 let found = others.iter().filter(|block| cids.contains(&block.cid));
                 walk.take_in(cids[0], found.map(|b| (b.cid, b.data.clone())).collect());
@@ -128,4 +133,17 @@ fn what_is_not_here_is_asked_for_in_batches_and_told_the_same() {
         if is_here { here.push(block) } else { others.push(block) }
     }
     assert_eq!(walk(root, &here, &others).0, entries);
+}
+
+#[test]
+fn skipping_raw_blocks_lists_the_same_entries_without_requesting_them() {
+    let (root, blocks) = tree();
+    assert!(blocks.iter().any(|block| is_raw(&block.cid)));
+    let (mut expected, _) = walk(root, &blocks, &[]);
+    for walked in &mut expected {
+        if let Walked::Entry(WalkEntry { kind: kind @ WalkKind::File { .. }, .. }) = walked {
+            *kind = WalkKind::File { size_bytes: 0, bytes: None };
+        }
+    }
+    assert_eq!(walk_with(root, &[], &blocks, true).0, expected);
 }
