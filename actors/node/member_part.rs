@@ -40,6 +40,7 @@ use crate::planted::PlantedBugs;
 use crate::ports::{Network, Peers};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::Signal;
+use crate::tasks::full_store::FullStore;
 use crate::tasks::{runner, scheduler};
 
 /// Everything of a node that belongs to a cluster.
@@ -310,6 +311,19 @@ impl ClusterPart {
         let (jobs, one, many) = (Arc::clone(&world.jobs), Arc::clone(service), Arc::clone(service));
         let perform = Arc::new(move |job| Arc::clone(&one).perform(job));
         let perform_batch = Arc::new(move |batch| Arc::clone(&many).perform_batch(batch));
-        runner::Deps { node, requests, guide, rpc, scheduler, jobs, perform, perform_batch, view }
+        let parts = service.parts();
+        let full_store = FullStore::new(parts.blocks.clone(), Arc::clone(&parts.executor));
+        runner::Deps {
+            node,
+            requests,
+            guide,
+            rpc,
+            scheduler,
+            jobs,
+            perform,
+            perform_batch,
+            view,
+            full_store,
+        }
     }
 }

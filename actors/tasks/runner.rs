@@ -25,6 +25,7 @@ use crate::deadlines;
 use crate::ports::jobs::{JobControl, Jobs};
 use crate::shared::SharedView;
 use crate::supervision::{ActorRef, Answer, Ctx, supervised};
+use crate::tasks::full_store::FullStore;
 use crate::tasks::messages::{CheckInCame, NoticeCame};
 use crate::tasks::scheduler::SchedulerActor;
 
@@ -92,6 +93,8 @@ pub struct Deps {
     pub perform_batch: PerformBatch,
     /// Has the cluster's level.
     pub view: SharedView,
+    /// Tells when to stop offering disk space.
+    pub full_store: FullStore,
 }
 
 /// Asks for a part of a running job's log.
@@ -222,6 +225,9 @@ impl Deps {
             // The leader may be of a version that refuses a check-in with them.
             capacity.resources.gpus = 0;
         }
+        if self.full_store.blocks_jobs().await {
+            capacity.resources.disk_bytes = 0;
+        }
         let check_in = CheckIn { capacity, reports };
         let answer = if leader == self.node {
             let asked = self.scheduler.ask_within(CheckInCame(check_in), CHECK_IN_WITHIN).await;
@@ -252,10 +258,16 @@ impl Handler<Happened> for RunnerActor {
 
     fn handle(&mut self, Happened(input): Happened, ctx: &mut Ctx<Self>) {
         match &input {
-            Input::Ended(lease, _) => drop(self.running.remove(lease)),
+            Input::Ended(lease, ending) => {
+                self.running.remove(lease);
+                self.deps.full_store.record(ending);
+            }
             Input::Batch(updates) => {
-                for (lease, _) in updates.iter().filter(|(_, progress)| progress.is_final()) {
+                for (lease, progress) in updates.iter().filter(|(_, it)| it.is_final()) {
                     self.running.remove(lease);
+                    if let Progress::Ended(ending) | Progress::Stored(ending, _) = progress {
+                        self.deps.full_store.record(ending);
+                    }
                 }
             }
             Input::Answer(Some(_)) => self.tries = 0,

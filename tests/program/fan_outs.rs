@@ -131,6 +131,25 @@ async fn listing_the_inputs_does_not_download_them() {
 }
 
 #[tokio::test]
+async fn a_full_worker_does_not_use_up_retries_while_the_others_are_busy() {
+    let place = Place::new();
+    let (master, _worker, root) = cluster(&place).await;
+    let wait = format!("until test -e {}; do sleep 0.1; done", place.path("go").display());
+    let busy = submit(&master, &["--cpus", "2", "exec", "sh", "--", "-c", &wait]).await;
+    master.until(&["task", "show", &busy], |task| task["state"] == "running").await;
+    let settings = [SETTINGS, &[("IPFS_KIT_STORAGE_RESERVE", "1000TiB")]].concat();
+    let _full = Node::up(&place.worker("f", &master).await.stopped().await, &settings).await;
+
+    let id =
+        submit(&master, &["--each", &root, "exec", "sh", "--", "-c", "echo 1 >output/a"]).await;
+    let is_excluded = |it: &Value| it.to_string().contains("too little disk space for it");
+    master.until(&["task", "explain", &id], is_excluded).await;
+    place.file("go", "");
+    let task = master.json(&["task", "show", &id, "--watch"]).await;
+    assert_eq!(output(&master, &task, "a.csv/a").await, "1\n");
+}
+
+#[tokio::test]
 async fn gpus_are_reserved_for_one_job_at_a_time() {
     let place = Place::new();
     let devices = place.path("dev");
