@@ -42,6 +42,11 @@ impl TaskId {
     pub fn batch_claim_name(self) -> String {
         format!("task {self}, batch")
     }
+
+    /// The inverse of [`Self::batch_claim_name`].
+    pub(crate) fn of_batch_claim(name: &str) -> Option<Self> {
+        name.strip_suffix(", batch")?.strip_prefix("task ")?.parse().ok()
+    }
 }
 
 /// The name of a claim that tasks share. It has the claim's life in it, so that asking again only ever extends it.

@@ -210,7 +210,10 @@ impl ClusterState {
         let mut refused = Vec::new();
         for (at, wanted) in claims.iter().enumerate() {
             match self.judge_claim(owner, wanted) {
-                Ok(()) => self.claim(owner, wanted, out),
+                Ok(()) => {
+                    self.claim(owner, wanted, out);
+                    self.track_batch(owner, &wanted.placed.spec);
+                }
                 Err(refusal) => refused.push((at as u32, refusal)),
             }
         }

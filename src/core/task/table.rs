@@ -207,6 +207,19 @@ impl Tasks {
         }
     }
 
+    /// Records the pin of a batch, unless the task has already released its batches.
+    pub(crate) fn add_batch(&mut self, now: Moment, task: TaskId, pin: &Cid) {
+        let is_new = |entry: &Entry| {
+            (entry.task.end.is_none() || entry.leased > 0)
+                && entry.task.batching.as_ref().is_some_and(|it| !it.pins.contains(pin))
+        };
+        if self.get(task).is_ok_and(is_new) {
+            self.edit(task, now, |entry| {
+                entry.task.batching.iter_mut().for_each(|it| _ = it.pins.insert(pin.clone()));
+            });
+        }
+    }
+
     /// Records that one pin now keeps the results of all batches.
     pub(crate) fn move_outputs(&mut self, now: Moment, task: TaskId, merged: &Cid) {
         self.edit(task, now, |Entry { task, .. }| {

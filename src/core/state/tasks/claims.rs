@@ -1,6 +1,6 @@
 //! The claims that the state makes and ends for tasks: on reused results, and on the batches of fan-outs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::claim::{Claim, Owner};
 use crate::command::{Placed, PlacedClaim};
@@ -120,6 +120,14 @@ impl ClusterState {
         task
     }
 
+    /// Records a batch when it is claimed, because its worker may fail before reporting it. Such a batch may have no
+    /// replica, and would raise an alert until it expired.
+    pub(in crate::state) fn track_batch(&mut self, owner: Owner, claimed: &PinSpec) {
+        if let (Owner::Cluster, Some(id)) = (owner, TaskId::of_batch_claim(&claimed.name)) {
+            self.tasks.add_batch(self.moment(), id, &claimed.cid);
+        }
+    }
+
     /// Keeps the batches of a task that is retried until it ends again.
     pub(super) fn renew_batches(&mut self, id: TaskId, out: &mut Vec<Change>) {
         let Ok(entry) = self.tasks.get(id) else { return };
@@ -139,7 +147,7 @@ impl ClusterState {
         }
     }
 
-    /// Once a task has finished, ends the claims that its merge has replaced, and gives the others their final expiry.
+    /// Once a task has finished, ends the claims that no output needs, and gives the others their final expiry.
     fn release_batches(&mut self, id: TaskId, out: &mut Vec<Change>) -> Option<()> {
         let task = &self.tasks.get(id).ok().filter(|entry| entry.leased == 0)?.task;
         let expires_ms = task.end.as_ref()?.at_ms.saturating_add(task.spec.keep_ms(0));
@@ -153,11 +161,17 @@ impl ClusterState {
                 claim.expires_ms = Some(expires_ms);
             }
         };
-        for pin in &task.batching.as_ref()?.pins.clone() {
-            match merged.as_ref().is_some_and(|merged| merged != pin) {
-                true => self.end_claims(pin, |claim| is_batch_claim(claim, id), out),
-                false => self.edit_claims(pin, out, set_expiry),
-            }
+        let needed: BTreeSet<&Cid> = match &merged {
+            Some(merged) => [merged].into(),
+            None => task.items.iter().filter_map(Item::output_pin).collect(),
+        };
+        let pins = task.batching.as_ref()?.pins.iter().cloned();
+        let (kept, unused): (Vec<_>, Vec<_>) = pins.partition(|pin| needed.contains(pin));
+        for pin in &kept {
+            self.edit_claims(pin, out, set_expiry);
+        }
+        for pin in &unused {
+            self.end_claims(pin, |claim| is_batch_claim(claim, id), out);
         }
         self.tasks.move_outputs(self.moment(), id, &merged?);
         Some(())

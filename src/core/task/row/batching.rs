@@ -26,6 +26,11 @@ impl Item {
             && ending.is_some_and(|it| it.result.is_some() || it.log.is_none())
     }
 
+    /// The pin of its last attempt's batch, or else its result.
+    pub(crate) fn output_pin(&self) -> Option<&Cid> {
+        self.storage().map(|storage| &storage.pin).or(self.result())
+    }
+
     /// The pin that keeps its result.
     pub fn result_pin(&self) -> Option<&Cid> {
         self.result().map(|result| self.storage().map_or(result, |storage| &storage.pin))

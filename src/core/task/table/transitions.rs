@@ -222,12 +222,8 @@ impl Tasks {
         let own = entry.task.merge().map(|_| Schedule::default());
         let schedule = own.as_ref().unwrap_or(&entry.task.spec.schedule);
         item.end(Attempt { lease, ending, storage }, schedule, draw);
-        if let (Some(Storage { pin, .. }), Some(batching)) = (item.storage(), &entry.task.batching)
-            && !batching.pins.contains(pin)
-        {
-            self.edit(id.item.task, now, |entry| {
-                entry.task.batching.iter_mut().for_each(|it| _ = it.pins.insert(pin.clone()));
-            });
+        if let Some(Storage { pin, .. }) = item.storage() {
+            self.add_batch(now, id.item.task, pin);
         }
         self.put_item(id.item, now, item);
         self.settle(now, vec![id.item.task]);

@@ -135,9 +135,9 @@ fn a_failed_fan_out_is_compacted_and_a_retry_keeps_its_results() {
 
 #[test]
 fn batches_stay_pinned_unless_the_merge_has_pinned_their_content() {
-    for (progress, state) in [
-        (Progress::Ended(Box::new(failed(FailureClass::User))), TaskState::Failed),
-        (stored(made(DIRECTORY), 8), TaskState::Succeeded),
+    for (progress, state, merge_pins) in [
+        (Progress::Ended(Box::new(failed(FailureClass::User))), TaskState::Failed, 0),
+        (stored(made(DIRECTORY), 8), TaskState::Succeeded, 1),
     ] {
         let mut rig = Rig::new(1, 1);
         let spec = with(fan_out(20), |spec| spec.results.keep_ms = 60_000);
@@ -145,7 +145,7 @@ fn batches_stay_pinned_unless_the_merge_has_pinned_their_content() {
         let batches = rig.run_batches(result).len();
         rig.pin_as(8, task.batch_claim_name());
         rig.end_batch(|_| progress.clone());
-        assert_eq!((rig.state(task), rig.pins().len()), (state, batches + 1));
+        assert_eq!((rig.state(task), rig.pins().len()), (state, batches + merge_pins));
         let Task { items, end, .. } = rig.task(task);
         let claims = rig.world.state.claims(items[0].result_pin().unwrap());
         assert_eq!(claims[0].expires_ms, Some(end.as_ref().unwrap().at_ms + 60_000));
@@ -205,4 +205,25 @@ fn a_reduced_result_is_kept_from_the_end_of_the_merge() {
     let end = rig.task(task).end.clone().unwrap();
     let expiries: Vec<_> = rig.world.state.claims(&cid(7)).iter().map(|it| it.expires_ms).collect();
     assert_eq!((end.state, expiries), (TaskState::Succeeded, vec![Some(end.at_ms + 60_000)]));
+}
+
+#[test]
+fn a_batch_that_was_never_reported_is_unpinned_however_its_task_ends() {
+    for is_cancelled in [false, true] {
+        let mut rig = Rig::new(1, 1);
+        let task = rig.submit_batched(fan_out(20), Vec::new());
+        rig.pin_as(8, task.batch_claim_name());
+        rig.end_batch(|_| Progress::Ended(Box::new(failed(FailureClass::NodeLost))));
+        rig.pass(200);
+        rig.run_batches(result);
+        if is_cancelled {
+            rig.commit(TaskOp::Cancel(task));
+            rig.pass(1_000);
+        } else {
+            rig.build_directory(task);
+        }
+        let items = rig.task(task).visible_items();
+        let needed: BTreeSet<_> = items.iter().map(|it| it.result_pin().unwrap().clone()).collect();
+        assert_eq!(BTreeSet::from_iter(rig.pins()), needed, "cancelled: {is_cancelled}");
+    }
 }
