@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::fleet::{Fleet, Misfit};
+use super::fleet::Fleet;
 use super::workers::{excuse, runners, takers};
 use super::{Scheduler, Sight};
 use crate::id::NodeId;
@@ -45,6 +45,8 @@ impl Scheduler {
     fn fits(&self, sight: Sight, task: TaskId, spec: &TaskSpec, needs: &Needs) -> Explanation {
         let fleet = Fleet::of(sight.state, sight.away, &self.workers, &[]);
         let holders = fleet.holders(spec);
+        let entry = sight.state.tasks().get(task).ok();
+        let excluded = entry.and_then(|entry| fleet.excluded(entry, entry.next_ready(0)?));
         let fit = |member: &Member| {
             let node = member.id;
             let obstacle = match fleet.rooms.get(&node) {
@@ -52,25 +54,25 @@ impl Scheduler {
                 Some(_) if fleet.has_enough(task, spec, node) => {
                     Some("has as many items as the task allows".to_owned())
                 }
+                Some(_) if excluded == Some(node) => {
+                    Some("failed the previous attempt, and one attempt is left".to_owned())
+                }
                 Some(room) => room.misfit(needs).map(|misfit| misfit.to_string()),
             };
             let input_bytes = holders.get(&node).copied().unwrap_or_default();
             WorkerFit { node, name: member.spec.name.clone(), input_bytes, obstacle }
         };
         let workers: Vec<WorkerFit> = runners(sight.state).map(fit).collect();
-        let mut misfits = fleet.rooms.values().map(|room| room.misfit(needs));
         let reason = if workers.iter().any(|worker| worker.obstacle.is_none()) {
             "a worker has capacity for it"
-        } else if misfits
-            .any(|misfit| matches!(misfit, None | Some(Misfit::Busy(_) | Misfit::Full)))
-        {
+        } else if fleet.rooms.values().any(|room| room.is_eligible(needs)) {
             "the workers that could run it are busy"
         } else {
             Explanation::NO_WORKER
         };
-        let batched = match sight.state.tasks().get(task) {
-            Ok(entry) => entry.task.batching.is_some(),
-            Err(_) => spec.is_batchable() && sight.state.level().has(Feature::Batches),
+        let batched = match entry {
+            Some(entry) => entry.task.batching.is_some(),
+            None => spec.is_batchable() && sight.state.level().has(Feature::Batches),
         };
         Explanation { items: spec.item_count(), reasons: vec![reason.to_owned()], workers, batched }
     }

@@ -7,6 +7,7 @@ use super::workers::{Workers, takers};
 use crate::id::{Cid, NodeId};
 use crate::limits::BATCHED_LEASES_MAX;
 use crate::state::ClusterState;
+use crate::task::job::FailureClass;
 use crate::task::messages::{Capacity, Choice, Progress, Reports, Resources};
 use crate::task::row::Needs;
 use crate::task::spec::{Source, TaskSpec};
@@ -58,6 +59,11 @@ impl Room<'_> {
             .or_else(|| resources.lacks(needs.resources).map(Misfit::TooSmall))
             .or_else(|| self.free.lacks(needs.resources).map(Misfit::Busy))
             .or_else(|| (self.leases >= self.window).then_some(Misfit::Full))
+    }
+
+    /// Whether it can take such an item, now or after its jobs have ended.
+    pub fn is_eligible(&self, needs: &Needs) -> bool {
+        matches!(self.misfit(needs), None | Some(Misfit::Busy(_) | Misfit::Full))
     }
 
     fn load(&self) -> Load {
@@ -187,6 +193,17 @@ impl<'a> Fleet<'a> {
         holders
     }
 
+    /// The worker that must not get an item's last retry, because it has just failed it and another one is eligible. A
+    /// faulty worker fails quickly, so in a busy cluster it would be the only one with capacity for every retry.
+    pub fn excluded(&self, entry: &Entry, number: u32) -> Option<NodeId> {
+        let item = entry.task.items.get(number as usize)?;
+        let is_last = item.failure()?.class == FailureClass::Transient
+            && item.failures >= entry.task.spec.schedule.retries;
+        let failed_on = item.last_lease().filter(|_| is_last)?.node;
+        let mut others = self.rooms.iter().filter(|(node, _)| **node != failed_on);
+        others.any(|(_, room)| room.is_eligible(&entry.needs)).then_some(failed_on)
+    }
+
     /// Gives an item to the worker with room that holds most of its inputs, or else has least to do. The one on which
     /// it failed last gets it only if no other can.
     pub fn place(
@@ -205,7 +222,9 @@ impl<'a> Fleet<'a> {
         let node = near
             .min_by_key(|node| (Reverse(holders[node]), self.rooms[node].load()))
             .or_else(|| self.by_load.iter().map(|(_, node)| *node).find(suits))
-            .or_else(|| last.filter(fits))?;
+            .or_else(|| {
+                last.filter(|last| fits(last) && self.excluded(entry, item.number).is_none())
+            })?;
 
         self.by_load.remove(&(self.rooms[&node].load(), node));
         self.count(item.task, entry, node, true);

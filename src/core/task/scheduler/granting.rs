@@ -53,6 +53,9 @@ impl<'a> Heads<'a> {
                     let room =
                         (sizes.of(task, entry) - 1).min(fleet.batch_room(node, &entry.needs));
                     for next in followers(entry, number).take(room) {
+                        if fleet.excluded(entry, next) == Some(node) {
+                            break;
+                        }
                         fleet.count_batched(node);
                         let item = ItemId { task, number: next };
                         grants.push(Grant { item, node, choice: Choice::InBatch(number) });
@@ -64,6 +67,9 @@ impl<'a> Heads<'a> {
                     fleet.reserve(&entry.needs);
                     head.remove();
                     continue;
+                }
+                if fleet.excluded(entry, number).is_some() {
+                    fleet.reserve(&entry.needs);
                 }
             }
             let rest = head.remove().rest;

@@ -227,3 +227,26 @@ fn a_batch_that_was_never_reported_is_unpinned_however_its_task_ends() {
         assert_eq!(BTreeSet::from_iter(rig.pins()), needed, "cancelled: {is_cancelled}");
     }
 }
+
+#[test]
+fn the_last_retry_does_not_join_a_batch_on_the_worker_where_it_failed() {
+    let mut rig = Rig::new(2, 1);
+    rig.submit(analyze());
+    let task = rig.submit_batched(with(fan_out(50), |spec| spec.schedule.retries = 1), Vec::new());
+    for _ in 0..2 {
+        rig.end_batch(|_| Progress::Ended(Box::default()));
+    }
+    // The second item fails, and is ready again by the time the first is returned.
+    let (node, batch) = rig.batches[0].clone();
+    let failure = Progress::Ended(Box::new(failed(FailureClass::Transient)));
+    rig.tell(node, Input::Batch(vec![(batch.leases[1], failure)]));
+    rig.pass(2_000);
+    let returned = batch.leases[..1].iter().map(|lease| (*lease, Progress::Returned));
+    rig.tell(node, Input::Batch(returned.collect()));
+    rig.pass(100);
+    rig.end_batch(|_| Progress::Ended(Box::default()));
+    rig.pass(200);
+    let states =
+        [0, 1].map(|at| rig.task(task).items[batch.leases[at].item.number as usize].state());
+    assert_eq!(states, [TaskState::Running, TaskState::Queued]);
+}

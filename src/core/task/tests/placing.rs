@@ -94,3 +94,28 @@ fn a_worker_that_refuses_unconfined_jobs_gets_only_those_without_a_child() {
     rig.submit(TaskSpec::of(Step::of(Kind::Noop, &[])));
     assert_eq!(rig.jobs_by_worker(), [1, 4]);
 }
+
+#[test]
+fn the_last_retry_waits_for_a_busy_worker_but_not_for_an_ineligible_one() {
+    for is_eligible in [true, false] {
+        let mut rig = Rig::new(2, 1);
+        let task = rig.submit(with(analyze(), |spec| spec.schedule.retries = 1));
+        let (_, failing) = rig.first();
+        rig.submit(analyze());
+        if !is_eligible {
+            let (_, (_, other)) = rig.runners.iter_mut().find(|it| *it.0 != failing).unwrap();
+            other.resources.disk_bytes = 0;
+            rig.pass(11_000);
+        }
+        rig.end(failed(FailureClass::Transient));
+        rig.pass(2_000);
+        if is_eligible {
+            assert_eq!(rig.state(task), TaskState::Queued);
+            let why = rig.scheduler.explain(sight(rig.now_ms, &rig.world), task).unwrap();
+            assert_eq!(why.reasons.last().unwrap(), "the workers that could run it are busy");
+            rig.end(made(1));
+        }
+        let (lease, node) = rig.first();
+        assert_eq!((lease.item.task, node != failing), (task, is_eligible));
+    }
+}
