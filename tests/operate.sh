@@ -105,6 +105,8 @@ on m3 systemctl start ipfs-kit && fail "secrets that are open to others were acc
 [ "$(on m3 systemctl show --property NRestarts --value ipfs-kit)" = 0 ] || fail "it was started again"
 chmod 600 "$work/m3/system/var/lib/ipfs-kit/identity.key"
 # A node that is killed comes back by itself.
+# Manual starts count towards the unit's start limit, which those above would use up.
+on m3 systemctl reset-failed ipfs-kit
 on m3 systemctl start ipfs-kit
 on m3 systemctl kill --kill-who=main --signal=KILL ipfs-kit
 came_back() {
