@@ -91,13 +91,21 @@ pub enum Feature {
     Batches,
     /// Tasks can reserve GPUs.
     Gpus,
+    /// Claims record their source, and one command renames or replaces them.
+    TypedClaims,
+    /// Replicas are released for a remote copy only with fresh evidence that it is intact.
+    CheckedCopies,
+    /// Mutable files have remote copies, and a namespace can be reset.
+    RemoteFiles,
+    /// Health covers mutable files, archives, names, follows and garbage collection.
+    FullHealth,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(12);
+    pub const KNOWN: Self = Self(13);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -126,6 +134,10 @@ impl Level {
             | Feature::Describing => 10,
             Feature::Remotes => 11,
             Feature::Batches | Feature::Gpus => 12,
+            Feature::TypedClaims
+            | Feature::CheckedCopies
+            | Feature::RemoteFiles
+            | Feature::FullHealth => 13,
         };
         self.0 >= since
     }
