@@ -157,6 +157,8 @@ pub struct RaftStatus {
     pub learners: Vec<NodeId>,
     /// How often this run has had its leadership confirmed by a majority, so that reads show nothing old.
     pub read_rounds: u64,
+    /// How many membership changes this run has proposed.
+    pub membership_proposals: u128,
 }
 
 /// A write of the log that is under way. Until it is done, Raft stands still on this node.

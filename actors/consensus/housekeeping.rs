@@ -130,6 +130,7 @@ impl Task {
                 voters,
                 learners,
                 read_rounds,
+                membership_proposals: self.membership_asked,
             };
         });
         let now = LeadershipChanged { term, leader, leading };

@@ -28,10 +28,15 @@ pub(super) struct Roles {
     voters: BTreeSet<NodeId>,
     term: u64,
     up_ms: BTreeMap<NodeId, u64>,
+    /// The leader's count of its membership changes, and who was up when it proposed the last one.
+    proposals: u128,
+    up_at_proposal: BTreeSet<NodeId>,
 }
 
 impl Roles {
-    /// ROLE-2: who may vote never changes so that those who are there are no majority any more.
+    /// ROLE-2: no change of voters is proposed that leaves those who are up without a majority.
+    ///
+    /// A later leader has to commit the entries that it inherits, whoever has failed since they were proposed.
     pub(super) fn observe(&mut self, cluster: &Cluster, now_ms: u64, found: &mut Vec<Violation>) {
         for machine in cluster.machines().iter().filter(|machine| machine.handle().is_some()) {
             self.up_ms.extend(machine.node().map(|node| (node, now_ms)));
@@ -40,24 +45,30 @@ impl Roles {
         if raft.term < self.term {
             return;
         }
-        self.term = raft.term;
-        let voters: BTreeSet<NodeId> = raft.voters.into_iter().collect();
-        if voters == self.voters {
-            return;
+        let is_same_term = std::mem::replace(&mut self.term, raft.term) == raft.term;
+        let proposals = std::mem::replace(&mut self.proposals, raft.membership_proposals);
+        if is_same_term && proposals != self.proposals {
+            self.up_at_proposal = self.up(now_ms);
         }
-        let before = std::mem::replace(&mut self.voters, voters);
-        if self.decide(&before, now_ms) && !self.decide(&self.voters, now_ms) {
+        let before = std::mem::replace(&mut self.voters, raft.voters.into_iter().collect());
+        if self.had_majority(&before) && !self.had_majority(&self.voters) {
             let after = &self.voters;
-            let detail = format!("the voters {before:?} became {after:?}, most of whom are down");
+            let detail = format!("the voters {before:?} became {after:?}, most of whom were down");
             found.push(violation("ROLE-2", detail));
+        }
+        if !is_same_term {
+            // A new leader may have proposed already.
+            self.up_at_proposal = self.up(now_ms);
         }
     }
 
-    fn decide(&self, voters: &BTreeSet<NodeId>, now_ms: u64) -> bool {
-        let is_up = |voter: &&NodeId| {
-            self.up_ms.get(*voter).is_some_and(|up_ms| up_ms + UNNOTICED_MS >= now_ms)
-        };
-        voters.iter().filter(is_up).count() > voters.len() / 2
+    fn up(&self, now_ms: u64) -> BTreeSet<NodeId> {
+        let up = self.up_ms.iter().filter(|(_, up_ms)| *up_ms + UNNOTICED_MS >= now_ms);
+        up.map(|(node, _)| *node).collect()
+    }
+
+    fn had_majority(&self, voters: &BTreeSet<NodeId>) -> bool {
+        voters.intersection(&self.up_at_proposal).count() > voters.len() / 2
     }
 }
 
