@@ -81,6 +81,13 @@ impl Operations {
                     }
                     result => return result,
                 }
+            } else if self.lacks_view() {
+                // It would use the first version's encoding, in which responses lack claims and other later fields.
+                if Instant::now() >= until {
+                    return Err(nobody_leads(
+                        "no master has sent this node the cluster state".into(),
+                    ));
+                }
             } else {
                 let asked = match &packed {
                     Some(asked) => asked.clone(),
@@ -113,7 +120,13 @@ impl Operations {
         Packing::at(self.level())
     }
 
-    fn level(&self) -> Level {
+    /// Whether this member has yet to learn the cluster version.
+    fn lacks_view(&self) -> bool {
+        let is_seed = |view: &View| view.index() == 0 && view.level() == Level::FIRST;
+        self.parts.cluster.as_ref().is_some_and(|cluster| cluster.view.read(is_seed))
+    }
+
+    pub(super) fn level(&self) -> Level {
         let cluster = self.parts.cluster.as_ref();
         cluster.map_or(Level::FIRST, |cluster| cluster.view.read(View::level))
     }
