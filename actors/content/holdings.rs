@@ -313,6 +313,10 @@ impl Inner {
                         // Whoever asked may be gone.
                         if is_assigned && whole.is_none() && now.is_none() {
                             let _ = written.send(Err(format!("{root} is not held")));
+                        } else if self.table.must_wait(&entry, now) {
+                            let _ = written.send(Err(format!(
+                                "the direct pin of {root} has yet to move to the cluster"
+                            )));
                         } else if let Some(entry) = self.table.admit(entry, now) {
                             ahead.insert(entry.cid().clone(), entry.leaves());
                             batch.push(Writing { entry, written, _whole: whole });

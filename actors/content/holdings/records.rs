@@ -63,7 +63,7 @@ pub(super) struct Table {
     labels: BTreeMap<Cid, Label>,
     /// Those of which only the root block is held.
     direct: BTreeSet<Cid>,
-    /// Assignments of roots that are recursive own pins, written when the own pin ends. Until then its record keeps
+    /// Assignments of roots that are own pins, written when the own pin ends. Until then its record keeps
     /// the blocks, and after a restart the tracker finds them and records the assignment again.
     deferred: BTreeMap<Cid, Entry>,
 }
@@ -160,14 +160,19 @@ impl Entry {
 }
 
 impl Table {
+    /// A recursive assignment can neither replace a direct own pin nor rely on its record. The tracker tries again.
+    pub fn must_wait(&self, entry: &Entry, now: Option<u64>) -> bool {
+        matches!(entry, Entry::Held(_)) && now == Some(OWN) && self.is_direct(entry.cid())
+    }
+
     /// What there is to write for an entry, with its root held for `now` before.
     ///
-    /// An assignment may be direct or temporary, so it does not replace a recursive pin that is still to be offered.
+    /// An assignment may be direct or temporary, so it does not replace an own pin that is still to be offered.
     pub fn admit(&mut self, entry: Entry, now: Option<u64>) -> Option<Entry> {
         let cid = entry.cid().clone();
         let is_direct = self.is_direct(&cid);
         match (entry, now) {
-            (entry @ (Entry::Held(_) | Entry::Direct(_)), Some(OWN)) if !is_direct => {
+            (entry @ (Entry::Held(_) | Entry::Direct(_)), Some(OWN)) => {
                 self.deferred.insert(cid, entry);
                 None
             }

@@ -321,3 +321,17 @@ fn a_direct_or_temporary_assignment_leaves_a_pin_that_is_not_offered_yet() {
     assert_eq!(table(&holdings), Assigned::from([(mine.clone(), 9)]));
     assert_eq!(holdings.scopes(), [(mine, true), (former, false)]);
 }
+
+#[test]
+fn no_assignment_replaces_a_direct_pin_that_is_still_to_be_offered() {
+    let open = Holdings::open(Arc::new(SimDisk::new(1)), Arc::new(Inline), [7; 16]).unwrap();
+    let (root, metadata) = (cid(1), ipfs_kit_core::pin::direct::marked(BTreeMap::new(), true));
+    let label = Label { metadata, ..Label::default() };
+    now(open.hold_own(label.clone(), whole(&root))).unwrap();
+    now(open.hold_direct(Held { cid: root.clone(), granted: 5 }, None)).unwrap();
+    assert!(now(open.hold(6, whole(&root))).is_err());
+    assert_eq!(now(open.label(&root)).unwrap(), Some(label));
+    now(open.disown(&root)).unwrap();
+    now(open.hold(6, whole(&root))).unwrap();
+    assert_eq!(open.scopes(), [(root, false)]);
+}
