@@ -1,11 +1,9 @@
 //! Adding: import, pin, wait for the copies.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use ipfs_kit_core::claim::Owner;
-use ipfs_kit_core::constraint::Constraint;
+use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
@@ -13,7 +11,7 @@ use ipfs_kit_core::ops::{
     self, CidRequest, Line, PinAddRequest, PinInfo, PinStatusKind, PinWaitRequest,
     PinsStatusRequest,
 };
-use ipfs_kit_core::pin::{ContentKind, ReplicaState};
+use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_store::blocks::LeaseId;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -26,7 +24,6 @@ use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportErro
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::ipfs::{Import, Imported};
 use ipfs_kit_actors::content::leases::{Flight, LeaseVerdict, lease_import};
-use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_actors::pins::pin_news::Waiting;
 use ipfs_kit_actors::ports::{WorkLane, work};
 
@@ -101,8 +98,8 @@ impl Operations {
         events: &mpsc::Sender<AddEvent>,
         caller: Caller,
     ) -> Result<Added, Failure> {
-        let wish = Wish {
-            cid: imported.root.clone(),
+        let wish = PinAddRequest {
+            source: options.source,
             name: options.name.clone(),
             metadata: options.metadata.clone(),
             size_bytes: Some(imported.bytes),
@@ -111,6 +108,7 @@ impl Operations {
             replicas_max: options.replicas_max,
             expires_in_ms: options.expires_in_ms,
             constraint: options.constraint.clone(),
+            ..PinAddRequest::of(imported.root.clone())
         };
         let kept = self.keep(vec![wish], options.ack, flight, events, caller).await?;
         let kept = kept.first().cloned().unwrap_or_default();
@@ -122,7 +120,7 @@ impl Operations {
     /// stay, and the store's shell looks after the leases.
     pub(super) async fn keep(
         &self,
-        mut wishes: Vec<Wish>,
+        mut wishes: Vec<PinAddRequest>,
         ack: Ack,
         flight: Flight,
         events: &mpsc::Sender<AddEvent>,
@@ -132,7 +130,8 @@ impl Operations {
         if self.parts.cluster.is_none() {
             for wish in &mut wishes {
                 self.check_not_denied(&wish.cid)?;
-                let (metadata, replicas) = (std::mem::take(&mut wish.metadata), wish.replicas());
+                let (metadata, replicas) =
+                    (std::mem::take(&mut wish.metadata), wish.replicas_max.or(wish.replicas_min));
                 wish.metadata = self.own_remote_marks(metadata, false, replicas)?;
             }
         }
@@ -140,24 +139,33 @@ impl Operations {
             leases.push(self.lease(&wish.cid).await?);
         }
         let Some(cluster) = self.parts.cluster.clone() else {
-            let count = wishes.len();
+            let mut kept = Vec::new();
             for wish in wishes {
                 // Whoever gave the wish has put or looked at every block during the flight.
                 let guard = self.parts.guards.guard(wish.cid.to_cid());
-                self.hold_for(guard.imported(&flight), wish.name, wish.metadata, caller).await?;
+                let dropped = self.standalone_dropped(&wish, caller).await?;
+                self.hold_for(guard.imported(&flight), wish, caller).await?;
+                kept.push(Kept { copies: 1, needed: 1, dropped, ..Kept::default() });
             }
             for lease in leases {
                 self.release(lease).await;
             }
-            return Ok(vec![Kept { copies: 1, needed: 1, ..Kept::default() }; count]);
+            return Ok(kept);
         };
         let mut pins = Vec::new();
         for wish in wishes {
             // Before the first copies can be there.
             let news = cluster.pin_news.wait_for(&wish.cid);
-            let claim = Awaited { owner: self.owner(caller)?, name: wish.name.clone(), news };
-            let is_archived = wish.replicas() == Some(0);
-            let pin = self.ask_for::<ops::PinAdd>(wish.into_request(&cluster), caller).await?;
+            let claim = Awaited {
+                owner: self.owner(caller)?,
+                source: wish.source,
+                name: wish.name.clone(),
+                news,
+            };
+            let is_archived = wish.replicas_max.or(wish.replicas_min) == Some(0);
+            let pin = self
+                .put_claim(PinAddRequest { origin: Some(cluster.node), ..wish }, caller)
+                .await?;
             claim.news.knows(pin.revision);
             // A slow listener misses a step, not the result.
             let _ = events.try_send(AddEvent::Committed { index: pin.revision });
@@ -186,7 +194,7 @@ impl Operations {
         ack: Ack,
         events: &mpsc::Sender<AddEvent>,
     ) -> Result<Kept, Failure> {
-        let index = Some(pin.revision);
+        let (index, dropped) = (Some(pin.revision), pin.dropped.clone());
         // Now, because later looks at the pin include the claims that the caller may not see.
         let claims_beside = pin.claim_count.saturating_sub(1);
         let (pin, shown) = match ack {
@@ -208,7 +216,7 @@ impl Operations {
             // Only with `Ack::Local`, which does not wait for the replacement.
             Shown::Untrue => 1,
         };
-        Ok(Kept { copies, unverified, needed, index, claims_beside })
+        Ok(Kept { copies, unverified, needed, index, claims_beside, dropped })
     }
 
     /// What the leases of some roots are good for, in their order.
@@ -323,46 +331,10 @@ impl Operations {
     }
 }
 
-/// A root to be pinned.
-#[derive(Clone, Debug)]
-pub(super) struct Wish {
-    pub(super) cid: Cid,
-    pub(super) name: String,
-    pub(super) metadata: BTreeMap<String, String>,
-    pub(super) size_bytes: Option<u64>,
-    pub(super) kind: ContentKind,
-    pub(super) replicas_min: Option<u16>,
-    pub(super) replicas_max: Option<u16>,
-    pub(super) expires_in_ms: Option<u64>,
-    pub(super) constraint: Constraint,
-}
-
-impl Wish {
-    fn replicas(&self) -> Option<u16> {
-        self.replicas_max.or(self.replicas_min)
-    }
-
-    fn into_request(self, cluster: &Cluster) -> PinAddRequest {
-        PinAddRequest {
-            cid: self.cid,
-            name: self.name,
-            replicas_min: self.replicas_min,
-            replicas_max: self.replicas_max,
-            expires_in_ms: self.expires_in_ms,
-            expires_ms: None,
-            metadata: self.metadata,
-            size_bytes: self.size_bytes,
-            kind: self.kind,
-            origin: Some(cluster.node),
-            constraint: self.constraint,
-            direct: false,
-        }
-    }
-}
-
 /// A claim whose copies are waited for.
 pub(super) struct Awaited {
     pub(super) owner: Owner,
+    pub(super) source: Source,
     pub(super) name: String,
     pub(super) news: Waiting,
 }
@@ -370,7 +342,7 @@ pub(super) struct Awaited {
 impl Awaited {
     /// Durable copies that count for it, the fewest that satisfy it, and how it is; others may want more.
     fn stands(&self, pin: &PinInfo) -> (u16, u16, PinStatusKind) {
-        match pin.claim(self.owner, &self.name) {
+        match pin.claim_from(self.owner, self.source, &self.name) {
             Some(claim) => (claim.copies, claim.replicas_min, claim.status),
             None => (pin.durable_copies(), pin.replicas_min, pin.status),
         }
@@ -389,6 +361,8 @@ pub(super) struct Kept {
     pub(super) index: Option<u64>,
     /// Claims of others on the same root.
     pub(super) claims_beside: u64,
+    /// See [`PinInfo::dropped`].
+    pub(super) dropped: Vec<String>,
 }
 
 fn added(imported: &Imported, kept: &Kept) -> Added {
@@ -404,6 +378,7 @@ fn added(imported: &Imported, kept: &Kept) -> Added {
         needed: kept.needed,
         index: kept.index,
         claims_beside: kept.claims_beside,
+        dropped: kept.dropped.clone(),
     }
 }
 

@@ -6,14 +6,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::claim::joining;
+use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
 use ipfs_kit_core::ops::{
-    self, CidRequest, Line, PathRequest, PinAddRequest, PinInfo, PinsAddRequest, PinsStatusRequest,
+    self, CidRequest, Line, PathRequest, PinAddRequest, PinClaimsRequest, PinInfo, PinsAddRequest,
+    PinsStatusRequest,
 };
 use ipfs_kit_core::pin::direct;
+use ipfs_kit_core::pin::network::RECOVERED;
 use ipfs_kit_core::remote::marks;
 use ipfs_kit_core::restart::RestartPolicy;
 
@@ -85,7 +88,7 @@ impl Operations {
         }
     }
 
-    /// Pins what the cluster does not keep yet. A pin that it has stays as it is.
+    /// Gives each own pin a claim. The claims that the cluster has stay as they are.
     async fn offer(
         &self,
         cluster: &Cluster,
@@ -96,7 +99,16 @@ impl Operations {
         let (mut answers, mut pins) = (Vec::new(), Vec::new());
         for ((cid, label), line) in own.into_iter().zip(known.items) {
             match line {
-                Line::Done(pin) if replaces(&pin, &label) => answers.push((cid, Ok(()))),
+                Line::Done(pin) if is_accounted_for(&pin, &label) => answers.push((cid, Ok(()))),
+                Line::Done(_) => {
+                    let request = PinClaimsRequest { cid: cid.clone(), prefix: String::new() };
+                    let claims = self.ask::<ops::PinClaims>(request).await;
+                    let pin = self.request_of(cluster, cid.clone(), label).await;
+                    match claims.map(|claims| joining::beside(pin, &claims, cluster.node)) {
+                        Ok(Some(pin)) => pins.push(pin),
+                        done => answers.push((cid, done.map(drop))),
+                    }
+                }
                 Line::Failed { error } if error.code != Code::NotFound => {
                     answers.push((cid, Err(error)));
                 }
@@ -128,6 +140,7 @@ impl Operations {
         // What is no file and no folder can be kept as well.
         let stat = self.content_stat(PathRequest { path: cid.to_string() }).await.ok();
         PinAddRequest {
+            source: Source::implied(&label.name, false),
             name: label.name,
             direct: direct::is_direct(&label.metadata),
             metadata: direct::marked(label.metadata, false),
@@ -139,11 +152,12 @@ impl Operations {
     }
 }
 
-/// Whether a pin of the cluster keeps what an own pin does. The claims of mutable files end with later commits, and
-/// those of a named user whenever that user wants.
-fn replaces(pin: &PinInfo, label: &Label) -> bool {
+/// Whether a root that was only held for an earlier epoch is kept in this one. The claims of mutable files end with
+/// later commits, and those of a named user whenever that user wants.
+fn is_accounted_for(pin: &PinInfo, label: &Label) -> bool {
+    let is_recovered = label.name == RECOVERED && label.created_ms == 0;
     let is_direct = direct::is_direct(&label.metadata);
     let mut lasting =
         pin.claims.iter().filter(|claim| !matches!(claim.owner, Owner::Files | Owner::User(_)));
-    pin.claims.is_empty() || lasting.any(|claim| is_direct || !claim.direct)
+    is_recovered && lasting.any(|claim| is_direct || !claim.direct)
 }

@@ -12,10 +12,10 @@ use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_store::blocks::{BlockStore, PutError, VerifiedBlock};
 use tokio::sync::mpsc;
 
-use super::adding::Wish;
 use super::content::read_failure;
 use super::refusals::{DISK_FAILED, DISK_FULL, check_own, stopping, walk_failure};
 use super::{Caller, Operations, failure};
@@ -79,6 +79,7 @@ impl Operations {
             if let Some(kept) = kept.get(&root.cid) {
                 (root.pinned, root.copies, root.index) = (true, kept.copies, kept.index);
                 root.unverified = kept.unverified;
+                root.dropped.clone_from(&kept.dropped);
             }
         }
         Ok(imported)
@@ -89,7 +90,7 @@ impl Operations {
         &self,
         roots: BTreeSet<Cid>,
         options: &CarOptions,
-    ) -> Result<Vec<Wish>, Failure> {
+    ) -> Result<Vec<PinAddRequest>, Failure> {
         if roots.len() > ROOTS_MAX {
             let message = format!("the CAR has {} roots, more than {ROOTS_MAX}", roots.len());
             return Err(failure(Code::TooLarge, message)
@@ -105,8 +106,8 @@ impl Operations {
                 )));
             }
             let (kind, size_bytes) = self.kind_and_size(&cid).await;
-            wishes.push(Wish {
-                cid,
+            wishes.push(PinAddRequest {
+                source: options.source,
                 name: options.name.clone(),
                 metadata: options.metadata.clone(),
                 size_bytes,
@@ -115,6 +116,7 @@ impl Operations {
                 replicas_max: options.replicas_max,
                 expires_in_ms: options.expires_in_ms,
                 constraint: options.constraint.clone(),
+                ..PinAddRequest::of(cid)
             });
         }
         Ok(wishes)
@@ -139,7 +141,14 @@ impl Operations {
 }
 
 fn loose(cid: &Cid) -> CarRoot {
-    CarRoot { cid: cid.clone(), pinned: false, copies: 0, unverified: 0, index: None }
+    CarRoot {
+        cid: cid.clone(),
+        pinned: false,
+        copies: 0,
+        unverified: 0,
+        index: None,
+        dropped: Vec::new(),
+    }
 }
 
 /// What was in a CAR; every block is durable.

@@ -1,18 +1,23 @@
-//! The caller's own claims: listing them, moving one to another root, and retrying failed replicas.
+//! The caller's own claims: listing them, changing one, moving one to another root, and retrying failed replicas.
 
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
     self, CidRequest, ClaimList, ClaimLsRequest, Handles, OwnClaim, PinAddRequest,
-    PinClaimsRequest, PinInfo, PinRmRequest, PinStatusKind, PinUpdateRequest, PinWaitRequest,
+    PinClaimsRequest, PinInfo, PinSetRequest, PinStatusKind, PinUpdateRequest, PinWaitRequest,
 };
 use ipfs_kit_core::pin::{ReplicaState, direct};
 use ipfs_kit_core::query;
 
 use super::{Caller, Operations, failure};
+use untyped::Untyped;
+
+mod untyped;
 
 /// Attempts of `pin.recover`, which competes with the leader's own repairs.
 const RECOVER_ATTEMPTS: u32 = 3;
@@ -84,45 +89,102 @@ fn failed_holders(pin: &PinInfo) -> Vec<NodeId> {
 
 impl Handles<ops::PinUpdate, Caller> for Operations {
     async fn handle(&self, request: PinUpdateRequest, caller: Caller) -> Result<PinInfo, Failure> {
-        let PinUpdateRequest { from, to, name, new_name, expires_in_ms, unpin } = request;
-        let OwnClaim { claim, metadata, .. } = self.claim_to_update(&from, name, caller).await?;
-        let new = PinAddRequest {
-            name: new_name.unwrap_or_else(|| claim.name.clone()),
-            replicas_min: Some(claim.replicas_min),
-            replicas_max: Some(claim.replicas_max),
-            expires_in_ms,
-            expires_ms: claim.expires_ms.filter(|_| expires_in_ms.is_none()),
-            metadata,
-            constraint: claim.constraint,
-            direct: claim.direct,
-            ..PinAddRequest::of(to.clone())
+        let PinUpdateRequest { from, to, name, new_name, expires_in_ms, unpin, source } = request;
+        let old = self.claim_to_update(&from, name, source, caller).await?;
+        let mut new = PinAddRequest { cid: to, expires_in_ms, ..old.request() };
+        new.name = new_name.unwrap_or(new.name);
+        new.expires_ms.take_if(|_| expires_in_ms.is_some());
+        new.source = match new.source.is_automatic() {
+            true => Source::Native,
+            false => new.source.or_native(&new.name, new.expires()),
         };
-        let new_name = new.name.clone();
         self.protect_local_content(Box::new(new.clone())).await?;
-        let pin = self.ask_for::<ops::PinAdd>(new, caller).await?;
+        let pin = self.put_claim(new.clone(), caller).await?;
         // On a standalone node, callers without a named user have one pin for a root, whatever its name.
-        let is_replaced = from == to && (new_name == claim.name || pin.claims.is_empty());
-        if !unpin || is_replaced {
+        let has_one = new.source.is_one_per_root() || pin.claims.is_empty();
+        if !unpin || from == new.cid && (has_one || new.name == old.claim.name) {
             return Ok(pin);
         }
-        let pin = self.wait_for_minimum(pin, &new_name, caller).await?;
-        let old = PinRmRequest { name: Some(claim.name), ..PinRmRequest::of(from) };
-        self.ask_for::<ops::PinRm>(old, caller).await?;
-        Ok(pin)
+        self.wait_for_minimum(pin, &new, caller).await?;
+        // Not a plain removal: a concurrent update may have moved the new claim meanwhile.
+        self.put_claim(PinAddRequest { replaces: Some(old.predecessor(None)), ..new }, caller).await
+    }
+}
+
+impl Handles<ops::PinSet, Caller> for Operations {
+    async fn handle(&self, request: PinSetRequest, caller: Caller) -> Result<PinInfo, Failure> {
+        if request.no_expire && request.expires_in_ms.is_some() {
+            let message = "expires_in_ms and no_expire are mutually exclusive".into();
+            return Err(failure(Code::Usage, message).hint("give one of them"));
+        }
+        let _exclusive = match self.parts.cluster {
+            Some(_) => None,
+            None => Some(self.claims_lock.lock().await),
+        };
+        let read =
+            || self.claim_to_update(&request.cid, request.name.clone(), Source::Native, caller);
+        let mut old = read().await?;
+        if old.claim.source().is_automatic() {
+            let message =
+                format!("the claim {:?} is changed and removed automatically", old.claim.name);
+            return Err(
+                failure(Code::Conflict, message).hint("make a claim of your own with `pin.add`")
+            );
+        }
+        if self.parts.cluster.is_some() && self.untyped_claims(caller).is_some() {
+            return Err(failure(Code::Conflict, "not all members support `pin.set` yet".into())
+                .hint("upgrade the other members first; `cluster.programs` shows their versions"));
+        }
+        loop {
+            let expected = old.options();
+            let replaces = Some(old.predecessor(Some(expected.clone())));
+            let new = PinAddRequest { replaces, ..request.applied_to(&old) };
+            match self.ask_for::<ops::PinAdd>(new, caller).await {
+                Err(error) if error.code == Code::Conflict => {
+                    old = read().await?;
+                    if old.options() == expected {
+                        return Err(error);
+                    }
+                }
+                set => return set.map(|pin| PinInfo { dropped: Vec::new(), ..pin }),
+            }
+        }
     }
 }
 
 impl Operations {
+    /// `None` if one command can rename or replace a claim.
+    pub(super) fn untyped_claims(&self, caller: Caller) -> Option<Untyped<'_>> {
+        (!self.level().has(Feature::TypedClaims)).then_some(Untyped { node: self, caller })
+    }
+
+    /// `pin.add` for a user of this node, at any cluster version.
+    pub(super) async fn put_claim(
+        &self,
+        request: PinAddRequest,
+        caller: Caller,
+    ) -> Result<PinInfo, Failure> {
+        match self.untyped_claims(caller) {
+            Some(claims) => Box::pin(claims.add(request)).await,
+            None => self.ask_for::<ops::PinAdd>(request, caller).await,
+        }
+    }
+
     async fn claim_to_update(
         &self,
         cid: &Cid,
         name: Option<String>,
+        preferred: Source,
         caller: Caller,
     ) -> Result<OwnClaim, Failure> {
         let request =
             PinClaimsRequest { cid: cid.clone(), prefix: name.clone().unwrap_or_default() };
         let mut claims = self.ask_for::<ops::PinClaims>(request, caller).await?.items;
         claims.retain(|own| name.as_ref().is_none_or(|name| *name == own.claim.name));
+        if name.is_some() {
+            claims.sort_by_key(|own| own.claim.source() != preferred);
+            claims.truncate(1);
+        }
         if claims.len() > 1 {
             return Err(failure(Code::Usage, format!("you have several claims on {cid}"))
                 .hint("specify the name of the claim to update; `pin.status` shows them"));
@@ -137,17 +199,18 @@ impl Operations {
     async fn wait_for_minimum(
         &self,
         mut pin: PinInfo,
-        name: &str,
+        claim: &PinAddRequest,
         caller: Caller,
-    ) -> Result<PinInfo, Failure> {
+    ) -> Result<(), Failure> {
         let owner = self.owner(caller)?;
         loop {
-            let (replicas, needed, status) = match pin.claim(owner, name) {
+            let (replicas, needed, status) = match pin.claim_from(owner, claim.source, &claim.name)
+            {
                 Some(claim) => (claim.copies, claim.replicas_min, claim.status),
                 None => (pin.replicas_live, pin.replicas_min, pin.status),
             };
             if replicas >= needed {
-                return Ok(pin);
+                return Ok(());
             }
             if status == PinStatusKind::Failed {
                 let message = format!("{} is pinned, but every holder has failed", pin.cid);

@@ -8,14 +8,11 @@ use ipfs_kit_content::limits::{MAX_BLOCK_LEN_BYTES, MAX_RESOLVE_DEPTH};
 use ipfs_kit_content::links::links;
 use ipfs_kit_content::read::{ReadError, Resolver};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
-use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles};
-use ipfs_kit_core::pin::ContentKind;
 use ipfs_kit_store::blocks::VerifiedBlock;
 use tokio::sync::mpsc;
 
-use super::adding::Wish;
 use super::cars::put_failure;
 use super::content::{read_failure, split_path};
 use super::refusals::{stopping, walk_failure};
@@ -93,17 +90,7 @@ impl Operations {
                 return Err(failure(Code::Incomplete, message)
                     .hint("the block is stored but not pinned; put the blocks it links to first"));
             }
-            let wish = Wish {
-                cid: cid.into(),
-                name: String::new(),
-                metadata: Default::default(),
-                size_bytes: None,
-                kind: ContentKind::Unknown,
-                replicas_min: None,
-                replicas_max: None,
-                expires_in_ms: None,
-                constraint: Constraint::default(),
-            };
+            let wish = ops::PinAddRequest::of(cid.into());
             let (events, _nobody_listens) = mpsc::channel(1);
             self.keep(vec![wish], Ack::Replicated, flight, &events, caller).await?;
         } else if options.lease {

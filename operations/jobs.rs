@@ -6,6 +6,7 @@ use futures_util::FutureExt;
 use ipfs_kit_actors::api::{AddOptions, Failure, ImportSource};
 use ipfs_kit_actors::ports::jobs::{JobControl, Launch, Program};
 use ipfs_kit_actors::tasks::runner::Job;
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::{Class, Code, Reason};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
@@ -104,6 +105,7 @@ fn claimed(Work { lease, spec, .. }: &Work, what: &str) -> AddOptions {
     let keep_ms = spec.keep_ms(lease.item.number);
     AddOptions {
         name: shared_claim_name(what, keep_ms, spec.results.replicas),
+        source: Source::Task,
         // The same CID on every worker, whatever their own settings.
         profile: Some("unixfs-v1-2025".to_owned()),
         chunker: spec.results.chunker.clone(),

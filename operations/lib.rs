@@ -135,6 +135,8 @@ pub struct Operations {
     name_cache: Shared<names::cache::Cache>,
     /// Wakes the republisher.
     name_published: Notify,
+    /// Held from reading a claim until it is changed, where no single command does both.
+    claims_lock: Mutex<()>,
     /// Held from reading a follow's row until its claims and the row are changed.
     follow_lock: Mutex<()>,
     /// Wakes the task that drives the follows.
@@ -172,6 +174,7 @@ impl Operations {
             incomplete: Shared::new(BTreeMap::new()),
             name_cache: Shared::default(),
             name_published: Notify::new(),
+            claims_lock: Mutex::new(()),
             follow_lock: Mutex::new(()),
             follows_changed: Notify::new(),
             accounts_lock: Mutex::new(()),

@@ -4,24 +4,20 @@ use std::collections::BTreeSet;
 
 use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::codec;
-use ipfs_kit_core::command::{Op, Outcome, PlacedClaim};
-use ipfs_kit_core::constraint::Constraint;
+use ipfs_kit_core::command::{Outcome, Upsert};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
     self, CidRequest, Each, Handles, Line, Operation, PinCommitted, PinInfo, PinsAdd,
     PinsAddRequest, PinsAdded, PinsInfo, PinsStatus, PinsStatusRequest,
 };
-use ipfs_kit_core::pin::PinSpec;
 use ipfs_kit_core::placement::Fleet;
 use ipfs_kit_core::query;
 use ipfs_kit_core::state::ClusterState;
 
-use super::pins::{PassedOver, check_leecher_limits, place};
+use super::pins::pin_command;
 use super::refusals::not_pinned;
-use super::remotes::claims::with_remotes;
 use super::{Caller, NOT_LEADER, Operations, failure, no_cluster, not_leader};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
@@ -66,12 +62,16 @@ impl Operations {
             let placed = consensus.state.read(|state| {
                 let mut fleet = Fleet::of(state);
                 let place = |(at, request)| {
-                    let request = with_remotes(state, request, owner);
-                    let wanted =
-                        request.and_then(|it| self.wanted(it, state, now_ms)).and_then(|wanted| {
-                            check_leecher_limits(state, leecher, &wanted.0).map(|()| wanted)
-                        });
-                    (at, wanted.and_then(|wanted| placed(state, &mut fleet, wanted, &avoid)))
+                    let planned = self.plan_upsert(
+                        request,
+                        (owner, leecher),
+                        (state, &fleet),
+                        (now_ms, &avoid),
+                    );
+                    for holder in planned.iter().flat_map(|it| &it.claim.placed.holders) {
+                        fleet.count(*holder);
+                    }
+                    (at, planned)
                 };
                 slice.into_iter().map(place).collect::<Vec<_>>()
             });
@@ -103,7 +103,7 @@ impl Operations {
         caller: Caller,
     ) -> Vec<(usize, Line<PinCommitted>)> {
         let Gathered { places, claims, .. } = command;
-        let cids: Vec<_> = claims.iter().map(|claim| claim.placed.spec.cid.clone()).collect();
+        let cids: Vec<_> = claims.iter().map(|it| it.claim.placed.spec.cid.clone()).collect();
         let committed = match self.submit_claims(claims, caller).await {
             Ok(Outcome::Each { index, refused }) => Ok((index, refused)),
             Ok(other) => {
@@ -128,17 +128,10 @@ impl Operations {
         lines
     }
 
-    async fn submit_claims(
-        &self,
-        claims: Vec<PlacedClaim>,
-        caller: Caller,
-    ) -> Result<Outcome, Failure> {
+    async fn submit_claims(&self, claims: Vec<Upsert>, caller: Caller) -> Result<Outcome, Failure> {
         let consensus = self.parts.consensus().ok_or_else(no_cluster)?;
-        let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
-            Op::Claim { owner: self.owner(caller)?, claims }
-        } else {
-            Op::PinMany { pins: claims.into_iter().map(|claim| claim.placed).collect() }
-        };
+        let op =
+            pin_command(consensus.state.read(ClusterState::level), self.owner(caller)?, claims);
         self.submit(op, caller).await
     }
 
@@ -216,11 +209,11 @@ fn details(
 struct Gathered {
     /// Where each stands in the request.
     places: Vec<usize>,
-    claims: Vec<PlacedClaim>,
+    claims: Vec<Upsert>,
     size_bytes: usize,
 }
 
-fn gather(commands: &mut Vec<Gathered>, at: usize, claim: PlacedClaim) {
+fn gather(commands: &mut Vec<Gathered>, at: usize, claim: Upsert) {
     let len_bytes = codec::sealed_len(&claim);
     let full =
         |last: &Gathered| last.size_bytes + len_bytes > COMMAND_BYTES && !last.claims.is_empty();
@@ -245,18 +238,4 @@ fn check_count(name: &str, count: usize) -> Result<(), Failure> {
 
 fn unanswered() -> Failure {
     failure(Code::Protocol, "the cluster reported no outcome for this pin".into())
-}
-
-/// A claim with its holders, which count from now on.
-fn placed(
-    state: &ClusterState,
-    fleet: &mut Fleet<'_>,
-    (spec, constraint): (PinSpec, Constraint),
-    avoid: &PassedOver,
-) -> Result<PlacedClaim, Failure> {
-    let claim = place(state, fleet, spec, constraint, avoid)?;
-    for holder in &claim.placed.holders {
-        fleet.count(*holder);
-    }
-    Ok(claim)
 }

@@ -293,5 +293,6 @@ fn kept(cid: Cid, label: Label) -> PinInfo {
         constraint: Constraint::default(),
         claim_count: 1,
         remotes: Vec::new(),
+        dropped: Vec::new(),
     }
 }

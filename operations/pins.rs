@@ -8,12 +8,12 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use ipfs_kit_actors::planted::Bug;
 use ipfs_kit_core::access::Visibility;
-use ipfs_kit_core::claim::{Claim, Which};
-use ipfs_kit_core::command::{Op, Outcome, Placed, PlacedClaim};
+use ipfs_kit_core::claim::{Claim, Owner, Source, Which};
+use ipfs_kit_core::command::{Op, Outcome, Placed, PlacedClaim, Upsert};
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::level::{Feature, Level};
 use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::ops::{
     self, Assignment, CidRequest, Handles, Nothing, PinAddRequest, PinInfo, PinKnownRequest,
@@ -106,6 +106,26 @@ impl Operations {
             .and_then(|()| check_constraint(&constraint))
             .map_err(|refusal| refusal_failure(&refusal))?;
         Ok((spec, constraint))
+    }
+
+    /// Checks a request to pin, and chooses its holders.
+    pub(super) fn plan_upsert(
+        &self,
+        mut request: PinAddRequest,
+        (owner, leecher): (Owner, Option<NodeId>),
+        (state, fleet): (&ClusterState, &Fleet<'_>),
+        (now_ms, avoid): (u64, &PassedOver),
+    ) -> Result<Upsert, Failure> {
+        request.source = match state.level().has(Feature::TypedClaims) {
+            true => request.source.or_native(&request.name, request.expires()),
+            // Older members send none.
+            false => Source::implied(&request.name, request.expires()),
+        };
+        let mut request = with_remotes(state, request, owner)?;
+        let (source, replaces) = (request.source, request.replaces.take());
+        let (spec, constraint) = self.wanted(request, state, now_ms)?;
+        check_leecher_limits(state, leecher, &spec)?;
+        Ok(Upsert { source, claim: place(state, fleet, spec, constraint, avoid)?, replaces })
     }
 
     /// Members that are not heard of now.
@@ -352,10 +372,19 @@ impl Handles<ops::PinLs, Caller> for Operations {
 
 impl Handles<ops::PinRm, Caller> for Operations {
     async fn handle(&self, request: PinRmRequest, caller: Caller) -> Result<PinRemoved, Failure> {
+        if request.all && request.needs_filter() {
+            let message = "all cannot be combined with source or direct".into();
+            return Err(
+                failure(Code::Usage, message).hint("omit it to remove only your own claims")
+            );
+        }
         let Some(consensus) = self.parts.consensus() else {
             return self.standalone_pin_rm(request, caller).await;
         };
-        let PinRmRequest { cid, name, all, id } = request;
+        let level = consensus.state.read(ClusterState::level);
+        let is_filtered = request.needs_filter() || request.id.is_some() && request.name.is_some();
+        let filter = (is_filtered && level.has(Feature::TypedClaims)).then(|| request.filter());
+        let PinRmRequest { cid, name, all, id, .. } = request;
         if all {
             self.check_right(Right::EndAllClaims, caller)?;
         }
@@ -365,11 +394,12 @@ impl Handles<ops::PinRm, Caller> for Operations {
         if id.is_some() && consensus.state.read(|state| state.claims(&cid).iter().any(is_other)) {
             return Err(not_pinned(&cid));
         }
-        let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
-            let which = match (id, name) {
+        let op = if level.has(Feature::Claims) {
+            let which = match (filter, id) {
                 _ if all => Which::All,
-                (Some(id), _) => Which::Numbered(id),
-                (None, name) => name.map_or(Which::Only, Which::Named),
+                (Some(filter), _) => Which::Matching(filter),
+                (None, Some(id)) => Which::Numbered(id),
+                (None, None) => name.map_or(Which::Only, Which::Named),
             };
             Op::Release { cid: cid.clone(), owner: self.owner(caller)?, which }
         } else {
@@ -415,22 +445,16 @@ impl Handles<ops::PinAdd, Caller> for Operations {
         let is_marked_later = request.metadata.contains_key(PUBLIC_KEY)
             && consensus.state.read(|state| state.pins().contains_key(&cid));
         let owner = self.owner(caller)?;
-        let claim = consensus.state.read(|state| {
-            let request = with_remotes(state, request, owner)?;
-            let (spec, constraint) = self.wanted(request, state, now_ms)?;
-            check_leecher_limits(state, leecher, &spec)?;
+        let (op, dropped) = consensus.state.read(|state| {
             let mut fleet = Fleet::of(state);
             if self.parts.bugs.has(Bug::Zones) {
                 fleet.ignore_zones();
             }
-            place(state, &fleet, spec, constraint, &avoid)
+            let upsert =
+                self.plan_upsert(request, (owner, leecher), (state, &fleet), (now_ms, &avoid))?;
+            let dropped = state.dropped_by(owner, &upsert);
+            Ok::<_, Failure>((pin_command(state.level(), owner, vec![upsert]), dropped))
         })?;
-        let op = if consensus.state.read(ClusterState::level).has(Feature::Claims) {
-            Op::Claim { owner, claims: vec![claim] }
-        } else {
-            let Placed { spec, holders } = claim.placed;
-            Op::Pin { spec, holders }
-        };
         self.submit_to_see(op, caller).await?;
         let away = self.away();
         let pin =
@@ -440,7 +464,7 @@ impl Handles<ops::PinAdd, Caller> for Operations {
         if is_marked_later {
             self.tell_holders(&pin).await;
         }
-        Ok(pin)
+        Ok(PinInfo { dropped, ..pin })
     }
 }
 
@@ -452,6 +476,18 @@ pub(super) fn check_leecher_limits(
 ) -> Result<(), Failure> {
     let checked = leecher.map_or(Ok(()), |node| state.check_through_leecher(node, spec));
     checked.map_err(|refusal| refusal_failure(&refusal))
+}
+
+/// The command that every member of a cluster of this version can apply.
+pub(super) fn pin_command(level: Level, owner: Owner, upserts: Vec<Upsert>) -> Op {
+    if level.has(Feature::TypedClaims) {
+        return Op::Upsert(owner, upserts);
+    }
+    let claims = upserts.into_iter().map(|upsert| upsert.claim);
+    match level.has(Feature::Claims) {
+        true => Op::Claim { owner, claims: claims.collect() },
+        false => Op::PinMany { pins: claims.map(|claim| claim.placed).collect() },
+    }
 }
 
 /// A claim with new holders for what it lacks, of those passed over only if the others are too few; fewer than the

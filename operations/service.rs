@@ -69,7 +69,10 @@ impl Dispatcher for Operations {
         caller: Caller,
     ) -> Result<Erased, Failure> {
         let request = self.protect_local_content(request).await?;
-        self.route_request(route, request, caller).await
+        match self.untyped_claims(caller) {
+            Some(claims) => claims.run(route, request).await,
+            None => self.route_request(route, request, caller).await,
+        }
     }
 
     async fn run_here(

@@ -10,6 +10,7 @@ use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::accounts::activity::Change;
 use ipfs_kit_core::accounts::standalone::{UserClaim, prefix};
 use ipfs_kit_core::accounts::{self, Quota, QuotaUsage};
+use ipfs_kit_core::claim::options::Options;
 use ipfs_kit_core::claim::{ClaimId, Owner, UserId, Which};
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::error_code::Code;
@@ -122,11 +123,10 @@ impl Operations {
     pub(super) async fn hold_for(
         &self,
         whole: Whole,
-        name: String,
-        metadata: Metadata,
+        request: PinAddRequest,
         caller: Caller,
     ) -> Result<(), Failure> {
-        let cid: Cid = whole.root().into();
+        let PinAddRequest { cid, name, metadata, .. } = request.clone();
         let change = Change::pinned(&cid, &name);
         match caller.principal.user() {
             // The guard in `whole` protects the blocks until the claim does.
@@ -134,7 +134,24 @@ impl Operations {
             None => self.hold(whole, name, metadata).await?,
         }
         self.note_change(caller, change);
-        Ok(())
+        match self.untyped_claims(caller).filter(|_| request.source.is_one_per_root()) {
+            Some(claims) => Box::pin(claims.remove_earlier_names(&request)).await,
+            None => Ok(()),
+        }
+    }
+
+    /// See [`PinInfo::dropped`].
+    pub(super) async fn standalone_dropped(
+        &self,
+        request: &PinAddRequest,
+        caller: Caller,
+    ) -> Result<Vec<String>, Failure> {
+        let new =
+            Options { metadata: request.metadata.clone(), replicas: (1, 1), ..Options::default() };
+        let mut claims = self.standalone_claims(Some(&request.cid), caller).await?;
+        // Callers without a named user have one pin for a root, whatever its name.
+        claims.retain(|old| caller.principal.user().is_none() || old.claim.name == request.name);
+        Ok(claims.iter().flat_map(|old| old.options().dropped_by(&new)).collect())
     }
 
     async fn write_user_claim(
@@ -189,12 +206,13 @@ impl Operations {
         let replicas = request.replicas_max.or(request.replicas_min);
         request.metadata = self.own_remote_marks(request.metadata, request.direct, replicas)?;
         let change = Change::pinned(&request.cid, &request.name);
+        let dropped = self.standalone_dropped(&request, caller).await?;
         let pin = match caller.principal.user() {
             Some(user) => self.user_pin_add(request, user).await?,
             None => self.own_pin_add(request).await?,
         };
         self.note_change(caller, change);
-        Ok(pin)
+        Ok(PinInfo { dropped, ..pin })
     }
 
     async fn user_pin_add(&self, request: PinAddRequest, user: UserId) -> Result<PinInfo, Failure> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Guard;
 use ipfs_kit_content::mfs::Tree;
-use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{STAGED_MS, staged_claim};
 use ipfs_kit_core::id::Cid;
@@ -62,7 +62,12 @@ impl Operations {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
         let root = Cid::from(built.root.root());
         let news = cluster.pin_news.wait_for(&root);
-        let claim = Awaited { owner: Owner::Files, name: staged_claim(owner), news };
+        let claim = Awaited {
+            owner: Owner::Files,
+            source: Source::Native,
+            name: staged_claim(owner),
+            news,
+        };
         let request = FilesStageRequest { owner, root, dag_size_bytes: built.dag_size_bytes };
         let (events, _nobody_listens) = mpsc::channel(1);
         loop {

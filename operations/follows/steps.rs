@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Whole;
-use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::following::row::Follow;
 use ipfs_kit_core::following::{Replication, Step, Versions};
 use ipfs_kit_core::id::Cid;
@@ -12,9 +12,7 @@ use ipfs_kit_core::ops::{self, Handles, PinAddRequest, PinRmRequest};
 use ipfs_kit_core::placement::Fleet;
 use ipfs_kit_core::records::{Records, TableId};
 
-use crate::pins::place;
 use crate::refusals::{check_own, check_pinnable};
-use crate::remotes::claims::with_remotes;
 use crate::{Caller, Operations};
 
 /// How often rows and claims are read while there are follows. These reads are local.
@@ -65,9 +63,9 @@ impl Operations {
         };
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());
         consensus.state.read(|state| {
-            let pin = with_remotes(state, pin, Owner::Cluster)?;
-            let (spec, constraint) = self.wanted(pin, state, now_ms)?;
-            place(state, &Fleet::of(state), spec, constraint, &avoid).map(drop)
+            let fleet = Fleet::of(state);
+            self.plan_upsert(pin, (Owner::Cluster, None), (state, &fleet), (now_ms, &avoid))
+                .map(drop)
         })
     }
 
@@ -107,10 +105,9 @@ impl Operations {
             return Ok(());
         }
         let request = PinRmRequest {
-            cid: cid.clone(),
             name: Some(follow.claim_name()),
-            all: false,
-            id: None,
+            source: Some(Source::Follow),
+            ..PinRmRequest::of(cid.clone())
         };
         let caller = self.follow_caller();
         <Self as Handles<ops::PinRm, Caller>>::handle(self, request, caller).await.map(drop)

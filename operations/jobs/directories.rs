@@ -5,6 +5,7 @@ use ipfs_kit_actors::content::ipfs::store_tree;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::cid::Block;
 use ipfs_kit_content::import::{ImportedTree, link_tree};
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::task::batch::{ItemOutput, Link};
@@ -39,6 +40,7 @@ pub(super) fn numbered<'a>(work: &Work, outputs: impl Iterator<Item = &'a ItemOu
 pub(super) fn batch_claim(work: &Work) -> AddOptions {
     AddOptions {
         name: work.lease.item.task.batch_claim_name(),
+        source: Source::TaskBatch,
         expires_in_ms: Some(work.spec.batch_keep_ms()),
         ..claimed(work, "result")
     }

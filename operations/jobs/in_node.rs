@@ -85,7 +85,7 @@ impl Operations {
 
     async fn unpin_input(&self, cid: Cid, job: &Job) -> Result<(), Failure> {
         let request =
-            PinRmRequest { cid, name: Some(job.work.spec.name.clone()), all: false, id: None };
+            PinRmRequest { name: Some(job.work.spec.name.clone()), ..PinRmRequest::of(cid) };
         let is_absent = |failure: &Failure| {
             failure.code == Code::NotFound || failure.code == Code::NotPermitted
         };

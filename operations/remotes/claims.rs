@@ -16,7 +16,6 @@ use ipfs_kit_core::remote::catalogs::Catalogs;
 use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{Remote, marks};
 use ipfs_kit_core::state::ClusterState;
-use ipfs_kit_core::task::is_task_claim;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -79,8 +78,10 @@ pub(crate) fn with_remotes(
         return Ok(request);
     }
     let metadata = &mut request.metadata;
+    // Updating a claim names the default remote that it got.
+    let is_default = |name| catalogs.defaults().any(|remote| remote.name == name);
     if matches!(owner, Owner::Node(_))
-        && marks::remotes(metadata).any(|name| name != marks::NO_REMOTE)
+        && marks::remotes(metadata).any(|name| name != marks::NO_REMOTE && !is_default(name))
     {
         return Err(failure(
             Code::NotPermitted,
@@ -88,7 +89,7 @@ pub(crate) fn with_remotes(
         )
         .hint("run it on a worker or a master; `node.ls` shows them"));
     }
-    resolve_remotes(catalogs, metadata, !request.direct && !is_task_claim(&request.name))?;
+    resolve_remotes(catalogs, metadata, !request.direct && !request.source.is_task())?;
     check_not_direct(metadata, request.direct)?;
     if !is_zero && !marks::is_archived(metadata) {
         return Ok(request);

@@ -11,6 +11,7 @@ use ipfs_kit_actors::api::{AddOptions, Failure, WalkEntry, WalkKind, Walked};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::cid::cid_v1_raw;
 use ipfs_kit_content::name;
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits;
@@ -82,6 +83,7 @@ impl Handles<ops::TaskRun, Caller> for Operations {
         let store = |(field, bytes)| {
             let options = AddOptions {
                 name: shared_claim_name("list", life_ms, replicas_max),
+                source: Source::Task,
                 expires_in_ms: Some(life_ms),
                 replicas_max,
                 ..AddOptions::default()

@@ -34,6 +34,7 @@ fn claim_info(id: ClaimId, owner: Owner, pin: &PinInfo) -> ClaimInfo {
         expires_ms: None,
         created_ms: pin.created_ms,
         direct: pin.direct,
+        source: None,
     }
 }
 

@@ -150,6 +150,7 @@ FLAGS: dict[str, dict[str, Flag]] = {
     },
     "pin.add": _PIN | _EXPIRE,
     "pin.follow": {**_PIN, "every": _flag(_DURATION, "every_ms", "How often to resolve the name.")},
+    "pin.set": _PIN | _EXPIRE,
     "pin.update": {"rename": _flag(_TEXT, "new_name", "The name of the new claim."), **_EXPIRE},
     "remote.add": _REMOTE,
     "remote.set": _REMOTE,

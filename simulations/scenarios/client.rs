@@ -8,6 +8,8 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use ipfs_kit_actors::api::{self, Ack, AddEvent, AddOptions, ByteRange, Failure, Node};
 use ipfs_kit_actors::ports::WorkLane;
+use ipfs_kit_core::claim::Source;
+use ipfs_kit_core::claim::options::Predecessor;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
@@ -182,6 +184,8 @@ pub struct Client {
     mine: Vec<(Cid, u64)>,
     /// Numbers of trees whose pins ended a moment ago: their blocks lie about until they are collected.
     ended: Vec<u64>,
+    /// The next claim may replace this one.
+    last_claim: Option<Box<Predecessor>>,
     /// Numbers of the trees that this user adds next, and how far apart they are.
     next: u64,
     stride: u64,
@@ -198,6 +202,7 @@ impl Client {
             rng: Rng::new(stage.seed, &format!("client {number}")),
             mine: Vec::new(),
             ended: Vec::new(),
+            last_claim: None,
             next: first + number,
             stride: count,
         }
@@ -241,7 +246,8 @@ impl Client {
         let expires = self.rng.chance(100);
         let life_ms = self.rng.within(LIFE_MIN_MS..=LIFE_MAX_MS);
         let options = AddOptions {
-            name: format!("tree-{number}"),
+            // Some look like claims of the Kubo API, which must leave them alone.
+            name: format!("{}tree-{number}", if number % 2 == 0 { "kubo:" } else { "" }),
             metadata: [(DEPTH_KEY.into(), (number % 3).to_string())].into(),
             replicas_min: Some(self.rng.within(1..=u64::from(max)) as u16),
             replicas_max: Some(max),
@@ -303,9 +309,17 @@ impl Client {
         let max = self.rng.within(1..=3) as u16;
         let life_ms = self.rng.within(LIFE_MIN_MS..=LIFE_MAX_MS);
         let constraint = self.place();
+        let (source, name) = match self.rng.within(0..=3) {
+            name @ 0..=1 => (Source::Kubo, format!("kubo:{name}")),
+            _ => (Source::Native, BESIDE.to_owned()),
+        };
+        let made = Predecessor { cid: cid.clone(), source, name: name.clone(), expected: None };
+        let replaces = self.last_claim.replace(Box::new(made)).filter(|_| self.rng.chance(500));
         let request = PinAddRequest {
             constraint,
-            name: BESIDE.to_owned(),
+            name,
+            source,
+            replaces,
             expires_in_ms: self.rng.chance(500).then_some(life_ms),
             replicas_min: Some(self.rng.within(1..=u64::from(max)) as u16),
             replicas_max: Some(max),
@@ -341,8 +355,10 @@ impl Client {
 
     /// Ends a claim beside the one of who added it, which has to outlive that.
     async fn withdraw(&mut self, at: HostId, cid: &Cid) -> Result<(), String> {
-        let request =
-            PinRmRequest { cid: cid.clone(), name: Some(BESIDE.into()), all: false, id: None };
+        let request = match self.rng.chance(500) {
+            true => PinRmRequest { source: Some(Source::Kubo), ..PinRmRequest::of(cid.clone()) },
+            false => PinRmRequest { name: Some(BESIDE.into()), ..PinRmRequest::of(cid.clone()) },
+        };
         let what = format!("withdraw from {cid}");
         let asked = ask(&self.cluster, at, &what, |node| async move {
             api::run::<PinRm>(&*node, request).await

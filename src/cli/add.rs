@@ -203,6 +203,7 @@ fn finish<W: Write>(
     if let Some(gateway) = session.gateway() {
         session.say(&format!("{gateway}/ipfs/{}", added.root));
     }
+    super::pin::report_dropped(session, &added.root, &added.dropped);
     if added.claims_beside > 0 {
         session.say(&format!(
             "{} also has other claims; ipfs-kit pin status shows their owners",

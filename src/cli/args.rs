@@ -50,7 +50,9 @@ pub use keys::{KeyCommand, KeyFormatArg};
 pub use local::{ConfigCommand, HelpArgs};
 pub use mutable::{FilesCommand, FilesWriteArgs, RefsArgs};
 pub use nodes::{DemoArgs, InitArgs, UpArgs};
-pub use pins::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinUpdateArgs, WaitArgs, WaitFor};
+pub use pins::{
+    PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinSetArgs, PinUpdateArgs, WaitArgs, WaitFor,
+};
 pub use raft::{LeaderCommand, RaftCommand};
 pub use rebalance::RebalanceCommand;
 pub use recovery::{BackupArgs, RestoreArgs};

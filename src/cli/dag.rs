@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::staging::refuse_existing;
+use ipfs_kit_core::claim;
 use ipfs_kit_core::ops::{AddEvent, CarImported, CarOptions, CidRequest, DagStat, PutOptions};
 use serde_json::json;
 
@@ -103,6 +104,7 @@ async fn import<W: Write>(session: &mut Session<W>, args: DagImportArgs) -> Verb
         metadata: metadata_of_upload(args.metadata.pairs())?,
         constraint: super::names::constraint(&session.client, &args.place).await?,
         ack: args.ack.into(),
+        source: claim::Source::Native,
     };
     let mut done = Vec::new();
     for path in &args.paths {
@@ -117,6 +119,7 @@ async fn import<W: Write>(session: &mut Session<W>, args: DagImportArgs) -> Verb
             session.say(&super::add::unverified(&root.cid, root.unverified, root.copies));
         }
         for root in imported.roots.iter().filter(|root| root.pinned) {
+            super::pin::report_dropped(session, &root.cid, &root.dropped);
             let note = upload_note(&root.cid, &options.metadata, options.replicas_max, options.ack);
             if let Some(note) = note {
                 session.say(&note);

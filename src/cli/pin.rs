@@ -5,17 +5,21 @@ use std::io::Write;
 use std::time::Duration;
 
 use ipfs_kit_client::{Client, Error};
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     CidRequest, NodeRequest, PinAddRequest, PinAdopt, PinArchive, PinArchiveRequest, PinInfo,
     PinKnown, PinKnownRequest, PinLs, PinLsRequest, PinPage, PinRecover, PinRestore, PinRm,
-    PinRmRequest, PinStatus, PinStatusKind, PinUpdate, PinUpdateRequest, PinWait, PinWaitRequest,
+    PinRmRequest, PinSet, PinSetRequest, PinStatus, PinStatusKind, PinUpdate, PinUpdateRequest,
+    PinWait, PinWaitRequest,
 };
 use ipfs_kit_core::pin::network::ORIGINS_KEY;
 use ipfs_kit_core::remote::marks;
 
-use super::args::{PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinUpdateArgs, WaitFor};
+use super::args::{
+    PinAddArgs, PinCommand, PinLsArgs, PinRmArgs, PinSetArgs, PinUpdateArgs, WaitFor,
+};
 use super::error::{CliError, Done, VerbResult, ended};
 use super::output::{Column, Format};
 use super::remote::watch::Watch;
@@ -42,6 +46,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: PinCommand) -> Ver
     match command {
         PinCommand::Add(args) => add(session, args).await,
         PinCommand::Rm(args) => rm(session, args).await,
+        PinCommand::Set(args) => set(session, args).await,
         PinCommand::Update(args) => update(session, args).await,
         PinCommand::Recover { cid } => {
             let info = session.client.run::<PinRecover>(&CidRequest { cid }).await?;
@@ -105,7 +110,7 @@ pub(super) fn metadata_of_upload(
             "the metadata is {len_bytes} bytes; the limit for an upload is {UPLOAD_METADATA_BYTES_MAX}"
         );
         return Err(CliError::new(Code::TooLarge, message)
-            .hint("nothing was added; omit the metadata here and set it with ipfs-kit pin add"));
+            .hint("nothing was added; omit the metadata here and set it with ipfs-kit pin set"));
     }
     Ok(metadata)
 }
@@ -126,7 +131,37 @@ async fn add<W: Write>(session: &mut Session<W>, args: PinAddArgs) -> VerbResult
     let (cid, has_no_replicas) = (request.cid.clone(), request.replicas_max == Some(0));
     let pinned = super::follows::pin(&session.client, args.cid, args.follow, request);
     let info = progress::shown(session, &cid, pinned).await?;
+    report_dropped(session, &cid, &info.dropped);
     let is_archiving = has_no_replicas || marks::is_archived(&info.metadata);
+    settle(session, info, args.wait.wait, is_archiving).await
+}
+
+/// Says what a claim has lost by being pinned again.
+pub(super) fn report_dropped<W: Write>(session: &Session<W>, cid: &Cid, dropped: &[String]) {
+    if !dropped.is_empty() {
+        session.say(&format!(
+            "{cid} was pinned already, and its new options dropped {}; ipfs-kit pin set changes only what you name",
+            dropped.join(", ")
+        ));
+    }
+}
+
+async fn set<W: Write>(session: &mut Session<W>, args: PinSetArgs) -> VerbResult {
+    let (cid, named) = super::names::pin(&session.client, &args.cid).await?;
+    let constraint = super::names::constraint(&session.client, &args.place).await?;
+    let request = PinSetRequest {
+        cid,
+        name: args.name.or(named),
+        replicas_min: args.replicas.map(|replicas| replicas.min),
+        replicas_max: args.replicas.map(|replicas| replicas.max),
+        expires_in_ms: args.expire.map(super::args::millis),
+        no_expire: args.no_expire,
+        metadata: metadata(args.metadata.pairs())?,
+        unset: args.unset,
+        constraint: (args.anywhere || !constraint.is_anywhere()).then_some(constraint),
+    };
+    let info = session.client.run::<PinSet>(&request).await?;
+    let is_archiving = request.replicas_max == Some(0) || marks::is_archived(&info.metadata);
     settle(session, info, args.wait.wait, is_archiving).await
 }
 
@@ -166,8 +201,15 @@ async fn restore<W: Write>(session: &mut Session<W>, word: &str, no_wait: bool) 
 async fn update<W: Write>(session: &mut Session<W>, args: PinUpdateArgs) -> VerbResult {
     let PinUpdateArgs { from, to, name, rename, expire, keep } = args;
     let expires_in_ms = expire.map(super::args::millis);
-    let request =
-        PinUpdateRequest { from, to, name, new_name: rename, expires_in_ms, unpin: !keep };
+    let request = PinUpdateRequest {
+        from,
+        to,
+        name,
+        new_name: rename,
+        expires_in_ms,
+        unpin: !keep,
+        source: Source::Native,
+    };
     let info = session.client.run::<PinUpdate>(&request).await?;
     session.print(&info, FIELDS, "/status")?;
     Ok(Done::Fully)
@@ -181,10 +223,9 @@ async fn rm<W: Write>(session: &mut Session<W>, args: PinRmArgs) -> VerbResult {
     for word in &cids {
         let (cid, named) = super::names::pin(&session.client, word).await?;
         requests.push(PinRmRequest {
-            cid,
             name: name.clone().or(named.filter(|_| !all)),
             all,
-            id: None,
+            ..PinRmRequest::of(cid)
         });
     }
     if let [request] = &requests[..] {

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use chrono::{DateTime, SecondsFormat};
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::{PIN_NAME_LEN_BYTES_MAX, REPLICAS_MAX};
@@ -45,7 +46,7 @@ pub fn pin_name(claim_name: &str) -> Option<&str> {
 
 /// Of a caller's claims on a root, the one that stands for its pin: the newest, preferring recursive ones.
 pub fn current(claims: Vec<OwnClaim>) -> Option<OwnClaim> {
-    let pins = claims.into_iter().filter(|own| pin_name(&own.claim.name).is_some());
+    let pins = claims.into_iter().filter(|own| own.claim.source() == Source::IpfsCluster);
     pins.max_by_key(|own| (!own.claim.direct, own.claim.id))
 }
 

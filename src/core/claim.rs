@@ -11,11 +11,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
+use crate::limits;
 use crate::pin::{Pin, PinSpec, direct};
 
+pub mod joining;
 pub mod kubo;
+pub mod options;
+mod source;
 #[cfg(test)]
 mod tests;
+
+pub use source::{REPLACED_PREFIX, REPLACED_TTL_MS, REQUEST_PREFIX, Source};
 
 /// A claim's id. A root's first claim may have id 0; all other ids are never reused.
 #[derive(
@@ -28,10 +34,6 @@ impl ClaimId {
     /// That of the claim by which the cluster itself began to keep a root.
     pub const FIRST: Self = Self(0);
 }
-
-/// What the name of a claim begins with if it stands for a request of the Pinning Service API. These claims, and all
-/// claims of named users, are indexed by their creation time, which is unique for each owner.
-pub const REQUEST_PREFIX: &str = "pinning:";
 
 /// Whether an owner's claims with this name, or with any name that begins with it, are indexed by creation time.
 pub fn is_indexed(owner: Owner, name: &str) -> bool {
@@ -88,7 +90,10 @@ pub struct Claim {
     pub id: ClaimId,
     /// Whose it is.
     pub owner: Owner,
-    /// Tells an owner's claims on a root apart.
+    /// Saved apart from the other fields, and only where it is not [implied](Source::implied).
+    #[serde(skip)]
+    pub source: Source,
+    /// Tells apart an owner's claims on a root that have the same source.
     pub name: String,
     /// Free key-value pairs.
     pub metadata: BTreeMap<String, String>,
@@ -120,6 +125,7 @@ impl Claim {
         Self {
             id,
             owner,
+            source: Source::implied(&spec.name, spec.expires_ms.is_some()),
             name: spec.name.clone(),
             metadata: spec.metadata.clone(),
             replicas_min: spec.replicas_min,
@@ -141,6 +147,15 @@ impl Claim {
         Self { constraint: constraint.cloned().unwrap_or_default(), ..claim }
     }
 
+    pub(crate) fn implied_source(&self) -> Source {
+        Source::implied(&self.name, self.expires_ms.is_some())
+    }
+
+    /// The source, if it has to be stored.
+    pub(crate) fn explicit_source(&self) -> Option<Source> {
+        Some(self.source).filter(|source| *source != self.implied_source())
+    }
+
     /// Bytes of its texts.
     pub(crate) fn text_len(&self) -> usize {
         let metadata = self.metadata.iter().map(|(key, value)| key.len() + value.len());
@@ -154,12 +169,67 @@ impl Claim {
 pub enum Which {
     /// The owner's only one; refused if there are several.
     Only,
-    /// The owner's of this name.
+    /// The owner's of this name; if several sources use it, the first of those.
     Named(String),
     /// The one with this number, if it is the owner's.
     Numbered(ClaimId),
     /// Everybody's, except those that keep mutable files.
     All,
+    /// The owner's that pass a filter.
+    Matching(Filter),
+}
+
+/// Selects some of an owner's claims on a root. `None` matches anything.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Filter {
+    /// Only those that this interface or feature has made.
+    pub source: Option<Source>,
+    /// Only those with exactly this name.
+    pub name: Option<String>,
+    /// Only the one with this id.
+    pub id: Option<ClaimId>,
+    /// Only those that keep nothing but the root block.
+    pub only_direct: bool,
+}
+
+impl Filter {
+    /// Whether a claim with these properties passes.
+    pub fn matches(&self, source: Source, name: &str, id: ClaimId, is_direct: bool) -> bool {
+        self.source.is_none_or(|it| it == source)
+            && self.name.as_ref().is_none_or(|it| it == name)
+            && self.id.is_none_or(|it| it == id)
+            && (is_direct || !self.only_direct)
+    }
+}
+
+/// Identifies a claim on a root.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Key<'a> {
+    pub(crate) owner: Owner,
+    /// `None` at cluster versions that do not record sources.
+    pub(crate) source: Option<Source>,
+    pub(crate) name: &'a str,
+}
+
+impl Key<'_> {
+    pub(crate) fn is(&self, claim: &Claim) -> bool {
+        claim.owner == self.owner
+            && claim.name == self.name
+            && self.source.is_none_or(|source| source == claim.source)
+    }
+
+    /// Whether a request with this key updates or removes the claim.
+    pub(crate) fn supersedes(&self, claim: &Claim) -> bool {
+        let is_alike = claim.owner == self.owner && self.source == Some(claim.source);
+        self.is(claim) || is_alike && claim.source.is_one_per_root()
+    }
+}
+
+/// The name of a claim that comes from a member, where the cluster has one that is called that.
+pub(crate) fn renamed(name: &str, node: NodeId, again: u32) -> String {
+    let suffix = if again == 1 { format!(" ({node})") } else { format!(" ({node}, {again})") };
+    let end = name.floor_char_boundary(limits::PIN_NAME_LEN_BYTES_MAX - suffix.len());
+    format!("{}{suffix}", &name[..end])
 }
 
 /// Lets a claim ask for what another one does as well.

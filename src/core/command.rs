@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::claim::{Owner, UserId, Which};
+use crate::claim::options::Predecessor;
+use crate::claim::{Owner, Source, UserId, Which};
 use crate::constraint::Constraint;
 use crate::id::{Cid, ClusterId, Incarnation, NodeId, TokenId};
 use crate::index::{Head, ShardId};
@@ -275,6 +276,8 @@ pub enum Op {
     Rebalance(RebalanceStep),
     /// Changes the remotes, or archives or restores claims.
     Remote(Box<RemoteOp>),
+    /// [`Op::Claim`] for claims that state their source, and may replace another claim.
+    Upsert(Owner, Vec<Upsert>),
 }
 
 /// The size of a pin, as a holder has counted it from verified blocks.
@@ -318,6 +321,17 @@ pub struct PlacedClaim {
     pub placed: Placed,
     /// Where they have to be.
     pub constraint: Constraint,
+}
+
+/// Makes or updates a claim.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Upsert {
+    /// The claims of other sources are left alone, whatever their names.
+    pub source: Source,
+    /// What is asked, with the holders that the leader chose.
+    pub claim: PlacedClaim,
+    /// A claim that must exist, and that goes in the same step.
+    pub replaces: Option<Box<Predecessor>>,
 }
 
 /// Replaces a shard's head, and moves the index's claim to the new manifest. Refused unless the head is still `from`.

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::claim::Owner;
+use crate::claim::{Claim, Owner, Source};
 use crate::id::{Cid, NodeId};
 use crate::state::ClusterState;
 
@@ -28,12 +28,13 @@ pub enum Replication {
 }
 
 impl Replication {
-    /// For the cluster's claim with this name. Other claims on the root do not change what it needs.
+    /// For the follow's claim with this name. Other claims on the root do not change what it needs.
     pub fn of(state: &ClusterState, cid: &Cid, name: &str) -> Self {
         let Some(pin) = state.pins().get(cid) else { return Self::Absent };
         let pin = pin.read();
         let claims = state.claims_called(&pin, |it| it == name);
-        let Some(claim) = claims.iter().find(|claim| claim.owner == Owner::Cluster) else {
+        let is_own = |it: &&Claim| (it.owner, it.source) == (Owner::Cluster, Source::Follow);
+        let Some(claim) = claims.iter().find(is_own) else {
             return Self::Absent;
         };
         let counts = |node: &NodeId| {

@@ -64,7 +64,8 @@ pub use alerts::{AlertHistory, AlertList, EventsFollowRequest, EventsRequest, Si
 pub use cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, CachedBlock};
 pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};
 pub use claims::{
-    ClaimList, ClaimLsRequest, OwnClaim, PinClaimsRequest, PinUpdateRequest, TextFilter,
+    ClaimList, ClaimLsRequest, OwnClaim, PinClaimsRequest, PinSetRequest, PinUpdateRequest,
+    TextFilter,
 };
 pub use content::{Ack, AddEvent, AddOptions, Added, ByteRange};
 pub use dag::{

@@ -151,6 +151,7 @@ fn claim_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: C
         expires_ms,
         created_ms,
         direct: direct::is_direct(&claim.metadata),
+        source: Some(claim.source),
     }
 }
 
@@ -189,6 +190,7 @@ pub fn pin_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> Pin
         claim_count: claim_count as u64,
         direct: direct::is_direct(&spec.metadata),
         remotes: state.remotes().copies_of(&spec.cid, &spec.metadata),
+        dropped: Vec::new(),
     }
 }
 

@@ -60,14 +60,6 @@ pub fn is_task_claim(name: &str) -> bool {
     name.starts_with("task ")
 }
 
-/// Whether [`TaskId::claim_name`] or [`shared_claim_name`] can have produced a name.
-pub fn is_generated_claim_name(name: &str) -> bool {
-    match name.split([' ', ',']).take(5).collect::<Vec<_>>()[..] {
-        ["task", _, "for", number, "ms"] | ["task", number, ..] => number.parse::<u64>().is_ok(),
-        _ => false,
-    }
-}
-
 impl fmt::Display for TaskId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)

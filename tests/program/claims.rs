@@ -177,3 +177,20 @@ async fn one_token_lets_several_nodes_in() {
     let tokens = master.json(&["cluster", "token", "ls"]).await;
     assert_eq!((&tokens[0]["used"], &tokens[0]["uses"]), (&2.into(), &2.into()), "{tokens}");
 }
+
+#[tokio::test]
+async fn pin_set_changes_what_it_names_and_adding_again_says_what_went() {
+    let place = Place::new();
+    let [master, worker, _leecher] = cluster(&place).await;
+    let file = place.file("photo", "bytes");
+    let file = file.to_str().unwrap();
+    let (cid, _) =
+        add(&worker, file, &["--replicas=1", "--meta=a=b", "--expire=1h", "--on=w"]).await;
+    let before = master.json(&["pin", "status", &cid]).await;
+    let after = worker.json(&["pin", "set", "photo", "--replicas=1-2"]).await;
+    assert!(["metadata", "expires_ms", "constraint"].iter().all(|it| before[it] == after[it]));
+    let after = worker.json(&["pin", "set", &cid, "--no-expire", "--anywhere"]).await;
+    assert!(after["expires_ms"].is_null() && after["constraint"].is_null(), "{after}");
+    let (_, said) = add(&worker, file, &["--replicas=1"]).await;
+    assert!(said.contains(r#"dropped the metadata "a", the target of 2 replicas"#), "{said}");
+}

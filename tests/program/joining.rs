@@ -68,6 +68,43 @@ async fn a_node_alone_joins_or_founds_a_cluster_and_its_pins_with_it() {
     }
 }
 
+#[tokio::test]
+async fn each_pin_of_a_joining_node_gets_a_claim_and_changes_no_other() {
+    let place = Place::new();
+    let (master, node) = (place.master("m").await, place.node("s", &[]).await);
+    let token = master.token(&["--role", "worker"]).await;
+    master.until(&["cluster", "config", "get"], |info| info["revision"] == 1).await;
+    let cases = [
+        ("bafkqaalb", "--name=theirs --expire=1h", "--name=mine", "mine"),
+        ("bafkqaalc", "--name=theirs --direct", "--name=mine", "mine"),
+        ("bafkqaald", "--name=theirs", "--name=mine --direct", "mine"),
+        ("bafkqaale", "--name=mine --expire=1h", "--name=mine", "mine (n2)"),
+        ("bafkqaalf", "--name=theirs", "--name=recovered", "recovered"),
+    ];
+    let mut before = Vec::new();
+    for (cid, theirs, own, _) in cases {
+        let add = |options: &'static str| {
+            [vec!["pin", "add", cid], options.split(' ').collect()].concat()
+        };
+        before.push(master.json(&add(theirs)).await["claims"][0].clone());
+        node.says(&add(own)).await;
+    }
+    let (folder, addr) = (node.stopped().await, free_address());
+    let join = ["init", "--join", &token, "--listen", &addr, "--advertise", &addr];
+    assert!(kit(&folder, &join, &[]).await.status.success());
+    let _node = Node::up(&folder, &[]).await;
+    for ((cid, _, own, name), before) in cases.into_iter().zip(before) {
+        let pin = master.until(&["pin", "status", cid], |pin| pin["claim_count"] == 2).await;
+        let (theirs, new) = (&pin["claims"][0], &pin["claims"][1]);
+        assert!(
+            ["name", "expires_ms", "direct"].iter().all(|it| theirs[it] == before[it]),
+            "{pin}"
+        );
+        assert_eq!((&new["name"], &new["expires_ms"]), (&name.into(), &Value::Null));
+        assert_eq!(new["direct"] == true, own.contains("--direct"), "{pin}");
+    }
+}
+
 /// How a node's token comes to `init`, and whether others could have read it.
 #[tokio::test]
 async fn a_token_need_not_stand_in_the_list_of_processes() {

@@ -10,6 +10,7 @@ mod cases;
 mod client;
 mod exposure;
 mod isolation;
+mod pins;
 mod refusals;
 mod secrets;
 mod setup;

@@ -4,6 +4,7 @@ use std::slice;
 
 use futures_util::TryStreamExt;
 use ipfs_kit_actors::api::{Ack, AddOptions, Attributes, CarOptions, Failure};
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, CidRequest, PathRequest};
@@ -14,7 +15,6 @@ use ipfs_kit_http::parts::tree::{Entry, Imported, Observer, Top};
 use serde_json::{Value, json};
 
 use crate::call::Call;
-use crate::claims;
 use crate::options::PinOptions;
 use crate::query::{Query, invalid, usage};
 use crate::reply::{Outcome, Reply};
@@ -60,6 +60,7 @@ impl Plan {
         }
         let options = AddOptions {
             name: pin.name,
+            source: Source::IpfsCluster,
             profile: Some(PROFILE.to_owned()),
             chunker: query.text("chunker").filter(|it| *it != "default").map(str::to_owned),
             replicas_min: pin.replicas_min,
@@ -171,6 +172,7 @@ impl Import<'_> {
         let options = CarOptions {
             pin_roots: self.plan.pins(),
             name: options.name,
+            source: options.source,
             replicas_min: options.replicas_min,
             replicas_max: options.replicas_max,
             expires_in_ms: options.expires_in_ms,
@@ -199,13 +201,10 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Leaves the caller with one claim on a root, and sends its line with the holders.
+    /// Sends a root's line with the holders.
     async fn finish(&self, root: &Cid, mut line: Value) -> Result<(), Failure> {
         if self.plan.pins() {
             let info = self.call.run::<ops::PinStatus>(CidRequest { cid: root.clone() }).await?;
-            if info.claim_count > 1 {
-                claims::remove_others(self.call, root, &self.plan.options.name).await?;
-            }
             let peers = self.call.directory.peers(slice::from_ref(&info)).await?;
             line["allocations"] = json!(peers.holders(&info));
         }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::ipfs_cluster::{self, EVERYWHERE, NAME_BYTES_MAX, Time};
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::{Liveness, Role};
@@ -102,6 +103,7 @@ impl PinOptions {
     pub(crate) fn into_request(self, cid: Cid) -> PinAddRequest {
         PinAddRequest {
             name: self.name,
+            source: Source::IpfsCluster,
             replicas_min: self.replicas_min,
             replicas_max: self.replicas_max,
             expires_in_ms: self.expires_in_ms.filter(|_| self.expires_ms.is_none()),

@@ -1,8 +1,8 @@
 //! The operations on the claim of one request, run as its caller.
 
 use ipfs_kit_actors::api::{self, Failure, Node};
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, ClaimList, ClaimLsRequest, Nothing, OwnClaim, PinAddRequest, PinClaimsRequest,
     PinRmRequest,
@@ -46,7 +46,9 @@ pub(crate) async fn get(node: &dyn Node, id: &RequestId) -> Result<OwnClaim, Fai
         Err(failure) if failure.code == Code::NotFound => Vec::new(),
         found => found?.items,
     };
-    claims.into_iter().find(|own| own.claim.name == id.name).ok_or_else(no_such_request)
+    let mut requests =
+        claims.into_iter().filter(|own| own.claim.source() == Source::PinningService);
+    requests.find(|own| own.claim.name == id.name).ok_or_else(no_such_request)
 }
 
 pub(crate) async fn list(
@@ -61,19 +63,20 @@ pub(crate) async fn list(
 
 /// Fails with `E_NOT_FOUND` if the caller has no such request.
 pub(crate) async fn remove(node: &dyn Node, id: &RequestId) -> Result<(), Failure> {
-    match release(node, &id.cid, &id.name).await {
+    let (name, source) = (Some(id.name.clone()), Some(Source::PinningService));
+    let request = PinRmRequest { name, source, ..PinRmRequest::of(id.cid.clone()) };
+    match api::run::<ops::PinRm>(node, request).await {
         Err(failure) if failure.code == Code::NotFound => Err(no_such_request()),
-        // Either the token lacks the scope, or only others have claims on the root.
-        Err(failure) if failure.code == Code::NotPermitted => {
-            get(node, id).await?;
-            Err(failure)
-        }
-        other => other,
+        removed => removed.map(drop),
     }
 }
 
-/// Removes the caller's claim of this name.
-pub(crate) async fn release(node: &dyn Node, cid: &Cid, name: &str) -> Result<(), Failure> {
-    let request = PinRmRequest { name: Some(name.to_owned()), ..PinRmRequest::of(cid.clone()) };
-    api::run::<ops::PinRm>(node, request).await.map(drop)
+/// Fails with `E_NOT_FOUND` if the caller has no such request.
+pub(crate) async fn replace(
+    node: &dyn Node,
+    old: RequestId,
+    request: PinAddRequest,
+) -> Result<OwnClaim, Failure> {
+    let replaces = Some(get(node, &old).await?.predecessor(None));
+    add(node, PinAddRequest { replaces, ..request }).await
 }

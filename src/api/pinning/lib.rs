@@ -29,7 +29,6 @@ mod claims;
 mod error;
 mod objects;
 mod query;
-mod replace;
 #[cfg(test)]
 mod tests;
 
@@ -37,7 +36,6 @@ pub use addresses::is_peer_address;
 
 use addresses::Delegates;
 use objects::{Pin, PinResults, PinStatus, RequestId};
-use replace::Replacer;
 
 /// Room for a pin with the longest name and metadata, even if every character is escaped.
 const BODY_BYTES_MAX: usize = 512 << 10;
@@ -69,7 +67,6 @@ struct Served {
     authenticator: Authenticator,
     cors: Cors,
     delegates: Delegates,
-    replacer: Replacer,
     body_idle: Duration,
     limiter: Limiter,
 }
@@ -81,7 +78,6 @@ pub fn handler(node: Arc<dyn Node>, options: Options, limiter: Limiter) -> Handl
         authenticator: Authenticator::new(Arc::clone(&node), tokens, Anonymous::Refused),
         cors: Cors::new(&origins, METHODS, "Authorization, Content-Type", "Retry-After"),
         delegates: Delegates::new(node, delegates),
-        replacer: Replacer::default(),
         body_idle,
         limiter,
     });
@@ -127,7 +123,7 @@ impl Served {
                 let delegates = self.delegates.get().await?;
                 let claim = match replaced {
                     None => claims::add(&*node, request).await?,
-                    Some(old) => self.replacer.replace(node, &old, request).await?,
+                    Some(old) => claims::replace(&*node, old, request).await?,
                 };
                 Ok(json_response(StatusCode::ACCEPTED, &PinStatus::of(claim, &delegates)))
             }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use chrono::{DateTime, SecondsFormat, Utc};
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::claim::REQUEST_PREFIX;
+use ipfs_kit_core::claim::{REQUEST_PREFIX, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::{PIN_METADATA_LEN_BYTES_MAX, PIN_METADATA_MAX};
@@ -113,7 +113,12 @@ impl Pin {
             Failure::new(Code::Internal, format!("cannot generate a request ID: {error}"))
         })?;
         let name = format!("{REQUEST_PREFIX}{}", hex::encode(nonce));
-        Ok(PinAddRequest { name, metadata, ..PinAddRequest::of(self.cid) })
+        Ok(PinAddRequest {
+            name,
+            metadata,
+            source: Source::PinningService,
+            ..PinAddRequest::of(self.cid)
+        })
     }
 
     fn of(cid: Cid, mut metadata: Meta) -> Self {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use chrono::DateTime;
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::claim::REQUEST_PREFIX;
+use ipfs_kit_core::claim::{REQUEST_PREFIX, Source};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::PAGE_MAX;
 use ipfs_kit_core::ops::{ClaimLsRequest, PinStatusKind, TextFilter};
@@ -129,6 +129,7 @@ impl Filters {
         let key = Some(NAME_KEY.to_owned());
         Some(ClaimLsRequest {
             prefix: REQUEST_PREFIX.to_owned(),
+            source: Some(Source::PinningService),
             name: name.map(|text| TextFilter { text, key, partial, ignore_case }),
             limit: request.limit.or(Some(LIMIT)),
             ..request

@@ -391,8 +391,14 @@ impl Shared {
                 let len_bytes = bytes.len() as u64;
                 node.put("root", Item::File(bytes));
                 let pinned = options.pin_roots;
-                let root =
-                    CarRoot { cid: cid("root"), pinned, copies: 2, unverified: 0, index: Some(7) };
+                let root = CarRoot {
+                    cid: cid("root"),
+                    pinned,
+                    copies: 2,
+                    unverified: 0,
+                    index: Some(7),
+                    dropped: Vec::new(),
+                };
                 Ok(CarImported { roots: vec![root], blocks: 1, bytes: len_bytes, stored_blocks: 1 })
             };
             tokio::task::spawn_blocking(import).await.unwrap()
@@ -455,6 +461,7 @@ impl Importer {
             needed: 2,
             index: Some(7),
             claims_beside: 0,
+            dropped: Vec::new(),
         })
     }
 

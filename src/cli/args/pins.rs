@@ -18,6 +18,8 @@ pub enum PinCommand {
     Add(PinAddArgs),
     /// Remove your claims on CIDs; other owners' claims are kept. Asks for confirmation if there are several CIDs
     Rm(PinRmArgs),
+    /// Change some options of a pin, and keep the others
+    Set(PinSetArgs),
     /// Pin a CID with the options of an existing pin, then remove the old one
     Update(PinUpdateArgs),
     /// Retry the failed replicas of a pin now
@@ -72,7 +74,7 @@ pub struct PinAddArgs {
     /// Following a name
     #[command(flatten)]
     pub follow: FollowArgs,
-    /// Name of the pin; the same name updates the existing claim, a different name adds another claim on the CID
+    /// Name of the pin; the same name replaces all options of the existing claim, a different name adds another claim on the CID
     #[arg(long, default_value = "")]
     pub name: String,
     /// Number of replicas: N, or MIN-MAX; 0 keeps the content only on a remote [default: set by the cluster]
@@ -93,6 +95,45 @@ pub struct PinAddArgs {
     /// Metadata to store with the pin
     #[command(flatten)]
     pub metadata: MetadataArgs,
+    /// Wait for replication
+    #[command(flatten)]
+    pub wait: WaitArgs,
+}
+
+/// Arguments of `pin set`.
+#[derive(Clone, Debug, Args)]
+#[command(
+    mut_arg("remote", |it| it.help("Keep copies on exactly these remotes; can be repeated")),
+    mut_arg("no_remote", |it| it.help("Remove its remote copies")),
+    mut_arg("index", |it| it.help("Directory depth to index: a number, all or none"))
+)]
+pub struct PinSetArgs {
+    /// CID or name of the pin
+    pub cid: String,
+    /// Name of the claim to change, if you have several
+    #[arg(long)]
+    pub name: Option<String>,
+    /// Number of replicas: N, or MIN-MAX; 0 keeps the content only on a remote
+    #[arg(long, value_name = "N|MIN-MAX", value_parser = replicas_or_zero)]
+    pub replicas: Option<Replicas>,
+    /// Placement constraints
+    #[command(flatten)]
+    pub place: PlaceArgs,
+    /// Remove the placement constraints
+    #[arg(long, conflicts_with = "PlaceArgs")]
+    pub anywhere: bool,
+    /// Remove the pin after this time from now, such as 30d
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub expire: Option<Duration>,
+    /// Make the pin permanent
+    #[arg(long, conflicts_with = "expire")]
+    pub no_expire: bool,
+    /// Metadata to add or overwrite
+    #[command(flatten)]
+    pub metadata: MetadataArgs,
+    /// Remove the metadata with this key; can be repeated
+    #[arg(long, value_name = "KEY")]
+    pub unset: Vec<String>,
     /// Wait for replication
     #[command(flatten)]
     pub wait: WaitArgs,

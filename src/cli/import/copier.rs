@@ -14,6 +14,7 @@ use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::{Client, Unsent};
 use ipfs_kit_content::car;
 use ipfs_kit_content::cid::Cid as ParsedCid;
+use ipfs_kit_core::claim;
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
@@ -82,6 +83,7 @@ fn car_start(roots: &[Pin]) -> Result<(CarOptions, Vec<u8>), CliError> {
         metadata: BTreeMap::new(),
         constraint: Default::default(),
         ack: Ack::Replicated,
+        source: claim::Source::Kubo,
     };
     let cids: Vec<ParsedCid> = roots.iter().map(|pin| pin.cid.to_cid()).collect();
     let header = car::header(&cids)
@@ -284,6 +286,7 @@ impl Copier {
             name: pin.name.clone(),
             origin: self.member,
             direct: true,
+            source: claim::Source::Kubo,
             ..PinAddRequest::of(pin.cid.clone())
         };
         let mut info = self.client.run::<ops::PinAdd>(&request).await?;

@@ -11,6 +11,7 @@ use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_client::Client;
 use ipfs_kit_client::ipfs_cluster::{self, Mode, NAME_BYTES_MAX, Pin, PinType};
 use ipfs_kit_client::wire::REQUEST_BYTES_MAX;
+use ipfs_kit_core::claim;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::{PIN_METADATA_LEN_BYTES_MAX, PIN_METADATA_MAX};
@@ -176,6 +177,7 @@ impl Report {
         }
         Some(PinAddRequest {
             name: ipfs_cluster::claim_name(name).unwrap_or_default(),
+            source: claim::Source::IpfsCluster,
             replicas_min,
             replicas_max,
             expires_ms: pin.expire_at.0,

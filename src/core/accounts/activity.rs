@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 use serde_json::Value;
 
 use super::log::{AuditEntry, REQUEST_BYTES_MAX};
-use crate::claim::Which;
-use crate::command::{Author, ClientOp, Outcome};
+use crate::claim::{Filter, Which};
+use crate::command::{Author, ClientOp, Outcome, PlacedClaim, Refusal};
 use crate::id::Cid;
 use crate::task::messages::TaskOp;
 
@@ -55,9 +55,13 @@ impl Change {
     /// Claims were removed.
     pub fn unpinned(cid: &Cid, which: &Which) -> Self {
         let json = match which {
-            Which::Named(name) => Self::pinned(cid, name).json,
+            Which::Named(name) | Which::Matching(Filter { name: Some(name), .. }) => {
+                Self::pinned(cid, name).json
+            }
             Which::All => format!(r#"{{"cid":"{cid}","all":true}}"#),
-            Which::Only | Which::Numbered(_) => format!(r#"{{"cid":"{cid}"}}"#),
+            Which::Only | Which::Numbered(_) | Which::Matching(_) => {
+                format!(r#"{{"cid":"{cid}"}}"#)
+            }
         };
         Self { operation: "pin.rm", json }
     }
@@ -67,24 +71,34 @@ impl Change {
         Self { operation: "files.commit", json: format!(r#"{{"root":"{root}"}}"#) }
     }
 
+    fn claimed<'a>(
+        claims: impl Iterator<Item = &'a PlacedClaim>,
+        refused: &[(u32, Refusal)],
+    ) -> Option<Self> {
+        let is_made = |at: &u32| refused.binary_search_by_key(at, |it| it.0).is_err();
+        let made = (0_u32..).zip(claims).filter(|(at, _)| is_made(at));
+        let made: Vec<_> = made.map(|(_, claim)| &claim.placed.spec).collect();
+        Some(match made[..] {
+            [] => return None,
+            [spec] => Self::pinned(&spec.cid, &spec.name),
+            _ => {
+                let named = made.iter().take(ROOTS_NAMED).map(|spec| spec.cid.to_string());
+                let (count, cids) = (made.len(), named.collect::<Value>());
+                let json = format!(r#"{{"count":{count},"cids":{cids}}}"#);
+                Self { operation: "pins.add", json }
+            }
+        })
+    }
+
     /// What a command has changed; `None` if nothing.
     pub(crate) fn of(op: &ClientOp, outcome: &Outcome) -> Option<Self> {
         let task = |operation, id: u64| Self { operation, json: format!(r#"{{"id":{id}}}"#) };
         Some(match (op, outcome) {
             (ClientOp::Claim(_, claims), Outcome::Each { refused, .. }) => {
-                let is_made = |at: &u32| refused.binary_search_by_key(at, |it| it.0).is_err();
-                let made = (0_u32..).zip(claims).filter(|(at, _)| is_made(at));
-                let made: Vec<_> = made.map(|(_, claim)| &claim.placed.spec).collect();
-                match made[..] {
-                    [] => return None,
-                    [spec] => Self::pinned(&spec.cid, &spec.name),
-                    _ => {
-                        let named = made.iter().take(ROOTS_NAMED).map(|spec| spec.cid.to_string());
-                        let (count, cids) = (made.len(), named.collect::<Value>());
-                        let json = format!(r#"{{"count":{count},"cids":{cids}}}"#);
-                        Self { operation: "pins.add", json }
-                    }
-                }
+                Self::claimed(claims.iter(), refused)?
+            }
+            (ClientOp::Upsert(_, upserts), Outcome::Each { refused, .. }) => {
+                Self::claimed(upserts.iter().map(|it| &it.claim), refused)?
             }
             (ClientOp::Release(cid, _, which), _) => Self::unpinned(cid, which),
             (ClientOp::SwapFiles(swap), _) => Self::committed(&swap.root),

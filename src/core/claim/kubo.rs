@@ -1,7 +1,4 @@
 //! The names of the claims that stand for Kubo's pins, whether they were made through its RPC API or imported.
-//!
-//! Claims are identified by owner and name, while Kubo has one pin for a CID whose name can change. The prefix tells these
-//! claims from all others.
 
 use crate::limits::PIN_NAME_LEN_BYTES_MAX;
 

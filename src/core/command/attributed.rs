@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{FilesSwap, Op, PlacedClaim};
+use super::{FilesSwap, Op, PlacedClaim, Upsert};
 use crate::claim::{Owner, Which};
 use crate::id::{Cid, NodeId};
 use crate::task::messages::TaskOp;
@@ -30,6 +30,8 @@ pub enum ClientOp {
     SwapFiles(Box<FilesSwap>),
     /// See [`Op::Task`].
     Task(TaskOp),
+    /// See [`Op::Upsert`].
+    Upsert(Owner, Vec<Upsert>),
 }
 
 impl ClientOp {
@@ -40,6 +42,7 @@ impl ClientOp {
             Self::Release(cid, owner, which) => Op::Release { cid, owner, which },
             Self::SwapFiles(swap) => Op::SwapFiles(swap),
             Self::Task(op) => Op::Task(op),
+            Self::Upsert(owner, upserts) => Op::Upsert(owner, upserts),
         }
     }
 }
@@ -53,6 +56,7 @@ impl Op {
             Self::Release { cid, owner, which } => ClientOp::Release(cid, owner, which),
             Self::SwapFiles(swap) => ClientOp::SwapFiles(swap),
             Self::Task(op) => ClientOp::Task(op),
+            Self::Upsert(owner, upserts) => ClientOp::Upsert(owner, upserts),
             other => return other,
         };
         Self::Attributed { author: Box::new(author), op: Box::new(op) }

@@ -1,6 +1,6 @@
 //! Commands in words, for who looks at the log.
 
-use crate::claim::Which;
+use crate::claim::{Owner, Which};
 use crate::command::{Op, PlacedClaim};
 use crate::id::NodeId;
 
@@ -39,12 +39,8 @@ impl Op {
                 format!("move {cid}{}{released}{}", on(add), on(remove))
             }
             Self::Report { node, items } => format!("{node} reports on {} replicas", items.len()),
-            Self::Claim { owner, claims } => match &claims[..] {
-                [PlacedClaim { placed, .. }] => {
-                    format!("{owner} claims {}{}", placed.spec.cid, on(&placed.holders))
-                }
-                many => format!("{owner} claims {} roots", many.len()),
-            },
+            Self::Claim { owner, claims } => claimed(*owner, claims.iter()),
+            Self::Upsert(owner, upserts) => claimed(*owner, upserts.iter().map(|it| &it.claim)),
             Self::Release { cid, owner, which } => {
                 let all = if *which == Which::All { ", all owners' claims" } else { "" };
                 format!("{owner} releases {cid}{all}")
@@ -77,6 +73,15 @@ impl Op {
             // What needs no more than its name and its values.
             other => format!("{other:?}").to_lowercase(),
         }
+    }
+}
+
+fn claimed<'a>(owner: Owner, mut claims: impl ExactSizeIterator<Item = &'a PlacedClaim>) -> String {
+    match (claims.len(), claims.next()) {
+        (1, Some(PlacedClaim { placed, .. })) => {
+            format!("{owner} claims {}{}", placed.spec.cid, on(&placed.holders))
+        }
+        (count, _) => format!("{owner} claims {count} roots"),
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::Versions;
+use crate::claim::Source;
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
 use crate::limits;
@@ -136,6 +137,7 @@ impl Follow {
     pub fn pin(&self, cid: Cid) -> PinAddRequest {
         PinAddRequest {
             name: self.claim_name(),
+            source: Source::Follow,
             replicas_min: self.replicas_min,
             replicas_max: self.replicas_max,
             metadata: self.metadata.clone(),

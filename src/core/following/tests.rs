@@ -6,10 +6,11 @@ use proptest::prelude::*;
 
 use super::row::{Follow, RowError};
 use super::*;
-use crate::fixture::{World, cid};
+use crate::command::Op;
+use crate::fixture::{World, cid, pin_spec};
 use crate::limits;
 use crate::ops::{PinFollowRequest, RecordUsed};
-use crate::pin::ReplicaState;
+use crate::pin::{PinSpec, ReplicaState};
 
 /// A failed resolution or step changes nothing, so it needs no event.
 #[derive(Clone, Debug)]
@@ -133,8 +134,9 @@ proptest! {
 #[test]
 fn a_claim_is_complete_at_its_minimum_of_durable_replicas() {
     let mut world = World::with_workers(3);
-    world.pin(1, (2, 3), &[2, 3, 4]);
-    let name = world.state.pins().get(&cid(1)).unwrap().read().spec.name.clone();
+    let name = "site (follow 0123456789abcdef)".to_owned();
+    let spec = PinSpec { name: name.clone(), ..pin_spec(1, 2, 3) };
+    world.run(Op::Pin { spec, holders: [2, 3, 4].map(NodeId).into() });
     world.report(1, 2, ReplicaState::Pinned);
     assert_eq!(Replication::of(&world.state, &cid(1), &name), Replication::Incomplete);
     world.report(1, 3, ReplicaState::Pinned);

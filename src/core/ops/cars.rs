@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Ack, as_text, later};
+use crate::claim::Source;
 use crate::constraint::Constraint;
 use crate::id::Cid;
 use crate::proto::OperationFailure as Failure;
@@ -129,6 +130,9 @@ pub struct CarOptions {
     /// When the request is acknowledged.
     #[serde(default)]
     pub ack: Ack,
+    /// The interface that the claim belongs to. It is `native` unless the name has the form of that interface's.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub source: Source,
 }
 
 const fn yes() -> bool {
@@ -162,4 +166,7 @@ pub struct CarRoot {
     pub unverified: u16,
     /// The log index of the pin; `None` on a standalone node.
     pub index: Option<u64>,
+    /// What the claim had before this request replaced its options, and no longer has.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub dropped: Vec<String>,
 }

@@ -5,8 +5,15 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::later;
+use super::pin_add::PinAddRequest;
 use super::pins::{ClaimInfo, PinStatusKind};
+use crate::claim::Source;
+use crate::claim::options::{Options, Predecessor};
+use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
+use crate::pin::direct;
+use crate::remote::marks;
 
 /// One of the caller's claims. On a standalone node, the one pin that callers without a named user share is shown as
 /// a claim with id 0.
@@ -22,6 +29,39 @@ pub struct OwnClaim {
     pub size_bytes: Option<u64>,
     /// The members that hold the root or are assigned to.
     pub holders: Vec<NodeId>,
+}
+
+impl OwnClaim {
+    /// Its options as the state has them.
+    pub fn options(&self) -> Options {
+        Options {
+            metadata: direct::marked(self.metadata.clone(), self.claim.direct),
+            replicas: (self.claim.replicas_min, self.claim.replicas_max),
+            constraint: self.claim.constraint.clone(),
+            expires_ms: self.claim.expires_ms,
+        }
+    }
+
+    /// The request that makes this claim.
+    pub fn request(&self) -> PinAddRequest {
+        PinAddRequest {
+            name: self.claim.name.clone(),
+            source: self.claim.source(),
+            replicas_min: Some(self.claim.replicas_min),
+            replicas_max: Some(self.claim.replicas_max),
+            expires_ms: self.claim.expires_ms,
+            metadata: self.metadata.clone(),
+            constraint: self.claim.constraint.clone(),
+            direct: self.claim.direct,
+            ..PinAddRequest::of(self.cid.clone())
+        }
+    }
+
+    /// Names it in a request that replaces it.
+    pub fn predecessor(&self, expected: Option<Options>) -> Box<Predecessor> {
+        let (cid, name) = (self.cid.clone(), self.claim.name.clone());
+        Box::new(Predecessor { cid, source: self.claim.source(), name, expected })
+    }
 }
 
 /// The caller's claims on one root.
@@ -81,6 +121,10 @@ pub struct ClaimLsRequest {
     pub after_ms: Option<u64>,
     /// Page size; 100 by default and at most 1000.
     pub limit: Option<usize>,
+    /// Only claims from this source.
+    #[serde(with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "Option<Source>")]
+    pub source: Option<Source>,
 }
 
 /// A claim to copy to another root.
@@ -103,4 +147,64 @@ pub struct PinUpdateRequest {
     /// Remove the claim on `from` once `to` has its minimum number of replicas.
     #[serde(default)]
     pub unpin: bool,
+    /// Which claim is meant if several sources use the name.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub source: Source,
+}
+
+/// Changes to one of the caller's claims. Whatever is omitted stays as it is.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PinSetRequest {
+    /// The root CID of the DAG.
+    pub cid: Cid,
+    /// The name of the claim. If omitted, the caller must have exactly one.
+    #[serde(default)]
+    pub name: Option<String>,
+    /// Minimum number of replicas.
+    #[serde(default)]
+    pub replicas_min: Option<u16>,
+    /// Target number of replicas; 0 archives the claim, and more restores it.
+    #[serde(default)]
+    pub replicas_max: Option<u16>,
+    /// Milliseconds from now until it expires.
+    #[serde(default)]
+    pub expires_in_ms: Option<u64>,
+    /// Make it permanent.
+    #[serde(default)]
+    pub no_expire: bool,
+    /// Metadata entries to add or overwrite.
+    #[serde(default)]
+    pub metadata: BTreeMap<String, String>,
+    /// Metadata keys to remove.
+    #[serde(default)]
+    pub unset: Vec<String>,
+    /// The new placement constraint; an empty one allows any member.
+    #[serde(default)]
+    pub constraint: Option<Constraint>,
+}
+
+impl PinSetRequest {
+    /// The request that gives a claim these changes.
+    pub fn applied_to(&self, own: &OwnClaim) -> PinAddRequest {
+        let (mut new, old) = (own.request(), &own.claim);
+        new.metadata.retain(|key, _| !self.unset.contains(key));
+        new.metadata.extend(self.metadata.clone());
+        // Otherwise it would get the default remote.
+        new.metadata.entry(marks::REMOTE_KEY.into()).or_insert_with(|| marks::NO_REMOTE.into());
+        if let Some(max) =
+            self.replicas_max.or(self.replicas_min.map(|it| it.max(old.replicas_max)))
+        {
+            new.replicas_min = self.replicas_min.or(Some(old.replicas_min.max(1).min(max)));
+            new.replicas_max = Some(max);
+            if max > 0 {
+                new.metadata.remove(marks::ARCHIVE_KEY);
+            }
+        }
+        if self.no_expire || self.expires_in_ms.is_some() {
+            (new.expires_ms, new.expires_in_ms) = (None, self.expires_in_ms);
+        }
+        new.constraint = self.constraint.clone().unwrap_or(new.constraint);
+        new
+    }
 }

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{as_text, later};
+use crate::claim::Source;
 use crate::constraint::Constraint;
 use crate::id::Cid;
 
@@ -84,6 +85,9 @@ pub struct AddOptions {
     /// Send an `entry` event for every file, directory and link. The import waits for the receiver of the events.
     #[serde(default, skip_serializing_if = "later::is_default")]
     pub entries: bool,
+    /// The interface that the claim belongs to. It is `native` unless the name has the form of that interface's.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub source: Source,
 }
 
 /// When an add is acknowledged.
@@ -181,4 +185,7 @@ pub struct Added {
     /// Number of other claims on the same root, made earlier or concurrently.
     #[serde(default)]
     pub claims_beside: u64,
+    /// What the claim had before this request replaced its options, and no longer has.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub dropped: Vec<String>,
 }

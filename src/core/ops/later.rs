@@ -46,6 +46,11 @@ pub(super) fn deserialize<'de, T: Deserialize<'de> + Default, D: Deserializer<'d
     if BY_POSITION.get() { Ok(T::default()) } else { T::deserialize(deserializer) }
 }
 
+/// Whether the later fields are being left out.
+pub(super) fn is_by_position() -> bool {
+    BY_POSITION.get()
+}
+
 /// For `#[serde(skip_serializing_if)]` in requests: a program that does not know the field takes those that don't use
 /// it.
 pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -8,6 +8,8 @@ use serde::de::{self, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::later;
+use crate::claim::Source;
+use crate::claim::options::Predecessor;
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
 use crate::pin::ContentKind;
@@ -42,6 +44,17 @@ pub struct PinAddRequest {
     /// Keep only the root block. A recursive claim on the same root takes precedence.
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     pub direct: bool,
+    /// The interface that the claim belongs to. It is `native` unless the name has the form of that interface's.
+    #[serde(default, with = "later", skip_serializing_if = "is_omitted")]
+    pub source: Source,
+    /// A claim that goes in the same step. Only for interfaces within the node.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    pub replaces: Option<Box<Predecessor>>,
+}
+
+/// Where fields stand by position, the receiver takes the implied source.
+fn is_omitted(source: &Source) -> bool {
+    later::is_default(source) || later::is_by_position()
 }
 
 impl PinAddRequest {
@@ -60,7 +73,20 @@ impl PinAddRequest {
             origin: None,
             constraint: Constraint::default(),
             direct: false,
+            source: Source::Native,
+            replaces: None,
         }
+    }
+
+    /// Whether the claim is temporary.
+    pub fn expires(&self) -> bool {
+        self.expires_in_ms.or(self.expires_ms).is_some()
+    }
+
+    /// The same with the source that its name has always implied.
+    #[must_use]
+    pub fn with_implied_source(self) -> Self {
+        Self { source: Source::implied(&self.name, self.expires()), ..self }
     }
 }
 
@@ -75,6 +101,9 @@ impl<'de> Deserialize<'de> for PinAddRequest {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         match deserializer.is_human_readable() {
             true => Line::deserialize(deserializer)?.try_into().map_err(de::Error::custom),
+            false if later::is_by_position() => {
+                Self::deserialize(deserializer).map(Self::with_implied_source)
+            }
             false => Self::deserialize(deserializer),
         }
     }
@@ -118,6 +147,9 @@ struct Line {
     /// Keep only the root block. A recursive claim on the same root takes precedence.
     #[serde(default)]
     direct: bool,
+    /// The interface that the claim belongs to. It is `native` unless the name has the form of that interface's.
+    #[serde(default)]
+    source: Option<Source>,
     /// Read-only fields of a pin listing; accepted and ignored.
     #[serde(default, rename = "status")]
     #[schemars(with = "serde_json::Value")]
@@ -131,9 +163,11 @@ struct Line {
     #[serde(default, rename = "created_ms")]
     #[schemars(with = "serde_json::Value")]
     _created_ms: IgnoredAny,
-    #[serde(default, rename = "claims")]
+    #[serde(default)]
+    claims: serde_json::Value,
+    #[serde(default, rename = "dropped")]
     #[schemars(with = "serde_json::Value")]
-    _claims: IgnoredAny,
+    _dropped: IgnoredAny,
     #[serde(default, rename = "claim_count")]
     #[schemars(with = "serde_json::Value")]
     _claim_count: IgnoredAny,
@@ -173,6 +207,13 @@ impl TryFrom<Line> for PinAddRequest {
         if line.expires_in_ms.is_some() && line.expires_ms.is_some() {
             return Err("expires_in_ms and expires_ms are mutually exclusive; give one of them");
         }
+        // A pin that is restored from a listing still belongs to its API.
+        let listed = line.claims.as_array().and_then(|claims| {
+            let claim = claims.iter().find(|claim| claim["name"] == line.name)?;
+            let source = Source::deserialize(&claim["source"])
+                .unwrap_or_else(|_| Source::implied(&line.name, false));
+            (!source.is_automatic()).then_some(source)
+        });
         Ok(Self {
             cid: line.cid,
             name: line.name,
@@ -186,6 +227,8 @@ impl TryFrom<Line> for PinAddRequest {
             origin: line.origin,
             constraint: line.constraint,
             direct: line.direct,
+            source: line.source.or(listed).unwrap_or_default(),
+            replaces: None,
         })
     }
 }

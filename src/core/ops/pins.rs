@@ -7,13 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use super::later;
 use super::remotes::RemoteCopyInfo;
-use crate::claim::{ClaimId, Owner};
+use crate::claim::{ClaimId, Filter, Owner, Source};
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
 use crate::member::Liveness;
 use crate::pin::{ContentKind, ReplicaState};
 use crate::pin_tracker::Desire;
-use crate::task::is_generated_claim_name;
 
 /// A pin and its replicas.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -64,6 +63,10 @@ pub struct PinInfo {
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "Vec<RemoteCopyInfo>")]
     pub remotes: Vec<RemoteCopyInfo>,
+    /// In the response to `pin.add`: what the claim had before its options were replaced, and no longer has.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "Vec<String>")]
+    pub dropped: Vec<String>,
 }
 
 /// One owner's request to keep a root pinned.
@@ -92,6 +95,16 @@ pub struct ClaimInfo {
     /// Whether it asks for the root block only.
     #[serde(default, skip_serializing_if = "later::is_default")]
     pub direct: bool,
+    /// What has made it; `None` on a standalone node, or from a master that does not record this.
+    #[serde(default, skip_serializing_if = "later::is_default")]
+    pub source: Option<Source>,
+}
+
+impl ClaimInfo {
+    /// The recorded source, or else the implied one.
+    pub fn source(&self) -> Source {
+        self.source.unwrap_or_else(|| Source::implied(&self.name, self.expires_ms.is_some()))
+    }
 }
 
 /// A pin's replication status.
@@ -151,12 +164,35 @@ pub struct PinRmRequest {
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "Option<ClaimId>")]
     pub id: Option<ClaimId>,
+    /// Remove only the claims from this source, however many there are.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "Option<Source>")]
+    pub source: Option<Source>,
+    /// Remove only direct claims, however many there are.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "bool")]
+    pub direct: bool,
 }
 
 impl PinRmRequest {
     /// Ends the asker's only claim on a root.
     pub fn of(cid: Cid) -> Self {
-        Self { cid, name: None, all: false, id: None }
+        Self { cid, name: None, all: false, id: None, source: None, direct: false }
+    }
+
+    /// The caller's claims that it names.
+    pub fn filter(&self) -> Filter {
+        Filter {
+            source: self.source,
+            name: self.name.clone(),
+            id: self.id,
+            only_direct: self.direct,
+        }
+    }
+
+    /// Whether it has a condition that members without typed claims do not know.
+    pub fn needs_filter(&self) -> bool {
+        self.source.is_some() || self.direct
     }
 }
 
@@ -224,11 +260,9 @@ pub struct PinPage {
 impl PinInfo {
     /// Whether only tasks keep it, as a result, log or list. A pin with more claims than are listed does not count.
     pub fn is_system(&self) -> bool {
-        let is_of_task =
-            |claim: &ClaimInfo| claim.expires_ms.is_some() && is_generated_claim_name(&claim.name);
         self.claim_count == self.claims.len() as u64
             && self.claim_count > 0
-            && self.claims.iter().all(is_of_task)
+            && self.claims.iter().all(|claim| claim.source().is_task())
     }
 
     /// Copies that a member has durably, whether it is heard of now or not; lost members don't count.
@@ -243,5 +277,11 @@ impl PinInfo {
     /// An owner's claim of this name, as far as it is shown.
     pub fn claim(&self, owner: Owner, name: &str) -> Option<&ClaimInfo> {
         self.claims.iter().find(|claim| claim.owner == owner && claim.name == name)
+    }
+
+    /// [`PinInfo::claim`], preferring the one from this source.
+    pub fn claim_from(&self, owner: Owner, source: Source, name: &str) -> Option<&ClaimInfo> {
+        let named = self.claims.iter().filter(|claim| claim.owner == owner && claim.name == name);
+        named.min_by_key(|claim| claim.source() != source)
     }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::alerts::*;
 use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
-use super::claims::{ClaimList, ClaimLsRequest, PinClaimsRequest, PinUpdateRequest};
+use super::claims::{ClaimList, ClaimLsRequest, PinClaimsRequest, PinSetRequest, PinUpdateRequest};
 use super::deny::{DenyChanged, DenyPage, DenyRequest, KeyPageRequest};
 use super::describe::ClusterDescription;
 use super::files::*;

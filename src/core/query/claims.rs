@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::{PAGE_DEFAULT, claim_info};
-use crate::claim::{self, Claim, Owner};
+use crate::claim::{self, Claim, Owner, Source};
 use crate::id::NodeId;
 use crate::limits;
 use crate::ops::{
@@ -83,12 +83,14 @@ fn search_index(
     if terms.is_empty() && complete == [false; 2] {
         return newest_matching(search.uncertain().map(own), request);
     }
-    if terms.is_empty() && request.prefix.starts_with(claim::REQUEST_PREFIX) {
+    let lists_requests = request.source == Some(Source::PinningService);
+    if terms.is_empty() && lists_requests {
         terms.push(Term::REQUEST);
     }
     let compares_text = request.name.is_some()
         || !request.metadata.is_empty()
-        || !["", claim::REQUEST_PREFIX].contains(&request.prefix.as_str());
+        || ![(None, ""), (Some(Source::PinningService), claim::REQUEST_PREFIX)]
+            .contains(&(request.source, request.prefix.as_str()));
     let is_certain = |hit| {
         let has_status =
             request.statuses.is_empty() || complete == [true; 2] && search.has_minimum(hit);
@@ -141,6 +143,7 @@ pub fn claim_list(claims: impl Iterator<Item = OwnClaim>, limit: usize) -> Claim
 fn is_match(request: &ClaimLsRequest, own: &OwnClaim) -> bool {
     let claim = &own.claim;
     claim.name.starts_with(&request.prefix)
+        && request.source.is_none_or(|source| source == claim.source())
         && (request.cids.is_empty() || request.cids.contains(&own.cid))
         && (request.statuses.is_empty() || request.statuses.contains(&claim.status))
         && request.before_ms.is_none_or(|at_ms| claim.created_ms < at_ms)

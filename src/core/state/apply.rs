@@ -51,7 +51,9 @@ impl ClusterState {
         if let Some(outcome) = self.recall(command.request).answer() {
             return outcome;
         }
+        let start = out.len();
         let outcome = self.execute(&command.op, standing, out).unwrap_or_else(Outcome::Refused);
+        self.release_replaced(start, out);
         self.remember(command.request, outcome.clone());
         outcome
     }
@@ -114,6 +116,7 @@ impl ClusterState {
                 member.spec.hold = member.spec.hold.with_cordon(*cordon);
             }),
             Op::Claim { owner, claims } => self.claim_many(*owner, claims, out),
+            Op::Upsert(owner, upserts) => self.upsert_many(*owner, upserts, out),
             Op::Task(op) => Ok(self.execute_task(op, out)),
             Op::Swap(swap) => self.swap(swap, out),
             Op::Release { cid, owner, which } => self.release(cid, *owner, which, out),
@@ -294,6 +297,7 @@ impl ClusterState {
             let has_ended = |claim: &Claim| claim.expires_ms.is_some_and(|at_ms| at_ms <= now_ms);
             self.end_claims(&cid, has_ended, out);
         }
+        self.forget_replaced();
         let now_ms = self.clock_ms;
         self.tokens.retain(|_, token| token.expires_ms > now_ms);
         let tokens = &self.tokens;

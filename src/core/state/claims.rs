@@ -1,5 +1,6 @@
 //! The claims of the state. What a pin tells of is written nowhere else: most roots have one claim, the cluster's own.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
@@ -8,8 +9,7 @@ use super::ClusterState;
 use super::apply::{Executed, assigned};
 use super::counts::ClaimCounters;
 use super::pins::Slot;
-use crate::claim::{self, Claim, ClaimId, Owner, Placement, Which};
-use crate::command::{Outcome, Placed, PlacedClaim};
+use crate::claim::{self, Claim, ClaimId, Owner, Placement, Source, Which};
 use crate::constraint::Constraint;
 use crate::delta::Change;
 use crate::id::{Cid, NodeId};
@@ -22,7 +22,14 @@ use crate::remote::marks;
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub(crate) enum Claimed {
     /// One; its pin says what is asked, but for where.
-    Once { id: ClaimId, owner: Owner, constraint: Option<Box<Constraint>> },
+    Once {
+        id: ClaimId,
+        owner: Owner,
+        constraint: Option<Box<Constraint>>,
+        /// See [`Claim::explicit_source`].
+        #[serde(skip)]
+        source: Option<Source>,
+    },
     /// At least two, the oldest first.
     Often(Vec<Claim>),
 }
@@ -35,6 +42,41 @@ struct Root {
 }
 
 impl Claimed {
+    /// What a root without an entry has.
+    pub(super) const PLAIN: &Self =
+        &Self::Once { id: ClaimId::FIRST, owner: Owner::Cluster, constraint: None, source: None };
+
+    pub(super) fn read(&self, pin: &Pin) -> Cow<'_, [Claim]> {
+        match self {
+            Self::Once { id, owner, constraint, source } => {
+                let claim = Claim::only(pin, *owner, *id, constraint.as_deref());
+                Cow::Owned(vec![Claim { source: source.unwrap_or(claim.source), ..claim }])
+            }
+            Self::Often(claims) => Cow::Borrowed(claims),
+        }
+    }
+
+    pub(super) fn explicit_sources(&self) -> Vec<(ClaimId, Source)> {
+        match self {
+            Self::Once { id, source, .. } => source.iter().map(|source| (*id, *source)).collect(),
+            Self::Often(claims) => {
+                claims.iter().filter_map(|it| Some((it.id, it.explicit_source()?))).collect()
+            }
+        }
+    }
+
+    /// Gives decoded claims their sources.
+    pub(super) fn load_sources(&mut self, explicit: impl Fn(ClaimId) -> Option<Source>) {
+        match self {
+            Self::Once { id, source, .. } => *source = explicit(*id),
+            Self::Often(claims) => {
+                for claim in claims {
+                    claim.source = explicit(claim.id).unwrap_or_else(|| claim.implied_source());
+                }
+            }
+        }
+    }
+
     pub(super) fn count(&self) -> usize {
         match self {
             Self::Once { .. } => 1,
@@ -55,6 +97,8 @@ pub(crate) struct Claims {
     pub(super) text_bytes: usize,
     /// Derived: what the users of leechers claim.
     pub(super) usage: BTreeMap<NodeId, Usage>,
+    /// For each replaced claim that waits for its successor: the new root, then its own root and id.
+    pub(super) replaced: BTreeMap<Cid, BTreeSet<(Cid, ClaimId)>>,
     /// The sizes that holders have measured.
     pub(super) sizes: BTreeMap<Slot, u64>,
     /// Derived: the claims that are indexed by time.
@@ -75,11 +119,8 @@ impl Claims {
     /// All of a root, which nothing notes meanwhile.
     fn take(&mut self, slot: Slot, pin: &Pin) -> Vec<Claim> {
         let claims = match self.roots.remove(&slot) {
-            None => vec![Claim::only(pin, Owner::Cluster, ClaimId::FIRST, None)],
-            Some(Claimed::Once { id, owner, constraint }) => {
-                vec![Claim::only(pin, owner, id, constraint.as_deref())]
-            }
             Some(Claimed::Often(claims)) => claims,
+            only => only.as_ref().unwrap_or(Claimed::PLAIN).read(pin).into_owned(),
         };
         self.note(slot, &claims, false);
         claims
@@ -90,29 +131,25 @@ impl Claims {
         self.note(slot, &claims, true);
         if claims.len() > 1 {
             self.roots.insert(slot, Claimed::Often(claims));
-        } else if let Some(Claim { id, owner, constraint, .. }) = claims.pop() {
+        } else if let Some(claim) = claims.pop() {
+            let (source, Claim { id, owner, constraint, .. }) = (claim.explicit_source(), claim);
             let constraint = (!constraint.is_anywhere()).then(|| Box::new(constraint));
-            if (id, owner) != (ClaimId::FIRST, Owner::Cluster) || constraint.is_some() {
-                self.roots.insert(slot, Claimed::Once { id, owner, constraint });
+            let only = Claimed::Once { id, owner, constraint, source };
+            if only != *Claimed::PLAIN {
+                self.roots.insert(slot, only);
             }
         }
     }
 
     /// Notes what was saved of a root.
     pub(super) fn restore(&mut self, slot: Slot, claimed: Claimed, pin: &Pin) {
-        let (spec, size_bytes) = (&pin.spec, pin.spec.size_bytes);
-        match &claimed {
-            Claimed::Once { id, owner, constraint } => {
-                self.note(slot, &[Claim::only(pin, *owner, *id, constraint.as_deref())], true);
-                self.count(*owner, size_bytes);
+        let claims = claimed.read(pin);
+        self.note(slot, &claims, true);
+        for claim in &*claims {
+            if claims.len() > 1 {
+                self.index(&pin.spec.cid, claim);
             }
-            Claimed::Often(claims) => {
-                self.note(slot, claims, true);
-                for claim in claims {
-                    self.index(&spec.cid, claim);
-                    self.count(claim.owner, size_bytes);
-                }
-            }
+            self.count(claim.owner, pin.spec.size_bytes);
         }
         self.roots.insert(slot, claimed);
     }
@@ -173,16 +210,10 @@ impl ClusterState {
 
     /// The claims of which a pin of this state is the union, at most so many of them, and how many there are.
     pub fn claims_of(&self, pin: &Pin, max: usize) -> (Vec<Claim>, usize) {
-        let only = |id, owner, constraint| (vec![Claim::only(pin, owner, id, constraint)], 1);
         let claimed = self.pins.slot(&pin.spec.cid).and_then(|slot| self.claims.roots.get(&slot));
-        match claimed {
-            None => only(ClaimId::FIRST, Owner::Cluster, None),
-            Some(Claimed::Once { id, owner, constraint }) => {
-                only(*id, *owner, constraint.as_deref())
-            }
-            Some(Claimed::Often(claims)) => {
-                (claims.iter().take(max).cloned().collect(), claims.len())
-            }
+        match claimed.unwrap_or(Claimed::PLAIN).read(pin) {
+            Cow::Owned(only) => (only, 1),
+            Cow::Borrowed(claims) => (claims.iter().take(max).cloned().collect(), claims.len()),
         }
     }
 
@@ -200,100 +231,6 @@ impl ClusterState {
         }
     }
 
-    /// Claims many roots for one owner; each takes effect or is refused by itself.
-    pub(super) fn claim_many(
-        &mut self,
-        owner: Owner,
-        claims: &[PlacedClaim],
-        out: &mut Vec<Change>,
-    ) -> Executed {
-        let mut refused = Vec::new();
-        for (at, wanted) in claims.iter().enumerate() {
-            match self.judge_claim(owner, wanted) {
-                Ok(()) => {
-                    self.claim(owner, wanted, out);
-                    self.track_batch(owner, &wanted.placed.spec);
-                }
-                Err(refusal) => refused.push((at as u32, refusal)),
-            }
-        }
-        Ok(Outcome::Each { index: self.index, refused })
-    }
-
-    /// Makes a claim, or changes the one that its owner has by this name.
-    pub(super) fn claim(&mut self, owner: Owner, wanted: &PlacedClaim, out: &mut Vec<Change>) {
-        let archived = self.as_archived(wanted);
-        let wanted = archived.as_ref().unwrap_or(wanted);
-        let Placed { spec, holders } = &wanted.placed;
-        // Before the root is opened, which takes its claims out of the ledgers.
-        let created_ms = self.creation_ms(owner, &spec.name);
-        let Some((root, mut claims)) = self.open(&spec.cid) else {
-            return self.claim_first(owner, wanted, out);
-        };
-        let was_one = claims.len() == 1;
-        let place = claims.iter().position(|old| old.owner == owner && old.name == spec.name);
-        if let Some(place) = place {
-            let old = &claims[place];
-            let new = Claim {
-                expires_ms: self.renewed_expiry(old, spec.expires_ms),
-                ..Claim::of(spec, &wanted.constraint, owner, old.id, old.created_ms)
-            };
-            if !was_one {
-                self.claims.unindex(&root.pin.spec.cid, old);
-                self.claims.index(&root.pin.spec.cid, &new);
-            }
-            claims[place] = new;
-        } else {
-            claims.push(Claim::of(
-                spec,
-                &wanted.constraint,
-                owner,
-                self.claims.next_id(),
-                created_ms,
-            ));
-            self.claims.count(owner, root.pin.spec.size_bytes);
-            self.emit_claim("added", &spec.cid, owner, &spec.name);
-            let news = if was_one { &claims[..] } else { &claims[claims.len() - 1..] };
-            for claim in news {
-                self.claims.index(&root.pin.spec.cid, claim);
-            }
-        }
-        let mut known = root.pin.spec.clone();
-        known.keep_what_is_known(spec);
-        if known.size_bytes != root.pin.spec.size_bytes {
-            // Only once: what is known stays.
-            for claim in &claims {
-                self.claims.discount(claim.owner, root.pin.spec.size_bytes);
-                self.claims.count(claim.owner, known.size_bytes);
-            }
-        }
-        if root.pin.pinned_on().next().is_none() {
-            // Where it came from has not helped so far.
-            known.origin = spec.origin.or(known.origin);
-        }
-        self.settle(root, claims, &known, holders, out);
-    }
-
-    /// Makes the claim by which a root begins to be kept.
-    fn claim_first(&mut self, owner: Owner, wanted: &PlacedClaim, out: &mut Vec<Change>) {
-        let Placed { spec, holders } = &wanted.placed;
-        let created_ms = self.creation_ms(owner, &spec.name);
-        let is_plain = owner == Owner::Cluster && !self.is_timed(owner, &spec.name);
-        let id = if is_plain { ClaimId::FIRST } else { self.claims.next_id() };
-        let replicas = self.joined(Replicas::default(), holders, limits::ALLOCATIONS_MAX);
-        let pin = Pin { spec: spec.clone(), created_ms, revision: self.index, replicas };
-        self.put_pin(&spec.cid, Some(pin), out);
-        self.emit_claim("added", &spec.cid, owner, &spec.name);
-        if is_plain && wanted.constraint.is_anywhere() {
-            // Its pin says all of it.
-            return;
-        }
-        if let Some(slot) = self.pins.slot(&spec.cid) {
-            self.claims.put(slot, vec![Claim::of(spec, &wanted.constraint, owner, id, created_ms)]);
-        }
-        self.claims.count(owner, spec.size_bytes);
-    }
-
     /// Ends claims that [`ClusterState::judge`] has found to be there and the owner's.
     pub(super) fn release(
         &mut self,
@@ -302,7 +239,12 @@ impl ClusterState {
         which: &Which,
         out: &mut Vec<Change>,
     ) -> Executed {
-        self.end_claims(cid, |claim| is_meant(claim, owner, which), out);
+        // Sources can share a name, and one request removes one claim.
+        let first = self.with_claims(cid, |claims| {
+            claims.iter().filter(|it| is_meant(it, owner, which)).map(|it| it.source).min()
+        });
+        let is_first = |it: &Claim| !matches!(which, Which::Named(_)) || Some(it.source) == first;
+        self.end_claims(cid, |claim| is_meant(claim, owner, which) && is_first(claim), out);
         self.done()
     }
 
@@ -361,13 +303,17 @@ impl ClusterState {
     fn settle(
         &mut self,
         root: Root,
-        claims: Vec<Claim>,
+        mut claims: Vec<Claim>,
         known: &PinSpec,
         holders: &[NodeId],
         out: &mut Vec<Change>,
     ) {
         let Root { slot, pin: before, placements } = root;
         let cid = &known.cid;
+        if !self.level().has(Feature::TypedClaims) {
+            // Older masters could not load a state with any other source.
+            claims.iter_mut().for_each(|claim| claim.source = claim.implied_source());
+        }
         let is_moved = claim::placements(claims.iter()) != placements;
         let mut spec = claim::union(cid, &claims, known);
         if self.level().has(Feature::MergedOrigins) {
@@ -454,16 +400,18 @@ impl ClusterState {
         }
         let (adopted, mut claims): (Vec<_>, Vec<_>) =
             before.into_iter().partition(|claim| claim.owner == owner);
+        let is_typed = self.level().has(Feature::TypedClaims);
+        let key = |claim: &Claim| (is_typed.then_some(claim.source), claim.name.clone());
         let own = claims.iter().enumerate().filter(|(_, claim)| claim.owner == Owner::Cluster);
-        let mut own: BTreeMap<_, _> = own.map(|(at, claim)| (claim.name.clone(), at)).collect();
+        let mut own: BTreeMap<_, _> = own.map(|(at, claim)| (key(claim), at)).collect();
         for mut claim in adopted {
             self.claims.discount(owner, root.pin.spec.size_bytes);
             claim.owner = Owner::Cluster;
             let name = claim.name.clone();
             for again in 1.. {
-                match own.get(&claim.name).map(|at| &mut claims[*at]) {
+                match own.get(&key(&claim)).map(|at| &mut claims[*at]) {
                     None => {
-                        own.insert(claim.name.clone(), claims.len());
+                        own.insert(key(&claim), claims.len());
                         claims.push(claim);
                         break;
                     }
@@ -472,7 +420,7 @@ impl ClusterState {
                         break;
                     }
                     // Both stand, in places of their own.
-                    Some(_) => claim.name = renamed(&name, node, again),
+                    Some(_) => claim.name = claim::renamed(&name, node, again),
                 }
             }
         }
@@ -564,19 +512,16 @@ impl ClusterState {
     }
 }
 
-/// The name of a claim that was a leecher's, where the cluster has one that is called that.
-fn renamed(name: &str, node: NodeId, again: u32) -> String {
-    let suffix = if again == 1 { format!(" ({node})") } else { format!(" ({node}, {again})") };
-    let end = name.floor_char_boundary(limits::PIN_NAME_LEN_BYTES_MAX - suffix.len());
-    format!("{}{suffix}", &name[..end])
-}
-
 fn is_meant(claim: &Claim, owner: Owner, which: &Which) -> bool {
     match which {
         Which::Only => claim.owner == owner,
         Which::Named(name) => claim.owner == owner && claim.name == *name,
         Which::Numbered(id) => claim.owner == owner && claim.id == *id,
         Which::All => claim.owner != Owner::Files,
+        Which::Matching(filter) => {
+            let is_direct = direct::is_direct(&claim.metadata);
+            claim.owner == owner && filter.matches(claim.source, &claim.name, claim.id, is_direct)
+        }
     }
 }
 
@@ -585,3 +530,4 @@ mod ledger;
 pub(crate) mod search;
 #[cfg(test)]
 mod tests;
+mod upsert;

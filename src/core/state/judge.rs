@@ -157,6 +157,12 @@ impl ClusterState {
             Op::Claim { owner, claims } if claims.len() == 1 => {
                 self.judge_claim(*owner, &claims[0])
             }
+            Op::Upsert(_, upserts) if upserts.len() > limits::PIN_MANY_MAX => {
+                Err(out_of_bounds("pins", "at most 1024 in one command"))
+            }
+            Op::Upsert(owner, upserts) if upserts.len() == 1 => {
+                self.judge_upsert(*owner, &upserts[0])
+            }
             Op::Release { cid, owner, which } => self.judge_release(cid, *owner, which),
             // Each of many pins is judged by itself.
             _ => Ok(()),

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::versions::{Shard, Stamp};
 use super::{Claimed, ClusterState, Shared, Slot, TokenRecord, Window};
 use crate::accounts::log::AuditEntry;
-use crate::claim::ClaimId;
+use crate::claim::{ClaimId, Source};
 use crate::codec::{self, Kind};
 use crate::delta::SetHash;
 use crate::id::{Cid, ClusterId, NodeId, PeerKey, TokenId};
@@ -75,6 +75,10 @@ pub(crate) enum Piece {
     Remote(CatalogPart),
     /// A task that runs in batches; it is not among the [`Piece::Tasks`].
     BatchedTask(TaskId, Box<Task>, SavedBatching),
+    /// Before the claims: their sources, where these are not implied.
+    Sources(Vec<((Cid, ClaimId), Source)>),
+    /// The root of a successor, and the root and id of a replaced claim that waits for it.
+    Replaced(Vec<(Cid, (Cid, ClaimId))>),
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -154,6 +158,14 @@ impl ClusterState {
         put_chunks(sizes.into_iter(), PIECE_ITEMS_MAX, Piece::Sizes, &mut *put)?;
         let roots = self.claims.roots.iter().filter_map(|(slot, of)| Some((cid(slot)?, of)));
         let roots: BTreeMap<Cid, &Claimed> = roots.collect();
+        let sources = roots.iter().flat_map(|(cid, claimed)| {
+            claimed.explicit_sources().into_iter().map(|(id, source)| ((cid.clone(), id), source))
+        });
+        put_chunks(sources, PIECE_ITEMS_MAX, Piece::Sources, &mut *put)?;
+        let replaced = self.claims.replaced.iter();
+        let replaced =
+            replaced.flat_map(|(new, old)| old.iter().map(|old| (new.clone(), old.clone())));
+        put_chunks(replaced, PIECE_ITEMS_MAX, Piece::Replaced, &mut *put)?;
         let (mut piece, mut claims) = (Vec::new(), 0);
         for (cid, claimed) in &roots {
             claims += claimed.count();
@@ -252,6 +264,7 @@ fn put_chunks<T, E>(
 pub struct Loader {
     state: ClusterState,
     claimed: SetHash,
+    sources: BTreeMap<(Cid, ClaimId), Source>,
     pending: Vec<u8>,
     hasher: blake3::Hasher,
     ended: bool,
@@ -279,7 +292,7 @@ impl Loader {
                 Piece::End { .. } => return Err(LoadError::HashMismatch),
                 item => {
                     self.hasher.update(piece);
-                    take(&mut self.state, &mut self.claimed, item);
+                    take(self, item);
                 }
             }
         }
@@ -307,7 +320,7 @@ impl Loader {
     }
 }
 
-fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
+fn take(Loader { state, claimed, sources, .. }: &mut Loader, piece: Piece) {
     match piece {
         Piece::Head { cluster, epoch, index, clock_ms, next_node, hash } => {
             state.cluster = cluster;
@@ -339,7 +352,8 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
         Piece::Settings(items) => state.settings.extend(items.into_iter().map(|s| (s.key(), s))),
         Piece::Claims { last, roots } => {
             state.claims.last = last;
-            for (cid, claimed) in roots {
+            for (cid, mut claimed) in roots {
+                claimed.load_sources(|id| sources.get(&(cid.clone(), id)).copied());
                 if let Some((slot, pin)) = state.pin_at(&cid) {
                     state.claims.restore(slot, claimed, &pin);
                     state.touch(slot, &cid, Some(&pin), Some(&pin));
@@ -366,6 +380,12 @@ fn take(state: &mut ClusterState, claimed: &mut SetHash, piece: Piece) {
         }
         Piece::Activity(items) => items.into_iter().for_each(|entry| state.activity.push(entry)),
         Piece::Remote(part) => state.remotes.load(part),
+        Piece::Sources(items) => sources.extend(items),
+        Piece::Replaced(items) => {
+            for (new, old) in items {
+                state.claims.replaced.entry(new).or_default().insert(old);
+            }
+        }
         Piece::End { .. } => {}
     }
 }

@@ -9,7 +9,7 @@ use super::apply::{Executed, Standing};
 use crate::access::{Visibility, task_namespace, task_owner};
 use crate::accounts::activity::{self, Activity};
 use crate::accounts::{self, Accounts, Quota, QuotaUsage, log};
-use crate::claim::{Claim, Owner, UserId};
+use crate::claim::{Claim, Key, Owner, UserId};
 use crate::command::{Author, ClientOp, Refusal};
 use crate::delta::Change;
 use crate::files;
@@ -86,9 +86,14 @@ impl ClusterState {
     }
 
     /// Whether a user may make a claim. A stated size can only cause a refusal; it never counts as usage.
-    pub(super) fn check_quota(&self, user: UserId, spec: &PinSpec) -> Result<(), Refusal> {
+    pub(super) fn check_quota(
+        &self,
+        user: UserId,
+        key: Key<'_>,
+        spec: &PinSpec,
+    ) -> Result<(), Refusal> {
         let quota = self.quota(user)?;
-        let is_same = |old: &Claim| old.owner == Owner::User(user) && old.name == spec.name;
+        let is_same = |old: &Claim| key.supersedes(old);
         if quota == Quota::default() {
             return Ok(());
         }

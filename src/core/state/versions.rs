@@ -125,7 +125,7 @@ impl Listed {
         };
         let mut claims = match self.claimed.as_deref() {
             None => only(Owner::Cluster, ClaimId::FIRST, None),
-            Some(Claimed::Once { id, owner, constraint }) => {
+            Some(Claimed::Once { id, owner, constraint, .. }) => {
                 only(*owner, *id, constraint.as_deref())
             }
             Some(Claimed::Often(claims)) => claims.clone(),

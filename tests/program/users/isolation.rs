@@ -66,6 +66,7 @@ async fn assert_not_found(client: &Client<'_>, bob: &str, targets: &Targets) {
         Case::call("pin.status", &pin),
         Case::call("pin.recover", &pin),
         Case::call("pin.rm", &named),
+        Case::call("pin.set", &named),
         Case::call("pin.update", &update),
         Case::call("files.ls", r#"{"path":"/docs"}"#),
         Case::call("files.rm", r#"{"path":"/docs","recursive":true}"#),

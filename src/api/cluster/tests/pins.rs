@@ -71,46 +71,18 @@ async fn an_invalid_option_is_named_and_nothing_is_pinned() {
 }
 
 #[tokio::test]
-async fn a_new_name_removes_only_the_older_claims_of_this_api() {
+async fn a_pin_states_its_source_and_shows_only_that_claim() {
     let api = Api::start().await;
-    let claims =
-        [claim(0, "ipfs-clusters"), claim(3, "ipfs-cluster:old"), claim(4, "ipfs-cluster:new")];
+    let mut claims = [claim(3, "ipfs-cluster:new"), claim(4, "ipfs-cluster:native")];
+    claims[1]["source"] = json!("native");
     api.node.answer("pin.add", Ok(pin("a", &claims)));
     api.node.answer("pin.claims", Ok(own_claims(&claims)));
-    api.node.answer("pin.rm", Ok(json!({ "cid": cid("a"), "index": 8, "claims_left": 2 })));
-    let response = api.send(&format!("POST /pins/{}?name=new", cid("a"))).await;
-    assert_eq!(response.json()["metadata"], json!({ "own": "yes" }));
-    let removal = json!({ "cid": cid("a"), "name": "ipfs-cluster:old", "id": 3 });
-    assert_eq!(api.calls("pin.rm"), [removal]);
-}
-
-#[tokio::test]
-async fn an_earlier_name_takes_effect_after_an_interrupted_rename() {
-    let api = Api::start().await;
-    let (first, left) = (claim(1, "ipfs-cluster:first"), claim(2, "ipfs-cluster:left"));
-    let (before, again) = ([first, left.clone()], claim(3, "ipfs-cluster:first"));
-    api.node.answer("pin.add", Ok(pin("a", &before)));
-    api.node.answer("pin.claims", Ok(own_claims(&before)));
-    api.node.answer("pin.claims", Ok(own_claims(&[left, again])));
-    api.node.answer("pin.rm", Ok(json!({ "cid": cid("a"), "index": 8, "claims_left": 1 })));
-    let response = api.send(&format!("POST /pins/{}?name=first", cid("a"))).await;
-    assert_eq!(response.json()["name"], "first");
-    let removed: Vec<Value> = api.calls("pin.rm").iter().map(|call| call["id"].clone()).collect();
-    assert_eq!(removed, [json!(1), json!(2)]);
-    assert_eq!(api.calls("pin.add")[1]["metadata"], json!({ "own": "yes" }));
-}
-
-#[tokio::test]
-async fn a_direct_pin_never_removes_a_recursive_one() {
-    let api = Api::start().await;
-    let mut claims = [claim(1, "ipfs-cluster:concurrent"), claim(2, "ipfs-cluster")];
-    claims[1]["direct"] = json!(true);
-    api.node.answer("pin.add", Ok(pin("a", &claims)));
-    api.node.answer("pin.claims", Ok(own_claims(&[])));
-    api.node.answer("pin.claims", Ok(own_claims(&claims)));
-    let request = format!("POST /pins/{}?mode=direct", cid("a"));
-    assert_eq!(api.send(&request).await.json()["mode"], "recursive");
-    assert_eq!(api.send(&request).await.status, 409);
+    let response = api.send(&format!("POST /pins/{}?name=new", cid("a"))).await.json();
+    assert_eq!(
+        (&response["name"], &response["metadata"]),
+        (&json!("new"), &json!({ "own": "yes" }))
+    );
+    assert_eq!(api.calls("pin.add")[0]["source"], "ipfs-cluster");
     assert!(api.calls("pin.rm").is_empty());
 }
 
@@ -119,11 +91,10 @@ async fn unpinning_needs_a_claim_of_this_api_and_the_right_to_remove_it() {
     let api = Api::start().await;
     let request = format!("DELETE /pins/{}", cid("a"));
     api.node.answer("pin.status", Ok(pin("a", &[claim(0, "backup")])));
-    api.node.answer("pin.claims", Ok(own_claims(&[])));
-    api.node.answer("pin.claims", Ok(own_claims(&[claim(1, "ipfs-cluster")])));
-    assert_eq!(api.send(&request).await.status, 404);
-    assert!(api.calls("pin.rm").is_empty());
+    api.node.answer("pin.rm", Err(failure(Code::NotFound)));
     api.node.answer("pin.rm", Err(failure(Code::NotPermitted)));
+    assert_eq!(api.send(&request).await.status, 404);
+    assert_eq!(api.calls("pin.rm"), [json!({ "cid": cid("a"), "source": "ipfs-cluster" })]);
     assert_eq!(api.send(&request).await.status, 403);
 }
 

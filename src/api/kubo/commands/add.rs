@@ -1,6 +1,7 @@
 //! `add`: each top-level entry of the upload is one import and one pin; with `wrap-with-directory`, all of them together.
 
 use ipfs_kit_actors::api::{AddOptions, Attributes, Mtime};
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, FilesCpRequest, FilesPathRequest};
 use ipfs_kit_core::pin::ContentKind;
@@ -74,6 +75,7 @@ impl Plan {
             call.number("inline-limit", "inline-limit must not be negative")?;
         let options = AddOptions {
             name: claims::claim_name(call.text("pin-name").unwrap_or_default())?,
+            source: Source::Kubo,
             profile: Some(PROFILE.to_owned()),
             chunker: call
                 .text("chunker")
@@ -128,11 +130,8 @@ impl Import<'_> {
     /// `position` counts the imports of this request before it.
     async fn run(&self, upload: &mut Upload, position: usize) -> Result<(), Error> {
         let options = self.plan.options.clone();
-        let Imported { added, directories, root } =
+        let Imported { directories, root, .. } =
             self.top.import(self.call.node(), upload, options, self, self.out).await?;
-        if added.claims_beside > 0 {
-            claims::remove_others(self.call, &added.root, &self.plan.options.name).await?;
-        }
         for entry in &directories {
             self.out.send(self.line(entry)).await;
         }

@@ -1,11 +1,10 @@
 //! The one claim that this API keeps for each caller and CID.
 //!
-//! Pinning removes this API's claim with an earlier name, and no other claim is ever touched.
 //! A standalone node has no claims, but one pin for a CID, which all interfaces share.
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::claim::kubo::{self, UNNAMED, pin_name};
+use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
@@ -25,8 +24,9 @@ pub(super) fn claim_name(name: &str) -> Result<String, Error> {
 
 /// The name that a pin has in listings.
 pub(super) fn shown_name(pin: &PinInfo) -> &str {
-    let mut names = pin.claims.iter().map(|claim| claim.name.as_str()).chain([pin.name.as_str()]);
-    names.find_map(pin_name).unwrap_or(&pin.name)
+    let own = pin.claims.iter().rfind(|claim| claim.source() == Source::Kubo);
+    let name = own.map_or(&pin.name, |claim| &claim.name);
+    pin_name(name).filter(|_| own.is_some() || pin.claims.is_empty()).unwrap_or(name)
 }
 
 /// A claim that the caller has made through this API.
@@ -52,7 +52,7 @@ pub(super) async fn own(call: &Call, pin: &PinInfo) -> Result<Vec<Own>, Error> {
     if pin.claims.is_empty() {
         return Ok(vec![Own { name: None, is_direct: pin.direct }]);
     }
-    let is_kubos = |claim: &ClaimInfo| pin_name(&claim.name).is_some();
+    let is_kubos = |claim: &ClaimInfo| claim.source() == Source::Kubo;
     let claims: Vec<ClaimInfo> = if pin.claim_count > pin.claims.len() as u64 {
         // The pin shows only its oldest claims.
         let request = PinClaimsRequest { cid: pin.cid.clone(), prefix: UNNAMED.to_owned() };
@@ -68,25 +68,6 @@ pub(super) async fn own(call: &Call, pin: &PinInfo) -> Result<Vec<Own>, Error> {
     Ok(claims.map(|claim| Own { name: Some(claim.name), is_direct: claim.direct }).collect())
 }
 
-/// Removes a claim; `false` if it does not exist.
-async fn release(call: &Call, cid: &Cid, name: Option<String>) -> Result<bool, Error> {
-    match call.run::<ops::PinRm>(PinRmRequest { name, ..PinRmRequest::of(cid.clone()) }).await {
-        Err(error) if error.is(Code::NotFound) => Ok(false),
-        removed => removed.map(|_| true),
-    }
-}
-
-/// Removes the caller's claims that have another name than `kept`.
-pub(super) async fn remove_others(call: &Call, cid: &Cid, kept: &str) -> Result<(), Error> {
-    let Some(pin) = status(call, cid).await? else { return Ok(()) };
-    for claim in own(call, &pin).await? {
-        if claim.name.as_deref().is_some_and(|name| name != kept) {
-            release(call, cid, claim.name).await?;
-        }
-    }
-    Ok(())
-}
-
 /// Makes or updates the caller's claim, and waits for its minimum number of replicas.
 pub(super) async fn pin(call: &Call, cid: &Cid, name: &str, direct: bool) -> Result<(), Error> {
     if direct
@@ -96,21 +77,30 @@ pub(super) async fn pin(call: &Call, cid: &Cid, name: &str, direct: bool) -> Res
     {
         return Err(failed(format!("{cid} already pinned recursively")));
     }
-    let request = PinAddRequest { name: name.to_owned(), direct, ..PinAddRequest::of(cid.clone()) };
-    let mut pin = call.run::<ops::PinAdd>(request).await?;
-    let has_others = pin.claim_count > 1;
+    let request = PinAddRequest {
+        name: name.to_owned(),
+        direct,
+        source: Source::Kubo,
+        ..PinAddRequest::of(cid.clone())
+    };
+    wait(call, call.run::<ops::PinAdd>(request).await?, name).await
+}
+
+/// Waits until the caller's claim has its minimum number of replicas.
+pub(super) async fn wait(call: &Call, mut pin: PinInfo, name: &str) -> Result<(), Error> {
+    let cid = pin.cid.clone();
     let owner = match pin.claims.first() {
-        Some(only) if !has_others => only.owner,
+        Some(only) if pin.claim_count == 1 => only.owner,
         Some(_) => owner(call).await?,
         None => Owner::Cluster,
     };
     loop {
-        let (replicas, needed, status) = match pin.claim(owner, name) {
+        let (replicas, needed, status) = match pin.claim_from(owner, Source::Kubo, name) {
             Some(claim) => (claim.copies, claim.replicas_min, claim.status),
             None => (pin.replicas_live, pin.replicas_min, pin.status),
         };
         if replicas >= needed {
-            break;
+            return Ok(());
         }
         if status == PinStatusKind::Failed {
             let message = format!(
@@ -121,7 +111,6 @@ pub(super) async fn pin(call: &Call, cid: &Cid, name: &str, direct: bool) -> Res
         }
         pin = call.run::<ops::PinWait>(PinWaitRequest::after(&pin)).await?;
     }
-    if has_others { remove_others(call, cid, name).await } else { Ok(()) }
 }
 
 /// Removes the caller's claim. Without `recursive`, only a direct one.
@@ -133,14 +122,12 @@ pub(super) async fn unpin(call: &Call, cid: &Cid, recursive: bool) -> Result<(),
     if !recursive && claims.iter().any(|claim| !claim.is_direct) {
         return Err(failed(format!("{cid} is pinned recursively")));
     }
-    let mut is_removed = false;
-    for claim in claims {
-        is_removed |= release(call, cid, claim.name).await?;
-    }
-    match is_removed {
-        true => Ok(()),
-        false => Err(failed(format!(
+    let source = (!pin.claims.is_empty()).then_some(Source::Kubo);
+    let request = PinRmRequest { source, direct: !recursive, ..PinRmRequest::of(cid.clone()) };
+    match call.run::<ops::PinRm>(request).await {
+        Err(error) if error.is(Code::NotFound) => Err(failed(format!(
             "{cid} was not pinned through this API; `ipfs-kit pin status` shows its claims"
         ))),
+        removed => removed.map(drop),
     }
 }

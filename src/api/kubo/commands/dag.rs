@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::TryStreamExt;
 use ipfs_kit_actors::api::{self, Ack, CarImported, CarOptions, PutOptions};
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, CidRequest, RefsOptions};
@@ -72,7 +73,6 @@ pub(crate) async fn import(call: Call) -> Outcome {
     }
     let mut lines = Vec::new();
     for root in &roots {
-        claims::remove_others(&call, root, &name).await?;
         lines.push(json!({ "Root": { "Cid": link(root), "PinErrorMsg": "" } }));
     }
     if call.flag("stats") {
@@ -91,6 +91,7 @@ async fn import_one(call: &Call, upload: &mut Upload, name: &str) -> Result<CarI
         metadata: BTreeMap::new(),
         constraint: Constraint::default(),
         ack: Ack::Replicated,
+        source: Source::Kubo,
     };
     Ok(upload.import_car(call.node(), options).await?)
 }

@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use futures_util::TryStreamExt;
 use ipfs_kit_actors::api::{self, Items};
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::PAGE_MAX;
 use ipfs_kit_core::ops::{
-    self, BlockRef, CidRequest, PinInfo, PinLsRequest, PinStatusKind, RefsOptions, RemoteCopyState,
+    self, BlockRef, CidRequest, PinInfo, PinLsRequest, PinStatusKind, PinUpdateRequest,
+    RefsOptions, RemoteCopyState,
 };
 use serde_json::{Value, json};
 
@@ -76,27 +78,34 @@ pub(crate) async fn update(call: Call) -> Outcome {
     let from = call.resolve_text(call.argument(0)).await?;
     let to = call.resolve_text(call.argument(1)).await?;
     let name = own_recursive(&call, &from).await?;
-    let name = name.ok_or_else(|| failed("'from' cid was not recursively pinned already"))?;
+    let (old_name, name) =
+        name.ok_or_else(|| failed("'from' cid was not recursively pinned already"))?;
     if from != to {
         if own_recursive(&call, &to).await?.is_some() {
             return Err(failed("'to' cid was already recursively pinned"));
         }
         call.block(&to).await?;
-        claims::pin(&call, &to, &name, false).await?;
-        if call.flag("unpin") {
-            claims::unpin(&call, &from, true).await?;
-        }
+        let request = PinUpdateRequest {
+            from: from.clone(),
+            to: to.clone(),
+            name: old_name,
+            new_name: Some(name.clone()),
+            expires_in_ms: None,
+            unpin: call.flag("unpin"),
+            source: Source::Kubo,
+        };
+        claims::wait(&call, call.run::<ops::PinUpdate>(request).await?, &name).await?;
     }
     Ok(Reply::Value(json!({ "Pins": [call.cid_text(&from), call.cid_text(&to)] })))
 }
 
-/// The name of the caller's recursive claim, if there is one.
-async fn own_recursive(call: &Call, cid: &Cid) -> Result<Option<String>, Error> {
+/// If the caller has a recursive claim: its [name](claims::Own::name), and the name for its successor.
+async fn own_recursive(call: &Call, cid: &Cid) -> Result<Option<(Option<String>, String)>, Error> {
     let Some(pin) = claims::status(call, cid).await? else { return Ok(None) };
     let own = claims::own(call, &pin).await?.into_iter().find(|claim| !claim.is_direct);
     match own.map(|claim| claim.name) {
-        Some(None) => claims::claim_name(claims::shown_name(&pin)).map(Some),
-        name => Ok(name.flatten()),
+        Some(None) => claims::claim_name(claims::shown_name(&pin)).map(|name| Some((None, name))),
+        name => Ok(name.flatten().map(|name| (Some(name.clone()), name))),
     }
 }
 

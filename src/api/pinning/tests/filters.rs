@@ -1,5 +1,6 @@
 //! How the query of a listing becomes a request of `claim.ls`.
 
+use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::ops::ClaimLsRequest;
 use ipfs_kit_core::ops::PinStatusKind::{Failed, Partial, Pinned, Pinning, Surplus};
 use serde_json::json;
@@ -16,6 +17,7 @@ fn request(query: &str) -> ClaimLsRequest {
 #[test]
 fn the_default_is_ten_pinned_requests() {
     let expected = ClaimLsRequest {
+        source: Some(Source::PinningService),
         prefix: "pinning:".to_owned(),
         statuses: vec![Pinned, Partial, Surplus],
         limit: Some(10),

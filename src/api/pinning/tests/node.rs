@@ -8,7 +8,7 @@ use axum::body::Bytes;
 use futures_util::future::{self, BoxFuture};
 use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_core::access::Credential;
-use ipfs_kit_core::claim::{ClaimId, Owner};
+use ipfs_kit_core::claim::{ClaimId, Owner, Source};
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
@@ -16,7 +16,7 @@ use ipfs_kit_core::limits::CLAIMS_SHOWN_MAX;
 use ipfs_kit_core::ops::{
     CallerInfo, ClaimInfo, ClaimList, ClaimLsRequest, NetworkMode, NodeList, OwnClaim,
     PinAddRequest, PinClaimsRequest, PinInfo, PinRemoved, PinRmRequest, PinStatusKind,
-    PinWaitRequest, Reachability, SwarmInfo,
+    Reachability, SwarmInfo,
 };
 use ipfs_kit_core::pin::ContentKind;
 
@@ -85,7 +85,6 @@ impl State {
         match name {
             "pin.add" => self.add(typed(request)).map(erased),
             "pin.rm" => self.remove(typed(request)).map(erased),
-            "pin.wait" => self.pin(&typed::<PinWaitRequest>(request).cid).map(erased),
             "pin.claims" => {
                 let PinClaimsRequest { cid, prefix } = typed(request);
                 let own = self.claims.iter().filter(|it| it.cid == cid);
@@ -125,7 +124,11 @@ impl State {
     fn add(&mut self, request: PinAddRequest) -> Result<PinInfo, Failure> {
         let number = self.added.len() as u64;
         self.added.push(request.clone());
-        let PinAddRequest { cid, name, metadata, .. } = request;
+        let PinAddRequest { cid, name, metadata, source, replaces, .. } = request;
+        if let Some(old) = replaces {
+            let (name, source) = (Some(old.name), Some(old.source));
+            self.remove(PinRmRequest { name, source, ..PinRmRequest::of(old.cid) })?;
+        }
         let claim = ClaimInfo {
             id: ClaimId(number),
             owner: Owner::Cluster,
@@ -138,20 +141,20 @@ impl State {
             expires_ms: None,
             created_ms: START_MS + number,
             direct: false,
+            source: Some(source),
         };
         let holders = Vec::new();
         self.claims.push(OwnClaim { cid: cid.clone(), claim, metadata, size_bytes: None, holders });
         self.pin(&cid)
     }
 
-    /// As in a cluster, a missing claim on a root that is pinned is `E_NOT_PERMITTED`.
     fn remove(&mut self, request: PinRmRequest) -> Result<PinRemoved, Failure> {
-        let PinRmRequest { cid, name, all, .. } = request;
-        assert!(!all);
+        let PinRmRequest { cid, name, all, source, .. } = request;
+        assert!(!all && source == Some(Source::PinningService));
         let claims_left = self.pin(&cid)?.claim_count - 1;
         let is_it = |own: &OwnClaim| own.cid == cid && Some(&own.claim.name) == name.as_ref();
         let at = self.claims.iter().position(is_it);
-        self.claims.remove(at.ok_or_else(|| Failure::new(Code::NotPermitted, "no such claim"))?);
+        self.claims.remove(at.ok_or_else(|| Failure::new(Code::NotFound, "no such claim"))?);
         Ok(PinRemoved { cid, index: 1, claims_left })
     }
 
@@ -179,6 +182,7 @@ impl State {
             claims: claims.into_iter().take(CLAIMS_SHOWN_MAX).collect(),
             direct: false,
             remotes: Vec::new(),
+            dropped: Vec::new(),
         })
     }
 }

@@ -1,7 +1,6 @@
 //! Adding, reading, replacing and removing requests.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::limits::{CLAIMS_SHOWN_MAX, PIN_METADATA_MAX};
@@ -10,22 +9,13 @@ use ipfs_kit_core::pin::network;
 use ipfs_kit_core::state::check_texts;
 use serde_json::{Map, Value, json};
 
-use super::{A, Api, B, PATIENCE};
+use super::{A, Api, B};
 
 /// An address reserved for documentation. The fake node dials nothing.
 const ORIGIN: &str = "/ip4/192.0.2.1/tcp/4001/p2p/Peer";
 
 fn meta(entries: usize) -> Value {
     Value::Object((0..entries).map(|key| (key.to_string(), json!("v"))).collect::<Map<_, _>>())
-}
-
-async fn wait_for_roots(api: &Api, roots: &[&str]) {
-    let reached = async {
-        while api.node.roots() != roots {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, reached).await.unwrap();
 }
 
 #[tokio::test]
@@ -129,20 +119,14 @@ async fn delegates_are_the_configured_addresses_or_the_nodes_own() {
 }
 
 #[tokio::test]
-async fn a_replaced_root_is_kept_until_the_new_one_is_pinned() {
+async fn one_operation_replaces_a_request() {
     let api = Api::new();
     let old = api.add(A).await;
     let new = api.post(&old, json!({ "cid": B })).await.path();
     assert_eq!(api.get(&old).await.status, 404);
     assert_eq!(api.get(&new).await.json["pin"]["cid"], B);
     assert_eq!(api.get("/pins?status=pinning").await.json["count"], 1);
-    tokio::task::yield_now().await;
-    assert_eq!(api.node.roots(), [B, A]);
-    assert!(api.node.state().added[2].expires_in_ms.is_some());
-
-    api.node.fail("pin.rm", 0, Code::NoQuorum);
-    api.node.set_status(B, PinStatusKind::Pinned);
-    wait_for_roots(&api, &[B]).await;
+    assert_eq!(api.node.state().added.len(), 2);
     assert_eq!(api.post(&old, json!({ "cid": A })).await.failure(), (404, "E_NOT_FOUND"));
     let renamed = api.post(&new, json!({ "cid": B, "name": "b" })).await.path();
     assert_ne!(renamed, new);
@@ -150,37 +134,10 @@ async fn a_replaced_root_is_kept_until_the_new_one_is_pinned() {
 }
 
 #[tokio::test]
-async fn a_request_for_denied_content_can_be_replaced() {
-    let api = Api::new();
-    let old = api.add(A).await;
-    api.node.fail("pin.add", 1, Code::Denied);
-    assert_eq!(api.post(&old, json!({ "cid": B })).await.status, 202);
-    assert_eq!(api.node.roots(), [B]);
-}
-
-#[tokio::test]
 async fn a_failed_replacement_leaves_the_old_request() {
-    let failures =
-        [("pin.add", 0, Code::Quota), ("pin.add", 1, Code::Busy), ("pin.rm", 0, Code::NotFound)];
-    for (operation, after_calls, code) in failures {
-        let api = Api::new();
-        let old = api.add(A).await;
-        api.node.fail(operation, after_calls, code);
-        assert_eq!(api.post(&old, json!({ "cid": B })).await.failure().1, code.name());
-        wait_for_roots(&api, &[A]).await;
-        assert_eq!(api.get(&old).await.status, 200);
-    }
-}
-
-#[tokio::test]
-async fn the_new_request_stays_if_the_old_one_may_be_gone() {
     let api = Api::new();
     let old = api.add(A).await;
-    api.node.fail("pin.rm", 0, Code::Timeout);
-    let response = api.post(&old, json!({ "cid": B })).await;
-    assert_eq!(response.failure(), (504, "E_TIMEOUT"));
-    let listed = api.get("/pins?status=pinning").await.json;
-    assert_eq!(listed["results"][0]["pin"]["cid"], B);
-    let id = listed["results"][0]["requestid"].as_str().unwrap();
-    assert!(response.json["error"]["details"].as_str().unwrap().contains(id));
+    api.node.fail("pin.add", 0, Code::Quota);
+    assert_eq!(api.post(&old, json!({ "cid": B })).await.failure().1, "E_QUOTA");
+    assert_eq!(api.get(&old).await.status, 200);
 }

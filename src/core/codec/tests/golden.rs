@@ -46,6 +46,7 @@ fn current() -> Samples {
         cache::figures::Pattern,
         cache::figures::Tier,
         claim::Owner,
+        claim::Source,
         claim::Which,
         command::ClientOp,
         command::Entry,

@@ -71,6 +71,9 @@ macro_rules! rows {
                 /// remove a claim on a root; it stays pinned while other claims exist
                 PinRm = "pin.rm" [Everyone, Ipfs, Leader] Pin:
                     PinRmRequest => PinRemoved, CID;
+                /// change some options of the caller's claim, and keep the others
+                PinSet = "pin.set" [Everyone, Ipfs, Local] Pin:
+                    PinSetRequest => PinInfo, CID;
                 /// show a pin and its replicas
                 PinStatus = "pin.status" [Everyone, Ipfs, Leader] Read:
                     CidRequest => PinInfo, CID;

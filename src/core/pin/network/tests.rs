@@ -28,6 +28,7 @@ fn only_what_users_chose_is_announced() {
         let claim = Claim {
             id: ClaimId::FIRST,
             owner,
+            source: Default::default(),
             name: name.to_owned(),
             metadata: metadata.clone(),
             replicas_min: 1,

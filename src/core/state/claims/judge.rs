@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::{Claimed, is_meant};
-use crate::claim::{self, Claim, ClaimId, Owner, Placement, Which};
-use crate::command::{Placed, PlacedClaim, Refusal};
+use crate::claim::{self, Claim, ClaimId, Filter, Key, Owner, Placement, Which};
+use crate::command::{PlacedClaim, Refusal};
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
@@ -22,19 +22,23 @@ impl ClusterState {
         owner: Owner,
         wanted: &PlacedClaim,
     ) -> Result<(), Refusal> {
-        let PlacedClaim { placed, constraint } = wanted;
+        self.judge_keyed(self.implied_key(owner, &wanted.placed.spec), wanted)
+    }
+
+    pub(super) fn judge_keyed(&self, key: Key<'_>, wanted: &PlacedClaim) -> Result<(), Refusal> {
+        let (PlacedClaim { placed, constraint }, owner) = (wanted, key.owner);
         check_pin(&placed.spec, &placed.holders)?;
         self.check_origin(&placed.spec)?;
-        self.check_direct(owner, &placed.spec)?;
+        self.check_direct(key, &placed.spec)?;
         self.check_remotes(&placed.spec.metadata)?;
         if let Owner::Node(node) = owner {
             self.check_limits(node, &placed.spec)?;
         }
         if let Owner::User(user) = owner {
-            self.check_quota(user, &placed.spec)?;
+            self.check_quota(user, key, &placed.spec)?;
         }
         if !constraint.is_anywhere() {
-            self.check_constraint(owner, wanted)?;
+            self.check_constraint(key, wanted)?;
         }
         if self.claims.roots.is_empty() {
             return Ok(());
@@ -45,7 +49,7 @@ impl ClusterState {
             return Ok(());
         };
         let own = claims.iter().filter(|claim| claim.owner == owner);
-        let same = own.clone().find(|claim| claim.name == placed.spec.name);
+        let same = own.clone().find(|claim| key.supersedes(claim));
         if same.is_none() && own.count() >= limits::CLAIMS_MAX {
             let rule = "at most 16384 of one owner on one root; end some";
             return Err(out_of_bounds("claims", rule));
@@ -62,15 +66,13 @@ impl ClusterState {
     }
 
     /// A direct claim must not replace a recursive one, whose children would then be collected.
-    fn check_direct(&self, owner: Owner, spec: &PinSpec) -> Result<(), Refusal> {
-        let is_recursive = |old: &Claim| {
-            old.owner == owner && old.name == spec.name && !direct::is_direct(&old.metadata)
-        };
+    fn check_direct(&self, key: Key<'_>, spec: &PinSpec) -> Result<(), Refusal> {
+        let is_recursive = |old: &Claim| key.supersedes(old) && !direct::is_direct(&old.metadata);
         if direct::is_direct(&spec.metadata)
             && self.with_claims(&spec.cid, |claims| claims.iter().any(is_recursive))
         {
             let reason = format!(
-                "{} is already pinned recursively with this name; remove that claim first, or use another name",
+                "{} is already pinned recursively by the claim that this would replace; remove that claim first",
                 spec.cid
             );
             return Err(Refusal::Config { reason });
@@ -95,12 +97,12 @@ impl ClusterState {
 
     /// Whether there may be copies in particular places for one more claim, so that all of them find room in the pin,
     /// and no leecher has more of them than it may.
-    fn check_constraint(&self, owner: Owner, wanted: &PlacedClaim) -> Result<(), Refusal> {
-        let Placed { spec, .. } = &wanted.placed;
+    fn check_constraint(&self, key: Key<'_>, wanted: &PlacedClaim) -> Result<(), Refusal> {
+        let (spec, owner) = (&wanted.placed.spec, key.owner);
         check_constraint(&wanted.constraint)?;
         let new = Claim::of(spec, &wanted.constraint, owner, ClaimId::FIRST, 0);
         self.with_claims(&spec.cid, |claims| {
-            let others = claims.iter().filter(|old| old.owner != owner || old.name != spec.name);
+            let others = claims.iter().filter(|old| !key.supersedes(old));
             let all = others.chain([&new]);
             let copies = |placements: Vec<Placement>| -> usize {
                 let particular = placements.iter().filter(|one| !one.constraint.is_anywhere());
@@ -183,6 +185,9 @@ impl ClusterState {
         }
         let meant = claims.iter().filter(|claim| is_meant(claim, owner, which)).count();
         match which {
+            Which::Matching(Filter { source: Some(_), .. }) if meant == 0 => {
+                Err(Refusal::NotPinned { cid: cid.clone() })
+            }
             _ if meant == 0 => {
                 let owners: BTreeSet<Owner> = claims.iter().map(|claim| claim.owner).collect();
                 let owners = owners.into_iter().take(limits::CLAIMS_SHOWN_MAX).collect();

@@ -5,9 +5,8 @@ use std::ops::Bound;
 
 use roaring::RoaringBitmap;
 
-use super::Claimed;
 use super::ledger::Ledger;
-use crate::claim::{Claim, ClaimId, Owner, REQUEST_PREFIX};
+use crate::claim::{Claim, ClaimId, Owner, Source};
 use crate::id::NodeId;
 use crate::member::Member;
 use crate::pin::Pin;
@@ -21,7 +20,7 @@ use crate::state::pins::Slot;
 pub(crate) struct Term(u64);
 
 impl Term {
-    /// The claims whose names begin with [`REQUEST_PREFIX`]. No text has this term.
+    /// The requests of the Pinning Service API. No text has this term.
     pub(crate) const REQUEST: Self = Self(0);
 
     /// The term of a metadata entry or, without a key, of a name. `None` if such entries are not indexed.
@@ -39,7 +38,7 @@ impl Term {
 
     pub(super) fn all_of(claim: &Claim) -> impl Iterator<Item = Self> {
         let entries = claim.metadata.iter().filter_map(|(key, text)| Self::of(Some(key), text));
-        let request = claim.name.starts_with(REQUEST_PREFIX).then_some(Self::REQUEST);
+        let request = (claim.source == Source::PinningService).then_some(Self::REQUEST);
         entries.chain(Self::of(None, &claim.name)).chain(request)
     }
 }
@@ -131,15 +130,9 @@ impl<'a> Search<'a> {
 
     pub(crate) fn read(&self, Hit { id, slot }: Hit) -> Option<(Pin, Claim)> {
         let pin = self.state.pins.at(slot)?.read();
-        let claim = match self.state.claims.roots.get(&slot)? {
-            Claimed::Once { id, owner, constraint } => {
-                Claim::only(&pin, *owner, *id, constraint.as_deref())
-            }
-            Claimed::Often(claims) => {
-                claims.get(claims.binary_search_by_key(&id, |claim| claim.id).ok()?)?.clone()
-            }
-        };
-        (claim.id == id).then_some((pin, claim))
+        let claims = self.state.claims.roots.get(&slot)?.read(&pin);
+        let claim = claims.get(claims.binary_search_by_key(&id, |claim| claim.id).ok()?)?.clone();
+        Some((pin, claim))
     }
 }
 

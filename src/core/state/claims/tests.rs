@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::command::{Op, Refusal};
+use crate::command::{Op, Outcome, Placed, PlacedClaim, Refusal};
 use crate::fixture::{World, cid, pin_spec};
 use crate::level::Level;
 use crate::member::Liveness;

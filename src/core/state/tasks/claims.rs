@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::claim::{Claim, Owner};
+use crate::claim::{Claim, Key, Owner, Source};
 use crate::command::{Placed, PlacedClaim};
 use crate::constraint::Constraint;
 use crate::delta::Change;
@@ -122,9 +122,12 @@ impl ClusterState {
 
     /// Records a batch when it is claimed, because its worker may fail before reporting it. Such a batch may have no
     /// replica, and would raise an alert until it expired.
-    pub(in crate::state) fn track_batch(&mut self, owner: Owner, claimed: &PinSpec) {
-        if let (Owner::Cluster, Some(id)) = (owner, TaskId::of_batch_claim(&claimed.name)) {
-            self.tasks.add_batch(self.moment(), id, &claimed.cid);
+    pub(in crate::state) fn track_batch(&mut self, key: Key<'_>, root: &Cid) {
+        if key.owner == Owner::Cluster
+            && key.source.is_none_or(|source| source == Source::TaskBatch)
+            && let Some(id) = TaskId::of_batch_claim(key.name)
+        {
+            self.tasks.add_batch(self.moment(), id, root);
         }
     }
 
@@ -156,8 +159,10 @@ impl ClusterState {
         let is_kept =
             |pin: &&Cid| logs.into_iter().chain([*pin]).all(|it| self.pins.contains_key(it));
         let merged = task.merged_pin().filter(is_kept).cloned();
+        let name = id.batch_claim_name();
+        let batch = self.key(Owner::Cluster, Source::TaskBatch, &name);
         let set_expiry = |claim: &mut Claim| {
-            if is_batch_claim(claim, id) {
+            if batch.is(claim) {
                 claim.expires_ms = Some(expires_ms);
             }
         };
@@ -171,7 +176,7 @@ impl ClusterState {
             self.edit_claims(pin, out, set_expiry);
         }
         for pin in &unused {
-            self.end_claims(pin, |claim| is_batch_claim(claim, id), out);
+            self.end_claims(pin, |claim| batch.is(claim), out);
         }
         self.tasks.move_outputs(self.moment(), id, &merged?);
         Some(())
@@ -189,12 +194,10 @@ impl ClusterState {
         };
         self.claim(Owner::Cluster, &claim, out);
         if has_ended {
-            self.end_claims(&root, |claim| is_batch_claim(claim, id), out);
+            let name = id.batch_claim_name();
+            let batch = self.key(Owner::Cluster, Source::TaskBatch, &name);
+            self.end_claims(&root, |claim| batch.is(claim), out);
         }
         Some(())
     }
-}
-
-fn is_batch_claim(claim: &Claim, task: TaskId) -> bool {
-    claim.owner == Owner::Cluster && claim.name == task.batch_claim_name()
 }

@@ -1,8 +1,8 @@
 //! Batches, their pins, the merge, and reuse by item.
 
 use super::*;
-use crate::claim::Owner;
-use crate::command::{Placed, PlacedClaim};
+use crate::claim::{Owner, Source};
+use crate::command::{Placed, PlacedClaim, Upsert};
 use crate::fixture::pin_spec;
 use crate::id::Cid;
 use crate::level::Level;
@@ -90,6 +90,28 @@ fn short_items_run_in_growing_batches_whose_pins_the_directory_replaces() {
     rig.build_directory(task);
     assert_eq!(rig.task(task).directory(), Some(&cid(DIRECTORY)));
     assert_eq!(rig.pins(), [cid(DIRECTORY)]);
+}
+
+#[test]
+fn a_pin_that_is_named_like_a_batch_outlives_the_task() {
+    let mut rig = Rig::new(1, 1);
+    let task = rig.submit_batched(fan_out(5), Vec::new());
+    rig.pin_as(77, task.batch_claim_name());
+    for (root, expires_ms) in [(77, None), (78, Some(1 << 40))] {
+        let spec = PinSpec { name: task.batch_claim_name(), expires_ms, ..pin_spec(root, 1, 1) };
+        let claim = PlacedClaim {
+            placed: Placed { spec, holders: Vec::new() },
+            constraint: Default::default(),
+        };
+        rig.world.run(Op::Upsert(
+            Owner::Cluster,
+            vec![Upsert { source: Source::Native, claim, replaces: None }],
+        ));
+    }
+    rig.run_batches(result);
+    rig.build_directory(task);
+    let left = [77, 78].map(|root| rig.world.state.claims(&cid(root))).concat();
+    assert_eq!(left.iter().map(|it| it.expires_ms).collect::<Vec<_>>(), [None, Some(1 << 40)]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::claim::Which;
+use crate::claim::{REQUEST_PREFIX, Which};
 use crate::command::{Op, Placed, PlacedClaim};
 use crate::constraint::Constraint;
 use crate::fixture::{World, cid, pin_spec};
@@ -58,14 +58,19 @@ fn requests() -> Vec<ClaimLsRequest> {
     let colour = |partial, ignore_case| {
         Some(TextFilter { text: "red".into(), key: Some("colour".into()), partial, ignore_case })
     };
-    let all =
-        ClaimLsRequest { prefix: REQUEST_PREFIX.into(), limit: Some(3), ..Default::default() };
+    let all = ClaimLsRequest {
+        prefix: REQUEST_PREFIX.into(),
+        source: Some(Source::PinningService),
+        limit: Some(3),
+        ..Default::default()
+    };
     let metadata = [("all".into(), "yes".into()), ("colour".into(), "Red".into())].into();
     let filters = [
         ClaimLsRequest { name: colour(false, false), ..all.clone() },
         ClaimLsRequest { name: colour(false, true), ..all.clone() },
         ClaimLsRequest { name: colour(true, true), ..all.clone() },
         ClaimLsRequest { prefix: format!("{REQUEST_PREFIX}1"), ..all.clone() },
+        ClaimLsRequest { source: None, ..all.clone() },
         ClaimLsRequest { metadata, ..all.clone() },
         all,
     ];

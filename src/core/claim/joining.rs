@@ -1,0 +1,37 @@
+//! The claim that a standalone node's pin becomes in a cluster that has pinned its root already.
+
+use super::{Source, renamed};
+use crate::id::NodeId;
+use crate::ops::{ClaimList, OwnClaim, PinAddRequest};
+
+/// The request that adds a permanent pin and changes none of its owner's `claims`. `None` if one of these has its name
+/// and keeps as much, as after an interrupted attempt.
+pub fn beside(mut pin: PinAddRequest, claims: &ClaimList, node: NodeId) -> Option<PinAddRequest> {
+    let is_cut = claims.count > claims.items.len() as u64;
+    let name = pin.name.clone();
+    if is_cut {
+        (pin.source, pin.name) = (Source::Native, renamed(&name, node, 1));
+    }
+    for again in 1.. {
+        let mut named = claims.items.iter().filter(|own| own.claim.name == pin.name).peekable();
+        if named.peek().is_none() {
+            break;
+        }
+        if named.any(|own| covers(own, &pin)) {
+            return None;
+        }
+        (pin.source, pin.name) = (Source::Native, renamed(&name, node, again));
+    }
+    if pin.source.is_one_per_root() && claims.items.iter().any(|it| it.claim.source() == pin.source)
+    {
+        pin.source = Source::Native;
+    }
+    Some(pin)
+}
+
+fn covers(OwnClaim { claim, metadata, .. }: &OwnClaim, pin: &PinAddRequest) -> bool {
+    claim.expires_ms.is_none()
+        && claim.replicas_max > 0
+        && (pin.direct || !claim.direct)
+        && pin.metadata.iter().all(|(key, value)| metadata.get(key) == Some(value))
+}

@@ -1,0 +1,246 @@
+//! Making, updating, renaming and replacing claims, each in one step.
+
+use std::collections::BTreeSet;
+
+use crate::claim::options::{Options, Predecessor};
+use crate::claim::{Claim, ClaimId, Key, Owner, REPLACED_PREFIX, REPLACED_TTL_MS, Source};
+use crate::command::{Outcome, Placed, PlacedClaim, Refusal, Upsert};
+use crate::delta::Change;
+use crate::id::{Cid, NodeId};
+use crate::level::Feature;
+use crate::limits;
+use crate::member::Member;
+use crate::pin::{Pin, PinSpec, Replicas, SharedPin};
+use crate::state::ClusterState;
+use crate::state::apply::Executed;
+
+#[cfg(test)]
+mod tests;
+
+impl ClusterState {
+    pub(in crate::state) fn key<'a>(&self, owner: Owner, source: Source, name: &'a str) -> Key<'a> {
+        Key { owner, source: self.level().has(Feature::TypedClaims).then_some(source), name }
+    }
+
+    /// The key of a claim whose command has no field for the source.
+    pub(in crate::state) fn implied_key<'a>(&self, owner: Owner, spec: &'a PinSpec) -> Key<'a> {
+        self.key(owner, Source::implied(&spec.name, spec.expires_ms.is_some()), &spec.name)
+    }
+
+    /// Describes the options of the owner's present claim that an upsert would remove.
+    pub fn dropped_by(&self, owner: Owner, upsert: &Upsert) -> Vec<String> {
+        let PlacedClaim { placed: Placed { spec, .. }, constraint } = &upsert.claim;
+        let key = self.key(owner, upsert.source, &spec.name);
+        self.with_claims(&spec.cid, |claims| {
+            let old = claims.iter().filter(|claim| key.supersedes(claim));
+            old.flat_map(|old| Options::from(old).dropped_by(&Options::of(spec, constraint)))
+                .collect()
+        })
+    }
+
+    pub(in crate::state) fn judge_upsert(
+        &self,
+        owner: Owner,
+        upsert: &Upsert,
+    ) -> Result<(), Refusal> {
+        let Upsert { source, claim, replaces } = upsert;
+        if let Some(old) = replaces {
+            let found = self.predecessor(owner, old);
+            let found = found.ok_or_else(|| Refusal::NotPinned { cid: old.cid.clone() })?;
+            if old.expected.as_ref().is_some_and(|it| *it != Options::from(&found)) {
+                return Err(Refusal::StaleRevision);
+            }
+        }
+        self.judge_keyed(self.key(owner, *source, &claim.placed.spec.name), claim)
+    }
+
+    fn predecessor(&self, owner: Owner, old: &Predecessor) -> Option<Claim> {
+        let key = self.key(owner, old.source, &old.name);
+        self.with_claims(&old.cid, |claims| claims.iter().find(|it| key.is(it)).cloned())
+    }
+
+    pub(in crate::state) fn claim_many(
+        &mut self,
+        owner: Owner,
+        claims: &[PlacedClaim],
+        out: &mut Vec<Change>,
+    ) -> Executed {
+        let upsert = |claim: &PlacedClaim| {
+            let source = self.implied_key(owner, &claim.placed.spec).source.unwrap_or_default();
+            Upsert { source, claim: claim.clone(), replaces: None }
+        };
+        let upserts: Vec<Upsert> = claims.iter().map(upsert).collect();
+        self.upsert_many(owner, &upserts, out)
+    }
+
+    /// Each takes effect or is refused by itself.
+    pub(in crate::state) fn upsert_many(
+        &mut self,
+        owner: Owner,
+        upserts: &[Upsert],
+        out: &mut Vec<Change>,
+    ) -> Executed {
+        let mut refused = Vec::new();
+        for (at, upsert) in (0..).zip(upserts) {
+            if let Err(refusal) = self.judge_upsert(owner, upsert) {
+                refused.push((at, refusal));
+                continue;
+            }
+            let spec = &upsert.claim.placed.spec;
+            let key = self.key(owner, upsert.source, &spec.name);
+            self.put_claim(key, &upsert.claim, out);
+            self.track_batch(key, &spec.cid);
+            if upsert.source.is_one_per_root() && self.claim_count(&spec.cid) > 1 {
+                self.end_claims(&spec.cid, |old| key.supersedes(old) && !key.is(old), out);
+            }
+            if let Some(old) = &upsert.replaces {
+                self.replace(old, key, spec, out);
+            }
+        }
+        Ok(Outcome::Each { index: self.index, refused })
+    }
+
+    /// The new root may need blocks of the old one, so these stay until it has its replicas.
+    fn replace(&mut self, old: &Predecessor, key: Key<'_>, new: &PinSpec, out: &mut Vec<Change>) {
+        let Some(Claim { id, .. }) = self.predecessor(key.owner, old) else { return };
+        if old.cid == new.cid {
+            return self.end_claims(&old.cid, |it| it.id == id && !key.is(it), out);
+        }
+        if !self.lacks_replicas(&new.cid, new.replicas_min) {
+            return self.end_claims(&old.cid, |it| it.id == id, out);
+        }
+        let name = format!("{REPLACED_PREFIX}{}", id.0);
+        let latest_ms = self.clock_ms.saturating_add(REPLACED_TTL_MS);
+        self.emit_claim("added", &old.cid, key.owner, &name);
+        self.emit_claim("removed", &old.cid, key.owner, &old.name);
+        self.edit_claims(&old.cid, out, |claim| {
+            if claim.id == id {
+                (claim.source, claim.name) = (Source::Replaced, name.clone());
+                claim.expires_ms = Some(claim.expires_ms.map_or(latest_ms, |it| it.min(latest_ms)));
+            }
+        });
+        self.claims.replaced.entry(new.cid.clone()).or_default().insert((old.cid.clone(), id));
+    }
+
+    /// Whether a root is pinned, and has fewer replicas than both its minimum and `enough`.
+    fn lacks_replicas(&self, root: &Cid, enough: u16) -> bool {
+        let is_present = |node: &NodeId| self.members.get(node).is_some_and(Member::is_present);
+        self.pins.get(root).map(SharedPin::read).is_some_and(|pin| {
+            pin.pinned_on().filter(is_present).count() < enough.min(pin.spec.replicas_min).into()
+        })
+    }
+
+    /// Removes the replaced claims whose successors the changes from `next` on have completed or unpinned.
+    pub(in crate::state) fn release_replaced(&mut self, mut next: usize, out: &mut Vec<Change>) {
+        while let Some(change) = out.get(next).filter(|_| !self.claims.replaced.is_empty()) {
+            next += 1;
+            let Change::Pin(edit) = change else { continue };
+            if self.claims.replaced.contains_key(&edit.key)
+                && !self.lacks_replicas(&edit.key, u16::MAX)
+            {
+                for (root, id) in self.claims.replaced.remove(&edit.key).unwrap_or_default() {
+                    self.end_claims(&root, |claim| is_replaced(claim, id), out);
+                }
+            }
+        }
+    }
+
+    /// Forgets the replaced claims that have expired or were removed.
+    pub(in crate::state) fn forget_replaced(&mut self) {
+        let mut replaced = std::mem::take(&mut self.claims.replaced);
+        replaced.retain(|_, waiting: &mut BTreeSet<(Cid, ClaimId)>| {
+            waiting.retain(|(root, id)| {
+                self.with_claims(root, |claims| claims.iter().any(|it| is_replaced(it, *id)))
+            });
+            !waiting.is_empty()
+        });
+        self.claims.replaced = replaced;
+    }
+
+    /// Makes or updates a claim whose name the state itself has chosen.
+    pub(in crate::state) fn claim(
+        &mut self,
+        owner: Owner,
+        wanted: &PlacedClaim,
+        out: &mut Vec<Change>,
+    ) {
+        self.put_claim(self.implied_key(owner, &wanted.placed.spec), wanted, out);
+    }
+
+    fn put_claim(&mut self, key: Key<'_>, wanted: &PlacedClaim, out: &mut Vec<Change>) {
+        let archived = self.as_archived(wanted);
+        let wanted = archived.as_ref().unwrap_or(wanted);
+        let (Placed { spec, holders }, owner) = (&wanted.placed, key.owner);
+        // Before the root is opened, which takes its claims out of the ledgers.
+        let created_ms = self.creation_ms(owner, &spec.name);
+        let Some((root, mut claims)) = self.open(&spec.cid) else {
+            return self.claim_first(key, wanted, out);
+        };
+        let was_one = claims.len() == 1;
+        let place = claims.iter().position(|old| key.is(old));
+        if let Some(place) = place {
+            let old = &claims[place];
+            let new = Claim {
+                expires_ms: self.renewed_expiry(old, spec.expires_ms),
+                ..new_claim(key, wanted, old.id, old.created_ms)
+            };
+            if !was_one {
+                self.claims.unindex(&root.pin.spec.cid, old);
+                self.claims.index(&root.pin.spec.cid, &new);
+            }
+            claims[place] = new;
+        } else {
+            claims.push(new_claim(key, wanted, self.claims.next_id(), created_ms));
+            self.claims.count(owner, root.pin.spec.size_bytes);
+            self.emit_claim("added", &spec.cid, owner, &spec.name);
+            let news = if was_one { &claims[..] } else { &claims[claims.len() - 1..] };
+            for claim in news {
+                self.claims.index(&root.pin.spec.cid, claim);
+            }
+        }
+        let mut known = root.pin.spec.clone();
+        known.keep_what_is_known(spec);
+        if known.size_bytes != root.pin.spec.size_bytes {
+            // Only once: what is known stays.
+            for claim in &claims {
+                self.claims.discount(claim.owner, root.pin.spec.size_bytes);
+                self.claims.count(claim.owner, known.size_bytes);
+            }
+        }
+        if root.pin.pinned_on().next().is_none() {
+            // Where it came from has not helped so far.
+            known.origin = spec.origin.or(known.origin);
+        }
+        self.settle(root, claims, &known, holders, out);
+    }
+
+    /// Makes the claim by which a root begins to be kept.
+    fn claim_first(&mut self, key: Key<'_>, wanted: &PlacedClaim, out: &mut Vec<Change>) {
+        let (Placed { spec, holders }, owner) = (&wanted.placed, key.owner);
+        let created_ms = self.creation_ms(owner, &spec.name);
+        let is_plain = owner == Owner::Cluster && !self.is_timed(owner, &spec.name);
+        let id = if is_plain { ClaimId::FIRST } else { self.claims.next_id() };
+        let replicas = self.joined(Replicas::default(), holders, limits::ALLOCATIONS_MAX);
+        let pin = Pin { spec: spec.clone(), created_ms, revision: self.index, replicas };
+        self.put_pin(&spec.cid, Some(pin), out);
+        self.emit_claim("added", &spec.cid, owner, &spec.name);
+        let is_implied = key.source == self.implied_key(owner, spec).source;
+        if is_plain && is_implied && wanted.constraint.is_anywhere() {
+            // Its pin says all of it.
+            return;
+        }
+        if let Some(slot) = self.pins.slot(&spec.cid) {
+            self.claims.put(slot, vec![new_claim(key, wanted, id, created_ms)]);
+        }
+        self.claims.count(owner, spec.size_bytes);
+    }
+}
+
+fn is_replaced(claim: &Claim, id: ClaimId) -> bool {
+    claim.id == id && claim.source == Source::Replaced
+}
+
+fn new_claim(key: Key<'_>, wanted: &PlacedClaim, id: ClaimId, created_ms: u64) -> Claim {
+    let claim = Claim::of(&wanted.placed.spec, &wanted.constraint, key.owner, id, created_ms);
+    Claim { source: key.source.unwrap_or(claim.source), ..claim }
+}
