@@ -6,11 +6,11 @@ use std::mem;
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use futures_util::{TryFutureExt, TryStreamExt};
-use globset::{GlobBuilder, GlobMatcher};
+use globset::{GlobBuilder, GlobMatcher, GlobSetBuilder};
 use ipfs_kit_actors::api::{AddOptions, Failure, WalkEntry, WalkKind, Walked};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::cid::cid_v1_raw;
-use ipfs_kit_content::name;
+use ipfs_kit_content::{glob, name};
 use ipfs_kit_core::claim::Source;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::Cid;
@@ -142,9 +142,9 @@ impl Operations {
         if spec.each.is_empty() {
             return Ok(lists);
         }
-        let (mut paths, mut roots) = (Vec::new(), BTreeSet::new());
+        let (mut paths, mut path_bytes, mut roots) = (Vec::new(), 0, BTreeSet::new());
         for pattern in mem::take(&mut spec.each) {
-            let (root, skipped) = self.expand(&pattern, &mut paths).await?;
+            let (root, skipped) = self.expand(&pattern, &mut paths, &mut path_bytes).await?;
             roots.insert(root);
             lists.skipped_symlinks += skipped;
         }
@@ -172,6 +172,7 @@ impl Operations {
         &self,
         pattern: &str,
         paths: &mut Vec<(String, Cid)>,
+        path_bytes: &mut usize,
     ) -> Result<(Cid, u64), Failure> {
         let (base, glob) = split_pattern(pattern)?;
         // Once, so that all items read the same version of a name.
@@ -207,7 +208,12 @@ impl Operations {
             if is_match(&below) {
                 let path =
                     if below.is_empty() { base.to_owned() } else { format!("{base}/{below}") };
+                *path_bytes += path.len();
                 paths.push((path, cid));
+            }
+            // Checked here, because a small DAG can name gigabytes of paths.
+            if *path_bytes > limits::TASK_LIST_BYTES_MAX {
+                return Err(too_many("32 MiB of paths"));
             }
             if paths.len() > limits::TASK_ITEMS_MAX as usize {
                 return Err(too_many("100000 items"));
@@ -230,8 +236,14 @@ fn split_pattern(pattern: &str) -> Result<(&str, Option<GlobMatcher>), Failure> 
     let Some(at) = pattern.find(['*', '?']).and_then(|at| pattern[..at].rfind('/')) else {
         return Ok((pattern.trim_end_matches('/'), None));
     };
-    let glob = GlobBuilder::new(&pattern[at + 1..]).literal_separator(true).build();
-    let glob = glob.map_err(|error| failure(Code::Usage, error.to_string()))?;
+    let text = &pattern[at + 1..];
+    glob::check(text).map_err(|error| {
+        failure(Code::Usage, error.to_string()).hint("split it into several patterns")
+    })?;
+    let invalid = |error: globset::Error| failure(Code::Usage, error.to_string());
+    let glob = GlobBuilder::new(text).literal_separator(true).build().map_err(invalid)?;
+    // This returns the errors for which `compile_matcher` panics.
+    GlobSetBuilder::new().add(glob.clone()).build().map_err(invalid)?;
     Ok((&pattern[..at], Some(glob.compile_matcher())))
 }
 

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use ignore::gitignore::GitignoreBuilder;
 use ipfs_kit_client::walk::Walk;
+use ipfs_kit_content::glob;
 use ipfs_kit_core::error_code::Code;
 
 use super::error::CliError;
@@ -36,6 +37,11 @@ pub fn leave_out(walk: Walk, lines: &[String], file: Option<&Path>) -> Result<Wa
 }
 
 fn add_rule(rules: &mut GitignoreBuilder, line: &str) -> Result<(), CliError> {
+    if !line.starts_with('#') {
+        glob::check(line).map_err(|error| {
+            CliError::new(Code::Usage, error.to_string()).hint("split it into several patterns")
+        })?;
+    }
     rules.add_line(None, line).map(drop).map_err(|error| bad_rule(line, &error))
 }
 

@@ -9,6 +9,7 @@ pub mod car;
 pub mod cid;
 pub mod dag_pb;
 pub mod deny;
+pub mod glob;
 mod hamt;
 pub mod hash;
 pub mod import;

@@ -9,11 +9,14 @@ use serde::ser::{Error as _, Serialize, SerializeMap, Serializer};
 
 use super::Ipld;
 use crate::cid::Cid;
+use crate::limits::MAX_CAR_CID_LEN_BYTES;
 
 /// In a map of its own it marks a link or bytes, in any other one it has no place.
 pub(super) const RESERVED_KEY: &str = "/";
 /// Marks bytes below it.
 const BYTES_KEY: &str = "bytes";
+/// The longest CID in base 2. Decoding base 58 takes quadratic time, and a link could fill a block.
+const MAX_LINK_LEN_BYTES: usize = 1 + 8 * MAX_CAR_CID_LEN_BYTES;
 /// Why a map with the reserved key is refused.
 pub(super) const ONLY_RESERVED: &str = "the key \"/\" is only for links and bytes";
 
@@ -96,6 +99,9 @@ impl<'de> Visitor<'de> for ReservedVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Reserved, E> {
+        if text.len() > MAX_LINK_LEN_BYTES {
+            return Err(E::custom(format!("a link has at most {MAX_LINK_LEN_BYTES} bytes")));
+        }
         let cid =
             text.parse().map_err(|error| E::custom(format!("{text:?} is not a CID: {error}")))?;
         Ok(Reserved::Link(Box::new(cid)))
