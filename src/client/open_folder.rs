@@ -19,12 +19,10 @@ pub mod named;
 
 use named::Named;
 
-use crate::tarball::DEPTH_MAX;
-
 /// Bytes of entries that are asked for at once.
 const ENTRIES_LEN_BYTES: usize = 32 * 1024;
-/// Folders within each other that are removed: what a tree may have, and those around it.
-const REMOVED_DEPTH_MAX: usize = DEPTH_MAX + 4;
+/// Levels that a removal descends at a time. Each takes a stack frame and a file descriptor.
+const REMOVED_DEPTH_MAX: usize = 64;
 
 /// An open folder. Names are those of its own entries: `..`, or one with a slash, is refused.
 #[derive(Debug)]
@@ -126,28 +124,47 @@ impl OpenFolder {
 
     /// Removes what stands under a name, with all that is in it.
     pub fn remove(&self, name: &OsStr) -> io::Result<()> {
-        match self.remove_within(name, REMOVED_DEPTH_MAX) {
+        match self.remove_within(name, None) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed,
         }
     }
 
-    fn remove_within(&self, name: &OsStr, depth: usize) -> io::Result<()> {
+    /// Removes all entries, however deep. Directories below the depth limit are moved up here for the next pass.
+    pub fn clear(&self) -> io::Result<()> {
+        loop {
+            let entries = self.to_list()?.entries()?;
+            for (name, _) in &entries {
+                self.remove_within(name, Some((self, REMOVED_DEPTH_MAX)))?;
+            }
+            if !entries.iter().any(|(_, kind)| kind.is_dir()) {
+                return Ok(());
+            }
+        }
+    }
+
+    /// `within` is the directory that is being cleared, and the number of levels left to descend.
+    fn remove_within(&self, name: &OsStr, within: Option<(&Self, usize)>) -> io::Result<()> {
         match fs::unlinkat(&self.0, entry(name)?, AtFlags::empty()) {
             // Linux says the first, POSIX the second.
             Err(Errno::ISDIR | Errno::PERM) => {}
             removed => return Ok(removed?),
         }
-        if depth == 0 {
-            return Err(io::Error::other("its directories are nested too deeply"));
-        }
         let folder = Self(self.open(name, OFlags::PATH | OFlags::DIRECTORY, Mode::empty())?);
         // What was got may have a mode that keeps its owner out. By its name it could be a link by now. Of somebody
         // else's folder this fails, and then the next step says so.
         let _ = fs::chmod(format!("/proc/self/fd/{}", folder.0.as_raw_fd()), Mode::RWXU);
-        let listed = folder.to_list()?;
-        for (inner, _) in listed.entries()? {
-            listed.remove_within(&inner, depth - 1)?;
+        match within {
+            None => folder.clear()?,
+            Some((top, 0)) => {
+                let unique = format!(".removed-{}", fs::fstat(&folder.0)?.st_ino);
+                return self.rename(name, top, unique.as_ref(), RenameFlags::empty());
+            }
+            Some((top, levels)) => {
+                for (inner, _) in folder.to_list()?.entries()? {
+                    folder.remove_within(&inner, Some((top, levels - 1)))?;
+                }
+            }
         }
         Ok(fs::unlinkat(&self.0, entry(name)?, AtFlags::REMOVEDIR)?)
     }

@@ -15,6 +15,7 @@ use ipfs_kit_actors::ports::jobs::{
 };
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_client::open_folder::OpenFolder;
 use ipfs_kit_content::name;
 use ipfs_kit_core::task::job::{FailureClass, JobFailure};
 use ipfs_kit_executor::{INPUTS, IdleChild, Job, OUTPUT, SCRATCH};
@@ -160,35 +161,14 @@ fn true_folder(path: &Path) -> io::Result<()> {
 }
 
 fn empty(path: &Path) -> io::Result<()> {
-    fs::read_dir(path)?.try_for_each(|entry| {
-        let entry = entry?;
-        match entry.file_type()?.is_dir() {
-            true => fs::remove_dir_all(entry.path()),
-            false => fs::remove_file(entry.path()),
-        }
-    })
+    OpenFolder::from(File::open(path)?).clear()
 }
 
-/// Removes a folder, also where a job has taken its own rights away.
+/// Removes a directory, whatever permissions and depth a job gave it. `remove_dir_all` recurses without a limit.
 pub(super) fn remove(path: &Path) {
-    let removed = fs::remove_dir_all(path).or_else(|error| match error.kind() {
-        io::ErrorKind::NotFound => Ok(()),
-        _ => unlock(path).and_then(|()| fs::remove_dir_all(path)),
-    });
-    if let Err(reason) = removed {
+    let Some((parent, name)) = path.parent().zip(path.file_name()) else { return };
+    let removed = File::open(parent).and_then(|parent| OpenFolder::from(parent).remove(name));
+    if let Some(reason) = removed.err().filter(|error| error.kind() != io::ErrorKind::NotFound) {
         tracing::warn!(path = %path.display(), %reason, "cannot remove a job's files; they remain until the next start");
     }
-}
-
-fn unlock(top: &Path) -> io::Result<()> {
-    let mut open = vec![top.to_owned()];
-    while let Some(path) = open.pop() {
-        if path.symlink_metadata()?.is_dir() {
-            fs::set_permissions(&path, fs::Permissions::from_mode(0o700))?;
-            for entry in fs::read_dir(path)? {
-                open.push(entry?.path());
-            }
-        }
-    }
-    Ok(())
 }
