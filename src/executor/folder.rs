@@ -8,7 +8,8 @@ use std::path::PathBuf;
 use ipfs_kit_core::task::job::JobFailure;
 
 use crate::failure::{Blame, Limit, resource, user};
-use crate::job::{INPUTS, Job, OUTPUT, SCRATCH};
+use crate::job::{INPUTS, Job, OUTPUT, Program, SCRATCH};
+use crate::links::file_to_copy;
 use crate::walk::Walk;
 
 /// Empty files take no bytes, but they take inodes, and memory of whoever adds the output.
@@ -37,6 +38,8 @@ pub(crate) struct Written {
     has_output_directory: bool,
     /// Something in the output that can't be imported.
     special: Option<PathBuf>,
+    /// The symbolic links in the output.
+    links: Vec<PathBuf>,
 }
 
 impl Written {
@@ -67,6 +70,23 @@ impl Written {
         let Some(path) = &self.special else { return Ok(()) };
         let path = path.strip_prefix(&job.folder).unwrap_or(path).display();
         Err(user(format!("{path} is not a file, directory or link; keep it in scratch/")))
+    }
+
+    /// Replaces links to the job's own files with copies, which count towards its disk limit.
+    pub(crate) fn copy_linked_files(mut self, job: &Job) -> Result<(), JobFailure> {
+        // Its links are those of its inputs.
+        if matches!(job.program, Program::Transform) {
+            return Ok(());
+        }
+        for link in std::mem::take(&mut self.links) {
+            let name = link.strip_prefix(&job.folder).unwrap_or(&link);
+            let Some(file) = file_to_copy(&job.folder, name)? else { continue };
+            let action = format!("copy the target of {}", name.display());
+            self.bytes = self.bytes.saturating_add(file.metadata().or_task(&action)?.len());
+            self.check_size(job)?;
+            fs::remove_file(&link).and_then(|()| fs::copy(file, &link)).or_task(action)?;
+        }
+        Ok(())
     }
 }
 
@@ -107,7 +127,9 @@ pub(crate) fn reclaim(job: &Job) -> io::Result<Written> {
         total.count(&metadata);
         if metadata.is_dir() {
             total.has_output_directory |= path == output;
-        } else if !metadata.is_file() && !metadata.is_symlink() && path.starts_with(&output) {
+        } else if metadata.is_symlink() && path.starts_with(&output) {
+            total.links.push(path);
+        } else if !metadata.is_file() && path.starts_with(&output) {
             total.special.get_or_insert(path);
         }
     }

@@ -20,6 +20,7 @@ mod folder;
 mod job;
 mod kinds;
 mod lease;
+mod links;
 mod meter;
 mod pool;
 mod serve;

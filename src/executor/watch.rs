@@ -79,6 +79,7 @@ impl<'a> Watch<'a> {
         }
         let confinement = self.outcome(status)?;
         written.check_output(self.job)?;
+        written.copy_linked_files(self.job)?;
         // The rest of a truncated log is still in the pipe.
         let is_reusable = self.is_waiting() && self.log_bytes_left.is_some();
         Ok((confinement, is_reusable.then_some(self.child)))

@@ -5,6 +5,9 @@ use serde_json::Value;
 use super::harness::{Node, Place};
 use super::tasks::{SETTINGS, cluster, output, run, submit};
 
+mod links;
+mod oversized;
+
 const FILES: usize = 60;
 
 /// Adds the files `00` to `59`, each with its name, unless they exist.

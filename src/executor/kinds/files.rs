@@ -67,6 +67,23 @@ pub(super) fn each_file(
     Ok(())
 }
 
+/// Fails for a link that leads out of the inputs, or nowhere: without it, the result would lack data.
+pub(super) fn check_links() -> Result<(), JobFailure> {
+    for entry in Walk::new(INPUTS.into()) {
+        let (path, metadata) = entry.or_task("list the inputs")?;
+        let is_input =
+            |real: PathBuf| fs::canonicalize(INPUTS).is_ok_and(|it| real.starts_with(it));
+        if metadata.is_symlink() && !path.canonicalize().is_ok_and(is_input) {
+            return Err(user(format!(
+                "{} is a symbolic link whose target is not among the inputs; \
+                 replace it with the file, or give links=skip",
+                path.display()
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// A new file of the output. Two inputs that lead to the same name are an error, not a lost file.
 pub(super) fn create(name: &Path) -> io::Result<BufWriter<File>> {
     let path = Path::new(OUTPUT).join(name);

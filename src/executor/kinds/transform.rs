@@ -13,7 +13,7 @@ use tar::{EntryType, Header};
 
 use super::arguments::Arguments;
 use super::condition::Condition;
-use super::files::{Input, create, each_entry, each_file, write_one};
+use super::files::{Input, check_links, create, each_entry, each_file, write_one};
 use super::reading::{FORMATS, Reading};
 use super::rows::{self, SeenFields};
 use crate::failure::{Blame, user};
@@ -36,8 +36,12 @@ pub(super) fn parse(args: &[String]) -> Result<Verb<'_>, JobFailure> {
     let Some((verb, words)) = args.split_first() else {
         return Err(user(format!("transform needs a verb; use {VERBS}")));
     };
+    let for_files = |keys: &[&str]| {
+        let arguments = Arguments::parse(words, &[keys, &["links"]].concat())?;
+        arguments.is("links", "skip").map(|_| arguments)
+    };
     let for_tables = |keys: &[&str]| {
-        let arguments = Arguments::parse(words, &[keys, &Reading::KEYS].concat())?;
+        let arguments = for_files(&[keys, &Reading::KEYS].concat())?;
         Reading::parse(&arguments).map(|reading| (arguments, reading))
     };
     match verb.as_str() {
@@ -64,16 +68,20 @@ pub(super) fn parse(args: &[String]) -> Result<Verb<'_>, JobFailure> {
         }
         "compress" => {
             let level = |text: &str| text.parse().ok().filter(|level| *level <= 9);
-            let level = Arguments::parse(words, &["level"])?.value("level", "0 to 9", level)?;
+            let level = for_files(&["level"])?.value("level", "0 to 9", level)?;
             Ok(Verb::Compress(level.map_or_else(Compression::default, Compression::new)))
         }
-        "decompress" => Arguments::parse(words, &[]).map(|_| Verb::Decompress),
+        "decompress" => for_files(&[]).map(|_| Verb::Decompress),
         _ => Err(user(format!("unknown verb {verb:?}; use {VERBS}"))),
     }
 }
 
 pub(crate) fn run(args: &[String]) -> Result<(), JobFailure> {
-    match parse(args)? {
+    let verb = parse(args)?;
+    if !matches!(verb, Verb::Copy | Verb::Archive(_)) && !args.iter().any(|it| it == "links=skip") {
+        check_links()?;
+    }
+    match verb {
         Verb::Copy => copy(),
         Verb::Concat { name, reading, as_bytes } => super::concat::run(name, &reading, as_bytes),
         Verb::Filter(reading, condition) => filter(&reading, &condition),

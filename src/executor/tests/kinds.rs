@@ -64,7 +64,18 @@ fn copy_keeps_links_as_links() {
 
 #[test]
 fn concat_joins_files_in_path_order() {
-    assert_eq!(with_tree(Case::transform("concat name=all")).succeeds().text("all"), "123");
+    let case = with_tree(Case::transform("concat name=all links=skip"));
+    assert_eq!(case.succeeds().text("all"), "123");
+}
+
+#[test]
+fn a_link_to_data_that_is_not_among_the_inputs_fails_a_transform() {
+    for verb in ["concat", "filter field=age min=1", "convert to=jsonl", "compress", "decompress"] {
+        for target in ["absent.csv", "/bin/sh", "b.csv"] {
+            let case = Case::transform(verb).input("a.csv", PEOPLE).link("b.csv", target);
+            case.fails(User, "inputs/b.csv is a symbolic link");
+        }
+    }
 }
 
 #[test]

@@ -142,5 +142,7 @@ fn a_link_that_is_left_out_is_reported() {
     let case =
         Case::transform("concat").input("a.jsonl", "{}").link("b.jsonl", "a.jsonl").succeeds();
     assert_eq!(case.log, "\"b.jsonl\": left out, because it is a symbolic link\n");
-    Case::transform("concat").link("b.jsonl", "a.jsonl").fails(User, "only symbolic links");
+    Case::transform("concat links=skip")
+        .link("b.jsonl", "a.jsonl")
+        .fails(User, "only symbolic links");
 }
