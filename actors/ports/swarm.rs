@@ -16,6 +16,15 @@ use crate::api::Failure;
 /// The swarm's answer. Dropping it cancels the request.
 pub type Answer<'a, T> = BoxFuture<'a, Result<T, Failure>>;
 
+/// The result of looking up an IPNS name.
+#[derive(Debug)]
+pub struct NameLookup {
+    /// The best valid record.
+    pub record: Option<Bytes>,
+    /// Neither the DHT nor a router responded, so they may have a newer record.
+    pub may_be_stale: bool,
+}
+
 /// This node's connection to IPFS peers.
 pub trait Swarm: Send + Sync {
     /// Its identity, addresses and reachability.
@@ -28,7 +37,7 @@ pub trait Swarm: Send + Sync {
     fn ping(&self, peer: String) -> Answer<'_, RoundTrip>;
     /// The connected peers.
     fn peers(&self) -> Answer<'_, Vec<SwarmPeer>>;
-    /// Up to `limit` peers that announce a block; an error if there is nobody to ask.
+    /// Up to `limit` peers that announce a block; an error if there is nobody responded.
     fn find_providers(&self, cid: Cid, limit: usize) -> Answer<'_, Vec<PeerAddrs>>;
     /// The addresses of a peer; an error if it is not found.
     fn find_peer(&self, peer: String) -> Answer<'_, PeerAddrs>;
@@ -41,7 +50,7 @@ pub trait Swarm: Send + Sync {
     /// Where a block lies in the DHT's key space.
     fn position(&self, cid: &Cid) -> u64;
     /// The best valid IPNS record that the DHT and the routers yield in time; an error if there is none and nobody to ask.
-    fn get_name(&self, name: Name, within: Duration) -> Answer<'_, Option<Bytes>>;
+    fn get_name(&self, name: Name, within: Duration) -> Answer<'_, NameLookup>;
     /// Stores an IPNS record in the DHT and the routers, and returns how many DHT peers took it; an error if nobody did.
     fn put_name(&self, name: Name, record: Bytes) -> Answer<'_, usize>;
     /// What bitswap has exchanged.

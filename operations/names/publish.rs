@@ -5,11 +5,11 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use data_encoding::BASE64;
 use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::names::keystore::{Keystore, Published, SELF};
+use ipfs_kit_actors::ports::swarm::NameLookup;
 use ipfs_kit_content::ipns::{Name, Record};
 use ipfs_kit_content::name;
 use ipfs_kit_content::path::ContentPath;
@@ -95,7 +95,8 @@ impl Handles<ops::NamePublish, Caller> for Operations {
         let (of_dht, now_ms) = (self.dht_record(name).await, self.parts.clock.wall_ms());
         // The DHT may have a record that can't be seen now, whose value the republisher would later put back. The time
         // is above any sequence number that was counted up.
-        let unseen = of_dht.is_err().then_some(now_ms / 1000);
+        let is_current = of_dht.as_ref().is_ok_and(|found| !found.may_be_stale);
+        let unseen = (!is_current).then_some(now_ms / 1000);
         let seen = self.newest_of(name, of_dht).map(|record| record.sequence).max(unseen);
         let expires_ms = now_ms.saturating_add(lifetime_ms);
         let record = Record { value, sequence: 0, ttl_ms, expires_ms };
@@ -134,9 +135,9 @@ pub(crate) fn republishing(operations: Arc<Operations>, keystore: Keystore) -> C
 
 impl Operations {
     /// The newest record in the names table and the DHT, because the key may be in use on another node too.
-    fn newest_of(&self, name: Name, of_dht: Result<Option<Bytes>, Failure>) -> Option<Record> {
+    fn newest_of(&self, name: Name, of_dht: Result<NameLookup, Failure>) -> Option<Record> {
         // An unreachable DHT is reported when the record is sent.
-        let of_dht = of_dht.ok().flatten();
+        let of_dht = of_dht.ok().and_then(|found| found.record);
         let records = of_dht.into_iter().chain(self.visible_name(&name.to_string()));
         records.filter_map(|encoded| Record::decode(&encoded).ok()).max_by_key(Record::rank)
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::ports::swarm::NameLookup;
 use ipfs_kit_content::ipns::resolution::{Resolution, dnslink_host, dnslink_of};
 use ipfs_kit_content::ipns::{Name, Record};
 use ipfs_kit_content::name;
@@ -68,11 +69,11 @@ impl Operations {
         Ok(Cow::Owned(resolved.path))
     }
 
-    /// The best valid record in the DHT; `None` too if the network is off.
-    pub(crate) async fn dht_record(&self, name: Name) -> Result<Option<Bytes>, Failure> {
+    /// The best valid record in the DHT. There is none if the network is off.
+    pub(crate) async fn dht_record(&self, name: Name) -> Result<NameLookup, Failure> {
         match self.parts.outside.swarm() {
             Some(swarm) => swarm.get_name(name, DHT_WITHIN).await,
-            None => Ok(None),
+            None => Ok(NameLookup { record: None, may_be_stale: false }),
         }
     }
 
@@ -122,7 +123,7 @@ impl Operations {
             return Ok(known.clone());
         }
         let found = match self.dht_record(name).await {
-            Ok(found) => found,
+            Ok(found) => found.record,
             Err(error) => return known.ok_or(error),
         };
         // Read again, because a concurrent lookup or import may have brought a newer record.

@@ -8,7 +8,7 @@ use data_encoding::BASE64;
 use futures_util::future::join;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::ports::swarm::{Answer, Session, Swarm};
+use ipfs_kit_actors::ports::swarm::{Answer, NameLookup, Session, Swarm};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::ipns::Name;
@@ -47,6 +47,7 @@ fn failure(error: Error) -> Failure {
         Error::Stopped | Error::ListenerClosed(_) => {
             (Code::NotReady, "try again; `actors` shows its last error")
         }
+        Error::Unanswered => return no_dht_peer("the lookup failed"),
         Error::Disabled(_) => (Code::NotRunning, "see the ipfs settings"),
         Error::Dial { .. } | Error::Ping { .. } => {
             (Code::Unavailable, "check the address, and that the peer is up")
@@ -120,26 +121,14 @@ impl Libp2pSwarm {
         Box::pin(async move { asking.ok_or_else(|| failure(Error::Stopped))?.await })
     }
 
-    /// An empty result of a search means nothing if nobody was asked.
-    async fn check_dht(&self, what: &str) -> Result<(), Failure> {
-        let info = self.info().await?;
-        if info.public_dht_peers + info.lan_dht_peers == 0 {
-            Err(no_dht_peer(what))
-        } else {
-            Ok(())
+    /// The failure of a search to which neither a DHT peer nor a router responded.
+    fn unanswered(&self, what: &str) -> Failure {
+        let mut failure = no_dht_peer(what);
+        if self.routers.is_none() {
+            return failure;
         }
-    }
-
-    /// The same for a search that the routers take part in, if there are any.
-    async fn check_routing(&self, what: &str, has_router_answered: bool) -> Result<(), Failure> {
-        match (&self.routers, has_router_answered) {
-            (_, true) => Ok(()),
-            (None, _) => self.check_dht(what).await,
-            (Some(_), _) => self.check_dht(what).await.map_err(|mut failure| {
-                failure.message.push_str(", and every router failed");
-                failure.hint("check ipfs.routers; the node's log has each router's error")
-            }),
-        }
+        failure.message.push_str(", and every router failed");
+        failure.hint("check ipfs.routers; the node's log has each router's error")
     }
 }
 
@@ -206,15 +195,14 @@ impl Swarm for Libp2pSwarm {
     }
 
     fn find_providers(&self, cid: Cid, limit: usize) -> Answer<'_, Vec<PeerAddrs>> {
-        let search = self
-            .ask(|handle| async move { handle.find_providers(cid, limit).await.map_err(failure) });
+        let search = self.ask(|handle| async move { Ok(handle.find_providers(cid, limit).await) });
         Box::pin(async move {
-            let found = search.await?;
-            if found.is_empty() {
-                let has_answered = self.routers.as_ref().is_some_and(|it| it.has_answered(&cid));
-                self.check_routing("providers can't be looked up", has_answered).await?;
+            let is_routed = || self.routers.as_ref().is_some_and(|it| it.has_answered(&cid));
+            match search.await? {
+                Err(Error::Unanswered) if is_routed() => Ok(Vec::new()),
+                Err(Error::Unanswered) => Err(self.unanswered("providers can't be looked up")),
+                found => Ok(found.map_err(failure)?.iter().map(described).collect()),
             }
-            Ok(found.iter().map(described).collect())
         })
     }
 
@@ -226,7 +214,6 @@ impl Swarm for Libp2pSwarm {
             if let Some(found) = search.await? {
                 return Ok(described(&found));
             }
-            self.check_dht("the peer can't be looked up").await?;
             Err(Failure::new(Code::NotFound, format!("the DHT has no address of {peer}"))
                 .hint("the peer may be down, or not on this network"))
         })
@@ -268,7 +255,7 @@ impl Swarm for Libp2pSwarm {
         ipfs::position(cid)
     }
 
-    fn get_name(&self, name: Name, within: Duration) -> Answer<'_, Option<Bytes>> {
+    fn get_name(&self, name: Name, within: Duration) -> Answer<'_, NameLookup> {
         let search = self.ask(|handle| async move {
             handle.get_records(dht_key(&name), NAME_QUORUM, within).await.map_err(failure)
         });
@@ -280,13 +267,14 @@ impl Swarm for Libp2pSwarm {
                 }
             };
             let (of_dht, of_routers) = join(search, routed).await;
-            let has_answered = of_routers.is_some();
-            let records = of_dht?.into_iter().chain(of_routers.unwrap_or_default());
+            let (of_dht, has_dht_answered) = of_dht?;
+            let may_be_stale = !has_dht_answered && of_routers.is_none();
+            let records = of_dht.into_iter().chain(of_routers.unwrap_or_default());
             let best = records.max_by(|a, b| RecordValidator.compare(&dht_key(&name), a, b));
-            if best.is_none() {
-                self.check_routing("the name can't be looked up", has_answered).await?;
+            if best.is_none() && may_be_stale {
+                return Err(self.unanswered("the name can't be looked up"));
             }
-            Ok(best.map(Bytes::from))
+            Ok(NameLookup { record: best.map(Bytes::from), may_be_stale })
         })
     }
 

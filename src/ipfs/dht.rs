@@ -14,8 +14,8 @@ use libp2p::core::transport::PortUse;
 use libp2p::kad::store::RecordStore;
 use libp2p::kad::{self, KadPeer, QueryId, QueryResult, RecordKey};
 use libp2p::swarm::{
-    ConnectionDenied, ConnectionHandler, ConnectionId, FromSwarm, NetworkBehaviour, NotifyHandler,
-    THandler, THandlerInEvent, THandlerOutEvent, ToSwarm,
+    ConnectionDenied, ConnectionHandler, ConnectionId, DialError, DialFailure, FromSwarm,
+    NetworkBehaviour, NotifyHandler, THandler, THandlerInEvent, THandlerOutEvent, ToSwarm,
 };
 use libp2p::{Multiaddr, PeerId, StreamProtocol, identify};
 use tokio::sync::mpsc;
@@ -64,6 +64,8 @@ pub(crate) struct Dht {
     /// The network from which each entry of the public table connected, since a peer can list any addresses. For a
     /// pending entry, also until when it may enter the table.
     groups: BTreeMap<PeerId, (IpGroup, Option<Instant>)>,
+    /// Entries of the table that could not be dialled since a query last ended.
+    unreachable: BTreeSet<PeerId>,
     responses: VecDeque<ToSwarm<kad::Event, ToHandler>>,
 }
 
@@ -94,7 +96,8 @@ impl Dht {
         let mut kad = Kademlia::with_config(config.key.public().to_peer_id(), store, settings);
         kad.set_mode(Some(mode));
         let (queries, connected, responses) = (Vec::new(), BTreeMap::new(), VecDeque::new());
-        Some(Self { kad, filter, queries, connected, groups: BTreeMap::new(), responses })
+        let (groups, unreachable) = (BTreeMap::new(), BTreeSet::new());
+        Some(Self { kad, filter, queries, connected, groups, unreachable, responses })
     }
 
     pub(crate) fn is_server(&self) -> bool {
@@ -103,6 +106,10 @@ impl Dht {
 
     pub(crate) fn set_server(&mut self, is_server: bool) {
         self.kad.set_mode(Some(if is_server { kad::Mode::Server } else { kad::Mode::Client }));
+    }
+
+    pub(crate) fn has_peers(&mut self) -> bool {
+        self.kad.kbuckets().next().is_some()
     }
 
     /// The routing table.
@@ -164,7 +171,12 @@ impl Dht {
         }
     }
 
-    pub(crate) fn start(&mut self, request: Request, results: mpsc::Sender<Progress>) {
+    pub(crate) fn start(
+        &mut self,
+        request: Request,
+        results: mpsc::Sender<Progress>,
+        reports_answer: bool,
+    ) {
         let id = match request.clone() {
             Request::Closest(key) => self.kad.get_closest_peers(key),
             Request::Peer(peer) => self.kad.get_closest_peers(peer),
@@ -186,7 +198,7 @@ impl Dht {
                 id
             }
         };
-        self.queries.push(Query { id, request, results });
+        self.queries.push(Query { id, request, results, reports_answer });
     }
 
     /// Ends the queries whose callers are gone.
@@ -209,6 +221,14 @@ impl Dht {
         let _ = self.kad.bootstrap();
     }
 
+    /// If no peer responded to a query, our own link may be down, and the entries are needed to rejoin.
+    fn evict_unreachable(&mut self, ended: &kad::QueryStats) {
+        let unreachable = std::mem::take(&mut self.unreachable);
+        for peer in unreachable.iter().filter(|_| ended.num_successes() > 0) {
+            self.kad.remove_peer(peer);
+        }
+    }
+
     fn progressed(&mut self, id: QueryId, result: QueryResult, is_last: bool) {
         let Some(at) = self.queries.iter().position(|query| query.id == id) else { return };
         if let Some(progress) = progress_of(result) {
@@ -220,13 +240,16 @@ impl Dht {
     }
 
     /// Filters the peers of a response, and reports those that the query seeks.
-    fn inspect(&self, id: QueryId, closer: &mut Vec<KadPeer>, providers: Vec<KadPeer>) {
+    fn inspect(&mut self, id: QueryId, closer: &mut Vec<KadPeer>, providers: Vec<KadPeer>) {
         closer.truncate(MAX_RESPONSE_PEERS);
         closer.retain_mut(|peer| {
             peer.multiaddrs = self.filter.apply(&peer.multiaddrs);
             !peer.multiaddrs.is_empty()
         });
-        let Some(query) = self.queries.iter().find(|query| query.id == id) else { return };
+        let Some(query) = self.queries.iter_mut().find(|query| query.id == id) else { return };
+        if std::mem::take(&mut query.reports_answer) {
+            query.report(Progress::Answered);
+        }
         let sought = closer
             .iter()
             .filter(|found| matches!(query.request, Request::Peer(peer) if peer == found.node_id));
@@ -308,6 +331,19 @@ impl NetworkBehaviour for Dht {
             FromSwarm::ConnectionClosed(closed) if closed.remaining_established == 0 => {
                 self.connected.remove(&closed.peer_id);
             }
+            FromSwarm::ConnectionEstablished(opened) => {
+                self.unreachable.remove(&opened.peer_id);
+            }
+            FromSwarm::DialFailure(DialFailure {
+                peer_id: Some(peer),
+                error: DialError::Transport(_) | DialError::WrongPeerId { .. },
+                ..
+            }) if !self.connected.contains_key(&peer) => {
+                let bucket = self.kad.kbucket(peer);
+                if bucket.is_some_and(|it| it.iter().any(|it| *it.node.key.preimage() == peer)) {
+                    self.unreachable.insert(peer);
+                }
+            }
             // libp2p-kad would use these unfiltered in our provider records, and to refresh an empty table.
             FromSwarm::NewListenAddr(_) | FromSwarm::ExternalAddrConfirmed(_) => return,
             _ => {}
@@ -360,8 +396,13 @@ impl NetworkBehaviour for Dht {
                     id,
                     result,
                     step,
-                    ..
-                }) => self.progressed(id, result, step.last),
+                    stats,
+                }) => {
+                    if step.last {
+                        self.evict_unreachable(&stats);
+                    }
+                    self.progressed(id, result, step.last);
+                }
                 other => return Poll::Ready(other),
             }
         }

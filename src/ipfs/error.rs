@@ -57,6 +57,9 @@ pub enum Error {
         /// Why the last attempt failed.
         reason: String,
     },
+    /// A lookup found nothing, and no peer responded to it.
+    #[error("no DHT peer could be reached")]
+    Unanswered,
     /// The record failed validation.
     #[error("invalid record: {0}")]
     InvalidRecord(String),

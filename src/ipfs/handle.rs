@@ -104,12 +104,13 @@ impl Handle {
 
     /// The distinct valid records of `key`, best first. The search stops after `quorum` valid responses, of which the
     /// node's own stores may give two. Kubo uses 16. After `within`, it returns what has arrived.
+    /// The flag says whether the DHT responded; if not, it may have better records.
     pub async fn get_records(
         &self,
         key: Vec<u8>,
         quorum: usize,
         within: Duration,
-    ) -> Result<Vec<Vec<u8>>, Error> {
+    ) -> Result<(Vec<Vec<u8>>, bool), Error> {
         routing::get_records(self.dht()?, key, quorum, within).await
     }
 

@@ -29,9 +29,10 @@ pub(crate) async fn connect(
     if dialled.is_ok() || !may_look_up {
         return dialled;
     }
-    match find_peer(client, peer).await? {
-        Some(found) => client.dial(found, Source::Discovered).await,
-        None => dialled,
+    match find_peer(client, peer).await {
+        Ok(Some(found)) => client.dial(found, Source::Discovered).await,
+        Ok(None) | Err(Error::Unanswered) => dialled,
+        Err(error) => Err(error),
     }
 }
 
@@ -53,33 +54,35 @@ pub(crate) async fn find_peer(client: &Client, peer: PeerId) -> Result<Option<Pe
         return Ok(Some(connected));
     }
     let mut results = client.query(None, Request::Peer(peer)).await?;
+    let mut is_answered = false;
     while let Some(progress) = results.next().await {
+        is_answered |= matches!(progress, Progress::Answered);
         if let Progress::Peer(found) = progress {
             return Ok(Some(found));
         }
     }
     // The lookup may have reached the peer through the routing table, without any other peer naming it.
-    client.ask(move |state| state.peers.find(peer)).await
+    let found = client.ask(move |state| state.peers.find(peer)).await?;
+    if found.is_some() || is_answered { Ok(found) } else { Err(Error::Unanswered) }
 }
 
 /// Providers from the DHTs and the router as they arrive, with repetitions.
 pub(crate) async fn providers(
     client: &Client,
     cid: Cid,
-) -> Result<BoxStream<'static, PeerAddr>, Error> {
+) -> Result<BoxStream<'static, Progress>, Error> {
     let results = client.query(None, Request::Providers(cid.hash().to_bytes())).await?;
-    let from_dht = stream::unfold(results, |mut results| async move {
-        loop {
-            if let Progress::Peer(provider) = results.next().await? {
-                return Some((provider, results));
-            }
-        }
-    });
+    let from_dht =
+        stream::unfold(
+            results,
+            |mut results| async move { Some((results.next().await?, results)) },
+        );
     let Some(router) = &client.router else { return Ok(from_dht.boxed()) };
     let from_router = tokio::time::timeout(ROUTER_TIMEOUT, router.find_providers(cid))
         .map(|found| stream::iter(found.unwrap_or_default()))
         .flatten_stream()
-        .map(|found: PeerAddr| PeerAddr { peer: found.peer, addrs: normalized(&found.addrs) });
+        .map(|found: PeerAddr| PeerAddr { peer: found.peer, addrs: normalized(&found.addrs) })
+        .map(Progress::Peer);
     Ok(stream::select(from_dht, from_router).boxed())
 }
 
@@ -90,12 +93,17 @@ pub(crate) async fn find_providers(
 ) -> Result<Vec<PeerAddr>, Error> {
     let mut arriving = providers(client, cid).await?;
     let mut found: Vec<PeerAddr> = Vec::new();
+    let mut is_answered = false;
     while found.len() < limit {
-        let Some(provider) = arriving.next().await else { break };
-        found.push(provider);
-        found = merged(found);
+        let Some(progress) = arriving.next().await else { break };
+        is_answered |= matches!(progress, Progress::Answered);
+        if let Progress::Peer(provider) = progress {
+            found.push(provider);
+            found = merged(found);
+        }
     }
-    client.check_running().map(|()| found)
+    client.check_running()?;
+    if found.is_empty() && limit > 0 && !is_answered { Err(Error::Unanswered) } else { Ok(found) }
 }
 
 pub(crate) async fn get_records(
@@ -103,13 +111,14 @@ pub(crate) async fn get_records(
     key: Vec<u8>,
     quorum: usize,
     within: Duration,
-) -> Result<Vec<Vec<u8>>, Error> {
+) -> Result<(Vec<Vec<u8>>, bool), Error> {
     let deadline = Instant::now() + within;
     let mut results = client.query(None, Request::GetRecord(key.clone())).await?;
     let mut values: Vec<Vec<u8>> = Vec::new();
-    let mut valid = 0;
+    let (mut valid, mut is_answered) = (0, false);
     while valid < quorum {
         let Ok(Some(progress)) = timeout_at(deadline, results.next()).await else { break };
+        is_answered |= matches!(progress, Progress::Answered);
         let Progress::Record(value) = progress else { continue };
         if validate(&*client.validator, &key, &value).is_ok() {
             valid += 1;
@@ -119,7 +128,7 @@ pub(crate) async fn get_records(
         }
     }
     values.sort_by(|a, b| client.validator.compare(&key, b, a));
-    client.check_running().map(|()| values)
+    client.check_running().map(|()| (values, is_answered || valid == quorum))
 }
 
 pub(crate) async fn put_record(

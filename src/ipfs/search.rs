@@ -14,6 +14,7 @@ use crate::addr::PeerAddr;
 use crate::bitswap::SessionId;
 use crate::client::Client;
 use crate::config::Mode;
+use crate::dht::query::Progress;
 use crate::routing;
 use crate::state::{Search, Source};
 
@@ -56,7 +57,7 @@ async fn add_providers(client: &Client, slots: &Semaphore, session: SessionId, c
             Some(is_connected) = dials.next() => connected += usize::from(is_connected),
             found = providers.next(), if is_searching && tried.len() < MAX_DIALS => match found {
                 // One server may know a provider's addresses although another does not.
-                Some(found) if found.peer != client.id => {
+                Some(Progress::Peer(found)) if found.peer != client.id => {
                     if tried.insert((found.peer, found.addrs.is_empty())) {
                         dials.push(add_source(client, session, found, Source::Discovered));
                     }

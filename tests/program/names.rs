@@ -152,3 +152,40 @@ async fn a_name_reaches_a_peer_through_the_dht_and_is_cached_for_its_ttl() {
     assert_eq!(resolver.says(&["cat", &path]).await, "new");
     resolver.run(&["name", "resolve", UNKNOWN]).await.refused(3, "E_NOT_FOUND", &[]);
 }
+
+#[tokio::test]
+async fn an_outage_is_not_taken_for_absence_and_only_dead_peers_are_evicted() {
+    let place = Place::new();
+    let (first, last) = (peer(&place, "a").await, peer(&place, "b").await);
+    // Only this mode dials the entries of its table. It has no bootstrap peers.
+    let settings = [("IPFS_KIT_IPFS_NETWORK", "public"), NETWORK[1], NETWORK[2]];
+    let node = Node::up(&place.node("c", &[]).await.stopped().await, &settings).await;
+    let ids = [first.json(&["id"]).await, last.json(&["id"]).await];
+    for id in &ids {
+        node.says(&["swarm", "connect", id["addrs"][0].as_str().unwrap()]).await;
+    }
+    node.until(&["id"], |id| id["lan_dht_peers"] == 2).await;
+    let cid = line(&node, &["add", "--only-hash", place.file("f", "f").to_str().unwrap()]).await;
+    assert_eq!(node.json(&["name", "publish", EMPTY]).await["sequence"], 0);
+
+    first.kill().await;
+    node.until(&["id"], |id| id["peers"] == 1).await;
+    node.run(&["name", "resolve", UNKNOWN]).await.refused(3, "E_NOT_FOUND", &[]);
+    last.kill().await;
+    node.until(&["id"], |id| id["peers"] == 0).await;
+    for lookup in [
+        ["name", "resolve", UNKNOWN],
+        ["routing", "findprovs", &cid],
+        ["routing", "findpeer", ids[0]["id"].as_str().unwrap()],
+    ] {
+        node.run(&lookup).await.refused(1, "E_UNAVAILABLE", &["no DHT peer"]);
+    }
+    // The node's own store has a record of the first key, which proves nothing about the DHT.
+    node.says(&["key", "gen", "site"]).await;
+    for key in ["self", "site"] {
+        let ended = node.run(&["--output", "json", "name", "publish", "--key", key, &cid]).await;
+        let published: Value = serde_json::from_str(&ended.stdout).unwrap();
+        assert!(published["sequence"].as_u64() > Some(1_000_000_000), "{published}");
+    }
+    assert_eq!(node.json(&["id"]).await["lan_dht_peers"], 1);
+}

@@ -19,6 +19,8 @@ pub(crate) enum Request {
 /// A result of a query. Its channel closes when the query ends.
 #[derive(Debug)]
 pub(crate) enum Progress {
+    /// A peer has responded, so finding nothing is a result and not an outage.
+    Answered,
     /// A provider, or the peer that was sought.
     Peer(PeerAddr),
     /// A value that is not validated yet.
@@ -35,6 +37,8 @@ pub(super) struct Query {
     pub(super) id: QueryId,
     pub(super) request: Request,
     pub(super) results: mpsc::Sender<Progress>,
+    /// Whether the next response is reported as [`Progress::Answered`].
+    pub(super) reports_answer: bool,
 }
 
 impl Query {

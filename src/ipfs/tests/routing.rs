@@ -66,7 +66,10 @@ async fn the_best_valid_record_wins() {
     assert_eq!(writer.handle.put_record(key(), vec![2]).await, Err(Error::OutdatedRecord));
     assert_eq!(reader.handle.put_record(key(), vec![2]).await, Ok(0));
     let within = std::time::Duration::from_secs(60);
-    assert_eq!(reader.handle.get_records(key(), 16, within).await, Ok(vec![vec![3], vec![2]]));
+    assert_eq!(
+        reader.handle.get_records(key(), 16, within).await,
+        Ok((vec![vec![3], vec![2]], true))
+    );
     let invalid = writer.handle.put_record(key(), Vec::new()).await;
     assert!(matches!(invalid, Err(Error::InvalidRecord(_))));
 }
