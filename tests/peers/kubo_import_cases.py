@@ -150,6 +150,7 @@ def running_daemon(network):
     rpc = kubo_rpc(kubo)
     assert f"--api {rpc.multiaddr}" in own.error("import", "kubo", kubo.directory)
     report = import_kubo(own, "--api", rpc.multiaddr)
+    assert all(place in str(report["left_out"]) for place in ("~/.config/ipfs/denylists", "/etc/ipfs/denylists"))
     assert "unpinned_blocks" in {item["kind"] for item in report["left_out"]}
     assert_same(kubo, own, names)
 

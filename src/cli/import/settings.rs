@@ -40,6 +40,11 @@ const FILES: &[(&str, &str)] = &[
 const GENERAL: &str = "no setting is imported; see ipfs.network, ipfs.listen, kubo.listen, \
                        gateway.listen and storage.max in ipfs-kit help config";
 
+/// Always reported, because Kubo may run as another user or on another machine.
+const BLOCKING: &str = "no denylist is imported; use ipfs-kit deny import for those in the \
+                        repository's denylists/, ~/.config/ipfs/denylists (or below \
+                        XDG_CONFIG_HOME) and /etc/ipfs/denylists";
+
 fn is_set(value: &Value) -> bool {
     match value {
         Value::Null => false,
@@ -56,6 +61,7 @@ pub fn left_out(config: &Value, repository: Option<&Path>) -> Vec<LeftOut> {
     let settings =
         SETTINGS.iter().filter(|row| is_set(row.0.split('.').fold(config, |at, key| &at[key])));
     let files = FILES.iter().filter(|row| repository.is_some_and(|at| at.join(row.0).exists()));
-    let rows = std::iter::once(("config", GENERAL)).chain(settings.chain(files).copied());
+    let always = [("config", GENERAL), ("content blocking", BLOCKING)];
+    let rows = always.into_iter().chain(settings.chain(files).copied());
     rows.map(|(item, advice)| LeftOut::noted(Kind::Setting, item, advice)).collect()
 }

@@ -63,7 +63,10 @@ fn pins_files_keys_and_blocks_are_found() {
     assert_eq!(record.value, format!("/ipfs/{DIRECT}").into_bytes());
     let left_out: Vec<_> =
         inventory.left_out.iter().map(|it| (it.item.as_str(), it.lost)).collect();
-    assert_eq!(left_out, [("config", false), ("Peering.Peers", false), ("rsa", true)]);
+    assert_eq!(
+        left_out,
+        [("config", false), ("content blocking", false), ("Peering.Peers", false), ("rsa", true)]
+    );
 
     assert_eq!(source.read(&GREETING.parse().unwrap()), Ok(Ok(b"block".to_vec())));
     assert!(source.read(&DIRECT.parse().unwrap()).unwrap().is_err());
