@@ -6,6 +6,7 @@ import asyncio
 import dataclasses
 import os
 import pickle
+import random
 import re
 import signal
 import subprocess
@@ -79,6 +80,12 @@ def test_results_are_in_input_order(kit: IPFSKit, root: str, capsys: pytest.Capt
     assert capsys.readouterr().err == ""
     assert_ended(kit, "succeeded")
     assert kit.map(str, []) == []
+
+
+def test_hashes_are_equal_in_all_items_and_random_numbers_are_not(kit: IPFSKit, root: str) -> None:
+    words = set(WORDS)
+    found = kit.map(lambda _: (hash("a"), hash(b"a"), tuple(words), random.random()), f"{root}/0")
+    assert [len(set(column)) for column in zip(*found, strict=True)] == [1, 1, 1, 4]
 
 
 def test_none_results_and_progress(kit: IPFSKit, root: str, capsys: pytest.CaptureFixture[str]) -> None:

@@ -20,7 +20,8 @@ from . import job
 #: Pickled functions contain bytecode, which can crash any other implementation or minor version.
 VERSION = f"{sys.implementation.name} {sys.version_info.major}.{sys.version_info.minor}"
 
-# Valid in every Python, including 2, so that the check comes before any syntax error.
+# Valid in every Python, including 2, so that the check comes before any syntax error. The hash seed, which must be
+# the same for all items, can be set only when an interpreter starts.
 _BOOTSTRAP = """\
 import os, sys
 name = sys.implementation.name if sys.version_info[0] > 2 else "python"
@@ -28,6 +29,10 @@ found = "%s %d.%d" % ((name,) + sys.version_info[:2])
 if found != "{version}":
     sys.exit("Python version mismatch: the caller runs {version} and the worker runs %s; "
              "select matching workers with python= or label=" % found)
+if os.environ.get("PYTHONHASHSEED") != "0":
+    os.execve(sys.executable, [sys.executable] + sys.orig_argv[1:], dict(os.environ, PYTHONHASHSEED="0"))
+if sys.flags.hash_randomization:
+    sys.exit("the worker's interpreter ignores PYTHONHASHSEED; start it without -E, -I and -R")
 sys.path.insert(0, os.path.abspath("inputs/{bundle}"))
 import _ipfs_kit_job
 _ipfs_kit_job.main({allow_pickle})
