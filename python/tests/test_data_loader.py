@@ -345,3 +345,37 @@ def test_a_forked_child_opens_a_data_set_of_its_parents_kit(home: Path, start_me
     child.start()
     child.join()
     assert child.exitcode == 0
+
+
+@pytest.mark.parametrize(
+    ("name", "marker"),
+    [
+        ("Delta", "_delta_log/00000000000000000000.json"),
+        ("Iceberg", "metadata/v1.metadata.json"),
+        ("Iceberg", "metadata/00001-5f2c.gz.metadata.json"),
+        ("Hudi", ".hoodie/hoodie.properties"),
+        ("Hudi", "data/0a1b2c3d-0000-4000-8000-0123456789ab-0_0-21-34_20260102030405678.parquet"),
+    ],
+)
+def test_tables_with_a_log_are_refused(kit: ipfs_kit, tmp_path: Path, name: str, marker: str) -> None:
+    for path in ("table/data/a.parquet", f"table/{marker}", "plain/a.parquet", "plain/metadata/a.metadata.json"):
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
+        pq.write_table(pa.table({"id": [1]}), tmp_path / path)
+    cid = kit.ipfs_add(tmp_path, hidden=True)["cid"]
+    choices: list[dict[str, Any]] = [{}, {"format": "parquet"}, {"pattern": "*.parquet"}]
+    for below, options in itertools.product(("", "/table", "/table/data"), choices):
+        with pytest.raises(IPFSValidationError, match=name):
+            Dataset(cid + below, **options)
+    assert len(Dataset(f"{cid}/table", "files")) == 2
+    for allowed in (Dataset(cid, pattern="plain/*"), Dataset(f"{cid}/plain"), Dataset(f"{cid}/table/data/a.parquet")):
+        assert list(allowed) == [{"id": 1}]
+
+
+def test_the_rank_is_detected_late_and_reaches_spawned_workers(tars: Dataset, monkeypatch: pytest.MonkeyPatch) -> None:
+    early, expected = loader(tars), list(loader(tars, rank=1, world_size=2))
+    monkeypatch.setenv("RANK", "1")
+    monkeypatch.setenv("WORLD_SIZE", "2")
+    assert (len(early), list(early)) == (len(expected), expected)
+    pickled = pickle.dumps(early)
+    monkeypatch.delenv("RANK")
+    assert list(pickle.loads(pickled)) == expected

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests ipfs_kit.data with PyTorch, through a leecher of a cluster on loopback: the order for 1, 2 and 4 ranks with 0 to
-# 3 workers, resuming, killed holders, memory over three epochs, and examples/training.
+# 3 workers, resuming, killed holders, memory over three epochs, Accelerate, Lightning, and examples/training.
 #
 # Usage: tests/peers/python_loader.sh --program FILE [--rounds N] [--only PATTERN]
 #
@@ -15,7 +15,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 [ "${1:-}" = --program ] && [ $# -ge 2 ] || { echo "usage: $0 --program FILE [OPTION..]" >&2; exit 2; }
 
-torch=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers/pytorch-cpu
+torch=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers/pytorch-trainers
 if [ ! -e "$torch/installed" ]; then
   command -v micromamba >/dev/null || { echo "SKIPPED: micromamba is not installed" >&2; exit 77; }
   mkdir -p "$(dirname "$torch")"
@@ -23,7 +23,8 @@ if [ ! -e "$torch/installed" ]; then
     flock 9
     [ ! -e "$torch/installed" ] || exit 0
     rm -rf "$torch"
-    micromamba create --quiet --yes --prefix "$torch" --channel conda-forge pytorch-cpu torchdata numpy
+    micromamba create --quiet --yes --prefix "$torch" --channel conda-forge pytorch-cpu torchdata numpy \
+      accelerate pytorch-lightning
     touch "$torch/installed"
   ) 9>"$torch.lock"
 fi

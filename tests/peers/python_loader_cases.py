@@ -19,7 +19,7 @@ from python_loader_nodes import isolate, kit_of, payload, start_leecher, start_m
 from swarm_runner import run
 from torchdata.stateful_dataloader import StatefulDataLoader
 
-from ipfs_kit import IPFSError
+from ipfs_kit import IPFSError, daemon
 from ipfs_kit.data import DataLoader, Dataset, Registry
 from ipfs_kit_py.ai_ml_integration import IPFSDataLoader
 
@@ -178,12 +178,41 @@ def the_example_trains_and_resumes(network):
     assert all(torch.equal(expected[name], weights[name]) for name in expected)
 
 
+def two_ranks_share_each_epoch(network, trainer, environments):
+    master, directory = network.shared(start).master, network.path()
+    directory.mkdir()
+    cid = kit_of(master).ipfs_add_bytes(b"".join(b"%d\n" % number for number in range(64)))["cid"]
+    command = [sys.executable, Path(__file__).with_name("python_loader_trainers.py"), trainer, master.directory, cid]
+    group = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(daemon.free_port()), "GLOO_SOCKET_IFNAME": "lo"}
+    processes = [subprocess.Popen(command, cwd=directory, env=os.environ | group | own) for own in environments]
+    try:
+        assert not any(process.wait(600) for process in processes)
+    finally:
+        for process in processes:
+            process.kill()
+    first, second = (json.loads((directory / rank).read_text()) for rank in "01")
+    for name, epochs in first.items():
+        assert [sorted(a + b) for a, b in zip(epochs, second[name], strict=True)] == [list(range(64))] * 2, name
+        assert epochs[0] != epochs[1], name
+
+
+def accelerate_gets_every_sample_once(network):
+    sizes = {"WORLD_SIZE": "2", "LOCAL_WORLD_SIZE": "2", "OMP_NUM_THREADS": "1"}
+    two_ranks_share_each_epoch(network, "accelerate", [{"RANK": rank, "LOCAL_RANK": rank, **sizes} for rank in "01"])
+
+
+def lightning_gets_every_sample_once(network):
+    two_ranks_share_each_epoch(network, "lightning", [{}])
+
+
 CASES = [
     one_order_for_all_ranks_and_workers,
     resumes_at_20_points,
     resumes_in_stateful_data_loader,
     spawned_workers,
     map_style,
+    accelerate_gets_every_sample_once,
+    lightning_gets_every_sample_once,
     each_iteration_of_the_compat_loader_is_an_epoch,
     memory_is_flat_over_three_epochs,
     the_example_trains_and_resumes,

@@ -16,13 +16,15 @@ from .._namespace import is_mutable
 from .._nodes import Nodes
 from ..errors import IPFSValidationError
 from ..kit import ipfs_kit
-from . import _index, _order, _parquet
+from . import _index, _order, _parquet, _tables
 from ._index import Index
 from ._plan import Planner, execute
 from ._reader import Reader, kit_of, malformed
 
 SHUFFLE_BYTES = 64 << 20
 PREFETCH_BYTES = 256 << 20
+#: Increase it with the index's version, and when a new check must not be bypassed by a cached index.
+_CACHE_VERSION = 2
 
 
 class Dataset:
@@ -63,6 +65,8 @@ class Dataset:
                 self._index = _cached_index(reader, root, item, format, pattern)
             else:
                 self._index = _stored_index(reader, index, item["cid"], format, pattern)
+            if self.format == "parquet" and item["kind"] == "directory":
+                reader.run(lambda: _tables.check_parents(reader, root))
         if self.format == "parquet":
             _parquet.library()
         elif columns is not None:
@@ -158,7 +162,7 @@ def _stored_index(reader: Reader, index: str, cid: str, format: str | None, patt
 
 def _cached_index(reader: Reader, root: str, item: dict[str, Any], format: str | None, pattern: str | None) -> Index:
     """The cache only saves time, so a file that cannot be read or written is ignored."""
-    key = hashlib.sha256(json.dumps([_index.VERSION, item["cid"], format, pattern]).encode()).hexdigest()
+    key = hashlib.sha256(json.dumps([_CACHE_VERSION, item["cid"], format, pattern]).encode()).hexdigest()
     path = Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "ipfs-kit", "sample-indexes", key)
     with contextlib.suppress(OSError, ValueError):
         if path.stat().st_size <= _index.INDEX_BYTES_MAX:

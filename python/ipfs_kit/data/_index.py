@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ..errors import IPFSValidationError
-from . import _parquet, _tar
+from . import _parquet, _tables, _tar
 from ._reader import Reader, malformed
 
 VERSION = 1
@@ -95,8 +95,10 @@ class Index:
 def build(reader: Reader, root: str, item: dict[str, Any], format: str | None, pattern: str | None) -> Index:
     """Lists and scans the data set at ``root``, which ``item`` describes."""
     if item["kind"] == "directory":
-        files = reader.run(lambda: list(_walk(reader, root, "", None, (item["cid"],))))
-        files = [file for file in files if pattern is None or fnmatch.fnmatchcase(file.path, pattern)]
+        listed = reader.run(lambda: list(_walk(reader, root, "", None, (item["cid"],))))
+        files = [file for file in listed if pattern is None or fnmatch.fnmatchcase(file.path, pattern)]
+        if format in (None, "parquet"):
+            _tables.check_listing(root, [file.path for file in listed], (file.path for file in files))
         _refuse_compressed(root, files, format)
         format = format or _detect(root, [file.path for file in files])
         # An explicit pattern also selects files with unusual extensions.

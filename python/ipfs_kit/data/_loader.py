@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import inspect
 import itertools
 import operator
 import os
@@ -65,7 +66,9 @@ class DataLoader:
         self.batch_size = None if batch_size is None else _at_least(1, "batch_size", batch_size)
         self.shuffle, self.seed, self.drop_last = bool(shuffle), operator.index(seed), drop_last
         self.transform, self.collate = transform, collate
-        self.rank, self.world_size = _share("rank", rank, "world_size", world_size) or _detect_rank()
+        self._given_rank = _share("rank", rank, "world_size", world_size)
+        #: What was detected where this loader was created or pickled; a spawned worker cannot detect it.
+        self._known_rank, self._is_prepared = self._given_rank or _detect_rank((0, 1)), False
         self._worker = _share("worker", worker, "num_workers", num_workers)
         self.shuffle_bytes = _at_least(1, "shuffle_bytes", shuffle_bytes)
         self.prefetch_bytes = _at_least(1, "prefetch_bytes", prefetch_bytes)
@@ -79,6 +82,29 @@ class DataLoader:
         self._progress: _Progress | None = None
         self._iterated_in: int | None = None
         _register_with_torch()
+
+    @property
+    def rank(self) -> int:
+        """Unless it was given, it is detected on each use, because a trainer may start its processes later."""
+        return self._current_rank()[0]
+
+    @rank.setter
+    def rank(self, rank: int) -> None:
+        self._given_rank = rank, self.world_size
+
+    @property
+    def world_size(self) -> int:
+        """The number of ranks among which this loader divides the samples."""
+        return self._current_rank()[1]
+
+    @world_size.setter
+    def world_size(self, world_size: int) -> None:
+        self._given_rank = self.rank, world_size
+
+    @property
+    def sampler(self) -> DataLoader:
+        """This loader. Lightning calls ``sampler.set_epoch``."""
+        return self
 
     @property
     def epoch(self) -> int:
@@ -145,11 +171,16 @@ class DataLoader:
     def __iter__(self) -> Iterator[Any]:
         if self.shuffle and self._iterated_in == os.getpid() and _torch_worker() is not None:
             warnings.warn("set_epoch does not reach persistent workers, so this epoch repeats the order", stacklevel=2)
+        if self.world_size > 1 and (self._is_prepared or _is_called_by_accelerate()):
+            warnings.warn("Accelerate divides this rank's samples again; omit rank and world_size", stacklevel=2)
         self._iterated_in = os.getpid()
         worker, workers = self._current_worker()
         start, self._start = self._start, 0
         self._progress = _Progress(start + worker * self._step, workers * self._step)
         return _Iterator(self._batches(self._shares(start, worker, workers)), self._progress)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_known_rank": self._current_rank(), "_is_prepared": _is_called_by_accelerate()}
 
     def __repr__(self) -> str:
         return f"<DataLoader of {self.dataset.cid}: epoch {self._epoch}, rank {self.rank} of {self.world_size}>"
@@ -161,6 +192,11 @@ class DataLoader:
 
     def _end(self, start: int) -> int:
         return len(self.dataset) - ((len(self.dataset) - start) % self._step if self.drop_last else 0)
+
+    def _current_rank(self) -> tuple[int, int]:
+        if self._given_rank is not None:
+            return self._given_rank
+        return (0, 1) if self._is_prepared or _is_called_by_accelerate() else _detect_rank(self._known_rank)
 
     def _current_worker(self) -> tuple[int, int]:
         return self._worker or _torch_worker() or (0, 1)
@@ -184,11 +220,12 @@ class DataLoader:
     def _shares(self, start: int, worker: int, workers: int) -> Iterator[list[int]]:
         """This worker's samples of each window."""
         end, step = self._end(start), self._step
+        rank, world_size = self._current_rank()
 
         def share(first: int, samples: list[int]) -> list[int]:
             low = max(first, start)
-            low += (start + self.rank - low) % self.world_size
-            positions = range(low, min(first + len(samples), end), self.world_size)
+            low += (start + rank - low) % world_size
+            positions = range(low, min(first + len(samples), end), world_size)
             return [samples[at - first] for at in positions if (at - start) // step % workers == worker]
 
         return itertools.starmap(share, self._windows(start))
@@ -225,6 +262,8 @@ class TorchLoader:
         if loader.batch_size is not None and loader.collate is None:
             options = {"collate_fn": data.default_collate, **options}
         self._loader = loader
+        #: Lightning calls ``sampler.set_epoch``.
+        self.sampler = loader
         self._torch = data.DataLoader(loader, batch_size=None, num_workers=num_workers, **options)
 
     def __len__(self) -> int:
@@ -285,12 +324,23 @@ def _share(name: str, number: int | None, count_name: str, count: int | None) ->
     return number, count
 
 
-def _detect_rank() -> tuple[int, int]:
+def _is_called_by_accelerate() -> bool:
+    """A loader from ``Accelerator.prepare`` divides any iterable data set among the ranks, and does not tell it so."""
+    frame = inspect.currentframe() if "accelerate.data_loader" in sys.modules else None
+    while frame is not None:
+        caller = frame.f_locals.get("self") if frame.f_globals.get("__name__") == "accelerate.data_loader" else None
+        if type(caller).__name__ in ("DataLoaderDispatcher", "DataLoaderShard", "IterableDatasetShard"):
+            return True
+        frame = frame.f_back
+    return False
+
+
+def _detect_rank(known: tuple[int, int]) -> tuple[int, int]:
     distributed = sys.modules.get("torch.distributed")
     if distributed is not None and distributed.is_available() and distributed.is_initialized():
         return distributed.get_rank(), distributed.get_world_size()
-    if "RANK" not in os.environ or "WORLD_SIZE" not in os.environ:
-        return 0, 1
+    if known[1] > 1 or "RANK" not in os.environ or "WORLD_SIZE" not in os.environ:
+        return known
     return _share("RANK", int(os.environ["RANK"]), "WORLD_SIZE", int(os.environ["WORLD_SIZE"])) or (0, 1)
 
 
