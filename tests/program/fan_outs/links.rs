@@ -21,7 +21,8 @@ async fn links_to_a_jobs_own_files_reach_the_reduce_step_as_files() {
     let task = run(&master, &["exec", "sh", "--", "-c", &script]).await;
     for name in ["b", "c"] {
         let path = format!("{}/{name}", task["result"].as_str().unwrap());
-        assert_eq!(master.json(&["stat", &path]).await["kind"], "symlink");
+        let request = serde_json::json!({ "path": path }).to_string();
+        assert_eq!(master.json(&["call", "stat", &request]).await["kind"], "symlink");
     }
 }
 

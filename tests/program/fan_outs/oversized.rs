@@ -1,5 +1,7 @@
 //! Input that would exhaust the stack, the memory or the time of whatever parses it.
 
+use std::mem::ManuallyDrop;
+
 use serde_json::{Value, json};
 
 use crate::harness::{Node, Place, http_post};
@@ -67,7 +69,8 @@ async fn a_dag_json_link_is_limited_before_it_is_decoded() {
 
 #[tokio::test]
 async fn what_a_job_left_is_removed_however_deep_it_is() {
-    let place = Place::new();
+    // After a failure, removing it would overflow the stack and abort the other tests.
+    let place = ManuallyDrop::new(Place::new());
     let data = place.master("m").await.stopped().await;
     let (tree, parent) = (data.join("jobs/tree"), data.join("jobs/parent"));
     std::fs::create_dir_all(&tree).unwrap();
@@ -79,4 +82,5 @@ async fn what_a_job_left_is_removed_however_deep_it_is() {
     }
     Node::up(&data, &[]).await.works("text").await;
     assert!(!tree.exists());
+    drop(ManuallyDrop::into_inner(place));
 }
