@@ -439,6 +439,7 @@ impl Handles<ops::PinAdd, Caller> for Operations {
         let cid = request.cid.clone();
         self.check_not_denied(&cid)?;
         self.measure_for_caller(caller).await;
+        self.check_before_pinning(&request).await?;
         let leecher = self.limiting_leecher(caller)?;
         let _time_base = self.time_base.read().await;
         let (now_ms, avoid) = (self.parts.now_committed_ms(), self.passed_over());

@@ -1,7 +1,7 @@
 //! Remotes: what their operations and their driver share.
 //!
 //! The leader or a standalone node runs the `driver`, which uploads (`packer`, `upload`, `register`) and tidies up
-//! (`upkeep`). Masters find blocks (`locate`), and every member reads them (`read`).
+//! (`release`, `upkeep`). Masters find blocks (`locate`), and every member reads them (`read`).
 
 use std::sync::Arc;
 
@@ -32,6 +32,7 @@ mod read;
 mod reads;
 mod reconcile;
 mod register;
+mod release;
 mod standalone;
 mod upkeep;
 mod upload;

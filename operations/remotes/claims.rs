@@ -150,6 +150,7 @@ impl Handles<ops::PinArchive, Caller> for Operations {
         if !remote.kind.has_packs() {
             return Err(cannot_archive());
         }
+        self.check_before_archiving(&cid).await?;
         self.commit_remote(RemoteOp::Archive(remote.prefix, cid.clone()), caller).await?;
         self.pin_status(CidRequest { cid }, caller).await
     }

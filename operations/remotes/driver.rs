@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use ipfs_kit_core::remote::catalog::SizeClass;
 use ipfs_kit_core::remote::{Remote, upkeep};
@@ -70,12 +71,15 @@ impl Operations {
             }
         };
         let every = Duration::from_millis(upkeep::interval_ms(&remote.policy));
+        let polled = [SizeClass::Small, SizeClass::Large]
+            .into_iter()
+            .flat_map(|class| [Activity::Upload(class), Activity::Release(class)])
+            .chain([Activity::Followup]);
+        let polled = join_all(polled.map(|activity| self.repeat(&remote, activity, POLL)));
         tokio::select! {
             biased;
             () = is_current => {}
-            () = Box::pin(self.repeat(&remote, Activity::Upload(SizeClass::Small), POLL)) => {}
-            () = Box::pin(self.repeat(&remote, Activity::Upload(SizeClass::Large), POLL)) => {}
-            () = Box::pin(self.repeat(&remote, Activity::Followup, POLL)) => {}
+            _ = polled => {}
             () = Box::pin(self.repeat(&remote, Activity::Upkeep, every)) => {}
         }
         self.remotes.of(&remote).stop_driving();
@@ -87,6 +91,7 @@ impl Operations {
         loop {
             let result = match activity {
                 Activity::Upload(class) => self.upload_due(remote, class, failures > 0).await,
+                Activity::Release(class) => self.release_due(remote, class).await,
                 Activity::Upkeep => self.keep_up(remote).await,
                 Activity::Followup => self.follow_up(remote).await,
             };

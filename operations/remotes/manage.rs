@@ -11,10 +11,13 @@ use ipfs_kit_core::ops::{
     RemoteUsageList,
 };
 use ipfs_kit_core::remote::catalog::{Catalog, STEP_ITEMS_MAX};
+use ipfs_kit_core::remote::evidence::Evidence;
 use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{self, Remote, RemoteKind, RemotePolicy};
 use ipfs_kit_core::rights::Right;
+use tokio::time::Instant;
 
+use super::verify::PAGE_TIME;
 use crate::refusals::needs_cluster;
 use crate::{Caller, Operations, failure};
 
@@ -56,7 +59,10 @@ impl Operations {
         let Some(consensus) = self.parts.consensus() else { return Ok(()) };
         let only = consensus.state.read(|state| {
             let copies = state.remotes().get(&remote.name)?.copies();
-            copies.keys().find(|root| state.depends_on_remote(root, &remote.name)).cloned()
+            copies
+                .keys()
+                .find(|root| state.depends_on_remote(root, &remote.name, Evidence::Recorded))
+                .cloned()
         });
         let Some(root) = only else { return Ok(()) };
         Err(failure(Code::Conflict, format!("the remote {} has the only copy of {root}", remote.name))
@@ -116,10 +122,6 @@ impl Handles<ops::RemoteRm, Caller> for Operations {
         self.check_may_manage_remotes(caller)?;
         let mut remote = self.remote_named(&request.name).await?;
         self.check_no_only_copy(&remote)?;
-        if std::mem::take(&mut remote.policy.is_default) {
-            // Or new pins would keep naming it.
-            self.commit_remote(RemoteOp::Set(remote.clone()), caller.anew()).await?;
-        }
         // The pins of a standalone node keep the name, which then means nothing.
         let is_standalone = self.parts.cluster.is_none();
         let page = |catalog: &Catalog| -> BTreeSet<Cid> {
@@ -128,9 +130,14 @@ impl Handles<ops::RemoteRm, Caller> for Operations {
                 false => catalog.roots().take(STEP_ITEMS_MAX).cloned().collect(),
             }
         };
+        let until = Instant::now() + PAGE_TIME;
         while let Some(roots) = self.read_catalog(&remote, page).filter(|roots| !roots.is_empty()) {
-            let detach = RemoteOp::Detach(remote.prefix.clone(), Vec::from_iter(roots));
+            let detach = self.detach_command(&remote, Vec::from_iter(roots), until).await?;
             self.commit_remote(detach, caller.anew()).await?;
+            if std::mem::take(&mut remote.policy.is_default) {
+                // Or new pins would keep naming it. It stays the default if the first page is refused.
+                self.commit_remote(RemoteOp::Set(remote.clone()), caller.anew()).await?;
+            }
         }
         self.commit_remote(RemoteOp::Remove(remote.prefix.clone()), caller.anew()).await?;
         let left =

@@ -52,6 +52,7 @@ impl Memory {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Activity {
     Upload(SizeClass),
+    Release(SizeClass),
     Upkeep,
     /// Verifying suspect packs, and unregistering roots.
     Followup,
@@ -89,6 +90,10 @@ pub(super) struct RemoteMemory {
     pub(super) backing_up: Mutex<()>,
     /// The packs that running uploads rely on, although no copy may use them yet.
     pub(super) in_use: Shared<BTreeMap<SizeClass, BTreeSet<PackId>>>,
+    /// Packs that were read in full and found intact, each with the log index before that read.
+    pub(super) verified: Shared<BTreeMap<PackId, u64>>,
+    /// Adopted roots that have no copy yet. An index on the remote lists them already.
+    pub(super) adopted: Shared<BTreeSet<Cid>>,
     /// Packs that a member could not read.
     pub(super) suspects: Shared<BTreeSet<PackId>>,
     /// Why the last attempt of an activity failed.
@@ -136,6 +141,8 @@ impl RemoteMemory {
     /// Forgets what only a leader knows.
     pub(super) fn stop_driving(&self) {
         self.in_use.write(BTreeMap::clear);
+        self.verified.write(BTreeMap::clear);
+        self.adopted.write(BTreeSet::clear);
         self.errors.write(BTreeMap::clear);
         self.retries.write(BTreeMap::clear);
     }

@@ -1,6 +1,6 @@
 //! Walks pins and puts their blocks into packs, one pack at a time. Blocks that the remote has are only counted.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -44,12 +44,16 @@ pub(super) struct PackedPin {
 pub(super) struct Batch {
     pub(super) pack: Option<(PackId, Packed)>,
     pub(super) pins: Vec<PackedPin>,
+    /// The packs of earlier rounds that this batch is the first to rely on.
+    pub(super) reused: Vec<PackId>,
 }
 
 /// The pin that is being walked.
 struct Current {
     pin: PackedPin,
     walk: DagWalk,
+    /// Whether the root block is written even if the remote has it.
+    records_root: bool,
     blocks: Blocks,
     ahead: BTreeMap<BlockCid, Bytes>,
 }
@@ -65,6 +69,8 @@ pub(super) struct Packer<'a> {
     /// The blocks of the packs that may not be stored yet; the open one is last.
     recent: VecDeque<BTreeMap<BlockKey, Place>>,
     failures: usize,
+    /// The packs that this round has written or reused.
+    seen: BTreeSet<PackId>,
 }
 
 impl<'a> Packer<'a> {
@@ -76,7 +82,17 @@ impl<'a> Packer<'a> {
     ) -> Self {
         let (memory, roots, recent) =
             (operations.remotes.of(remote), roots.into(), VecDeque::new());
-        Self { operations, remote, memory, class, roots, current: None, recent, failures: 0 }
+        Self {
+            operations,
+            remote,
+            memory,
+            class,
+            roots,
+            current: None,
+            recent,
+            failures: 0,
+            seen: BTreeSet::new(),
+        }
     }
 
     /// `None` at the end. A pin that cannot be read is left for a later attempt.
@@ -98,7 +114,10 @@ impl<'a> Packer<'a> {
             }
         }
         let pack = (!writer.is_empty()).then(|| (id, writer.finish()));
-        (pack.is_some() || !pins.is_empty()).then_some(Batch { pack, pins })
+        self.seen.insert(id);
+        let used = pins.iter().flat_map(|pin| pin.packs.keys().copied());
+        let reused = used.filter(|id| self.seen.insert(*id)).collect();
+        (pack.is_some() || !pins.is_empty()).then_some(Batch { pack, pins, reused })
     }
 
     fn is_due(&self, root: &Cid) -> bool {
@@ -116,14 +135,27 @@ impl<'a> Packer<'a> {
             match DagWalk::new([root.to_cid()], LEAVES) {
                 Ok(_) if !self.is_due(&root) => {}
                 Ok(walk) => {
-                    let blocks = self.blocks_of(&root);
+                    let (blocks, records_root) = (self.blocks_of(&root), self.records_root(&root));
                     let pin = PackedPin { root, packs: BTreeMap::new(), entries: BTreeMap::new() };
-                    return Some(Current { pin, walk, blocks, ahead: BTreeMap::new() });
+                    return Some(Current {
+                        pin,
+                        walk,
+                        records_root,
+                        blocks,
+                        ahead: BTreeMap::new(),
+                    });
                 }
                 Err(error) => self.fail(&root, with_causes(&error)),
             }
         }
         None
+    }
+
+    /// After a restore, only the index of a pack that is newer than the backup shows that a root was pinned.
+    fn records_root(&self, root: &Cid) -> bool {
+        self.remote.kind == RemoteKind::S3
+            && !self.memory.adopted.write(|adopted| adopted.remove(root))
+            && self.operations.read_catalog(self.remote, |it| it.can_serve(root)) != Some(true)
     }
 
     /// It neither fills the cache nor asks the IPFS network.
@@ -148,14 +180,14 @@ impl<'a> Packer<'a> {
             && let Some(cid) = current.walk.next(1).pop()
         {
             tokio::task::consume_budget().await;
-            let known = self.find(&cid);
+            let is_root = cid == current.pin.root.to_cid();
+            let known = self.find(&cid).filter(|_| !(is_root && current.records_root));
             let block = match known {
                 Some(_) if Codec::of(&cid) == Some(Codec::Raw) => None,
                 _ => Some(self.read(current, cid).await?),
             };
             current.walk.visited(&cid, block.as_deref()).map_err(|error| with_causes(&error))?;
             let place = known.unwrap_or_else(|| {
-                let is_root = cid == current.pin.root.to_cid();
                 let Entry { offset, len, .. } =
                     writer.push(cid, &block.unwrap_or_default(), is_root);
                 let place = Place { pack, offset, len };

@@ -186,6 +186,7 @@ impl Operations {
             };
             roots.retain(|root| !has_copy(root));
         });
+        self.remotes.of(remote).adopted.write(|adopted| adopted.extend(roots.iter().cloned()));
         let request = |cid: Cid| PinAddRequest {
             name: RECOVERED.to_owned(),
             replicas_max: Some(0),

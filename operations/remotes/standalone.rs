@@ -8,6 +8,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::RemoteCopyInfo;
 use ipfs_kit_core::remote::catalogs::{Catalogs, PinFacts};
+use ipfs_kit_core::remote::evidence::Evidence;
 use ipfs_kit_core::remote::marks;
 
 use super::claims::{check_not_direct, resolve_remotes};
@@ -74,8 +75,9 @@ impl Operations {
                     size_bytes: None,
                     has_source: true,
                     is_replicated: true,
+                    awaits_check: false,
                 };
-                catalogs.note(&root, wanted.get(&root).map(facts), now_ms);
+                catalogs.note(&root, wanted.get(&root).map(facts), Evidence::Absent, now_ms);
             }
             Ok(())
         };

@@ -66,8 +66,11 @@ impl Operations {
                 client.delete(&files.pack(id)).await?;
                 Ok::<_, RemoteError>(id)
             };
-            let deleted =
+            let deleted: Vec<PackId> =
                 stream::iter(deleting).map(delete).buffered(DELETED_AT_ONCE).try_collect().await?;
+            for id in &deleted {
+                self.remotes.of(remote).verified.write(|all| all.remove(id));
+            }
             self.commit_step(remote, CatalogStep::Forget(deleted)).await?;
         }
     }

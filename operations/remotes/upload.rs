@@ -1,6 +1,7 @@
 //! Uploads the pins that are due: the intent is committed, the pack and its index are written and read back, and only
 //! then are the pack and the copies committed.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -102,13 +103,17 @@ impl Operations {
         client: &dyn RemoteClient,
         packer: Packer<'_>,
     ) -> Result<(), Stopped> {
+        let began = self.applied_index();
         let batches = stream::unfold(packer, |mut packer| async move {
             packer.next().await.map(|batch| (batch, packer))
         });
-        let store = |Batch { pack, pins }| async move {
+        let store = |Batch { pack, pins, reused }| async move {
             if let Some((id, packed)) = pack {
                 self.store_pack(remote, client, id, packed).await?;
             }
+            // A copy with a pack that turns out damaged is not stored, and its next attempt uploads those blocks.
+            self.probe_packs(remote, reused).await?;
+            self.verify_replacements(remote, &pins, began).await?;
             Ok::<_, Stopped>(pins)
         };
         // In order, so that a pin's earlier packs are stored when its last one is.
@@ -126,6 +131,25 @@ impl Operations {
             }
         }
         Ok(())
+    }
+
+    /// A rewritten copy releases its former packs, so the older packs that replace them are read in full.
+    async fn verify_replacements(
+        &self,
+        remote: &Remote,
+        pins: &[PackedPin],
+        since: u64,
+    ) -> Result<(), Stopped> {
+        let mut added = BTreeMap::new();
+        self.read_catalog(remote, |catalog| {
+            for pin in pins.iter().filter(|pin| catalog.copies().contains_key(&pin.root)) {
+                let former: BTreeSet<PackId> = catalog.packs_of(&pin.root).collect();
+                added.extend(
+                    pin.packs.keys().filter(|id| !former.contains(id)).map(|id| (*id, since)),
+                );
+            }
+        });
+        self.verify_packs(remote, &added, None).await
     }
 
     async fn store_pack(
@@ -154,8 +178,10 @@ impl Operations {
         for (blob, url) in files.blobs.iter_mut().zip([pack_url, index_url]) {
             blob.url = url.unwrap_or_default();
         }
+        let applied = self.applied_index();
         read_back(client, &files.pack(id), &pack).await?;
         read_back(client, &files.index(id), &index).await?;
+        self.remotes.of(remote).verified.write(|all| all.insert(id, applied));
         self.remotes.of(remote).locate(id, &entries);
         Ok(self.commit_step(remote, CatalogStep::Finish(id, files)).await?)
     }

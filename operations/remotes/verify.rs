@@ -1,8 +1,10 @@
 //! Reads whole packs and verifies every block. The pins in a damaged pack are uploaded again.
 
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::time::Duration;
 
+use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_content::pack::Entry;
 use ipfs_kit_core::error_code::Code;
@@ -17,6 +19,13 @@ use crate::{Caller, Operations, failure};
 
 /// A page begins no pack after this time, so that it ends before its request does.
 pub(super) const PAGE_TIME: Duration = Duration::from_secs(5);
+
+const PROBED_AT_ONCE: usize = 16;
+
+/// Whether a failed read is the fault of one pack. A remote refuses to read a pack that it has moved to cold storage.
+fn is_unreadable(error: &RemoteError) -> bool {
+    error.is_damage() || error.fault == RemoteFault::Refused
+}
 
 /// The pack behind which a page continues.
 pub(super) fn cursor(after: Option<&str>) -> Result<Bound<PackId>, Failure> {
@@ -79,6 +88,43 @@ impl Handles<ops::RemoteVerify, Caller> for Operations {
 }
 
 impl Operations {
+    /// The log index that this node has applied; 0 on a standalone node.
+    pub(super) fn applied_index(&self) -> u64 {
+        self.parts.consensus().map_or(0, |consensus| consensus.state.read(|state| state.index()))
+    }
+
+    /// Reads the last byte of each pack. Returns those that have it, and marks the others as damaged.
+    pub(super) async fn probe_packs(
+        &self,
+        remote: &Remote,
+        packs: Vec<PackId>,
+    ) -> Result<BTreeSet<PackId>, Stopped> {
+        let client = &self.remote_client(remote).await?;
+        let probe = |id: PackId| async move {
+            let files =
+                self.read_catalog(remote, |it| Some(it.packs().get(&id)?.files.clone()))??;
+            Some((
+                id,
+                client.get(&files.pack(id), files.bytes.saturating_sub(1)..files.bytes).await,
+            ))
+        };
+        let mut replies = stream::iter(packs).map(probe).buffered(PROBED_AT_ONCE);
+        let (mut present, mut lost) = (BTreeSet::new(), Vec::new());
+        while let Some(reply) = replies.next().await {
+            match reply {
+                Some((id, Ok(_))) => present.extend([id]),
+                Some((id, Err(error))) if is_unreadable(&error) => {
+                    tracing::error!(remote = %remote.name, %error, "a pack is damaged; its pins are uploaded again");
+                    lost.push(id);
+                }
+                Some((_, Err(error))) => return Err(error.into()),
+                None => {}
+            }
+        }
+        self.mark_packs(remote, &lost, PackState::Damaged).await?;
+        Ok(present)
+    }
+
     /// Reads a pack and its index, and commits whether they are intact. Returns the damage, if any.
     pub(super) async fn verify_pack(
         &self,
@@ -91,6 +137,7 @@ impl Operations {
         };
         let Some(pack) = current() else { return Ok(None) };
         let client = self.remote_client(remote).await?;
+        let index = self.applied_index();
         let verified = async {
             let listed = self.read_index(&*client, id, &pack.files).await?;
             let found = self.scan_pack(&*client, id, &pack.files).await?;
@@ -101,8 +148,11 @@ impl Operations {
             Err(Stopped::Remote(RemoteError::new(RemoteFault::Corrupt, reason)))
         };
         let damage = match verified.await {
-            Ok(()) => None,
-            Err(Stopped::Remote(error)) if error.is_damage() => Some(error),
+            Ok(()) => {
+                self.remotes.of(remote).verified.write(|all| all.insert(id, index));
+                None
+            }
+            Err(Stopped::Remote(error)) if is_unreadable(&error) => Some(error),
             Err(stopped) => return Err(stopped),
         };
         // It may have been deleted meanwhile.

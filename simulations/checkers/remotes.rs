@@ -4,6 +4,8 @@
 //! without replicas has a copy is the state's own invariant PIN-8.
 //! REMOTE-2: no read returns wrong bytes, and in the end every pin can be read. The readers check this.
 //! REMOTE-3: in the end every wanted copy is stored, and the bucket holds exactly the packs that copies use.
+//! REMOTE-4: the last replica is never released for a copy with a pack that the bucket has lost. It loses only packs
+//! whose pins have replicas, and only those packs are exempt from REMOTE-1 and REMOTE-3.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,8 +40,28 @@ pub(super) struct Copies {
 
 /// Whether a remote has a verified copy of a root that can be read back.
 #[must_use]
-pub fn is_stored(state: &ClusterState, root: &Cid) -> bool {
-    state.remotes().all().any(|catalog| catalog.can_serve(root))
+pub fn is_stored(state: &ClusterState, root: &Cid, lost: &BTreeSet<String>) -> bool {
+    state
+        .remotes()
+        .all()
+        .any(|catalog| catalog.can_serve(root) && !has_lost_pack(catalog, root, lost))
+}
+
+fn has_lost_pack(catalog: &Catalog, root: &Cid, lost: &BTreeSet<String>) -> bool {
+    catalog.packs_of(root).any(|id| lost.contains(&key(catalog.remote(), &id.pack_name())))
+}
+
+/// Checks REMOTE-4.
+fn released_for_lost_pack(state: &ClusterState, lost: &BTreeSet<String>) -> Option<Violation> {
+    let is_released = |root: &Cid| {
+        let pin = state.pins().get(root).map(|pin| pin.read());
+        pin.is_some_and(|pin| pin.spec.replicas_max == 0 && pin.pinned_on().next().is_none())
+    };
+    let root = state.remotes().all().find_map(|catalog| {
+        catalog.copies().keys().find(|root| has_lost_pack(catalog, root, lost) && is_released(root))
+    })?;
+    let detail = format!("{root} has no replica, and its copy uses a lost pack");
+    Some(Violation { id: "REMOTE-4", detail })
 }
 
 fn keys_of(remote: &Remote, id: PackId) -> [String; 2] {
@@ -47,7 +69,7 @@ fn keys_of(remote: &Remote, id: PackId) -> [String; 2] {
 }
 
 impl Copies {
-    /// Checks REMOTE-1, if that is due and a master is at the `newest` index. An older state may name deleted packs.
+    /// Checks REMOTE-1 and REMOTE-4 when due, if a master is at the `newest` index. Older states name deleted packs.
     pub(super) fn observe(
         &mut self,
         cluster: &Cluster,
@@ -61,21 +83,32 @@ impl Copies {
         let is_newest = |state: &ClusterState| state.index() >= newest;
         let mut handles = cluster.machines().iter().filter_map(|machine| machine.handle());
         let master = handles.find(|handle| handle.state(is_newest) == Some(true))?;
-        let checked =
-            master.state(|state| cluster.world.remote.objects(|it| self.check(state, it)))?;
-        checked.err().map(|detail| Violation { id: "REMOTE-1", detail })
+        let lost = cluster.world.remote.lost();
+        let checked = master
+            .state(|state| cluster.world.remote.objects(|it| self.check(state, it, &lost)))?;
+        let incomplete = checked.err().map(|detail| Violation { id: "REMOTE-1", detail });
+        incomplete.or_else(|| master.state(|state| released_for_lost_pack(state, &lost))?)
     }
 
-    /// The bucket never damages an object, so a copy that is marked as damaged is not exempt.
-    fn check(&mut self, state: &ClusterState, objects: &Objects) -> Result<(), String> {
+    /// Wrong responses get intact packs marked as damaged, so that mark exempts no copy.
+    fn check(
+        &mut self,
+        state: &ClusterState,
+        objects: &Objects,
+        lost: &BTreeSet<String>,
+    ) -> Result<(), String> {
         for catalog in state.remotes().all() {
             for (root, copy) in catalog.copies() {
                 let lacks = |what: String| format!("the copy of {root} lacks {what}");
                 let mut keys = copy.packs.iter().flat_map(|(id, _)| keys_of(catalog.remote(), *id));
-                if let Some(missing) = keys.find(|key| !objects.contains_key(key)) {
+                if let Some(missing) =
+                    keys.find(|key| !objects.contains_key(key) && !lost.contains(key))
+                {
                     return Err(lacks(missing));
                 }
-                if self.complete.get(root) != Some(&copy.packs) {
+                if self.complete.get(root) != Some(&copy.packs)
+                    && !has_lost_pack(catalog, root, lost)
+                {
                     let blocks = blocks_of(catalog.remote(), copy, objects)?;
                     keys_from(root, |cid| Ok(blocks.get(&Key::from(cid)).cloned()))
                         .map_err(lacks)?;
@@ -110,7 +143,8 @@ pub fn settled(cluster: &Cluster) -> Result<(), String> {
     let settled = leader.state(|state| {
         state.pins().keys().try_for_each(|root| pin_is_settled(state, &root))?;
         state.remotes().all().try_for_each(|catalog| has_no_garbage(state, catalog))?;
-        cluster.world.remote.objects(|objects| has_known_packs(state, objects))
+        let lost = cluster.world.remote.lost();
+        cluster.world.remote.objects(|objects| has_known_packs(state, objects, &lost))
     });
     settled.ok_or("the leader shows no state")?
 }
@@ -148,14 +182,18 @@ fn has_no_garbage(state: &ClusterState, catalog: &Catalog) -> Result<(), String>
 }
 
 /// Whether the bucket holds the packs and indexes of the catalogs, and besides them only backups.
-fn has_known_packs(state: &ClusterState, objects: &Objects) -> Result<(), String> {
+fn has_known_packs(
+    state: &ClusterState,
+    objects: &Objects,
+    lost: &BTreeSet<String>,
+) -> Result<(), String> {
     let mut known: BTreeSet<String> = BTreeSet::new();
     for catalog in state.remotes().all() {
         known.extend(catalog.packs().keys().flat_map(|id| keys_of(catalog.remote(), *id)));
     }
     let is_backup = |key: &str| key.split('/').nth(1) == Some(BACKUPS);
     let held: BTreeSet<String> = objects.keys().filter(|key| !is_backup(key)).cloned().collect();
-    match known.symmetric_difference(&held).next() {
+    match known.symmetric_difference(&held).find(|key| !lost.contains(*key)) {
         Some(key) if known.contains(key) => Err(format!("the bucket lacks {key}")),
         Some(key) => Err(format!("the bucket holds {key}, which the state does not know")),
         None => Ok(()),

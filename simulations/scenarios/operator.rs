@@ -287,6 +287,7 @@ impl Operator {
     /// Whether the cluster has given a member up, needs no vote of it, and every pin has a replica elsewhere or a
     /// copy on a remote.
     fn is_spare(&self, node: NodeId) -> Option<bool> {
+        let lost = self.cluster.borrow().world.remote.lost();
         let (_, leader) = self.cluster.borrow().leader()?;
         leader.state(|state| {
             let is_there = |other: &NodeId| {
@@ -299,7 +300,7 @@ impl Operator {
             is_lost
                 && state.pins().iter().all(|(cid, pin)| {
                     pin.read().pinned_on().any(|on| is_there(&on))
-                        || remotes::is_stored(state, &cid)
+                        || remotes::is_stored(state, &cid, &lost)
                 })
         })
     }

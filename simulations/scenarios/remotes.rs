@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::{self, Ack, AddOptions};
+use ipfs_kit_content::pack;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
@@ -12,6 +13,7 @@ use ipfs_kit_core::ops::{
     RemoteAdd, RemoteAddRequest, RemoteLs, RemoteOptions,
 };
 use ipfs_kit_core::remote::marks::REMOTE_KEY;
+use ipfs_kit_core::remote::objects::PackId;
 
 use super::client::{self, Added};
 use crate::checkers::remotes::{self, REMOTE_3};
@@ -60,7 +62,8 @@ pub async fn settle(stage: &mut Stage) -> Result<(), Broken> {
     })
 }
 
-/// Adds the remote, and then adds, archives, restores, reads and unpins small trees.
+/// Adds the remote, and then adds, archives, restores, reads and unpins small trees. It also makes the bucket lose
+/// packs.
 pub struct RemoteUser {
     cluster: Rc<RefCell<Cluster>>,
     ledger: Rc<RefCell<Ledger>>,
@@ -109,6 +112,7 @@ impl RemoteUser {
                 (40..=64, Some((cid, _))) => {
                     client::read(&self.cluster, &self.ledger, at, &cid).await
                 }
+                (90..=99, _) => self.archive_after_loss().await,
                 _ => self.add().await,
             };
         }
@@ -170,6 +174,36 @@ impl RemoteUser {
             }
             Added::Unknown(reason) => Err(reason),
         }
+    }
+
+    /// Adds a tree, has the bucket lose its pack, and archives it. A pack with other blocks is spared, since it may
+    /// have their only copy.
+    async fn archive_after_loss(&mut self) -> Result<(), String> {
+        let masters = self.cluster.borrow().running_masters();
+        let at = *self.rng.pick(&masters).ok_or("no master runs")?;
+        let number = self.next_tree;
+        self.next_tree += 1;
+        let content = Content::of_size(self.seed, number, 1_000);
+        let options = add_options(&content, 2);
+        // For the uploads of earlier trees, and then for this one's.
+        let upload = Duration::from_millis(PAUSE_MAX_MS);
+        tokio::time::sleep(upload).await;
+        let cid = match client::add(&self.cluster, &self.ledger, at, content, options).await {
+            Added::Acknowledged(cid) => cid,
+            Added::Unknown(reason) => return Err(reason),
+        };
+        self.pinned.push((cid.clone(), number));
+        tokio::time::sleep(upload).await;
+        let remote = self.cluster.borrow().world.remote.clone();
+        let own = remote.objects(|objects| {
+            objects.iter().find_map(|(key, bytes)| {
+                let id = PackId::from_name(key.split_once('/')?.1)?;
+                let blocks = pack::scan(id.0, bytes).ok()?;
+                (blocks.len() == 2 && blocks[0].cid == cid.to_cid()).then(|| key.clone())
+            })
+        });
+        remote.lose(&own.ok_or("it has no pack of its own")?);
+        self.operate::<PinArchive>(PinArchiveRequest { cid, remote: None }).await.map(drop)
     }
 
     async fn unpin(&mut self, cid: Cid, number: u64) -> Result<(), String> {

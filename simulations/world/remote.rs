@@ -92,6 +92,8 @@ struct Bucket {
     /// By the time of their effect and the order of sending: the key, and the bytes unless it is deleted.
     writes: BTreeMap<(u64, u64), (String, Option<Bytes>)>,
     failures: Vec<RemoteFailure>,
+    /// The keys of the objects that the service has lost.
+    lost: BTreeSet<String>,
     /// The machines that have credentials.
     authorized: BTreeSet<HostId>,
     requests: BTreeMap<Method, u64>,
@@ -122,6 +124,7 @@ impl SimRemote {
             objects: BTreeMap::new(),
             writes: BTreeMap::new(),
             failures: Vec::new(),
+            lost: BTreeSet::new(),
             authorized: BTreeSet::new(),
             requests: BTreeMap::new(),
         };
@@ -149,6 +152,21 @@ impl SimRemote {
     /// Replaces the failures of the requests that are sent from now on.
     pub fn set_failures(&self, failures: Vec<RemoteFailure>) {
         self.bucket.write(|bucket| bucket.failures = failures);
+    }
+
+    /// Deletes an object without a request, as a lifecycle rule does.
+    pub fn lose(&self, key: &str) {
+        self.trace.event(format_args!("remote loses {key}"));
+        self.bucket.write(|bucket| {
+            bucket.objects.remove(key);
+            bucket.lost.insert(key.to_owned());
+        });
+    }
+
+    /// The keys that were given to [`SimRemote::lose`].
+    #[must_use]
+    pub fn lost(&self) -> BTreeSet<String> {
+        self.bucket.read(|bucket| bucket.lost.clone())
     }
 
     /// The number of requests so far, with those that failed.

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 pub mod catalog;
 pub mod catalogs;
 mod error;
+pub mod evidence;
 pub mod locator;
 pub mod marks;
 pub mod objects;

@@ -301,7 +301,7 @@ impl Planner {
             (Some(urgency), Seen::ByItself) => self.repairs.insert(cid, urgency),
             (Some(urgency), Seen::InPass) => self.repairs.insert_found(cid, urgency),
             (None, _) if !copies.are_untidy(now_ms, self.config.trim_settle_ms) => {}
-            (None, _) if state.active_move(cid).is_some() => {}
+            (None, _) if state.active_move(cid).is_some() || state.has_last_replicas(&pin) => {}
             (None, Seen::ByItself) => self.tidies.insert(cid, ()),
             (None, Seen::InPass) => self.tidies.insert_found(cid, ()),
         }
@@ -474,6 +474,10 @@ impl Planner {
         // The extra replica of a move is no surplus. A repair goes ahead, and makes the move obsolete.
         let is_moving = || state.active_move(&pin.spec.cid).is_some();
         if plan.add.is_empty() && (plan.remove.is_empty() || is_moving()) {
+            return;
+        }
+        // The driver of the remotes releases these, once it has checked the copy.
+        if state.has_last_replicas(pin) {
             return;
         }
         let (cid, revision) = (pin.spec.cid.clone(), pin.revision);

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import remote_s3_faults
+import remote_s3_losses
 from remote_nodes import GRACE_SECONDS, KIB, MIB, REMOTE, Member, Site, digests, eventually, on_site, parser_of
 from remote_proxy import Interruption, count
 from remote_s3_lifecycle import lifecycle
@@ -233,6 +234,7 @@ CASES = [
     import_and_export_resume,
     a_standalone_node_continues_after_a_restart,
     *remote_s3_faults.CASES,
+    *remote_s3_losses.CASES,
 ]
 
 if __name__ == "__main__":

@@ -260,3 +260,49 @@ fn the_pack_of_a_crashed_leader_is_deleted() {
         Ok(())
     });
 }
+
+#[test]
+fn blocks_of_a_lost_pack_are_uploaded_again_before_replicas_are_released() {
+    play_scene(458, async |stage| {
+        let remote = begin(stage, 0).await?;
+        // By a command, by adding the same tree without replicas, and by adding one that shares its files.
+        for (number, files) in (0..).zip([None, Some(5), Some(6)]) {
+            let before = packs(&remote);
+            let mut cid = add(stage, Content::of_crumbs(458, number, 5), 2).await?;
+            remotes::settle(stage).await?;
+            packs(&remote)
+                .keys()
+                .filter(|key| !before.contains_key(*key))
+                .for_each(|key| remote.lose(key));
+            if let Some(files) = files {
+                cid = add(stage, Content::of_crumbs(458, number, files), 0).await?;
+            } else {
+                ask::<PinArchive>(stage, PinArchiveRequest { cid: cid.clone(), remote: None })
+                    .await?;
+            }
+            until_held(stage, &cid, 0).await?;
+            remotes::settle(stage).await?;
+            client::read_back(stage, LEECHER, &cid).await?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn replicas_stay_while_the_remote_fails() {
+    play_scene(459, async |stage| {
+        let remote = begin(stage, 0).await?;
+        for (number, mode) in (0..).zip([FailureMode::Unreachable, FailureMode::Corrupt]) {
+            let cid = add(stage, Content::small(459, number), 2).await?;
+            remotes::settle(stage).await?;
+            fail(&remote, mode);
+            ask::<PinArchive>(stage, PinArchiveRequest { cid: cid.clone(), remote: None }).await?;
+            until_alert(stage, true).await?;
+            assert_eq!(holders(&stage.cluster.borrow(), &cid).len(), 2, "{mode:?}");
+            remote.set_failures(Vec::new());
+            until_held(stage, &cid, 0).await?;
+            until_alert(stage, false).await?;
+        }
+        Ok(())
+    });
+}

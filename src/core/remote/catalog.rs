@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::Remote;
+use super::evidence::Evidence;
 use super::objects::{Blob, PackId, RemoteObject};
 use crate::id::Cid;
 use crate::ops::{RemoteCopyInfo, RemoteCopyState, RemoteUsage};
@@ -108,12 +109,24 @@ pub enum SizeClass {
     Large,
 }
 
+/// Roots by [`SizeClass`].
+type Queues = [BTreeSet<Cid>; 2];
+
+fn set_member(set: &mut BTreeSet<Cid>, root: &Cid, is_member: bool) {
+    match is_member {
+        true => set.insert(root.clone()),
+        false => set.remove(root),
+    };
+}
+
 /// A pin that names the remote.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Wanted {
     pub(super) class: SizeClass,
     /// Whether its blocks can be had in the cluster or on a remote.
     pub(super) is_ready: bool,
+    /// Whether it has replicas or another copy that a checked copy would replace.
+    pub(super) awaits_check: bool,
 }
 
 /// See the module.
@@ -130,10 +143,12 @@ pub struct Catalog {
     revision: u64,
     /// Derived: how many copies use each pack, and the sum of their bytes in it. Shared blocks count repeatedly.
     used: BTreeMap<PackId, (u64, u64)>,
-    /// Derived from the pins, like the two below. They are the same on every master, whether or not it has restarted.
+    /// Derived from the pins, like those below. They are the same on every master, whether or not it has restarted.
     wanted: BTreeMap<Cid, Wanted>,
     /// Pins to upload.
-    due: BTreeSet<(SizeClass, Cid)>,
+    due: Queues,
+    /// Pins whose stored copies have to be checked.
+    unchecked: Queues,
     /// Registered roots that are neither wanted nor stored.
     obsolete: BTreeSet<Cid>,
 }
@@ -150,7 +165,8 @@ impl Catalog {
             revision: 0,
             used: BTreeMap::new(),
             wanted: BTreeMap::new(),
-            due: BTreeSet::new(),
+            due: Queues::default(),
+            unchecked: Queues::default(),
             obsolete: BTreeSet::new(),
         }
     }
@@ -197,17 +213,17 @@ impl Catalog {
 
     /// The pins of a class that have to be uploaded, and can be.
     pub fn due(&self, class: SizeClass) -> impl Iterator<Item = &Cid> {
-        let first = self.due.iter().take_while(move |(of, _)| *of == class);
-        // Each class is at one end of the set.
-        let last = self.due.iter().rev().take_while(move |(of, _)| *of == class);
-        let is_small = class == SizeClass::Small;
-        let first = is_small.then_some(first).into_iter().flatten();
-        first.chain((!is_small).then_some(last).into_iter().flatten()).map(|(_, root)| root)
+        self.due[class as usize].iter()
+    }
+
+    /// The pins of a class that have something to release once their stored copy is checked.
+    pub fn unchecked(&self, class: SizeClass) -> impl Iterator<Item = &Cid> {
+        self.unchecked[class as usize].iter()
     }
 
     /// Whether a pin has to be uploaded.
     pub fn is_due(&self, root: &Cid) -> bool {
-        self.wanted.get(root).is_some_and(|it| self.due.contains(&(it.class, root.clone())))
+        self.wanted.get(root).is_some_and(|it| self.due[it.class as usize].contains(root))
     }
 
     /// Roots whose entries at the remote have to be removed.
@@ -235,9 +251,24 @@ impl Catalog {
         }
     }
 
-    /// Whether a root's copy can take the place of its replicas.
+    /// Whether a root has a copy that can be read back, as far as is known.
     pub fn can_serve(&self, root: &Cid) -> bool {
         self.remote.kind.has_packs() && self.state_of(root) == RemoteCopyState::Stored
+    }
+
+    /// The packs of a root's copy.
+    pub fn packs_of(&self, root: &Cid) -> impl Iterator<Item = PackId> + use<'_> {
+        self.copies.get(root).into_iter().flat_map(|copy| &copy.packs).map(|(id, _)| *id)
+    }
+
+    /// Whether a root's copy may replace its replicas or another copy.
+    pub(super) fn counts(&self, root: &Cid, evidence: Evidence<'_>) -> bool {
+        let is_shown = match evidence {
+            Evidence::Absent => false,
+            Evidence::Recorded => true,
+            Evidence::Checked(packs) => self.packs_of(root).all(|id| packs.contains(&id)),
+        };
+        is_shown && self.can_serve(root)
     }
 
     pub(super) fn copy_info(&self, root: &Cid) -> RemoteCopyInfo {
@@ -287,7 +318,8 @@ impl Catalog {
             None => self.wanted.remove(root),
         };
         if let Some(before) = before {
-            self.due.remove(&(before.class, root.clone()));
+            self.due[before.class as usize].remove(root);
+            self.unchecked[before.class as usize].remove(root);
         }
         self.derive(root);
     }
@@ -295,17 +327,14 @@ impl Catalog {
     fn derive(&mut self, root: &Cid) {
         let (wanted, copy) = (self.wanted.get(root).copied(), self.copies.get(root));
         let is_obsolete = wanted.is_none() && copy.is_none() && self.registered.contains_key(root);
-        if let Some(Wanted { class, is_ready }) = wanted {
+        if let Some(Wanted { class, is_ready, awaits_check }) = wanted {
             let is_outdated = |copy| self.has_pack_in(copy, |state| state != PackState::Stored);
-            match copy.map_or(is_ready, is_outdated) {
-                true => self.due.insert((class, root.clone())),
-                false => self.due.remove(&(class, root.clone())),
-            };
+            let is_due = copy.map_or(is_ready, is_outdated);
+            let is_unchecked = awaits_check && self.can_serve(root);
+            set_member(&mut self.due[class as usize], root, is_due);
+            set_member(&mut self.unchecked[class as usize], root, is_unchecked);
         }
-        match is_obsolete {
-            true => self.obsolete.insert(root.clone()),
-            false => self.obsolete.remove(root),
-        };
+        set_member(&mut self.obsolete, root, is_obsolete);
     }
 
     fn count(&mut self, copy: &PinCopy) {

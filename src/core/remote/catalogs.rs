@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::catalog::{Catalog, CatalogPart, SizeClass, Wanted};
+use super::evidence::Evidence;
 use super::op::RemoteOp;
 use super::{REMOTES_MAX, Remote, marks};
 use crate::command::Refusal;
@@ -25,6 +26,8 @@ pub struct PinFacts<'a> {
     pub has_source: bool,
     /// Whether it wants replicas and has its minimum, so that it can do without a remote.
     pub is_replicated: bool,
+    /// Whether it has replicas that a checked copy would replace.
+    pub awaits_check: bool,
 }
 
 /// See the module.
@@ -73,16 +76,38 @@ impl Catalogs {
 
     /// Whether a remote that this metadata names, other than `except`, has a copy of the root that can be read back.
     pub fn can_serve(&self, root: &Cid, metadata: &Metadata, except: Option<&str>) -> bool {
+        self.has_copy(root, metadata, except, Evidence::Recorded)
+    }
+
+    /// [`Catalogs::can_serve`], for the copies that count with this evidence.
+    pub(crate) fn has_copy(
+        &self,
+        root: &Cid,
+        metadata: &Metadata,
+        except: Option<&str>,
+        evidence: Evidence<'_>,
+    ) -> bool {
         let mut named = marks::remotes(metadata).filter(|name| Some(*name) != except);
-        named.any(|name| self.get(name).is_some_and(|catalog| catalog.can_serve(root)))
+        named.any(|name| self.get(name).is_some_and(|catalog| catalog.counts(root, evidence)))
+    }
+
+    /// Whether a root has a copy on a remote that this metadata does not name.
+    pub(crate) fn has_unwanted_copy(&self, root: &Cid, metadata: &Metadata) -> bool {
+        self.all()
+            .any(|it| it.copies().contains_key(root) && !marks::names(metadata, &it.remote.name))
     }
 
     /// Whether an archived claim with this metadata can do without replicas. A pinning service fetches from a replica,
     /// so it has to have its copy first.
-    pub fn can_replace_replicas(&self, root: &Cid, metadata: &Metadata) -> bool {
+    pub fn can_replace_replicas(
+        &self,
+        root: &Cid,
+        metadata: &Metadata,
+        evidence: Evidence<'_>,
+    ) -> bool {
         let is_fetching =
             |it: &Catalog| !it.remote.kind.has_packs() && !it.copies().contains_key(root);
-        self.can_serve(root, metadata, None)
+        self.has_copy(root, metadata, None, evidence)
             && !marks::remotes(metadata).filter_map(|name| self.get(name)).any(is_fetching)
     }
 
@@ -130,11 +155,12 @@ impl Catalogs {
                 ))
             }
             RemoteOp::Detach(prefix, _)
+            | RemoteOp::DetachChecked(prefix, ..)
             | RemoteOp::Remove(prefix)
             | RemoteOp::Step(prefix, _)
             | RemoteOp::Archive(prefix, _)
             | RemoteOp::ArchiveUnread(prefix, _) => self.with_prefix(prefix).map(drop),
-            RemoteOp::Restore(_) => Ok(()),
+            RemoteOp::Restore(_) | RemoteOp::Release(..) => Ok(()),
         }
     }
 
@@ -149,7 +175,7 @@ impl Catalogs {
                     catalog.configure(remote.clone(), now_ms);
                 }
             }
-            RemoteOp::Detach(prefix, roots) => {
+            RemoteOp::Detach(prefix, roots) | RemoteOp::DetachChecked(prefix, roots, _) => {
                 if let Some(catalog) = self.with_prefix_mut(prefix) {
                     roots.iter().for_each(|root| catalog.drop_copy(root, now_ms));
                 }
@@ -164,15 +190,21 @@ impl Catalogs {
             RemoteOp::Restore(root) => {
                 self.by_name.values_mut().for_each(|catalog| catalog.note_read(root, now_ms));
             }
-            RemoteOp::Archive(..) | RemoteOp::ArchiveUnread(..) => {}
+            RemoteOp::Archive(..) | RemoteOp::ArchiveUnread(..) | RemoteOp::Release(..) => {}
         }
     }
 
     /// Notes a root's pin, or that it has none. A copy that the pin does not ask for goes once the pin is safe without
     /// it, because its replicas may have to be made from that copy.
-    pub fn note(&mut self, root: &Cid, pin: Option<PinFacts<'_>>, now_ms: u64) {
-        let is_safe =
-            pin.is_none_or(|it| it.is_replicated || self.can_serve(root, it.metadata, None));
+    pub fn note(
+        &mut self,
+        root: &Cid,
+        pin: Option<PinFacts<'_>>,
+        evidence: Evidence<'_>,
+        now_ms: u64,
+    ) {
+        let is_safe = pin
+            .is_none_or(|it| it.is_replicated || self.has_copy(root, it.metadata, None, evidence));
         for (name, catalog) in &mut self.by_name {
             if is_safe && !pin.is_some_and(|pin| marks::names(pin.metadata, name)) {
                 catalog.drop_copy(root, now_ms);
@@ -183,11 +215,13 @@ impl Catalogs {
 
     /// The part of [`Catalogs::note`] that changes nothing that is saved.
     pub fn derive(&mut self, root: &Cid, pin: Option<PinFacts<'_>>) {
+        let awaits_check =
+            pin.is_some_and(|it| it.awaits_check || self.has_unwanted_copy(root, it.metadata));
         for (name, catalog) in &mut self.by_name {
             let wanted = pin.filter(|pin| marks::names(pin.metadata, name)).map(|pin| {
                 let is_small = pin.size_bytes.map_or(root.is_raw(), |bytes| bytes < LARGE_BYTES);
                 let class = if is_small { SizeClass::Small } else { SizeClass::Large };
-                Wanted { class, is_ready: pin.has_source }
+                Wanted { class, is_ready: pin.has_source, awaits_check }
             });
             catalog.want(root, wanted);
         }

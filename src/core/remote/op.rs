@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Remote;
 use super::catalog::CatalogStep;
+use super::evidence::PackCheck;
 use crate::id::Cid;
 
 /// A change of the remotes. Each names a remote by its prefix, so it cannot reach a later one of the same name.
@@ -25,6 +26,10 @@ pub enum RemoteOp {
     ArchiveUnread(String, Vec<Cid>),
     /// Gives the archived claims on a root their replicas back.
     Restore(Cid),
+    /// Releases the replicas and the unwanted copies of these roots, as far as checked copies replace them.
+    Release(Vec<Cid>, PackCheck),
+    /// [`RemoteOp::Detach`], for roots that may depend on checked copies on other remotes.
+    DetachChecked(String, Vec<Cid>, PackCheck),
 }
 
 impl RemoteOp {
@@ -33,7 +38,10 @@ impl RemoteOp {
         match self {
             Self::Add(remote) => format!("add the remote {}", remote.prefix),
             Self::Set(remote) => format!("change the remote {}", remote.prefix),
-            Self::Detach(remote, roots) => format!("{} roots leave {remote}", roots.len()),
+            Self::Release(roots, _) => format!("release {} roots with checked copies", roots.len()),
+            Self::Detach(remote, roots) | Self::DetachChecked(remote, roots, _) => {
+                format!("{} roots leave {remote}", roots.len())
+            }
             Self::Remove(remote) => format!("remove the remote {remote}"),
             Self::Step(remote, step) => format!("{remote}: {}", step.in_words()),
             Self::Archive(remote, root) => format!("archive {root} on {remote}"),

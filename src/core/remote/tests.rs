@@ -3,6 +3,7 @@
 use super::catalog::{
     Catalog, CatalogStep, LatestBackup, PackFiles, PackState, SizeClass, StoredCopy,
 };
+use super::evidence::PackCheck;
 use super::objects::PackId;
 use super::op::RemoteOp;
 use super::*;
@@ -18,6 +19,8 @@ use crate::ops::{BlockLocation, PinAddRequest};
 use crate::pin::ReplicaState;
 use crate::setting::Setting;
 use crate::state::ClusterState;
+
+mod release;
 
 const GRACE_MS: u64 = 10_000;
 const PACK_BYTES: u32 = 8192;
@@ -41,8 +44,12 @@ fn remote(name: &str) -> Remote {
 }
 
 fn world() -> World {
+    world_at(Level::KNOWN)
+}
+
+fn world_at(level: Level) -> World {
     let mut world = World::with_workers(2);
-    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    world.run(Op::Set { setting: Setting::Level(level) });
     for name in ["a", "b"] {
         assert!(run(&mut world, RemoteOp::Add(remote(name))));
     }
@@ -109,6 +116,17 @@ fn archive(world: &mut World, n: u64) {
     assert!(run(world, RemoteOp::Archive(remote("a").prefix, cid(n))));
 }
 
+fn check(world: &World, packs: &[u64]) -> PackCheck {
+    let packs = packs.iter().copied().map(PackId).collect();
+    PackCheck { index: world.state.index(), at_ms: world.state.clock_ms(), packs }
+}
+
+/// Releases what these packs replace of pins 1 and 2.
+fn release(world: &mut World, packs: &[u64]) {
+    let check = check(world, packs);
+    assert!(run(world, RemoteOp::Release(vec![cid(1), cid(2)], check)));
+}
+
 fn replicas(world: &World, n: u64) -> (u16, u16) {
     let spec = world.state.pins()[&cid(n)].read().spec;
     (spec.replicas_min, spec.replicas_max)
@@ -126,8 +144,7 @@ fn archived() -> World {
     upload(&mut world, 1);
     store(&mut world, 1, 1, PACK_BYTES);
     archive(&mut world, 1);
-    let revision = world.state.pins()[&cid(1)].read().revision;
-    world.run(Op::Reassign { cid: cid(1), revision, add: Vec::new(), remove: vec![NodeId(2)] });
+    release(&mut world, &[1]);
     assert_eq!(world.state.pins()[&cid(1)].read().replicas.len(), 0);
     world
 }
@@ -162,9 +179,11 @@ fn replicas_go_only_with_a_copy_whose_packs_were_read_back() {
     step(&mut world, CatalogStep::Begin(PackId(1), files()));
     store(&mut world, 1, 1, 100);
     store(&mut world, 1, 2, 100);
+    release(&mut world, &[1, 2]);
     assert_eq!(replicas(&world, 1), (1, 2));
     step(&mut world, CatalogStep::Finish(PackId(1), files()));
     store(&mut world, 1, 1, 100);
+    release(&mut world, &[1, 2]);
     assert_eq!(replicas(&world, 1), (0, 0));
     assert!(run(&mut world, RemoteOp::Restore(cid(1))));
     assert_eq!(replicas(&world, 1), (1, 2));
@@ -178,8 +197,10 @@ fn a_damaged_copy_does_not_take_the_place_of_replicas() {
     store(&mut world, 1, 1, 100);
     mark(&mut world, 1, PackState::Damaged);
     archive(&mut world, 1);
+    release(&mut world, &[1]);
     assert_eq!(replicas(&world, 1), (1, 2));
     mark(&mut world, 1, PackState::Stored);
+    release(&mut world, &[1, 2]);
     assert_eq!(replicas(&world, 1), (0, 0));
 }
 
@@ -292,6 +313,7 @@ fn the_policy_spares_a_pin_that_was_read() {
     assert_eq!(unread.len(), 2);
     step(&mut world, CatalogStep::Read(vec![cid(2)]));
     assert!(run(&mut world, RemoteOp::ArchiveUnread(archiving.prefix, unread)));
+    release(&mut world, &[1]);
     assert_eq!([replicas(&world, 1), replicas(&world, 2)], [(0, 0), (1, 2)]);
 }
 
@@ -327,6 +349,7 @@ fn replicas_stay_until_a_pinning_service_has_its_copy_or_is_removed() {
         store(&mut world, 1, 1, 100);
         let register = CatalogStep::Register(vec![cid(1)]);
         assert!(run(&mut world, RemoteOp::Step(service.clone(), register)));
+        release(&mut world, &[1]);
         assert_eq!(replicas(&world, 1), (1, 2));
         let copy = StoredCopy { root: cid(1), packs: Vec::new(), handle: "request".into() };
         let op = match is_removed {
@@ -334,6 +357,7 @@ fn replicas_stay_until_a_pinning_service_has_its_copy_or_is_removed() {
             false => RemoteOp::Step(service, CatalogStep::Store(vec![copy])),
         };
         assert!(run(&mut world, op));
+        release(&mut world, &[1, 2]);
         assert_eq!(replicas(&world, 1), (0, 0));
     }
 }
@@ -358,6 +382,7 @@ fn the_last_replica_stays_if_the_copy_is_found_damaged_before_it_is_released() {
     assert_eq!(world.state.pins()[&cid(1)].read().replicas.len(), 1);
     upload(&mut world, 2);
     store(&mut world, 1, 2, 100);
+    release(&mut world, &[1, 2]);
     assert_eq!(replicas(&world, 1), (0, 0));
 }
 

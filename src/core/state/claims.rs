@@ -342,6 +342,8 @@ impl ClusterState {
         if pin != before || is_moved {
             pin.revision = self.index;
             self.put_pin(cid, Some(pin), out);
+        } else {
+            self.derive_copies(cid);
         }
     }
 

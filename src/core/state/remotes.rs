@@ -5,6 +5,7 @@ use std::ops::Bound;
 
 use super::ClusterState;
 use super::apply::Executed;
+use super::release::is_archiving;
 use crate::claim::{Claim, Owner};
 use crate::command::{PlacedClaim, Refusal};
 use crate::delta::Change;
@@ -18,10 +19,10 @@ use crate::placement::capacity;
 use crate::records::{TableId, Write};
 use crate::remote::catalog::{Catalog, CatalogStep, PackState};
 use crate::remote::catalogs::{Catalogs, PinFacts};
+use crate::remote::evidence::Evidence;
 use crate::remote::op::RemoteOp;
 use crate::remote::{Remote, marks, upkeep};
 use crate::setting::config::Config;
-use crate::table::Rows;
 
 fn conflict(reason: String) -> Refusal {
     Refusal::Config { reason }
@@ -32,10 +33,14 @@ fn may_archive(claim: &Claim) -> bool {
     claim.owner == Owner::Cluster && !direct::is_direct(&claim.metadata)
 }
 
-fn facts<'a>(members: &Rows<Member>, pin: &'a Pin) -> PinFacts<'a> {
-    let is_present = |node: &NodeId| members.get(node).is_some_and(Member::is_present);
+fn facts<'a>(state: &ClusterState, pin: &'a Pin) -> PinFacts<'a> {
+    let is_present = |node: &NodeId| state.members.get(node).is_some_and(Member::is_present);
     let PinSpec { metadata, size_bytes, replicas_min, replicas_max, .. } = &pin.spec;
     let live = pin.pinned_on().filter(is_present).count();
+    let has_claim = |is_meant: fn(&Claim) -> bool| {
+        marks::remotes(metadata).next().is_some()
+            && state.with_claims(&pin.spec.cid, |claims| claims.iter().any(is_meant))
+    };
     PinFacts {
         metadata,
         size_bytes: *size_bytes,
@@ -44,6 +49,8 @@ fn facts<'a>(members: &Rows<Member>, pin: &'a Pin) -> PinFacts<'a> {
             || pin.spec.name == RECOVERED
             || pin.pinned_on().next().is_some(),
         is_replicated: *replicas_max > 0 && live >= usize::from(*replicas_min),
+        awaits_check: (*replicas_max == 0 && pin.pinned_on().next().is_some())
+            || has_claim(is_archiving),
     }
 }
 
@@ -67,20 +74,6 @@ impl ClusterState {
         let sealed = crate::codec::seal(crate::codec::Kind::Item, &parts);
         first.copy_from_slice(&blake3::hash(&sealed).as_bytes()[..8]);
         u64::from_le_bytes(first)
-    }
-
-    /// Whether a pin would be lost, now or with the end of another claim, without its copy on this remote.
-    pub fn depends_on_remote(&self, root: &Cid, name: &str) -> bool {
-        let catalog = self.remotes.get(name).filter(|it| it.remote().kind.has_packs());
-        let has_copy = catalog.is_some_and(|it| it.copies().contains_key(root));
-        let Some(pin) = self.pins.get(root).filter(|_| has_copy).map(SharedPin::read) else {
-            return false;
-        };
-        let has_other = |metadata| self.remotes.can_serve(root, metadata, Some(name));
-        let is_present = |node| self.members.get(&node).is_some_and(Member::is_present);
-        let claims = self.claims(root);
-        (!pin.pinned_on().any(is_present) && !has_other(&pin.spec.metadata))
-            || claims.iter().any(|claim| claim.replicas_max == 0 && !has_other(&claim.metadata))
     }
 
     /// Of a page of a remote's copies: the roots that its policy archives now, and the root to continue from.
@@ -124,12 +117,24 @@ impl ClusterState {
         }
         self.remotes.judge(op)?;
         match op {
+            RemoteOp::Release(..) | RemoteOp::DetachChecked(..)
+                if !self.level().has(Feature::CheckedCopies) =>
+            {
+                Err(conflict(
+                    "not all members support checked copies yet; upgrade them first".into(),
+                ))
+            }
             RemoteOp::Add(remote) | RemoteOp::Set(remote) => {
                 self.plan_records(TableId::REMOTES, &row(&remote.name, Some(remote))).map(drop)
             }
-            RemoteOp::Detach(prefix, roots) => {
+            RemoteOp::Detach(prefix, roots) | RemoteOp::DetachChecked(prefix, roots, _) => {
                 let name = &self.remotes.with_prefix(prefix)?.remote().name;
-                let only = roots.iter().find(|root| self.depends_on_remote(root, name));
+                let evidence = |root: &Cid| match op {
+                    RemoteOp::DetachChecked(.., check) => self.evidence(root, check),
+                    _ => self.default_evidence(),
+                };
+                let only =
+                    roots.iter().find(|root| self.depends_on_remote(root, name, evidence(root)));
                 only.map_or(Ok(()), |root| {
                     Err(conflict(format!("{name} has the only copy of {root}")))
                 })
@@ -165,7 +170,7 @@ impl ClusterState {
             RemoteOp::Remove(prefix) => {
                 self.write_records(TableId::REMOTES, &row(&remote(self, prefix)?.name, None), out)?;
             }
-            RemoteOp::Detach(prefix, roots) => {
+            RemoteOp::Detach(prefix, roots) | RemoteOp::DetachChecked(prefix, roots, _) => {
                 let name = remote(self, prefix)?.name;
                 roots.iter().for_each(|root| self.detach(root, &name, out));
             }
@@ -177,12 +182,18 @@ impl ClusterState {
                 roots.iter().for_each(|root| self.archive_unread(root, &remote, out));
             }
             RemoteOp::Restore(root) => self.unarchive(root, |_| true, out),
+            RemoteOp::Release(roots, check) => {
+                roots.iter().for_each(|root| self.release_checked(root, check, out));
+            }
             RemoteOp::Step(..) => {}
         }
         self.remotes.apply(op, self.clock_ms);
         if matches!(op, RemoteOp::Add(_)) {
             // Older metadata may name it already, and a master that loads this state must derive the same.
             self.derive_remotes();
+        }
+        if let RemoteOp::Detach(_, roots) | RemoteOp::DetachChecked(_, roots, _) = op {
+            roots.iter().for_each(|root| self.derive_copies(root));
         }
         if let RemoteOp::Step(prefix, CatalogStep::Mark(packs, PackState::Damaged)) = op {
             let damaged = self.remotes.with_prefix(prefix)?.roots_in(packs);
@@ -196,7 +207,7 @@ impl ClusterState {
             _ => Vec::new(),
         };
         for root in &stored {
-            self.release_archived(root, out);
+            self.release_archived(root, self.default_evidence(), out);
             let pin = self.pins.get(root).map(SharedPin::read);
             self.note_remotes(root, pin.as_ref());
         }
@@ -205,8 +216,24 @@ impl ClusterState {
 
     /// A root's pin has changed.
     pub(super) fn note_remotes(&mut self, root: &Cid, pin: Option<&Pin>) {
+        self.note_copies(root, pin, self.default_evidence());
+    }
+
+    /// Also drops the copies that the pin neither names nor needs.
+    pub(super) fn note_copies(&mut self, root: &Cid, pin: Option<&Pin>, evidence: Evidence<'_>) {
         if !self.remotes.is_empty() {
-            self.remotes.note(root, pin.map(|pin| facts(&self.members, pin)), self.clock_ms);
+            let facts = pin.map(|pin| facts(self, pin));
+            self.remotes.note(root, facts, evidence, self.clock_ms);
+        }
+    }
+
+    /// A root's claims or copies have changed, but not its pin.
+    pub(super) fn derive_copies(&mut self, root: &Cid) {
+        if !self.remotes.is_empty()
+            && let Some(pin) = self.pins.get(root).map(SharedPin::read)
+        {
+            let facts = facts(self, &pin);
+            self.remotes.derive(root, Some(facts));
         }
     }
 
@@ -216,39 +243,30 @@ impl ClusterState {
             return;
         }
         for pin in self.pins.values().map(SharedPin::read) {
-            self.remotes.derive(&pin.spec.cid, Some(facts(&self.members, &pin)));
+            let facts = facts(self, &pin);
+            self.remotes.derive(&pin.spec.cid, Some(facts));
         }
     }
 
     /// A new claim without replicas, if it is archived and has its copy already.
     pub(super) fn as_archived(&self, wanted: &PlacedClaim) -> Option<PlacedClaim> {
-        let PinSpec { cid, metadata, .. } = &wanted.placed.spec;
-        (marks::is_archived(metadata) && self.remotes.can_replace_replicas(cid, metadata)).then(
-            || {
-                let mut archived = wanted.clone();
-                archived.placed.holders.clear();
-                (archived.placed.spec.replicas_min, archived.placed.spec.replicas_max) = (0, 0);
-                archived
-            },
-        )
-    }
-
-    /// Takes the replicas from the archived claims on a root that have a copy.
-    fn release_archived(&mut self, root: &Cid, out: &mut Vec<Change>) {
-        let is_ready = |claim: &Claim| {
-            claim.replicas_max > 0
-                && marks::is_archived(&claim.metadata)
-                && self.remotes.can_replace_replicas(root, &claim.metadata)
-        };
-        let ready: Vec<_> =
-            self.claims(root).into_iter().filter(is_ready).map(|it| it.id).collect();
-        if !ready.is_empty() {
-            self.edit_claims(root, out, |claim| {
-                if ready.contains(&claim.id) {
-                    (claim.replicas_min, claim.replicas_max) = (0, 0);
-                }
-            });
+        let PinSpec { cid, metadata, origin, .. } = &wanted.placed.spec;
+        if !marks::is_archived(metadata) {
+            return None;
         }
+        // No check is needed if the pin is archived already and the request brings no content: nothing is released.
+        let is_archived = self.pins.get(cid).is_some_and(|pin| pin.read().spec.replicas_max == 0);
+        let evidence = if is_archived && origin.is_none() {
+            Evidence::Recorded
+        } else {
+            self.default_evidence()
+        };
+        self.remotes.can_replace_replicas(cid, metadata, evidence).then(|| {
+            let mut archived = wanted.clone();
+            archived.placed.holders.clear();
+            (archived.placed.spec.replicas_min, archived.placed.spec.replicas_max) = (0, 0);
+            archived
+        })
     }
 
     /// Keeps a replica that still exists for the archived claims whose copies are damaged, until one is stored again.
@@ -283,7 +301,7 @@ impl ClusterState {
                 marks::archive(claim);
             }
         });
-        self.release_archived(root, out);
+        self.release_archived(root, self.default_evidence(), out);
     }
 
     fn archive_unread(&mut self, root: &Cid, remote: &Remote, out: &mut Vec<Change>) {
@@ -320,7 +338,7 @@ impl ClusterState {
         // These were waiting for a copy that will not come.
         self.unarchive(root, |claim| !names_readable(claim), out);
         // Others were waiting only for this remote.
-        self.release_archived(root, out);
+        self.release_archived(root, self.default_evidence(), out);
     }
 
     /// The roots with a claim that has neither replicas nor a copy that was stored.

@@ -1,0 +1,193 @@
+//! Checks remote copies, and releases the replicas and other copies that they replace. The cluster state has the rule.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt, stream};
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::ops::PinAddRequest;
+use ipfs_kit_core::remote::catalog::{COPY_PACKS_MAX, Catalog, STEP_ITEMS_MAX, SizeClass};
+use ipfs_kit_core::remote::evidence::{Evidence, PackCheck};
+use ipfs_kit_core::remote::objects::PackId;
+use ipfs_kit_core::remote::op::RemoteOp;
+use ipfs_kit_core::remote::{Remote, marks};
+use ipfs_kit_core::state::ClusterState;
+use tokio::time::Instant;
+
+use super::Stopped;
+use super::verify::PAGE_TIME;
+use crate::Operations;
+
+/// Packs that one round reads, unless a single copy has more.
+const ROUND_PACKS_MAX: usize = 64;
+const COMMITS_AT_ONCE: usize = 32;
+
+/// Packs to check by the name of their remote. Each has to be read in full at or after the given log index.
+#[derive(Default)]
+struct Checklist(BTreeMap<String, (Remote, BTreeMap<PackId, u64>)>);
+
+impl Checklist {
+    /// Adds the packs of a copy. `false`: there are others already, and together they might exceed `max`.
+    fn add(&mut self, catalog: &Catalog, root: &Cid, since: u64, max: usize) -> bool {
+        let count: usize = self.0.values().map(|(_, packs)| packs.len()).sum();
+        if count > 0 && count + catalog.packs_of(root).count() > max {
+            return false;
+        }
+        let remote = catalog.remote();
+        let (_, packs) =
+            self.0.entry(remote.name.clone()).or_insert_with(|| (remote.clone(), BTreeMap::new()));
+        for id in catalog.packs_of(root) {
+            packs.entry(id).and_modify(|it| *it = since.max(*it)).or_insert(since);
+        }
+        true
+    }
+}
+
+/// The next roots that have something to release if their copies on this remote are intact.
+fn next_round(state: &ClusterState, remote: &Remote, class: SizeClass) -> (Vec<Cid>, Checklist) {
+    let (mut roots, mut list) = (Vec::new(), Checklist::default());
+    let Ok(catalog) = state.remotes().with_prefix(&remote.prefix) else { return (roots, list) };
+    let is_due =
+        |root: &&Cid| state.may_release(root, Evidence::Checked(&catalog.packs_of(root).collect()));
+    for root in catalog.unchecked(class).filter(is_due).take(STEP_ITEMS_MAX) {
+        // A pack that was uploaded and read back for this request is not downloaded again.
+        let since = state.pins().get(root).map_or(state.index(), |pin| pin.read().revision);
+        if !list.add(catalog, root, since, ROUND_PACKS_MAX) {
+            break;
+        }
+        roots.push(root.clone());
+    }
+    (roots, list)
+}
+
+/// The catalogs of the other remotes that a root needs if it leaves this one.
+fn successors<'a>(
+    state: &'a ClusterState,
+    root: &'a Cid,
+    name: &'a str,
+) -> impl Iterator<Item = &'a Catalog> {
+    let is_needed = state.depends_on_remote(root, name, Evidence::Absent);
+    state
+        .remotes()
+        .all()
+        .filter(move |it| is_needed && it.remote().name != name && it.can_serve(root))
+}
+
+impl Operations {
+    fn begin_check(&self) -> PackCheck {
+        PackCheck {
+            index: self.applied_index(),
+            at_ms: self.parts.now_committed_ms(),
+            packs: BTreeSet::new(),
+        }
+    }
+
+    /// One round.
+    pub(super) async fn release_due(
+        &self,
+        remote: &Remote,
+        class: SizeClass,
+    ) -> Result<(), Stopped> {
+        let Some(consensus) = self.parts.consensus() else { return Ok(()) };
+        let (roots, mut list) = consensus.state.read(|state| next_round(state, remote, class));
+        let Some((_, packs)) = list.0.remove(&remote.name) else { return Ok(()) };
+        self.verify_packs(remote, &packs, None).await?;
+        // Reading a large copy takes hours, in which its first packs may have expired.
+        let mut check = self.begin_check();
+        check.packs = self.probe_packs(remote, packs.into_keys().collect()).await?;
+        let commands = consensus.state.read(|state| state.release_commands(roots, check));
+        let commits = stream::iter(commands).map(|op| self.submit_to_see(op, self.driver_caller()));
+        let results: Vec<_> = commits.buffered(COMMITS_AT_ONCE).collect().await;
+        Ok(results.into_iter().collect::<Result<(), Failure>>()?)
+    }
+
+    /// Reads packs in full until the deadline, and marks the damaged ones.
+    pub(super) async fn verify_packs(
+        &self,
+        remote: &Remote,
+        packs: &BTreeMap<PackId, u64>,
+        until: Option<Instant>,
+    ) -> Result<(), Stopped> {
+        let memory = self.remotes.of(remote);
+        for (id, since) in packs {
+            let is_stale =
+                memory.verified.read(|all| all.get(id).is_none_or(|index| index < since));
+            if is_stale && until.is_none_or(|until| Instant::now() < until) {
+                self.verify_pack(remote, *id).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Probes every pack, and reads as many in full as a request has time for.
+    async fn check_in_request(
+        &self,
+        list: Checklist,
+        until: Instant,
+    ) -> Result<PackCheck, Failure> {
+        let mut check = self.begin_check();
+        for (remote, packs) in list.0.into_values() {
+            let failure = |stopped: Stopped| stopped.failure(&remote);
+            self.verify_packs(&remote, &packs, Some(until)).await.map_err(failure)?;
+            check.packs.extend(
+                self.probe_packs(&remote, packs.into_keys().collect()).await.map_err(failure)?,
+            );
+        }
+        Ok(check)
+    }
+
+    /// The command that takes the first of these roots off a remote, after checking the copies that they then need.
+    pub(super) async fn detach_command(
+        &self,
+        remote: &Remote,
+        mut roots: Vec<Cid>,
+        until: Instant,
+    ) -> Result<RemoteOp, Failure> {
+        let prefix = remote.prefix.clone();
+        let Some(consensus) = self.parts.consensus() else {
+            return Ok(RemoteOp::Detach(prefix, roots));
+        };
+        let mut list = Checklist::default();
+        let (count, level) = consensus.state.read(|state| {
+            let fits = |(at, root): &(usize, &Cid)| {
+                let max = if *at == 0 { usize::MAX } else { COPY_PACKS_MAX };
+                successors(state, root, &remote.name).all(|it| list.add(it, root, u64::MAX, max))
+            };
+            (roots.iter().enumerate().take_while(fits).count(), state.level())
+        });
+        roots.truncate(count);
+        let check = self.check_in_request(list, until).await?;
+        Ok(match level.has(Feature::CheckedCopies) {
+            true => RemoteOp::DetachChecked(prefix, roots, check),
+            false => RemoteOp::Detach(prefix, roots),
+        })
+    }
+
+    /// Before [`Feature::CheckedCopies`], `apply` archives a claim at once if the catalog has a copy. This brings the
+    /// catalog up to date first.
+    pub(super) async fn check_before_archiving(&self, root: &Cid) -> Result<(), Failure> {
+        let Some(consensus) = self.parts.consensus() else { return Ok(()) };
+        let mut list = Checklist::default();
+        consensus.state.read(|state| {
+            let is_trusted = !state.level().has(Feature::CheckedCopies);
+            for catalog in state.remotes().all().filter(|it| is_trusted && it.can_serve(root)) {
+                list.add(catalog, root, u64::MAX, usize::MAX);
+            }
+        });
+        self.check_in_request(list, Instant::now() + PAGE_TIME).await.map(drop)
+    }
+
+    /// [`Operations::check_before_archiving`], if a request to pin asks for that.
+    pub(crate) async fn check_before_pinning(
+        &self,
+        request: &PinAddRequest,
+    ) -> Result<(), Failure> {
+        if request.replicas_max.or(request.replicas_min) == Some(0)
+            || marks::is_archived(&request.metadata)
+        {
+            Box::pin(self.check_before_archiving(&request.cid)).await?;
+        }
+        Ok(())
+    }
+}
