@@ -96,6 +96,11 @@ pub trait RemoteClient: Send + Sync {
         unsupported("list roots")
     }
 
+    /// Whether a pinning service reports a root as pinned. It changes nothing.
+    fn is_pinned(&self, _root: Cid) -> Reply<'_, bool> {
+        unsupported("list roots")
+    }
+
     /// Removes a root's entry, but no pack; it is no error if there is none. `handle` is empty if the registration was
     /// never completed.
     fn unregister<'a>(&'a self, _root: Cid, _handle: &'a str) -> Reply<'a, ()> {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::following::row::naming_remote;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{
@@ -122,6 +123,11 @@ impl Handles<ops::RemoteRm, Caller> for Operations {
         self.check_may_manage_remotes(caller)?;
         let mut remote = self.remote_named(&request.name).await?;
         self.check_no_only_copy(&remote)?;
+        if let Some(path) = self.read_records(|it| naming_remote(it, &remote.name)).await? {
+            let message = format!("the follow of {path} names the remote {}", remote.name);
+            return Err(failure(Code::Conflict, message)
+                .hint("follow it again without this remote, or run `pin.unfollow`"));
+        }
         // The pins of a standalone node keep the name, which then means nothing.
         let is_standalone = self.parts.cluster.is_none();
         let page = |catalog: &Catalog| -> BTreeSet<Cid> {

@@ -1,16 +1,23 @@
 //! Remotes that list roots: pinning services, and Storacha's uploads. The intent is committed first, so that a root is
 //! removed there even if the leader fails in between.
 
+use std::ops::Bound;
+
 use futures_util::{StreamExt, stream};
+use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::remote::{Registered, Registration, RemoteClient};
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::ops::RemoteVerified;
 use ipfs_kit_core::remote::catalog::{CatalogStep, STEP_ITEMS_MAX, StoredCopy};
 use ipfs_kit_core::remote::{Remote, RemoteFault};
+use tokio::time::Instant;
 
 use super::Stopped;
 use super::origins::Addresses;
 use super::packer::PackedPin;
 use super::upload::copy_of;
+use super::verify::{PAGE_TIME, bad_cursor};
 use crate::Operations;
 
 const REQUESTS_AT_ONCE: usize = 4;
@@ -71,6 +78,51 @@ impl Operations {
             failed?;
         }
         Ok(())
+    }
+
+    /// One page of `remote.verify`: looks up the stored roots at a pinning service, and renews those that it lacks.
+    pub(super) async fn verify_at_service(
+        &self,
+        remote: &Remote,
+        after: Option<String>,
+        percent: u64,
+    ) -> Result<RemoteVerified, Failure> {
+        let mut after = after.map(|it| it.parse::<Cid>()).transpose().map_err(|_| bad_cursor())?;
+        let client = self.remote_client(remote).await.map_err(|it| it.failure(&remote.name))?;
+        let (mut page, began) = (RemoteVerified::default(), Instant::now());
+        while began.elapsed() < PAGE_TIME {
+            let range =
+                (after.as_ref().map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+            let next =
+                self.read_catalog(remote, |it| Some(it.copies().range(range).next()?.0.clone()));
+            let Some(root) = next.flatten() else { return Ok(page) };
+            let is_first = after.replace(root.clone()).is_none();
+            if !is_first && u64::from_le_bytes(self.random_bytes()) % 100 >= percent {
+                continue;
+            }
+            page.pins += 1;
+            if !client.is_pinned(root.to_cid()).await.map_err(|it| it.failure(&remote.name))? {
+                self.renew(remote, &*client, root.clone())
+                    .await
+                    .map_err(|it| it.failure(remote))?;
+                page.missing.push(root);
+            }
+        }
+        Ok(RemoteVerified { next: after.map(|root| root.to_string()), ..page })
+    }
+
+    async fn renew(
+        &self,
+        remote: &Remote,
+        client: &dyn RemoteClient,
+        root: Cid,
+    ) -> Result<(), Stopped> {
+        let level = self.parts.consensus().map(|it| it.state.read(|state| state.level()));
+        if level.is_none_or(|level| level.has(Feature::CheckedCopies)) {
+            return Ok(self.commit_step(remote, CatalogStep::Lose(vec![root])).await?);
+        }
+        // Earlier cluster versions cannot make a stored copy pending.
+        self.pin_at_service(remote, client, vec![root]).await
     }
 
     /// Lists pins whose packs are stored as uploads, and commits their copies.

@@ -30,10 +30,12 @@ fn is_unreadable(error: &RemoteError) -> bool {
 /// The pack behind which a page continues.
 pub(super) fn cursor(after: Option<&str>) -> Result<Bound<PackId>, Failure> {
     let Some(after) = after else { return Ok(Bound::Unbounded) };
-    PackId::from_name(after).map(Bound::Excluded).ok_or_else(|| {
-        failure(Code::Usage, "the cursor is not valid".into())
-            .hint("pass the `next` of the previous page")
-    })
+    PackId::from_name(after).map(Bound::Excluded).ok_or_else(bad_cursor)
+}
+
+pub(super) fn bad_cursor() -> Failure {
+    failure(Code::Usage, "the cursor is not valid".into())
+        .hint("pass the `next` of the previous page")
 }
 
 /// The packs that copies use, with their sizes.
@@ -57,8 +59,7 @@ impl Handles<ops::RemoteVerify, Caller> for Operations {
             return Err(failure(Code::Usage, "the percentage is between 1 and 100".into()));
         }
         if !remote.kind.has_packs() {
-            return Err(failure(Code::Usage, "a pinning service cannot be read back".into())
-                .hint("`remote.status` shows what it has reported as pinned"));
+            return self.verify_at_service(&remote, request.after, percent).await;
         }
         let (mut after, began) = (cursor(request.after.as_deref())?, Instant::now());
         let mut page = RemoteVerified::default();

@@ -177,6 +177,10 @@ impl RemoteClient for Pinning {
         self.pin(registration).boxed()
     }
 
+    fn is_pinned(&self, root: Cid) -> Reply<'_, bool> {
+        async move { Ok(self.find(root).await?.has(Status::Pinned)) }.boxed()
+    }
+
     fn unregister<'a>(&'a self, root: Cid, _handle: &'a str) -> Reply<'a, ()> {
         async move { self.remove_all(self.find(root).await?).await }.boxed()
     }

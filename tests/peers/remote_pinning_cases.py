@@ -160,6 +160,20 @@ def wrong_token(network: Network, service: Service) -> None:
     assert wrong not in shown and service.token not in shown
 
 
+def dropped_pin(network: Network, service: Service) -> None:
+    origin = Origin(network, service)
+    for _ in range(2):
+        origin.wait_until_stored(origin.add()[0])
+    before, dropped = requests(service), service.find()["results"][0]
+    service.send("DELETE", f"/pins/{dropped['requestid']}")
+    wait_for("the service has dropped a pin", lambda: len(requests(service)) == 1)
+    message = origin.master.error("remote", "verify", REMOTE)
+    assert "E_CORRUPT" in message, message
+    wait_for("the service has both pins again", lambda: requests(service) == before)
+    origin.wait_until_stored(dropped["pin"]["cid"])
+    assert origin.master.json("remote", "verify", REMOTE) == {"pins": 2, "missing": []}
+
+
 def no_archiving(network: Network, service: Service) -> None:
     """A pinning service cannot be read back, so it never has the only copy."""
     origin = Origin(network, service)
@@ -183,7 +197,7 @@ def main() -> int:
     # Why the cases with ipfs-cluster can't run.
     reason = os.environ.get("IPFS_CLUSTER_UNAVAILABLE")
     checks = [store_and_remove, leader_without_replica, foreign_pin, wrong_token]
-    own, foreign = cases_of([ipfs_kit], *checks, no_archiving), cases_of([ipfs_cluster], *checks)
+    own, foreign = cases_of([ipfs_kit], *checks, dropped_pin, no_archiving), cases_of([ipfs_cluster], *checks)
     return run(parser, own + foreign, dict.fromkeys(foreign, reason) if reason else None)
 
 

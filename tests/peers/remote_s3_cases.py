@@ -10,7 +10,7 @@ import remote_s3_faults
 import remote_s3_losses
 from remote_nodes import GRACE_SECONDS, KIB, MIB, REMOTE, Member, Site, digests, eventually, on_site, parser_of
 from remote_proxy import Interruption, count
-from remote_s3_lifecycle import lifecycle
+from remote_s3_lifecycle import lifecycle, publish
 from remote_servers import BUCKET, SERVERS
 from swarm_runner import run
 
@@ -67,6 +67,16 @@ def rm_refuses_an_only_copy(site: Site) -> None:
     assert site.packs() == packs
     with site.reading_replicas():
         site.assert_content(master, cid, file)
+
+
+def rm_refuses_a_remote_that_a_follow_names(site: Site) -> None:
+    for node in site.master().up(), site.node("alone").up():
+        site.add_remote(node)
+        path = f"/ipns/{publish(node, node.add(site.network.file(KIB)))}"
+        node.run("pin", "add", path, "--follow", "--remote", REMOTE)
+        assert node.error_code("-y", "remote", "rm", REMOTE) == "E_CONFLICT"
+        node.run("pin", "add", path, "--follow")
+        node.run("-y", "remote", "rm", REMOTE)
 
 
 def sparse_packs_are_rewritten(site: Site) -> None:
@@ -227,6 +237,7 @@ CASES = [
     the_default_remote_can_be_declined,
     zero_replicas_wait_for_the_remote,
     rm_refuses_an_only_copy,
+    rm_refuses_a_remote_that_a_follow_names,
     sparse_packs_are_rewritten,
     the_archive_policy_spares_what_is_read,
     unknown_packs_are_kept_and_adopted,

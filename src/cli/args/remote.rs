@@ -39,7 +39,7 @@ pub enum RemoteCommand {
         /// Name of the remote
         name: String,
     },
-    /// Read a remote's packs and verify every block; the pins of damaged packs are uploaded again
+    /// Verify every block of a remote's packs, or every pin at a pinning service; what is lost is copied again
     Verify {
         /// Name of the remote
         name: String,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use ipfs_kit_client::Client;
 use ipfs_kit_config::quantity::display_size;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     DamagedPack, Operation, ReconcileAction, RemoteReconcile, RemoteReconcileRequest, RemoteVerify,
     RemoteVerifyRequest, UnknownPack,
@@ -28,6 +29,8 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 static DAMAGED: &[Column] =
     &[Column::text("DAMAGED PACK", "/name"), Column::text("REASON", "/reason")];
+
+static MISSING: &[Column] = &[Column::text("MISSING PIN", "/cid")];
 
 static FOUND: &[Column] = &[
     Column::text("PACK", "/name"),
@@ -100,19 +103,28 @@ pub(super) async fn verify<W: Write>(
 ) -> VerbResult {
     let mut request = RemoteVerifyRequest { name, percent, after: None };
     let mut total = Verified::default();
+    let (mut pins, mut missing) = (0, Vec::new());
     let mut progress = session.progress("verifying", None);
     loop {
         let read = page::<RemoteVerify>(&session.client, &request, request.after.is_none()).await?;
         total.packs += read.packs;
         total.bytes += read.bytes;
         total.damaged.extend(read.damaged);
+        pins += read.pins;
+        missing.extend(read.missing);
         let Some(next) = read.next else { break };
         request.after = Some(next);
         let (packs, damaged, left) = (total.packs, total.damaged.len(), read.packs_left);
-        progress.stage(format!("verifying: {packs} packs read, {damaged} damaged, {left} left"));
+        progress.stage(match pins {
+            0 => format!("verifying: {packs} packs read, {damaged} damaged, {left} left"),
+            _ => format!("verifying: {pins} pins looked up, {} missing", missing.len()),
+        });
         progress.set(total.bytes);
     }
     progress.finish();
+    if pins > 0 {
+        return report_pins(session, &request.name, pins, &missing);
+    }
     session.print_rows_of(&total, &total.damaged, DAMAGED)?;
     let (name, packs, damaged) = (&request.name, total.packs, total.damaged.len());
     session
@@ -125,6 +137,24 @@ pub(super) async fn verify<W: Write>(
             "their pins are uploaded again if the blocks exist elsewhere; ipfs-kit remote status {name} shows the progress"
         ))
         .into())
+}
+
+/// The result of `remote verify` on a pinning service.
+fn report_pins<W: Write>(
+    session: &mut Session<W>,
+    name: &str,
+    pins: u64,
+    missing: &[Cid],
+) -> VerbResult {
+    let rows: Vec<Value> = missing.iter().map(|cid| json!({"cid": cid})).collect();
+    session.print_rows_of(&json!({"pins": pins, "missing": missing}), &rows, MISSING)?;
+    session.say(&format!("pins looked up: {pins}; missing: {}", missing.len()));
+    if missing.is_empty() {
+        return Ok(Done::Fully);
+    }
+    let hint =
+        format!("they are requested again; ipfs-kit remote status {name} shows the progress");
+    Err(CliError::new(Code::Corrupt, format!("{name} has dropped pins")).hint(hint).into())
 }
 
 /// Runs `remote reconcile`. The result is degraded if packs are missing or corrupt.

@@ -10,6 +10,8 @@ use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
 use crate::limits;
 use crate::ops::{FollowInfo, PinAddRequest, PinFollowRequest, RecordUsed};
+use crate::records::{Records, TableId};
+use crate::remote::marks;
 
 /// Raised only for a change that older binaries must not act on.
 const FORMAT: u32 = 1;
@@ -58,6 +60,13 @@ pub struct Follow {
 /// A message, cut so that it fits in a row.
 pub fn error_text(message: &str) -> String {
     message.chars().take(ERROR_CHARS_MAX).collect()
+}
+
+/// The path of a follow that names this remote, and could pin no new version without it.
+pub fn naming_remote(records: Records<'_>, remote: &str) -> Option<String> {
+    let names = |follow: Follow| marks::names(&follow.metadata, remote);
+    let mut rows = records.after(TableId::FOLLOWS, "");
+    rows.find(|row| Follow::decode(&row.value).is_ok_and(names)).map(|row| row.key.clone())
 }
 
 impl Follow {

@@ -179,6 +179,12 @@ pub struct RemoteVerified {
     pub packs_left: u64,
     /// Packs that are missing or corrupt. Their pins are uploaded again.
     pub damaged: Vec<DamagedPack>,
+    /// Pinning service: the pins that were looked up.
+    #[serde(default)]
+    pub pins: u64,
+    /// Pinning service: those that it no longer has. They are requested again.
+    #[serde(default)]
+    pub missing: Vec<Cid>,
     /// The cursor of the next page; absent at the end.
     pub next: Option<String>,
 }

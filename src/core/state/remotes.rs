@@ -9,6 +9,7 @@ use super::release::is_archiving;
 use crate::claim::{Claim, Owner};
 use crate::command::{PlacedClaim, Refusal};
 use crate::delta::Change;
+use crate::following::row::naming_remote;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
@@ -117,7 +118,9 @@ impl ClusterState {
         }
         self.remotes.judge(op)?;
         match op {
-            RemoteOp::Release(..) | RemoteOp::DetachChecked(..)
+            RemoteOp::Release(..)
+            | RemoteOp::DetachChecked(..)
+            | RemoteOp::Step(_, CatalogStep::Lose(_))
                 if !self.level().has(Feature::CheckedCopies) =>
             {
                 Err(conflict(
@@ -143,6 +146,13 @@ impl ClusterState {
                 if self.remotes.with_prefix(prefix)?.roots().next().is_some() =>
             {
                 Err(conflict("a pin has named the remote meanwhile; remove it again".into()))
+            }
+            RemoteOp::Remove(prefix) if self.level().has(Feature::CheckedCopies) => {
+                let name = &self.remotes.with_prefix(prefix)?.remote().name;
+                let path = naming_remote(self.records(), name);
+                path.map_or(Ok(()), |path| {
+                    Err(conflict(format!("the follow of {path} names {name}")))
+                })
             }
             RemoteOp::Archive(_, root) | RemoteOp::Restore(root)
                 if !self.pins.contains_key(root) =>
@@ -192,7 +202,10 @@ impl ClusterState {
             // Older metadata may name it already, and a master that loads this state must derive the same.
             self.derive_remotes();
         }
-        if let RemoteOp::Detach(_, roots) | RemoteOp::DetachChecked(_, roots, _) = op {
+        if let RemoteOp::Detach(_, roots)
+        | RemoteOp::DetachChecked(_, roots, _)
+        | RemoteOp::Step(_, CatalogStep::Lose(roots)) = op
+        {
             roots.iter().for_each(|root| self.derive_copies(root));
         }
         if let RemoteOp::Step(prefix, CatalogStep::Mark(packs, PackState::Damaged)) = op {

@@ -40,6 +40,8 @@ pub enum CatalogStep {
     Reconcile,
     /// An unknown pack was verified, and is kept.
     Adopt(PackId, PackFiles),
+    /// A pinning service no longer has these roots.
+    Lose(Vec<Cid>),
 }
 
 /// A copy that is complete.
@@ -73,6 +75,7 @@ impl CatalogStep {
             Self::Read(roots) => format!("{} pins were read", roots.len()),
             Self::BackUp(_) => "a backup is stored".to_owned(),
             Self::Adopt(id, _) => format!("adopt pack {id}"),
+            Self::Lose(roots) => format!("{} copies are lost", roots.len()),
             Self::Reconcile => "resume deletions and backups".to_owned(),
         }
     }
@@ -114,6 +117,8 @@ impl Catalog {
             CatalogStep::Store(copies) => copies.iter().for_each(|copy| self.store(copy, now_ms)),
             CatalogStep::Read(roots) => roots.iter().for_each(|root| self.note_read(root, now_ms)),
             CatalogStep::BackUp(backup) => return self.backup = Some(*backup),
+            CatalogStep::Lose(_) if self.remote.kind.has_packs() => {}
+            CatalogStep::Lose(roots) => roots.iter().for_each(|root| self.drop_copy(root, now_ms)),
             CatalogStep::Reconcile => self.resume(now_ms),
         }
         self.revision += 1;
