@@ -10,6 +10,7 @@ mod leader;
 pub(super) mod queue;
 mod read;
 mod replicate;
+mod reset;
 mod tree;
 mod write;
 pub(super) mod writer;

@@ -23,6 +23,7 @@ mod backup;
 mod check;
 pub(crate) mod claims;
 pub(crate) mod driver;
+mod files;
 mod locate;
 mod manage;
 pub(crate) mod memory;

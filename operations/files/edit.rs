@@ -16,6 +16,8 @@ use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::ops::FilesChanged;
 use tokio::sync::oneshot;
 
+use super::tree::PARAMS;
+
 /// A call of one of the editing methods of [`Tree`].
 pub(super) enum Edit {
     Mkdir(MfsPath, MkdirOptions),
@@ -30,6 +32,8 @@ pub(super) enum Edit {
     Touch(MfsPath, Mtime),
     Write(MfsPath, WriteOptions, Bytes),
     FinishWrite(Box<WrittenFile>),
+    /// Replaces the first root, without reading it, with the second or an empty directory.
+    Reset(Box<Cid>, Option<Box<Cid>>),
 }
 
 impl Edit {
@@ -54,6 +58,11 @@ impl Edit {
             Self::Touch(path, mtime) => tree.touch(path, *mtime, local),
             Self::Write(path, options, data) => tree.write(path, *options, data, local, local),
             Self::FinishWrite(written) => tree.finish_write(written, local),
+            Self::Reset(lost, _) if tree.root() != **lost => {
+                Err(MfsError::Conflict { path: "/".to_owned() })
+            }
+            Self::Reset(_, Some(root)) => Tree::open(**root, PARAMS).map(|new| *tree = new),
+            Self::Reset(_, None) => Tree::empty(PARAMS).map(|new| *tree = new),
         }
     }
 }

@@ -29,7 +29,7 @@ use crate::refusals::stopping;
 use crate::{Caller, Operations, failure};
 
 /// Kubo's, on every node: members with different import profiles must shard a directory in the same way.
-const PARAMS: ImportParams = Profile::UnixfsV0_2015.params();
+pub(super) const PARAMS: ImportParams = Profile::UnixfsV0_2015.params();
 
 /// This node's store, and the blocks that were fetched for one step.
 pub(super) struct Local {

@@ -28,6 +28,7 @@ impl Handles<ops::RemoteBackup, Caller> for Operations {
                 "once the original is gone, decide about its packs with `remote.reconcile`",
             ));
         }
+        self.flush_files(&remote).await;
         self.back_up(&remote).await.map_err(|stopped| stopped.failure(&remote))
     }
 }
@@ -45,7 +46,7 @@ impl Operations {
         if is_due { self.back_up(remote).await.map(drop) } else { Ok(()) }
     }
 
-    async fn back_up(&self, remote: &Remote) -> Result<RemoteBackedUp, Stopped> {
+    pub(super) async fn back_up(&self, remote: &Remote) -> Result<RemoteBackedUp, Stopped> {
         let (memory, client) = (self.remotes.of(remote), self.remote_client(remote).await?);
         let _exclusive = memory.backing_up.lock().await;
         let latest = self.read_catalog(remote, |catalog| catalog.backup()).flatten();

@@ -71,10 +71,10 @@ impl Operations {
             }
         };
         let every = Duration::from_millis(upkeep::interval_ms(&remote.policy));
-        let polled = [SizeClass::Small, SizeClass::Large]
+        let polled = [SizeClass::Small, SizeClass::Large, SizeClass::Files]
             .into_iter()
             .flat_map(|class| [Activity::Upload(class), Activity::Release(class)])
-            .chain([Activity::Followup]);
+            .chain([Activity::Followup, Activity::Files]);
         let polled = join_all(polled.map(|activity| self.repeat(&remote, activity, POLL)));
         tokio::select! {
             biased;
@@ -92,6 +92,7 @@ impl Operations {
             let result = match activity {
                 Activity::Upload(class) => self.upload_due(remote, class, failures > 0).await,
                 Activity::Release(class) => self.release_due(remote, class).await,
+                Activity::Files => self.copy_files(remote).await,
                 Activity::Upkeep => self.keep_up(remote).await,
                 Activity::Followup => self.follow_up(remote).await,
             };

@@ -75,6 +75,7 @@ impl Handles<ops::RemoteAdd, Caller> for Operations {
     async fn handle(&self, request: RemoteAddRequest, caller: Caller) -> Result<Remote, Failure> {
         self.check_may_manage_remotes(caller)?;
         let RemoteAddRequest { name, url, kind, service_did, options } = request;
+        let is_chosen = options.is_default == Some(true);
         let kind = kind.unwrap_or(RemoteKind::S3);
         let mut policy = RemotePolicy::of(kind);
         policy.backup_every_ms = policy.backup_every_ms.filter(|_| self.parts.cluster.is_some());
@@ -90,7 +91,7 @@ impl Handles<ops::RemoteAdd, Caller> for Operations {
             prefix,
             policy,
         });
-        match self
+        let remote = match self
             .current_catalogs(|all| all.get(&remote.name).map(|it| it.remote().clone()))
             .await?
         {
@@ -105,15 +106,23 @@ impl Handles<ops::RemoteAdd, Caller> for Operations {
                 self.define_remote(RemoteOp::Add(remote.clone()), &remote, caller.anew()).await?;
                 Ok(remote)
             }
+        }?;
+        if is_chosen {
+            self.cover_files(&remote, caller.anew()).await?;
         }
+        Ok(remote)
     }
 }
 
 impl Handles<ops::RemoteSet, Caller> for Operations {
     async fn handle(&self, request: RemoteSetRequest, caller: Caller) -> Result<Remote, Failure> {
         self.check_may_manage_remotes(caller)?;
+        let is_chosen = request.options.is_default == Some(true);
         let remote = request.options.applied_to(self.remote_named(&request.name).await?);
         self.define_remote(RemoteOp::Set(remote.clone()), &remote, caller).await?;
+        if is_chosen {
+            self.cover_files(&remote, caller.anew()).await?;
+        }
         Ok(remote)
     }
 }
@@ -155,9 +164,17 @@ impl Handles<ops::RemoteRm, Caller> for Operations {
 
 impl Handles<ops::RemoteLs, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<RemoteList, Failure> {
-        let items =
+        let items: Vec<Remote> =
             self.current_catalogs(|all| all.all().map(|it| it.remote().clone()).collect()).await?;
-        Ok(RemoteList { items })
+        let covering = self.read_records(|records| {
+            items
+                .iter()
+                .filter(|it| remote::files::covers(records, it))
+                .map(|it| it.name.clone())
+                .collect()
+        });
+        let files = covering.await?;
+        Ok(RemoteList { items, files })
     }
 }
 

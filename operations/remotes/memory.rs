@@ -54,6 +54,8 @@ pub(super) enum Activity {
     Upload(SizeClass),
     Release(SizeClass),
     Upkeep,
+    /// Choosing the roots of mutable files to copy, and writing their markers.
+    Files,
     /// Verifying suspect packs, and unregistering roots.
     Followup,
 }
@@ -94,6 +96,10 @@ pub(super) struct RemoteMemory {
     pub(super) verified: Shared<BTreeMap<PackId, u64>>,
     /// Adopted roots that have no copy yet. An index on the remote lists them already.
     pub(super) adopted: Shared<BTreeSet<Cid>>,
+    /// When the latest copy of each namespace began, if that was recently.
+    pub(super) files_begun: Shared<BTreeMap<String, Instant>>,
+    /// The revision of the table of namespaces at which all were found copied.
+    pub(super) files_copied_at: Shared<Option<u64>>,
     /// Packs that a member could not read.
     pub(super) suspects: Shared<BTreeSet<PackId>>,
     /// Why the last attempt of an activity failed.
@@ -141,6 +147,7 @@ impl RemoteMemory {
     /// Forgets what only a leader knows.
     pub(super) fn stop_driving(&self) {
         self.in_use.write(BTreeMap::clear);
+        self.files_copied_at.write(Option::take);
         self.verified.write(BTreeMap::clear);
         self.adopted.write(BTreeSet::clear);
         self.errors.write(BTreeMap::clear);

@@ -31,6 +31,9 @@ const LEAVES: LeafMemory = LeafMemory::First(65_536);
 /// Pins that may fail before the others wait for the next round, since each failure can take seconds.
 const FAILURES_MAX: usize = 16;
 
+/// Small packs that the copy of a namespace may reuse. Each revision adds one, so the blocks of any more are rewritten.
+const SMALL_PACKS_MAX: usize = 32;
+
 /// A pin whose blocks are all in packs.
 pub(super) struct PackedPin {
     pub(super) root: Cid,
@@ -71,6 +74,8 @@ pub(super) struct Packer<'a> {
     failures: usize,
     /// The packs that this round has written or reused.
     seen: BTreeSet<PackId>,
+    /// The small packs that the current root reuses, if it is one of mutable files.
+    small: BTreeSet<PackId>,
 }
 
 impl<'a> Packer<'a> {
@@ -92,6 +97,7 @@ impl<'a> Packer<'a> {
             recent,
             failures: 0,
             seen: BTreeSet::new(),
+            small: BTreeSet::new(),
         }
     }
 
@@ -131,6 +137,7 @@ impl<'a> Packer<'a> {
     }
 
     fn begin(&mut self) -> Option<Current> {
+        self.small.clear();
         while let Some(root) = self.roots.pop_front() {
             match DagWalk::new([root.to_cid()], LEAVES) {
                 Ok(_) if !self.is_due(&root) => {}
@@ -218,18 +225,27 @@ impl<'a> Packer<'a> {
     }
 
     /// A block's place in a pack that is stored, or belongs to this upload.
-    fn find(&self, cid: &BlockCid) -> Option<Place> {
+    fn find(&mut self, cid: &BlockCid) -> Option<Place> {
         let key = BlockKey::of(cid);
         self.recent.iter().find_map(|pack| pack.get(&key).copied()).or_else(|| {
             self.operations.read_catalog(self.remote, |catalog| {
-                let state_of = |place: &Place| catalog.packs().get(&place.pack).map(|it| it.state);
-                let is_stored = |place: &Place| state_of(place) == Some(PackState::Stored);
-                self.memory.locator.read(|locator| locator.find(key).find(is_stored))
+                let small_bytes = self.remote.policy.pack_bytes / 8;
+                let is_usable = |place: &Place| {
+                    catalog.packs().get(&place.pack).is_some_and(|pack| {
+                        pack.state == PackState::Stored
+                            && (self.class != SizeClass::Files
+                                || pack.files.bytes >= small_bytes
+                                || self.small.contains(&place.pack)
+                                || (self.small.len() < SMALL_PACKS_MAX
+                                    && self.small.insert(place.pack)))
+                    })
+                };
+                self.memory.locator.read(|locator| locator.find(key).find(is_usable))
             })?
         })
     }
 
-    async fn read(&self, current: &mut Current, cid: BlockCid) -> Result<Bytes, String> {
+    async fn read(&mut self, current: &mut Current, cid: BlockCid) -> Result<Bytes, String> {
         if let Some(block) = current.ahead.remove(&cid) {
             return Ok(block);
         }
@@ -237,7 +253,8 @@ impl<'a> Packer<'a> {
             current.ahead.clear();
         }
         let is_needed = |next: &BlockCid| {
-            let is_skipped = || Codec::of(next) == Some(Codec::Raw) && self.find(next).is_some();
+            let mut is_skipped =
+                || Codec::of(next) == Some(Codec::Raw) && self.find(next).is_some();
             *next != cid && !current.ahead.contains_key(next) && !is_skipped()
         };
         let mut cids = vec![cid];

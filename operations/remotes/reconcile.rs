@@ -14,11 +14,13 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::pin::network::RECOVERED;
 use ipfs_kit_core::remote::catalog::{CatalogStep, PackFiles, PackState};
+use ipfs_kit_core::remote::files::{FilesStep, Marker};
 use ipfs_kit_core::remote::objects::{PACKS, PackId, RemoteObject};
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind, marks};
 use tokio::time::Instant;
 
 use super::Stopped;
+use super::files::list_markers;
 use super::upload::read_back;
 use super::verify::{PAGE_TIME, cursor};
 use crate::{Caller, Operations};
@@ -81,11 +83,12 @@ impl Operations {
             return Err(RemoteError::new(RemoteFault::Refused, reason).into());
         }
         let mut page = RemoteReconciled::default();
+        let markers = self.markers_to_adopt(remote, &*client, action).await?;
         for (id, bytes) in
             listed.iter().filter(|(id, _)| !before.contains_key(id) && !now.contains_key(id))
         {
             page.unknown.push(UnknownPack { name: id.pack_name(), bytes: *bytes });
-            self.decide(remote, &*client, action, (*id, *bytes), &mut page).await?;
+            self.decide(remote, &*client, action, (*id, *bytes), &markers, &mut page).await?;
             if began.elapsed() >= PAGE_TIME {
                 last = Some(*id);
                 break;
@@ -108,7 +111,50 @@ impl Operations {
         let damaged =
             |id: PackId| DamagedPack { name: id.pack_name(), reason: "it is missing".to_owned() };
         page.damaged.extend(lost.into_iter().filter(is_used).map(damaged));
+        if last.is_none() {
+            self.adopt_files(remote, markers, &mut page).await?;
+        }
         Ok(RemoteReconciled { next: last.map(PackId::pack_name), ..page })
+    }
+
+    /// After a restore or a recovery: the newest marker of each namespace.
+    async fn markers_to_adopt(
+        &self,
+        remote: &Remote,
+        client: &dyn RemoteClient,
+        action: ReconcileAction,
+    ) -> Result<Vec<Marker>, RemoteError> {
+        if action != ReconcileAction::Adopt
+            || self.read_catalog(remote, |it| it.needs_reconcile()) != Some(true)
+        {
+            return Ok(Vec::new());
+        }
+        let mut markers: Vec<Marker> = list_markers(client).await?.into_iter().rev().collect();
+        markers.dedup_by(|older, newer| older.namespace == newer.namespace);
+        Ok(markers)
+    }
+
+    /// Returns each root to its namespace, or else pins it.
+    async fn adopt_files(
+        &self,
+        remote: &Remote,
+        markers: Vec<Marker>,
+        page: &mut RemoteReconciled,
+    ) -> Result<(), Failure> {
+        let Some(consensus) = self.parts.consensus() else { return Ok(()) };
+        for marker in markers {
+            let may_adopt = consensus.state.read(|state| state.may_adopt_files(&marker));
+            if may_adopt {
+                self.commit_files(remote, FilesStep::Adopt(marker.clone())).await?;
+            }
+            if self.pin_adopted(remote, [marker.root.clone()].into()).await? > 0 {
+                page.pinned += 1;
+                page.files_pinned.insert(marker.namespace, marker.root);
+            } else if may_adopt {
+                page.files.push(marker.namespace);
+            }
+        }
+        Ok(())
     }
 
     async fn decide(
@@ -117,6 +163,7 @@ impl Operations {
         client: &dyn RemoteClient,
         action: ReconcileAction,
         (id, bytes): (PackId, u64),
+        markers: &[Marker],
         page: &mut RemoteReconciled,
     ) -> Result<(), Stopped> {
         match action {
@@ -125,13 +172,16 @@ impl Operations {
                 client.delete(&RemoteObject::named(id.index_name())).await?;
                 client.delete(&RemoteObject::named(id.pack_name())).await?;
             }
-            ReconcileAction::Adopt => match self.adopt_pack(remote, client, id, bytes).await {
-                Ok(pinned) => page.pinned += pinned,
-                Err(Stopped::Remote(error)) if error.is_damage() => {
-                    page.damaged.push(DamagedPack { name: id.pack_name(), reason: error.reason });
+            ReconcileAction::Adopt => {
+                match self.adopt_pack(remote, client, id, bytes, markers).await {
+                    Ok(pinned) => page.pinned += pinned,
+                    Err(Stopped::Remote(error)) if error.is_damage() => {
+                        page.damaged
+                            .push(DamagedPack { name: id.pack_name(), reason: error.reason });
+                    }
+                    Err(stopped) => return Err(stopped),
                 }
-                Err(stopped) => return Err(stopped),
-            },
+            }
         }
         Ok(())
     }
@@ -143,6 +193,7 @@ impl Operations {
         client: &dyn RemoteClient,
         id: PackId,
         bytes: u64,
+        markers: &[Marker],
     ) -> Result<u64, Stopped> {
         if !(1..=pack::PACK_BYTES_MAX as u64).contains(&bytes) {
             return Err(RemoteError::new(RemoteFault::Corrupt, "no pack has this size").into());
@@ -170,6 +221,7 @@ impl Operations {
         files.index_hash = pack::index_hash(&pack::write_index(id.0, &entries));
         // First, because a pack that the state knows is not examined again.
         let roots = entries.iter().filter(|entry| entry.is_root).map(|entry| Cid::from(&entry.cid));
+        let roots = roots.filter(|root| markers.iter().all(|marker| marker.root != *root));
         let pinned = self.pin_adopted(remote, roots.collect()).await?;
         self.commit_step(remote, CatalogStep::Adopt(id, files)).await?;
         Ok(pinned)

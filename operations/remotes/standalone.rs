@@ -76,6 +76,7 @@ impl Operations {
                     has_source: true,
                     is_replicated: true,
                     awaits_check: false,
+                    is_files: false,
                 };
                 catalogs.note(&root, wanted.get(&root).map(facts), Evidence::Absent, now_ms);
             }

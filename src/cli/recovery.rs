@@ -8,7 +8,7 @@ use ipfs_kit_config::{self as config, Settings};
 use ipfs_kit_core::backup::{self, BACKUP_BYTES_MAX};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::state::{ClusterState, FormerMember, LeftBehind};
+use ipfs_kit_core::state::{ClusterState, FormerMember, LeftBehind, RestoredFiles};
 use ipfs_kit_engine::history::{self, Membership, Remains};
 use serde_json::{Value, json};
 
@@ -197,6 +197,18 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
     };
     let mut lines =
         vec![content, format!("not restored: join tokens, and the members {}", members.join(", "))];
+    lines.push(
+        "not restored: private IPNS keys; import them again with ipfs-kit key import".to_owned(),
+    );
+    if remote.is_some() && left.uncopied_count > 0 {
+        let roots: Vec<String> = left.uncopied.iter().map(ToString::to_string).collect();
+        lines.push(format!(
+            "not restored: the content of {} pins that had no remote copy, including {}",
+            left.uncopied_count,
+            roots.join(", ")
+        ));
+    }
+    lines.extend(left.files.iter().map(files_line));
     for (node, claims) in &left.owners {
         lines.push(format!(
             "{claims} claims belong to users of {node}, which is not a member; unless it rejoins, ipfs-kit pin adopt {node} \
@@ -212,6 +224,19 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
         ));
     }
     lines.join("\n") + "\n"
+}
+
+fn files_line(RestoredFiles { namespace, revision, copied_revision }: &RestoredFiles) -> String {
+    match copied_revision {
+        Some(copied) => format!(
+            "the mutable files of {namespace} have a remote copy of revision {copied} of {revision}; before you \
+             change them, ipfs-kit remote reconcile --adopt brings back the newest copy"
+        ),
+        None => format!(
+            "not restored: the mutable files of {namespace}, which had no remote copy; unless they return with a \
+             worker, their owner can start again with ipfs-kit files reset"
+        ),
+    }
 }
 
 async fn recover<W: Write>(

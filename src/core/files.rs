@@ -121,7 +121,12 @@ pub fn key(owner: Owner) -> String {
 
 /// The name of the claims on an owner's committed roots.
 pub fn root_claim(owner: Owner) -> String {
-    format!("files of {}", key(owner))
+    root_claim_of(&key(owner))
+}
+
+/// [`root_claim`] by the key of the owner's row.
+pub(crate) fn root_claim_of(key: &str) -> String {
+    format!("files of {key}")
 }
 
 /// The name of the claims on an owner's staged roots.

@@ -13,6 +13,7 @@ pub mod catalog;
 pub mod catalogs;
 mod error;
 pub mod evidence;
+pub mod files;
 pub mod locator;
 pub mod marks;
 pub mod objects;

@@ -35,6 +35,7 @@ mod persist;
 mod pins;
 mod rebalance;
 mod release;
+mod remote_files;
 mod remotes;
 mod restored;
 mod settings;
@@ -57,6 +58,7 @@ pub use history::{FormerMember, LeftBehind};
 pub use judge::{check_constraint, check_pin, check_spec, check_texts};
 pub use persist::{LoadError, Loader};
 pub use pins::{Pins, Slot};
+pub use remote_files::RestoredFiles;
 pub use versions::{Listed, Stamp, Tail};
 
 /// A join token as the masters know it.

@@ -101,6 +101,75 @@ def loss_of_the_cluster_after_a_pin_without_new_blocks(site: Site) -> None:
     assert_archived(site, master, cid, tree / "part")
 
 
+def write(node: Member, path: str, *login: object) -> str:
+    """Writes a mutable file that contains its path, and returns the new root."""
+    node.run(*login, "files", "write", "-ep", path, stdin=path.encode())
+    return node.text(*login, "-q", "files", "flush")
+
+
+def names(node: Member, *login: object) -> list[str]:
+    return [entry["name"] for entry in node.json(*login, "files", "ls", "/")]
+
+
+def wait_for_markers(site: Site, *roots: str) -> None:
+    eventually("the roots are recorded", lambda: {name.split(".")[-1] for name in site.objects("files")} == set(roots))
+
+
+def loss_of_the_cluster_with_copied_files(site: Site) -> None:
+    master, token = site.single_master("--default"), site.network.path()
+    # No deletion may cause another backup.
+    master.run("remote", "set", REMOTE, "--grace", "1h")
+    assert master.json("call", "remote.ls")["files"] == [REMOTE]
+    master.run("remote", "backup", REMOTE)
+    master.run("user", "add", "alice")
+    token.touch(mode=0o600)
+    token.write_text(master.text("-q", "api", "token", "create", "laptop", "--user", "alice", "--scope", "files"))
+    alice = ("--token-file", token)
+    for path in "/a", "/b":
+        wait_for_markers(site, write(master, path), write(master, f"{path}-alice", *alice))
+
+    master = site.restore()
+    reconciled = master.json("remote", "reconcile", REMOTE, "--adopt")
+    assert (len(reconciled["files"]), reconciled["pinned"]) == (2, 0), reconciled
+    assert master.text(*alice, "files", "read", "/b-alice") == "/b-alice"
+    write(master, "/c")
+    assert (names(master), names(master, *alice)) == (["a", "b", "c"], ["a-alice", "b-alice"])
+    master.run("remote", "set", REMOTE, "--no-default")
+    wait_for_markers(site)
+
+
+def loss_of_the_cluster_with_uncopied_files(site: Site) -> None:
+    master = site.single_master()
+    cid = master.add(site.network.file(KIB))
+    write(master, "/a")
+    master.run("remote", "backup", REMOTE)
+    master = site.restore()
+    report = b"".join(master.printed).decode()
+    assert "not restored: the mutable files of cluster" in report and cid in report, report
+    master.run("call", "files.reset")
+    for node in master, site.node("alone").up():
+        write(node, "/b")
+        assert node.error_code("call", "files.reset") == "E_CONFLICT"
+        assert names(node) == ["b"]
+
+
+def loss_of_the_only_holder_of_copied_files(site: Site) -> None:
+    master = site.single_master("--default")
+    worker = site.joiner(master, "worker", "w1")
+    site.join(worker)
+    master.run("node", "cordon", "m1")
+    wait_for_markers(site, write(worker, "/copied"))
+    with site.proxy.refusing():
+        write(worker, "/lost")
+        worker.destroy()
+        master.run("node", "uncordon", "m1")
+        assert master.error_code("call", "files.reset") == "E_CONFLICT"
+        eventually("the holder is removed", lambda: master.run("-y", "node", "rm", "w1", check=False) is not None)
+    eventually("the files are reset", lambda: master.run("call", "files.reset", check=False))
+    write(master, "/new")
+    assert names(master) == ["copied", "new"]
+
+
 CASES = [
     loss_of_a_shared_pack_on_a_standalone_node,
     loss_of_a_pack_before_content_is_added_again,
@@ -109,4 +178,7 @@ CASES = [
     loss_of_a_pack_before_the_last_replicated_claim_expires,
     loss_of_a_pack_before_the_other_remote_is_removed,
     loss_of_the_cluster_after_a_pin_without_new_blocks,
+    loss_of_the_cluster_with_copied_files,
+    loss_of_the_cluster_with_uncopied_files,
+    loss_of_the_only_holder_of_copied_files,
 ]

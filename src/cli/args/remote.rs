@@ -98,7 +98,7 @@ pub struct RemoteOptionArgs {
     /// Region of the bucket; us-east-1 unless set
     #[arg(long)]
     region: Option<String>,
-    /// Copy new pins that name no remote to this one
+    /// Copy new pins that name no remote to this one; on S3, copy the mutable files too
     #[arg(long = "default")]
     is_default: bool,
     /// How long to keep a pack that no pin uses; 1d unless set

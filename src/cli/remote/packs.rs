@@ -2,6 +2,7 @@
 //!
 //! The node works only while a page is requested, so an interrupted command stops within one page.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::time::Duration;
 
@@ -52,6 +53,10 @@ struct Reconciled {
     unknown: Vec<UnknownPack>,
     damaged: Vec<DamagedPack>,
     pinned: u64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    files: Vec<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    files_pinned: BTreeMap<String, Cid>,
 }
 
 impl Reconciled {
@@ -182,6 +187,15 @@ pub(super) async fn reconcile<W: Write>(
         }
         ReconcileAction::Delete => "the unknown ones were deleted".to_owned(),
     });
+    for namespace in &total.files {
+        session.say(&format!("the mutable files of {namespace} were set to their newest copy"));
+    }
+    for (namespace, root) in &total.files_pinned {
+        session.say(&format!(
+            "not restored: the mutable files of {namespace}, which have changed since or are not in the backup; \
+             their newest copy is pinned as {root}"
+        ));
+    }
     Ok(if total.damaged.is_empty() { Done::Fully } else { Done::Degraded })
 }
 
@@ -211,6 +225,8 @@ async fn compare<W: Write>(
         total.unknown.extend(found.unknown);
         total.damaged.extend(found.damaged);
         total.pinned += found.pinned;
+        total.files.extend(found.files);
+        total.files_pinned.extend(found.files_pinned);
         let Some(next) = found.next else { return Ok(total) };
         request.after = Some(next);
     }

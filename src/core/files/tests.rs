@@ -14,6 +14,8 @@ use crate::pin::{PinSpec, ReplicaState, direct};
 use crate::setting::Setting;
 use crate::{invariant, query};
 
+mod remote;
+
 const OWNER: Owner = Owner::Cluster;
 
 fn world() -> World {

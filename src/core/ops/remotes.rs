@@ -1,5 +1,7 @@
 //! Requests and responses of the operations on remotes.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -35,7 +37,7 @@ pub struct RemoteOptions {
     pub endpoint: Option<String>,
     /// S3: the bucket's region. Default: `us-east-1`.
     pub region: Option<String>,
-    /// Whether pins that name no remote get a copy on this one. Default: false.
+    /// Whether pins that name no remote get a copy on this one, and on S3 the mutable files too. Default: false.
     pub is_default: Option<bool>,
     /// How long a pack that no pin uses is kept, in milliseconds. Default: one day.
     pub grace_ms: Option<u64>,
@@ -85,6 +87,9 @@ pub struct RemoteRequest {
 pub struct RemoteList {
     /// By name.
     pub items: Vec<Remote>,
+    /// The names of those that get copies of the mutable files.
+    #[serde(default)]
+    pub files: Vec<String>,
 }
 
 /// What a remote holds, and what is left to do.
@@ -234,6 +239,12 @@ pub struct RemoteReconciled {
     pub damaged: Vec<DamagedPack>,
     /// Roots that were pinned again.
     pub pinned: u64,
+    /// The namespaces of mutable files that were set to their newest copies.
+    #[serde(default)]
+    pub files: Vec<String>,
+    /// Namespaces whose newest copies were pinned instead: they have changed since, or the backup lacks them.
+    #[serde(default)]
+    pub files_pinned: BTreeMap<String, Cid>,
     /// The cursor of the next page; absent at the end.
     pub next: Option<String>,
 }

@@ -107,10 +107,12 @@ pub enum SizeClass {
     Small,
     /// Large, or of unknown size.
     Large,
+    /// A root of mutable files, which must not wait for pins.
+    Files,
 }
 
 /// Roots by [`SizeClass`].
-type Queues = [BTreeSet<Cid>; 2];
+type Queues = [BTreeSet<Cid>; 3];
 
 fn set_member(set: &mut BTreeSet<Cid>, root: &Cid, is_member: bool) {
     match is_member {

@@ -28,6 +28,8 @@ pub struct PinFacts<'a> {
     pub is_replicated: bool,
     /// Whether it has replicas that a checked copy would replace.
     pub awaits_check: bool,
+    /// Whether it is copied as a root of mutable files.
+    pub is_files: bool,
 }
 
 /// See the module.
@@ -158,6 +160,7 @@ impl Catalogs {
             | RemoteOp::DetachChecked(prefix, ..)
             | RemoteOp::Remove(prefix)
             | RemoteOp::Step(prefix, _)
+            | RemoteOp::Files(prefix, _)
             | RemoteOp::Archive(prefix, _)
             | RemoteOp::ArchiveUnread(prefix, _) => self.with_prefix(prefix).map(drop),
             RemoteOp::Restore(_) | RemoteOp::Release(..) => Ok(()),
@@ -190,7 +193,10 @@ impl Catalogs {
             RemoteOp::Restore(root) => {
                 self.by_name.values_mut().for_each(|catalog| catalog.note_read(root, now_ms));
             }
-            RemoteOp::Archive(..) | RemoteOp::ArchiveUnread(..) | RemoteOp::Release(..) => {}
+            RemoteOp::Archive(..)
+            | RemoteOp::ArchiveUnread(..)
+            | RemoteOp::Files(..)
+            | RemoteOp::Release(..) => {}
         }
     }
 
@@ -220,8 +226,12 @@ impl Catalogs {
         for (name, catalog) in &mut self.by_name {
             let wanted = pin.filter(|pin| marks::names(pin.metadata, name)).map(|pin| {
                 let is_small = pin.size_bytes.map_or(root.is_raw(), |bytes| bytes < LARGE_BYTES);
-                let class = if is_small { SizeClass::Small } else { SizeClass::Large };
-                Wanted { class, is_ready: pin.has_source, awaits_check }
+                let class = match (pin.is_files, is_small) {
+                    (true, _) => SizeClass::Files,
+                    (false, true) => SizeClass::Small,
+                    (false, false) => SizeClass::Large,
+                };
+                Wanted { class, is_ready: pin.has_source || pin.is_files, awaits_check }
             });
             catalog.want(root, wanted);
         }

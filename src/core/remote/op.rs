@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::Remote;
 use super::catalog::CatalogStep;
 use super::evidence::PackCheck;
+use super::files::FilesStep;
 use crate::id::Cid;
 
 /// A change of the remotes. Each names a remote by its prefix, so it cannot reach a later one of the same name.
@@ -30,6 +31,8 @@ pub enum RemoteOp {
     Release(Vec<Cid>, PackCheck),
     /// [`RemoteOp::Detach`], for roots that may depend on checked copies on other remotes.
     DetachChecked(String, Vec<Cid>, PackCheck),
+    /// Changes what a remote has of the mutable files.
+    Files(String, FilesStep),
 }
 
 impl RemoteOp {
@@ -48,6 +51,7 @@ impl RemoteOp {
             Self::ArchiveUnread(remote, roots) => {
                 format!("archive {} roots on {remote}", roots.len())
             }
+            Self::Files(remote, step) => format!("{remote}: mutable files: {step:?}"),
             Self::Restore(root) => format!("restore {root}"),
         }
     }

@@ -29,6 +29,8 @@ impl TableId {
     pub const REBALANCE: Self = Self(12);
     /// The remotes by name, as JSON.
     pub const REMOTES: Self = Self(13);
+    /// The remotes that cover mutable files, and the roots that they have.
+    pub const REMOTE_FILES: Self = Self(16);
 }
 
 /// One row.

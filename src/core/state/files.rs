@@ -20,7 +20,7 @@ fn is_files_only(claimed: &Claimed) -> bool {
     }
 }
 
-fn is_named(claim: &Claim, name: &str) -> bool {
+pub(super) fn is_named(claim: &Claim, name: &str) -> bool {
     claim.owner == Owner::Files && claim.name == name
 }
 
@@ -113,17 +113,28 @@ impl ClusterState {
         self.write_records(TableId::FILES, &[new.write(files::key(swap.owner))], out)?;
         self.claim(Owner::Files, &claim, out);
         self.end_claims(&swap.root, |claim| is_named(claim, &staged), out);
-        if let Some(previous) = old.root().filter(|previous| **previous != swap.root) {
+        self.retire_roots(&old, &new, &committed, out);
+        self.done()
+    }
+
+    /// Lets the claim on the previous root expire, and removes those on roots that are no longer retained.
+    pub(super) fn retire_roots(
+        &mut self,
+        old: &Namespace,
+        new: &Namespace,
+        name: &str,
+        out: &mut Vec<Change>,
+    ) {
+        if let Some(previous) = old.root().filter(|previous| Some(*previous) != new.root()) {
             let expires_ms = self.clock_ms.saturating_add(RETAINED_MS);
             self.edit_claims(previous, out, |claim| {
-                if is_named(claim, &committed) {
+                if is_named(claim, name) {
                     claim.expires_ms = Some(expires_ms);
                 }
             });
         }
         for root in old.retained().filter(|root| new.retained().all(|kept| kept != *root)) {
-            self.end_claims(root, |claim| is_named(claim, &committed), out);
+            self.end_claims(root, |claim| is_named(claim, name), out);
         }
-        self.done()
     }
 }

@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use super::ClusterState;
 use super::apply::assigned;
+use super::remote_files::RestoredFiles;
 use crate::claim::Owner;
 use crate::command::{Outcome, Refusal};
 use crate::id::{Cid, ClusterId, NodeId};
@@ -35,6 +36,12 @@ pub struct LeftBehind {
     pub bound: Vec<Cid>,
     /// How many of these there are.
     pub bound_count: u64,
+    /// The first of the users' pins that have no remote copy to read back.
+    pub uncopied: Vec<Cid>,
+    /// How many of these there are.
+    pub uncopied_count: u64,
+    /// The namespaces of mutable files.
+    pub files: Vec<RestoredFiles>,
 }
 
 /// Who was a member when the backup was made.
@@ -106,6 +113,7 @@ impl ClusterState {
         // The run was for the members of the backup. Its moves become obsolete below, and the leader cancels them.
         self.rebalance(&RebalanceStep::Stop, &mut Vec::new())?;
         self.remember_members(now_ms)?;
+        self.note_restored_files();
         self.removed.clear();
         self.windows.clear();
         let members: Vec<NodeId> = self.members.keys().copied().collect();
@@ -152,18 +160,30 @@ impl ClusterState {
     }
 
     fn left_behind(&self) -> LeftBehind {
-        let mut left = LeftBehind { members: self.members_with_pins(), ..LeftBehind::default() };
+        let mut left = LeftBehind {
+            members: self.members_with_pins(),
+            files: self.restored_files(),
+            ..LeftBehind::default()
+        };
         for pin in self.pins.values().map(SharedPin::read) {
-            self.note_bound(&pin, &mut left);
+            self.note_left_behind(&pin, &mut left);
         }
         left
     }
 
-    fn note_bound(&self, pin: &Pin, left: &mut LeftBehind) {
+    fn note_left_behind(&self, pin: &Pin, left: &mut LeftBehind) {
         let (claims, _) = self.claims_of(pin, usize::MAX);
         for claim in &claims {
             if let Owner::Node(node) = claim.owner {
                 *left.owners.entry(node).or_default() += 1;
+            }
+        }
+        let is_users =
+            claims.iter().any(|claim| !matches!(claim.owner, Owner::Files | Owner::Index));
+        if is_users && !self.has_remote_copy(&pin.spec.cid) {
+            left.uncopied_count += 1;
+            if left.uncopied.len() < ROOTS_NAMED {
+                left.uncopied.push(pin.spec.cid.clone());
             }
         }
         if claims.iter().any(|claim| !claim.constraint.nodes.is_empty()) {

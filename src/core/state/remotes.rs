@@ -8,6 +8,7 @@ use super::apply::Executed;
 use super::release::is_archiving;
 use crate::claim::{Claim, Owner};
 use crate::command::{PlacedClaim, Refusal};
+use crate::constraint::Constraint;
 use crate::delta::Change;
 use crate::following::row::naming_remote;
 use crate::id::{Cid, NodeId};
@@ -52,6 +53,9 @@ fn facts<'a>(state: &ClusterState, pin: &'a Pin) -> PinFacts<'a> {
         is_replicated: *replicas_max > 0 && live >= usize::from(*replicas_min),
         awaits_check: (*replicas_max == 0 && pin.pinned_on().next().is_some())
             || has_claim(is_archiving),
+        is_files: has_claim(|it| {
+            it.owner == Owner::Files && marks::remotes(&it.metadata).next().is_some()
+        }),
     }
 }
 
@@ -118,6 +122,9 @@ impl ClusterState {
         }
         self.remotes.judge(op)?;
         match op {
+            RemoteOp::Files(..) if !self.level().has(Feature::RemoteFiles) => Err(conflict(
+                "not all members can copy mutable files yet; upgrade them first".into(),
+            )),
             RemoteOp::Release(..)
             | RemoteOp::DetachChecked(..)
             | RemoteOp::Step(_, CatalogStep::Lose(_))
@@ -177,7 +184,11 @@ impl ClusterState {
             RemoteOp::Add(remote) | RemoteOp::Set(remote) => {
                 self.write_records(TableId::REMOTES, &row(&remote.name, Some(remote)), out)?;
             }
+            RemoteOp::Files(prefix, step) => {
+                self.step_files(&remote(self, prefix)?, step, out)?;
+            }
             RemoteOp::Remove(prefix) => {
+                self.uncover_files(&remote(self, prefix)?, out)?;
                 self.write_records(TableId::REMOTES, &row(&remote(self, prefix)?.name, None), out)?;
             }
             RemoteOp::Detach(prefix, roots) | RemoteOp::DetachChecked(prefix, roots, _) => {
@@ -324,11 +335,15 @@ impl ClusterState {
         }
     }
 
-    fn unarchive(&mut self, root: &Cid, is_meant: impl Fn(&Claim) -> bool, out: &mut Vec<Change>) {
+    pub(super) fn default_replicas(&self, constraint: &Constraint) -> (u16, u16) {
         let (min, max) =
             self.config().map_or_else(|| Config::default().replicas(), Config::replicas);
+        (min.min(capacity(&self.members, constraint).max(1)), max)
+    }
+
+    fn unarchive(&mut self, root: &Cid, is_meant: impl Fn(&Claim) -> bool, out: &mut Vec<Change>) {
         let replicas = |claim: &Claim| {
-            let default = || (min.min(capacity(&self.members, &claim.constraint).max(1)), max);
+            let default = || self.default_replicas(&claim.constraint);
             (claim.id, marks::former_replicas(&claim.metadata).unwrap_or_else(default))
         };
         let claims = self.claims(root);

@@ -38,6 +38,9 @@ macro_rules! rows {
                 /// end the calling member's turn without a commit
                 FilesRelease = "files.release" [Everyone, Cluster, Leader, Internal] Files:
                     Nothing => Nothing, "{}";
+                /// replace mutable files that are lost with their newest remote copy, or with an empty directory
+                FilesReset = "files.reset" [Everyone, Ipfs, Local] Files:
+                    Nothing => FilesChanged, "{}";
                 /// remove a mutable file or directory
                 FilesRm = "files.rm" [Everyone, Ipfs, Local] Files:
                     FilesRmRequest => FilesChanged, FILE;
