@@ -185,6 +185,11 @@ impl RemoteClient for Spawned {
         self.run(async move { client.register(registration).await })
     }
 
+    fn is_pinned(&self, root: Cid) -> Reply<'_, bool> {
+        let client = Arc::clone(&self.client);
+        self.run(async move { client.is_pinned(root).await })
+    }
+
     fn unregister<'a>(&'a self, root: Cid, handle: &'a str) -> Reply<'a, ()> {
         let (client, handle) = (Arc::clone(&self.client), handle.to_owned());
         self.run(async move { client.unregister(root, &handle).await })
