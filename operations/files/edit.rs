@@ -10,13 +10,15 @@ use ipfs_kit_content::import::BlockSink;
 use ipfs_kit_content::mfs::{
     MfsError, MfsPath, MkdirOptions, PutOptions, RemoveOptions, Tree, WriteOptions, WrittenFile,
 };
+use ipfs_kit_content::profile::{ImportParams, Profile};
 use ipfs_kit_content::read::BlockSource;
 use ipfs_kit_content::unixfs::Mtime;
 use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::ops::FilesChanged;
 use tokio::sync::oneshot;
 
-use super::tree::PARAMS;
+/// Kubo's, on every node: members with different import profiles must shard a directory in the same way.
+pub(super) const PARAMS: ImportParams = Profile::UnixfsV0_2015.params();
 
 /// A call of one of the editing methods of [`Tree`].
 pub(super) enum Edit {

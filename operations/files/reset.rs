@@ -9,7 +9,8 @@ use ipfs_kit_core::files;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, CidRequest, FilesChanged, Handles, Nothing, RemoteCopyState};
 use ipfs_kit_core::pin::ReplicaState;
-use ipfs_kit_core::remote::files::{Marker, Progress};
+use ipfs_kit_core::remote::files::Progress;
+use ipfs_kit_core::remote::objects::Marker;
 use ipfs_kit_core::remote::rows;
 
 use super::edit::Edit;

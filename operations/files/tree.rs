@@ -15,7 +15,6 @@ use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{Block, Cid};
 use ipfs_kit_content::import::{BlockSink, SinkError};
 use ipfs_kit_content::mfs::{BadPath, MfsError, MfsPath, Tree};
-use ipfs_kit_content::profile::{ImportParams, Profile};
 use ipfs_kit_content::read::{BlockSource, SourceError};
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::error_code::{Code, Reason};
@@ -23,13 +22,11 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{self, FilesHead, Nothing};
 use ipfs_kit_store::blocks::{BlockStore, GetError, PutError, VerifiedBlock};
 
+use super::edit::PARAMS;
 use crate::cars::put_failure;
 use crate::content::read_failure;
 use crate::refusals::stopping;
 use crate::{Caller, Operations, failure};
-
-/// Kubo's, on every node: members with different import profiles must shard a directory in the same way.
-pub(super) const PARAMS: ImportParams = Profile::UnixfsV0_2015.params();
 
 /// This node's store, and the blocks that were fetched for one step.
 pub(super) struct Local {

@@ -9,9 +9,9 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::remote::{LISTED_MAX, RemoteClient};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::records::TableId;
-use ipfs_kit_core::remote::files::{FilesStep, MARKERS, Marker, Progress, covers};
-use ipfs_kit_core::remote::objects::RemoteObject;
-use ipfs_kit_core::remote::op::RemoteOp;
+use ipfs_kit_core::remote::files::{Progress, covers};
+use ipfs_kit_core::remote::objects::{MARKERS, Marker, RemoteObject};
+use ipfs_kit_core::remote::op::{FilesStep, RemoteOp};
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind};
 use tokio::time::Instant;
 

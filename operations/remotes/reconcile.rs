@@ -14,8 +14,8 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::pin::network::RECOVERED;
 use ipfs_kit_core::remote::catalog::{CatalogStep, PackFiles, PackState};
-use ipfs_kit_core::remote::files::{FilesStep, Marker};
-use ipfs_kit_core::remote::objects::{PACKS, PackId, RemoteObject};
+use ipfs_kit_core::remote::objects::{Marker, PACKS, PackId, RemoteObject};
+use ipfs_kit_core::remote::op::FilesStep;
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind, marks};
 use tokio::time::Instant;
 

@@ -96,6 +96,16 @@ def sparse_packs_are_rewritten(site: Site) -> None:
     assert master.json("remote", "verify", REMOTE)["damaged"] == []
 
 
+def revisions_of_files_share_few_packs(site: Site) -> None:
+    master, revisions = site.single_master("--default"), 40
+    for number in range(revisions):
+        root = remote_s3_losses.write(master, f"/{number:02}")
+        master.run("remote", "backup", REMOTE)
+    remote_s3_losses.wait_for_markers(site, root)
+    assert len(site.settle(master)) <= 33
+    assert site.restore().text("files", "read", "/35") == "/35"
+
+
 def the_archive_policy_spares_what_is_read(site: Site) -> None:
     master = site.single_master()
     worker = site.joiner(master, "worker", "w1")
@@ -239,6 +249,7 @@ CASES = [
     rm_refuses_an_only_copy,
     rm_refuses_a_remote_that_a_follow_names,
     sparse_packs_are_rewritten,
+    revisions_of_files_share_few_packs,
     the_archive_policy_spares_what_is_read,
     unknown_packs_are_kept_and_adopted,
     unknown_packs_are_kept_and_deleted,

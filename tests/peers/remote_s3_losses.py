@@ -146,10 +146,10 @@ def loss_of_the_cluster_with_uncopied_files(site: Site) -> None:
     master = site.restore()
     report = b"".join(master.printed).decode()
     assert "not restored: the mutable files of cluster" in report and cid in report, report
-    master.run("call", "files.reset")
+    master.run("-y", "files", "reset")
     for node in master, site.node("alone").up():
         write(node, "/b")
-        assert node.error_code("call", "files.reset") == "E_CONFLICT"
+        assert node.error_code("-y", "files", "reset") == "E_CONFLICT"
         assert names(node) == ["b"]
 
 
@@ -163,9 +163,9 @@ def loss_of_the_only_holder_of_copied_files(site: Site) -> None:
         write(worker, "/lost")
         worker.destroy()
         master.run("node", "uncordon", "m1")
-        assert master.error_code("call", "files.reset") == "E_CONFLICT"
+        assert master.error_code("-y", "files", "reset") == "E_CONFLICT"
         eventually("the holder is removed", lambda: master.run("-y", "node", "rm", "w1", check=False) is not None)
-    eventually("the files are reset", lambda: master.run("call", "files.reset", check=False))
+    eventually("the files are reset", lambda: master.run("-y", "files", "reset", check=False))
     write(master, "/new")
     assert names(master) == ["copied", "new"]
 

@@ -9,43 +9,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::Remote;
-use crate::id::Cid;
+use super::objects::Marker;
 use crate::records::{Records, TableId};
-
-/// The directory of the markers.
-pub const MARKERS: &str = "files";
-
-/// A root of a namespace. The name of a small object in the bucket records it; the greatest one is the newest.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug)]
-pub struct Marker {
-    /// See [`crate::files::key`].
-    pub namespace: String,
-    /// The cluster's epoch, because revisions repeat after a restore.
-    pub epoch: u64,
-    /// The root's number in the namespace.
-    pub revision: u64,
-    /// The root directory.
-    pub root: Cid,
-}
-
-impl Marker {
-    /// The name of its object.
-    pub fn name(&self) -> String {
-        let Self { namespace, epoch, revision, root } = self;
-        format!("{MARKERS}/{namespace}.{epoch}.{revision}.{root}")
-    }
-
-    /// The marker that has this name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        let mut parts = name.strip_prefix(MARKERS)?.strip_prefix('/')?.splitn(4, '.');
-        Some(Self {
-            namespace: parts.next()?.to_owned(),
-            epoch: parts.next()?.parse().ok()?,
-            revision: parts.next()?.parse().ok()?,
-            root: parts.next()?.parse().ok()?,
-        })
-    }
-}
 
 /// The roots of one namespace that have a claim for one remote.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, Default)]
@@ -72,19 +37,4 @@ impl Progress {
 /// Whether mutable files are copied to a remote.
 pub fn covers(records: Records<'_>, remote: &Remote) -> bool {
     remote.policy.is_default && records.get(TableId::REMOTE_FILES, &remote.prefix).is_some()
-}
-
-/// A change of what a remote has of the mutable files.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
-pub enum FilesStep {
-    /// The remote gets copies for as long as it is a default.
-    Cover,
-    /// The current root of this namespace becomes the pending one.
-    Begin(String),
-    /// The pending root has a copy and a marker.
-    Finish(Marker),
-    /// This namespace was removed, or is no longer covered.
-    Forget(String),
-    /// After a restore, the root of this marker becomes the current one.
-    Adopt(Marker),
 }

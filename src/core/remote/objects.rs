@@ -5,6 +5,8 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::id::Cid;
+
 /// The directory of the packs.
 pub const PACKS: &str = "packs";
 /// The directory of the backups of the cluster state.
@@ -75,5 +77,40 @@ impl RemoteObject {
     /// An object that its name identifies.
     pub fn named(name: String) -> Self {
         Self { name, blob: None }
+    }
+}
+
+/// The directory of the markers.
+pub const MARKERS: &str = "files";
+
+/// A root of mutable files. The name of a small object records it; the greatest one is the newest.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug)]
+pub struct Marker {
+    /// The key of its owner's row.
+    pub namespace: String,
+    /// The cluster's epoch, because revisions repeat after a restore.
+    pub epoch: u64,
+    /// The root's number in the namespace.
+    pub revision: u64,
+    /// The root directory.
+    pub root: Cid,
+}
+
+impl Marker {
+    /// The name of its object.
+    pub fn name(&self) -> String {
+        let Self { namespace, epoch, revision, root } = self;
+        format!("{MARKERS}/{namespace}.{epoch}.{revision}.{root}")
+    }
+
+    /// The marker that has this name.
+    pub fn from_name(name: &str) -> Option<Self> {
+        let mut parts = name.strip_prefix(MARKERS)?.strip_prefix('/')?.splitn(4, '.');
+        Some(Self {
+            namespace: parts.next()?.to_owned(),
+            epoch: parts.next()?.parse().ok()?,
+            revision: parts.next()?.parse().ok()?,
+            root: parts.next()?.parse().ok()?,
+        })
     }
 }

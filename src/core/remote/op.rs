@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::Remote;
 use super::catalog::CatalogStep;
 use super::evidence::PackCheck;
-use super::files::FilesStep;
+use super::objects::Marker;
 use crate::id::Cid;
 
 /// A change of the remotes. Each names a remote by its prefix, so it cannot reach a later one of the same name.
@@ -55,4 +55,19 @@ impl RemoteOp {
             Self::Restore(root) => format!("restore {root}"),
         }
     }
+}
+
+/// A change of what a remote has of the mutable files.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub enum FilesStep {
+    /// The remote gets copies for as long as it is a default.
+    Cover,
+    /// The current root of this namespace becomes the pending one.
+    Begin(String),
+    /// The pending root has a copy and a marker.
+    Finish(Marker),
+    /// This namespace was removed, or is no longer covered.
+    Forget(String),
+    /// After a restore, the root of this marker becomes the current one.
+    Adopt(Marker),
 }

@@ -18,7 +18,9 @@ use crate::index;
 use crate::pin::network::RECOVERED;
 use crate::pin::{ContentKind, PinSpec};
 use crate::records::{TableId, Write};
-use crate::remote::files::{FilesStep, Marker, Progress, covers};
+use crate::remote::files::{Progress, covers};
+use crate::remote::objects::Marker;
+use crate::remote::op::FilesStep;
 use crate::remote::{Remote, marks};
 
 /// The row with the revision that [`TableId::FILES`] had at the last restore.

@@ -5,8 +5,8 @@ use crate::fixture::spec;
 use crate::id::ClusterId;
 use crate::member::Role;
 use crate::remote::catalog::{CatalogStep, StoredCopy};
-use crate::remote::files::{FilesStep, Marker};
-use crate::remote::op::RemoteOp;
+use crate::remote::objects::Marker;
+use crate::remote::op::{FilesStep, RemoteOp};
 use crate::remote::{Remote, RemoteKind, RemotePolicy, prefix};
 use crate::state::ClusterState;
 
