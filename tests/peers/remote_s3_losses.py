@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from remote_nodes import KIB, REMOTE, URL, Member, Site, eventually
-from remote_proxy import flipped
+from remote_proxy import Forward, Request, Response, error, flipped
 
 
 def lose(site: Site, packs: Iterable[str]) -> None:
@@ -44,6 +44,21 @@ def loss_of_a_pack_before_content_is_added_again(site: Site) -> None:
         cid = master.add(tree, "--replicas", 0, "--remote", REMOTE)
         assert sum(site.packs().values()) > 300 * KIB
         site.assert_content(master, cid, tree)
+
+
+def loss_of_a_shared_pack_to_cold_storage(site: Site) -> None:
+    master = site.single_master()
+    old, tree = stored(site, master)
+    (pack,) = site.packs()
+
+    def answer(request: Request, forward: Forward) -> Response | None:
+        return error(403, "InvalidObjectState")(request, forward) if request.matches("GET", pack) else forward()
+
+    (tree / "new").write_text("new")
+    with site.proxy.injecting(answer):
+        cid = master.add(tree, "--replicas", 0, "--remote", REMOTE)
+        master.run("pin", "rm", old)
+        assert_archived(site, master, cid, tree)
 
 
 def loss_of_a_byte_before_pin_archive(site: Site) -> None:
@@ -173,6 +188,7 @@ def loss_of_the_only_holder_of_copied_files(site: Site) -> None:
 CASES = [
     loss_of_a_shared_pack_on_a_standalone_node,
     loss_of_a_pack_before_content_is_added_again,
+    loss_of_a_shared_pack_to_cold_storage,
     loss_of_a_byte_before_pin_archive,
     loss_of_a_pack_before_the_policy_archives,
     loss_of_a_pack_before_the_last_replicated_claim_expires,
