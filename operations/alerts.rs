@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_core::alert::rules::{self, Finding};
 use ipfs_kit_core::alert::table::{AlertTable, COMMENT_BYTES_MAX, SILENCES_MAX};
-use ipfs_kit_core::alert::vitals::{COMPONENT_BYTES_MAX, Vitals};
+use ipfs_kit_core::alert::vitals::{COMPONENT_BYTES_MAX, GC_ERROR_BYTES_MAX, Vitals};
 use ipfs_kit_core::alert::{Alert, AlertKey, AlertKind, Silence};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::level::Feature;
@@ -72,9 +73,28 @@ impl Operations {
         }
         let (table, now_ms) = (self.alert_table()?, self.parts.now_committed_ms());
         let all = lost.into_iter().chain(table.active.values().cloned());
-        let items = all.map(|alert| table.marked(alert, now_ms)).collect();
+        let mut items: Vec<Alert> = all.map(|alert| table.marked(alert, now_ms)).collect();
+        items.sort_by_key(|alert| alert.severity);
         let silences = table.current_silences(now_ms).cloned().collect();
         Ok(AlertList { items, silences })
+    }
+
+    /// What is wrong with garbage collection, follows and names. What this node can see by itself needs no alert, and so
+    /// no cluster.
+    pub(super) fn background_warnings(&self) -> Vec<String> {
+        let gc = self.parts.blocks.gc_failure().and_then(|error| rules::gc("this node", &error));
+        let follows = self.known_accounts(|accounts| rules::follows(accounts.0));
+        let own = gc.into_iter().chain(follows).filter_map(|finding| match finding {
+            Finding::Holds { cause, hint } => Some((cause, hint)),
+            Finding::Unknown => None,
+        });
+        let node = self.parts.cluster.as_ref().map(|cluster| cluster.node);
+        let alerts = self.alert_list().into_iter().flat_map(|list| list.items).filter(|it| {
+            it.kind == AlertKind::NameExpiring
+                || (it.kind == AlertKind::GcFailing && it.node != node)
+        });
+        let all = own.chain(alerts.map(|alert| (alert.cause, alert.hint)));
+        all.map(|(cause, hint)| format!("{cause}; {hint}")).collect()
     }
 
     /// For metrics: the active alerts of each kind that are not silenced; empty if they are unknown.
@@ -88,6 +108,10 @@ impl Operations {
     fn silence_key(&self, request: &SilenceRequest) -> Result<AlertKey, Failure> {
         let usage = |message: String| Err(failure(Code::Usage, message));
         let kind = request.kind;
+        if self.parts.view().is_some_and(|view| !view.read(|view| kind.exists_at(view.level()))) {
+            return Err(failure(Code::Conflict, format!("not all members support {kind} yet"))
+                .hint("upgrade them; `cluster.programs` shows their versions"));
+        }
         if request.for_ms > SILENCE_MS_MAX {
             return usage("a silence lasts at most 90 days".into());
         }
@@ -153,6 +177,12 @@ impl Handles<ops::AlertsReport, Caller> for Operations {
         if vitals.component.as_ref().is_some_and(|path| path.len() > COMPONENT_BYTES_MAX) {
             let message = format!("a component's path has at most {COMPONENT_BYTES_MAX} bytes");
             return Err(failure(Code::Usage, message));
+        }
+        if vitals.gc_error.as_ref().is_some_and(|error| error.len() > GC_ERROR_BYTES_MAX) {
+            return Err(failure(
+                Code::Usage,
+                format!("gc_error has at most {GC_ERROR_BYTES_MAX} bytes"),
+            ));
         }
         // A member reports only on itself.
         let (node, _) = self.standing(caller)?;

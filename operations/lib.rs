@@ -129,7 +129,7 @@ pub struct Operations {
     announcing: Shared<Option<Announcing>>,
     /// The denylist as it was last built.
     denylist: Shared<Option<denylist::Built>>,
-    /// Held roots that were found incomplete, each with a block that was missing. Listings cannot afford to search.
+    /// The holdings' roots that were found incomplete.
     incomplete: Shared<BTreeMap<Cid, Cid>>,
     /// IPNS records from the DHT.
     name_cache: Shared<names::cache::Cache>,
@@ -159,6 +159,7 @@ impl Operations {
     /// Over the node's shells.
     pub fn new(parts: Parts, role: Shared<Role>) -> Self {
         let (recent, copy_tally) = (Shared::new(None), Shared::new(None));
+        let incomplete = parts.holdings.incomplete.clone();
         Self {
             parts,
             role,
@@ -171,7 +172,7 @@ impl Operations {
             own_labels: RwLock::default(),
             announcing: Shared::default(),
             denylist: Shared::default(),
-            incomplete: Shared::new(BTreeMap::new()),
+            incomplete,
             name_cache: Shared::default(),
             name_published: Notify::new(),
             claims_lock: Mutex::new(()),

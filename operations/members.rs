@@ -91,7 +91,7 @@ impl Operations {
         let state = &self.parts.consensus()?.state;
         state.read(|state| {
             let is_gone = !state.members().contains_key(&node);
-            is_gone.then(|| NodeRemoved { node, index: state.index() })
+            is_gone.then(|| NodeRemoved { node, index: state.index(), warnings: Vec::new() })
         })
     }
 
@@ -149,6 +149,7 @@ impl Handles<ops::ClusterPrograms, Caller> for Operations {
 impl Handles<ops::NodeRm, Caller> for Operations {
     async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<NodeRemoved, Failure> {
         let node = self.find_named(&request.node)?;
+        let warnings = self.name_warnings(node).await;
         self.check_last_master(node)?;
         if self.is_in_raft(node)? {
             let draining = Op::SetLiveness { node, liveness: Liveness::Draining };
@@ -156,13 +157,15 @@ impl Handles<ops::NodeRm, Caller> for Operations {
             self.out_of_raft(node).await?;
         }
         match self.submit(Op::Remove { node }, caller).await {
-            Ok(Outcome::Done { index }) => Ok(NodeRemoved { node, index }),
+            Ok(Outcome::Done { index }) => Ok(NodeRemoved { node, index, warnings }),
             Ok(other) => Err(failure(
                 Code::Protocol,
                 format!("unexpected outcome of the removal: {other:?}"),
             )),
             // The planner removes a leaving member too, once nothing is asked of it, and may be first.
-            Err(failure) => self.removed(node).ok_or(failure),
+            Err(failure) => {
+                self.removed(node).map(|it| NodeRemoved { warnings, ..it }).ok_or(failure)
+            }
         }
     }
 }
@@ -173,13 +176,14 @@ impl Handles<ops::NodeLeave, Caller> for Operations {
         if caller.member != Some(node) {
             self.check_right(Right::LetOthersLeave, caller)?;
         }
+        let warnings = self.name_warnings(node).await;
         self.check_last_master(node)?;
         let before = self.node_info(node).ok_or_else(|| gone(node))?;
         let draining = Op::SetLiveness { node, liveness: Liveness::Draining };
         self.submit_to_see(draining, caller).await?;
         // Of whom nothing is asked the planner may have let go already.
         let left = NodeInfo { liveness: Liveness::Draining, ..before };
-        Ok(self.node_info(node).unwrap_or(left))
+        Ok(NodeInfo { warnings, ..self.node_info(node).unwrap_or(left) })
     }
 }
 

@@ -10,7 +10,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::metrics::{
     ClusterMetrics, CopyTally, MailboxMetrics, MakingMetrics, NodeMetrics, PartMetrics,
-    RaftMetrics, RepairMetrics, RepairedByRepetition, StoreMetrics, count_members,
+    RaftMetrics, RepairMetrics, RepairedByRepetition, RiskMetrics, StoreMetrics, count_members,
 };
 use ipfs_kit_core::ops::{self, Handles, Nothing, PinSummary};
 use ipfs_kit_core::pin::{Pin, SharedPin};
@@ -85,6 +85,7 @@ impl Handles<ops::Metrics, Caller> for Operations {
                 segments: stat.segments as u64,
                 damaged: stat.damaged as u64,
                 in_trouble: parts.blocks.trouble().is_some(),
+                gc_failing: parts.blocks.gc_failure().is_some(),
                 scrub_percent: scrub.map(|scrub| scrub.percent),
                 scrub_finished_ms: scrub.and_then(|scrub| scrub.finished_ms),
             },
@@ -166,12 +167,19 @@ fn figures(cluster: &Cluster, copies: CopyTally, alerts: BTreeMap<String, u64>) 
     });
     let (index, members) =
         cluster.view.read(|view| (view.index(), count_members(view.members().values())));
+    let pins = all_pins(cluster);
     ClusterMetrics {
         index,
         session_ms_ago: session.map(|session| session.at.elapsed().as_millis() as u64),
         members,
         raft,
-        pins: all_pins(cluster).map(|pins| pins.by_status),
+        pins: pins.map(|pins| pins.by_status),
+        at_risk: pins.map(|pins| RiskMetrics {
+            unavailable_pins: pins.unavailable,
+            under_replicated_pins: pins.under_replicated,
+            unavailable_files: pins.unavailable_files.count,
+            under_replicated_files: pins.under_replicated_files.count,
+        }),
         copies,
         making: cluster.making.read(|status| MakingMetrics {
             fetching: status.fetching as u64,

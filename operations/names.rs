@@ -15,6 +15,7 @@ use ipfs_kit_core::records::{Record, Records, TableId, Write};
 use super::{Caller, Operations, failure};
 
 pub(crate) mod cache;
+mod leaving;
 pub(crate) mod publish;
 pub(crate) mod resolve;
 mod schedule;

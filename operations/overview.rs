@@ -130,6 +130,7 @@ impl Operations {
         let mut facts = parts.spec.read(|spec| Facts::of_standalone(spec, usage, pins, fetching));
         facts.disk_trouble = parts.blocks.trouble().is_some();
         facts.damaged_blocks = parts.blocks.damaged().len() as u64;
+        facts.background_warning = self.background_warnings().into_iter().next();
         Ok(facts)
     }
 

@@ -139,7 +139,7 @@ impl Operations {
         if is_complete {
             pin
         } else {
-            PinInfo { status: PinStatusKind::Failed, replicas_live: 0, ..pin }
+            PinInfo { status: PinStatusKind::Failed, replicas_live: 0, unavailable: true, ..pin }
         }
     }
 
@@ -294,5 +294,6 @@ fn kept(cid: Cid, label: Label) -> PinInfo {
         claim_count: 1,
         remotes: Vec::new(),
         dropped: Vec::new(),
+        unavailable: false,
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::audit::Distrusted;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::level::Feature;
@@ -54,7 +55,13 @@ impl Operations {
 
     /// The pins by state, and what to say about them first.
     async fn pin_summary(&self) -> (Option<PinSummary>, Vec<String>) {
-        let Some(cluster) = &self.parts.cluster else { return (None, Vec::new()) };
+        let Some(cluster) = &self.parts.cluster else {
+            let counting = self.standalone_pin_summary(Visibility::All);
+            return match tokio::time::timeout(SUMMARY_WITHIN, counting).await {
+                Ok(Ok(pins)) => (Some(pins), pins.warnings()),
+                _ => (None, vec!["the states of the pins are unknown: the store is busy".into()]),
+            };
+        };
         let is_master = cluster.consensus.status.read(|status| status.running);
         // A lost quorum has a warning of its own.
         let may_ask = cluster.outlook.check_quorum().is_ok()
@@ -208,6 +215,7 @@ impl Handles<ops::Status, Caller> for Operations {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<NodeStatus, Failure> {
         let (pins, mut warnings) = self.pin_summary().await;
         warnings.extend(self.warnings());
+        warnings.extend(self.background_warnings());
         warnings.extend(self.machine_warnings());
         let ipfs = self.swarm_status(&mut warnings).await;
         let parts = &self.parts;

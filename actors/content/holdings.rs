@@ -22,6 +22,7 @@ use tokio::sync::oneshot;
 
 use crate::content::guard::Whole;
 use crate::ports::{Executor, WorkLane};
+use crate::shared::Shared;
 pub use changes::Changes;
 pub use records::Label;
 use records::{Entry, Table};
@@ -54,6 +55,8 @@ pub struct Holdings {
     failure: Arc<OnceLock<String>>,
     /// The roots that were held, changed or released.
     pub changes: Changes,
+    /// Kept roots that were found incomplete, each with a block that was missing. Listings cannot afford to search.
+    pub incomplete: Shared<BTreeMap<Cid, Cid>>,
 }
 
 struct Inner {
@@ -105,8 +108,8 @@ impl Holdings {
         identity: [u8; 16],
     ) -> Result<Self, WalError> {
         let inner = Arc::new(Mutex::new(Inner::open(bounds, disk, identity)?));
-        let (waiting, failure, changes) = Default::default();
-        Ok(Self { executor, inner, waiting, failure, changes })
+        let (waiting, failure, changes, incomplete) = Default::default();
+        Ok(Self { executor, inner, waiting, failure, changes, incomplete })
     }
 
     /// Marks every assignment in a stopped node's folder as one of an earlier history; durable on return.

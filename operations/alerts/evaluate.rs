@@ -6,12 +6,14 @@ use std::time::Duration;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::monitoring::HeardOf;
 use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_content::ipns;
 use ipfs_kit_core::access::Visibility;
-use ipfs_kit_core::alert::Alert;
 use ipfs_kit_core::alert::monitor::{Monitor, Now};
+use ipfs_kit_core::alert::names::Renewals;
 use ipfs_kit_core::alert::rules::{Facts, Measured};
 use ipfs_kit_core::alert::table::Change;
 use ipfs_kit_core::alert::vitals::REPORT_TTL_MS;
+use ipfs_kit_core::alert::{Alert, AlertKey, AlertKind};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Feature;
@@ -45,9 +47,11 @@ pub(super) fn has_lasted(cluster: &Cluster, alert: &Alert, now_ms: u64) -> bool 
 impl Operations {
     pub(super) async fn evaluate_forever(&self, cluster: &Cluster) {
         let (mut leadership, mut outage) = (None::<Leadership>, None::<Alert>);
+        let mut renewals = Renewals::default();
         loop {
             tokio::time::sleep(TICK).await;
             outage = self.track_outage(cluster, outage);
+            self.observe_names(cluster, &mut renewals);
             let term = cluster.consensus.status.read(|status| status.term);
             let is_leading = cluster.consensus.leading();
             leadership = leadership.filter(|it| is_leading && it.term == term);
@@ -62,11 +66,23 @@ impl Operations {
                 Leadership { term, since: Instant::now(), monitor }
             });
             let ended = outage.as_ref().filter(|alert| alert.cleared_ms.is_some());
-            match self.evaluate(cluster, current, ended).await {
+            match self.evaluate(cluster, current, ended, &renewals).await {
                 Ok(()) => outage = outage.filter(|alert| alert.cleared_ms.is_none()),
                 Err(error) => tracing::debug!(reason = %error.message, "alerts were not committed"),
             }
         }
+    }
+
+    /// Every master does this, so that a new leader knows how old the records are.
+    fn observe_names(&self, cluster: &Cluster, renewals: &mut Renewals) {
+        let Ok(table) = self.alert_table() else { return };
+        let alert = table.active.get(&AlertKey { kind: AlertKind::NameExpiring, node: None });
+        let (now_ms, reported) = (self.parts.clock.wall_ms(), alert.map_or("", |it| &it.cause));
+        let expiry = |encoded: &[u8]| ipns::Record::decode(encoded).map_or(0, |it| it.expires_ms);
+        cluster
+            .consensus
+            .state
+            .read(|state| renewals.observe(now_ms, state.records(), reported, expiry));
     }
 
     /// Follows a lost quorum to its end. It is kept for the history only if it has lasted, and this node leads now.
@@ -86,6 +102,7 @@ impl Operations {
         cluster: &Cluster,
         leadership: &mut Leadership,
         outage: Option<&Alert>,
+        renewals: &Renewals,
     ) -> Result<(), Failure> {
         let table = self.alert_table()?;
         let leading_ms = leadership.since.elapsed().as_millis() as u64;
@@ -94,6 +111,7 @@ impl Operations {
         let planner = cluster.planner.read(|status| *status);
         let failing_webhooks = self.alerts.failing.read(|failing| failing.len());
         let failing_remotes = &self.failing_remotes();
+        let overdue_names = &renewals.overdue(self.parts.clock.wall_ms());
         let writes = cluster.consensus.state.read(|state| {
             let facts = Facts {
                 config: state.config().filter(|_| state.level().has(Feature::Alerts))?,
@@ -105,6 +123,9 @@ impl Operations {
                 jump: state.time().jump,
                 failing_webhooks,
                 failing_remotes,
+                overdue_names,
+                records: state.records(),
+                level: state.level(),
             };
             Some(leadership.monitor.step(now, &facts, &table, outage))
         });

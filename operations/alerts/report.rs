@@ -1,9 +1,9 @@
-//! A member tells the leader about its corrupt blocks and restarts.
+//! A member tells the leader about its corrupt blocks, restarts and failing garbage collection.
 
 use std::time::Duration;
 
 use ipfs_kit_actors::node::Cluster;
-use ipfs_kit_core::alert::vitals::{REPORT_EVERY_MS, Vitals};
+use ipfs_kit_core::alert::vitals::{GC_ERROR_BYTES_MAX, REPORT_EVERY_MS, Vitals};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::AlertsReport;
@@ -44,7 +44,11 @@ impl Operations {
             _ => (None, of_process),
         };
         let damaged_blocks = self.parts.blocks.damaged().len() as u64;
-        let vitals = Vitals { damaged_blocks, restarts, component };
+        let is_supported = cluster.view.read(|view| view.level().has(Feature::FullHealth));
+        let gc_error = self.parts.blocks.gc_failure().filter(|_| is_supported);
+        let gc_error =
+            gc_error.map(|it| it[..it.floor_char_boundary(GC_ERROR_BYTES_MAX)].to_owned());
+        let vitals = Vitals { damaged_blocks, restarts, component, gc_error };
         let is_watched = self.role.read(|role| *role) != Role::Leecher;
         (is_watched && vitals.is_notable(&config)).then_some(vitals)
     }

@@ -16,6 +16,7 @@ use ipfs_kit_core::ops::{
     CidRequest, ClaimInfo, OwnClaim, PinInfo, PinLsRequest, PinPage, PinStatusKind, PinSummary,
 };
 use ipfs_kit_core::pin::direct;
+use ipfs_kit_core::query;
 
 use crate::refusals::not_pinned;
 use crate::{Caller, Operations, failure};
@@ -152,7 +153,13 @@ impl Operations {
         let failed = statuses.filter(|status| *status == PinStatusKind::Failed).count() as u64;
         let pinned = (total as u64).saturating_sub(failed);
         let by_status = PinTally { pinned, failed, ..PinTally::default() };
-        Ok(PinSummary { by_status, unavailable: failed, under_replicated: 0 })
+        let mut summary = PinSummary { by_status, unavailable: failed, ..PinSummary::default() };
+        for (owner, root) in self.parts.records.read(|it| query::namespace_roots(it, visibility)) {
+            if root.is_none_or(|root| self.own_pin_info(root, Label::default()).unavailable) {
+                summary.unavailable_files.add(owner);
+            }
+        }
+        Ok(summary)
     }
 
     /// The caller's claims on one root or on all.

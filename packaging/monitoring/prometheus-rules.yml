@@ -10,17 +10,23 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no leader and accepts no changes"
           description: Start the masters that are down, or restore the network between them.
-      # A member without contact to the leader has old alerts, so the next two rules read the leader's.
+      # A member without contact to the leader has old alerts, so the next three rules read the leader's.
       - alert: IpfsKitPinsUnavailable
         expr: max by (job) (ipfs_kit_alerts{kind="pins-unavailable"} and on (job, instance) ipfs_kit_raft_leader == 1) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }} has pins without a replica on a member that is up"
+          summary: "{{ $labels.job }} has pins without an available replica or an intact archive"
           description: Start the members that are down, or add the content again.
+      - alert: IpfsKitFilesUnavailable
+        expr: max by (job) (ipfs_kit_alerts{kind="files-unavailable"} and on (job, instance) ipfs_kit_raft_leader == 1) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} has mutable files without a replica on a member that is up"
+          description: Start the members that are down. `ipfs-kit alerts ls` names the namespace.
       - alert: IpfsKitClusterWarning
         expr: >-
           max by (job, kind) (
-            ipfs_kit_alerts{kind!~"quorum-lost|pins-unavailable"} and on (job, instance) ipfs_kit_raft_leader == 1
+            ipfs_kit_alerts{kind!~"quorum-lost|pins-unavailable|files-unavailable"} and on (job, instance) ipfs_kit_raft_leader == 1
           ) > 0
         labels: { severity: warning }
         annotations:
@@ -73,6 +79,12 @@ groups:
         annotations:
           summary: "The standalone node {{ $labels.instance }} has corrupt blocks"
           description: Check its disk, and run `ipfs-kit store verify`.
+      - alert: IpfsKitGcFailing
+        expr: ipfs_kit_store_gc_failing == 1 unless on (job, instance) ipfs_kit_view_index
+        labels: { severity: warning }
+        annotations:
+          summary: "Garbage collection on the standalone node {{ $labels.instance }} keeps failing"
+          description: Run `ipfs-kit status` there for the error.
       - alert: IpfsKitFileDescriptorsLow
         expr: process_open_fds{job=~"ipfs-kit.*"} / process_max_fds{job=~"ipfs-kit.*"} > 0.8
         for: 5m

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_core::alert::table::AlertTable;
 use ipfs_kit_core::alert::{AlertKey, AlertKind};
+use ipfs_kit_core::constraint::Constraint;
+use ipfs_kit_core::files::Namespace;
 use ipfs_kit_core::invariant::Violation;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::{Liveness, Role};
-use ipfs_kit_core::ops::PinSummary;
-use ipfs_kit_core::pin::SharedPin;
-use ipfs_kit_core::query::count_pin;
+use ipfs_kit_core::pin::{ReplicaState, SharedPin};
+use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::setting::config::Key;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_supervision::State;
@@ -50,14 +51,46 @@ fn lost_members(state: &ClusterState) -> BTreeSet<AlertKey> {
     lost.map(|member| AlertKey { kind: AlertKind::MemberLost, node: Some(member.id) }).collect()
 }
 
-fn scan(state: &ClusterState) -> PinSummary {
-    let mut summary = PinSummary::default();
+/// The alerts that the pins call for, recounted from claims, replicas and copies without the product's counters.
+fn scan(state: &ClusterState) -> BTreeSet<AlertKind> {
+    let mut kinds = BTreeSet::new();
+    let rows = state.records().after(TableId::FILES, "");
+    let roots: BTreeSet<_> = rows
+        .filter_map(|row| Namespace::read(state.records(), &row.key).ok()?.root().cloned())
+        .collect();
     for pin in state.pins().values().map(SharedPin::read) {
-        if !state.is_internal(&pin.spec.cid) {
-            count_pin(state, &BTreeSet::new(), &pin, &mut summary);
-        }
+        let claims = state.claims(&pin.spec.cid);
+        let is_files = roots.contains(&pin.spec.cid);
+        let is_pin = !state.is_internal(&pin.spec.cid);
+        let count = |wanted: ReplicaState, place: &Constraint| {
+            let replicas = pin.replicas.iter().filter(|(_, replica)| replica.state == wanted);
+            let members = replicas.filter_map(|(node, _)| state.members().get(node));
+            members.filter(|it| it.liveness != Liveness::Lost && place.admits(it)).count()
+        };
+        let live = count(ReplicaState::Pinned, Constraint::ANYWHERE);
+        let coming = count(ReplicaState::Assigned, Constraint::ANYWHERE);
+        let has_copy = state.remotes().all().any(|catalog| catalog.can_serve(&pin.spec.cid));
+        let is_new = coming > 0 && pin.pinned_on().next().is_none();
+        let is_unavailable =
+            live == 0 && if pin.spec.replicas_max == 0 { !has_copy } else { !is_new };
+        let is_short = !is_unavailable
+            && claims
+                .iter()
+                .any(|it| count(ReplicaState::Pinned, &it.constraint) < it.replicas_min.into())
+            && (coming == 0 || live + coming < pin.spec.replicas_min.into());
+        let has_lost_files = is_files && (is_unavailable || (live == 0 && !has_copy));
+        let has_kind = state.level().has(Feature::FullHealth);
+        let found = [
+            (AlertKind::FilesUnavailable, has_lost_files && has_kind),
+            (
+                AlertKind::PinsUnavailable,
+                (is_pin && is_unavailable) || (has_lost_files && !has_kind),
+            ),
+            (AlertKind::PinsUnderReplicated, is_short && (is_pin || (is_files && !has_lost_files))),
+        ];
+        kinds.extend(found.into_iter().filter(|(_, holds)| *holds).map(|(kind, _)| kind));
     }
-    summary
+    kinds
 }
 
 /// The faults that have no alert, each with the time for which that is allowed.
@@ -67,12 +100,11 @@ fn unreported(state: &ClusterState) -> BTreeMap<AlertKey, u64> {
     };
     let mut faults: BTreeMap<_, _> =
         lost_members(state).into_iter().map(|key| (key, COMMIT_MS)).collect();
-    if faults.is_empty() {
+    if faults.is_empty() && state.remotes().all().all(|catalog| catalog.damaged_packs() == 0) {
         return faults;
     }
-    if scan(state).unavailable > 0 {
-        let allowed_ms = config.number(Key::AlertAfter) + COMMIT_MS;
-        faults.insert(of_cluster(AlertKind::PinsUnavailable), allowed_ms);
+    for kind in scan(state).into_iter().filter(|kind| *kind != AlertKind::PinsUnderReplicated) {
+        faults.insert(of_cluster(kind), config.number(Key::AlertAfter) + COMMIT_MS);
     }
     let active = active(state);
     faults.retain(|key, _| !active.contains(key));
@@ -80,7 +112,7 @@ fn unreported(state: &ClusterState) -> BTreeMap<AlertKey, u64> {
 }
 
 impl Unreported {
-    /// ALERT-1: a lost member, and a pin that it makes unavailable, get an alert if they last.
+    /// ALERT-1: a lost member, and content that it or a damaged pack makes unavailable, get an alert if they last.
     pub(super) fn observe(&mut self, cluster: &Cluster, now_ms: u64, found: &mut Vec<Violation>) {
         if now_ms < self.next_ms {
             return;
@@ -121,13 +153,9 @@ pub fn match_faults(cluster: &Cluster) -> Result<(), String> {
     let (leader_host, leader) = cluster.leader().ok_or("nobody leads")?;
     let clock_ms = |host| cluster.world.host(host).clock.wall_ms();
     let compared = leader.state(|state| {
-        let (mut faults, pins) = (lost_members(state), scan(state));
-        let of_all = [
-            (AlertKind::PinsUnavailable, pins.unavailable > 0),
-            (AlertKind::PinsUnderReplicated, pins.under_replicated > 0),
-            (AlertKind::ClockSkew, state.time().jump.is_some()),
-        ];
-        faults.extend(of_all.into_iter().filter(|(_, holds)| *holds).map(|(it, _)| of_cluster(it)));
+        let mut faults = lost_members(state);
+        let jump = state.time().jump.map(|_| AlertKind::ClockSkew);
+        faults.extend(scan(state).into_iter().chain(jump).map(of_cluster));
         let skew_ms = state.config().and_then(|config| config.get(Key::AlertClockSkew));
         for (host, handle) in cluster.running() {
             let node = handle.node();
@@ -137,6 +165,9 @@ pub fn match_faults(cluster: &Cluster) -> Result<(), String> {
             }
             if !handle.blocks().damaged().is_empty() {
                 faults.insert(AlertKey { kind: AlertKind::CorruptBlocks, node });
+            }
+            if handle.blocks().gc_failure().is_some() && state.level().has(Feature::FullHealth) {
+                faults.insert(AlertKey { kind: AlertKind::GcFailing, node });
             }
             if skew_ms
                 .is_some_and(|skew_ms| clock_ms(host).abs_diff(clock_ms(leader_host)) > skew_ms)

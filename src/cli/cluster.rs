@@ -14,6 +14,7 @@ use serde_json::Value;
 
 use super::args::{ClusterCommand, LimitsCommand, MemberCommand, TokenCommand};
 use super::error::{Done, VerbResult, ended};
+use super::hint::with_commands;
 use super::members::{MEMBER, MEMBERS, find, node_id, whom};
 use super::moves;
 use super::output::{Column, Format, Show, identifier, text};
@@ -143,6 +144,7 @@ pub async fn members<W: Write>(session: &mut Session<W>, command: MemberCommand)
             session.confirm(&what, &found.name).await?;
             let request = NodeRequest { node: found.peer };
             let info = session.client.run::<NodeLeave>(&request).await?;
+            warn(session, &info.warnings);
             session.print(&info, MEMBER, "/liveness")?;
         }
         MemberCommand::Rm { node } => {
@@ -153,10 +155,17 @@ pub async fn members<W: Write>(session: &mut Session<W>, command: MemberCommand)
             );
             session.confirm(&what, &found.name).await?;
             let removed = session.client.run::<NodeRm>(&NodeRequest { node: found.peer }).await?;
+            warn(session, &removed.warnings);
             session.print(&removed, REMOVED, "/node")?;
         }
     }
     Ok(Done::Fully)
+}
+
+fn warn<W: Write>(session: &Session<W>, warnings: &[String]) {
+    for warning in warnings {
+        session.say(&format!("warning: {}", with_commands(warning)));
+    }
 }
 
 /// Runs `cluster …`.

@@ -282,7 +282,7 @@ async fn ls<W: Write>(session: &mut Session<W>, args: PinLsArgs) -> VerbResult {
     let (mut rows, mut omitted) = (session.out.rows(LIST), 0);
     loop {
         let is_shown = |pin: &&PinInfo| {
-            let is_shown = shows_system || !pin.is_system();
+            let is_shown = shows_system || pin.unavailable || !pin.is_system();
             omitted += usize::from(!is_shown);
             is_shown
         };

@@ -11,9 +11,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::id::NodeId;
+use crate::level::{Feature, Level};
 use crate::quorum::NoQuorum;
 
 pub mod monitor;
+pub mod names;
 pub mod rules;
 pub mod table;
 #[cfg(test)]
@@ -29,11 +31,11 @@ pub mod webhook;
 pub enum AlertKind {
     /// A member has no contact with a leader.
     QuorumLost,
-    /// Pins have no replica on a member that is up.
+    /// Pins have no replica on a member that is up, or are archived and have lost their copies.
     PinsUnavailable,
     /// Masters are down, and one more failure would stop all changes.
     QuorumAtRisk,
-    /// Pins stay below their minimum of replicas.
+    /// Pins or mutable files stay below their minimum of replicas.
     PinsUnderReplicated,
     /// Repair has stopped because many holders were lost at once.
     RepairPaused,
@@ -53,6 +55,14 @@ pub enum AlertKind {
     WebhookFailing,
     /// A remote fails, has damaged packs, or waits for an operator after a restore.
     RemoteFailing,
+    /// Mutable files have no replica on a member that is up.
+    FilesUnavailable,
+    /// Garbage collection on a member keeps failing.
+    GcFailing,
+    /// A stored IPNS record has not been renewed, and expires soon or has expired.
+    NameExpiring,
+    /// A followed path cannot be resolved, or its new version cannot be pinned.
+    FollowFailing,
 }
 
 /// How urgent an alert is.
@@ -68,8 +78,8 @@ pub enum Severity {
 }
 
 impl AlertKind {
-    /// Every kind, the most urgent first.
-    pub const ALL: [Self; 13] = [
+    /// Every kind. Of those with one severity, the most urgent is first.
+    pub const ALL: [Self; 17] = [
         Self::QuorumLost,
         Self::PinsUnavailable,
         Self::QuorumAtRisk,
@@ -83,6 +93,10 @@ impl AlertKind {
         Self::SlowRaftDisk,
         Self::WebhookFailing,
         Self::RemoteFailing,
+        Self::FilesUnavailable,
+        Self::GcFailing,
+        Self::NameExpiring,
+        Self::FollowFailing,
     ];
 
     /// Its name in commands, JSON and metrics.
@@ -101,15 +115,24 @@ impl AlertKind {
             Self::SlowRaftDisk => "slow-raft-disk",
             Self::WebhookFailing => "webhook-failing",
             Self::RemoteFailing => "remote-failing",
+            Self::FilesUnavailable => "files-unavailable",
+            Self::GcFailing => "gc-failing",
+            Self::NameExpiring => "name-expiring",
+            Self::FollowFailing => "follow-failing",
         }
     }
 
     /// The severity of its alerts.
     pub fn severity(self) -> Severity {
         match self {
-            Self::QuorumLost | Self::PinsUnavailable => Severity::Critical,
+            Self::QuorumLost | Self::PinsUnavailable | Self::FilesUnavailable => Severity::Critical,
             _ => Severity::Warning,
         }
+    }
+
+    /// Whether every member of a cluster with this version can decode it.
+    pub fn exists_at(self, level: Level) -> bool {
+        self <= Self::RemoteFailing || level.has(Feature::FullHealth)
     }
 
     /// Whether its alerts can be about one member.
@@ -122,6 +145,9 @@ impl AlertKind {
                 | Self::RepairPaused
                 | Self::WebhookFailing
                 | Self::RemoteFailing
+                | Self::FilesUnavailable
+                | Self::NameExpiring
+                | Self::FollowFailing
         )
     }
 }

@@ -61,6 +61,9 @@ pub struct StoreMetrics {
     pub damaged: u64,
     /// Whether block writes to the disk are failing.
     pub in_trouble: bool,
+    /// Whether garbage collection keeps failing.
+    #[serde(default)]
+    pub gc_failing: bool,
     /// Progress of the current scrub round, in percent; `None` before the first round.
     #[serde(default)]
     pub scrub_percent: Option<u8>,
@@ -82,6 +85,9 @@ pub struct ClusterMetrics {
     pub raft: Option<RaftMetrics>,
     /// All pins by status, on a node that runs Raft.
     pub pins: Option<PinTally>,
+    /// What is at risk, on a node that runs Raft.
+    #[serde(default)]
+    pub at_risk: Option<RiskMetrics>,
     /// This node's replicas by state.
     pub copies: CopyTally,
     /// Replicas assigned to this node that it has yet to create.
@@ -209,6 +215,19 @@ pub struct MailboxMetrics {
     pub dead: u64,
 }
 
+/// The pins and namespaces of mutable files that need an operator.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RiskMetrics {
+    /// Pins without an available replica or an intact archive.
+    pub unavailable_pins: u64,
+    /// Other pins that stay below their minimum.
+    pub under_replicated_pins: u64,
+    /// Namespaces without an available replica.
+    pub unavailable_files: u64,
+    /// Other namespaces that stay below their minimum.
+    pub under_replicated_files: u64,
+}
+
 /// Pins by status.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct PinTally {
@@ -220,7 +239,7 @@ pub struct PinTally {
     pub pinning: u64,
     /// Above the target; being trimmed.
     pub surplus: u64,
-    /// Below the minimum, and every assigned holder has failed.
+    /// Below the minimum, and every assigned holder has failed; or archived, and every copy is damaged.
     pub failed: u64,
 }
 

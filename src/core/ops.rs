@@ -147,7 +147,7 @@ pub use settings::{
     ConfigHistory, ConfigInfo, ConfigRevision, ConfigRollbackRequest, ConfigSetRequest,
     ConfigValue, DEFAULT, RoleDecision, RoleHistory, RolePlan,
 };
-pub use status::{ClusterStatus, NodeStatus, PinSummary};
+pub use status::{ClusterStatus, NamespaceCount, NodeStatus, PinSummary};
 pub use swarm::{
     Announced, Announcing, BitswapStats, ClosestPeers, NetworkMode, PeerAddrs, PeerRequest,
     ProviderList, ProvidersRequest, Reachability, RoundTrip, SwarmInfo, SwarmPeer, SwarmPeerList,

@@ -71,6 +71,8 @@ pub struct Facts {
     pub disk_trouble: bool,
     /// Corrupt blocks of a standalone node.
     pub damaged_blocks: u64,
+    /// The first warning about the background work of a standalone node.
+    pub background_warning: Option<String>,
 }
 
 impl Facts {

@@ -8,21 +8,22 @@ use crate::constraint::Constraint;
 use crate::id::{NodeId, TokenId};
 use crate::limits;
 use crate::member::Member;
-use crate::metrics::PinTally;
 use crate::ops::{
-    ClaimInfo, NodeInfo, PinInfo, PinLsRequest, PinPage, PinStatusKind, PinSummary, ReplicaInfo,
-    TokenInfo, TokenList,
+    ClaimInfo, NodeInfo, PinInfo, PinLsRequest, PinPage, PinStatusKind, ReplicaInfo, TokenInfo,
+    TokenList,
 };
 use crate::pin::{Pin, Replica, ReplicaState, SharedPin, direct};
 use crate::state::{ClusterState, TokenRecord};
 
 mod claims;
 mod find;
+mod health;
 #[cfg(test)]
 mod tests;
 
 pub use claims::{claim_list, claims_by_time, claims_on, newest_matching};
 pub use find::{FindError, find_member};
+pub use health::{namespace_roots, pin_summary};
 
 /// Items in a page when the caller does not say.
 const PAGE_DEFAULT: usize = 100;
@@ -45,6 +46,9 @@ pub fn pin_status(
     let places: Vec<_> = state.placements(pin).iter().map(of_place).collect();
     let has = |status| places.contains(&status);
     let status = match status {
+        _ if pin.spec.replicas_max == 0 && is_lost_archive(state, away, pin) => {
+            PinStatusKind::Failed
+        }
         _ if places.is_empty() => status,
         // While others still try, it has not failed everywhere.
         _ if places.iter().all(|status| *status == PinStatusKind::Failed) => PinStatusKind::Failed,
@@ -56,42 +60,37 @@ pub fn pin_status(
     (status, live)
 }
 
-/// The pins that a caller can list, as [`count_pin`] counts them. It reads counters, and no pin.
-pub fn pin_summary(
-    state: &ClusterState,
-    away: &BTreeSet<NodeId>,
-    visibility: Visibility,
-) -> PinSummary {
-    let counts = state.count_pins(away, visibility);
-    let by_status = PinTally {
-        pinned: counts.pinned,
-        partial: counts.partial,
-        pinning: counts.pinning,
-        surplus: counts.surplus,
-        failed: counts.failed,
-    };
-    let (unavailable, under_replicated) = (counts.unavailable, counts.under_replicated);
-    PinSummary { by_status, unavailable, under_replicated }
+/// Why a pin needs an operator; see [`crate::ops::PinSummary`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Risk {
+    Unavailable,
+    UnderReplicated,
 }
 
-/// Counts a pin in a summary.
-pub fn count_pin(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, into: &mut PinSummary) {
-    let (status, live) = pin_status(state, away, pin);
-    into.by_status.add(status);
+/// How [`pin_summary`] counts a pin, given its [`pin_status`].
+pub(crate) fn risk(
+    state: &ClusterState,
+    away: &BTreeSet<NodeId>,
+    pin: &Pin,
+    (status, live): (PinStatusKind, usize),
+) -> Option<Risk> {
     if !matches!(status, PinStatusKind::Pinning | PinStatusKind::Failed) {
-        return;
+        return None;
     }
-    let is_up =
-        |node| state.members().get(node).is_some_and(Member::is_present) && !away.contains(node);
-    let is_coming =
-        |(node, replica): &(_, &Replica)| replica.state == ReplicaState::Assigned && is_up(*node);
-    let coming = pin.replicas.iter().filter(is_coming).count();
-    // A replica that is assigned while the only complete ones are down has no source.
-    if live == 0 && (coming == 0 || pin.pinned_on().next().is_some()) {
-        into.unavailable += 1;
-    } else if coming == 0 || live + coming < pin.spec.replicas_min.into() {
-        into.under_replicated += 1;
+    let assigned = pin.replicas.iter().filter(|(_, it)| it.state == ReplicaState::Assigned);
+    let coming = assigned.filter(|(node, _)| state.is_up(**node, away)).count();
+    // A replica that is assigned while the only complete ones are down or gone has no source.
+    let is_new =
+        pin.spec.replicas_max > 0 && pin.pinned_on().next().is_none() && !state.is_stranded(pin);
+    if live == 0 && (coming == 0 || !is_new) {
+        return Some(Risk::Unavailable);
     }
+    (coming == 0 || live + coming < pin.spec.replicas_min.into()).then_some(Risk::UnderReplicated)
+}
+
+/// Whether nothing is left of a pin that was on a remote.
+fn is_lost_archive(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> bool {
+    state.has_only_damaged_copies(&pin.spec.cid) && !pin.pinned_on().any(|it| state.is_up(it, away))
 }
 
 fn summary(
@@ -128,6 +127,7 @@ fn summary(
 fn claim_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: Claim) -> ClaimInfo {
     let wanted = (claim.replicas_min, claim.replicas_max);
     let status = match summary(state, away, pin, &claim.constraint, wanted).0 {
+        _ if claim.replicas_max == 0 && is_lost_archive(state, away, pin) => PinStatusKind::Failed,
         // Others want more.
         PinStatusKind::Surplus => PinStatusKind::Pinned,
         status => status,
@@ -191,6 +191,7 @@ pub fn pin_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> Pin
         direct: direct::is_direct(&spec.metadata),
         remotes: state.remotes().copies_of(&spec.cid, &spec.metadata),
         dropped: Vec::new(),
+        unavailable: risk(state, away, pin, (status, live)) == Some(Risk::Unavailable),
     }
 }
 
@@ -284,6 +285,7 @@ pub fn node_info(member: &Member, pins: Option<u64>) -> NodeInfo {
         heard_ms_ago: None,
         usage: None,
         unreachable: None,
+        warnings: Vec::new(),
     }
 }
 

@@ -11,7 +11,8 @@ use ipfs_kit_actors::api;
 use ipfs_kit_core::cache::figures::{CacheFigures, Held, PrefetchFigures, TierFigures};
 use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::metrics::{
-    ClusterMetrics, MailboxMetrics, NodeMetrics, PartMetrics, RaftMetrics, StoreMetrics,
+    ClusterMetrics, MailboxMetrics, NodeMetrics, PartMetrics, RaftMetrics, RiskMetrics,
+    StoreMetrics,
 };
 use ipfs_kit_core::ops::{self, Nothing};
 use prometheus_client::collector::Collector;
@@ -126,6 +127,21 @@ impl Collector for Node {
     }
 }
 
+fn at_risk(page: &mut Page<'_>, risks: &RiskMetrics) -> fmt::Result {
+    let rows = [("pins", risks.unavailable_pins), ("files", risks.unavailable_files)];
+    page.gauges(
+        "unavailable",
+        "Unavailable pins and file namespaces; on masters only",
+        by("kind", rows),
+    )?;
+    let rows = [("pins", risks.under_replicated_pins), ("files", risks.under_replicated_files)];
+    page.gauges(
+        "under_replicated",
+        "Under-replicated pins and file namespaces; on masters only",
+        by("kind", rows),
+    )
+}
+
 fn store(page: &mut Page<'_>, store: &StoreMetrics) -> fmt::Result {
     page.gauge("store_blocks", "Blocks held", store.blocks)?;
     page.gauge("store_block_bytes", "Bytes of the blocks held", store.block_bytes)?;
@@ -148,6 +164,11 @@ fn store(page: &mut Page<'_>, store: &StoreMetrics) -> fmt::Result {
         "store_trouble",
         "Whether the disk is currently rejecting block writes",
         u64::from(store.in_trouble),
+    )?;
+    page.gauge(
+        "store_gc_failing",
+        "Whether garbage collection keeps failing",
+        u64::from(store.gc_failing),
     )?;
     if let Some(percent) = store.scrub_percent {
         let part = f64::from(percent) / 100.0;
@@ -239,6 +260,9 @@ fn member(page: &mut Page<'_>, cluster: &ClusterMetrics) -> fmt::Result {
             ("failed", pins.failed),
         ];
         page.gauges("pins", "Pins of the cluster by status; on masters only", by("status", rows))?;
+    }
+    if let Some(risks) = &cluster.at_risk {
+        at_risk(page, risks)?;
     }
     let copies = &cluster.copies;
     let rows =

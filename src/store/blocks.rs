@@ -280,6 +280,8 @@ struct Inner {
     poisoned: OnceLock<String>,
     /// Why blocks wait in memory for the disk.
     trouble: Mutex<Option<String>>,
+    /// How many garbage collections have failed in a row, and why the last one did.
+    gc_failures: Mutex<(u32, String)>,
     leases: Mutex<Leases>,
     neighbour: OnceLock<Arc<dyn GivesWay>>,
 }

@@ -1,4 +1,4 @@
-//! A lost worker as an operator sees it: in `alerts`, in the event stream, and at a webhook.
+//! Faults as an operator sees them: in `alerts`, in the event stream, and at a webhook.
 
 use std::process::Stdio;
 use std::sync::Arc;
@@ -45,6 +45,50 @@ async fn webhook() -> (String, mpsc::Receiver<Value>) {
 /// The alerts about lost members; a busy machine may have others.
 fn lost(alerts: &Value) -> Vec<&Value> {
     alerts.as_array().unwrap().iter().filter(|alert| alert["kind"] == "member-lost").collect()
+}
+
+/// A cluster of one master and one worker that raises alerts after a second.
+pub async fn watched_pair(place: &Place) -> (Node, Node) {
+    let master = place.master("m").await;
+    let worker = place.worker("w", &master).await;
+    master.until(&["cluster", "config", "get"], |info| info["revision"] == 1).await;
+    let values = ["alerts.after", "1s", "pins.replicas_min", "1", "pins.replicas_max", "1"];
+    master.says(&[&["cluster", "config", "set"], &values[..]].concat()).await;
+    (master, worker)
+}
+
+fn of_kind<'a>(alerts: &'a Value, kind: &str) -> Option<&'a Value> {
+    alerts.as_array().unwrap().iter().find(|alert| alert["kind"] == kind)
+}
+
+/// Waits for an alert, which `status` and `doctor` must show too. All three mention `subject`.
+pub async fn until_reported(node: &Node, kind: &str, subject: &str) -> Value {
+    let all = node.until(&["alerts", "ls"], |all| of_kind(all, kind).is_some()).await;
+    let alert = of_kind(&all, kind).unwrap().clone();
+    assert!(alert["cause"].as_str().unwrap().contains(subject), "{alert}");
+    for command in ["status", "doctor"] {
+        node.until(&[command], |output| output.to_string().contains(subject)).await;
+    }
+    alert
+}
+
+pub async fn until_cleared(node: &Node, kind: &str) {
+    node.until(&["alerts", "ls"], |all| of_kind(all, kind).is_none()).await;
+}
+
+#[tokio::test]
+async fn a_name_whose_key_leaves_is_reported_until_another_member_publishes_it() {
+    let place = Place::new();
+    let (master, worker) = watched_pair(&place).await;
+    let name = worker.says(&["-q", "key", "gen", "site"]).await;
+    let publish = ["name", "publish", "--key=site", "bafkqaaa"];
+    worker.says(&[&publish[..], &["--lifetime=16s"]].concat()).await;
+    let left = master.run(&["--yes", "node", "leave", "w"]).await;
+    assert!(left.stderr.contains(name.trim()) && left.stderr.contains("keys/site.key"), "{left:?}");
+    until_reported(&master, "name-expiring", name.trim()).await;
+    master.says(&["key", "import", "site", "w/keys/site.key"]).await;
+    master.says(&publish).await;
+    until_cleared(&master, "name-expiring").await;
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::alerts::{until_cleared, until_reported, watched_pair};
 use super::harness::{Node, Place};
 
 /// The raw block `missing`, which no node has.
@@ -117,4 +118,19 @@ async fn a_cluster_follows_a_path_below_a_name_with_a_claim_of_its_own() {
     let pin = master.json(&["pin", "status", &new]).await;
     assert_eq!((&pin["claim_count"], &pin["claims"][0]["name"]), (&json!(2), &json!("mine")));
     assert!(pin["claims"][1]["name"].as_str().unwrap().contains("(kept "), "{pin}");
+}
+
+#[tokio::test]
+async fn a_follow_that_cannot_pin_its_new_version_is_reported() {
+    let place = Place::new();
+    let (master, worker) = watched_pair(&place).await;
+    let (first, _) = version(&place, &worker, "old").await;
+    let (second, _) = version(&place, &master, "new").await;
+    let site = name(&master, "site", &first).await;
+    master.says(&["pin", "add", &site, "--follow", "--replicas=2", "--wait"]).await;
+    master.says(&["--yes", "node", "rm", "w"]).await;
+    publish(&master, "site", &second).await;
+    until_reported(&master, "follow-failing", &site).await;
+    master.says(&["pin", "unfollow", &site]).await;
+    until_cleared(&master, "follow-failing").await;
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use ipfs_kit_content::cid::Cid;
 
+use crate::alerts::{until_reported, watched_pair};
 use crate::harness::{Node, Place};
 
 /// What a record begins with, and where its parts are.
@@ -131,9 +132,39 @@ async fn what_only_a_damaged_block_links_to_is_not_collected() {
         assert!(gc.stdout.contains(&root) && gc.stderr.contains("nothing was deleted"), "{gc:?}");
     }
     assert_eq!(node.json(&["store", "stat"]).await["blocks"], blocks - 1);
+    let doctor = node.run(&["--output", "json", "doctor"]).await.stdout;
+    assert!(doctor.contains("keeps failing") && doctor.contains("unavailable pins: 1"), "{doctor}");
     node.says(&["pin", "rm", &root]).await;
     node.says(&["store", "gc"]).await;
     assert_eq!(node.json(&["store", "stat"]).await["blocks"], 0);
+    assert!(!node.json(&["status"]).await.to_string().contains("keeps failing"));
+}
+
+#[tokio::test]
+async fn a_standalone_node_counts_the_mutable_files_that_it_finds_incomplete() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    let file = place.file("file", "the only copy");
+    let block = add(&node, &file, &[]).await;
+    node.says(&["files", "cp", &format!("/ipfs/{block}"), "/file"]).await;
+    node.says(&["pin", "rm", &block]).await;
+    forge(&node.folder, &block);
+    assert!(!node.run(&["files", "read", "/file"]).await.status.success());
+    node.until(&["status"], |it| it["pins"]["unavailable_files"]["count"] == 1).await;
+    add(&node, &file, &[]).await;
+    assert_eq!(node.json(&["status"]).await["pins"]["unavailable_files"]["count"], 0);
+}
+
+#[tokio::test]
+async fn garbage_collection_that_keeps_failing_is_reported_on_other_members() {
+    let place = Place::new();
+    let (master, worker) = watched_pair(&place).await;
+    let root = add(&worker, &place.file("large", large()), &["--on", "w"]).await;
+    forge(&worker.folder, &root);
+    for _ in 0..2 {
+        worker.until(&["store", "gc"], |report| report["held_up"] == true).await;
+    }
+    assert_eq!(until_reported(&master, "gc-failing", "a corrupt block hides").await["node"], 2);
 }
 
 #[tokio::test]

@@ -1,7 +1,9 @@
 //! Content that is lost is not taken for content that never existed, and the cluster says that it is lost.
 
+use ipfs_kit_api_testkit::http_client;
 use serde_json::{Value, json};
 
+use super::alerts::{until_reported, watched_pair};
 use super::harness::{Node, Place, http_get};
 
 async fn error_of(node: &Node, args: &[&str]) -> Value {
@@ -67,4 +69,50 @@ async fn status_and_doctor_show_unavailable_and_under_replicated_pins_first() {
         json!([doctor.status.code(), first["check"], first["status"]]),
         json!([1, "pins", "fail"])
     );
+}
+
+#[tokio::test]
+async fn mutable_files_whose_holders_were_removed_are_critical() {
+    let place = Place::new();
+    let (master, worker) = watched_pair(&place).await;
+    worker.says(&["files", "mkdir", "/precious"]).await;
+    worker.kill().await;
+    master.says(&["--yes", "node", "rm", "w"]).await;
+    let alert = until_reported(&master, "files-unavailable", "mutable files of the cluster").await;
+    assert_eq!(alert["severity"], "critical");
+    master.until(&["call", "cluster.overview"], |it| it["health"]["level"] == "critical").await;
+    assert_eq!(master.run(&["doctor"]).await.status.code(), Some(1));
+    let token = std::fs::read_to_string(place.path("m/metrics.token")).unwrap();
+    let (_, metrics) = http_get(&master, "/metrics", Some(token.trim())).await;
+    assert!(metrics.contains("ipfs_kit_unavailable{kind=\"files\"} 1"), "{metrics}");
+}
+
+#[tokio::test]
+async fn a_pin_without_a_complete_replica_is_not_listed_as_pinned() {
+    let place = Place::new();
+    let folder = place.master("m").await.stopped().await;
+    let master = Node::up(&folder, &[("IPFS_KIT_KUBO_LISTEN", "127.0.0.1:0")]).await;
+    let worker = place.worker("w", &master).await;
+    let add = async |node: &Node, name: &str, option: &str| {
+        place.file(name, name);
+        node.says(&["-q", "add", name, option]).await.trim().to_owned()
+    };
+    let kept = add(&master, "kept", "--replicas=2").await;
+    let lost = add(&worker, "lost", "--replicas=1").await;
+    let absent = add(&master, "absent", "--only-hash").await;
+    master.says(&["pin", "add", &absent]).await;
+    worker.kill().await;
+    master.says(&["--yes", "node", "rm", "w"]).await;
+
+    let address = std::fs::read_to_string(folder.join("kubo.addr")).unwrap();
+    let list = async |query: &str| {
+        let url = format!("http://{}/api/v0/pin/ls?type=recursive{query}", address.trim());
+        http_client().build().unwrap().post(url).send().await.unwrap().text().await.unwrap()
+    };
+    for (cid, is_pinned) in [(&kept, true), (&lost, false), (&absent, false)] {
+        assert_eq!(list("").await.contains(cid), is_pinned, "{cid}");
+        assert_eq!(list(&format!("&arg={cid}")).await.contains("is not pinned"), !is_pinned);
+    }
+    assert!(master.says(&["pin", "ls", "--name=lost"]).await.contains("unavailable"));
+    assert_eq!(master.json(&["pin", "status", &lost]).await["unavailable"], true);
 }

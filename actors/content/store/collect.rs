@@ -22,6 +22,7 @@ const LEAVES: LeafMemory = LeafMemory::First(1_000_000);
 const DAMAGED_MAX: usize = 1_000;
 /// Keys that are looked at together.
 const PAGE_KEYS: usize = 4_096;
+const HELD_UP: &str = "a corrupt block hides the blocks that it links to";
 
 /// Why nothing was collected or removed. Nothing was changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -118,6 +119,17 @@ fn scope(root: &id::Cid, is_direct: bool) -> id::Cid {
 
 /// Begins a collection and marks, unless nothing can have changed since the last one.
 pub(super) fn mark_all(deps: &Deps, last: Option<Kept>) -> Result<Begun, String> {
+    let begun = try_mark_all(deps, last);
+    match &begun {
+        Ok(Begun::Marked(_) | Begun::Busy) => {}
+        Ok(Begun::NothingNew) => deps.blocks.record_gc(Ok(())),
+        Ok(Begun::HeldUp { .. }) => deps.blocks.record_gc(Err(HELD_UP)),
+        Err(reason) => deps.blocks.record_gc(Err(reason)),
+    }
+    begun
+}
+
+fn try_mark_all(deps: &Deps, last: Option<Kept>) -> Result<Begun, String> {
     let begun = deps.flights.ground(|| deps.blocks.begin_gc());
     let session = match begun {
         None | Some(Err(GcError::Running)) => return Ok(Begun::Busy),
@@ -142,7 +154,15 @@ pub(super) fn mark_all(deps: &Deps, last: Option<Kept>) -> Result<Begun, String>
         held_up |= below == Below::Hidden;
         if below != Below::Whole && damaged.len() < DAMAGED_MAX {
             let found = held.binary_search_by_key(&root, |(it, is_direct)| scope(it, *is_direct));
-            damaged.extend(found.ok().map(|at| held[at].0.to_cid()));
+            let held = found.ok().map(|at| &held[at].0);
+            damaged.extend(held.map(id::Cid::to_cid));
+            // A member reports its replica to the cluster instead.
+            if deps.view.is_none()
+                && (held.is_some() || (deps.own_files)()?.contains(&root.to_cid()))
+            {
+                note_incomplete(deps, &session, held.unwrap_or(&root), root.to_cid())
+                    .map_err(|error| error.to_string())?;
+            }
         }
     }
     if held_up {
@@ -152,9 +172,37 @@ pub(super) fn mark_all(deps: &Deps, last: Option<Kept>) -> Result<Begun, String>
     Ok(Begun::Marked(Box::new(Marked { session, blocks, kept, damaged })))
 }
 
+/// Records a block that is missing from a root's scope, so that the root counts as unavailable until it is back.
+fn note_incomplete(
+    deps: &Deps,
+    session: &GcSession,
+    root: &id::Cid,
+    scope: Cid,
+) -> Result<(), MarkError> {
+    let mut missing = None;
+    mark_each(&deps.blocks, session, scope, &mut |cid| {
+        missing = missing.or_else(|| (!deps.blocks.has(*cid)).then_some(*cid));
+    })?;
+    deps.holdings
+        .incomplete
+        .write(|known| known.extend(missing.map(|block| (root.clone(), block.into()))));
+    Ok(())
+}
+
 impl Marked {
     /// Deletes what nobody has marked, put, leased or kept since the collection began.
-    pub(super) fn sweep(mut self) -> Result<Outcome, String> {
+    pub(super) fn sweep(self) -> Result<Outcome, String> {
+        let blocks = self.blocks.clone();
+        let outcome = self.try_sweep();
+        blocks.record_gc(match &outcome {
+            Ok(Outcome::HeldUp { .. }) => Err(HELD_UP),
+            Ok(_) => Ok(()),
+            Err(reason) => Err(reason),
+        });
+        outcome
+    }
+
+    fn try_sweep(mut self) -> Result<Outcome, String> {
         // Leases taken meanwhile: their roots are safe, what is below them has to be marked.
         while !self.session.new_roots().is_empty() {
             for root in self.blocks.leases().iter().filter_map(leased_import) {

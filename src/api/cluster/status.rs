@@ -115,8 +115,10 @@ impl<'a> Status<'a> {
         // If every peer were `remote`, a client that waits would take the pin for complete.
         if !has_holder {
             let state = match info.status {
-                _ if !peers.is_standalone => (PIN_QUEUED, ""),
                 PinStatusKind::Failed => (PIN_ERROR, "blocks are missing"),
+                PinStatusKind::Pinning if info.replicas.is_empty() => (PIN_QUEUED, ""),
+                PinStatusKind::Pinning => (PIN_ERROR, "every holder was removed"),
+                // It is archived, or on a standalone node.
                 _ => (PINNED, ""),
             };
             status.set(&peers.own.peer, &peers.own.name, state, pin.timestamp);

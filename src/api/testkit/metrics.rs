@@ -6,7 +6,8 @@ use ipfs_kit_core::cache::figures::{
 use ipfs_kit_core::member::{Liveness, Role};
 use ipfs_kit_core::metrics::{
     ClusterMetrics, CopyTally, MailboxMetrics, MakingMetrics, MemberCount, NodeMetrics,
-    PartMetrics, PinTally, RaftMetrics, RepairMetrics, RepairedByRepetition, StoreMetrics,
+    PartMetrics, PinTally, RaftMetrics, RepairMetrics, RepairedByRepetition, RiskMetrics,
+    StoreMetrics,
 };
 
 /// A master that leads; every figure is its own number.
@@ -28,6 +29,7 @@ pub fn a_master() -> NodeMetrics {
             segments: 107,
             damaged: 108,
             in_trouble: true,
+            gc_failing: true,
             scrub_percent: Some(25),
             scrub_finished_ms: Some(112_500),
         },
@@ -51,6 +53,12 @@ pub fn a_master() -> NodeMetrics {
                 pinning: 209,
                 surplus: 210,
                 failed: 211,
+            }),
+            at_risk: Some(RiskMetrics {
+                unavailable_pins: 228,
+                under_replicated_pins: 229,
+                unavailable_files: 230,
+                under_replicated_files: 231,
             }),
             copies: CopyTally { assigned: 212, pinned: 213, failed: 214 },
             making: MakingMetrics { fetching: 225, untried: 226, slow: 227 },

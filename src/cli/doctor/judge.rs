@@ -157,7 +157,7 @@ pub(super) fn health(health: &NodeHealth) -> Vec<Finding> {
 }
 
 pub(super) fn pins(pins: &PinSummary) -> Vec<Finding> {
-    let hint = "bring the members that are down back, or add members; ipfs-kit pin status shows a pin's holders";
+    let hint = "bring the members that are down back, add members, or add lost content again; ipfs-kit pin status shows a pin's holders and remote copies";
     match pins.warnings() {
         none if none.is_empty() => vec![pass("pins", "none is unavailable or under-replicated")],
         some => some.iter().map(|warning| fail("pins", with_commands(warning), hint)).collect(),

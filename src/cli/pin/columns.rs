@@ -9,7 +9,7 @@ use crate::output::{Column, Show, display_time, text};
 
 pub(super) static LIST: &[Column] = &[
     Column::text("CID", "/cid"),
-    Column::shown("STATUS", "/status", Show::Custom(remotes::status)),
+    Column::shown("STATUS", "/status", Show::Custom(status)),
     Column::shown("COPIES", "/replicas_live", Show::Custom(all_copies)),
     Column::shown("SIZE", "/size_bytes", Show::Size),
     Column::text("NAME", "/name"),
@@ -19,7 +19,7 @@ pub(super) static LIST: &[Column] = &[
 pub(super) static FIELDS: &[Column] = &[
     Column::text("CID", "/cid"),
     Column::text("NAME", "/name"),
-    Column::shown("STATUS", "/status", Show::Custom(remotes::status)),
+    Column::shown("STATUS", "/status", Show::Custom(status)),
     Column::shown("COPIES", "/replicas_live", Show::Custom(copies)),
     Column::text("TYPE", "/kind"),
     Column::shown("SIZE", "/size_bytes", Show::Size),
@@ -29,6 +29,14 @@ pub(super) static FIELDS: &[Column] = &[
     Column::shown("REMOTES", "/remotes", Show::Custom(remotes::detailed)),
     Column::shown("CLAIMS", "/claims", Show::Custom(claims)),
 ];
+
+fn status(row: &Value) -> String {
+    match (row["unavailable"] == true, row["status"] == "failed") {
+        (true, true) => "failed, unavailable".to_owned(),
+        (true, false) => "unavailable".to_owned(),
+        (false, _) => remotes::status(row),
+    }
+}
 
 /// `2 of 2-3`: live copies, then what was asked for.
 pub(super) fn copies(row: &Value) -> String {

@@ -159,6 +159,7 @@ pub(super) fn member(overview: &Overview, node: Option<NodeId>) -> Listing {
 
 fn pin_status(pin: &PinInfo) -> (&'static str, Tone) {
     match pin.status {
+        _ if pin.unavailable => ("unavailable", Tone::Bad),
         PinStatusKind::Pinned => ("pinned", Tone::Normal),
         PinStatusKind::Surplus => ("surplus", Tone::Normal),
         PinStatusKind::Partial => ("partial", Tone::Normal),

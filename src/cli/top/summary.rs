@@ -94,8 +94,12 @@ fn pins(overview: &Overview) -> Option<String> {
         (all.surplus, "surplus"),
         (all.failed, "failed"),
     ]);
-    let at_risk =
-        counts(&[(pins.unavailable, "unavailable"), (pins.under_replicated, "under-replicated")]);
+    let at_risk = counts(&[
+        (pins.unavailable, "unavailable"),
+        (pins.under_replicated, "under-replicated"),
+        (pins.unavailable_files.count, "unavailable file namespaces"),
+        (pins.under_replicated_files.count, "under-replicated file namespaces"),
+    ]);
     let by_status = by_status.map(|text| format!(" ({text})")).unwrap_or_default();
     let at_risk = at_risk.map(|text| format!("; {text}")).unwrap_or_default();
     Some(format!("{}{by_status}{at_risk}", all.total()))

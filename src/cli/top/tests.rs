@@ -252,3 +252,10 @@ fn the_selection_stays_visible_in_a_small_terminal() {
     press(&mut app, &"j".repeat(60));
     assert_shows(&screen_of(&app, 80, 14, Duration::ZERO), &["n2 last"]);
 }
+
+#[test]
+fn an_unavailable_pin_is_not_shown_as_pinning() {
+    let mut page = pins("lost");
+    (page.items[0].status, page.items[0].unavailable) = (PinStatusKind::Pinning, true);
+    assert_eq!(listing::pins(&page).rows[0].cells[1], "unavailable");
+}

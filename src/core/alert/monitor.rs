@@ -127,6 +127,8 @@ fn delay_ms(kind: AlertKind, facts: &Facts<'_>) -> u64 {
     match kind {
         // The first two have lasted by definition, and corruption matters even if it is repaired soon.
         AlertKind::MemberLost | AlertKind::RestartLoop | AlertKind::CorruptBlocks => 0,
+        // The record might expire during the delay.
+        AlertKind::NameExpiring => 0,
         _ => facts.config.number(Key::AlertAfter),
     }
 }

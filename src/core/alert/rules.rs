@@ -1,15 +1,18 @@
 //! The conditions that hold at one moment, as the leader sees them. The rules read counters and one row for each
-//! member, never pins.
+//! member, name and follow.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::vitals::Vitals;
 use super::{AlertKey, AlertKind};
+use crate::following::row::Follow;
 use crate::id::NodeId;
+use crate::level::Level;
 use crate::member::{Liveness, Member, RaftStanding, Role};
 use crate::ops::PinSummary;
 use crate::quantity::{display_size, format_duration};
+use crate::records::{Records, TableId};
 use crate::replication::Status;
 use crate::setting::config::{Config, Key};
 use crate::table::Rows;
@@ -19,6 +22,8 @@ use crate::time::Jump;
 const FREE_BYTES_MIN: u64 = 4_096;
 /// A forecast counts only from this usage on, so that an import into empty storage raises nothing.
 const FORECAST_FROM_PERCENT: u64 = 50;
+/// The next step when mutable files are unavailable.
+pub(crate) const RECOVER_FILES: &str = "start the members that held them; if they are lost, import their content again or reset the namespace";
 const SYNCHRONISE: &str = "synchronise the clocks of the machines, for example with NTP";
 
 /// What the leader knows of a member that has sent a heartbeat recently.
@@ -37,8 +42,10 @@ pub struct Measured {
 }
 
 /// Everything that the rules read.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct Facts<'a> {
+    /// The cluster version.
+    pub level: Level,
     /// The thresholds.
     pub config: &'a Config,
     /// The committed members.
@@ -57,6 +64,10 @@ pub struct Facts<'a> {
     pub failing_webhooks: usize,
     /// The names of the remotes that need an operator, each with what is wrong.
     pub failing_remotes: &'a [(String, String)],
+    /// See [`super::names::Renewals::overdue`].
+    pub overdue_names: &'a [(u64, &'a str)],
+    /// The replicated tables.
+    pub records: Records<'a>,
 }
 
 /// What a rule says about a condition. One that is known not to hold has no finding.
@@ -90,11 +101,15 @@ fn rough(ms: u64) -> String {
 /// Applies every rule.
 pub fn findings(facts: &Facts<'_>, growth: &Growth) -> BTreeMap<AlertKey, Finding> {
     let mut found = BTreeMap::new();
-    let mut add = |kind, node, finding: Option<Finding>| {
+    let mut add = |kind: AlertKind, node, finding: Option<Finding>| {
+        let finding = finding.filter(|_| kind.exists_at(facts.level));
         found.extend(finding.map(|finding| (AlertKey { kind, node }, finding)));
     };
+    // An older cluster reports lost files with the kind that it has.
+    let of_files = Some(AlertKind::FilesUnavailable).filter(|kind| kind.exists_at(facts.level));
+    add(of_files.unwrap_or(AlertKind::PinsUnavailable), None, unavailable_files(&facts.pins));
     add(AlertKind::PinsUnavailable, None, unavailable(facts.pins.unavailable));
-    add(AlertKind::PinsUnderReplicated, None, under_replicated(facts.pins.under_replicated));
+    add(AlertKind::PinsUnderReplicated, None, under_replicated(&facts.pins));
     add(AlertKind::RepairPaused, None, repair_paused(facts.planner));
     add(AlertKind::QuorumAtRisk, None, quorum(facts));
     let (config, (masters_ahead_ms, other_ahead_ms)) = (facts.config, middle_clocks(facts));
@@ -104,6 +119,8 @@ pub fn findings(facts: &Facts<'_>, growth: &Growth) -> BTreeMap<AlertKey, Findin
     add(AlertKind::ClockSkew, None, facts.jump.and_then(jump).or(split));
     add(AlertKind::WebhookFailing, None, webhooks(facts.failing_webhooks));
     add(AlertKind::RemoteFailing, None, remotes(facts.failing_remotes));
+    add(AlertKind::NameExpiring, None, names(facts.overdue_names));
+    add(AlertKind::FollowFailing, None, follows(facts.records));
     // Leechers hold nothing, and come and go.
     for member in facts.members.values().filter(|member| member.spec.role != Role::Leecher) {
         let node = Some(member.id);
@@ -115,6 +132,11 @@ pub fn findings(facts: &Facts<'_>, growth: &Growth) -> BTreeMap<AlertKey, Findin
         let growth = growth.get(&member.id).copied();
         add(AlertKind::DiskFilling, node, rule(&|it| disk(config, member, it, growth)));
         add(AlertKind::CorruptBlocks, node, rule(&|it| corrupt(member, &it.vitals)));
+        add(
+            AlertKind::GcFailing,
+            node,
+            rule(&|it| gc(&member.label(), it.vitals.gc_error.as_ref()?)),
+        );
         add(AlertKind::RestartLoop, node, rule(&|it| restarts(config, member, &it.vitals)));
         add(AlertKind::ClockSkew, node, rule(&|it| skew(config, member, it, masters_ahead_ms)));
         if member.raft != RaftStanding::None {
@@ -140,12 +162,60 @@ fn pins(count: u64, what: &str, remedy: &str) -> Option<Finding> {
 
 fn unavailable(count: u64) -> Option<Finding> {
     let remedy = "start the members that are down, or add the content again";
-    pins(count, "no replica on a member that is up", remedy)
+    pins(count, "no replica on a member that is up, and no intact archive", remedy)
 }
 
-fn under_replicated(count: u64) -> Option<Finding> {
+fn unavailable_files(all: &PinSummary) -> Option<Finding> {
+    let files = all.unavailable_files.named()?;
+    holds(format!("the {files} have no replica on a member that is up"), RECOVER_FILES)
+}
+
+fn under_replicated(all: &PinSummary) -> Option<Finding> {
     let what = "fewer replicas than the minimum, and no transfer will make up for it";
-    pins(count, what, "start or add a worker that has free space")
+    let remedy = "start or add a worker that has free space";
+    pins(all.under_replicated, what, remedy).or_else(|| {
+        holds(format!("the {} have {what}", all.under_replicated_files.named()?), remedy)
+    })
+}
+
+fn others(count: usize) -> String {
+    if count == 0 { String::new() } else { format!("; others like it: {count}") }
+}
+
+fn names(overdue: &[(u64, &str)]) -> Option<Finding> {
+    let ((left_ms, name), rest) = overdue.split_first()?;
+    let when = match left_ms {
+        0 => "has expired".to_owned(),
+        _ => format!("expires in {}", rough(*left_ms)),
+    };
+    let hint = "start the node that has its key, or import the key on a member and run `name.publish`; \
+        `name.rm` removes a record that is no longer needed";
+    holds(
+        format!("the IPNS record of {name} was not renewed, and {when}{}", others(rest.len())),
+        hint,
+    )
+}
+
+/// The finding about follows that do not get new versions.
+pub fn follows(records: Records<'_>) -> Option<Finding> {
+    let mut failing = records.after(TableId::FOLLOWS, "").filter_map(|row| {
+        let problem = match Follow::decode(&row.value) {
+            Ok(follow) if follow.pin_error.is_some() => "cannot update its pins",
+            Ok(follow) if follow.resolve_error.is_some() => "cannot resolve its path",
+            Ok(_) => return None,
+            Err(_) => "cannot be decoded",
+        };
+        Some((&row.key, problem))
+    });
+    let (path, problem) = failing.next()?;
+    let cause = format!("the follow of {path} {problem}{}", others(failing.count()));
+    holds(cause, "`pin.follows` shows the error")
+}
+
+/// The finding about a node whose garbage collection keeps failing.
+pub fn gc(node: &str, error: &str) -> Option<Finding> {
+    let cause = format!("garbage collection on {node} keeps failing: {error}");
+    holds(cause, "no space is freed until it succeeds; run `store.gc` there for the details")
 }
 
 fn repair_paused(planner: Option<Status>) -> Option<Finding> {

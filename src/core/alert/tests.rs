@@ -26,6 +26,7 @@ const WARM_UP_MS: u64 = 16_000;
 /// A leader with one master and two workers.
 struct Leader {
     world: World,
+    level: Level,
     monitor: Monitor,
     planner: Planner,
     measured: BTreeMap<NodeId, Measured>,
@@ -43,7 +44,15 @@ impl Leader {
         world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
         let measured = (1..=3).map(|node| (NodeId(node), healthy())).collect();
         let (monitor, planner) = (Monitor::new(WARM_UP_MS), Planner::default());
-        Self { world, monitor, planner, measured, leading_ms: 0, cluster_ms: 0 }
+        Self {
+            world,
+            level: Level::KNOWN,
+            monitor,
+            planner,
+            measured,
+            leading_ms: 0,
+            cluster_ms: 0,
+        }
     }
 
     fn worker(&mut self) -> &mut Measured {
@@ -71,6 +80,9 @@ impl Leader {
             jump: None,
             failing_webhooks: 0,
             failing_remotes: &[],
+            overdue_names: &[],
+            records: state.records(),
+            level: self.level,
         };
         let now = Now { leading_ms: self.leading_ms, cluster_ms: self.cluster_ms };
         self.monitor.step(now, &facts, &table, None)
@@ -303,4 +315,48 @@ fn an_empty_store_without_room_is_full_and_an_unmeasured_one_is_not() {
         leader.pass(61_000);
         assert_eq!(leader.table().active.keys().map(|key| key.kind).collect::<Vec<_>>(), raised);
     }
+}
+
+fn write_row(world: &mut World, table: TableId, key: &str, value: Vec<u8>) {
+    let writes = vec![Write { key: key.into(), value: Some(value.into()), expected: None }];
+    assert!(world.run(Op::WriteRecords { table, writes }).index().is_some());
+}
+
+#[test]
+fn an_older_cluster_gets_only_the_kinds_that_it_can_decode() {
+    let mut leader = Leader::new();
+    leader.level = Level::FIRST;
+    leader.worker().vitals.gc_error = Some("a read failed".into());
+    write_row(&mut leader.world, TableId::FOLLOWS, "/ipns/a", br#"{"pin_error":"no"}"#.into());
+    write_row(&mut leader.world, TableId::FILES, "u3", b"not a namespace".into());
+    leader.pass(40_000);
+    assert_eq!(leader.active(), [AlertKind::PinsUnavailable]);
+    leader.level = Level::KNOWN;
+    leader.pass(40_000);
+    assert_eq!(
+        leader.active(),
+        [AlertKind::FilesUnavailable, AlertKind::GcFailing, AlertKind::FollowFailing]
+    );
+    assert!(leader.table().active.values().any(|it| it.cause.contains("files of user u3")));
+}
+
+#[test]
+fn a_name_is_overdue_only_once_its_renewal_is_missed_and_stays_so_after_a_restart() {
+    let (mut world, mut renewals) = (Leader::new().world, names::Renewals::default());
+    let expiry = |value: &[u8]| u64::from(value[0]) * 1_000;
+    for now_s in [0, 40, 80] {
+        let now_ms = u64::from(now_s) * 1_000;
+        assert_eq!(renewals.overdue(now_ms), []);
+        write_row(&mut world, TableId::NAMES, "k51", vec![now_s + 80u8]);
+        renewals.observe(now_ms, world.state.records(), "", expiry);
+    }
+    assert_eq!(renewals.overdue(139_999), []);
+    assert_eq!(renewals.overdue(140_000), [(20_000, "k51")]);
+    let mut restarted = names::Renewals::default();
+    restarted.observe(141_000, world.state.records(), "the record of k51", expiry);
+    assert_eq!(restarted.overdue(141_000), [(19_000, "k51")]);
+    assert_eq!(restarted.overdue(170_000), [(0, "k51")]);
+    write_row(&mut world, TableId::NAMES, "k51", vec![250]);
+    restarted.observe(170_000, world.state.records(), "the record of k51", expiry);
+    assert_eq!(restarted.overdue(170_000), []);
 }

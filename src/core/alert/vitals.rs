@@ -13,6 +13,8 @@ pub const REPORT_EVERY_MS: u64 = 5_000;
 pub const REPORT_TTL_MS: u64 = 3 * REPORT_EVERY_MS;
 /// Bytes of a component's path.
 pub const COMPONENT_BYTES_MAX: usize = 128;
+/// Bytes of the reason why garbage collection fails.
+pub const GC_ERROR_BYTES_MAX: usize = 300;
 /// Restarts of one component that are remembered; no threshold is higher.
 const RESTARTS_MAX: usize = 64;
 
@@ -25,6 +27,9 @@ pub struct Vitals {
     pub restarts: u64,
     /// The component that has restarted that often; `None` for the process.
     pub component: Option<String>,
+    /// Why garbage collection keeps failing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gc_error: Option<String>,
 }
 
 impl Vitals {
@@ -35,7 +40,7 @@ impl Vitals {
 
     /// Whether the leader has to know.
     pub fn is_notable(&self, config: &Config) -> bool {
-        self.damaged_blocks > 0 || self.is_restart_loop(config)
+        self.damaged_blocks > 0 || self.gc_error.is_some() || self.is_restart_loop(config)
     }
 }
 

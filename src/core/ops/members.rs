@@ -55,6 +55,10 @@ pub struct NodeInfo {
     pub usage: Option<Usage>,
     /// An advertised address at which it can't be reached, with the reason.
     pub unreachable: Option<String>,
+    /// In the response of `node.leave`: what stops working without the member.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "Vec<String>")]
+    pub warnings: Vec<String>,
 }
 
 /// A member that was permanently removed.
@@ -64,6 +68,10 @@ pub struct NodeRemoved {
     pub node: NodeId,
     /// The log index of the removal.
     pub index: u64,
+    /// What stops working without the member.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "Vec<String>")]
+    pub warnings: Vec<String>,
 }
 
 /// A cluster to join.

@@ -171,7 +171,8 @@ pub struct TransferOverview {
     pub bytes_per_s: u64,
     /// Replicas completed per minute over the last 30 seconds.
     pub replicas_per_min: u64,
-    /// An estimate of the time left at these rates; `None` if nothing is left, or there is no progress to go by.
+    /// An estimate of the time left at these rates; `None` if nothing is left, there is no progress to go by, or content
+    /// is unavailable.
     pub time_left_ms: Option<u64>,
     /// The progress of rebalancing; `None` unless it is running.
     pub rebalance: Option<RebalanceOverview>,
@@ -201,7 +202,7 @@ pub struct OverviewPoint {
     pub members_up: u64,
     /// Number of pins; `None` for a caller who cannot list all of them.
     pub pins: Option<u64>,
-    /// The highest number of unavailable and under-replicated pins; `None` like `pins`.
+    /// The highest number of unavailable and under-replicated pins and namespaces; `None` like `pins`.
     pub pins_at_risk: Option<u64>,
     /// Bytes in the block stores; `None` if no member had reported its usage.
     pub used_bytes: Option<u64>,

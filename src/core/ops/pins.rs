@@ -67,6 +67,10 @@ pub struct PinInfo {
     #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
     #[schemars(with = "Vec<String>")]
     pub dropped: Vec<String>,
+    /// Whether it has no replica on a member that is up, and is neither an intact archive nor new and being fetched.
+    #[serde(default, with = "later", skip_serializing_if = "later::is_default")]
+    #[schemars(with = "bool")]
+    pub unavailable: bool,
 }
 
 /// One owner's request to keep a root pinned.
@@ -119,7 +123,7 @@ pub enum PinStatusKind {
     Pinning,
     /// Above the target; being trimmed.
     Surplus,
-    /// Below the minimum, and every assigned holder has failed.
+    /// Below the minimum, and every assigned holder has failed; or archived, and every copy is damaged.
     Failed,
 }
 

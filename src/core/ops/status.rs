@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::claim::Owner;
 use crate::id::{ClusterId, NodeId};
 use crate::member::Role;
 use crate::metrics::PinTally;
@@ -31,7 +32,7 @@ pub struct NodeStatus {
     pub usage: Usage,
     /// Its view of the cluster; `None` on a standalone node.
     pub view: Option<ClusterStatus>,
-    /// The cluster's pins by state; `None` on a standalone node, and while no master answers.
+    /// The pins and mutable files by state; `None` while no master answers.
     #[serde(default)]
     pub pins: Option<PinSummary>,
     /// Problems that need an operator's attention.
@@ -44,26 +45,86 @@ pub struct NodeStatus {
     pub ipfs: Option<super::SwarmInfo>,
 }
 
-/// All pins of a cluster by state, as one master last counted them.
+/// Everything that is kept, by state. Archives and the results of tasks are pins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct PinSummary {
     /// Pins by their status.
     pub by_status: PinTally,
-    /// Pins without a replica on a member that is up, except new ones that are being fetched.
+    /// Pins without a replica on a member that is up, except intact archives and new pins that are being fetched.
     pub unavailable: u64,
     /// Other pins that stay below their minimum, even when the transfers under way have finished.
     pub under_replicated: u64,
+    /// Namespaces of mutable files whose current root has no replica on a member that is up.
+    #[serde(default)]
+    pub unavailable_files: NamespaceCount,
+    /// Other namespaces whose current root stays below its minimum.
+    #[serde(default)]
+    pub under_replicated_files: NamespaceCount,
 }
 
 impl PinSummary {
-    /// A sentence for each kind of pin that is in danger, the worst first.
+    /// A sentence for each kind of content that is at risk, the worst first.
     pub fn warnings(&self) -> Vec<String> {
-        let kinds = [
-            (self.unavailable, "unavailable", "no member that is up holds them"),
-            (self.under_replicated, "under-replicated", "they are below their minimum of replicas"),
+        let pins = |count: u64, state: &str, why: &str| {
+            (count > 0).then(|| format!("{state} pins: {count}; {why}, see `pin.ls`"))
+        };
+        let all = [
+            self.unavailable_files.named().map(|files| format!("the {files} are unavailable")),
+            pins(
+                self.unavailable,
+                "unavailable",
+                "they have no available replica or intact archive",
+            ),
+            self.under_replicated_files
+                .named()
+                .map(|files| format!("the {files} are under-replicated")),
+            pins(
+                self.under_replicated,
+                "under-replicated",
+                "they are below their minimum of replicas",
+            ),
         ];
-        let warning = |(count, state, why)| format!("{state} pins: {count}; {why}, see `pin.ls`");
-        kinds.into_iter().filter(|(count, ..)| *count > 0).map(warning).collect()
+        all.into_iter().flatten().collect()
+    }
+
+    /// Unavailable pins and namespaces.
+    pub fn all_unavailable(&self) -> u64 {
+        self.unavailable + self.unavailable_files.count
+    }
+
+    /// Pins and namespaces that are unavailable or under-replicated.
+    pub fn at_risk(&self) -> u64 {
+        self.all_unavailable() + self.under_replicated + self.under_replicated_files.count
+    }
+}
+
+/// The namespaces of mutable files that are in one state.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct NamespaceCount {
+    /// How many there are.
+    pub count: u64,
+    /// The owner of one of them.
+    pub first: Option<Owner>,
+}
+
+impl NamespaceCount {
+    /// Counts an owner's namespace.
+    pub fn add(&mut self, owner: Owner) {
+        self.count += 1;
+        self.first.get_or_insert(owner);
+    }
+
+    /// For example "mutable files of user u3 and 2 more"; `None` if there are none.
+    pub fn named(&self) -> Option<String> {
+        let first = match self.first? {
+            Owner::User(user) => format!("user {user}"),
+            Owner::Node(node) => format!("leecher {node}"),
+            owner => owner.to_string(),
+        };
+        Some(match self.count.saturating_sub(1) {
+            0 => format!("mutable files of {first}"),
+            more => format!("mutable files of {first} and {more} more"),
+        })
     }
 }
 

@@ -21,7 +21,7 @@ impl History {
             at_ms: now_ms,
             members_up: facts.members.iter().filter(|it| it.row.state.is_up()).count() as u64,
             pins: facts.pins.map(|pins| pins.by_status.total()),
-            pins_at_risk: facts.pins.map(|pins| pins.unavailable + pins.under_replicated),
+            pins_at_risk: facts.pins.map(|pins| pins.at_risk()),
             used_bytes: facts.space().map(|space| space.used_bytes),
             bytes_per_s,
         };

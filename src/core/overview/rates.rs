@@ -91,6 +91,8 @@ impl Rates {
         let by_bytes = scaled(left.bytes, span_ms, bytes);
         let time_left_ms = match replicas_left {
             0 => None,
+            // Their replicas have no source.
+            _ if facts.pins.is_some_and(|pins| pins.all_unavailable() > 0) => None,
             _ if left.without_size == 0 && facts.repairs_queued == 0 => by_bytes,
             // Some sizes are unknown, so the bytes give only a lower limit.
             _ => scaled(replicas_left.into(), span_ms, replicas)

@@ -92,6 +92,18 @@ fn the_time_left_falls_while_one_large_replica_is_fetched() {
 }
 
 #[test]
+fn there_is_no_time_left_for_a_replica_without_a_source() {
+    let (mut world, mut recorder) = (World::with_workers(2), Recorder::default());
+    world.pin(6_000, (1, 2), &[2, 3]);
+    world.report(6_000, 3, ReplicaState::Pinned);
+    recorder.record(0, &facts(&world, contact(&[]), 0));
+    recorder.record(10_000, &facts(&world, contact(&[]), 1_000));
+    let left =
+        |away| recorder.transfers(&facts(&world, contact(away), 1_000)).unwrap().time_left_ms;
+    assert_eq!((left(&[]), left(&[3])), (Some(50_000), None));
+}
+
+#[test]
 fn without_sizes_the_time_left_goes_by_completed_replicas() {
     let mut world = World::with_workers(2);
     for n in 0..4 {

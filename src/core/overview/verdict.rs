@@ -1,6 +1,7 @@
 //! The sentence of health: the most serious problem, its cause and its remedy.
 
 use super::Facts;
+use crate::alert::rules::RECOVER_FILES;
 use crate::alert::{Alert, AlertKind};
 use crate::hint::Step;
 use crate::member::Role;
@@ -15,8 +16,8 @@ const FREE_PERCENT_MIN: u128 = 5;
 const RESTART: &str = "start the members that are down; `node.ls` lists them";
 
 pub(super) fn judge(facts: &Facts) -> OverviewHealth {
-    let checks: [fn(&Facts) -> Option<OverviewHealth>; 5] =
-        [contact, content, repair, members, space];
+    let checks: [fn(&Facts) -> Option<OverviewHealth>; 6] =
+        [contact, content, repair, members, space, background];
     let problem = checks.iter().find_map(|check| check(facts));
     problem.unwrap_or_else(|| {
         let summary = match facts.contact {
@@ -34,6 +35,7 @@ pub(super) fn of_alerts(alerts: &[Alert]) -> Option<OverviewHealth> {
         AlertKind::QuorumLost,
         AlertKind::QuorumAtRisk,
         AlertKind::PinsUnavailable,
+        AlertKind::FilesUnavailable,
         AlertKind::PinsUnderReplicated,
         AlertKind::RepairPaused,
         AlertKind::MemberLost,
@@ -73,6 +75,14 @@ fn content(facts: &Facts) -> Option<OverviewHealth> {
         return problem(Critical, summary.into(), "check the disk; `status` shows the error");
     }
     let unavailable = facts.pins?.unavailable;
+    if let Some(files) = facts.pins?.unavailable_files.named() {
+        let cause = down(facts).unwrap_or_else(|| "no node has a complete replica".into());
+        let pins =
+            (unavailable > 0).then(|| format!("; {} unavailable too", counted(unavailable, "pin")));
+        let summary =
+            format!("The {files} are unavailable because {cause}{}", pins.unwrap_or_default());
+        return problem(Critical, summary, RECOVER_FILES);
+    }
     if facts.contact.is_none() {
         let summary = match (unavailable, facts.damaged_blocks) {
             (0, 0) => return None,
@@ -89,7 +99,7 @@ fn content(facts: &Facts) -> Option<OverviewHealth> {
         Some(cause) => problem(Critical, format!("{pins} unavailable because {cause}"), RESTART),
         None => problem(
             Critical,
-            format!("{pins} unavailable: no member has a complete replica"),
+            format!("{pins} unavailable: there is no complete replica or intact archive"),
             "`pin.ls` shows them; add their content again, or retry with `pin.recover`",
         ),
     }
@@ -101,8 +111,10 @@ fn repair(facts: &Facts) -> Option<OverviewHealth> {
         let remedy = "start them again, or remove them permanently with `node.rm`";
         return problem(Degraded, summary.into(), remedy);
     }
-    let count = Some(facts.pins?.under_replicated).filter(|count| *count > 0)?;
-    let pins = counted(count, "pin");
+    let pins = match facts.pins?.under_replicated {
+        0 => format!("The {} are", facts.pins?.under_replicated_files.named()?),
+        count => counted(count, "pin"),
+    };
     match down(facts) {
         Some(cause) => {
             problem(Degraded, format!("{pins} under-replicated because {cause}"), RESTART)
@@ -143,6 +155,11 @@ fn space(facts: &Facts) -> Option<OverviewHealth> {
     let full = named(stores.filter(is_full))?;
     let remedy = "free disk space, raise storage.max, remove pins, or add workers";
     problem(Degraded, format!("Free space is low: {full} nearly full"), remedy)
+}
+
+fn background(facts: &Facts) -> Option<OverviewHealth> {
+    let summary = format!("Background work is failing: {}", facts.background_warning.as_ref()?);
+    problem(Degraded, summary, "the node's log has the details")
 }
 
 /// Which masters and workers are down. Leechers hold nothing, and come and go.

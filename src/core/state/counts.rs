@@ -15,25 +15,16 @@ use crate::claim::{self, Claim, Owner};
 use crate::constraint::Constraint;
 use crate::id::NodeId;
 use crate::member::Member;
-use crate::pin::{Pin, ReplicaState};
+use crate::metrics::PinTally;
+use crate::ops::PinSummary;
+use crate::pin::{Pin, ReplicaState, direct};
 
+mod archives;
 mod down;
 #[cfg(test)]
 mod tests;
 
 use down::DownReplicas;
-
-/// Pins by state, equal to what `query::count_pin` gives for each of them.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct PinCounts {
-    pub(crate) pinned: u64,
-    pub(crate) partial: u64,
-    pub(crate) pinning: u64,
-    pub(crate) surplus: u64,
-    pub(crate) failed: u64,
-    pub(crate) unavailable: u64,
-    pub(crate) under_replicated: u64,
-}
 
 /// A number of replicas and their size. The sum cannot overflow, whatever sizes callers state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -81,7 +72,8 @@ struct Shape {
     live: usize,
     /// Assigned replicas on members that are up.
     coming: usize,
-    has_complete: bool,
+    /// Whether replicas that are coming do not make it available; see [`PinCounters::stranded`].
+    needs_live: bool,
     has_failed: bool,
     /// Whether a complete or assigned replica is on a member that is down.
     has_down: bool,
@@ -89,7 +81,7 @@ struct Shape {
 
 impl Shape {
     /// As if all members were up.
-    fn of(pin: &Pin) -> Self {
+    fn of(pin: &Pin, is_stranded: bool) -> Self {
         let live = pin.pinned_on().count();
         let coming = pin.replicas.values().filter(|it| it.state == ReplicaState::Assigned).count();
         Self {
@@ -97,21 +89,21 @@ impl Shape {
             max: pin.spec.replicas_max.into(),
             live,
             coming,
-            has_complete: live > 0,
+            needs_live: live > 0 || is_stranded,
             has_failed: live + coming < pin.replicas.len(),
             has_down: false,
         }
     }
 
     /// Counts pins of this shape that have no placement constraints.
-    fn count(self, pins: u64, into: &mut PinCounts) {
+    fn count(self, pins: u64, into: &mut PinSummary) {
         let is_waiting = self.coming > 0 || self.has_down;
         let status = match self.live {
-            live if live > self.max => &mut into.surplus,
-            live if live == self.max => &mut into.pinned,
-            live if live >= self.min => &mut into.partial,
-            live if !is_waiting && (live > 0 || self.has_failed) => &mut into.failed,
-            _ => &mut into.pinning,
+            live if live > self.max => &mut into.by_status.surplus,
+            live if live == self.max => &mut into.by_status.pinned,
+            live if live >= self.min => &mut into.by_status.partial,
+            live if !is_waiting && (live > 0 || self.has_failed) => &mut into.by_status.failed,
+            _ => &mut into.by_status.pinning,
         };
         *status += pins;
         if self.live < self.min.min(self.max) {
@@ -119,8 +111,8 @@ impl Shape {
         }
     }
 
-    fn count_below_minimum(self, pins: u64, into: &mut PinCounts) {
-        if self.live == 0 && (self.coming == 0 || self.has_complete) {
+    fn count_below_minimum(self, pins: u64, into: &mut PinSummary) {
+        if self.live == 0 && (self.coming == 0 || self.needs_live) {
             into.unavailable += pins;
         } else if self.coming == 0 || self.live + self.coming < self.min {
             into.under_replicated += pins;
@@ -193,13 +185,29 @@ impl Holder {
 pub(crate) struct PinCounters {
     groups: BTreeMap<Shape, RoaringBitmap>,
     holders: BTreeMap<NodeId, Holder>,
+    /// Pins that have lost their last complete replica or failed on every holder, and have not been complete since.
+    /// Once the planner assigns other holders, nothing else tells them from new pins. This is not saved, so `apply`
+    /// must not read it; a master that has loaded a checkpoint learns it at the pin's next failure.
+    stranded: RoaringBitmap,
 }
 
 impl PinCounters {
     /// Follows a change of a pin; `None` means that it does not exist. Only what differs is touched, which for a
     /// holder's report is the pin's group and that holder.
     pub(super) fn change(&mut self, slot: Slot, before: Option<&Pin>, after: Option<&Pin>) {
-        let (old_shape, new_shape) = (before.map(Shape::of), after.map(Shape::of));
+        let old_shape = before.map(|pin| Shape::of(pin, self.stranded.contains(slot.0)));
+        let is_stranded = after.is_some_and(|pin| {
+            let now = Shape::of(pin, false);
+            // A direct pin that becomes recursive is fetched like a new one.
+            let is_direct = |pin: &Pin| direct::is_direct(&pin.spec.metadata);
+            let was_needed = || {
+                old_shape.is_some_and(|old| old.needs_live)
+                    && before.map(is_direct) == Some(is_direct(pin))
+            };
+            now.live == 0 && now.max > 0 && ((now.has_failed && now.coming == 0) || was_needed())
+        });
+        mark(&mut self.stranded, slot, is_stranded);
+        let new_shape = after.map(|pin| Shape::of(pin, is_stranded));
         if old_shape != new_shape {
             if let Some(shape) = &old_shape {
                 mark_in(&mut self.groups, shape, slot, false);
@@ -279,26 +287,34 @@ impl ClusterState {
         self.counters.holders.get(&node).map(|holder| holder.load).unwrap_or_default()
     }
 
+    /// See [`PinCounters::stranded`].
+    pub(crate) fn is_stranded(&self, pin: &Pin) -> bool {
+        self.pins.slot(&pin.spec.cid).is_some_and(|slot| self.counters.stranded.contains(slot.0))
+    }
+
     /// The pins that a caller can list, by state. The replicas of members that are `away` do not count.
-    pub(crate) fn count_pins(&self, away: &BTreeSet<NodeId>, visibility: Visibility) -> PinCounts {
+    pub(crate) fn count_pins(&self, away: &BTreeSet<NodeId>, visibility: Visibility) -> PinSummary {
+        let mut lost = self.lost_archives(away);
+        self.keep_visible(&mut lost, visibility);
         let mut constrained = Constrained::default();
         for (place, pins) in &self.claims.counters.places {
-            let mut pins = pins.clone();
+            let mut pins = pins - &lost;
             self.keep_visible(&mut pins, visibility);
             self.judge_place(place, &pins, away, &mut constrained);
         }
         let Constrained { all, below_target, below_minimum, not_failed } = constrained;
         let failed = all.len() - not_failed.len();
-        let mut counts = PinCounts {
+        let by_status = PinTally {
             pinned: all.len() - below_target.len(),
             partial: below_target.len() - below_minimum.len(),
             pinning: below_minimum.len() - failed,
-            failed,
-            ..PinCounts::default()
+            failed: failed + lost.len(),
+            surplus: 0,
         };
+        let mut counts = PinSummary { by_status, unavailable: lost.len(), ..PinSummary::default() };
         let down = self.down_replicas(away);
         for (shape, pins) in &self.counters.groups {
-            let mut pins = pins.clone();
+            let mut pins = pins - &lost;
             self.keep_visible(&mut pins, visibility);
             for (shape, number) in down.split(*shape, &(&pins & &below_minimum)) {
                 shape.count_below_minimum(number, &mut counts);
@@ -319,7 +335,7 @@ impl ClusterState {
         DownReplicas::of(&members)
     }
 
-    fn is_up(&self, node: NodeId, away: &BTreeSet<NodeId>) -> bool {
+    pub(crate) fn is_up(&self, node: NodeId, away: &BTreeSet<NodeId>) -> bool {
         !away.contains(&node) && self.members.get(&node).is_some_and(Member::is_present)
     }
 

@@ -53,7 +53,7 @@ fn every_figure_has_its_line() {
     // Every number that was put in comes out: no figure is left behind.
     let values: BTreeSet<&str> = text.lines().filter_map(|line| line.rsplit(' ').next()).collect();
     for number in
-        (101..=108).chain(201..=227).chain(301..=313).chain([401, 501, 502]).chain(601..=613)
+        (101..=108).chain(201..=231).chain(301..=313).chain([401, 501, 502]).chain(601..=613)
     {
         assert!(values.contains(number.to_string().as_str()), "{number} is not in\n{text}");
     }

@@ -107,6 +107,22 @@ impl BlockStore {
         Ok(GcSession { inner: Arc::clone(&self.inner) })
     }
 
+    /// Records how a garbage collection ended. The caller does the marking, so only it knows.
+    pub fn record_gc(&self, result: Result<(), &str>) {
+        let mut failures = lock(&self.inner.gc_failures);
+        *failures = match result {
+            Ok(()) => (0, String::new()),
+            Err(reason) => (failures.0.saturating_add(1), reason.to_owned()),
+        };
+    }
+
+    /// Why garbage collection keeps failing. A single failure does not count, because a new lease can cause one.
+    #[must_use]
+    pub fn gc_failure(&self) -> Option<String> {
+        let (count, reason) = &*lock(&self.inner.gc_failures);
+        (*count > 1).then(|| reason.clone())
+    }
+
     /// Whether a collection is under way.
     #[must_use]
     pub fn is_collecting(&self) -> bool {

@@ -93,6 +93,7 @@ impl Inner {
             written_to: AtomicU64::new(0),
             poisoned: OnceLock::new(),
             trouble: Mutex::new(None),
+            gc_failures: Mutex::default(),
             leases: Mutex::new(leases),
             neighbour: OnceLock::new(),
         };

@@ -73,8 +73,14 @@ function pinsCard({ pins, history, transfers }) {
     counted("bad", list("failed", "Failed"), by?.failed),
   ];
   const gauge = by ? [["good", by.pinned], ["idle", by.surplus], ["warn", by.partial], ["busy", by.pinning], ["bad", by.failed]] : [];
-  const risk = (tone, amount, text) => amount > 0 && h(`span.risk.${tone}`, list("pinning", `${count(amount)} ${text}`));
-  const risks = pins && [risk("bad", pins.unavailable, "unavailable"), risk("warn", pins.under_replicated, "under-replicated")].filter(Boolean);
+  const risk = (tone, amount, text) => amount > 0 && h(`span.risk.${tone}`, list(by.pinning ? "pinning" : "failed", `${count(amount)} ${text}`));
+  const files = (tone, it, text) => it.count > 0 && h(`span.risk.${tone}`, `${plural(it.count, "file namespace")} ${text}`);
+  const risks = pins && [
+    risk("bad", pins.unavailable, "unavailable"),
+    files("bad", pins.unavailable_files, "unavailable"),
+    risk("warn", pins.under_replicated, "under-replicated"),
+    files("warn", pins.under_replicated_files, "under-replicated"),
+  ].filter(Boolean);
   const isRepairing = transfers && transfers.repairing + transfers.repairs_queued > 0;
   const unit = !pins ? "unknown" : risks.length ? risks : isRepairing ? "repair in progress" : "none at risk";
   const tone = history.some((point) => point.pins_at_risk) ? "warn" : "accent";

@@ -13,7 +13,8 @@ const STATES = ["pinned", "partial", "pinning", "surplus", "failed"];
 
 const isDown = (replica) => replica.away || replica.liveness === "lost";
 const isComing = (replica) => replica.state === "assigned" && !isDown(replica);
-const isFetching = (pin) => pin.replicas.some(isComing);
+const isFetching = (pin) => !pin.unavailable && pin.replicas.some(isComing);
+const pinStatus = (pin) => status(pin.unavailable ? "unavailable" : pin.status);
 const wanted = ({ replicas_min: min, replicas_max: max }) => (min === max ? `${min}` : `${min}–${max}`);
 
 // Without a leader, a master still has its last known state.
@@ -27,7 +28,7 @@ async function fetched({ cid, size_bytes }) {
 
 function pinProgress(pin, done) {
   const coming = pin.replicas.filter(isComing);
-  if (!coming.length) return null;
+  if (!isFetching(pin)) return null;
   if (!done?.size) return muted("fetching");
   if (!pin.size_bytes) return muted(`${bytes(sum([...done.values()]))} fetched`);
   return progress(sum(coming.map((it) => Math.min(done.get(it.node) ?? 0, pin.size_bytes))), coming.length * pin.size_bytes);
@@ -55,7 +56,7 @@ export const pins = {
     const columns = [
       ["Name", (it) => link("pin", { cid: it.cid }, pinName(it.name) || shortCid(it.cid)), "name"],
       ["CID", (it) => shortCid(it.cid), "wide"],
-      ["State", (it) => status(it.status)],
+      ["State", pinStatus],
       done.size > 0 && ["Progress", (it) => pinProgress(it, done.get(it.cid)), "wide"],
       ["Replicas", (it) => [it.replicas_live, muted(` of ${wanted(it)}`)], "num"],
       ["Holders", holders, "wide"],
@@ -138,7 +139,7 @@ export const pin = {
     ]);
     const hidden = (it.claim_count ?? 0) - (it.claims?.length ?? 0);
     return [
-      heading(pinName(it.name) || "Unnamed pin", { parent: "pins", detail: status(it.status), actions }),
+      heading(pinName(it.name) || "Unnamed pin", { parent: "pins", detail: pinStatus(it), actions }),
       h("div.halves", panel("Details", details), panel("Holders", replicaTable(it, done))),
       explanation && panel("Placement", outcome(explanation, placement)),
       it.claims?.length > 0 && panel("Claims", claimTable(it), hidden > 0 && muted(`${count(hidden)} more not shown`)),

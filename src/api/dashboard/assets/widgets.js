@@ -8,7 +8,7 @@ const TONES = {
   good: ["healthy", "up", "pinned", "succeeded", "holds", "finished"],
   busy: ["pinning", "fetching", "running", "leased", "publishing", "draining", "moving_in", "moving_out", "starting"],
   warn: ["degraded", "warning", "partial", "away", "cordoned", "expired", "incomplete", "restarting"],
-  bad: ["critical", "lost", "failed"],
+  bad: ["critical", "lost", "failed", "unavailable"],
 };
 
 export const toneOf = (name) => Object.keys(TONES).find((tone) => TONES[tone].includes(name)) ?? "idle";

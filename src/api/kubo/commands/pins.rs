@@ -1,4 +1,4 @@
-//! `pin/*`. Listings show every pin of the cluster; changes touch only this API's claim.
+//! `pin/*`. Listings show every complete pin of the cluster; changes touch only this API's claim.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -202,6 +202,9 @@ impl Listing<'_> {
         let walks = self.wants("indirect") && self.name_filter().is_empty();
         let (mut pages, mut seen, mut roots) = (Pages::new(), BTreeSet::new(), Vec::new());
         while let Some(pin) = pages.next(self.call).await? {
+            if !is_pinned(&pin) {
+                continue;
+            }
             let name = claims::shown_name(&pin);
             if self.wants(type_of(&pin)) && name.contains(self.name_filter()) {
                 self.emit(&pin.cid, type_of(&pin), name).await;
@@ -225,7 +228,7 @@ impl Listing<'_> {
     async fn one(&mut self, path: &str) -> Result<(), Error> {
         let cid = self.call.resolve_text(path).await?;
         let pin = claims::status(self.call, &cid).await?;
-        if let Some(pin) = pin.filter(|pin| self.wants(type_of(pin))) {
+        if let Some(pin) = pin.filter(|pin| is_pinned(pin) && self.wants(type_of(pin))) {
             self.emit(&cid, type_of(&pin), claims::shown_name(&pin)).await;
             return Ok(());
         }
@@ -248,6 +251,15 @@ impl Listing<'_> {
     }
 }
 
+/// Whether the whole content is stored somewhere, which is what a listed pin means in Kubo. A holder that is only
+/// restarting still counts.
+fn is_pinned(pin: &PinInfo) -> bool {
+    let is_stored = pin.remotes.iter().any(|copy| copy.state == RemoteCopyState::Stored);
+    pin.replicas_live > 0
+        || pin.durable_copies() > 0
+        || (is_stored && pin.status != PinStatusKind::Failed)
+}
+
 /// Whether a pin protects blocks below its root. One without a replica does not yet.
 fn is_walkable(pin: &PinInfo) -> bool {
     !pin.direct && !pin.cid.is_raw() && (pin.replicas_live > 0 || pin.durable_copies() > 0)
@@ -255,14 +267,15 @@ fn is_walkable(pin: &PinInfo) -> bool {
 
 /// Why a pin is not complete.
 fn defect(pin: &PinInfo) -> Option<String> {
-    if matches!(pin.status, PinStatusKind::Failed | PinStatusKind::Pinning) {
+    if pin.replicas_max > 0 && matches!(pin.status, PinStatusKind::Failed | PinStatusKind::Pinning)
+    {
         return Some(format!(
             "{} of {} replicas are complete",
             pin.replicas_live, pin.replicas_min
         ));
     }
     let is_damaged = pin.remotes.iter().any(|copy| copy.state == RemoteCopyState::Damaged);
-    (pin.replicas_max == 0 && is_damaged)
+    (pin.replicas_max == 0 && (is_damaged || pin.unavailable))
         .then(|| "the pin is archived, and a remote copy is damaged".to_owned())
 }
 

@@ -183,6 +183,7 @@ impl State {
             direct: false,
             remotes: Vec::new(),
             dropped: Vec::new(),
+            unavailable: false,
         })
     }
 }

@@ -35,6 +35,9 @@ macro_rules! rows {
                 /// point an IPNS name to a path, and keep republishing it
                 NamePublish = "name.publish" [Everyone, Ipfs, Local] Local:
                     NamePublishRequest => NamePublished, PATH;
+                /// list the stored IPNS names that a member renews
+                NameRenewed = "name.renewed" [Members, Cluster, Any, Internal]:
+                    Nothing => KeyList, "{}";
                 /// resolve an IPNS name or a DNSLink domain to a path
                 NameResolve = "name.resolve" [Everyone, Ipfs, Local] Read:
                     NameResolveRequest => NameResolved, NAME;

@@ -64,6 +64,7 @@ impl ClusterState {
     pub(crate) fn search(&self, owner: Owner, away: &BTreeSet<NodeId>) -> Option<Search<'_>> {
         let ledger = self.claims.ledgers.get(&owner)?;
         let mut uncertain = ledger.constrained.clone();
+        uncertain |= &ledger.roots & self.without_any_copy(away);
         for pins in self.counters.below_minimum() {
             uncertain |= &ledger.roots & pins;
         }
