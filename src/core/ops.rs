@@ -40,6 +40,7 @@ mod paths;
 mod pin_add;
 mod pin_check;
 mod pin_network;
+mod pin_summary;
 mod pin_wait;
 mod pins;
 mod programs;
@@ -117,6 +118,7 @@ pub use pin_check::{CopyChecked, PinCheckRequest};
 pub use pin_network::{
     AnnouncedRequest, AnnouncedRoots, FetchSource, HolderFetch, ProgressList, ReplicaProgress,
 };
+pub use pin_summary::{NamespaceCount, PinSummary};
 pub use pin_wait::PinWaitRequest;
 pub use pins::{
     Assignment, ClaimInfo, PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved,
@@ -147,7 +149,7 @@ pub use settings::{
     ConfigHistory, ConfigInfo, ConfigRevision, ConfigRollbackRequest, ConfigSetRequest,
     ConfigValue, DEFAULT, RoleDecision, RoleHistory, RolePlan,
 };
-pub use status::{ClusterStatus, NamespaceCount, NodeStatus, PinSummary};
+pub use status::{ClusterStatus, NodeStatus};
 pub use swarm::{
     Announced, Announcing, BitswapStats, ClosestPeers, NetworkMode, PeerAddrs, PeerRequest,
     ProviderList, ProvidersRequest, Reachability, RoundTrip, SwarmInfo, SwarmPeer, SwarmPeerList,

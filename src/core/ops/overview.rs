@@ -5,8 +5,8 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::pin_summary::PinSummary;
 use super::rebalance::RebalanceWait;
-use super::status::PinSummary;
 use crate::alert::Alert;
 use crate::id::NodeId;
 use crate::member::{RaftStanding, Role};
