@@ -132,8 +132,7 @@ pub enum WalkKind {
     },
 }
 
-/// A tree to import. It drives: the root first, siblings in one run. A directory comes before what is in it, or right
-/// after that, or only in the paths below it.
+/// A tree to import: the root first, then its entries in any order. A directory may be implied by the paths below it.
 pub trait ImportSource: Send {
     /// Hands every entry to `sink`, in order. An error ends the import; nothing is pinned.
     fn drive(self: Box<Self>, sink: &mut dyn ImportSink) -> Result<(), ImportError>;

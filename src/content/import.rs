@@ -22,7 +22,9 @@ mod leaves;
 mod linked;
 mod path;
 mod pool;
+mod record;
 mod rolling;
+mod sort;
 mod symlink;
 mod tree;
 
@@ -51,6 +53,21 @@ pub trait BlockSink {
     fn put_many(&self, blocks: Vec<Block>) -> Result<(), SinkError> {
         blocks.into_iter().try_for_each(|block| self.put(block))
     }
+}
+
+/// Temporary storage, initially empty, in which the entries of a large tree are sorted.
+pub trait Scratch {
+    /// Writes at the end.
+    ///
+    /// # Errors
+    /// An error ends the import.
+    fn append(&self, bytes: &[u8]) -> Result<(), SinkError>;
+
+    /// Fills all of `buffer` from `offset`.
+    ///
+    /// # Errors
+    /// An error ends the import.
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), SinkError>;
 }
 
 /// Why a sink takes no more. What it took before stays taken; whether a retry helps, the source says.
@@ -141,15 +158,14 @@ pub enum ImportError {
         /// The symlink's path.
         path: String,
     },
-    /// Two entries of a directory have the same name. Entries of one directory must also follow each
-    /// other: one that comes after its directory was left looks like a second directory.
-    #[error("{path:?} occurs twice, or its directory's entries are not contiguous")]
+    /// Two files or symlinks have the same path.
+    #[error("{path:?} occurs twice")]
     Duplicate {
         /// The repeated path.
         path: String,
     },
-    /// Something was put below a path that is no directory.
-    #[error("{path:?} is not a directory, but has entries below it")]
+    /// The path of a file or symlink is also used as a directory.
+    #[error("{path:?} is both a directory and a file or symlink")]
     NotADirectory {
         /// The path of the file or symlink.
         path: String,

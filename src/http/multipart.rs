@@ -4,6 +4,7 @@
 
 use bytes::{Buf, Bytes};
 use ipfs_kit_actors::api::Mtime;
+use ipfs_kit_content::limits::MAX_PATH_DEPTH;
 use memchr::memmem::{self, Finder};
 
 #[cfg(test)]
@@ -27,6 +28,9 @@ pub enum MultipartError {
     /// A boundary is followed by other text, or a header has no colon.
     #[error("a boundary line or a header is malformed")]
     Malformed,
+    /// A file name has too many components.
+    #[error("a path has more than {MAX_PATH_DEPTH} names below its root")]
+    TooDeep,
     /// The input ended too early.
     #[error("it ends before its closing boundary")]
     Truncated,
@@ -215,7 +219,7 @@ fn part_of(head: &[u8]) -> Result<Part, MultipartError> {
         let colon = memchr::memchr(b':', line).ok_or(MultipartError::Malformed)?;
         let (name, value) = (&line[..colon], line[colon + 1..].trim_ascii());
         if name.eq_ignore_ascii_case(b"content-disposition") {
-            part.path = clean(&unescape(parameter(value, "filename").unwrap_or_default()));
+            part.path = clean(&unescape(parameter(value, "filename").unwrap_or_default()))?;
             read_attributes(&parameter(value, "name").unwrap_or_default(), &mut part);
         } else if name.eq_ignore_ascii_case(b"content-type") {
             if is_type(value, "application/x-directory") || is_type(value, "multipart/form-data") {
@@ -282,16 +286,17 @@ fn unescape(name: Vec<u8>) -> Vec<u8> {
     percent_encoding::percent_decode(&spaced).collect()
 }
 
-fn clean(path: &[u8]) -> Vec<Vec<u8>> {
+fn clean(path: &[u8]) -> Result<Vec<Vec<u8>>, MultipartError> {
     let mut names = Vec::new();
     for name in path.split(|byte| *byte == b'/') {
         match name {
             b"" | b"." => {}
             b".." => names.truncate(names.len().saturating_sub(1)),
+            _ if names.len() > MAX_PATH_DEPTH => return Err(MultipartError::TooDeep),
             _ => names.push(name.to_vec()),
         }
     }
-    names
+    Ok(names)
 }
 
 /// Clients append the mode and time to the field's name, as in `file?mode=0644&mtime=1`.

@@ -50,7 +50,7 @@ impl<R: Read + Send> ImportSource for TarSource<R> {
                 path: "(archive)".to_owned(),
                 reason: "it is empty".to_owned(),
             }),
-            State::Leaf | State::Folder { .. } => Ok(()),
+            State::Leaf | State::Folder => Ok(()),
         }
     }
 }
@@ -82,15 +82,8 @@ enum State {
     Empty,
     /// A file or link is the root, so nothing may follow.
     Leaf,
-    /// The root is a folder; `open` are the folders from there to the one whose entries come now, the root first.
-    Folder { open: Vec<Folder> },
-}
-
-struct Folder {
-    /// Empty for the root.
-    name: Vec<u8>,
-    /// Whether the archive had an entry for it, and not only for what is in it.
-    is_told: bool,
+    /// The root is a directory.
+    Folder,
 }
 
 impl Tree<'_> {
@@ -101,49 +94,19 @@ impl Tree<'_> {
         attributes: Attributes,
         bytes: &mut dyn Read,
     ) -> Result<(), ImportError> {
-        if let State::Empty = self.state {
-            let root_is_leaf = path.is_empty() && *kind != EntryKind::Directory;
-            if root_is_leaf {
-                self.state = State::Leaf;
-                return self.leaf(path, kind, attributes, bytes);
+        let is_leaf_root = path.is_empty() && *kind != EntryKind::Directory;
+        match self.state {
+            State::Empty if is_leaf_root => self.state = State::Leaf,
+            State::Empty => {
+                self.state = State::Folder;
+                if !path.is_empty() {
+                    self.sink.directory(b"", Attributes::default())?;
+                }
             }
-            self.state =
-                State::Folder { open: vec![Folder { name: Vec::new(), is_told: path.is_empty() }] };
-            let said = if path.is_empty() { attributes } else { Attributes::default() };
-            self.sink.directory(b"", said)?;
+            State::Leaf => return Err(invalid(path, "it follows a root that is not a directory")),
+            State::Folder if is_leaf_root => return Err(invalid(path, "the root appears twice")),
+            State::Folder => {}
         }
-        let State::Folder { open } = &mut self.state else {
-            return Err(invalid(path, "it follows a root that is not a directory"));
-        };
-        let (parent, is_directory) = match (path, kind) {
-            (path, EntryKind::Directory) => (path, true),
-            ([parent @ .., _], _) => (parent, false),
-            ([], _) => return Err(invalid(path, "the root appears twice")),
-        };
-        let common = open[1..].iter().zip(parent).take_while(|(a, b)| a.name == **b).count();
-        open.truncate(1 + common);
-        let missing = parent[common..].iter();
-        open.extend(missing.map(|name| Folder { name: name.clone(), is_told: false }));
-        if !is_directory {
-            return self.leaf(path, kind, attributes, bytes);
-        }
-        // Some archives have a folder after what is in it, and some have it more than once.
-        match open.last_mut() {
-            Some(folder) if !folder.is_told => {
-                folder.is_told = true;
-                self.sink.directory(&path.join(&b'/'), attributes)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    fn leaf(
-        &mut self,
-        path: &[Vec<u8>],
-        kind: &EntryKind,
-        attributes: Attributes,
-        bytes: &mut dyn Read,
-    ) -> Result<(), ImportError> {
         let joined = path.join(&b'/');
         match kind {
             EntryKind::File { .. } => self.sink.file(&joined, attributes, bytes),
@@ -161,7 +124,7 @@ impl Tree<'_> {
                     Err(ImportError::Read { path, source })
                 })
             }
-            EntryKind::Directory => Ok(()),
+            EntryKind::Directory => self.sink.directory(&joined, attributes),
         }
     }
 }

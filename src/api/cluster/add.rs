@@ -149,6 +149,10 @@ impl Observer for Import<'_> {
     fn file(&self, entry: &Entry) -> Option<Value> {
         Some(self.line(entry))
     }
+
+    fn directory(&self, entry: &Entry) -> Value {
+        self.line(entry)
+    }
 }
 
 impl Import<'_> {
@@ -159,11 +163,8 @@ impl Import<'_> {
 
     async fn tree(&self, upload: &mut Upload) -> Result<(), Failure> {
         let options = self.plan.options.clone();
-        let Imported { directories, root, .. } =
+        let Imported { root, .. } =
             self.top.import(&*self.call.node, upload, options, self, self.out).await?;
-        for entry in &directories {
-            self.out.send(self.line(entry)).await;
-        }
         self.finish(&root.cid, self.line(&root)).await
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::emit::Emitter;
-use super::{Child, EntryKind, ImportError};
+use super::{Child, ImportError};
 use crate::cid::{Cid, Codec, Version, cid_of_digest};
 use crate::dag_pb::{self, PbLink};
 use crate::hamt::{Bitmap, Width, murmur3_x64_64};
@@ -16,7 +16,6 @@ use crate::unixfs::{Attributes, Data, DataType, HAMT_HASH_MURMUR3};
 pub(super) struct Entry {
     cid: PackedCid,
     tsize: u64,
-    pub(super) is_directory: bool,
 }
 
 /// A CID in a quarter of its usual memory, if it has the usual hash function.
@@ -27,7 +26,7 @@ enum PackedCid {
 }
 
 impl Entry {
-    pub(super) fn new(child: &Child, kind: EntryKind) -> Self {
+    pub(super) fn new(child: &Child) -> Self {
         let hash = child.cid.hash();
         let cid = match (hash.code(), Codec::of(&child.cid), <[u8; 32]>::try_from(hash.digest())) {
             (SHA2_256, Some(codec), Ok(digest)) => {
@@ -35,7 +34,7 @@ impl Entry {
             }
             _ => PackedCid::Other(Box::new(child.cid)),
         };
-        Self { cid, tsize: child.tsize, is_directory: kind == EntryKind::Directory }
+        Self { cid, tsize: child.tsize }
     }
 
     fn link<'a>(&self, name: &'a [u8]) -> PbLink<'a> {
@@ -136,7 +135,7 @@ impl<'a, 's> HamtWriter<'a, 's> {
                 [only] => (width.link_name(number, only.name), only.entry.clone()),
                 _ => {
                     let shard = self.shard(bucket, level + 1, Attributes::default())?;
-                    (width.link_name(number, ""), Entry::new(&shard, EntryKind::Directory))
+                    (width.link_name(number, ""), Entry::new(&shard))
                 }
             });
         }

@@ -15,7 +15,7 @@ impl BlockSink for Blocks {
     }
 }
 
-/// A tree whose entries are a path, a root and its DAG size each, in depth-first order, with the blocks of its
+/// A tree whose entries are a path, a root and its DAG size each, in any order, with the blocks of its
 /// directories. It reads none of the roots, and is the tree that an import of their content gives.
 ///
 /// # Errors

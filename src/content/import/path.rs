@@ -1,10 +1,10 @@
-//! Paths of entries: checked bytes, split into names.
+//! Paths of entries.
 
 use super::{ImportError, PathRefusal};
 use crate::limits::{MAX_NAME_LEN_BYTES, MAX_PATH_DEPTH};
 
-/// Checks a path and splits it into its directory's names and its own.
-pub(super) fn split(path: &[u8]) -> Result<(Vec<&str>, &str), ImportError> {
+/// The path as text, if a tree can hold it.
+pub(super) fn checked(path: &[u8]) -> Result<String, ImportError> {
     let refused =
         |reason| ImportError::Path { path: String::from_utf8_lossy(path).into_owned(), reason };
     if path.first() == Some(&b'/') {
@@ -18,8 +18,7 @@ pub(super) fn split(path: &[u8]) -> Result<(Vec<&str>, &str), ImportError> {
     for component in path.split(|byte| *byte == b'/') {
         names.push(name(component).map_err(refused)?);
     }
-    let own = names.pop().expect("splitting gives at least one part");
-    Ok((names, own))
+    Ok(names.join("/"))
 }
 
 fn name(component: &[u8]) -> Result<&str, PathRefusal> {

@@ -1,18 +1,20 @@
-//! Importing a tree from a walk: what a tar stream or a sorted directory walk delivers.
+//! Importing a tree whose entries come in any order.
 
 use std::io::Read;
 
 use super::assembly::{Assembly, Consumer};
 use super::directory::{self, Entries, Entry};
 use super::emit::Emitter;
-use super::{BlockSink, Child, EntryKind, Hashing, ImportError};
+use super::record::{self, Record};
+use super::sort::Sorter;
+use super::{BlockSink, Child, EntryKind, Hashing, ImportError, Scratch, SinkError};
 use super::{path, symlink};
 use crate::cid::Cid;
 use crate::profile::{ImportParams, Inclusion};
 use crate::unixfs::Attributes;
 
-/// A finished entry of the tree. Files and symlinks are told in the order of the walk, a directory
-/// after everything in it, the root last with an empty path.
+/// A finished entry of the tree. Files and symlinks are reported in the order of the input. The directories follow by
+/// name, each after those below it, and the root is last with an empty path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImportedEntry<'a> {
     /// Its path in the tree.
@@ -55,41 +57,22 @@ pub struct ImportedTree {
     pub totals: Totals,
 }
 
-/// Builds a directory from entries that come in depth-first order: the entries of a directory follow
-/// each other, after the directory itself or without it. In memory are the directories between the
-/// root and the current entry, and about 1 MiB of leaves for each of `2 * threads + 2` batches.
+/// Builds a directory from entries in any order. Files become blocks as they arrive; directories are built at the end,
+/// from the sorted entries. With [scratch space](Self::with_scratch), it holds in memory 8 MiB of entries, the
+/// directories of one path, and about 1 MiB of leaves for each of `2 * threads + 2` batches.
 ///
 /// After an error the builder must be dropped; further calls would build a tree with a gap.
 pub struct TreeBuilder<'s> {
     assembly: Assembly<'s, TreeState<'s>>,
     state: TreeState<'s>,
-    /// Names of the open directories below the root, as the input has them now.
-    open: Vec<String>,
-    /// Whether `open.last()` was only implied by a path below it.
-    implied: Vec<bool>,
+    declared_directories: u64,
 }
 
-/// A step without leaves.
-enum Step {
-    Open {
-        name: String,
-        attributes: Attributes,
-    },
-    /// The open directory this deep has these attributes, the root being at 0.
-    Describe {
-        depth: usize,
-        attributes: Attributes,
-    },
-    Close,
-    Link {
-        name: String,
-        child: Box<Child>,
-    },
-    Symlink {
-        name: String,
-        target: Box<[u8]>,
-        attributes: Attributes,
-    },
+/// It waits for the files before it, so that it is reported in order.
+struct Symlink {
+    path: String,
+    target: Box<[u8]>,
+    attributes: Attributes,
 }
 
 impl<'s> TreeBuilder<'s> {
@@ -106,14 +89,11 @@ impl<'s> TreeBuilder<'s> {
             assembly: Assembly::new(params, hashing, sink)?,
             state: TreeState {
                 params,
-                open: vec![OpenDirectory::default()],
-                path: String::new(),
-                root: None,
+                records: Sorter::default(),
                 totals: Totals::default(),
                 observer: None,
             },
-            open: Vec::new(),
-            implied: Vec::new(),
+            declared_directories: 0,
         })
     }
 
@@ -124,20 +104,33 @@ impl<'s> TreeBuilder<'s> {
         self
     }
 
+    /// Sorts the entries of a large tree in `scratch` instead of in memory.
+    #[must_use]
+    pub fn with_scratch(mut self, scratch: &'s dyn Scratch) -> Self {
+        self.state.records.scratch = Some(scratch);
+        self
+    }
+
     /// Gives the root these attributes, as far as the parameters keep them.
     ///
     /// # Errors
     /// Any error of entries before it.
     pub fn describe_root(&mut self, attributes: Attributes) -> Result<(), ImportError> {
-        self.assembly.other(Step::Describe { depth: 0, attributes }, &mut self.state)
+        self.declare("", attributes)
+    }
+
+    fn declare(&mut self, path: &str, attributes: Attributes) -> Result<(), ImportError> {
+        self.declared_directories += 1;
+        let attributes = self.state.params.kept(attributes);
+        let record = record::of_directory(path, self.declared_directories, attributes);
+        Ok(self.state.records.push(record)?)
     }
 
     /// Adds a directory, which stays empty if nothing follows below it. One slash at the end of
-    /// `path` is allowed.
+    /// `path` is allowed. A directory that is added several times keeps the first attributes given.
     ///
     /// # Errors
-    /// [`ImportError::Path`], [`ImportError::Duplicate`], [`ImportError::NotADirectory`], and any error
-    /// of entries before it.
+    /// [`ImportError::Path`], and any error of entries before it.
     pub fn add_directory(&mut self, path: &[u8]) -> Result<(), ImportError> {
         self.add_directory_with(path, Attributes::default())
     }
@@ -151,21 +144,7 @@ impl<'s> TreeBuilder<'s> {
         path: &[u8],
         attributes: Attributes,
     ) -> Result<(), ImportError> {
-        let (parents, name) = path::split(path.strip_suffix(b"/").unwrap_or(path))?;
-        let depth = parents.len();
-        let is_open = self.open.len() > depth
-            && self.open[depth] == name
-            && parents.iter().zip(&self.open).all(|(parent, open)| parent == open);
-        if is_open {
-            // An explicit entry may follow what implied it, once.
-            if !std::mem::take(&mut self.implied[depth]) {
-                return Err(ImportError::Duplicate { path: self.open[..=depth].join("/") });
-            }
-            let step = Step::Describe { depth: depth + 1, attributes };
-            return self.assembly.other(step, &mut self.state);
-        }
-        self.enter(&parents)?;
-        self.open_directory(name, attributes, false)
+        self.declare(&path::checked(path.strip_suffix(b"/").unwrap_or(path))?, attributes)
     }
 
     /// Adds a file with the content of `reader`.
@@ -186,10 +165,7 @@ impl<'s> TreeBuilder<'s> {
         attributes: Attributes,
         mut reader: impl Read,
     ) -> Result<(), ImportError> {
-        let (parents, name) = path::split(path)?;
-        self.enter(&parents)?;
-        let name = name.to_owned();
-        self.assembly.file(&mut reader, path, attributes, name, &mut self.state)
+        self.assembly.file(&mut reader, path, attributes, path::checked(path)?, &mut self.state)
     }
 
     /// Adds a file to the root directory, with its CID as its name.
@@ -201,7 +177,6 @@ impl<'s> TreeBuilder<'s> {
         attributes: Attributes,
         mut reader: impl Read,
     ) -> Result<(), ImportError> {
-        self.leave_to(0)?;
         self.assembly.file(&mut reader, &[], attributes, String::new(), &mut self.state)
     }
 
@@ -223,11 +198,9 @@ impl<'s> TreeBuilder<'s> {
         attributes: Attributes,
         target: &[u8],
     ) -> Result<(), ImportError> {
-        let (parents, name) = path::split(path)?;
+        let link = Symlink { path: path::checked(path)?, target: target.into(), attributes };
         symlink::check_target(path, target)?;
-        self.enter(&parents)?;
-        let step = Step::Symlink { name: name.to_owned(), target: target.into(), attributes };
-        self.assembly.other(step, &mut self.state)
+        self.assembly.other(link, &mut self.state)
     }
 
     /// Adds a link to existing content, which counts towards the DAG size but not towards the totals.
@@ -237,63 +210,31 @@ impl<'s> TreeBuilder<'s> {
         cid: Cid,
         tsize: u64,
     ) -> Result<(), ImportError> {
-        let (parents, name) = path::split(path)?;
-        self.enter(&parents)?;
-        let child = Box::new(Child { cid, tsize, content_len_bytes: 0 });
-        self.assembly.other(Step::Link { name: name.to_owned(), child }, &mut self.state)
+        let child = Child { cid, tsize, content_len_bytes: 0 };
+        self.state.add(&path::checked(path)?, EntryKind::File, child)
     }
 
-    /// Closes the tree.
+    /// Builds the directories.
     ///
     /// # Errors
-    /// Any error of entries that were still on their way.
+    /// [`ImportError::Duplicate`], [`ImportError::NotADirectory`], and any error of entries that were still on their way.
     pub fn finish(mut self) -> Result<ImportedTree, ImportError> {
-        self.leave_to(0)?;
-        self.assembly.other(Step::Close, &mut self.state)?;
         self.assembly.finish(&mut self.state)?;
-        let root = self.state.root.expect("the last step closes the root");
-        let totals = Totals {
-            blocks: self.assembly.out.blocks,
-            block_bytes: self.assembly.out.block_bytes,
-            ..self.state.totals
-        };
+        let (state, out) = (&mut self.state, &mut self.assembly.out);
+        let records = std::mem::take(&mut state.records);
+        let mut walk = Walk { state, out, root: OpenDirectory::default(), open: Vec::new() };
+        records.drain(|record| walk.visit(record))?;
+        walk.leave_to(0)?;
+        let root = walk.state.close("", &walk.root, walk.out)?;
+        out.flush()?;
+        let totals = Totals { blocks: out.blocks, block_bytes: out.block_bytes, ..state.totals };
         Ok(ImportedTree { cid: root.cid, dag_size_bytes: root.tsize, totals })
-    }
-
-    /// Makes `parents` the open directories.
-    fn enter(&mut self, parents: &[&str]) -> Result<(), ImportError> {
-        let common = parents.iter().zip(&self.open).take_while(|(a, b)| a == b).count();
-        self.leave_to(common)?;
-        parents[common..]
-            .iter()
-            .try_for_each(|name| self.open_directory(name, Attributes::default(), true))
-    }
-
-    fn open_directory(
-        &mut self,
-        name: &str,
-        attributes: Attributes,
-        implied: bool,
-    ) -> Result<(), ImportError> {
-        self.open.push(name.to_owned());
-        self.implied.push(implied);
-        self.assembly.other(Step::Open { name: name.to_owned(), attributes }, &mut self.state)
-    }
-
-    fn leave_to(&mut self, depth: usize) -> Result<(), ImportError> {
-        while self.open.len() > depth {
-            self.open.pop();
-            self.implied.pop();
-            self.assembly.other(Step::Close, &mut self.state)?;
-        }
-        Ok(())
     }
 }
 
 #[derive(Default)]
 struct OpenDirectory {
-    /// Length of the path of the directory above.
-    parent_path_len: usize,
+    name: String,
     attributes: Attributes,
     entries: Entries,
 }
@@ -303,111 +244,115 @@ type Observer<'s> = Box<dyn FnMut(&ImportedEntry<'_>) + 's>;
 /// The tree as far as its leaves are hashed.
 struct TreeState<'s> {
     params: ImportParams,
-    /// The root and the directories below it that are not closed.
-    open: Vec<OpenDirectory>,
-    /// Path of the last of them.
-    path: String,
-    root: Option<Child>,
+    records: Sorter<'s>,
     totals: Totals,
     observer: Option<Observer<'s>>,
 }
 
 impl Consumer for TreeState<'_> {
-    /// The name of the file; empty if it is named by its CID.
+    /// The path of the file; empty if it is named by its CID.
     type File = String;
-    type Other = Step;
+    type Other = Symlink;
 
-    fn file(&mut self, name: String, file: Child) -> Result<(), ImportError> {
+    fn file(&mut self, path: String, file: Child) -> Result<(), ImportError> {
         self.totals.files += 1;
         self.totals.file_bytes += file.content_len_bytes;
-        let name = if name.is_empty() { file.cid.to_string() } else { name };
-        self.add(&name, EntryKind::File, file)
+        let path = if path.is_empty() { file.cid.to_string() } else { path };
+        self.add(&path, EntryKind::File, file)
     }
 
-    fn other(&mut self, step: Step, out: &mut Emitter<'_>) -> Result<(), ImportError> {
-        match step {
-            Step::Open { name, attributes } => self.open(&name, attributes),
-            Step::Describe { depth, attributes } => {
-                self.open[depth].attributes = attributes;
-                Ok(())
-            }
-            Step::Close => self.close(out),
-            Step::Link { name, child } => self.add(&name, EntryKind::File, *child),
-            Step::Symlink { name, target, attributes } => {
-                let child = symlink::emit(&target, self.params.kept(attributes), out)?;
-                self.totals.symlinks += 1;
-                self.add(&name, EntryKind::Symlink, child)
-            }
-        }
+    fn other(&mut self, link: Symlink, out: &mut Emitter<'_>) -> Result<(), ImportError> {
+        let child = symlink::emit(&link.target, self.params.kept(link.attributes), out)?;
+        self.totals.symlinks += 1;
+        self.add(&link.path, EntryKind::Symlink, child)
     }
 }
 
 impl TreeState<'_> {
-    fn last(&mut self) -> &mut OpenDirectory {
-        self.open.last_mut().expect("the root is closed by the last step")
+    fn add(&mut self, path: &str, kind: EntryKind, child: Child) -> Result<(), ImportError> {
+        self.observe(path, kind, child);
+        Ok(self.records.push(record::of_leaf(path, &child))?)
     }
 
-    /// Puts a finished entry into the last open directory and tells the observer.
-    fn add(&mut self, name: &str, kind: EntryKind, child: Child) -> Result<(), ImportError> {
-        let parent_path_len = self.push_path(name);
-        if self.last().entries.insert(name.into(), Entry::new(&child, kind)).is_some() {
-            return Err(ImportError::Duplicate { path: self.path.clone() });
+    fn close(
+        &mut self,
+        path: &str,
+        open: &OpenDirectory,
+        out: &mut Emitter<'_>,
+    ) -> Result<Child, ImportError> {
+        let child = directory::close(&open.entries, open.attributes, path, &self.params, out)?;
+        self.totals.directories += 1;
+        self.observe(path, EntryKind::Directory, child);
+        Ok(child)
+    }
+
+    fn observe(&mut self, path: &str, kind: EntryKind, child: Child) {
+        if let Some(observer) = &mut self.observer {
+            let Child { cid, tsize: dag_size_bytes, content_len_bytes: size_bytes } = child;
+            observer(&ImportedEntry { path, kind, size_bytes, dag_size_bytes, cid });
         }
-        self.observe(kind, child);
-        self.path.truncate(parent_path_len);
+    }
+}
+
+/// Builds the directories from records in ascending order.
+struct Walk<'a, 's> {
+    state: &'a mut TreeState<'s>,
+    out: &'a mut Emitter<'s>,
+    root: OpenDirectory,
+    /// The directories below the root that lead to the latest record.
+    open: Vec<OpenDirectory>,
+}
+
+impl Walk<'_, '_> {
+    fn visit(&mut self, record: &[u8]) -> Result<(), ImportError> {
+        let corrupt = || SinkError::new("the scratch space is corrupt");
+        match record::decode(record).ok_or_else(corrupt)? {
+            (names, Record::Directory(attributes)) => {
+                let directory = self.enter(&names)?;
+                if directory.attributes.is_empty() {
+                    directory.attributes = attributes;
+                }
+            }
+            (names, Record::Leaf(child)) => {
+                let (&name, parents) = names.split_last().ok_or_else(corrupt)?;
+                if self.enter(parents)?.entries.insert(name.into(), Entry::new(&child)).is_some() {
+                    return Err(ImportError::Duplicate { path: names.join("/") });
+                }
+            }
+        }
         Ok(())
     }
 
-    fn open(&mut self, name: &str, attributes: Attributes) -> Result<(), ImportError> {
-        let existing = self.last().entries.get(name).map(|entry| entry.is_directory);
-        let parent_path_len = self.push_path(name);
-        match existing {
-            None => {
-                let entries = Entries::default();
-                self.open.push(OpenDirectory { parent_path_len, attributes, entries });
-                Ok(())
+    fn last(&mut self) -> &mut OpenDirectory {
+        self.open.last_mut().unwrap_or(&mut self.root)
+    }
+
+    /// Makes `names` the open directories, and returns the last.
+    fn enter(&mut self, names: &[&str]) -> Result<&mut OpenDirectory, ImportError> {
+        let common = names.iter().zip(&self.open).take_while(|(a, b)| **a == b.name).count();
+        self.leave_to(common)?;
+        for (depth, &name) in names.iter().enumerate().skip(common) {
+            // A file's record sorts before those of a directory with the same path.
+            if self.last().entries.contains_key(name) {
+                return Err(ImportError::NotADirectory { path: names[..=depth].join("/") });
             }
-            Some(true) => Err(ImportError::Duplicate { path: self.path.clone() }),
-            Some(false) => Err(ImportError::NotADirectory { path: self.path.clone() }),
+            self.open.push(OpenDirectory { name: name.to_owned(), ..OpenDirectory::default() });
         }
+        Ok(self.last())
     }
 
-    fn close(&mut self, out: &mut Emitter<'_>) -> Result<(), ImportError> {
-        let closed = self.open.pop().expect("every close step follows its open step");
-        let is_root = self.open.is_empty();
-        if closed.entries.is_empty()
-            && !is_root
-            && self.params.empty_directories == Inclusion::Excluded
+    fn leave_to(&mut self, depth: usize) -> Result<(), ImportError> {
+        let keeps_empty = self.state.params.empty_directories == Inclusion::Included;
+        while self.open.len() > depth
+            && let Some(closed) = self.open.pop()
         {
-            self.path.truncate(closed.parent_path_len);
-            return Ok(());
+            if keeps_empty || !closed.entries.is_empty() {
+                let names: Vec<&str> =
+                    self.open.iter().chain([&closed]).map(|open| open.name.as_str()).collect();
+                let child = self.state.close(&names.join("/"), &closed, self.out)?;
+                self.last().entries.insert(closed.name.into(), Entry::new(&child));
+            }
         }
-        let attributes = self.params.kept(closed.attributes);
-        let root = directory::close(&closed.entries, attributes, &self.path, &self.params, out)?;
-        self.totals.directories += 1;
-        if is_root {
-            self.observe(EntryKind::Directory, root);
-            self.root = Some(root);
-            return Ok(());
-        }
-        let path = self.path.split_off(closed.parent_path_len);
-        self.add(path.trim_start_matches('/'), EntryKind::Directory, root)
-    }
-
-    /// Makes `path` that of an entry; gives the length to which it is cut back.
-    fn push_path(&mut self, name: &str) -> usize {
-        let parent_path_len = self.path.len();
-        if parent_path_len > 0 {
-            self.path.push('/');
-        }
-        self.path.push_str(name);
-        parent_path_len
-    }
-
-    fn observe(&mut self, kind: EntryKind, child: Child) {
-        if let Some(observer) = &mut self.observer {
-            let Child { cid, tsize: dag_size_bytes, content_len_bytes: size_bytes } = child;
-            observer(&ImportedEntry { path: &self.path, kind, size_bytes, dag_size_bytes, cid });
-        }
+        Ok(())
     }
 }

@@ -1,7 +1,6 @@
 //! Imports one top-level entry of an upload with everything below it, and reports the entries in Kubo's order.
 
-use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::try_join;
 use ipfs_kit_actors::api::{AddEvent, AddOptions, Added, Attributes, Failure, Node};
@@ -40,12 +39,10 @@ pub struct Entry {
     pub dag_size_bytes: u64,
 }
 
-/// The result of an import, with the entries that the observer has not seen.
+/// The result of an import.
 pub struct Imported {
     /// The node's response.
     pub added: Added,
-    /// By name, each directory after those below it.
-    pub directories: Vec<Entry>,
     /// It is pinned by now, unless the options ask for no pin.
     pub root: Entry,
 }
@@ -58,6 +55,8 @@ pub trait Observer: Sync {
     fn progress(&self, path: &str, read_bytes: u64) -> Option<Value>;
     /// The line, if any, for a file or link below the root.
     fn file(&self, entry: &Entry) -> Option<Value>;
+    /// The line for a directory below the root.
+    fn directory(&self, entry: &Entry) -> Value;
 }
 
 impl Top {
@@ -94,12 +93,12 @@ impl Top {
         observer: &dyn Observer,
         out: &Lines,
     ) -> Result<Imported, Failure> {
-        let import = Import { top: self, observer, out, directories: Mutex::default() };
+        let import = Import { top: self, observer, out, pending_files: AtomicU64::new(0) };
         let (source, pieces, has_started) = source();
         let (events, mut received) = mpsc::channel(EVENTS_MAX);
         let options = AddOptions { entries: true, ..options };
         let mut importing = node.add(Box::new(source), options, events);
-        let mut held: Vec<Entry> = Vec::new();
+        let mut root: Option<Entry> = None;
         let reporting = async {
             let result = loop {
                 let event = tokio::select! {
@@ -107,20 +106,18 @@ impl Top {
                     Some(event) = received.recv() => event,
                     result = &mut importing => break result,
                 };
-                import.report(event, &mut held).await;
+                import.report(event, &mut root).await;
             };
             while let Ok(event) = received.try_recv() {
-                import.report(event, &mut held).await;
+                import.report(event, &mut root).await;
             }
             result
         };
         let ((), added): ((), Added) =
             try_join(import.feed(upload, pieces, has_started), reporting).await?;
-        let root = held.pop_if(|entry| entry.path.is_empty());
-        held.sort_by_cached_key(|entry| post_order(&entry.path));
         let dag_size_bytes = root.map_or(added.bytes, |root| root.dag_size_bytes);
         let root = Entry { path: String::new(), cid: added.root.clone(), dag_size_bytes };
-        Ok(Imported { added, directories: held, root })
+        Ok(Imported { added, root })
     }
 }
 
@@ -128,8 +125,8 @@ struct Import<'a> {
     top: &'a Top,
     observer: &'a dyn Observer,
     out: &'a Lines,
-    /// The paths of the directories so far. The node's events do not say what an entry is.
-    directories: Mutex<BTreeSet<String>>,
+    /// Files and links that are not reported yet. The node's events do not say what an entry is, but these come first.
+    pending_files: AtomicU64,
 }
 
 impl Import<'_> {
@@ -139,18 +136,16 @@ impl Import<'_> {
         }
     }
 
-    fn directories(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.directories.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Reports a file at once, and keeps a directory and the root for later.
-    async fn report(&self, event: AddEvent, held: &mut Vec<Entry>) {
+    /// Reports an entry, but keeps the root until it is pinned.
+    async fn report(&self, event: AddEvent, root: &mut Option<Entry>) {
         let AddEvent::Entry { path, cid, dag_size_bytes } = event else { return };
-        let is_held = path.is_empty() || self.directories().remove(&path);
         let entry = Entry { path, cid, dag_size_bytes };
-        if is_held {
-            held.push(entry);
+        if entry.path.is_empty() {
+            *root = Some(entry);
+        } else if self.pending_files.load(Ordering::Relaxed) == 0 {
+            self.out.send(self.observer.directory(&entry)).await;
         } else {
+            self.pending_files.fetch_sub(1, Ordering::Relaxed);
             self.send(self.observer.file(&entry)).await;
         }
     }
@@ -197,7 +192,7 @@ impl Import<'_> {
     ) -> Result<bool, Failure> {
         let path = part.path[self.top.part.path.len()..].join(&b'/');
         let text = String::from_utf8_lossy(&path).into_owned();
-        self.note_directories(&text, part.kind);
+        self.pending_files.fetch_add((part.kind != PartKind::Directory).into(), Ordering::Relaxed);
         let attributes = self.observer.attributes(part);
         let first = match part.kind {
             PartKind::File => Piece::File(path, attributes),
@@ -225,21 +220,4 @@ impl Import<'_> {
         self.send(self.observer.progress(&text, read_bytes)).await;
         Ok(pieces.send(Piece::EndOfFile).await.is_ok())
     }
-
-    fn note_directories(&self, path: &str, kind: PartKind) {
-        let mut directories = self.directories();
-        let own = (kind == PartKind::Directory).then_some(path);
-        for directory in own.into_iter().chain(path.rmatch_indices('/').map(|(at, _)| &path[..at]))
-        {
-            if directories.contains(directory) {
-                break;
-            }
-            directories.insert(directory.to_owned());
-        }
-    }
-}
-
-/// A key by which paths sort by name, and a directory after everything below it.
-fn post_order(path: &str) -> Vec<(bool, String)> {
-    path.split('/').map(|name| (false, name.to_owned())).chain([(true, String::new())]).collect()
 }

@@ -124,17 +124,18 @@ impl Observer for Import<'_> {
     fn file(&self, entry: &Entry) -> Option<Value> {
         (!self.call.flag("silent")).then(|| self.line(entry))
     }
+
+    fn directory(&self, entry: &Entry) -> Value {
+        self.line(entry)
+    }
 }
 
 impl Import<'_> {
     /// `position` counts the imports of this request before it.
     async fn run(&self, upload: &mut Upload, position: usize) -> Result<(), Error> {
         let options = self.plan.options.clone();
-        let Imported { directories, root, .. } =
+        let Imported { root, .. } =
             self.top.import(self.call.node(), upload, options, self, self.out).await?;
-        for entry in &directories {
-            self.out.send(self.line(entry)).await;
-        }
         if self.top.part.kind == PartKind::Directory || !self.call.flag("silent") {
             self.out.send(self.line(&root)).await;
         }

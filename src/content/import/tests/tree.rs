@@ -1,5 +1,6 @@
 //! Trees: order, refusals, totals, sizes, and the same result whoever hashes.
 
+use std::cell::RefCell;
 use std::io::{self, Read};
 use std::num::NonZero;
 
@@ -8,8 +9,8 @@ use proptest::prelude::*;
 use super::{Keystream, MemoryStore};
 use crate::cid::Block;
 use crate::import::{
-    BlockSink, EntryKind, FileImporter, Hashing, ImportError, ImportedTree, PathRefusal, SinkError,
-    TreeBuilder,
+    BlockSink, EntryKind, FileImporter, Hashing, ImportError, ImportedTree, PathRefusal, Scratch,
+    SinkError, TreeBuilder,
 };
 use crate::profile::{ImportParams, Inclusion, Layout, LeafFormat, Profile};
 
@@ -44,12 +45,12 @@ fn entries_are_told_after_their_children_with_totals() {
 
     let expected = [
         ("a/x", EntryKind::File, 5),
+        ("b/deep/y", EntryKind::File, 2),
+        ("c", EntryKind::Symlink, 4),
         ("a/empty", EntryKind::Directory, 0),
         ("a", EntryKind::Directory, 0),
-        ("b/deep/y", EntryKind::File, 2),
         ("b/deep", EntryKind::Directory, 0),
         ("b", EntryKind::Directory, 0),
-        ("c", EntryKind::Symlink, 4),
         ("", EntryKind::Directory, 0),
     ];
     let expected = expected.map(|(path, kind, size)| (path.to_owned(), kind, size));
@@ -113,19 +114,38 @@ fn repeated_names_are_refused() {
     assert!(matches!(twice("a", "a"), ImportError::Duplicate { path } if path == "a"));
     assert!(matches!(twice("d/a", "d/a"), ImportError::Duplicate { path } if path == "d/a"));
     assert!(matches!(twice("a", "a/b"), ImportError::NotADirectory { path } if path == "a"));
-    assert!(matches!(twice("a/b", "a"), ImportError::Duplicate { path } if path == "a"));
-
-    let reopened = build(|tree| {
-        tree.add_file(b"a/x", b"1".as_slice())?;
-        tree.add_file(b"b", b"2".as_slice())?;
-        tree.add_file(b"a/y", b"3".as_slice())
-    });
-    assert!(matches!(reopened, Err(ImportError::Duplicate { path }) if path == "a"));
-    let declared_twice = build(|tree| {
+    assert!(matches!(twice("a/b", "a"), ImportError::NotADirectory { path } if path == "a"));
+    let both = build(|tree| {
         tree.add_directory(b"a")?;
-        tree.add_directory(b"a")
+        tree.add_file(b"a", b"1".as_slice())
     });
-    assert!(matches!(declared_twice, Err(ImportError::Duplicate { path }) if path == "a"));
+    assert!(matches!(both, Err(ImportError::NotADirectory { path }) if path == "a"));
+}
+
+impl Scratch for RefCell<Vec<u8>> {
+    fn append(&self, bytes: &[u8]) -> Result<(), SinkError> {
+        self.borrow_mut().extend(bytes);
+        Ok(())
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), SinkError> {
+        buffer.copy_from_slice(&self.borrow()[offset as usize..][..buffer.len()]);
+        Ok(())
+    }
+}
+
+/// In depth-first order, with each directory twice. Some names sort differently as a path than by their components.
+fn awkward_paths() -> Vec<String> {
+    let names = ["a", "a\x01", "a.b", "a0"];
+    let directories = names.iter().flat_map(|a| names.map(|b| format!("{a}/{b}/")));
+    directories.flat_map(|path| ["", "", "a", "a.b"].map(|name| format!("{path}{name}"))).collect()
+}
+
+fn add_all(tree: &mut TreeBuilder<'_>, paths: &[String]) -> Result<(), ImportError> {
+    paths.iter().map(String::as_bytes).try_for_each(|path| match path.ends_with(b"/") {
+        true => tree.add_directory(path),
+        false => tree.add_file(path, path),
+    })
 }
 
 #[test]
@@ -222,6 +242,17 @@ fn many_small_files_hash_alike_inline_and_on_threads() {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn order_and_scratch_space_change_nothing(paths in Just(awkward_paths()).prop_shuffle()) {
+        let (sink, scratch) = (MemoryStore::default(), RefCell::new(Vec::new()));
+        let mut tree = builder(&sink).with_scratch(&scratch);
+        add_all(&mut tree, &paths).unwrap();
+        let tree = tree.finish().unwrap();
+        prop_assert!(!scratch.borrow().is_empty());
+        prop_assert_eq!((tree.totals.files, tree.totals.directories), (32, 21));
+        prop_assert_eq!(tree, build(|tree| add_all(tree, &awkward_paths())).unwrap());
+    }
 
     #[test]
     fn threads_change_nothing(
