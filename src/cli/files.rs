@@ -1,15 +1,19 @@
 //! `files` and `refs`.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
 
 use futures_util::StreamExt;
+use ipfs_kit_client::Client;
 use ipfs_kit_client::pipe::BlockingWriter;
-use ipfs_kit_client::walk::{Hidden, Walk};
+use ipfs_kit_client::walk::{Hidden, Skipped, Walk};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, AddOptions, ByteRange, FilesChanged, FilesCpRequest, FilesMkdirRequest, FilesMvRequest,
-    FilesPathRequest, FilesRmRequest, FilesWriteOptions, LsRequest, Nothing, RefsOptions,
+    FilesPathRequest, FilesRmRequest, FilesWriteOptions, LsRequest, Nothing, PathRequest,
+    RefsOptions,
 };
 use ipfs_kit_core::pin::ContentKind;
 
@@ -146,7 +150,9 @@ async fn sync<W: Write>(
     };
     let added = session.client.add_walk(&options, walk, |_| {}, on_event).await;
     progress.finish();
-    let from = format!("/ipfs/{}", added?.0.root);
+    let root = added?.0.root;
+    let from = format!("/ipfs/{root}");
+    let removed = removed_by(&session.client, &path, root).await;
     let request = FilesCpRequest {
         from,
         to: path,
@@ -154,7 +160,59 @@ async fn sync<W: Write>(
         replace: true,
         ..FilesCpRequest::default()
     };
-    Ok(session.client.run::<ops::FilesCp>(&request).await?)
+    let changed = session.client.run::<ops::FilesCp>(&request).await?;
+    match removed.map(|removed| removed.describe("from the destination")) {
+        Ok(None) => {}
+        Ok(Some(removed)) => session.say(&format!("removed {removed}")),
+        // Content that can't be read can still be replaced.
+        Err(error) => {
+            session.say(&format!("cannot list the entries that were removed: {}", error.summary()))
+        }
+    }
+    Ok(changed)
+}
+
+/// The entries that disappear if `root` replaces `path`; a directory counts as one. Only what differs is read.
+async fn removed_by(client: &Client, path: &str, root: Cid) -> Result<Skipped, CliError> {
+    let mut removed = Skipped::default();
+    let old = client.run::<ops::FilesStat>(&FilesPathRequest { path: path.to_owned() }).await;
+    let old = match old.map_err(CliError::from) {
+        Err(error) if error.code() == Code::NotFound => return Ok(removed),
+        old => old?,
+    };
+    let new = client.run::<ops::ContentStat>(&PathRequest { path: root.to_string() }).await?;
+    let mut pending = Vec::new();
+    if old.kind == ContentKind::Directory && old.cid != root {
+        pending.push((PathBuf::from(path), old.cid, new));
+    }
+    while let Some((path, old, new)) = pending.pop() {
+        let mut kept = BTreeMap::new();
+        if let Some(new) = new.cid.filter(|_| new.kind == ContentKind::Directory) {
+            let new = new.to_string();
+            let mut entries = std::pin::pin!(client.ls(&new, false).await?);
+            while let Some(entry) = entries.next().await.transpose()? {
+                kept.insert(entry.name.clone(), entry);
+            }
+        }
+        let old = old.to_string();
+        let mut entries = std::pin::pin!(client.ls(&old, false).await?);
+        while let Some(entry) = entries.next().await.transpose()? {
+            let path = path.join(&entry.name);
+            // A listing leaves the kind unknown if the entry takes long to fetch.
+            let is_directory = |new: &ops::ContentInfo| match entry.kind {
+                ContentKind::Unknown => new.kind == ContentKind::Directory,
+                kind => kind == ContentKind::Directory,
+            };
+            match kept.remove(&entry.name) {
+                None => removed.add(&path),
+                Some(new) if is_directory(&new) && new.cid != entry.cid => {
+                    pending.extend(entry.cid.map(|old| (path, old, new)));
+                }
+                Some(_) => {}
+            }
+        }
+    }
+    Ok(removed)
 }
 
 /// Runs `refs`.

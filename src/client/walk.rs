@@ -96,7 +96,8 @@ pub struct Skipped {
 }
 
 impl Skipped {
-    fn add(&mut self, path: &Path) {
+    /// Counts an entry, and remembers the paths of the first few.
+    pub fn add(&mut self, path: &Path) {
         self.count += 1;
         if self.names.len() < SKIPPED_NAMES_MAX {
             self.names.push(path.to_string_lossy().into_owned());
