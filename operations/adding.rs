@@ -23,7 +23,7 @@ use super::{Caller, Operations, busy, failure};
 use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::ipfs::{Import, Imported};
-use ipfs_kit_actors::content::leases::{Flight, LeaseVerdict, lease_import};
+use ipfs_kit_actors::content::leases::{Flight, LeaseVerdict, grace_deadline, lease_import};
 use ipfs_kit_actors::pins::pin_news::Waiting;
 use ipfs_kit_actors::ports::{WorkLane, work};
 
@@ -54,7 +54,7 @@ impl Operations {
             return Ok(added(&imported, &Kept::default()));
         }
         if options.pin == Some(false) {
-            // Garbage collection runs by itself, so the caller gets some time to pin or link the root.
+            // `store.gc` ends the grace period, but must not break a caller that pins or links the root next.
             self.lease(&imported.root).await?;
             return Ok(added(&imported, &Kept::default()));
         }
@@ -310,6 +310,11 @@ impl Operations {
                 Err(failure) => return Err(failure),
             }
         }
+    }
+
+    /// Until when blocks that are uploaded now without a pin are kept.
+    pub(super) fn grace_deadline(&self) -> Option<u64> {
+        grace_deadline(self.parts.clock.wall_ms(), self.parts.gc_grace_ms)
     }
 
     pub(super) async fn lease(&self, root: &Cid) -> Result<LeaseId, Failure> {

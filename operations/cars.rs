@@ -58,7 +58,8 @@ impl Operations {
         // No collection begins until the roots are leased.
         let flight = self.parts.flights.begin();
         let (blocks, told) = (self.parts.blocks.clone(), events.clone());
-        let job = move || take_in(car, &blocks, &told);
+        let (pins_roots, until_ms) = (options.pin_roots, self.grace_deadline());
+        let job = move || take_in(car, &blocks, &told, pins_roots, until_ms);
         let taken = work(&*self.parts.executor, WorkLane::Bulk, job).await;
         let taken = taken.map_err(|_| stopping())??;
         let mut imported = CarImported {
@@ -160,13 +161,19 @@ struct Taken {
     stored: u64,
 }
 
-/// Stores every block of a CAR that is not here. Runs on a thread for blocking work.
+/// Stores every block of a CAR that is not here. If no pin will keep them, they are kept until `until_ms`. Runs on a
+/// thread for blocking work.
 fn take_in(
     car: Box<dyn Read + Send>,
     blocks: &BlockStore,
     events: &mpsc::Sender<AddEvent>,
+    pins_roots: bool,
+    until_ms: Option<u64>,
 ) -> Result<Taken, Failure> {
     let mut car = CarReader::open(car).map_err(|error| car_failure(&error))?;
+    // An empty identity CID is the usual placeholder for a root.
+    let is_pinned = pins_roots && car.roots().iter().any(|root| root.hash().size() > 0);
+    let until_ms = until_ms.filter(|_| !is_pinned);
     let roots = car.roots().iter().map(Cid::from).collect();
     let mut taken = Taken { roots, blocks: 0, bytes: 0, stored: 0 };
     let (mut batch, mut batch_bytes) = (Vec::new(), 0);
@@ -184,19 +191,23 @@ fn take_in(
                     "the caller stopped waiting for the import".into(),
                 ));
             }
-            taken.stored += put(blocks, &batch)?;
+            taken.stored += put(blocks, &batch, until_ms)?;
             (batch, batch_bytes) = (Vec::new(), 0);
             // A slow listener misses a step, not the result.
             let _ = events.try_send(AddEvent::Blocks { blocks: taken.blocks, bytes: taken.bytes });
         }
     }
-    taken.stored += put(blocks, &batch)?;
+    taken.stored += put(blocks, &batch, until_ms)?;
     blocks.sync().map_err(|error| put_failure(&error))?;
     Ok(taken)
 }
 
-fn put(blocks: &BlockStore, batch: &[VerifiedBlock]) -> Result<u64, Failure> {
-    let report = blocks.put_verified(batch).map_err(|error| put_failure(&error))?;
+fn put(
+    blocks: &BlockStore,
+    batch: &[VerifiedBlock],
+    until_ms: Option<u64>,
+) -> Result<u64, Failure> {
+    let report = blocks.put_until(batch, until_ms).map_err(|error| put_failure(&error))?;
     Ok(report.stored as u64)
 }
 

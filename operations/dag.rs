@@ -77,8 +77,9 @@ impl Operations {
         let size_bytes = block.len() as u64;
         let (blocks, verified) =
             (self.parts.blocks.clone(), VerifiedBlock::already_checked(cid, block));
+        let until_ms = self.grace_deadline().filter(|_| !options.pin && !options.lease);
         let job = move || {
-            blocks.put_verified(&[verified])?;
+            blocks.put_until(&[verified], until_ms)?;
             blocks.sync()
         };
         let stored = work(&*self.parts.executor, WorkLane::Bulk, job).await;

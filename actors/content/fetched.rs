@@ -142,11 +142,7 @@ fn not_stored(error: PutError) -> TransferError {
 
 /// Whether space is what is missing.
 pub fn is_full(error: &PutError) -> bool {
-    match error {
-        PutError::Full { .. } | PutError::Reserved { .. } => true,
-        PutError::Disk(error) => error.is_full(),
-        _ => false,
-    }
+    error.is_full()
 }
 
 pub(crate) fn invalid(error: WalkError) -> TransferError {

@@ -55,6 +55,12 @@ impl Drop for Flight {
     }
 }
 
+/// When the grace period of blocks that are uploaded now without a pin ends; `None` if there is none. It is rounded up,
+/// because the store has a file for each deadline.
+pub fn grace_deadline(now_ms: u64, grace_ms: u64) -> Option<u64> {
+    (grace_ms > 0).then(|| (now_ms + grace_ms).next_multiple_of(grace_ms.div_ceil(24)))
+}
+
 /// Keeps an imported root until its holders have it. Durable on return.
 pub fn lease_import(blocks: &BlockStore, root: &Cid) -> Result<LeaseId, LeaseError> {
     blocks.lease(&format!("{IMPORT_LEASE}{root}"), &[Key::from(root)], None)

@@ -96,7 +96,7 @@ pub struct StoreActor {
     scrubbing: Option<scrub::Scrubbing>,
 }
 
-/// Collects now, and says what that did.
+/// Collects now, including unpinned blocks within their grace period, and says what that did.
 #[derive(Message, Debug, Clone, Copy)]
 #[rtype(result = "Result<CollectReport, CollectError>")]
 pub struct CollectNow;
@@ -153,9 +153,9 @@ fn measured(blocks: &BlockStore) -> (Usage, usize) {
 }
 
 /// Marks, then sweeps: two pieces of work, so that neither keeps others from a thread for the time of both.
-async fn collect_in_steps(deps: Deps, last: Option<Kept>) -> Result<Outcome, String> {
+async fn collect_in_steps(deps: Deps, last: Option<Kept>, now_ms: u64) -> Result<Outcome, String> {
     let executor = Arc::clone(&deps.executor);
-    let marking = work(&*executor, WorkLane::Bulk, move || collect::mark_all(&deps, last));
+    let marking = work(&*executor, WorkLane::Bulk, move || collect::mark_all(&deps, last, now_ms));
     match marking.await.unwrap_or_else(|error| Err(error.to_string()))? {
         Begun::Marked(marked) => {
             let sweeping = work(&*executor, WorkLane::Bulk, move || marked.sweep());
@@ -255,7 +255,12 @@ impl StoreActor {
         }
         self.collecting = true;
         let (deps, last) = (self.deps.clone(), self.last);
-        ctx.task("collect", None, async move { Collected(collect_in_steps(deps, last).await) });
+        let now_ms = deps.scrub.clock.wall_ms();
+        ctx.task(
+            "collect",
+            None,
+            async move { Collected(collect_in_steps(deps, last, now_ms).await) },
+        );
     }
 }
 
@@ -273,6 +278,8 @@ impl Actor for StoreActor {
             if actor.damaged > before {
                 // It finds the held roots that are not whole any more, so that they are fetched again.
                 actor.last = None;
+                actor.collect(ctx);
+            } else if actor.deps.blocks.needs_unpinned_space() {
                 actor.collect(ctx);
             }
         });
@@ -298,7 +305,7 @@ impl Handler<CollectNow> for StoreActor {
     fn handle(&mut self, _: CollectNow, ctx: &mut Ctx<Self>) -> Self::Result {
         let (deps, me) = (self.deps.clone(), ctx.own_ref());
         Answer::later("collect-now", async move {
-            let result = collect_in_steps(deps, None).await;
+            let result = collect_in_steps(deps, None, u64::MAX).await;
             let answer = collect::report(&result);
             if answer.is_ok()
                 && let Err(reason) = me.tell(Collected(result))

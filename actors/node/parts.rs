@@ -59,6 +59,8 @@ pub struct Parts {
     pub blocks: BlockStore,
     /// Keeps it in order.
     pub store: ActorRef<StoreActor>,
+    /// `storage.gc_grace`, in milliseconds.
+    pub gc_grace_ms: u64,
     /// How far the checks of everything stored are.
     pub scrub: Shared<Progress>,
     /// Records of what is held.

@@ -113,6 +113,8 @@ pub struct Timing {
     pub request_ms: u64,
     /// Between two looks at what may be collected.
     pub gc_ms: u64,
+    /// How long automatic garbage collection keeps blocks that were uploaded without a pin.
+    pub gc_grace_ms: u64,
 }
 
 impl Default for Timing {
@@ -124,6 +126,7 @@ impl Default for Timing {
             beacon_ms: 500,
             request_ms: 30_000,
             gc_ms: 60_000,
+            gc_grace_ms: 0,
         }
     }
 }

@@ -85,6 +85,7 @@ pub(super) fn wire(
         cluster: part.as_ref().map(|part| part.cluster.clone()),
         blocks: stores.blocks.clone(),
         store: refs.store.clone(),
+        gc_grace_ms: settings.timing.gc_grace_ms,
         scrub: scrub.shown.clone(),
         holdings: stores.holdings.clone(),
         records: stores.records.clone(),

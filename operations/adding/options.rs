@@ -39,7 +39,8 @@ impl Operations {
             false => ImportedBlocks::Stored,
         };
         let (hash_threads, reports_entries) = (self.parts.hash_threads, options.entries);
-        Ok(ImportPlan { params, hash_threads, blocks, reports_entries })
+        let keep_until_ms = self.grace_deadline().filter(|_| options.pin == Some(false));
+        Ok(ImportPlan { params, hash_threads, blocks, keep_until_ms, reports_entries })
     }
 }
 

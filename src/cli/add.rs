@@ -35,6 +35,10 @@ static FIELDS: &[Column] = &[
     Column::text("COPIES", "/copies"),
 ];
 
+/// What becomes of content that is stored without a pin.
+pub(super) const NOT_PINNED: &str =
+    "not pinned: garbage collection removes it after storage.gc_grace unless it is in use";
+
 /// The result of an add, for people and programs.
 #[derive(Serialize)]
 struct Report<'a> {
@@ -196,8 +200,7 @@ fn finish<W: Write>(
         return Ok(Done::Fully);
     }
     if args.pin == Some(false) {
-        session
-            .say("not pinned: garbage collection removes it after 90 seconds unless it is in use");
+        session.say(NOT_PINNED);
         return Ok(Done::Fully);
     }
     if let Some(gateway) = session.gateway() {

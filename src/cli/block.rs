@@ -117,7 +117,7 @@ pub(super) async fn put<W: Write>(
     let put = session.client.put(data, &options).await?;
     session.print(&put, PUT, "/cid")?;
     if !put.pinned {
-        session.say("not pinned: the next garbage collection removes it unless it is in use");
+        session.say(super::add::NOT_PINNED);
     }
     Ok(Done::Fully)
 }

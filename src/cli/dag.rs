@@ -111,7 +111,7 @@ async fn import<W: Write>(session: &mut Session<W>, args: DagImportArgs) -> Verb
         let imported = import_one(session, path, &options).await?;
         if imported.roots.is_empty() && options.pin_roots {
             session.say(&format!(
-                "{} has no roots: nothing is pinned, and the next garbage collection removes its blocks",
+                "{} has no roots: nothing is pinned, and its blocks are kept for storage.gc_grace",
                 path.display()
             ));
         }

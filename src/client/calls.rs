@@ -200,7 +200,7 @@ pub struct DagPutCall {
     /// The block's codec.
     #[serde(default = "dag_cbor")]
     pub codec: String,
-    /// Whether it is pinned; otherwise the next collection takes it, unless something else keeps it.
+    /// Whether it is pinned; otherwise it is kept for `storage.gc_grace`, or while it is referenced.
     #[serde(default)]
     pub pin: bool,
 }

@@ -196,6 +196,18 @@ const OTHERS: &[Key] = &[
         "How often every stored block is read and verified; 0s means never.",
     ),
     key(
+        "storage.gc_interval",
+        Form::Duration(SECOND_MS, DAY_MS),
+        "1m",
+        "How often garbage collection runs automatically.",
+    ),
+    key(
+        "storage.gc_grace",
+        Form::Duration(0, 3650 * DAY_MS),
+        "1d",
+        "How long blocks uploaded without a pin are kept, unless space runs out or store gc is run.",
+    ),
+    key(
         "storage.allow_volatile",
         Form::Switch,
         "false",

@@ -195,6 +195,12 @@ pub struct StorageSettings {
     /// How long it may take until every stored block was read again; 0 means never.
     #[serde(with = "quantity::duration")]
     pub scrub: Duration,
+    /// The time between automatic garbage collections.
+    #[serde(with = "quantity::duration")]
+    pub gc_interval: Duration,
+    /// How long they keep blocks that were uploaded without a pin.
+    #[serde(with = "quantity::duration")]
+    pub gc_grace: Duration,
     /// Whether a data directory on tmpfs or ramfs is treated as durable.
     pub allow_volatile: bool,
 }

@@ -100,7 +100,8 @@ fn sample(path: &str, variant: usize) -> &'static str {
         | "transfer.max"
         | "transfer.repair_max" => ["2GiB", "3MiB", "4000000B"][variant],
         "index.memory" => ["0B", "1GiB", "64MiB"][variant],
-        "storage.scrub" | "index.flush" => ["0s", "7d", "1h"][variant],
+        "storage.gc_interval" => ["1s", "5m", "1h"][variant],
+        "storage.scrub" | "storage.gc_grace" | "index.flush" => ["0s", "7d", "1h"][variant],
         "gateways" | "ipfs.routers" => {
             ["https://a", "http://b:1/c,https://d", "https://e"][variant]
         }

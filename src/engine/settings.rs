@@ -31,6 +31,8 @@ pub(super) fn node_settings(
         lease_ms: ms(cluster.lease),
         repair_grace_ms: ms(cluster.repair_grace),
         beacon_ms: (ms(cluster.heartbeat) / 2).max(50),
+        gc_ms: ms(settings.storage.gc_interval),
+        gc_grace_ms: ms(settings.storage.gc_grace),
         ..Timing::default()
     };
     let hash_threads = settings.import.hash_threads.map_or_else(

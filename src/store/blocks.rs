@@ -21,9 +21,11 @@ mod ranges;
 mod reading;
 mod recent;
 mod scan;
+mod scratch;
 mod segments;
 #[cfg(test)]
 mod tests;
+mod unpinned;
 mod untouched;
 mod writer;
 
@@ -41,6 +43,7 @@ use self::lease::Leases;
 use self::reading::Proof;
 use self::recent::Recent;
 use self::segments::Handles;
+use self::unpinned::Unpinned;
 use self::untouched::Untouched;
 use self::writer::{Appended, Flusher, Purpose, Writer};
 use crate::disk::{Disk, DiskError};
@@ -53,6 +56,7 @@ pub use key::{Key, Matches, Multihash, VerifiedBlock};
 pub use lease::{Lease, LeaseError, LeaseId, MAX_LEASE_REASON_BYTES, MAX_LEASED_ROOTS, MAX_LEASES};
 pub use open::{Finding, OpenReport};
 pub use recent::CHUNK_BYTES;
+pub use scratch::ScratchFile;
 
 /// Where a record stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -170,6 +174,18 @@ pub enum PutError {
     },
 }
 
+impl PutError {
+    /// Whether freeing space would help.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        match self {
+            Self::Full { .. } | Self::Reserved { .. } => true,
+            Self::Disk(error) => error.is_full(),
+            _ => false,
+        }
+    }
+}
+
 /// A block could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum GetError {
@@ -283,6 +299,7 @@ struct Inner {
     /// How many garbage collections have failed in a row, and why the last one did.
     gc_failures: Mutex<(u32, String)>,
     leases: Mutex<Leases>,
+    unpinned: Unpinned,
     neighbour: OnceLock<Arc<dyn GivesWay>>,
 }
 
@@ -337,14 +354,17 @@ impl BlockStore {
     /// As [`BlockStore::put_many`].
     pub fn put_verified(&self, blocks: &[VerifiedBlock]) -> Result<PutReport, PutError> {
         self.inner.check_usable()?;
-        self.inner.check_batch(blocks)?;
+        let note_failure = |error: &PutError| self.inner.unpinned.note_failure(error);
+        self.inner.check_batch(blocks).inspect_err(note_failure)?;
         let mut report = PutReport::default();
         for block in blocks {
             let identity = block.key().identity().is_some();
             let appended = if identity {
                 Appended::NotNeeded
             } else {
-                self.inner.append(block.key(), block.data(), Purpose::Put)?
+                self.inner
+                    .append(block.key(), block.data(), Purpose::Put)
+                    .inspect_err(note_failure)?
             };
             match appended {
                 Appended::Stored => {
@@ -362,7 +382,8 @@ impl BlockStore {
     /// # Errors
     /// A full disk (retry later, nothing is lost), or a failed sync, which makes the store read-only.
     pub fn sync(&self) -> Result<(), PutError> {
-        self.inner.sync()
+        let synced = self.inner.sync().and_then(|()| self.inner.sync_unpinned());
+        synced.inspect_err(|error| self.inner.unpinned.note_failure(error))
     }
 
     /// The block's bytes, checked against its key, or `None` where it is absent.

@@ -6,14 +6,14 @@ use std::num::NonZero;
 
 use ipfs_kit_content::cid::Block;
 use ipfs_kit_content::import::{
-    BlockSink, FileImporter, Hashing, ImportError as ContentError, ImportedTree, SinkError,
-    TreeBuilder,
+    BlockSink, FileImporter, Hashing, ImportError as ContentError, ImportedTree, Scratch,
+    SinkError, TreeBuilder,
 };
 use ipfs_kit_content::profile::ImportParams;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::ContentKind;
-use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
+use ipfs_kit_store::blocks::{BlockStore, PutError, ScratchFile, VerifiedBlock};
 use tokio::sync::mpsc;
 
 use crate::api::{AddEvent, Attributes, ImportError, ImportSink, ImportSource};
@@ -34,6 +34,8 @@ pub struct ImportPlan {
     pub hash_threads: usize,
     /// What becomes of the blocks.
     pub blocks: ImportedBlocks,
+    /// Until when the blocks are kept without a pin, in milliseconds since 1970.
+    pub keep_until_ms: Option<u64>,
     /// Whether every entry gets an event. The import then waits for the receiver, so it needs a thread of its own.
     pub reports_entries: bool,
 }
@@ -95,6 +97,30 @@ struct StoreSink<'a> {
     blocks: Option<&'a BlockStore>,
     events: &'a mpsc::Sender<AddEvent>,
     full: Cell<bool>,
+    keep_until_ms: Option<u64>,
+    scratch: RefCell<ScratchFile<'a>>,
+}
+
+impl StoreSink<'_> {
+    fn failed(&self, error: PutError) -> SinkError {
+        self.full.set(is_full(&error));
+        SinkError::new(error)
+    }
+}
+
+impl Scratch for StoreSink<'_> {
+    fn append(&self, bytes: &[u8]) -> Result<(), SinkError> {
+        self.scratch.borrow_mut().append(bytes).map_err(|error| self.failed(error))
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), SinkError> {
+        let read = self.scratch.borrow().read_at(offset, buffer).map_err(SinkError::new)?;
+        if read == buffer.len() {
+            Ok(())
+        } else {
+            Err(SinkError::new("a scratch file is truncated"))
+        }
+    }
 }
 
 impl BlockSink for StoreSink<'_> {
@@ -107,10 +133,8 @@ impl BlockSink for StoreSink<'_> {
             return Err(SinkError::new("cancelled"));
         }
         let Some(store) = self.blocks else { return Ok(()) };
-        store.put_verified(&verified(blocks)).map(drop).map_err(|error| {
-            self.full.set(is_full(&error));
-            SinkError::new(error)
-        })
+        let put = store.put_until(&verified(blocks), self.keep_until_ms);
+        put.map(drop).map_err(|error| self.failed(error))
     }
 }
 
@@ -122,7 +146,8 @@ pub fn import_blocking(
     events: &mpsc::Sender<AddEvent>,
 ) -> Result<Imported, ImportError> {
     let kept = (plan.blocks != ImportedBlocks::Forgotten).then_some(blocks);
-    let sink = StoreSink { blocks: kept, events, full: Cell::new(false) };
+    let (keep_until_ms, scratch) = (plan.keep_until_ms, RefCell::new(ScratchFile::new(blocks)));
+    let sink = StoreSink { blocks: kept, events, full: Cell::new(false), keep_until_ms, scratch };
     let hashing = NonZero::new(plan.hash_threads).map_or(Hashing::Inline, Hashing::Threads);
     let progress = RefCell::new(Progress { files: 0, bytes: 0, told: (0, 0), events });
     let mut intake = Intake {
@@ -230,7 +255,7 @@ impl<'a> Intake<'a, '_> {
         }
         if self.tree.is_none() {
             let builder = TreeBuilder::new(self.params, self.hashing, self.sink);
-            let builder = builder.map_err(import_error)?;
+            let builder = builder.map_err(import_error)?.with_scratch(self.sink);
             self.tree = Some(match self.entries {
                 None => builder,
                 Some(events) => builder.with_observer(move |entry| {

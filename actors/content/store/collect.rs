@@ -117,9 +117,10 @@ fn scope(root: &id::Cid, is_direct: bool) -> id::Cid {
     if is_direct { direct::scope(root, true).into() } else { root.clone() }
 }
 
-/// Begins a collection and marks, unless nothing can have changed since the last one.
-pub(super) fn mark_all(deps: &Deps, last: Option<Kept>) -> Result<Begun, String> {
-    let begun = try_mark_all(deps, last);
+/// Begins a collection and marks, unless nothing can have changed since the last one. Unpinned blocks are kept if
+/// their grace period ends after `now_ms`.
+pub(super) fn mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, String> {
+    let begun = try_mark_all(deps, last, now_ms);
     match &begun {
         Ok(Begun::Marked(_) | Begun::Busy) => {}
         Ok(Begun::NothingNew) => deps.blocks.record_gc(Ok(())),
@@ -129,20 +130,27 @@ pub(super) fn mark_all(deps: &Deps, last: Option<Kept>) -> Result<Begun, String>
     begun
 }
 
-fn try_mark_all(deps: &Deps, last: Option<Kept>) -> Result<Begun, String> {
-    let begun = deps.flights.ground(|| deps.blocks.begin_gc());
-    let session = match begun {
+fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, String> {
+    // Without a running import, so that no list is deleted which one has begun to write.
+    let begun = deps.flights.ground(|| -> Result<_, GcError> {
+        Ok((deps.blocks.begin_gc()?, deps.blocks.expire_unpinned(now_ms)?))
+    });
+    let (session, deadlines) = match begun {
         None | Some(Err(GcError::Running)) => return Ok(Begun::Busy),
         Some(Err(error)) => return Err(error.to_string()),
-        Some(Ok(session)) => session,
+        Some(Ok(begun)) => begun,
     };
     let stat = deps.blocks.stat().map_err(|error| error.to_string())?;
     let roots = roots(deps)?;
     let mut hasher = DefaultHasher::new();
     roots.iter().for_each(|root| root.as_bytes().hash(&mut hasher));
+    deadlines.hash(&mut hasher);
     let kept = Kept { roots: hasher.finish(), blocks: stat.blocks, damaged: stat.damaged };
     if last == Some(kept) {
         return Ok(Begun::NothingNew);
+    }
+    for until_ms in deadlines {
+        deps.blocks.keep_unpinned(until_ms).map_err(|error| error.to_string())?;
     }
     // Only what was held before the marking can be damaged; the rest may still be arriving.
     let mut held = deps.holdings.scopes();

@@ -91,7 +91,7 @@ pub enum FilesCommand {
         dir: PathBuf,
         /// Absolute path; an existing file or directory is replaced
         path: String,
-        /// Include hidden files
+        /// Include hidden files; otherwise they are removed from the destination
         #[arg(long)]
         hidden: bool,
     },

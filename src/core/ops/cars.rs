@@ -24,7 +24,7 @@ pub struct PutOptions {
     /// The hash function by name.
     #[serde(default = "sha2_256")]
     pub hash: String,
-    /// Whether to pin the block; otherwise the next garbage collection removes it, unless it is referenced.
+    /// Whether to pin the block; otherwise it is kept for `storage.gc_grace`, or while it is referenced.
     #[serde(default)]
     pub pin: bool,
     /// Without `pin`: keep the block from garbage collection until the caller has had time to pin it. Only for
@@ -104,7 +104,7 @@ pub enum VerifyLine {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CarOptions {
-    /// Whether to pin the roots; otherwise the next garbage collection removes the unreferenced blocks.
+    /// Whether to pin the roots; otherwise unreferenced blocks are kept for `storage.gc_grace`.
     #[serde(default = "yes")]
     pub pin_roots: bool,
     /// The pins' name.

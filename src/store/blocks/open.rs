@@ -11,6 +11,7 @@ use super::scan::{Bad, Scan, scan};
 use super::segments::{
     DATA_SUFFIX, Handles, LISTING_SUFFIX, ListingFile, TOMBSTONES_SUFFIX, number_of,
 };
+use super::unpinned::Unpinned;
 use super::writer::{Flusher, Frame, OpenSegment, Writer, position};
 use super::{BlockStoreOptions, Inner, Key, OpenError, Place, write};
 use crate::disk::{
@@ -78,6 +79,7 @@ impl Inner {
             Leases::open(Arc::clone(&disk), &join(dir, "leases"), options.identity)?;
         let first = Frame::new(1, 1, 0, AlignedBuf::with_capacity(options.frame_bytes));
         let inner = Self {
+            unpinned: Unpinned::open(&*disk, dir)?,
             disk,
             dir: dir.to_owned(),
             options,

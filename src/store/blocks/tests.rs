@@ -6,6 +6,7 @@ mod collect;
 mod crash;
 mod faults;
 mod leases;
+mod unpinned;
 
 use std::sync::Arc;
 
