@@ -1,14 +1,17 @@
 //! Streamed responses in the manner of Kubo and ipfs-cluster: a failure after the first item is reported in a trailer.
+//! A client that does not read trailers gets an incomplete response instead.
 
 use std::fmt::{Display, Write};
 use std::io;
 use std::task::Poll;
+use std::time::Duration;
 
 use axum::body::Body;
+use axum::http::header::{TE, USER_AGENT};
 use axum::http::{HeaderMap, HeaderValue};
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
-use futures_util::{Stream, StreamExt};
+use futures_util::{Stream, StreamExt, TryStreamExt};
 use http_body_util::StreamBody;
 use hyper::body::Frame;
 use serde_json::Value;
@@ -18,6 +21,10 @@ use tokio::sync::mpsc;
 pub const ERROR_TRAILER: &str = "X-Stream-Error";
 /// Lines that wait for a slow client.
 const LINES_MAX: usize = 256;
+/// The most that [`buffered`] holds back: the lines of about 70,000 added files.
+const BUFFERED_BYTES_MAX: usize = 8 << 20;
+/// After this, [`buffered`] ends with the next chunk, because clients and proxies time out on a silent server.
+const BUFFERED_FOR: Duration = Duration::from_secs(45);
 /// Go's client refuses trailers beyond 4 KiB.
 const TRAILER_BYTES_MAX: usize = 2048;
 
@@ -37,14 +44,18 @@ pub fn line(value: &Value) -> Vec<u8> {
 impl Lines {
     /// Waits while the client is behind.
     pub async fn send(&self, value: Value) {
+        self.write(line(&value)).await;
+    }
+
+    /// Sends a part of a line.
+    pub async fn write(&self, text: impl Into<Vec<u8>>) {
         // The receiver is dropped together with the future that sends.
-        let _ = self.0.send(line(&value)).await;
+        let _ = self.0.send(text.into()).await;
     }
 
     /// Sends the response's head without waiting for the first line.
     pub async fn begin(&self) {
-        // As in `send`.
-        let _ = self.0.send(Vec::new()).await;
+        self.write("").await;
     }
 }
 
@@ -81,6 +92,45 @@ where
     driven(write(Lines(sender)), batches)
 }
 
+/// Joins the first chunks, so that a failure among them is the stream's first item.
+pub fn buffered<E: Send + 'static>(chunks: Chunks<E>) -> Chunks<E> {
+    let joining = async move {
+        let (mut chunks, mut first) = (chunks.fuse(), Vec::new());
+        let begun = tokio::time::Instant::now();
+        while first.len() < BUFFERED_BYTES_MAX
+            && begun.elapsed() < BUFFERED_FOR
+            && let Some(chunk) = chunks.try_next().await?
+        {
+            first.extend_from_slice(&chunk);
+        }
+        Ok::<_, E>(stream::iter([Ok(Bytes::from(first))]).chain(chunks))
+    };
+    stream::once(joining).try_flatten().boxed()
+}
+
+/// Ends JSON lines that fail with a line for the error, and then an unfinished one. Node.js takes a broken response that
+/// has `Connection: close` for a complete one, so only invalid JSON makes its clients fail.
+pub fn with_error_line<E: Send + 'static>(
+    lines: Chunks<E>,
+    describe: fn(&E) -> Value,
+) -> Chunks<E> {
+    let lines = lines.flat_map(move |item| {
+        let last = item.as_ref().err().map(|error| [line(&describe(error)), b"{".to_vec()]);
+        stream::iter(last.into_iter().flatten().map(Bytes::from).map(Ok).chain([item]))
+    });
+    lines.boxed()
+}
+
+/// Whether the client is one of Go's, or has asked for trailers itself. Others, such as `fetch`, `requests` and curl,
+/// would take a response that ends in an error trailer for a complete one.
+pub fn reads_trailers(request: &HeaderMap) -> bool {
+    // The listener adds one such header.
+    let asked = request.get_all(TE).iter().filter(|value| *value == "trailers").count();
+    let agent = request.get(USER_AGENT).map_or(&[][..], HeaderValue::as_bytes);
+    let is_go = agent.starts_with(b"Go-http-client/") || agent.starts_with(b"go-ipfs-cmds/");
+    asked > usize::from(!is_go)
+}
+
 /// The body of a stream whose first item has been taken to decide the status. `rest` is not polled if there was none.
 pub fn body<E: Display + Send + 'static>(
     first: Option<Bytes>,
@@ -103,7 +153,11 @@ async fn next_frame<E: Display + Send + 'static>(
         Ok(bytes) => (Ok(Frame::data(bytes)), Some(chunks)),
         Err(error) if has_trailers => (Ok(Frame::trailers(trailers(&error))), None),
         // Only a broken connection tells such a client that it has not got everything.
-        Err(error) => (Err(io::Error::other(error.to_string())), None),
+        Err(error) => {
+            // hyper flushes when the body is pending, and discards its buffer on an error.
+            tokio::task::yield_now().await;
+            (Err(io::Error::other(error.to_string())), None)
+        }
     })
 }
 

@@ -5,6 +5,8 @@ use serde_json::{Value, json};
 
 use super::harness::{Node, PATIENCE, Place};
 
+mod uploads;
+
 const LISTEN: (&str, &str) = ("IPFS_KIT_KUBO_LISTEN", "127.0.0.1:0");
 const NETWORK: [(&str, &str); 4] = [
     LISTEN,

@@ -3,9 +3,7 @@
 //! A stream that fails before its first line gets an error status. After that, the error is in the `X-Stream-Error`
 //! trailer.
 
-use axum::http::header::{
-    CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, TE, TRAILER, USER_AGENT, WWW_AUTHENTICATE,
-};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, TRAILER, WWW_AUTHENTICATE};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -13,7 +11,7 @@ use futures_util::{StreamExt, TryStreamExt, future, stream};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_http::answers::{in_json, json_response};
-use ipfs_kit_http::chunked::{self, Chunks};
+use ipfs_kit_http::chunked::{self, Chunks, reads_trailers};
 use serde::Serialize;
 use serde_json::json;
 
@@ -69,8 +67,12 @@ impl Reply {
             Ok(None) => return StatusCode::NO_CONTENT.into_response(),
             Err(failure) => return error(&failure),
         };
+        let has_trailers = reads_trailers(request);
+        if !has_trailers {
+            chunks = chunked::with_error_line(chunks, |it| json!({ "message": describe(it) }));
+        }
         let rest = chunks.map_err(|failure| describe(&failure)).boxed();
-        let mut response = Response::new(chunked::body(Some(first), rest, reads_trailers(request)));
+        let mut response = Response::new(chunked::body(Some(first), rest, has_trailers));
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
@@ -82,15 +84,6 @@ impl Reply {
 
 fn without_empty(chunks: Chunks<Failure>) -> Chunks<Failure> {
     chunks.try_filter(|chunk| future::ready(!chunk.is_empty())).boxed()
-}
-
-/// Whether the client is Go's, or has asked for trailers itself. Others, such as `fetch` and curl, would take a listing
-/// that ends in an error for a complete one.
-fn reads_trailers(request: &HeaderMap) -> bool {
-    // The listener adds one such header.
-    let asked = request.get_all(TE).iter().filter(|value| *value == "trailers").count();
-    let agent = request.get(USER_AGENT).map_or(&[][..], HeaderValue::as_bytes);
-    asked > usize::from(!agent.starts_with(b"Go-http-client/"))
 }
 
 /// Clients show only the message, so it has everything.

@@ -5,7 +5,7 @@ use axum::response::{IntoResponse, Response};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_http::answers::json_response;
-use serde_json::json;
+use serde_json::{Value, json};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
@@ -40,6 +40,10 @@ pub(crate) fn failed(message: impl Into<String>) -> Error {
 }
 
 impl Error {
+    pub(crate) fn to_json(&self) -> Value {
+        json!({ "Message": self.to_string(), "Code": 0, "Type": "error" })
+    }
+
     /// Whether an operation failed with this code.
     pub(crate) fn is(&self, code: Code) -> bool {
         matches!(self, Self::Node(failure) if failure.code == code)
@@ -60,7 +64,7 @@ impl IntoResponse for Error {
             Self::Absent { .. } => StatusCode::NOT_IMPLEMENTED,
             Self::Command(_) | Self::Node(_) => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        json_response(status, &json!({ "Message": self.to_string(), "Code": 0, "Type": "error" }))
+        json_response(status, &self.to_json())
     }
 }
 

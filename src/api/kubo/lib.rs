@@ -20,7 +20,7 @@ use ipfs_kit_actors::api::Node;
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_http::limits::Limiter;
 use ipfs_kit_http::parts::Upload;
-use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, proxy};
+use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, chunked, proxy};
 use tokio_util::sync::CancellationToken;
 
 mod access;
@@ -122,7 +122,12 @@ impl Served {
         let call =
             Call::parse(Arc::clone(&self.shared), node, command, argument, query, upload).await?;
         let deadline = call.deadline()?;
+        let has_trailers = chunked::reads_trailers(&head.headers);
+        // Many clients read nothing until their upload ends, and take an error's text only from an error status.
+        let is_upload = command.arguments.iter().any(|argument| argument.is_file);
+        let is_buffered = is_upload && !has_trailers && !call.flag("progress");
         let reply = reply::until(deadline, (command.run)(call)).await?;
-        reply.into_response(&head.headers, deadline).await
+        let reply = if is_buffered { reply.buffered() } else { reply };
+        reply.into_response(has_trailers, deadline).await
     }
 }

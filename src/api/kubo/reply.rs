@@ -1,11 +1,11 @@
 //! The forms of a response: one JSON value, JSON lines, or bytes.
 //!
 //! A stream that fails before its first item gets an error status. After that, the error is in the `X-Stream-Error`
-//! trailer.
+//! trailer. For a client that reads no trailers, JSON lines end with the error, and the response is left incomplete.
 
 use axum::body::Body;
-use axum::http::header::{CONTENT_TYPE, TE, TRAILER};
-use axum::http::{HeaderMap, HeaderValue};
+use axum::http::HeaderValue;
+use axum::http::header::{CONTENT_TYPE, TRAILER};
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
@@ -68,12 +68,21 @@ impl Reply {
         Self::stream(stream::iter([Ok(bytes)]).boxed(), media_type)
     }
 
+    /// Holds back the first lines, so that a failure among them still gets an error status.
+    pub(crate) fn buffered(self) -> Self {
+        match self {
+            Self::Lines(chunks) => Self::Lines(chunked::buffered(chunks)),
+            other => other,
+        }
+    }
+
     /// Waits for the first item of a stream, which decides the status.
     pub(crate) async fn into_response(
         self,
-        request: &HeaderMap,
+        has_trailers: bool,
         deadline: Option<Instant>,
     ) -> Result<Response, Error> {
+        let has_error_line = !has_trailers && matches!(self, Self::Lines(_));
         let (mut chunks, marker, media_type, length_bytes) = match self {
             Self::Empty => return Ok(response(Body::empty(), JSON)),
             Self::Value(value) => return Ok(response(Body::from(line(&value)), JSON)),
@@ -83,9 +92,10 @@ impl Reply {
             }
         };
         let first = until(deadline, chunks.try_next()).await?;
-        let rest = stream::try_unfold(chunks, move |chunks| next_chunk(chunks, deadline));
-        let has_trailers = request.get_all(TE).iter().any(|value| value == "trailers");
-        let body = chunked::body(first, rest.boxed(), has_trailers);
+        let rest = stream::try_unfold(chunks, move |chunks| next_chunk(chunks, deadline)).boxed();
+        let rest =
+            if has_error_line { chunked::with_error_line(rest, Error::to_json) } else { rest };
+        let body = chunked::body(first, rest, has_trailers);
         let mut response = response(body, media_type);
         let headers = response.headers_mut();
         headers.insert(marker, HeaderValue::from_static("1"));

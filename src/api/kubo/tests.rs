@@ -36,7 +36,8 @@ struct Response {
     /// In lower case.
     head: String,
     body: String,
-    trailers: String,
+    /// `None` if the response is incomplete.
+    trailers: Option<String>,
 }
 
 impl Api {
@@ -117,18 +118,18 @@ impl Response {
         let (head, mut rest) = text.split_once("\r\n\r\n").unwrap();
         let (status, head) = (head[9..12].parse().unwrap(), head.to_ascii_lowercase());
         if !head.contains("transfer-encoding: chunked") {
-            return Self { status, head, body: rest.to_owned(), trailers: String::new() };
+            return Self { status, head, body: rest.to_owned(), trailers: Some(String::new()) };
         }
         let mut body = String::new();
-        loop {
-            let (size, after) = rest.split_once("\r\n").unwrap();
+        while let Some((size, after)) = rest.split_once("\r\n") {
             let size = usize::from_str_radix(size, 16).unwrap();
             if size == 0 {
-                return Self { status, head, body, trailers: after.trim_end().to_owned() };
+                return Self { status, head, body, trailers: Some(after.trim_end().to_owned()) };
             }
             body += &after[..size];
             rest = &after[size + 2..];
         }
+        Self { status, head, body, trailers: None }
     }
 
     fn lines(&self) -> Vec<Value> {

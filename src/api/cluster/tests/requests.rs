@@ -84,5 +84,6 @@ async fn a_listing_that_fails_midway_does_not_look_complete() {
     }
     // A client that ignores trailers does not get the last chunk.
     let text = failing().await.exchange("GET /allocations", "", "").await;
+    assert!(text.contains("E_NO_QUORUM") && text.ends_with("\r\n{\r\n"), "{text}");
     assert!(!text.contains("\r\n0\r\n"), "{text}");
 }

@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use ipfs_kit_actors::api::PutOptions;
-use ipfs_kit_content::cid::Hash;
+use ipfs_kit_content::cid::{Codec, Hash};
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, ParsedCid};
 use ipfs_kit_core::ops::{self, CidRequest};
 use serde_json::json;
 
@@ -30,10 +30,20 @@ pub(crate) async fn stat(call: Call) -> Outcome {
 pub(super) async fn store(
     call: &Call,
     data: Bytes,
-    options: PutOptions,
+    mut options: PutOptions,
     as_v0: bool,
 ) -> Result<Cid, Error> {
+    // Kubo does not decode a block, and ipfs-cluster sends a whole DAG under the codec of its first block. Blocks are
+    // stored by multihash, so a raw one serves for every codec.
+    let is_unchecked = options.input_codec.is_none() && !call.flag("pin");
+    let codec = Codec::from_name(&options.codec).filter(|_| is_unchecked);
+    if codec.is_some() {
+        options.codec = Codec::Raw.name().to_owned();
+    }
     let mut cid = call.node().put(data, options).await?.cid;
+    if let Some(codec) = codec {
+        cid = ParsedCid::new_v1(codec.code(), *cid.to_cid().hash()).into();
+    }
     if as_v0 {
         // A CIDv0 is the bare multihash.
         let v0 = Cid::from_bytes(&cid.to_cid().hash().to_bytes());

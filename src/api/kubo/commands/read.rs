@@ -52,21 +52,31 @@ pub(crate) async fn cat(call: Call) -> Outcome {
     let mut offset: u64 = call.number("offset", "cannot specify negative offset")?.unwrap_or(0);
     let mut length: Option<u64> = call.number("length", "cannot specify negative length")?;
     // The range applies to the files as if they were one.
-    let mut files: Vec<Items<Bytes>> = Vec::new();
+    let (mut first, mut others) = (None, Vec::new());
     let mut total_bytes = 0u64;
     for text in &call.arguments {
         if length == Some(0) {
             break;
         }
         let path = ContentPath::parse(text)?;
-        let file = open(&call, &path, ByteRange { offset, length }).await?;
+        let range = ByteRange { offset, length };
+        let file = open(&call, &path, range).await?;
         let taken_bytes = file.size_bytes.saturating_sub(offset).min(length.unwrap_or(u64::MAX));
         offset = offset.saturating_sub(file.size_bytes);
         length = length.map(|length| length - taken_bytes);
         total_bytes = total_bytes.saturating_add(taken_bytes);
-        files.push(file.bytes);
+        // An open file holds a block, so all but the first are opened again when their turn comes.
+        match first {
+            None => first = Some(file.bytes),
+            // The name may have another target by then.
+            Some(_) if path.namespace == "ipns" => others.push((file.cid.to_string(), range)),
+            Some(_) => others.push((path.escaped(), range)),
+        }
     }
-    let chunks = stream::iter(files).flatten().map_err(Error::Node).boxed();
+    let node = call.node;
+    let others = stream::iter(others).then(move |(path, range)| node.cat(path, range));
+    let others = others.map_ok(|file| file.bytes).try_flatten();
+    let chunks = stream::iter(first).flatten().chain(others).map_err(Error::Node).boxed();
     Ok(Reply::Bytes { chunks, media_type: TEXT, length_bytes: Some(total_bytes) })
 }
 
@@ -130,17 +140,24 @@ async fn gzip_next(state: Gzipping) -> Result<Option<(Bytes, Gzipping)>, Error> 
 }
 
 pub(crate) async fn ls(call: Call) -> Outcome {
-    Ok(Reply::lines(|out| async move {
-        let mut objects = Vec::new();
-        for text in &call.arguments {
+    let streams = call.flag("stream");
+    // Without `stream` the response is one value, which is written path by path.
+    let reply = Reply::lines(|out| async move {
+        for (index, text) in call.arguments.iter().enumerate() {
             let links = ls_one(&call, text, &out).await?;
-            objects.push(json!({ "Hash": text, "Links": links }));
-        }
-        if !call.flag("stream") {
-            out.send(json!({ "Objects": objects })).await;
+            if !streams {
+                let before = if index == 0 { r#"{"Objects":["# } else { "," };
+                let after = if index + 1 == call.arguments.len() { "]}\n" } else { "" };
+                let part = format!("{before}{}{after}", json!({ "Hash": text, "Links": links }));
+                // The queue's limit counts pieces, not bytes.
+                for piece in part.as_bytes().chunks(4096) {
+                    out.write(piece).await;
+                }
+            }
         }
         Ok(())
-    }))
+    });
+    Ok(if streams { reply } else { reply.buffered() })
 }
 
 /// The links of one path, sorted by name; with `stream`, they are sent as they are found instead.

@@ -105,7 +105,7 @@ async fn arguments_come_from_the_query_the_path_and_standard_input() {
     assert!(
         range.head.contains("x-content-length: 6") && range.head.contains("x-stream-output: 1")
     );
-    assert_eq!(range.trailers, "");
+    assert_eq!(range.trailers.unwrap(), "");
 }
 
 #[tokio::test]
@@ -117,10 +117,17 @@ async fn a_stream_fails_with_a_status_before_its_first_byte_and_with_a_trailer_a
     assert!(api.post(&format!("cat?arg={path}")).await.error().contains("E_NOT_FOUND"));
 
     *api.node.cat_fails_after.lock().unwrap() = Some(2500);
+    for client in
+        ["User-Agent: go-ipfs-cmds/http", "User-Agent: Go-http-client/1.1", "TE: trailers"]
+    {
+        let cut = api.send("POST", &format!("cat?arg={path}"), &format!("{client}\r\n"), "").await;
+        assert_eq!((cut.status, cut.body.len()), (200, 2500));
+        assert!(cut.head.contains("trailer: x-stream-error"), "{}", cut.head);
+        assert!(cut.trailers.unwrap().starts_with("x-stream-error: a test says"));
+    }
+    // Other clients ignore trailers.
     let cut = api.post(&format!("cat?arg={path}")).await;
-    assert_eq!((cut.status, cut.body.len()), (200, 2500));
-    assert!(cut.head.contains("trailer: x-stream-error"), "{}", cut.head);
-    assert!(cut.trailers.starts_with("x-stream-error: a test says"), "{}", cut.trailers);
+    assert_eq!((cut.body.len(), cut.trailers), (2500, None));
 }
 
 #[test]

@@ -14,11 +14,8 @@ async fn add_imports_a_tree_with_kubos_defaults() {
         ("d%2Fimplied%2Flink", "symlink", "../a b"),
     ];
     let added = api.upload("add?pin-name=site&progress=true&r=true", &parts).await;
-    assert!(
-        added.head.contains("x-chunked-output: 1") && added.trailers.is_empty(),
-        "{}",
-        added.trailers
-    );
+    assert!(added.head.contains("x-chunked-output: 1"));
+    assert_eq!(added.trailers.as_deref(), Some(""));
     let root = json!({ "Name": "d", "Hash": cid("root").to_string(), "Size": "3" });
     assert_eq!(added.lines(), [json!({ "Name": "d/a b", "Bytes": 3 }), root]);
     let items = api.node.items();
