@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Prints the path of a real peer's binary or JavaScript module, and installs the peer first if it is not cached.
+# Prints the path of a real peer's binary or module, and installs the peer first if it is not cached.
 #
 # Usage: tests/peers/install.sh NAME
 #
 # Peers are installed from conda-forge with micromamba, under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers. Without
-# micromamba, Kubo is built with Go 1.26 or newer. ipfs-cluster is always built with Go, and JavaScript packages come
-# from npm. If the peer can't be installed, the script prints "SKIPPED: why" to stderr and exits 77.
+# micromamba, Kubo is built with Go 1.26 or newer. ipfs-cluster is always built with Go. Packages come from npm or
+# PyPI. If the peer can't be installed, the script prints "SKIPPED: why" to stderr and exits 77.
 set -euo pipefail
 
 # The package, its exact version, and its binary or module.
@@ -19,6 +19,8 @@ axe-core 4.14.1 axe.min.js
 garage 2.2.0 garage
 seaweedfs 4.18 weed
 rclone 1.73.3 rclone
+nodejs 22.22.3 node
+ipfshttpclient 0.8.0a2 __init__.py
 '
 kubo_module_version=v0.42.0
 
@@ -56,6 +58,10 @@ cluster_from_source() { # DIRECTORY
 from_npm() { # DIRECTORY
   npm install --prefix "$1" --ignore-scripts --no-audit --no-fund --no-update-notifier --loglevel error \
     "$name@$version" || skip "npm could not install $name $version"
+}
+
+from_pypi() { # DIRECTORY
+  python3 -m pip install --quiet --target "$1" "$name==$version" || skip "pip could not install $name $version"
 }
 
 is_installed() { [ -e "$1/installed" ] && [ -f "$1/$file" ]; }
@@ -97,6 +103,9 @@ built=$cache/kubo-$kubo_module_version
 if [[ $binary == *.js || $binary == *.json ]]; then
   file=node_modules/$name/$binary
   provide "$prebuilt" from_npm
+elif [[ $binary == *.py ]]; then
+  file=$name/$binary
+  provide "$prebuilt" from_pypi
 elif [[ $name == ipfs-cluster-* ]]; then
   provide "$prebuilt" cluster_from_source
 elif is_installed "$prebuilt" || command -v micromamba >/dev/null; then

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Calls every command group of the Kubo RPC API with kubo-rpc-client from npm. The same script runs against Kubo, which
-# shows that its expectations are right. All traffic stays on loopback.
+# shows that its expectations are right. That client and ipfshttpclient also upload a directory tree to a three-node
+# cluster, and must notice a stream that fails. All traffic stays on loopback.
 #
 # Usage: tests/peers/kubo_client.sh --program FILE [--rounds N] [--only PATTERN]
 #
@@ -8,10 +9,10 @@
 #   --rounds N           run each case N times, with new nodes
 #   --only PATTERN       run only the cases whose name matches this regular expression
 #
-# The client is installed under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers. It needs Node.js 22 or newer, on the PATH
-# or in that cache, where helia.sh installs it.
+# The clients are installed under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers, and so is Node.js, unless version 22 or
+# newer is on the PATH.
 #
-# Ends with "N passed, M failed". Exits 77 if Python 3.10 or Node.js is missing, or if Kubo or the client can't be
+# Ends with "N passed, M failed". Exits 77 if Python 3.10 is missing, or if Kubo, Node.js or a client can't be
 # installed.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -54,11 +55,13 @@ trap 'exit 130' INT
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers
 [[ $cache == /* ]] || cache=$PWD/$cache
-for marker in "$cache"/nodejs-*/installed; do
-  if ! has_node && [ -e "$marker" ]; then PATH=${marker%/installed}/bin:$PATH; fi
-done
-has_node || skip "Node.js 22 or newer is not installed; tests/peers/helia.sh installs it"
+if ! has_node; then
+  node=$("$here/install.sh" nodejs) || exit
+  PATH=${node%/node}:$PATH
+fi
 client=$cache/kubo-rpc-client-$version
 install_client
+module=$("$here/install.sh" ipfshttpclient) || exit
+export PYTHONPATH=${module%/ipfshttpclient/*}
 
 exec python3 -B "$here/kubo_client_cases.py" --kubo "$kubo" --modules "$client/node_modules" "$@"

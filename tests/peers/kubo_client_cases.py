@@ -1,4 +1,4 @@
-"""The cases of kubo_client.sh. Each runs kubo_client.mjs against one server, with a second Kubo as its peer."""
+"""The cases of kubo_client.sh. Those here run kubo_client.mjs against one server, with a second Kubo as its peer."""
 
 import argparse
 import shutil
@@ -6,6 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from kubo_client_uploads import CASES
 from kubo_nodes import kubo_rpc, own_rpc, parser_of, stopped_kubo
 from swarm_runner import run
 
@@ -38,4 +39,4 @@ def against_ipfs_kit(network):
 if __name__ == "__main__":
     parser = parser_of("kubo_client.sh")
     parser.add_argument("--modules", required=True, type=Path, help=argparse.SUPPRESS)
-    sys.exit(run(parser, [against_kubo, against_ipfs_kit]))
+    sys.exit(run(parser, [against_kubo, against_ipfs_kit, *CASES]))
