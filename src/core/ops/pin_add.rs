@@ -168,6 +168,9 @@ struct Line {
     #[serde(default, rename = "dropped")]
     #[schemars(with = "serde_json::Value")]
     _dropped: IgnoredAny,
+    #[serde(default, rename = "unavailable")]
+    #[schemars(with = "serde_json::Value")]
+    _unavailable: IgnoredAny,
     #[serde(default, rename = "claim_count")]
     #[schemars(with = "serde_json::Value")]
     _claim_count: IgnoredAny,
