@@ -74,6 +74,12 @@ pub async fn run<W: Write>(globals: &Globals, out: &mut Output<W>) -> Result<Don
             findings.extend(judge::health(health));
             findings.extend(judge::warnings(&status.warnings, status.pins));
             findings.extend(status.ipfs.as_ref().map(judge::ipfs));
+            let remotes =
+                tokio::time::timeout(STATUS_WITHIN, client.run::<ops::RemoteLs>(&Nothing {})).await;
+            // A lost quorum has a finding of its own.
+            if let Ok(Ok(remotes)) = remotes {
+                findings.extend(judge::remotes(&remotes, status.cluster.is_some()));
+            }
             if status.cluster.is_some() {
                 findings.extend(look_at_members(client).await);
             }

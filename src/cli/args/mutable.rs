@@ -97,6 +97,8 @@ pub enum FilesCommand {
     },
     /// List the latest roots, and whether each is still retained
     History,
+    /// Replace lost files with their newest remote copy, or with an empty directory. Asks for confirmation
+    Reset,
 }
 
 /// Arguments of `files write`.

@@ -11,7 +11,8 @@ use ipfs_kit_core::health::NodeHealth;
 use ipfs_kit_core::machine::volatile_warning;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
-    Dial, NetworkMode, NodeStatus, PinSummary, Reach, ReachList, Reachability, SwarmInfo,
+    Dial, NetworkMode, NodeStatus, PinSummary, Reach, ReachList, Reachability, RemoteList,
+    SwarmInfo,
 };
 use ipfs_kit_engine::EngineError;
 use ipfs_kit_engine::secrets::Exposure;
@@ -154,6 +155,20 @@ pub(super) fn health(health: &NodeHealth) -> Vec<Finding> {
     }
     let reasons = health.reasons.iter();
     reasons.map(|reason| fail("readiness", &*reason.message, with_commands(&reason.hint))).collect()
+}
+
+/// Whoever has a remote may expect it to cover the mutable files.
+pub(super) fn remotes(remotes: &RemoteList, is_member: bool) -> Option<Finding> {
+    let hint = match is_member {
+        true => {
+            "run ipfs-kit remote set NAME --default on an S3 remote, once all members are upgraded"
+        }
+        false => "a standalone node does not copy them; pin their root with --remote",
+    };
+    (!remotes.items.is_empty()).then(|| match &remotes.files[..] {
+        [] => warn("remotes", "mutable files have no remote copy", hint),
+        names => pass("remotes", format!("mutable files are copied to {}", names.join(", "))),
+    })
 }
 
 pub(super) fn pins(pins: &PinSummary) -> Vec<Finding> {
