@@ -69,6 +69,8 @@ async fn content_goes_in_and_out_with_kubos_cids_and_errors() {
     assert_eq!(added[0], json!({ "Name": "d/hello", "Hash": HELLO, "Size": "20" }));
     assert_eq!(added[2]["Hash"], EMPTY_DIRECTORY);
     let root = added[3]["Hash"].as_str().unwrap();
+    let refs = format!("refs?arg={root}&format={}", "%3Clinkname%3E".repeat(5));
+    assert!(error(&node, &refs).await.to_string().contains("placeholders"));
 
     let wrapped = lines(&node, "add?w=true&n=true", &[("", Some("hello world\n"))]).await;
     assert_eq!(wrapped[0]["Name"], HELLO);

@@ -249,6 +249,10 @@ pub(crate) async fn refs(call: Call) -> Outcome {
         (false, "") => "<dst>".to_owned(),
         (false, format) => format.to_owned(),
     };
+    // A link's name can fill a block, and each placeholder copies it.
+    if format.len() > 1024 || format.matches("<linkname>").count() > 4 {
+        return Err(failed("a format has at most 1024 bytes and 4 <linkname> placeholders"));
+    }
     let mut roots = Vec::new();
     for path in &call.arguments {
         roots.push(call.resolve_text(path).await?);
