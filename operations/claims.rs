@@ -11,6 +11,7 @@ use ipfs_kit_core::ops::{
     self, CidRequest, ClaimList, ClaimLsRequest, Handles, OwnClaim, PinAddRequest,
     PinClaimsRequest, PinInfo, PinSetRequest, PinStatusKind, PinUpdateRequest, PinWaitRequest,
 };
+use ipfs_kit_core::pin::network::PUBLIC_KEY;
 use ipfs_kit_core::pin::{ReplicaState, direct};
 use ipfs_kit_core::query;
 
@@ -98,6 +99,17 @@ impl Handles<ops::PinUpdate, Caller> for Operations {
             true => Source::Native,
             false => new.source.or_native(&new.name, new.expires()),
         };
+        if source == Source::Kubo {
+            // Kubo's pins are permanent, and its clients cannot ask to publish one.
+            new.expires_ms = None;
+            new.metadata.remove(PUBLIC_KEY);
+        } else if source != new.source
+            && from != new.cid
+            && self.has_other_name(&new, caller).await?
+        {
+            // That claim was not named, and must stay.
+            new.source = Source::Native;
+        }
         self.protect_local_content(Box::new(new.clone())).await?;
         let pin = self.put_claim(new.clone(), caller).await?;
         // On a standalone node, callers without a named user have one pin for a root, whatever its name.
@@ -107,7 +119,9 @@ impl Handles<ops::PinUpdate, Caller> for Operations {
         }
         self.wait_for_minimum(pin, &new, caller).await?;
         // Not a plain removal: a concurrent update may have moved the new claim meanwhile.
-        self.put_claim(PinAddRequest { replaces: Some(old.predecessor(None)), ..new }, caller).await
+        let mut old = old.predecessor(None);
+        old.has_successor = true;
+        self.put_claim(PinAddRequest { replaces: Some(old), ..new }, caller).await
     }
 }
 
@@ -124,7 +138,7 @@ impl Handles<ops::PinSet, Caller> for Operations {
         let read =
             || self.claim_to_update(&request.cid, request.name.clone(), Source::Native, caller);
         let mut old = read().await?;
-        if old.claim.source().is_automatic() {
+        if old.claim.source().is_automatic() && old.claim.source() != Source::Task {
             let message =
                 format!("the claim {:?} is changed and removed automatically", old.claim.name);
             return Err(
@@ -168,6 +182,15 @@ impl Operations {
             Some(claims) => Box::pin(claims.add(request)).await,
             None => self.ask_for::<ops::PinAdd>(request, caller).await,
         }
+    }
+
+    /// Whether a request would rename a claim of the caller's.
+    async fn has_other_name(&self, new: &PinAddRequest, caller: Caller) -> Result<bool, Failure> {
+        let request = PinClaimsRequest { cid: new.cid.clone(), prefix: String::new() };
+        let is_other =
+            |own: &OwnClaim| own.claim.source() == new.source && own.claim.name != new.name;
+        Ok(new.source.is_one_per_root()
+            && self.ask_for::<ops::PinClaims>(request, caller).await?.items.iter().any(is_other))
     }
 
     async fn claim_to_update(

@@ -74,6 +74,10 @@ impl Untyped<'_> {
             return Ok(pin);
         }
         self.remove_earlier_names(request).await?;
+        self.status(cid).await
+    }
+
+    async fn status(&self, cid: &Cid) -> Result<PinInfo, Failure> {
         self.node.ask_for::<ops::PinStatus>(CidRequest { cid: cid.clone() }, self.caller).await
     }
 
@@ -104,9 +108,10 @@ impl Untyped<'_> {
 
     /// If this fails, at least one of the two claims exists.
     async fn replace(&self, old: &Predecessor, new: &PinAddRequest) -> Result<PinInfo, Failure> {
-        let gone = || not_pinned(&old.cid);
+        let (gone, has_successor) = (|| not_pinned(&old.cid), old.has_successor);
         let old = self.find(&old.cid, &old.name).await?.ok_or_else(gone)?;
-        let pin = self.upsert(new).await?;
+        let pin =
+            if has_successor { self.status(&new.cid).await? } else { self.upsert(new).await? };
         // Two requests may each replace the claim that the other makes.
         let _exclusive = self.node.claims_lock.lock().await;
         let made = self.find(&new.cid, &new.name).await?.ok_or_else(|| not_pinned(&new.cid))?;
@@ -115,7 +120,7 @@ impl Untyped<'_> {
             Ok(()) => self.release(&old).await?.ok_or_else(gone),
             Err(error) => Err(error),
         };
-        if released.is_err() && new.source == Source::PinningService {
+        if released.is_err() && !has_successor {
             // Its caller never learns the new request's ID.
             self.release(&made).await?;
         }

@@ -313,7 +313,13 @@ impl Client {
             name @ 0..=1 => (Source::Kubo, format!("kubo:{name}")),
             _ => (Source::Native, BESIDE.to_owned()),
         };
-        let made = Predecessor { cid: cid.clone(), source, name: name.clone(), expected: None };
+        let made = Predecessor {
+            cid: cid.clone(),
+            source,
+            name: name.clone(),
+            expected: None,
+            has_successor: false,
+        };
         let replaces = self.last_claim.replace(Box::new(made)).filter(|_| self.rng.chance(500));
         let request = PinAddRequest {
             constraint,

@@ -35,6 +35,8 @@ pub struct Predecessor {
     pub name: String,
     /// The replacement is refused unless it still has these options.
     pub expected: Option<Options>,
+    /// The new claim was made earlier. It must still exist, and stays as it is now.
+    pub has_successor: bool,
 }
 
 impl From<&Claim> for Options {

@@ -60,7 +60,13 @@ impl OwnClaim {
     /// Names it in a request that replaces it.
     pub fn predecessor(&self, expected: Option<Options>) -> Box<Predecessor> {
         let (cid, name) = (self.cid.clone(), self.claim.name.clone());
-        Box::new(Predecessor { cid, source: self.claim.source(), name, expected })
+        Box::new(Predecessor {
+            cid,
+            source: self.claim.source(),
+            name,
+            expected,
+            has_successor: false,
+        })
     }
 }
 

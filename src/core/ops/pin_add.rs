@@ -210,12 +210,11 @@ impl TryFrom<Line> for PinAddRequest {
         if line.expires_in_ms.is_some() && line.expires_ms.is_some() {
             return Err("expires_in_ms and expires_ms are mutually exclusive; give one of them");
         }
-        // A pin that is restored from a listing still belongs to its API.
+        // A pin that is restored from a listing keeps its source.
         let listed = line.claims.as_array().and_then(|claims| {
             let claim = claims.iter().find(|claim| claim["name"] == line.name)?;
-            let source = Source::deserialize(&claim["source"])
-                .unwrap_or_else(|_| Source::implied(&line.name, false));
-            (!source.is_automatic()).then_some(source)
+            let implied = Source::implied(&line.name, line.expires_ms.is_some());
+            Some(Source::deserialize(&claim["source"]).unwrap_or(implied))
         });
         Ok(Self {
             cid: line.cid,

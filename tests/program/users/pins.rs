@@ -106,6 +106,17 @@ async fn updates_in_opposite_directions_leave_a_pin() {
 }
 
 #[tokio::test]
+async fn an_update_leaves_the_claims_that_it_does_not_name() {
+    on_both(async |ann| {
+        ann.pin(Api::Cluster, "name=a").await.text();
+        ann.send(Api::Cluster, format!("POST /pins/{B}?name=b"), Value::Null).await.text();
+        ann.call("pin.update", json!({ "from": A, "to": B, "unpin": true })).await.text();
+        assert_eq!(ann.names().await, ["ipfs-cluster:a", "ipfs-cluster:b"]);
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn one_of_two_replacements_of_a_request_succeeds() {
     on_both(async |ann| {
         let post = |id: &str, cid| {

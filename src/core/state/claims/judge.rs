@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Claimed, is_meant};
-use crate::claim::{self, Claim, ClaimId, Filter, Key, Owner, Placement, Which};
+use crate::claim::{self, Claim, ClaimId, Filter, Key, Owner, Placement, Source, Which};
 use crate::command::{PlacedClaim, Refusal};
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
@@ -71,10 +71,11 @@ impl ClusterState {
         if direct::is_direct(&spec.metadata)
             && self.with_claims(&spec.cid, |claims| claims.iter().any(is_recursive))
         {
-            let reason = format!(
-                "{} is already pinned recursively by the claim that this would replace; remove that claim first",
-                spec.cid
-            );
+            let remedy = match key.source.is_some_and(Source::is_one_per_root) {
+                true => "; unpin it first",
+                false => " with this name; remove that claim first, or use another name",
+            };
+            let reason = format!("{} is already pinned recursively{remedy}", spec.cid);
             return Err(Refusal::Config { reason });
         }
         Ok(())
@@ -163,7 +164,8 @@ impl ClusterState {
                 format!("{max} bytes, and add it themselves"),
             );
         };
-        let is_own = |claim: &Claim| claim.owner == Owner::Node(node) && claim.name == spec.name;
+        let key = self.implied_key(Owner::Node(node), spec);
+        let is_own = |claim: &Claim| key.supersedes(claim) || Key { source: None, ..key }.is(claim);
         let is_changed = self.with_claims(&spec.cid, |claims| claims.iter().any(is_own));
         let used = self.claims.usage.get(&node).map_or(0, |usage| usage.bytes);
         if !is_changed && used.saturating_add(size_bytes) > max {

@@ -44,14 +44,21 @@ impl ClusterState {
         upsert: &Upsert,
     ) -> Result<(), Refusal> {
         let Upsert { source, claim, replaces } = upsert;
+        let (cid, key) =
+            (&claim.placed.spec.cid, self.key(owner, *source, &claim.placed.spec.name));
         if let Some(old) = replaces {
             let found = self.predecessor(owner, old);
             let found = found.ok_or_else(|| Refusal::NotPinned { cid: old.cid.clone() })?;
             if old.expected.as_ref().is_some_and(|it| *it != Options::from(&found)) {
                 return Err(Refusal::StaleRevision);
             }
+            if old.has_successor {
+                let exists =
+                    self.with_claims(cid, |claims| claims.iter().any(|it| key.supersedes(it)));
+                return if exists { Ok(()) } else { Err(Refusal::NotPinned { cid: cid.clone() }) };
+            }
         }
-        self.judge_keyed(self.key(owner, *source, &claim.placed.spec.name), claim)
+        self.judge_keyed(key, claim)
     }
 
     fn predecessor(&self, owner: Owner, old: &Predecessor) -> Option<Claim> {
@@ -88,13 +95,14 @@ impl ClusterState {
             }
             let spec = &upsert.claim.placed.spec;
             let key = self.key(owner, upsert.source, &spec.name);
-            self.put_claim(key, &upsert.claim, out);
-            self.track_batch(key, &spec.cid);
-            if upsert.source.is_one_per_root() && self.claim_count(&spec.cid) > 1 {
-                self.end_claims(&spec.cid, |old| key.supersedes(old) && !key.is(old), out);
+            if !upsert.replaces.as_ref().is_some_and(|old| old.has_successor) {
+                self.put_claim(key, &upsert.claim, out);
+                self.track_batch(key, &spec.cid);
             }
             if let Some(old) = &upsert.replaces {
                 self.replace(old, key, spec, out);
+            } else if upsert.source.is_one_per_root() && self.claim_count(&spec.cid) > 1 {
+                self.end_claims(&spec.cid, |old| key.supersedes(old) && !key.is(old), out);
             }
         }
         Ok(Outcome::Each { index: self.index, refused })

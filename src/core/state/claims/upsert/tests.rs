@@ -30,7 +30,7 @@ fn upsert(root: u64, source: Source, name: &str) -> Upsert {
 
 fn replacing(old: u64, new: Upsert) -> Upsert {
     let (source, name) = (new.source, new.claim.placed.spec.name.clone());
-    let old = Predecessor { cid: cid(old), source, name, expected: None };
+    let old = Predecessor { cid: cid(old), source, name, expected: None, has_successor: false };
     Upsert { replaces: Some(Box::new(old)), ..new }
 }
 
@@ -100,6 +100,30 @@ fn a_change_that_was_based_on_other_options_is_refused() {
     change.replaces.as_mut().unwrap().expected = Some((&world.state.claims(&cid(1))[0]).into());
     assert_eq!([run(&mut world, change.clone()), run(&mut world, change)], [true, false]);
     assert_eq!(world.state.claims(&cid(1))[0].replicas_max, 2);
+}
+
+#[test]
+fn the_last_step_of_an_update_needs_its_successor_and_does_not_change_it() {
+    let (mut world, site) = (world(), |root| upsert(root, Source::Native, "site"));
+    run(&mut world, site(1));
+    let mut last = replacing(1, site(2));
+    last.claim.placed.spec.expires_ms = Some(1 << 40);
+    last.replaces.as_mut().unwrap().has_successor = true;
+    assert!(!run(&mut world, last.clone()));
+    run(&mut world, site(2));
+    world.report(2, 2, ReplicaState::Pinned);
+    assert!(run(&mut world, last));
+    assert_eq!((sources(&world, 1).len(), world.state.claims(&cid(2))[0].expires_ms), (0, None));
+}
+
+#[test]
+fn changing_a_stored_claim_leaves_the_others_of_its_source() {
+    let mut world = World::with_workers(1);
+    let claims = ["kubo:a", "kubo:b"].map(|name| upsert(1, Source::Kubo, name).claim).into();
+    world.run(Op::Claim { owner: OWNER, claims });
+    raise(&mut world);
+    assert!(run(&mut world, replacing(1, upsert(1, Source::Kubo, "kubo:b"))));
+    assert_eq!(sources(&world, 1), [Source::Kubo; 2]);
 }
 
 #[test]
