@@ -46,7 +46,21 @@ impl Operations {
         if is_due { self.back_up(remote).await.map(drop) } else { Ok(()) }
     }
 
-    pub(super) async fn back_up(&self, remote: &Remote) -> Result<RemoteBackedUp, Stopped> {
+    async fn back_up(&self, remote: &Remote) -> Result<RemoteBackedUp, Stopped> {
+        let (stored, client) =
+            (self.store_backup(remote).await?, self.remote_client(remote).await?);
+        let at_ms = backup_time_ms(&stored.name).unwrap_or_default();
+        let mut older = client.list(BACKUPS, "").await?;
+        older.retain(|it| backup_time_ms(&it.name).is_some_and(|older_ms| older_ms < at_ms));
+        older.truncate(older.len().saturating_sub(upkeep::BACKUPS_KEPT - 1));
+        for old in older {
+            client.delete(&RemoteObject::named(old.name)).await?;
+        }
+        Ok(stored)
+    }
+
+    /// It deletes no older backup, so it also works on a bucket that refuses deletions.
+    pub(super) async fn store_backup(&self, remote: &Remote) -> Result<RemoteBackedUp, Stopped> {
         let (memory, client) = (self.remotes.of(remote), self.remote_client(remote).await?);
         let _exclusive = memory.backing_up.lock().await;
         let latest = self.read_catalog(remote, |catalog| catalog.backup()).flatten();
@@ -63,12 +77,6 @@ impl Operations {
             return Err(error.into());
         }
         self.commit_step(remote, CatalogStep::BackUp(LatestBackup { at_ms, fingerprint })).await?;
-        let mut older = client.list(BACKUPS, "").await?;
-        older.retain(|it| backup_time_ms(&it.name).is_some_and(|older_ms| older_ms < at_ms));
-        older.truncate(older.len().saturating_sub(upkeep::BACKUPS_KEPT - 1));
-        for old in older {
-            client.delete(&RemoteObject::named(old.name)).await?;
-        }
         Ok(RemoteBackedUp { name: object.name, bytes: bytes.len() as u64, index })
     }
 }

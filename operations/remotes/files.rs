@@ -107,7 +107,7 @@ impl Operations {
         });
         if has_first && remote.policy.backup_every_ms.is_some() {
             // A namespace returns to its owner only if a backup has both.
-            self.back_up(remote).await?;
+            self.store_backup(remote).await?;
         }
         stream::iter(steps)
             .map(|step| self.take_files_step(remote, step))

@@ -143,7 +143,16 @@ impl Operations {
     ) -> Result<(), Failure> {
         let Some(consensus) = self.parts.consensus() else { return Ok(()) };
         for marker in markers {
-            let may_adopt = consensus.state.read(|state| state.may_adopt_files(&marker));
+            let may_adopt = consensus.state.read(|state| state.may_adopt_files(&marker))
+                && match self.content_stat(ops::PathRequest { path: marker.root.to_string() }).await
+                {
+                    Err(error) if error.code == Code::NotFound => {
+                        let reason = "the root that it names is missing".to_owned();
+                        page.damaged.push(DamagedPack { name: marker.name(), reason });
+                        continue;
+                    }
+                    found => found.map(|_| true)?,
+                };
             if may_adopt {
                 self.commit_files(remote, FilesStep::Adopt(marker.clone())).await?;
             }

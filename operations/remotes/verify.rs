@@ -22,9 +22,10 @@ pub(super) const PAGE_TIME: Duration = Duration::from_secs(5);
 
 const PROBED_AT_ONCE: usize = 16;
 
-/// Whether a failed read is the fault of one pack. A remote refuses to read a pack that it has moved to cold storage.
+/// Whether a failed read is the fault of one pack. That includes cold storage, but no other refusal, such as a quota.
 fn is_unreadable(error: &RemoteError) -> bool {
-    error.is_damage() || error.fault == RemoteFault::Refused
+    error.is_damage()
+        || (error.fault == RemoteFault::Refused && error.reason.contains("InvalidObjectState"))
 }
 
 /// The pack behind which a page continues.

@@ -153,6 +153,18 @@ def loss_of_the_cluster_with_copied_files(site: Site) -> None:
     wait_for_markers(site)
 
 
+def loss_of_the_cluster_and_of_the_newest_copy_of_files(site: Site) -> None:
+    master = site.single_master("--default")
+    master.run("remote", "set", REMOTE, "--grace", "1h")
+    write(master, "/a")
+    backup, packs = master.json("remote", "backup", REMOTE)["name"], set(site.packs())
+    wait_for_markers(site, write(master, "/b"))
+    lose(site, set(site.packs()) - packs)
+    master = site.restore("--backup", backup)
+    assert master.json("remote", "reconcile", REMOTE, "--adopt", status=4)["damaged"]
+    assert names(master) == ["a"]
+
+
 def loss_of_the_cluster_with_uncopied_files(site: Site) -> None:
     master = site.single_master()
     cid = master.add(site.network.file(KIB))
@@ -180,6 +192,8 @@ def loss_of_the_only_holder_of_copied_files(site: Site) -> None:
         master.run("node", "uncordon", "m1")
         assert master.error_code("-y", "files", "reset") == "E_CONFLICT"
         eventually("the holder is removed", lambda: master.run("-y", "node", "rm", "w1", check=False) is not None)
+    master.run("remote", "set", REMOTE, "--no-default")
+    master.wait_until_stored(master.add(site.network.file(KIB), "--remote", REMOTE))
     eventually("the files are reset", lambda: master.run("-y", "files", "reset", check=False))
     write(master, "/new")
     assert names(master) == ["copied", "new"]
@@ -195,6 +209,7 @@ CASES = [
     loss_of_a_pack_before_the_other_remote_is_removed,
     loss_of_the_cluster_after_a_pin_without_new_blocks,
     loss_of_the_cluster_with_copied_files,
+    loss_of_the_cluster_and_of_the_newest_copy_of_files,
     loss_of_the_cluster_with_uncopied_files,
     loss_of_the_only_holder_of_copied_files,
 ]

@@ -180,7 +180,7 @@ impl ClusterState {
         }
         let is_users =
             claims.iter().any(|claim| !matches!(claim.owner, Owner::Files | Owner::Index));
-        if is_users && !self.has_remote_copy(&pin.spec.cid) {
+        if is_users && !self.has_intact_copy(&pin.spec.cid) {
             left.uncopied_count += 1;
             if left.uncopied.len() < ROOTS_NAMED {
                 left.uncopied.push(pin.spec.cid.clone());

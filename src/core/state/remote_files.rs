@@ -15,6 +15,7 @@ use crate::delta::Change;
 use crate::files::{self, NAMESPACE_KEY, Namespace};
 use crate::id::Cid;
 use crate::index;
+use crate::member::Member;
 use crate::pin::network::RECOVERED;
 use crate::pin::{ContentKind, PinSpec};
 use crate::records::{TableId, Write};
@@ -91,8 +92,21 @@ impl ClusterState {
         covers(self.records(), remote) && self.records().get(TableId::FILES, namespace).is_some()
     }
 
-    pub(super) fn has_remote_copy(&self, root: &Cid) -> bool {
-        self.remotes.all().any(|catalog| catalog.can_serve(root))
+    /// Whether a namespace is gone, or is not covered and has a replica. The copy of a lost one is all that is left.
+    fn may_forget(&self, remote: &Remote, namespace: &str) -> bool {
+        !self.is_covered(remote, namespace)
+            && self.current_marker(namespace).is_none_or(|it| self.has_replica(&it.root))
+    }
+
+    fn has_replica(&self, root: &Cid) -> bool {
+        let is_present = |node| self.members.get(&node).is_some_and(Member::is_present);
+        self.pins.get(root).is_some_and(|pin| pin.read().pinned_on().any(is_present))
+    }
+
+    /// Whether a root has a complete replica or a remote copy.
+    fn is_back(&self, root: &Cid) -> bool {
+        self.has_intact_copy(root)
+            || self.pins.get(root).is_some_and(|pin| pin.read().pinned_on().next().is_some())
     }
 
     /// The next step for each namespace of which a remote lacks the current root. A pending root is replaced only if
@@ -120,7 +134,7 @@ impl ClusterState {
             }
         };
         let obsolete =
-            self.copied_namespaces(remote).into_iter().filter(|it| !self.is_covered(remote, it));
+            self.copied_namespaces(remote).into_iter().filter(|it| self.may_forget(remote, it));
         let mut steps: Vec<_> = obsolete.map(FilesStep::Forget).collect();
         if covers(self.records(), remote) {
             steps.extend(self.current_markers().filter_map(next));
@@ -162,7 +176,7 @@ impl ClusterState {
                 let new = Progress { stored: Some(marker.clone()), pending: None };
                 self.set_progress(remote, &marker.namespace, &new, out)
             }
-            FilesStep::Forget(namespace) if !self.is_covered(remote, namespace) => {
+            FilesStep::Forget(namespace) if self.may_forget(remote, namespace) => {
                 self.set_progress(remote, namespace, &Progress::default(), out)
             }
             FilesStep::Adopt(marker) if self.may_adopt_files(marker) => {
@@ -232,7 +246,7 @@ impl ClusterState {
             let markers =
                 progress.flat_map(|it| [it.stored, it.pending]).flatten().chain([current.clone()]);
             let copied_revision =
-                markers.filter(|it| self.has_remote_copy(&it.root)).map(|it| it.revision).max();
+                markers.filter(|it| self.has_intact_copy(&it.root)).map(|it| it.revision).max();
             RestoredFiles {
                 namespace: current.namespace,
                 revision: current.revision,
@@ -253,20 +267,25 @@ impl ClusterState {
             // The number of a user or leecher that the backup lacks may be somebody else's by now.
             return marker.namespace == files::key(Owner::Cluster);
         };
-        let is_back = |root: &Cid| {
-            self.has_remote_copy(root)
-                || self.pins.get(root).is_some_and(|pin| pin.read().pinned_on().next().is_some())
-        };
         restored.is_some_and(|revision| row.revision <= revision)
             && self
                 .current_marker(&marker.namespace)
-                .is_some_and(|it| marker.revision > it.revision || !is_back(&it.root))
+                .is_some_and(|it| marker.revision > it.revision || !self.is_back(&it.root))
     }
 
     fn adopt_files(&mut self, remote: &Remote, marker: &Marker, out: &mut Vec<Change>) -> Executed {
         let Marker { namespace, revision, root, .. } = marker;
         let old = Namespace::read(self.records(), namespace)
             .map_err(|error| Refusal::Config { reason: error.to_string() })?;
+        // The marker's packs may be lost, so a readable root stays until the new one is stored.
+        if let Some(readable) = self.current_marker(namespace).filter(|it| self.is_back(&it.root)) {
+            self.set_progress(
+                remote,
+                namespace,
+                &Progress { stored: Some(readable), pending: None },
+                out,
+            )?;
+        }
         let mut new = old.with(root.clone(), self.clock_ms, 0);
         if let Some(current) = new.revisions.first_mut() {
             current.number = current.number.max(*revision);
