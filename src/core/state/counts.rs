@@ -186,9 +186,9 @@ pub(crate) struct PinCounters {
     groups: BTreeMap<Shape, RoaringBitmap>,
     holders: BTreeMap<NodeId, Holder>,
     /// Pins that have lost their last complete replica or failed on every holder, and have not been complete since.
-    /// Once the planner assigns other holders, nothing else tells them from new pins. This is not saved, so `apply`
-    /// must not read it; a master that has loaded a checkpoint learns it at the pin's next failure.
-    stranded: RoaringBitmap,
+    /// Once the planner assigns other holders, nothing else tells them from new pins. Older cluster versions do
+    /// not save this, so masters may differ, and `apply` must not read it.
+    pub(super) stranded: RoaringBitmap,
 }
 
 impl PinCounters {
@@ -200,9 +200,10 @@ impl PinCounters {
             let now = Shape::of(pin, false);
             // A direct pin that becomes recursive is fetched like a new one.
             let is_direct = |pin: &Pin| direct::is_direct(&pin.spec.metadata);
-            let was_needed = || {
-                old_shape.is_some_and(|old| old.needs_live)
-                    && before.map(is_direct) == Some(is_direct(pin))
+            let was_needed = || match before.zip(old_shape) {
+                Some((before, old)) => old.needs_live && is_direct(before) == is_direct(pin),
+                // It is being loaded.
+                None => self.stranded.contains(slot.0),
             };
             now.live == 0 && now.max > 0 && ((now.has_failed && now.coming == 0) || was_needed())
         });

@@ -79,6 +79,8 @@ pub(crate) enum Piece {
     Sources(Vec<((Cid, ClaimId), Source)>),
     /// The root of a successor, and the root and id of a replaced claim that waits for it.
     Replaced(Vec<(Cid, (Cid, ClaimId))>),
+    /// Before the pins: the positions of those whose content was lost or never found.
+    Stranded(Vec<u32>),
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -131,6 +133,12 @@ impl ClusterState {
             Piece::Windows,
             &mut put,
         )?;
+        if self.level().has(Feature::FullHealth) && !self.counters.stranded.is_empty() {
+            let slots = self.pins.slots();
+            let stranded =
+                (0..).zip(slots.iter()).filter(|(_, slot)| self.counters.stranded.contains(slot.0));
+            put_chunks(stranded.map(|(at, _)| at), PIECE_ITEMS_MAX, Piece::Stranded, &mut put)?;
+        }
         put_chunks(self.pins.values().cloned(), PIECE_ITEMS_MAX, Piece::Pins, &mut put)?;
         // None at the first level, whose programs don't know this piece.
         put_chunks(self.settings.values().cloned(), PIECE_ITEMS_MAX, Piece::Settings, &mut put)?;
@@ -380,6 +388,7 @@ fn take(Loader { state, claimed, sources, .. }: &mut Loader, piece: Piece) {
         }
         Piece::Activity(items) => items.into_iter().for_each(|entry| state.activity.push(entry)),
         Piece::Remote(part) => state.remotes.load(part),
+        Piece::Stranded(slots) => state.counters.stranded.extend(slots),
         Piece::Sources(items) => sources.extend(items),
         Piece::Replaced(items) => {
             for (new, old) in items {

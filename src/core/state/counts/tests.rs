@@ -109,12 +109,7 @@ proptest! {
         for visibility in [Visibility::All, Visibility::Shared, Visibility::Only(USER)] {
             let counted = loaded.count_pins(&away, visibility);
             prop_assert_eq!(counted, scan(&loaded, &away, visibility));
-            let mut expected = scan(&world.state, &away, visibility);
-            if loaded.counters.stranded.len() < world.state.counters.stranded.len() {
-                // It takes the pins that are being retried for new ones.
-                (expected.unavailable, expected.under_replicated) = (counted.unavailable, counted.under_replicated);
-            }
-            prop_assert_eq!(counted, expected);
+            prop_assert_eq!(counted, scan(&world.state, &away, visibility));
         }
         for node in WORKERS.map(NodeId) {
             let load = loaded.load_of(node);
