@@ -122,12 +122,18 @@ pub(super) async fn unpin(call: &Call, cid: &Cid, recursive: bool) -> Result<(),
     if !recursive && claims.iter().any(|claim| !claim.is_direct) {
         return Err(failed(format!("{cid} is pinned recursively")));
     }
+    let not_own = || {
+        failed(format!(
+            "{cid} was not pinned through this API; `ipfs-kit pin status` shows its claims"
+        ))
+    };
+    if claims.is_empty() {
+        return Err(not_own());
+    }
     let source = (!pin.claims.is_empty()).then_some(Source::Kubo);
     let request = PinRmRequest { source, direct: !recursive, ..PinRmRequest::of(cid.clone()) };
     match call.run::<ops::PinRm>(request).await {
-        Err(error) if error.is(Code::NotFound) => Err(failed(format!(
-            "{cid} was not pinned through this API; `ipfs-kit pin status` shows its claims"
-        ))),
+        Err(error) if error.is(Code::NotFound) => Err(not_own()),
         removed => removed.map(drop),
     }
 }

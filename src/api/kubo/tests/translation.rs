@@ -97,7 +97,7 @@ async fn a_claim_beyond_those_that_the_pin_shows_is_found() {
     let removed = api.post(&format!("pin/rm?arg={root}")).await;
     assert_eq!(removed.lines(), [json!({ "Pins": [root] })]);
     let (name, request) = api.node.calls.lock().unwrap().pop().unwrap();
-    assert_eq!((name.as_str(), &request["name"]), ("pin.rm", &json!("kubo:x")));
+    assert_eq!((name.as_str(), &request["source"]), ("pin.rm", &json!("kubo")));
 }
 
 #[tokio::test]
