@@ -110,6 +110,7 @@ async fn what_somebody_wrote_into_a_block_is_never_given_out_as_its_content() {
         assert_eq!(node.json(&["store", "stat"]).await["damaged"], 2);
     }
     // What is known to be damaged stays known, until the files are added again.
+    node.until(&["store", "gc"], |_| true).await;
     node.until(&["store", "stat"], |stat| stat["damaged"] == 2).await;
     assert_eq!(add(&node, &small, &[]).await.len(), 59);
     add(&node, &large_file, &[]).await;

@@ -134,6 +134,7 @@ impl Drop for GcSession {
     fn drop(&mut self) {
         let mut catalog = write(&self.inner.catalog);
         catalog.collecting = false;
+        catalog.damaged_in_use.clear();
         catalog.new_roots.clear();
     }
 }
@@ -205,6 +206,7 @@ impl GcSession {
                 break;
             }
         }
+        write(&self.inner.catalog).forget_unused_damage();
         Ok(report)
     }
 }
@@ -361,7 +363,6 @@ impl Inner {
     fn drop_segment(&self, segment: u32, report: &mut SweepReport) -> Result<(), DiskError> {
         self.remove_segment(segment)?;
         let mut catalog = write(&self.catalog);
-        catalog.damaged.retain(|_, place| place.segment != segment);
         if let Some(stat) = catalog.segments.remove(&segment) {
             catalog.used_bytes = catalog.used_bytes.saturating_sub(stat.bytes);
             report.freed_bytes += stat.bytes;

@@ -1,6 +1,6 @@
 //! Which blocks there are, where, and what each segment holds of value.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Bound;
 
@@ -118,6 +118,8 @@ pub(super) struct Catalog {
     pub(super) segments: BTreeMap<u32, SegmentStat>,
     /// Blocks whose only copy is known to be damaged. They count as absent until they are put again.
     pub(super) damaged: BTreeMap<Key, Place>,
+    /// Those of them that the running collection has marked. They stay known when their segment is deleted.
+    pub(super) damaged_in_use: BTreeSet<Key>,
     pub(super) block_bytes: u64,
     /// Of all segments and of what is buffered for them.
     pub(super) used_bytes: u64,
@@ -134,6 +136,7 @@ impl Catalog {
             index: Box::new(MemoryIndex::default()),
             segments: BTreeMap::new(),
             damaged: BTreeMap::new(),
+            damaged_in_use: BTreeSet::new(),
             block_bytes: 0,
             used_bytes: 0,
             epoch: 0,
@@ -168,11 +171,27 @@ impl Catalog {
 
     /// Whether the block is there; if so, the running collection keeps it.
     pub(super) fn protect(&mut self, key: &Key) -> bool {
-        let Some(slot) = self.index.get(key) else { return false };
+        let Some(slot) = self.index.get(key) else {
+            self.note_damage_in_use(key);
+            return false;
+        };
         if slot.epoch != self.epoch {
             self.index.insert(*key, Slot { epoch: self.epoch, ..slot });
         }
         true
+    }
+
+    fn note_damage_in_use(&mut self, key: &Key) {
+        if self.collecting && self.damaged.contains_key(key) {
+            self.damaged_in_use.insert(*key);
+        }
+    }
+
+    /// After marking: forgets the damaged blocks that nothing needs and whose segments are gone.
+    pub(super) fn forget_unused_damage(&mut self) {
+        self.damaged.retain(|key, place| {
+            self.segments.contains_key(&place.segment) || self.damaged_in_use.contains(key)
+        });
     }
 
     /// Counts the only copy as absent until the block is put again.
@@ -180,6 +199,9 @@ impl Catalog {
         if self.index.get(key).is_some_and(|now| now.is_at(slot.segment, slot.unit)) {
             self.remove(key);
             self.damaged.insert(*key, slot.place());
+            if slot.epoch == self.epoch {
+                self.note_damage_in_use(key);
+            }
         }
     }
 }
