@@ -1,0 +1,132 @@
+"""Compares the product with the model, while no request runs.
+
+A check is repeated until it passes or the cluster's patience has run out, so a slow machine only makes it take longer.
+"""
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+
+from cluster import REMOTES, Cluster, Node, concurrently
+from dags import binary, digest
+from history import History, Scope
+from model import Grant, Request, now
+
+from client import APIS, Client, Failed, NotFound, require
+
+
+class WrongHealth(Failed):
+    """A violation after which the histories can continue."""
+
+
+def for_each(histories: list[History], check: Callable[[History], None]) -> None:
+    """A history ends at its first violation, and the others continue."""
+
+    def run(history: History) -> None:
+        try:
+            history.cluster.retry(lambda: check(history))
+        except Failed as error:
+            history.violation = str(error)
+
+    concurrently(run, intact(histories))
+
+
+def intact(histories: list[History]) -> list[History]:
+    return [it for it in histories if not it.violation]
+
+
+def scopes(history: History) -> list[tuple[Node, Scope]]:
+    """Each scope, with a node through which to check it."""
+    cluster = history.cluster
+    standalone = [(cluster.standalone, history.on_standalone)] if cluster.standalone else []
+    return [(cluster.member(history.seed), history.on_cluster), *standalone]
+
+
+def check_claims(history: History) -> None:
+    """Finds a lost claim even while other claims keep its blocks."""
+    for node, scope in scopes(history):
+        standing = {(it.claim, it.is_direct) for it in scope.model.standing() if it.claim.source in APIS}
+        for claim, is_direct in standing:
+            listed = node.client(claim.owner).claims(claim.cid)
+            names = [it["name"] for it in listed if is_direct or not it.get("direct")]
+            if not any(scope.model.may_be_named(claim, name) for name in names):
+                history.violation = f"{history.describe(claim)} is gone; {node.name} lists {names}"
+
+
+def check_grants(history: History, client: Client, grants: Iterable[Grant]) -> None:
+    for grant in {(it.claim.cid, it.is_direct): it for it in grants}.values():
+        try:
+            if grant.is_direct:
+                blocks = [client.send("native", f"GET /block/{grant.claim.cid}")]
+            else:
+                blocks = list(client.export(grant.claim.cid).blocks.values())
+        except Failed as error:
+            raise Failed(f"{history.describe(grant.claim)} is unreadable: {error}") from error
+        if not set(grant.blocks.values()) <= set(blocks):
+            history.violation = f"{history.describe(grant.claim)} has other bytes than were stored"
+
+
+def check_content(history: History) -> None:
+    for node, scope in scopes(history):
+        check_grants(history, node.api, scope.model.promised())
+
+
+def check_files(history: History) -> None:
+    for node, scope in scopes(history):
+        for (user, path), directory in scope.directories.items():
+            cid = None
+            with suppress(NotFound):
+                cid = node.client(user).call("files.stat", path=path)["cid"]
+            tree = node.api.tree(cid) if cid else {}
+            sizes = [{name: len(data) for name, data in it.items()} for it in (tree, *directory.trees)]
+            require(tree in directory.trees, f"{user}'s {path} on {node.name} has {sizes[0]}, not any of {sizes[1:]}")
+            # A change with an unknown outcome that is not visible may still be applied.
+            if tree == directory.trees[-1]:
+                directory.trees = [tree]
+
+
+def stored_digests(nodes: list[Node]) -> set[bytes]:
+    return {binary(it["cid"])[-32:] for node in nodes if node.is_running() for it in node.api.items("store.ls")}
+
+
+def packed_digests(cluster: Cluster) -> set[bytes]:
+    return {digest(block) for pack in cluster.bucket.packs().values() for block in pack}
+
+
+def check_health(cluster: Cluster, needed: dict[bytes, str]) -> None:
+    """Health is critical if a needed block is on no running member and in no pack. `needed` describes them by CID."""
+
+    def attempt() -> None:
+        present = stored_digests(cluster.members) | packed_digests(cluster)
+        if missing := [what for cid, what in needed.items() if cid[-32:] not in present]:
+            health = cluster.api.call("cluster.overview")["health"]
+            require(health["level"] == "critical", f"health is {health}, but no copy is left of {missing[0]}")
+
+    try:
+        cluster.retry(attempt)
+    except Failed as error:
+        raise WrongHealth(error) from error
+
+
+def needed_blocks(histories: list[History]) -> dict[bytes, str]:
+    grants = ((history, it) for history in intact(histories) for it in history.on_cluster.model.standing())
+    return {cid: history.describe(it.claim) for history, it in grants if it.is_stored for cid in it.blocks}
+
+
+def remove_absent(history: History) -> None:
+    """A pin that cannot complete makes health critical, which would hide that a loss does not."""
+    cid, request = history.dags["absent"].cid, Request()
+    history.on_cluster.model.withdraw_where(request, lambda it: it.cid == cid)
+    with suppress(NotFound):
+        history.cluster.api.call("pin.rm", cid=cid, all=True)
+    request.ended = now()
+
+
+def verify_remotes(cluster: Cluster) -> None:
+    cluster.retry(lambda: [cluster.api.pages("remote.verify", name=name) for name in REMOTES])
+
+
+def check_all(cluster: Cluster, histories: list[History]) -> None:
+    cluster.up()
+    cluster.collect_garbage()
+    for check in (check_claims, check_content, check_files, remove_absent):
+        for_each(histories, check)

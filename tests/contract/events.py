@@ -1,0 +1,93 @@
+"""What happens between rounds, because it changes what is promised."""
+
+import random
+from contextlib import suppress
+from dataclasses import replace
+
+from checks import check_files, check_health, for_each, needed_blocks, verify_remotes
+from cluster import USERS, Cluster
+from history import History, Scope, Step, Table, has_replica
+from model import ANY, OPERATOR, Model, Request, now
+
+from client import NotFound, require
+
+event = Table()
+
+
+@event(4, "some all")
+def lose_packs(cluster: Cluster, histories: list[History], step: Step) -> None:
+    """The cluster is not told. It must not release a replica because of a copy that it has not seen since."""
+    rng, lost = random.Random(step.node), set()
+    for key, blocks in cluster.bucket.packs().items():
+        if step.shape == "all" or rng.random() < 0.5:
+            cluster.bucket.lose(key)
+            lost.update(blocks)
+    pins = cluster.pins()
+    for grant in (it for history in histories for it in history.on_cluster.model.grants):
+        if (pin := pins.get(grant.claim.cid)) and not (has_replica(pin) and pin["replicas_max"] > 0):
+            grant.is_excused |= not lost.isdisjoint(grant.dag.blocks.values())
+
+
+@event(0, operations="remote.verify")
+def verify(cluster: Cluster, histories: list[History], _: Step) -> None:
+    verify_remotes(cluster)
+    check_health(cluster, needed_blocks(histories))
+
+
+@event(1, operations="user.add user.rm api.token.create")
+def purge_user(cluster: Cluster, histories: list[History], _: Step) -> None:
+    user, request = USERS[-1], Request()
+
+    def attempt() -> None:
+        with suppress(NotFound):
+            cluster.api.call("user.rm", name=user, purge=True)
+
+    cluster.retry(attempt)
+    request.ended = now()
+    for scope in (it.on_cluster for it in histories):
+        scope.model.withdraw_where(request, lambda it: it.owner == user)
+        scope.directories = {key: it for key, it in scope.directories.items() if key[0] != user}
+    cluster.members[0].add_user(user)
+
+
+@event(0, "calm killed", "node.join api.token.revoke cluster.token.create")
+def join(cluster: Cluster, histories: list[History], step: Step) -> None:
+    if not (node := cluster.standalone):
+        return
+    users = cluster.retry(lambda: node.api.items("user.ls"))
+    suffixes = {OPERATOR: ""} | {it["name"]: f"-u{it['id']}" for it in users}
+    token = cluster.join_token("worker")
+
+    def attempt() -> None:
+        if node.api.call("status")["node"] is None:
+            for named in node.api.items("api.token.ls"):
+                node.api.call("api.token.revoke", name=named["name"])
+            node.api.call("node.join", token=token, role="worker")
+
+    cluster.retry(attempt)
+    if step.shape == "killed":
+        node.kill()
+    cluster.members.append(node)
+    cluster.standalone, node.user_tokens = None, cluster.user_tokens
+    cluster.up()
+    for history in histories:
+        old, new = history.on_standalone, history.on_cluster
+        promised = old.model.promised()
+        # The claims arrive at some time from now on.
+        request = Request(is_acknowledged=True)
+        for grant in old.model.grants:
+            claim = grant.claim._replace(owner=OPERATOR, source=ANY)
+            new.model.grant(replace(grant, request=request, claim=claim, is_stored=grant in promised, inherits=None))
+        for (user, path), directory in old.directories.items():
+            new.directories[OPERATOR, f"/imported/{node.name}{suffixes[user]}{path}"] = directory
+        history.on_standalone = Scope(Model(is_standalone=True))
+    for_each(histories, check_moved)
+    for_each(histories, check_files)
+
+
+def check_moved(history: History) -> None:
+    for grant in history.on_cluster.model.promised():
+        if grant.claim.source == ANY:
+            claims = history.cluster.api.claims(grant.claim.cid)
+            is_kept = any(grant.is_direct or not it.get("direct") for it in claims)
+            require(is_kept, f"{history.describe(grant.claim)} has not moved into the cluster")
