@@ -20,6 +20,7 @@ def follow_version(call: Call) -> None:
         # A version that cannot be fetched releases nothing.
         if dag.blocks:
             call.model.withdraw_where(request, lambda it: it.key == claim.key and it != claim)
+        scope.is_follow_stuck = not dag.blocks
         api.call("name.publish", key=key, path=dag.cid, ttl_ms=0)
         try:
             if not (is_following := bool(state())) or call.shape == "follow":

@@ -28,11 +28,13 @@ def finish(client: Client, number: int) -> Any:
     return task
 
 
-@action(6, "one one each retried", "task.run task.cancel task.retry")
+@action(6, "one one each reduce retried", "task.run task.cancel task.retry")
 def task_copy(call: Call) -> None:
     dag = uploadable(call)
     task = {"name": call.name[:100], "run": {"kind": "transform", "args": ["copy"]}}
-    task |= {"each" if call.shape == "each" else "inputs": [dag.cid]}
+    task |= {"each" if call.shape in ("each", "reduce") else "inputs": [dag.cid]}
+    if call.shape == "reduce":
+        task["reduce"] = task["run"]
     task["results"] = {"chunker": f"size-{CHUNK_BYTES}", "keep_ms": max(call.expiry_ms or KEEP_MS, KEEP_MS_MIN)}
     with call.cluster.origin.offering(dag), call.request() as request:
         number = call.client.call("task.run", **task)["id"]

@@ -3,14 +3,16 @@
 A check is repeated until it passes or the cluster's patience has run out, so a slow machine only makes it take longer.
 """
 
+import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 
 from cluster import REMOTES, Cluster, Node, concurrently
 from dags import binary, digest
-from history import History, Scope
+from history import EXPIRY_MS, Call, History, Scope, Step
 from model import Grant, Request, now
 
+from actions_follows import follow_version
 from client import APIS, Client, Failed, NotFound, require
 
 
@@ -50,6 +52,14 @@ def check_claims(history: History) -> None:
             names = [it["name"] for it in listed if is_direct or not it.get("direct")]
             if not any(scope.model.may_be_named(claim, name) for name in names):
                 history.violation = f"{history.describe(claim)} is gone; {node.name} lists {names}"
+
+
+def check_expiry(history: History) -> None:
+    """Nothing is promised for less than a day. This finds a pin that will expire early without waiting for it."""
+    for grant in {it.claim.cid: it for it in history.on_cluster.model.promised()}.values():
+        if expires_ms := (history.cluster.api.pin(grant.claim.cid) or {}).get("expires_ms"):
+            left_ms = expires_ms - int(time.time() * 1000)
+            require(left_ms > EXPIRY_MS["late"] / 2, f"{history.describe(grant.claim)} expires in {left_ms} ms")
 
 
 def check_grants(history: History, client: Client, grants: Iterable[Grant]) -> None:
@@ -114,6 +124,10 @@ def needed_blocks(histories: list[History]) -> dict[bytes, str]:
 
 def remove_absent(history: History) -> None:
     """A pin that cannot complete makes health critical, which would hide that a loss does not."""
+    for _, scope in scopes(history):
+        if scope.is_follow_stuck:
+            with suppress(Failed):
+                follow_version(Call(history, Step(0, "follow_version", standalone=scope.model.is_standalone)))
     cid, request = history.dags["absent"].cid, Request()
     history.on_cluster.model.withdraw_where(request, lambda it: it.cid == cid)
     with suppress(NotFound):
@@ -128,5 +142,5 @@ def verify_remotes(cluster: Cluster) -> None:
 def check_all(cluster: Cluster, histories: list[History]) -> None:
     cluster.up()
     cluster.collect_garbage()
-    for check in (check_claims, check_content, check_files, remove_absent):
+    for check in (check_claims, check_expiry, check_content, check_files, remove_absent):
         for_each(histories, check)

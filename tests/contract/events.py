@@ -7,7 +7,7 @@ from dataclasses import replace
 from checks import check_files, check_health, for_each, needed_blocks, verify_remotes
 from cluster import USERS, Cluster
 from history import History, Scope, Step, Table, has_replica
-from model import ANY, OPERATOR, Model, Request, now
+from model import ANY, OPERATOR, UPLOAD, Model, Request, now
 
 from client import NotFound, require
 
@@ -24,7 +24,8 @@ def lose_packs(cluster: Cluster, histories: list[History], step: Step) -> None:
             lost.update(blocks)
     pins = cluster.pins()
     for grant in (it for history in histories for it in history.on_cluster.model.grants):
-        if (pin := pins.get(grant.claim.cid)) and not (has_replica(pin) and pin["replicas_max"] > 0):
+        pin = pins.get(grant.claim.cid, {})
+        if not (has_replica(pin) and pin["replicas_max"] > 0):
             grant.is_excused |= not lost.isdisjoint(grant.dag.blocks.values())
 
 
@@ -76,7 +77,7 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
         # The claims arrive at some time from now on.
         request = Request(is_acknowledged=True)
         for grant in old.model.grants:
-            claim = grant.claim._replace(owner=OPERATOR, source=ANY)
+            claim = grant.claim._replace(owner=OPERATOR, source=UPLOAD if grant.claim.source == UPLOAD else ANY)
             new.model.grant(replace(grant, request=request, claim=claim, is_stored=grant in promised, inherits=None))
         for (user, path), directory in old.directories.items():
             new.directories[OPERATOR, f"/imported/{node.name}{suffixes[user]}{path}"] = directory

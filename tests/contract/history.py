@@ -15,7 +15,7 @@ from model import OPERATOR, Claim, Grant, Model, Request, now
 from client import Failed, Query, Refused, require, retry
 
 EXPIRY_MS = {"soon": 1500, "late": 86_400_000}
-# How long an action waits for background work. Giving up is no failure; less is promised then.
+# How long an action waits for a response or for background work. Giving up is no failure; less is promised then.
 WAIT_SECONDS = 15
 
 
@@ -82,6 +82,7 @@ class Scope:
     requests: dict[str, Grant] = field(default_factory=dict)
     followed: str = ""
     follow_name: str | None = None
+    is_follow_stuck: bool = False
     follow_lock: threading.Lock = field(default_factory=threading.Lock)
 
 
@@ -111,9 +112,10 @@ class Call:
 
     def __init__(self, history: History, step: Step) -> None:
         self.history, self.step, self.cluster, self.shape = history, step, history.cluster, step.shape
-        self.node = (step.standalone and self.cluster.standalone) or self.cluster.member(step.node)
+        is_standalone = step.standalone and not step.do.startswith(("task", "remote"))
+        self.node = (is_standalone and self.cluster.standalone) or self.cluster.member(step.node)
         self.scope = history.on_standalone if self.node is self.cluster.standalone else history.on_cluster
-        self.model, self.client = self.scope.model, self.node.client(step.user)
+        self.model, self.client = self.scope.model, replace(self.node.client(step.user), timeout_seconds=WAIT_SECONDS)
         # The node for operations that a worker may not run.
         self.master = self.node if self.model.is_standalone else self.cluster.members[0]
         self.dag, self.other = history.dags[step.dag], history.dags[step.other]

@@ -17,6 +17,8 @@ from dags import Dag
 OPERATOR = "operator"
 # The source of a claim for which the manual does not say which API owns it. Any of them may withdraw it.
 ANY = "any"
+# The source that stands for whichever claim keeps a file of an upload.
+UPLOAD = "upload"
 now = itertools.count().__next__
 
 

@@ -18,7 +18,7 @@ from history import Step, Table, action
 from model import OPERATOR
 
 # Each of these adds to the tables when it is imported.
-for module in ("actions_pins", "actions_files", "actions_follows", "actions_tasks", "restores", "teardown"):
+for module in "actions_pins actions_forms actions_files actions_follows actions_tasks restores teardown".split():
     import_module(module)
 
 SEEDS_PER_CLUSTER = 10
@@ -49,7 +49,7 @@ def draw_history(seed: int) -> Iterator[Step]:
     rng = random.Random(f"history {seed}")
     features = ("native", "store", *rng.sample(["kubo", "cluster", "pinning"], rng.choice([1, 1, 2])))
     features += tuple(rng.sample(["files", "follow", "task", "remote", "remote"], rng.choice([1, 2])))
-    users = rng.choice([[OPERATOR], [OPERATOR], [USERS[0]], [OPERATOR, OPERATOR, *USERS]])
+    users = rng.choice([[OPERATOR], [OPERATOR], [OPERATOR, OPERATOR, *USERS]] + [[USERS[0]]] * ("remote" not in features))
     dags = rng.sample(sorted(pool(seed).keys() - {"absent"}), rng.choice([2, 3])) + ["result"] * ("task" in features)
     names = rng.sample(NAMES, 2) + rng.choice([[], [""], ["@", *rng.sample(PRODUCT_NAMES, 2)]])
     standalone_share, remote_share = rng.choice([0, 0, 0.7]), 0.5 if "remote" in features else 0.05
@@ -64,7 +64,7 @@ def draw_history(seed: int) -> Iterator[Step]:
             burst,
             shape=rng.choice(action[do].shapes),
             node=rng.randrange(4),
-            standalone=rng.random() < standalone_share and not do.startswith(("task", "remote")),
+            standalone=rng.random() < standalone_share,
             user=rng.choice(users),
             dag=rng.choice(dags),
             other="absent" if rng.random() < 0.12 else rng.choice(dags),
@@ -110,7 +110,7 @@ def draw_plan(seeds: list[int]) -> Plan:
     add(rng.randrange(last), event, "join")
     for number in range(ROUNDS):
         add(number, fault, pick(rng, fault))
-        if number < last and rng.random() < 0.4:
+        if number < last and rng.random() < 0.5:
             add(number, event, do := pick(rng, event))
             if do == "lose_packs":
                 add(number + rng.choice([0, 1, 1]), event, "verify")
