@@ -66,6 +66,16 @@ def files_copy(call: Call) -> None:
             call.client.call("files.cp", from_=f"/ipfs/{dag.cid}", to=path + entry, parents=True, replace=True)
 
 
+@action(2)
+def files_add(call: Call) -> None:
+    data, entry = b"".join(uploadable(call).tree.values()), f"/added-{call.step.round}-{call.step.burst}"
+    with changing(call, lambda tree: tree) as path:
+        call.client.call("files.mkdir", path=path, parents=True)
+    with changing(call, lambda tree: tree | {entry: data}):
+        query = {"to-files": path + entry, "pin": False}
+        call.client.json("kubo", "POST /add", query, multipart([("a", data)]), MULTIPART)
+
+
 @action(2, "moved moved file", "files.mv")
 def files_move(call: Call) -> None:
     target = f"/{call.shape}"
@@ -85,3 +95,9 @@ def files_annotate(call: Call) -> None:
     with changing(call, lambda tree: tree) as path:
         entry = "/directory" if call.shape in ("chcid", "mkdir") else entry_of(call)
         call.client.call(f"files.{call.shape}", path=path + entry, **requests.get(call.shape, {}))
+
+
+@action(1, operations="files.reset")
+def files_reset(call: Call) -> None:
+    """The test never destroys a namespace's root while requests run, so this must change nothing."""
+    call.client.call("files.reset")

@@ -7,10 +7,11 @@ from contextlib import suppress
 from urllib.parse import quote
 
 from actions_uploads import BOUNDARY, MULTIPART, multipart
-from client import Failed, NotFound, Query
-from dags import Dag, file
+from dags import Dag, file, text
 from history import Call, action
 from model import UPLOAD, Claim, Grant
+
+from client import Failed, NotFound, Query
 
 PATHS = [None, "", "", "a", "a", "b", ".b", "d/a", "d/b", "d/e/a", "f/a", "/a", "/d/a", "./a", "d/", "d//a", "ü %"]
 # How long blocks stay after an upload without a pin.
@@ -46,7 +47,13 @@ def send_form(call: Call, api: str, query: Query) -> None:
         for dag in files:
             call.model.grant(Grant(request, Claim(call.step.user, UPLOAD, dag.cid), dag))
         body = with_garbage_collection(call, parts) if call.shape == "slow" else b"".join(parts)
-        call.client.json(api, "POST /add", query, body, MULTIPART)
+        lines = call.client.json(api, "POST /add", query, body, MULTIPART)
+    # A lease would keep the blocks for longer than the test runs, so this looks for the pins.
+    reported = {cid for line in lines if (cid := line.get("Hash") or line.get("cid"))}
+    pinned = {text(it) for cid in reported if call.client.claims(cid) for it in call.client.export(cid).blocks}
+    if unpinned := (reported | {dag.cid for dag in files}) - pinned:
+        heads = [it.partition(b"\r\n\r\n")[0].partition(b";")[2] for it in parts[:-1]]
+        call.history.violation = f"no pin keeps {unpinned} after the upload of {heads}, whose response is {lines}"
 
 
 @action(5, "plain plain wrapped slow")

@@ -113,16 +113,31 @@ def update(call: Call, selects: Callable[[Claim], bool], new: Claim, send: Calla
         call.await_content(grant)
 
 
+def selected_source(call: Call) -> str:
+    """A name of the product's own form may select the claim of another API."""
+    return ANY if re.match(r"kubo|ipfs-cluster|pinning|task |.* \(", call.name) else "native"
+
+
+@action(2, operations="pin.set")
+def native_set(call: Call) -> None:
+    options = call.native_options()
+    with call.request() as request:
+        if call.step.expiry == "soon":
+            claim = Claim(call.step.user, selected_source(call), call.dag.cid, call.name)
+            call.model.grant(Grant(request, claim, call.dag, is_expiring=True), re.escape(call.name))
+        else:
+            options.pop("expires_in_ms", None)
+        call.client.call("pin.set", cid=call.dag.cid, **options)
+
+
 @action(3, "move move keep rename", "pin.update")
 def native_update(call: Call) -> None:
     name = "renamed" if call.shape == "rename" else call.name
-    # A name of this form may select the claim of another API.
-    source = ANY if re.match(r"kubo|ipfs-cluster|pinning|task |.* \(", call.name) else "native"
     request = {"from": call.dag.cid, "to": call.other.cid, "name": call.name, "unpin": call.shape != "keep"}
     update(
         call,
         call.model.named(call.step.user, call.dag.cid, call.name),
-        Claim(call.step.user, source, call.other.cid, name),
+        Claim(call.step.user, selected_source(call), call.other.cid, name),
         lambda client: client.call("pin.update", new_name=name if name != call.name else None, **request),
     )
 
@@ -153,7 +168,7 @@ def post_request(call: Call, request: Request, route: str, dag: Dag) -> Grant:
     claim = Claim(call.step.user, "pinning", dag.cid, str(request.began))
     grant = call.model.grant(Grant(request, claim, dag, is_stored=False), "pinning:.*")
     body = json.dumps({"cid": dag.cid} | ({"name": call.name} if call.name else {})).encode()
-    call.scope.requests[call.client.json("pinning", route, None, body, "application/json")["requestid"]] = grant
+    call.scope.requests[call.client.json("pinning", route, None, body, "application/json")[0]["requestid"]] = grant
     return grant
 
 

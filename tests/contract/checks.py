@@ -7,12 +7,12 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 
+from actions_follows import follow_version
 from cluster import REMOTES, Cluster, Node, concurrently
 from dags import binary, digest
 from history import EXPIRY_MS, Call, History, Scope, Step
 from model import Grant, Request, now
 
-from actions_follows import follow_version
 from client import APIS, Client, Failed, NotFound, require
 
 

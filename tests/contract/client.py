@@ -45,6 +45,8 @@ class Client:
     first_port: int
     token: str
     timeout_seconds: float = 30
+    # Browsers and most HTTP libraries do not.
+    reads_trailers: bool = True
 
     def send(
         self, api: str, route: str, query: Query | None = None, body: Iterable[bytes] | bytes = b"", media: str = ""
@@ -56,9 +58,10 @@ class Client:
             if value is not None
         }
         path = {"native": "/api/v1", "kubo": "/api/v0"}.get(api, "") + path
-        headers = {"Authorization": f"Bearer {self.token}", "TE": "trailers"}
+        headers = {"Authorization": f"Bearer {self.token}"}
         connection = http.client.HTTPConnection("127.0.0.1", self.first_port + APIS.index(api), self.timeout_seconds)
-        connection.response_class = Response
+        if self.reads_trailers:
+            connection.response_class, headers["TE"] = Response, "trailers"
         try:
             with closing(connection):
                 target = f"{path}?{urlencode(values, doseq=True)}" if values else path
@@ -78,13 +81,13 @@ class Client:
 
     def json(
         self, api: str, route: str, query: Query | None = None, body: Iterable[bytes] | bytes = b"", media: str = ""
-    ) -> Any:
-        """Returns the last line of the response, unless any line reports an error."""
+    ) -> list[Any]:
+        """Returns the lines of the response, unless one reports an error."""
         lines = [json.loads(line) for line in self.send(api, route, query, body, media).splitlines() if line]
         for line in lines:
             if isinstance(line, dict) and (line.get("error") or line.get("Root", {}).get("PinErrorMsg")):
                 raise Failed(f"{route}: {line}")
-        return lines[-1] if lines else None
+        return lines
 
     def call(self, operation: str, /, **request: Any) -> Any:
         body = json.dumps({name.rstrip("_"): value for name, value in request.items() if value is not None})

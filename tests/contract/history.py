@@ -115,7 +115,8 @@ class Call:
         is_standalone = step.standalone and not step.do.startswith(("task", "remote"))
         self.node = (is_standalone and self.cluster.standalone) or self.cluster.member(step.node)
         self.scope = history.on_standalone if self.node is self.cluster.standalone else history.on_cluster
-        self.model, self.client = self.scope.model, replace(self.node.client(step.user), timeout_seconds=WAIT_SECONDS)
+        self.model = self.scope.model
+        self.client = replace(self.node.client(step.user), timeout_seconds=WAIT_SECONDS, reads_trailers=step.node < 2)
         # The node for operations that a worker may not run.
         self.master = self.node if self.model.is_standalone else self.cluster.members[0]
         self.dag, self.other = history.dags[step.dag], history.dags[step.other]

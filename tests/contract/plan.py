@@ -18,7 +18,15 @@ from history import Step, Table, action
 from model import OPERATOR
 
 # Each of these adds to the tables when it is imported.
-for module in "actions_pins actions_forms actions_files actions_follows actions_tasks restores teardown".split():
+for module in [
+    "actions_pins",
+    "actions_forms",
+    "actions_files",
+    "actions_follows",
+    "actions_tasks",
+    "restores",
+    "teardown",
+]:
     import_module(module)
 
 SEEDS_PER_CLUSTER = 10
@@ -49,7 +57,9 @@ def draw_history(seed: int) -> Iterator[Step]:
     rng = random.Random(f"history {seed}")
     features = ("native", "store", *rng.sample(["kubo", "cluster", "pinning"], rng.choice([1, 1, 2])))
     features += tuple(rng.sample(["files", "follow", "task", "remote", "remote"], rng.choice([1, 2])))
-    users = rng.choice([[OPERATOR], [OPERATOR], [OPERATOR, OPERATOR, *USERS]] + [[USERS[0]]] * ("remote" not in features))
+    users = rng.choice(
+        [[OPERATOR], [OPERATOR], [OPERATOR, OPERATOR, *USERS]] + [[USERS[0]]] * ("remote" not in features)
+    )
     dags = rng.sample(sorted(pool(seed).keys() - {"absent"}), rng.choice([2, 3])) + ["result"] * ("task" in features)
     names = rng.sample(NAMES, 2) + rng.choice([[], [""], ["@", *rng.sample(PRODUCT_NAMES, 2)]])
     standalone_share, remote_share = rng.choice([0, 0, 0.7]), 0.5 if "remote" in features else 0.05
@@ -82,7 +92,7 @@ def draw_history(seed: int) -> Iterator[Step]:
         api, _, verb = step.do.partition("_")
         if verb in ("pin", "add", "import"):
             pins.append(step)
-        elif verb in ("unpin", "update", "move") and pins and rng.random() < 0.8:
+        elif verb in ("unpin", "update", "set", "move") and pins and rng.random() < 0.8:
             pin = rng.choice(([it for it in pins if it.do.startswith(api)] or pins)[-2:])
             return replace(step, user=pin.user, dag=pin.dag, name=pin.name, standalone=pin.standalone)
         return step

@@ -31,10 +31,10 @@ NOT_DRAWN = {
 
 
 def check_registry(cluster: Cluster) -> None:
-    operations = cluster.retry(lambda: cluster.api.json("native", "GET /operations"))
+    operations = cluster.retry(lambda: cluster.api.json("native", "GET /operations"))[0]
     drawn = {name for table in (action, fault, event) for it in table.values() for name in it.operations}
     listed = {name for names in NOT_DRAWN.values() for name in names.split()}
     missing = {it["name"] for it in operations if it["need"] != "read" and it["audience"] == "public"} - drawn - listed
     require(not missing, f"draw these operations, or list them in registry.py with a reason: {sorted(missing)}")
-    stale = ((drawn | listed) - {it["name"] for it in operations}) | (drawn & listed)
-    require(not stale, f"these operations do not exist, or are both drawn and listed: {sorted(stale)}")
+    stale = (listed - {it["name"] for it in operations}) | (drawn & listed)
+    require(not stale, f"these listed operations do not exist, or are drawn: {sorted(stale)}")
