@@ -9,9 +9,17 @@
 #   standalone/ master/ worker/   data directories; their keys and tokens protect nothing else
 #   content/                      what was added
 #   answers.json                  a stream of commands, each with what the release printed for it
+#
+# and from the first release with remotes on, for which this script needs curl and Python,
+#
+#   claims.json                   a stream of the claims that were made through each API
+#   texts.json                    a stream of commands that read content, each with what it must print
+#   NODE-alice.token              the tokens of a named user
+#   bucket/ bucket.addr           the objects of the remotes, and the address at which the nodes expect them
 set -euo pipefail
 kit=$(realpath "$1") name=$2 net=$3
-archive=$(realpath "$(dirname "$0")")/releases/$name.tar.gz
+here=$(realpath "$(dirname "$0")")
+archive=$here/releases/$name.tar.gz
 work=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; rm -rf "$work"' EXIT
 cd "$work"
@@ -58,9 +66,13 @@ record_content() {
   record fields "$1" store stat
 }
 
+more=()
+if has remote; then source "$here/record-features.sh"; fi
+
 on standalone init --name standalone --storage-max 2GiB >/dev/null
 up standalone
 fill standalone
+if has remote; then fill_features standalone; fi
 record_content standalone
 record fields standalone version
 
@@ -72,6 +84,7 @@ on worker --api 127.0.0.1:0 init --join "$(cat token)" --role worker --name work
 up worker
 fill worker --replicas 2
 on master pin add "$small" --name small.txt --replicas 2 --meta kind=note >/dev/null
+if has remote; then fill_features master; fi
 if has task; then
   # The log so far becomes a checkpoint, so that both are read.
   on master cluster config set members.repair_grace 5m >/dev/null
@@ -80,6 +93,7 @@ if has task; then
   task=$(on master -q task run analyze --input "$small" --name waiting --label absent)
   on master index flush >/dev/null
   on master cluster raft snapshot >/dev/null
+  if has remote; then claim_through_each_api master operator late; fi
   on master cluster config set pins.replicas_max 4 >/dev/null
   record values master cluster config get
   record values master cluster config history
@@ -95,6 +109,6 @@ record fields worker actors
 kill $(jobs -p)
 wait
 mkdir -p "$(dirname "$archive")"
-tar --sort=name --owner=0 --group=0 --numeric-owner --exclude='*.sock' -c standalone master worker content answers.json |
-  gzip -9n >"$archive"
+tar --sort=name --owner=0 --group=0 --numeric-owner --exclude='*.sock' --exclude='*/*.addr' \
+  -c standalone master worker content answers.json "${more[@]}" | gzip -9n >"$archive"
 ls -l "$archive"

@@ -9,7 +9,15 @@ use serde_json::Value;
 
 use super::harness::{Node, Place, http_get, kit};
 
+mod bucket;
+mod features;
+
 const FIRST: &str = "a71c4bc";
+/// Releases without mutable files, users, remotes and the compatible APIs.
+const WITHOUT_FEATURES: [&str; 2] = [FIRST, "c91db7b"];
+/// The CIDs of `content/small.txt` and `content/tree` in every archive.
+const SMALL: &str = "bafkreibihxqyvevzd3fjdolbi2bcefhwhrngucbdrk4kz6lys2tag222wu";
+const TREE: &str = "bafybeia4mm6jhotwrmispm2kvmshgpbtygw4jdvjnvj3vwpmuopav4rzcu";
 const FORMER_API: &str = "127.0.0.1:4702";
 /// Keeps the first release's standalone node off [`FORMER_API`], which one test needs for itself.
 const NO_PORT: (&str, &str) = ("IPFS_KIT_API_LISTEN", "127.0.0.1:0");
@@ -51,13 +59,18 @@ fn lost(then: &Value, now: &Value, with_values: bool) -> Option<String> {
     }
 }
 
+/// The entries of a JSON stream that are about a node. There is at least one.
+fn recorded(place: &Place, file: &str, name: &str) -> Vec<Value> {
+    let text = std::fs::read_to_string(place.path(file)).unwrap();
+    let entries = serde_json::Deserializer::from_str(&text).into_iter::<Value>();
+    let entries: Vec<_> = entries.map(Result::unwrap).filter(|it| it["node"] == name).collect();
+    assert!(!entries.is_empty(), "{file}: {name}");
+    entries
+}
+
 /// Runs the commands that were recorded on a node.
 async fn answers_as_recorded(place: &Place, name: &str, node: &Node) {
-    let text = std::fs::read_to_string(place.path("answers.json")).unwrap();
-    let answers = serde_json::Deserializer::from_str(&text).into_iter::<Value>();
-    let answers: Vec<_> = answers.map(Result::unwrap).filter(|it| it["node"] == name).collect();
-    assert!(!answers.is_empty(), "{name}");
-    for answer in answers {
+    for answer in recorded(place, "answers.json", name) {
         let command: Vec<&str> = answer["command"].as_str().unwrap().split(' ').collect();
         let mut now = node.json(&command).await;
         if command == ["cluster", "config", "get"] {
@@ -71,17 +84,20 @@ async fn answers_as_recorded(place: &Place, name: &str, node: &Node) {
     }
 }
 
-async fn has_the_content(place: &Place, node: &Node) {
+async fn has_the_content(place: &Place, recorded_on: &str, node: &Node) {
     let pins = node.json(&["pin", "ls"]).await;
-    assert_eq!(pins.as_array().unwrap().len(), 2, "{pins}");
-    // Sorted by CID, in which a raw block comes before a directory.
-    let (small, tree) = (&pins[0], &pins[1]);
-    for (pin, below, file) in [
-        (small, "", "small.txt"),
-        (tree, "/large.txt", "tree/large.txt"),
-        (tree, "/deep/table.csv", "tree/deep/table.csv"),
+    let cids = |pins: &Value| -> Vec<Value> {
+        pins.as_array().unwrap().iter().map(|it| it["cid"].clone()).collect()
+    };
+    let answers = recorded(place, "answers.json", recorded_on);
+    let then = &answers.iter().find(|it| it["command"] == "pin ls").unwrap()["output"];
+    assert_eq!(cids(&pins), cids(then));
+    for (cid, below, file) in [
+        (SMALL, "", "small.txt"),
+        (TREE, "/large.txt", "tree/large.txt"),
+        (TREE, "/deep/table.csv", "tree/deep/table.csv"),
     ] {
-        let read = node.says(&["cat", &format!("{}{below}", pin["cid"].as_str().unwrap())]).await;
+        let read = node.says(&["cat", &format!("{cid}{below}")]).await;
         assert!(
             read == std::fs::read_to_string(place.path("content").join(file)).unwrap(),
             "{file}"
@@ -92,26 +108,37 @@ async fn has_the_content(place: &Place, node: &Node) {
 
 async fn opens(release: &str) {
     let place = unpack(release);
-    let standalone = Node::up(&place.path("standalone"), &[NO_PORT]).await;
+    let has_features = !WITHOUT_FEATURES.contains(&release);
+    if has_features {
+        bucket::serve(&place).await;
+    }
+    let settings = [&features::LISTENERS[..], &[NO_PORT]].concat();
+    let standalone = Node::up(&place.path("standalone"), &settings).await;
     answers_as_recorded(&place, "standalone", &standalone).await;
     standalone.says(&["store", "gc"]).await;
-    has_the_content(&place, &standalone).await;
+    has_the_content(&place, "standalone", &standalone).await;
     assert_eq!(setting(&standalone.folder, "storage.max").await, "2GiB");
 
     // The master runs by itself at first, so what it reads comes from its own store.
-    let master = Node::up(&place.path("master"), &[]).await;
+    let master = Node::up(&place.path("master"), &features::LISTENERS).await;
     master.until(&["pin", "ls"], Value::is_array).await;
-    has_the_content(&place, &master).await;
+    has_the_content(&place, "master", &master).await;
     let worker = Node::up(&place.path("worker"), &[]).await;
     let are_pinned =
         |pins: &Value| pins.as_array().unwrap().iter().all(|it| it["status"] == "pinned");
     worker.until(&["pin", "ls"], are_pinned).await;
     answers_as_recorded(&place, "master", &master).await;
     answers_as_recorded(&place, "worker", &worker).await;
-    has_the_content(&place, &worker).await;
+    has_the_content(&place, "master", &worker).await;
 
     let new = place.file("new.txt", "added after the upgrade");
     worker.says(&["add", "--replicas", "2", new.to_str().unwrap()]).await;
+    if has_features {
+        worker.says(&["store", "gc"]).await;
+        master.says(&["store", "gc"]).await;
+        features::still_work(&place, "standalone", &standalone).await;
+        features::still_work(&place, "master", &master).await;
+    }
 }
 
 async fn setting(folder: &Path, key: &str) -> Value {
@@ -129,7 +156,7 @@ async fn the_data_of_every_release_opens_whole() {
         opens(name.strip_suffix(".tar.gz").unwrap()).await;
         opened += 1;
     }
-    assert!(opened >= 2);
+    assert!(opened >= 3);
 }
 
 #[tokio::test]
