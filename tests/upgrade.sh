@@ -8,7 +8,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-commit=${1:-c91db7b} seed=${2:-1}
+commit=${1:-8c944272} seed=${2:-1}
 mkdir -p "${CARGO_TARGET_DIR:-target}"
 target=$(realpath "${CARGO_TARGET_DIR:-target}")
 work=$(mktemp -d)
