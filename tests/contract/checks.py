@@ -54,10 +54,15 @@ def check_claims(history: History) -> None:
                 history.violation = f"{history.describe(claim)} is gone; {node.name} lists {names}"
 
 
-def check_expiry(history: History) -> None:
-    """Nothing is promised for less than a day. This finds a pin that will expire early without waiting for it."""
+def check_pins(history: History) -> None:
+    """Finds losses that would show only after an expiry, or after the lease of an upload has ended."""
     for grant in {it.claim.cid: it for it in history.on_cluster.model.promised()}.values():
-        if expires_ms := (history.cluster.api.pin(grant.claim.cid) or {}).get("expires_ms"):
+        pin = history.cluster.api.pin(grant.claim.cid) or {}
+        if pin.get("replicas_max") == 0 and not pin["replicas"]:
+            is_packed = {cid[-32:] for cid in grant.blocks} <= packed_digests(history.cluster)
+            require(is_packed, f"{history.describe(grant.claim)} has no replica, and the bucket lacks its blocks")
+        # Nothing is promised for less than a day.
+        if expires_ms := pin.get("expires_ms"):
             left_ms = expires_ms - int(time.time() * 1000)
             require(left_ms > EXPIRY_MS["late"] / 2, f"{history.describe(grant.claim)} expires in {left_ms} ms")
 
@@ -142,5 +147,5 @@ def verify_remotes(cluster: Cluster) -> None:
 def check_all(cluster: Cluster, histories: list[History]) -> None:
     cluster.up()
     cluster.collect_garbage()
-    for check in (check_claims, check_expiry, check_content, check_files, remove_absent):
+    for check in (check_claims, check_pins, check_content, check_files, remove_absent):
         for_each(histories, check)
