@@ -37,7 +37,7 @@ pub trait Swarm: Send + Sync {
     fn ping(&self, peer: String) -> Answer<'_, RoundTrip>;
     /// The connected peers.
     fn peers(&self) -> Answer<'_, Vec<SwarmPeer>>;
-    /// Up to `limit` peers that announce a block; an error if there is nobody responded.
+    /// Up to `limit` peers that announce a block; an error if nobody responded.
     fn find_providers(&self, cid: Cid, limit: usize) -> Answer<'_, Vec<PeerAddrs>>;
     /// The addresses of a peer; an error if it is not found.
     fn find_peer(&self, peer: String) -> Answer<'_, PeerAddrs>;

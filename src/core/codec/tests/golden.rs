@@ -96,6 +96,7 @@ fn current() -> Samples {
         remote::catalog::CatalogPart,
         remote::catalog::CatalogStep,
         remote::catalog::PackState,
+        remote::op::FilesStep,
         remote::op::RemoteOp,
         role::decision::Why,
         role::floors::Factor,
