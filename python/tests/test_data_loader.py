@@ -138,6 +138,18 @@ def test_stopping_at_20_points_equals_the_uninterrupted_run(tars: Dataset) -> No
     assert list(resumed) == seen
 
 
+def test_set_epoch_reaches_an_iterator_before_its_first_batch(tars: Dataset) -> None:
+    one = loader(tars)
+    first, older, newer = list(one), iter(one), iter(one)
+    one.set_epoch(1)
+    second, head = [SAMPLES[number] for number in one.order()], next(newer)
+    assert one.state_dict()["position"] == 1
+    one.set_epoch(2)
+    assert [head, *newer] == second
+    iter(one)
+    assert list(older) == first
+
+
 def test_a_state_resumes_with_other_ranks_and_batches(tars: Dataset) -> None:
     before = loader(tars, 3, rank=1, world_size=2)
     list(itertools.islice(before, 5))

@@ -3,6 +3,7 @@
 import json
 import os
 import sys
+from collections import defaultdict
 from pathlib import Path
 
 import torch
@@ -31,17 +32,12 @@ def with_accelerate(dataset):
 
 def with_lightning(dataset):
     from pytorch_lightning import LightningModule, Trainer
-
-    loaders = {
-        "to_pytorch": DataLoader(dataset, 4).to_pytorch(),
-        "workers": DataLoader(dataset, 4).to_pytorch(1),
-        "bare": DataLoader(dataset, 4),
-    }
-    runs = {name: [[], []] for name in loaders}
+    from pytorch_lightning.callbacks import ModelCheckpoint
 
     class Recorder(LightningModule):
         def __init__(self):
             super().__init__()
+            self.runs = defaultdict(lambda: [[], []])
             self.weight = torch.nn.Parameter(torch.zeros(()))
 
         def configure_optimizers(self):
@@ -49,10 +45,26 @@ def with_lightning(dataset):
 
         def training_step(self, batches):
             for name, batch in batches.items():
-                runs[name][self.current_epoch] += map(int, batch)
+                self.runs[name][self.current_epoch] += map(int, batch)
             return self.weight.square()
 
-    Trainer(accelerator="cpu", strategy="ddp", devices=2, max_epochs=2, barebones=True).fit(Recorder(), loaders)
+    def fit(checkpoint: str | None, *callbacks: ModelCheckpoint) -> dict[str, list[list[int]]]:
+        loaders = {
+            "to_pytorch": DataLoader(dataset, 4).to_pytorch(),
+            "workers": DataLoader(dataset, 4).to_pytorch(1),
+            "bare": DataLoader(dataset, 4),
+        }
+        quiet = {"logger": False, "enable_progress_bar": False, "enable_model_summary": False}
+        trainer = Trainer(accelerator="cpu", strategy="ddp", devices=2, max_epochs=2, callbacks=[*callbacks], **quiet)
+        trainer.fit(recorder := Recorder(), loaders, ckpt_path=checkpoint)
+        return recorder.runs
+
+    each_step = ModelCheckpoint(".", "{step}", save_top_k=-1, every_n_train_steps=1)
+    runs = fit(None, each_step, ModelCheckpoint(".", "{epoch}", save_top_k=-1))
+    # After the first epoch, at its last step, and within the second.
+    for checkpoint, skipped in ("epoch=0", 0), ("step=8", 0), ("step=11", 12):
+        resumed = fit(f"{checkpoint}.ckpt")
+        assert resumed == {name: [[], run[1][skipped:]] for name, run in runs.items()}, (checkpoint, resumed, runs)
     return runs
 
 

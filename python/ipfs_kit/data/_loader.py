@@ -173,11 +173,14 @@ class DataLoader:
             warnings.warn("set_epoch does not reach persistent workers, so this epoch repeats the order", stacklevel=2)
         if self.world_size > 1 and (self._is_prepared or _is_called_by_accelerate()):
             warnings.warn("Accelerate divides this rank's samples again; omit rank and world_size", stacklevel=2)
+        return _Iterator(self, self._begin)
+
+    def _begin(self) -> tuple[Iterator[Any], _Progress]:
         self._iterated_in = os.getpid()
         worker, workers = self._current_worker()
         start, self._start = self._start, 0
         self._progress = _Progress(start + worker * self._step, workers * self._step)
-        return _Iterator(self._batches(self._shares(start, worker, workers)), self._progress)
+        return self._batches(self._shares(start, worker, workers)), self._progress
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "_known_rank": self._current_rank(), "_is_prepared": _is_called_by_accelerate()}
@@ -252,7 +255,7 @@ class DataLoader:
 
 
 class TorchLoader:
-    """The result of :meth:`DataLoader.to_pytorch`. Set the epoch and save the state on the :class:`DataLoader`."""
+    """The result of :meth:`DataLoader.to_pytorch`. It shares the epoch and the state of that loader."""
 
     def __init__(self, loader: DataLoader, num_workers: int, options: dict[str, Any]) -> None:
         data = importlib.import_module("torch.utils.data")
@@ -266,16 +269,27 @@ class TorchLoader:
         self.sampler = loader
         self._torch = data.DataLoader(loader, batch_size=None, num_workers=num_workers, **options)
 
+    def state_dict(self) -> dict[str, Any]:
+        """See :meth:`DataLoader.state_dict`. Lightning stores it in its checkpoints."""
+        return self._loader.state_dict()
+
+    def load_state_dict(self, state: Mapping[str, Any]) -> None:
+        """See :meth:`DataLoader.load_state_dict`."""
+        self._loader.load_state_dict(state)
+
     def __len__(self) -> int:
         return len(self._loader)
 
     def __iter__(self) -> Iterator[Any]:
+        return _Iterator(self._loader, self._begin)
+
+    def _begin(self) -> tuple[Iterator[Any], _Progress]:
         loader = self._loader
         progress = _Progress(loader._start, loader._step)
         # The workers copy the loader here, with its start.
         batches = iter(self._torch)
         loader._start, loader._progress = 0, progress
-        return _Iterator((batch for batch in batches), progress)
+        return (batch for batch in batches), progress
 
 
 class _Progress:
@@ -288,8 +302,9 @@ class _Progress:
 class _Iterator:
     """Counts batches. After a failure it keeps raising, where a generator would signal the end of the epoch."""
 
-    def __init__(self, batches: Generator[Any, None, None], progress: _Progress) -> None:
-        self._batches, self._progress = batches, progress
+    def __init__(self, loader: DataLoader, begin: Callable[[], tuple[Iterator[Any], _Progress]]) -> None:
+        self._loader, self._begin, self._is_started = loader, begin, False
+        self._batches, self._progress = begin()
         self._failure: str | None = None
 
     def __iter__(self) -> _Iterator:
@@ -299,6 +314,10 @@ class _Iterator:
         if self._failure is not None:
             raise RuntimeError(f"this iteration has failed with {self._failure}; resume from state_dict()")
         try:
+            # When Lightning resumes, it creates the iterator before it sets the epoch.
+            if not self._is_started and self._loader._progress is None:
+                self._batches, self._progress = self._begin()
+            self._is_started = True
             batch = next(self._batches)
         except StopIteration:
             raise
