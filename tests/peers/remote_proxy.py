@@ -6,6 +6,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from email.utils import formatdate
@@ -165,18 +166,18 @@ class Proxy:
 
     @contextmanager
     def delaying(self) -> Iterator[None]:
-        """Holds every request until the block ends."""
-        released = threading.Event()
+        """Holds every request until the block ends, then forwards them in order.
 
-        def hold(_request: Request, forward: Forward) -> Response:
-            released.wait()
-            return forward()
-
-        try:
-            with self.injecting(hold):
+        Otherwise a PUT that has timed out could complete after the DELETE of its pack, and leave an orphan.
+        """
+        released, queue = threading.Event(), ThreadPoolExecutor(1)
+        queue.submit(released.wait)
+        with self.injecting(lambda _request, forward: queue.submit(forward).result()):
+            try:
                 yield
-        finally:
-            released.set()
+            finally:
+                released.set()
+                queue.submit(lambda: None).result()
 
 
 def count(requests: list[Request], action: str, part: str = "") -> int:
@@ -191,6 +192,11 @@ def error(status: int, code: str, skew_seconds: int = 0) -> Fault:
         return Response(status, headers, f"<Error><Code>{code}</Code><Message>Injected.</Message></Error>".encode())
 
     return answer
+
+
+def denied(code: str, action: str, part: str = "") -> Fault:
+    """Answers the matching requests with status 403, and forwards the others."""
+    return lambda request, forward: error(403, code)(request, forward) if request.matches(action, part) else forward()
 
 
 def flipped(content: bytes) -> bytes:

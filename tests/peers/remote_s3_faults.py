@@ -4,10 +4,12 @@ import socket
 from contextlib import AbstractContextManager
 
 from remote_nodes import MIB, REMOTE, URL, Member, Site, eventually
-from remote_proxy import error, flipped, wrong_bytes
+from remote_proxy import denied, error, flipped, wrong_bytes
+from remote_s3_losses import write
 from remote_servers import REGION, Key
 
 ALERT = "remote-failing"
+BACKUPS_KEPT = 7
 CORRUPT_STATUS = 9
 VERBOSE_LOG = "debug,object_store=trace,hyper_util=trace"
 # Covers the timeouts and retries of a request, and the pause before the next attempt.
@@ -165,10 +167,51 @@ def wrong_bytes_are_not_served_and_destroy_nothing(site: Site) -> None:
         site.assert_content(master, cid, file)
 
 
+def denied_deletions_stop_no_upload(site: Site) -> None:
+    master = site.single_master("--default")
+    for _ in range(BACKUPS_KEPT):
+        master.run("remote", "backup", REMOTE)
+    with site.proxy.injecting(denied("AccessDenied", "DELETE")):
+        for path in "/a", "/b", "/c":
+            root = write(master, path)
+            eventually(f"{path} is copied", lambda root=root: any(root in name for name in site.objects("files")))
+        eventually("a deletion fails", lambda: master.usage()["error"])
+        master.wait_until_stored(master.add(site.network.file(MIB)))
+        assert len(site.objects("backups")) > BACKUPS_KEPT
+    master = site.restore()
+    master.run("remote", "reconcile", REMOTE, "--adopt")
+    assert master.text("files", "read", "/c") == "/c"
+
+
+def denied_deletions_stop_no_retry(site: Site) -> None:
+    master = site.single_master("--default", "--backup-every", "never")
+    with site.proxy.injecting(denied("AccessDenied", "DELETE")):
+        with site.proxy.refusing():
+            cid = master.add(site.network.file(MIB))
+            eventually("the upload fails", lambda: master.usage()["error"])
+        master.wait_until_stored(cid)
+
+
+def denied_reads_damage_no_pack(site: Site) -> None:
+    master, file = site.single_master(), site.network.file(MIB)
+    cid = master.add(file, "--replicas", 0, "--remote", REMOTE)
+    site.wait_until_empty()
+    for code in "QuotaExceeded", "AccessDenied":
+        with site.reading_remote(), site.proxy.injecting(denied(code, "GET")):
+            assert master.error_code("remote", "verify", REMOTE) == "E_REMOTE", code
+            master.error_code("--timeout", "5s", "cat", cid)
+            assert (master.usage()["damaged_pins"], master.copies(cid)) == (0, {REMOTE: "stored"}), code
+    with site.reading_remote():
+        site.assert_content(master, cid, file)
+
+
 CASES = [
     check_names_what_is_wrong,
     secrets_appear_nowhere,
     verify_finds_damage_which_is_uploaded_again,
     faults_raise_an_alert_and_delay_nothing,
     wrong_bytes_are_not_served_and_destroy_nothing,
+    denied_deletions_stop_no_upload,
+    denied_deletions_stop_no_retry,
+    denied_reads_damage_no_pack,
 ]

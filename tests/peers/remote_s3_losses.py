@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from remote_nodes import KIB, REMOTE, URL, Member, Site, eventually
-from remote_proxy import Forward, Request, Response, error, flipped
+from remote_proxy import denied, flipped
 
 
 def lose(site: Site, packs: Iterable[str]) -> None:
@@ -50,12 +50,8 @@ def loss_of_a_shared_pack_to_cold_storage(site: Site) -> None:
     master = site.single_master()
     old, tree = stored(site, master)
     (pack,) = site.packs()
-
-    def answer(request: Request, forward: Forward) -> Response | None:
-        return error(403, "InvalidObjectState")(request, forward) if request.matches("GET", pack) else forward()
-
     (tree / "new").write_text("new")
-    with site.proxy.injecting(answer):
+    with site.proxy.injecting(denied("InvalidObjectState", "GET", pack)):
         cid = master.add(tree, "--replicas", 0, "--remote", REMOTE)
         master.run("pin", "rm", old)
         assert_archived(site, master, cid, tree)
