@@ -32,6 +32,8 @@ pub(crate) enum Reply {
     Empty,
     Value(Value),
     Lines(Chunks),
+    /// A line for each argument that failed, and then this error.
+    Failures(Vec<String>, &'static str),
     /// `length_bytes` lets the client show progress; the response is chunked nevertheless.
     Bytes {
         chunks: Chunks,
@@ -86,6 +88,14 @@ impl Reply {
         let (mut chunks, marker, media_type, length_bytes) = match self {
             Self::Empty => return Ok(response(Body::empty(), JSON)),
             Self::Value(value) => return Ok(response(Body::from(line(&value)), JSON)),
+            Self::Failures(failures, _) if !has_trailers => {
+                return Err(failed(failures.join("; ")));
+            }
+            Self::Failures(failures, error) => {
+                let lines = failures.into_iter().map(|text| Ok(line(&text.into()).into()));
+                let chunks = stream::iter(lines.chain([Err(failed(error))])).boxed();
+                (chunks, "x-chunked-output", JSON, None)
+            }
             Self::Lines(chunks) => (chunks, "x-chunked-output", JSON, None),
             Self::Bytes { chunks, media_type, length_bytes } => {
                 (chunks, "x-stream-output", media_type, length_bytes)

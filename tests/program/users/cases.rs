@@ -88,7 +88,7 @@ const KUBO: &[Row] = &[
     ("POST /files/mkdir?arg=/docs/a", Files, Plain),
     ("POST /files/mv?arg=/docs&arg=/moved", Files, Plain),
     ("POST /files/read?arg=/docs/a", Read, Plain),
-    ("POST /files/rm?arg=/docs&recursive=true", Files, Lines),
+    ("POST /files/rm?arg=/docs&recursive=true", Files, Plain),
     ("POST /files/stat?arg=/docs", Read, Plain),
     ("POST /files/touch?arg=/docs", Files, Plain),
     ("POST /files/write?arg=/docs/a", Files, Upload),

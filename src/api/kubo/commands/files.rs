@@ -292,23 +292,18 @@ pub(crate) async fn rm(call: Call) -> Outcome {
             "files rm always flushes for safety. The --flush flag cannot be set to false for this command",
         ));
     }
-    // Like Kubo, it goes on after a failure, and reports each as a line of its own.
-    Ok(Reply::lines(|out| async move {
-        let mut is_complete = true;
-        for argument in &call.arguments {
-            let problem = match checked_path(argument) {
-                Ok(path) => {
-                    rm_one(&call, &path).await.err().map(|error| format!("{path}: {error}"))
-                }
-                Err(error) => Some(format!("{argument} is not a valid path: {error}")),
-            };
-            if let Some(problem) = problem {
-                is_complete = false;
-                out.send(Value::String(problem)).await;
-            }
-        }
-        if is_complete { Ok(()) } else { Err(failed("can't remove some files")) }
-    }))
+    // Like Kubo, it goes on after a failure.
+    let mut failures = Vec::new();
+    for argument in &call.arguments {
+        failures.extend(match checked_path(argument) {
+            Ok(path) => rm_one(&call, &path).await.err().map(|error| format!("{path}: {error}")),
+            Err(error) => Some(format!("{argument} is not a valid path: {error}")),
+        });
+    }
+    Ok(match failures.is_empty() {
+        true => Reply::values([]),
+        false => Reply::Failures(failures, "can't remove some files"),
+    })
 }
 
 async fn rm_one(call: &Call, path: &str) -> Result<(), Error> {
