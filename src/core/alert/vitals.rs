@@ -28,7 +28,7 @@ pub struct Vitals {
     /// The component that has restarted that often; `None` for the process.
     pub component: Option<String>,
     /// Why garbage collection keeps failing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     pub gc_error: Option<String>,
 }
 
