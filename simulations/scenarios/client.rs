@@ -247,7 +247,7 @@ impl Client {
         let life_ms = self.rng.within(LIFE_MIN_MS..=LIFE_MAX_MS);
         let options = AddOptions {
             // Some look like claims of the Kubo API, which must leave them alone.
-            name: format!("{}tree-{number}", if number % 2 == 0 { "kubo:" } else { "" }),
+            name: format!("{}tree-{number}", if number.is_multiple_of(2) { "kubo:" } else { "" }),
             metadata: [(DEPTH_KEY.into(), (number % 3).to_string())].into(),
             replicas_min: Some(self.rng.within(1..=u64::from(max)) as u16),
             replicas_max: Some(max),
