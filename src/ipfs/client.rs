@@ -7,7 +7,6 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::addr::{PeerAddr, Scope};
 use crate::config::{Config, DhtMode, Mode};
-use crate::dht::Dht;
 use crate::dht::query::{Progress, Request};
 use crate::error::Error;
 use crate::ports::{Router, Validator};
@@ -116,10 +115,7 @@ impl Client {
         let (sender, mut inbox) = self.inbox(QUERY_QUEUE);
         inbox.slot = Some(slot);
         self.tell(move |state| {
-            // Peers on the LAN still respond while the uplink is down.
-            let is_public =
-                state.swarm.behaviour_mut().public_dht.as_mut().is_some_and(Dht::has_peers);
-            let deciding = if is_public { Scope::Public } else { Scope::Lan };
+            let deciding = state.deciding_scope();
             for dht in state.swarm.behaviour_mut().dhts() {
                 if scope.is_none_or(|scope| scope == dht.filter.scope) {
                     let reports_answer = scope.is_none() && dht.filter.scope == deciding;

@@ -111,6 +111,18 @@ impl State {
         addrs
     }
 
+    /// The DHT whose response shows that a lookup has reached the network. Peers on the LAN still respond while the
+    /// uplink is down.
+    pub(crate) fn deciding_scope(&mut self) -> Scope {
+        let is_cut_off = self.redial.bootstrap_answered() == Some(false);
+        let public = self.swarm.behaviour_mut().dht(Scope::Public);
+        if public.is_some_and(|it| is_cut_off || it.has_peers()) {
+            Scope::Public
+        } else {
+            Scope::Lan
+        }
+    }
+
     pub(crate) fn status(&mut self) -> Status {
         let [public_dht, lan_dht] = [Scope::Public, Scope::Lan].map(|scope| {
             let dht = self.swarm.behaviour_mut().dht(scope)?;

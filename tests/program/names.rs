@@ -189,3 +189,17 @@ async fn an_outage_is_not_taken_for_absence_and_only_dead_peers_are_evicted() {
     }
     assert_eq!(node.json(&["id"]).await["lan_dht_peers"], 1);
 }
+
+#[tokio::test]
+async fn a_node_that_starts_in_an_outage_does_not_trust_its_lan_alone() {
+    let place = Place::new();
+    let (gone, neighbour) = (peer(&place, "a").await, peer(&place, "b").await);
+    let ids = [gone.json(&["id"]).await, neighbour.json(&["id"]).await];
+    gone.kill().await;
+    let bootstrap = ("IPFS_KIT_IPFS_BOOTSTRAP", ids[0]["addrs"][0].as_str().unwrap());
+    let settings = [("IPFS_KIT_IPFS_NETWORK", "public"), NETWORK[1], NETWORK[2], bootstrap];
+    let node = Node::up(&place.node("c", &[]).await.stopped().await, &settings).await;
+    node.says(&["swarm", "connect", ids[1]["addrs"][0].as_str().unwrap()]).await;
+    node.until(&["id"], |id| id["lan_dht_peers"] == 1).await;
+    node.run(&["name", "resolve", UNKNOWN]).await.refused(1, "E_UNAVAILABLE", &["no DHT peer"]);
+}
