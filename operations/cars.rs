@@ -13,9 +13,10 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::PinAddRequest;
-use ipfs_kit_store::blocks::{BlockStore, PutError, VerifiedBlock};
+use ipfs_kit_store::blocks::{BlockStore, Key, PutError, VerifiedBlock};
 use tokio::sync::mpsc;
 
+use super::completeness::walk_until_missing;
 use super::content::read_failure;
 use super::refusals::{DISK_FAILED, DISK_FULL, check_own, stopping, walk_failure};
 use super::{Caller, Operations, failure};
@@ -38,6 +39,8 @@ const BATCH_BYTES: usize = 4 * 1024 * 1024;
 const BATCH_BLOCKS: usize = 1024;
 /// Most roots of a CAR that are pinned: each takes a lease and a commit.
 const ROOTS_MAX: usize = 256;
+/// Blocks of a CAR that are compared with its roots, in memory. Any further ones count as unpinned.
+const COMPARED_MAX: usize = 131_072;
 /// Leaves that a walk remembers; beyond it a leaf that is linked often may be written often.
 const LEAVES: LeafMemory = LeafMemory::First(1_000_000);
 
@@ -161,7 +164,7 @@ struct Taken {
     stored: u64,
 }
 
-/// Stores every block of a CAR that is not here. If no pin will keep them, they are kept until `until_ms`. Runs on a
+/// Stores every block of a CAR that is not here. Those that no pin will keep are kept until `until_ms`. Runs on a
 /// thread for blocking work.
 fn take_in(
     car: Box<dyn Read + Send>,
@@ -173,7 +176,13 @@ fn take_in(
     let mut car = CarReader::open(car).map_err(|error| car_failure(&error))?;
     // An empty identity CID is the usual placeholder for a root.
     let is_pinned = pins_roots && car.roots().iter().any(|root| root.hash().size() > 0);
-    let until_ms = until_ms.filter(|_| !is_pinned);
+    let mut compared = BTreeMap::new();
+    let mut put = |batch: &[VerifiedBlock]| {
+        let is_compared = is_pinned && until_ms.is_some() && compared.len() < COMPARED_MAX;
+        compared.extend(batch.iter().filter(|_| is_compared).map(|it| (*it.key(), false)));
+        let report = blocks.put_until(batch, until_ms.filter(|_| !is_compared));
+        report.map(|it| it.stored as u64).map_err(|error| put_failure(&error))
+    };
     let roots = car.roots().iter().map(Cid::from).collect();
     let mut taken = Taken { roots, blocks: 0, bytes: 0, stored: 0 };
     let (mut batch, mut batch_bytes) = (Vec::new(), 0);
@@ -191,24 +200,35 @@ fn take_in(
                     "the caller stopped waiting for the import".into(),
                 ));
             }
-            taken.stored += put(blocks, &batch, until_ms)?;
+            taken.stored += put(&batch)?;
             (batch, batch_bytes) = (Vec::new(), 0);
             // A slow listener misses a step, not the result.
             let _ = events.try_send(AddEvent::Blocks { blocks: taken.blocks, bytes: taken.bytes });
         }
     }
-    taken.stored += put(blocks, &batch, until_ms)?;
+    taken.stored += put(&batch)?;
+    if let Some(until_ms) = until_ms.filter(|_| is_pinned) {
+        keep_unpinned(blocks, car.roots(), compared, until_ms).map_err(|it| put_failure(&it))?;
+    }
     blocks.sync().map_err(|error| put_failure(&error))?;
     Ok(taken)
 }
 
-fn put(
+/// Starts the grace period of the blocks that are below no root, or of all if the roots cannot be pinned.
+fn keep_unpinned(
     blocks: &BlockStore,
-    batch: &[VerifiedBlock],
-    until_ms: Option<u64>,
-) -> Result<u64, Failure> {
-    let report = blocks.put_until(batch, until_ms).map_err(|error| put_failure(&error))?;
-    Ok(report.stored as u64)
+    roots: &[cid::Cid],
+    mut is_reached: BTreeMap<Key, bool>,
+    until_ms: u64,
+) -> Result<(), PutError> {
+    let roots = BTreeSet::from_iter(roots);
+    let mut can_pin = roots.len() <= ROOTS_MAX;
+    for root in roots {
+        let reach = |cid: cid::Cid| _ = is_reached.entry(cid.into()).and_modify(|it| *it = true);
+        can_pin = can_pin && walk_until_missing(blocks, *root, u64::MAX, reach)?.is_none();
+    }
+    is_reached.retain(|_, is_reached| !can_pin || !*is_reached);
+    if is_reached.is_empty() { Ok(()) } else { blocks.keep_until(is_reached.keys(), until_ms) }
 }
 
 pub(super) fn put_failure(error: &PutError) -> Failure {

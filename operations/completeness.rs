@@ -18,6 +18,16 @@ pub(super) fn first_missing(
     root: Cid,
     read_bytes_max: u64,
 ) -> Result<Option<Cid>, DiskError> {
+    walk_until_missing(blocks, root, read_bytes_max, |_| {})
+}
+
+/// [`first_missing`], which also reports each block that it passes.
+pub(super) fn walk_until_missing(
+    blocks: &BlockStore,
+    root: Cid,
+    read_bytes_max: u64,
+    mut on_block: impl FnMut(Cid),
+) -> Result<Option<Cid>, DiskError> {
     // As in garbage collection, nothing is below a block whose links cannot be decoded.
     let Ok(mut walk) = DagWalk::new([root], LEAVES) else { return Ok(None) };
     let mut read_bytes = 0;
@@ -30,6 +40,7 @@ pub(super) fn first_missing(
             if !blocks.has(cid) {
                 return Ok(Some(cid));
             }
+            on_block(cid);
             let bytes = if Codec::of(&cid) == Some(Codec::Raw) {
                 None
             } else if read_bytes >= read_bytes_max {

@@ -75,13 +75,23 @@ impl BlockStore {
     ) -> Result<PutReport, PutError> {
         let report = self.put_verified(blocks)?;
         if let Some(until_ms) = until_ms {
-            let listed = self.inner.list_unpinned(blocks, until_ms);
-            let listed = listed.inspect_err(|error| self.inner.poison_if_final(error));
-            listed
-                .map_err(PutError::Disk)
-                .inspect_err(|it| self.inner.unpinned.note_failure(it))?;
+            self.keep_until(blocks.iter().map(VerifiedBlock::key), until_ms)?;
         }
         Ok(report)
+    }
+
+    /// [`BlockStore::put_until`] for blocks that are stored already.
+    ///
+    /// # Errors
+    /// See [`PutError`].
+    pub fn keep_until<'a>(
+        &self,
+        keys: impl Iterator<Item = &'a Key> + Clone,
+        until_ms: u64,
+    ) -> Result<(), PutError> {
+        let listed = self.inner.list_unpinned(keys, until_ms);
+        let listed = listed.inspect_err(|error| self.inner.poison_if_final(error));
+        listed.map_err(PutError::Disk).inspect_err(|it| self.inner.unpinned.note_failure(it))
     }
 
     /// Whether a write has found no space while unpinned blocks are kept.
@@ -152,7 +162,11 @@ impl Inner {
         Ok(OpenList { until_ms, end: file.len()?, file, is_synced: true, listed: BTreeSet::new() })
     }
 
-    fn list_unpinned(&self, blocks: &[VerifiedBlock], until_ms: u64) -> Result<(), DiskError> {
+    fn list_unpinned<'a>(
+        &self,
+        keys: impl Iterator<Item = &'a Key> + Clone,
+        until_ms: u64,
+    ) -> Result<(), DiskError> {
         let mut open = lock(&self.unpinned.open);
         self.unpinned.is_active.store(true, Ordering::Relaxed);
         let list = match &mut *open {
@@ -162,9 +176,9 @@ impl Inner {
                 other.insert(self.open_unpinned(until_ms)?)
             }
         };
-        let keys = || blocks.iter().map(VerifiedBlock::key);
         let mut entries = Vec::new();
-        for key in keys().filter(|key| key.as_sha2_256().is_none_or(|it| !list.listed.contains(it)))
+        for key in
+            keys.clone().filter(|key| key.as_sha2_256().is_none_or(|it| !list.listed.contains(it)))
         {
             let key = key.to_bytes();
             entries.push(key.len() as u8);
@@ -174,7 +188,7 @@ impl Inner {
         list.file.write_at(list.end, &entries)?;
         list.end += entries.len() as u64;
         let room = LISTED_MAX - list.listed.len();
-        list.listed.extend(keys().filter_map(Key::as_sha2_256).take(room));
+        list.listed.extend(keys.filter_map(Key::as_sha2_256).take(room));
         Ok(())
     }
 

@@ -146,6 +146,31 @@ async fn unpinned_blocks_outlast_a_restart_but_not_a_requested_collection() {
 }
 
 #[tokio::test]
+async fn the_blocks_of_a_car_that_no_root_links_to_have_a_grace_period() {
+    let place = Place::new();
+    let node = start(&place, &[]).await;
+    let (mut cids, mut car) = (Vec::new(), Vec::new());
+    for name in ["root", "extra"] {
+        let cid = node.says(&["-q", "add", place.file(name, name).to_str().unwrap()]).await;
+        let path = place.path(&format!("{name}.car"));
+        node.says(&["dag", "export", cid.trim(), "-o", path.to_str().unwrap()]).await;
+        let bytes = std::fs::read(path).unwrap();
+        // Only the first header stays.
+        car.extend(&bytes[if cids.is_empty() { 0 } else { 1 + usize::from(bytes[0]) }..]);
+        cids.push(cid.trim().to_owned());
+    }
+    std::fs::write::<_, Vec<u8>>(place.path("both.car"), car).unwrap();
+    node.says(&["dag", "import", place.path("both.car").to_str().unwrap()]).await;
+    for cid in &cids {
+        node.says(&["--yes", "pin", "rm", cid]).await;
+    }
+    let node = Node::up(&node.stopped().await, &[OFTEN]).await;
+    node.until(&["store", "stat"], |stat| stat["blocks"] != 2).await;
+    assert_eq!(node.says(&["cat", &cids[1]]).await, "extra");
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn unpinned_blocks_go_when_their_time_or_the_space_runs_out() {
     let place = Place::new();
     let node = start(&place, &[LISTEN, OFTEN, ("IPFS_KIT_STORAGE_GC_GRACE", "2s")]).await;
