@@ -117,11 +117,13 @@ impl Handles<ops::PinUpdate, Caller> for Operations {
         if !unpin || from == new.cid && (has_one || new.name == old.claim.name) {
             return Ok(pin);
         }
+        let dropped = pin.dropped.clone();
         self.wait_for_minimum(pin, &new, caller).await?;
         // Not a plain removal: a concurrent update may have moved the new claim meanwhile.
         let mut old = old.predecessor(None);
         old.has_successor = true;
-        self.put_claim(PinAddRequest { replaces: Some(old), ..new }, caller).await
+        let pin = self.put_claim(PinAddRequest { replaces: Some(old), ..new }, caller).await?;
+        Ok(PinInfo { dropped, ..pin })
     }
 }
 

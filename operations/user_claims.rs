@@ -146,8 +146,14 @@ impl Operations {
         request: &PinAddRequest,
         caller: Caller,
     ) -> Result<Vec<String>, Failure> {
-        let new =
-            Options { metadata: request.metadata.clone(), replicas: (1, 1), ..Options::default() };
+        // Only whether it expires is compared.
+        let expires_ms = request.expires_ms.or(request.expires_in_ms);
+        let new = Options {
+            metadata: request.metadata.clone(),
+            replicas: (1, 1),
+            expires_ms,
+            ..Options::default()
+        };
         let mut claims = self.standalone_claims(Some(&request.cid), caller).await?;
         // Callers without a named user have one pin for a root, whatever its name.
         claims.retain(|old| caller.principal.user().is_none() || old.claim.name == request.name);

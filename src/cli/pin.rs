@@ -211,6 +211,7 @@ async fn update<W: Write>(session: &mut Session<W>, args: PinUpdateArgs) -> Verb
         source: Source::Native,
     };
     let info = session.client.run::<PinUpdate>(&request).await?;
+    report_dropped(session, &info.cid, &info.dropped);
     session.print(&info, FIELDS, "/status")?;
     Ok(Done::Fully)
 }

@@ -193,4 +193,7 @@ async fn pin_set_changes_what_it_names_and_adding_again_says_what_went() {
     assert!(after["expires_ms"].is_null() && after["constraint"].is_null(), "{after}");
     let (_, said) = add(&worker, file, &["--replicas=1"]).await;
     assert!(said.contains(r#"dropped the metadata "a", the target of 2 replicas"#), "{said}");
+    let draft = place.file("draft", "other bytes");
+    let (old, _) = add(&worker, draft.to_str().unwrap(), &["--name=photo", "--expire=1h"]).await;
+    assert_eq!(worker.json(&["pin", "update", &old, &cid]).await["dropped"][0], "its permanence");
 }

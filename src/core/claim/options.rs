@@ -75,6 +75,9 @@ impl Options {
         if new.replicas.1 < self.replicas.1 {
             dropped.push(format!("the target of {} replicas", self.replicas.1));
         }
+        if self.expires_ms.is_none() && new.expires_ms.is_some() {
+            dropped.push("its permanence".to_owned());
+        }
         dropped
     }
 }
