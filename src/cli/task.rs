@@ -3,12 +3,14 @@
 use std::io::Write;
 use std::time::Duration;
 
+use ipfs_kit_core::access::task_owner;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    ByteRange, Explanation, Nothing, TaskCancel, TaskCheck, TaskExplain, TaskInfo, TaskItems,
-    TaskItemsRequest, TaskKinds, TaskLogs, TaskLogsRequest, TaskLs, TaskLsRequest, TaskRequest,
-    TaskRetry, TaskRun, TaskShow,
+    ByteRange, CidRequest, Explanation, Nothing, PinStatus, TaskCancel, TaskCheck, TaskExplain,
+    TaskInfo, TaskItems, TaskItemsRequest, TaskKinds, TaskLogs, TaskLogsRequest, TaskLs,
+    TaskLsRequest, TaskRequest, TaskRetry, TaskRun, TaskShow,
 };
 use ipfs_kit_core::task::TaskId;
 use serde_json::Value;
@@ -175,6 +177,14 @@ async fn watched<W: Write>(session: &mut Session<W>, id: TaskId) -> VerbResult {
 
 async fn result<W: Write>(session: &mut Session<W>, id: TaskId) -> VerbResult {
     let task = watch::to_its_end(session, id).await?;
+    // A named user cannot see the claims that keep results.
+    if let Some(cid) = &task.result
+        && task_owner(&task.namespace) == Owner::Cluster
+        && let Err(error) = session.client.run::<PinStatus>(&CidRequest { cid: cid.clone() }).await
+        && CliError::from(error).code() == Code::NotFound
+    {
+        session.say("the result has expired or was unpinned; submit the task again if you need it");
+    }
     match &task {
         // Scripts read the items here.
         TaskInfo { result: Some(cid), has_item_results: true, items: count, .. }

@@ -268,3 +268,17 @@ async fn stopping_a_worker_uses_up_no_retry() {
     master.until(&["task", "items", &id], |items| items[0]["attempts"] == 2).await;
     worker.stop().await;
 }
+
+#[tokio::test]
+async fn task_result_says_when_the_result_is_no_longer_kept() {
+    let place = Place::new();
+    let (master, _worker, root) = cluster(&place).await;
+    for inputs in ["--input", "--each"] {
+        let task = run(&master, &[inputs, &root, "transform", "compress"]).await;
+        let id = task["id"].to_string();
+        let warns = async || master.run(&["task", "result", &id]).await.stderr.contains("expired");
+        assert!(!warns().await);
+        master.says(&["--yes", "pin", "rm", "--all", task["result"].as_str().unwrap()]).await;
+        assert!(warns().await);
+    }
+}
