@@ -13,6 +13,7 @@ use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::restored::{NEXT_WAIT_MS, Restored};
 use ipfs_kit_core::time::Jump;
 
+use super::refusals::DISK_FULL;
 use super::{Caller, Operations, failure};
 use ipfs_kit_actors::api::Failure;
 
@@ -107,6 +108,9 @@ impl Operations {
                 "block writes to the disk are failing; pending blocks are held in \
                  memory: {cause}"
             ));
+        }
+        if self.parts.usage.read(|it| it.max_bytes > 0 && it.max_bytes <= it.used_bytes.max(1)) {
+            warnings.push(format!("the store has no free space; {DISK_FULL}"));
         }
         let Some(cluster) = self.parts.cluster.as_ref() else {
             // In a cluster another copy takes the place of a damaged one.
