@@ -43,16 +43,17 @@ pub async fn run<W: Write>(
         }
         joined => joined?,
     };
-    let mut session = Session::open(globals, output)?;
-    session.say(&format!(
-        "this node is {} of cluster {}; it keeps its content, and its pins become cluster pins",
-        joined.node, joined.cluster
-    ));
     let info =
         tokio::time::timeout(SERVES_WITHIN, serving(globals, &loaded)).await.map_err(|_| {
             CliError::new(Code::Timeout, "this node has joined but is not yet serving as a member")
                 .hint("see its log for the reason, and ipfs-kit status for its state")
         })?;
+    // Only now, because the node has no socket while it restarts.
+    let mut session = Session::open(globals, output)?;
+    session.say(&format!(
+        "this node is {} of cluster {}; it keeps its content, and its pins become cluster pins",
+        joined.node, joined.cluster
+    ));
     session.print(&info, MEMBER, "/node")?;
     Ok(Done::Fully)
 }
