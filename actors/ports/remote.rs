@@ -68,6 +68,11 @@ pub trait RemoteClient: Send + Sync {
     /// Makes every kind of request that the remote is used with, as far as that leaves nothing behind.
     fn check(&self) -> Reply<'_, ()>;
 
+    /// [`RemoteClient::check`], which also passes if the remote only refuses deletions.
+    fn check_uploads(&self) -> Reply<'_, ()> {
+        self.check()
+    }
+
     /// Stores an object durably. For a blob, it returns the URL from which it can be read.
     fn put<'a>(&'a self, _object: &'a RemoteObject, _bytes: Bytes) -> Reply<'a, Option<String>> {
         unsupported("store objects")

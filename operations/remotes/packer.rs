@@ -41,6 +41,8 @@ pub(super) struct PackedPin {
     pub(super) packs: BTreeMap<PackId, u32>,
     /// Only for Storacha, whose index lists every block of a root.
     pub(super) entries: BTreeMap<PackId, Vec<Entry>>,
+    /// The extension of the pin that this upload records.
+    pub(super) extension: String,
 }
 
 /// The next pack, and the pins that are complete once it and the earlier ones are stored.
@@ -142,8 +144,17 @@ impl<'a> Packer<'a> {
             match DagWalk::new([root.to_cid()], LEAVES) {
                 Ok(_) if !self.is_due(&root) => {}
                 Ok(walk) => {
+                    let extension = self
+                        .operations
+                        .read_catalog(self.remote, |it| it.extension(&root))
+                        .unwrap_or_default();
                     let (blocks, records_root) = (self.blocks_of(&root), self.records_root(&root));
-                    let pin = PackedPin { root, packs: BTreeMap::new(), entries: BTreeMap::new() };
+                    let pin = PackedPin {
+                        root,
+                        packs: BTreeMap::new(),
+                        entries: BTreeMap::new(),
+                        extension,
+                    };
                     return Some(Current {
                         pin,
                         walk,
@@ -158,11 +169,10 @@ impl<'a> Packer<'a> {
         None
     }
 
-    /// After a restore, only the index of a pack that is newer than the backup shows that a root was pinned.
+    /// An adopted pack has recorded its roots already.
     fn records_root(&self, root: &Cid) -> bool {
-        self.remote.kind == RemoteKind::S3
-            && !self.memory.adopted.write(|adopted| adopted.remove(root))
-            && self.operations.read_catalog(self.remote, |it| it.can_serve(root)) != Some(true)
+        !self.memory.adopted.write(|adopted| adopted.remove(root))
+            && self.operations.read_catalog(self.remote, |it| it.needs_record(root)) == Some(true)
     }
 
     /// It neither fills the cache nor asks the IPFS network.

@@ -6,6 +6,7 @@ use std::ops::Bound;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::remote::{LISTED_MAX, RemoteClient};
 use ipfs_kit_content::pack::{self, Entry};
+use ipfs_kit_core::claim::{self, Owner};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
@@ -156,8 +157,16 @@ impl Operations {
             if may_adopt {
                 self.commit_files(remote, FilesStep::Adopt(marker.clone())).await?;
             }
-            if self.pin_adopted(remote, [marker.root.clone()].into()).await? > 0 {
-                page.pinned += 1;
+            let claims = consensus.state.read(|state| state.claims(&marker.root));
+            let is_kept =
+                claims.iter().any(|it| it.owner == Owner::Files && it.has_remote(&remote.name));
+            let pinned =
+                match is_kept && !claim::remote_deadlines(&claims).contains_key(&remote.name) {
+                    true => 0,
+                    false => self.pin_adopted(remote, [marker.root.clone()].into()).await?,
+                };
+            page.pinned += pinned;
+            if pinned > 0 && !is_kept {
                 page.files_pinned.insert(marker.namespace, marker.root);
             } else if may_adopt {
                 page.files.push(marker.namespace);
@@ -236,16 +245,13 @@ impl Operations {
         Ok(pinned)
     }
 
+    /// Pins the roots that have no permanent claim on this remote, since they may have got one after the backup.
     async fn pin_adopted(&self, remote: &Remote, mut roots: BTreeSet<Cid>) -> Result<u64, Failure> {
         let Some(consensus) = self.parts.consensus() else { return Ok(0) };
         consensus.state.read(|state| {
-            let has_copy = |root: &Cid| {
-                state
-                    .pins()
-                    .get(root)
-                    .is_some_and(|it| marks::names(&it.read().spec.metadata, &remote.name))
-            };
-            roots.retain(|root| !has_copy(root));
+            roots.retain(|root| {
+                claim::remote_deadlines(&state.claims(root)).get(&remote.name) != Some(&u64::MAX)
+            });
         });
         self.remotes.of(remote).adopted.write(|adopted| adopted.extend(roots.iter().cloned()));
         let request = |cid: Cid| PinAddRequest {

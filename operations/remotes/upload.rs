@@ -89,7 +89,7 @@ impl Operations {
         }
         if has_failed {
             // Each failed round leaves packs until the grace period ends.
-            client.check().await?;
+            client.check_uploads().await?;
         }
         self.load_indexes(remote, None).await?;
         let result = self.upload(remote, &*client, Packer::new(self, remote, class, roots)).await;
@@ -122,9 +122,10 @@ impl Operations {
             match remote.kind {
                 RemoteKind::Storacha => self.register_uploads(remote, client, pins?).await?,
                 _ => {
+                    let copies = pins?.into_iter().map(|it| (it.extension.clone(), it));
                     self.store_copies(
                         remote,
-                        pins?.into_iter().map(|it| copy_of(it, String::new())).collect(),
+                        copies.map(|(handle, it)| copy_of(it, handle)).collect(),
                     )
                     .await?
                 }

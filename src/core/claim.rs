@@ -13,6 +13,7 @@ use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
 use crate::limits;
 use crate::pin::{Pin, PinSpec, direct};
+use crate::remote::marks;
 
 pub mod joining;
 pub mod kubo;
@@ -95,7 +96,7 @@ pub struct Claim {
     pub source: Source,
     /// Tells apart an owner's claims on a root that have the same source.
     pub name: String,
-    /// Free key-value pairs.
+    /// Free key-value pairs, and the encoding of its depth and its remotes.
     pub metadata: BTreeMap<String, String>,
     /// Fewest copies.
     pub replicas_min: u16,
@@ -145,6 +146,26 @@ impl Claim {
     ) -> Self {
         let claim = Self::anywhere(&pin.spec, owner, id, pin.created_ms);
         Self { constraint: constraint.cloned().unwrap_or_default(), ..claim }
+    }
+
+    /// Whether it keeps only the root block.
+    pub fn is_direct(&self) -> bool {
+        direct::is_direct(&self.metadata)
+    }
+
+    /// The remotes on which it wants a copy.
+    pub fn remotes(&self) -> impl Iterator<Item = &str> {
+        marks::remotes(&self.metadata)
+    }
+
+    /// Whether it wants a copy on this remote.
+    pub fn has_remote(&self, name: &str) -> bool {
+        marks::names(&self.metadata, name)
+    }
+
+    /// Whether it gives up its replicas once it has a remote copy.
+    pub fn is_archived(&self) -> bool {
+        marks::is_archived(&self.metadata)
     }
 
     pub(crate) fn implied_source(&self) -> Source {
@@ -237,8 +258,32 @@ pub(crate) fn join(claim: &mut Claim, other: &Claim) {
     claim.replicas_min = claim.replicas_min.max(other.replicas_min);
     claim.replicas_max = claim.replicas_max.max(other.replicas_max);
     claim.expires_ms = claim.expires_ms.zip(other.expires_ms).map(|(one, next)| one.max(next));
-    if !direct::is_direct(&other.metadata) {
+    if !other.is_direct() {
         claim.metadata.remove(direct::DIRECT_KEY);
+    }
+}
+
+/// Until when users want a root on each remote, in milliseconds; `u64::MAX` is for ever. Claims that the cluster
+/// removes by itself do not count.
+pub fn remote_deadlines(claims: &[Claim]) -> BTreeMap<String, u64> {
+    let mut deadlines = BTreeMap::new();
+    for claim in claims.iter().filter(|it| it.owner != Owner::Files && !it.source.is_automatic()) {
+        for remote in claim.remotes() {
+            let latest = deadlines.entry(remote.to_owned()).or_default();
+            *latest = claim.expires_ms.unwrap_or(u64::MAX).max(*latest);
+        }
+    }
+    deadlines
+}
+
+/// Gives a pin the remotes of all its claims. It is archived if all of them are.
+pub(crate) fn merge_remotes(metadata: &mut BTreeMap<String, String>, claims: &[Claim]) {
+    // The pin's metadata is all that is stored of an only claim.
+    if claims.len() > 1 {
+        marks::merge(metadata, claims.iter().flat_map(Claim::remotes));
+        if !claims.iter().all(Claim::is_archived) {
+            metadata.remove(marks::ARCHIVE_KEY);
+        }
     }
 }
 
@@ -249,7 +294,7 @@ pub(crate) fn union(cid: &Cid, claims: &[Claim], known: &PinSpec) -> PinSpec {
     let ends: Option<Vec<u64>> = claims.iter().map(|claim| claim.expires_ms).collect();
     let oldest = claims.iter().find(|claim| claim.owner != Owner::Files).or(claims.first());
     let mut metadata = oldest.map(|claim| claim.metadata.clone()).unwrap_or_default();
-    if !claims.iter().all(|claim| direct::is_direct(&claim.metadata)) {
+    if !claims.iter().all(Claim::is_direct) {
         metadata.remove(direct::DIRECT_KEY);
     }
     PinSpec {

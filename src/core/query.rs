@@ -132,6 +132,7 @@ fn claim_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: C
         PinStatusKind::Surplus => PinStatusKind::Pinned,
         status => status,
     };
+    let direct = claim.is_direct();
     let Claim { id, owner, name, replicas_min, replicas_max, expires_ms, created_ms, .. } = claim;
     let counts = |node: &NodeId| {
         let member = state.members().get(node);
@@ -150,7 +151,7 @@ fn claim_info(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: C
         constraint,
         expires_ms,
         created_ms,
-        direct: direct::is_direct(&claim.metadata),
+        direct,
         source: Some(claim.source),
     }
 }

@@ -159,6 +159,11 @@ impl RemoteClient for Spawned {
         self.run(async move { client.check().await })
     }
 
+    fn check_uploads(&self) -> Reply<'_, ()> {
+        let client = Arc::clone(&self.client);
+        self.run(async move { client.check_uploads().await })
+    }
+
     fn put<'a>(&'a self, object: &'a RemoteObject, bytes: Bytes) -> Reply<'a, Option<String>> {
         let (client, object) = (Arc::clone(&self.client), object.clone());
         self.run(async move { client.put(&object, bytes).await })

@@ -170,6 +170,18 @@ impl S3 {
         Err(endpoint_error(format!("the listing has not ended after {PAGES_MAX} requests")))
     }
 
+    /// Writes and reads a probe, and returns the result of deleting it.
+    async fn probe(&self) -> Result<Result<(), RemoteError>, RemoteError> {
+        let mut random = [0u8; 8];
+        SystemEntropy.fill(&mut random);
+        let probe = RemoteObject::named(format!("{PROBES}/{:016x}", u64::from_be_bytes(random)));
+        let content = Bytes::from(probe.name.clone());
+        self.put(&probe, content.clone()).await.map_err(|it| probe_error("write", &it))?;
+        let checked = self.check_probe(&probe, &content).await;
+        let deleted = self.delete(&probe).await.map_err(|it| probe_error("delete", &it));
+        checked.map(|()| deleted)
+    }
+
     /// Reads a probe whole and in part, and finds it in a listing.
     async fn check_probe(&self, probe: &RemoteObject, content: &Bytes) -> Result<(), RemoteError> {
         for range in [0..content.len(), 1..content.len() - 1] {
@@ -199,17 +211,11 @@ fn probe_error(verb: &str, error: &RemoteError) -> RemoteError {
 
 impl RemoteClient for S3 {
     fn check(&self) -> Reply<'_, ()> {
-        Box::pin(async move {
-            let mut random = [0u8; 8];
-            SystemEntropy.fill(&mut random);
-            let probe =
-                RemoteObject::named(format!("{PROBES}/{:016x}", u64::from_be_bytes(random)));
-            let content = Bytes::from(probe.name.clone());
-            self.put(&probe, content.clone()).await.map_err(|it| probe_error("write", &it))?;
-            let checked = self.check_probe(&probe, &content).await;
-            let deleted = self.delete(&probe).await.map_err(|it| probe_error("delete", &it));
-            checked.and(deleted)
-        })
+        Box::pin(async move { self.probe().await? })
+    }
+
+    fn check_uploads(&self) -> Reply<'_, ()> {
+        Box::pin(self.probe().map_ok(drop))
     }
 
     fn put<'a>(&'a self, object: &'a RemoteObject, bytes: Bytes) -> Reply<'a, Option<String>> {

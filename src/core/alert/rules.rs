@@ -23,7 +23,7 @@ const FREE_BYTES_MIN: u64 = 4_096;
 /// A forecast counts only from this usage on, so that an import into empty storage raises nothing.
 const FORECAST_FROM_PERCENT: u64 = 50;
 /// The next step when mutable files are unavailable.
-pub(crate) const RECOVER_FILES: &str = "start the members that held them; if they are lost, import their content again or run `files.reset`";
+pub(crate) const RECOVER_FILES: &str = "start the members that held them; if they are lost, import their content again or run `files.reset`; `pin.adopt` takes over those of a removed leecher";
 const SYNCHRONISE: &str = "synchronise the clocks of the machines, for example with NTP";
 
 /// What the leader knows of a member that has sent a heartbeat recently.

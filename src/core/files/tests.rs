@@ -74,6 +74,27 @@ fn users_neither_see_nor_remove_the_claims_of_a_namespace() {
 }
 
 #[test]
+fn adopting_a_removed_leecher_turns_its_namespace_into_a_pin() {
+    let mut world = world();
+    let node = world.join(crate::fixture::spec(9, crate::member::Role::Leecher));
+    let (owner, expires_ms) = (Owner::Node(node), Some(world.state.clock_ms() + STAGED_MS));
+    let spec = PinSpec { name: staged_claim(owner), expires_ms, ..pin_spec(1, 1, 2) };
+    world.run(Op::StageFiles { owner, claim: Box::new(placed(spec)) });
+    world.report(1, 2, ReplicaState::Pinned);
+    world.run(Op::SwapFiles(Box::new(FilesSwap { owner, from: 0, root: cid(1), commit: 7 })));
+    world.run(Op::Adopt { node });
+    assert!(world.state.is_files_only(&cid(1)));
+    world.run(Op::Remove { node });
+    world.run(Op::Adopt { node });
+    assert_eq!(world.state.namespace(owner).unwrap().root(), None);
+    let claims = world.state.claims(&cid(1));
+    assert_eq!((claims.len(), claims[0].owner, claims[0].expires_ms), (1, OWNER, None));
+    assert!(!crate::pin::network::Announce::All.covers_claim(&claims[0]));
+    assert_eq!(world.state.pins()[&cid(1)].read().pinned_on().count(), 1);
+    assert_eq!(invariant::check_state(&world.state), []);
+}
+
+#[test]
 fn a_recursive_claim_makes_the_holders_of_a_direct_pin_fetch_again() {
     let mut world = world();
     let root: Cid = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn".parse().unwrap();

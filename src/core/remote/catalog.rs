@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Remote;
 use super::evidence::Evidence;
 use super::objects::{Blob, PackId, RemoteObject};
+use super::{Remote, RemoteKind};
 use crate::id::Cid;
 use crate::ops::{RemoteCopyInfo, RemoteCopyState, RemoteUsage};
 
@@ -139,6 +139,9 @@ pub struct Catalog {
     copies: BTreeMap<Cid, PinCopy>,
     /// Roots that the remote may list, each with the handle for removing it.
     registered: BTreeMap<Cid, String>,
+    /// Roots that are wanted for longer than when a pack last recorded them, with the log index of that change. A backup
+    /// from before it would let them expire.
+    extended: BTreeMap<Cid, u64>,
     backup: Option<LatestBackup>,
     needs_reconcile: bool,
     /// Rises with every change that a backup should have.
@@ -162,6 +165,7 @@ impl Catalog {
             packs: BTreeMap::new(),
             copies: BTreeMap::new(),
             registered: BTreeMap::new(),
+            extended: BTreeMap::new(),
             backup: None,
             needs_reconcile: false,
             revision: 0,
@@ -258,6 +262,18 @@ impl Catalog {
         self.remote.kind.has_packs() && self.state_of(root) == RemoteCopyState::Stored
     }
 
+    /// Whether a root's next upload has to write its root block, even if a pack has it. After a restore, only the index
+    /// of a pack that is newer than the backup shows that the root was wanted.
+    pub fn needs_record(&self, root: &Cid) -> bool {
+        self.remote.kind == RemoteKind::S3
+            && (!self.can_serve(root) || self.extended.contains_key(root))
+    }
+
+    /// Identifies the extension of a root that no pack has recorded yet; empty if there is none.
+    pub fn extension(&self, root: &Cid) -> String {
+        self.extended.get(root).map(u64::to_string).unwrap_or_default()
+    }
+
     /// The packs of a root's copy.
     pub fn packs_of(&self, root: &Cid) -> impl Iterator<Item = PackId> + use<'_> {
         self.copies.get(root).into_iter().flat_map(|copy| &copy.packs).map(|(id, _)| *id)
@@ -331,7 +347,8 @@ impl Catalog {
         let is_obsolete = wanted.is_none() && copy.is_none() && self.registered.contains_key(root);
         if let Some(Wanted { class, is_ready, awaits_check }) = wanted {
             let is_outdated = |copy| self.has_pack_in(copy, |state| state != PackState::Stored);
-            let is_due = copy.map_or(is_ready, is_outdated);
+            let is_due =
+                copy.map_or(is_ready, |it| is_outdated(it) || self.extended.contains_key(root));
             let is_unchecked = awaits_check && self.can_serve(root);
             set_member(&mut self.due[class as usize], root, is_due);
             set_member(&mut self.unchecked[class as usize], root, is_unchecked);
@@ -359,9 +376,19 @@ impl Catalog {
     }
 
     pub(super) fn drop_copy(&mut self, root: &Cid, now_ms: u64) {
+        self.extended.remove(root);
         if let Some(copy) = self.copies.remove(root) {
             self.discount(&copy, now_ms);
             self.revision += 1;
+            self.derive(root);
+        }
+    }
+
+    /// An upload that is still running may have recorded the root already, so a pending one counts too.
+    pub(super) fn extend(&mut self, root: &Cid, index: u64) {
+        let is_known = self.copies.contains_key(root) || self.wanted.contains_key(root);
+        if self.remote.kind == RemoteKind::S3 && is_known {
+            self.extended.insert(root.clone(), index);
             self.derive(root);
         }
     }

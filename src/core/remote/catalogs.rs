@@ -219,6 +219,13 @@ impl Catalogs {
         self.derive(root, pin);
     }
 
+    /// A root is now wanted on a remote for longer than before.
+    pub(crate) fn extend(&mut self, name: &str, root: &Cid, index: u64) {
+        if let Some(catalog) = self.by_name.get_mut(name) {
+            catalog.extend(root, index);
+        }
+    }
+
     /// The part of [`Catalogs::note`] that changes nothing that is saved.
     pub fn derive(&mut self, root: &Cid, pin: Option<PinFacts<'_>>) {
         let awaits_check =

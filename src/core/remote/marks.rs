@@ -5,8 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::claim::Claim;
-
 /// The key with the names of the remotes, separated by commas.
 pub const REMOTE_KEY: &str = "ipfs-kit.remote";
 /// In a request, the value of [`REMOTE_KEY`] that declines the default remote.
@@ -55,9 +53,8 @@ pub fn is_archived(metadata: &Metadata) -> bool {
 }
 
 /// Marks a claim as archived, unless it is, and remembers its replicas.
-pub(crate) fn archive(claim: &mut Claim) {
-    let replicas = format!("{}..{}", claim.replicas_min, claim.replicas_max);
-    claim.metadata.entry(ARCHIVE_KEY.to_owned()).or_insert(replicas);
+pub(crate) fn archive(metadata: &mut Metadata, (min, max): (u16, u16)) {
+    metadata.entry(ARCHIVE_KEY.to_owned()).or_insert(format!("{min}..{max}"));
 }
 
 /// The minimum and the target that an archived claim had; `None` if it had none.
@@ -67,18 +64,9 @@ pub fn former_replicas(metadata: &Metadata) -> Option<(u16, u16)> {
     (1 <= min && min <= max && max <= crate::limits::REPLICAS_MAX).then_some((min, max))
 }
 
-/// Gives a pin the remotes of all its claims. It is archived if all of them are.
-pub(crate) fn merge(metadata: &mut Metadata, claims: &[Claim]) {
-    // The pin's metadata is all that is stored of an only claim.
-    if claims.len() < 2 {
-        return;
-    }
-    let all =
-        claims.iter().flat_map(|claim| remotes(&claim.metadata)).filter(|it| super::is_name(it));
-    let all: BTreeSet<String> = all.map(str::to_owned).collect();
+/// Replaces the remotes with those of several claims.
+pub(crate) fn merge<'a>(metadata: &mut Metadata, all: impl Iterator<Item = &'a str>) {
+    let all: BTreeSet<String> = all.filter(|it| super::is_name(it)).map(str::to_owned).collect();
     // The limit matters only for metadata from before the key was reserved.
     set_remotes(metadata, all.into_iter().take(2 * super::REMOTES_MAX).collect());
-    if !claims.iter().all(|claim| is_archived(&claim.metadata)) {
-        metadata.remove(ARCHIVE_KEY);
-    }
 }

@@ -102,8 +102,8 @@ fn upload(world: &mut World, pack: u64) {
 }
 
 fn store(world: &mut World, n: u64, pack: u64, bytes: u32) {
-    let copy =
-        StoredCopy { root: cid(n), packs: vec![(PackId(pack), bytes)], handle: String::new() };
+    let handle = catalog(world).extension(&cid(n));
+    let copy = StoredCopy { root: cid(n), packs: vec![(PackId(pack), bytes)], handle };
     step(world, CatalogStep::Store(vec![copy]));
 }
 
@@ -447,4 +447,54 @@ fn only_close_blocks_of_one_pack_share_a_request() {
         merged,
         [at(0, 100, 4_910), at(0, 1 << 20, 7 << 20), at(0, 8 << 20, 2 << 20), at(1, 0, 10)]
     );
+}
+
+#[test]
+fn an_adopted_claim_keeps_its_remote_and_is_not_archived() {
+    let archived = [(marks::REMOTE_KEY, "a"), (marks::ARCHIVE_KEY, "1..2")];
+    for own in [&archived[..], &[]] {
+        let (mut world, node) = (world(), NodeId(9));
+        let mut spec = pin_spec(1, 1, 2);
+        claim(&mut world, 1, &spec.name, own);
+        marks::toggle(&mut spec.metadata, "a", true);
+        let placed = Placed { spec, holders: Vec::new() };
+        let claims = vec![PlacedClaim { placed, constraint: Constraint::default() }];
+        world.run(Op::Claim { owner: Owner::Node(node), claims });
+        world.run(Op::Adopt { node });
+        assert!(
+            world.state.claims(&cid(1)).iter().any(|it| it.has_remote("a") && !it.is_archived())
+        );
+    }
+}
+
+#[test]
+fn a_root_that_is_adopted_from_a_bucket_is_due_although_an_older_claim_has_no_replica() {
+    let mut world = world();
+    claim(&mut world, 1, "older", &[]);
+    let archived = [(marks::REMOTE_KEY, "a"), (marks::ARCHIVE_KEY, marks::DEFAULT_REPLICAS)];
+    claim(&mut world, 1, crate::pin::network::RECOVERED, &archived);
+    assert!(catalog(&world).is_due(&cid(1)));
+}
+
+#[test]
+fn a_root_is_recorded_again_only_when_it_is_wanted_for_longer() {
+    let mut world = world();
+    upload(&mut world, 1);
+    for (seconds, is_due) in
+        [(Some(90), false), (Some(60), false), (Some(99), true), (None, true), (None, false)]
+    {
+        let mut spec = pin_spec(1, 1, 2);
+        spec.expires_ms = seconds.map(|it| world.state.clock_ms() + it * 1000);
+        marks::toggle(&mut spec.metadata, "a", true);
+        let placed = Placed { spec, holders: vec![NodeId(2)] };
+        let claims = vec![PlacedClaim { placed, constraint: Constraint::default() }];
+        world.run(Op::Claim { owner: Owner::Cluster, claims });
+        world.report(1, 2, ReplicaState::Pinned);
+        // An upload that began before the change.
+        let copy = StoredCopy { root: cid(1), packs: vec![(PackId(1), 10)], handle: String::new() };
+        step(&mut world, CatalogStep::Store(vec![copy]));
+        let found = (catalog(&world).is_due(&cid(1)), catalog(&world).needs_record(&cid(1)));
+        assert_eq!(found, (is_due, is_due), "{seconds:?}");
+        store(&mut world, 1, 1, 10);
+    }
 }

@@ -16,7 +16,6 @@ use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
 use crate::pin::{Pin, PinSpec, Replicas, SharedPin, direct, network};
-use crate::remote::marks;
 
 /// Who claims a root, where it is not the cluster alone.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -39,6 +38,8 @@ struct Root {
     slot: Slot,
     pin: Pin,
     placements: Vec<Placement>,
+    /// See [`claim::remote_deadlines`].
+    deadlines: BTreeMap<String, u64>,
 }
 
 impl Claimed {
@@ -308,11 +309,17 @@ impl ClusterState {
         holders: &[NodeId],
         out: &mut Vec<Change>,
     ) {
-        let Root { slot, pin: before, placements } = root;
+        let Root { slot, pin: before, placements, deadlines } = root;
         let cid = &known.cid;
         if !self.level().has(Feature::TypedClaims) {
             // Older masters could not load a state with any other source.
             claims.iter_mut().for_each(|claim| claim.source = claim.implied_source());
+        }
+        for (remote, until_ms) in claim::remote_deadlines(&claims) {
+            if deadlines.get(&remote) < Some(&until_ms) && self.level().has(Feature::CheckedCopies)
+            {
+                self.remotes.extend(&remote, cid, self.index);
+            }
         }
         let is_moved = claim::placements(claims.iter()) != placements;
         let mut spec = claim::union(cid, &claims, known);
@@ -320,7 +327,7 @@ impl ClusterState {
             network::merge_origins(&mut spec.metadata, &claims);
         }
         if self.level().has(Feature::Remotes) {
-            marks::merge(&mut spec.metadata, &claims);
+            claim::merge_remotes(&mut spec.metadata, &claims);
         }
         if direct::is_direct(&before.spec.metadata) != direct::is_direct(&spec.metadata) {
             self.claims.sizes.remove(&slot);
@@ -368,7 +375,8 @@ impl ClusterState {
         let (slot, pin) = self.pin_at(cid)?;
         let claims = self.claims.take(slot, &pin);
         let placements = claim::placements(claims.iter());
-        Some((Root { slot, pin, placements }, claims))
+        let deadlines = claim::remote_deadlines(&claims);
+        Some((Root { slot, pin, placements, deadlines }, claims))
     }
 
     pub(super) fn pin_at(&self, cid: &Cid) -> Option<(Slot, Pin)> {
@@ -377,8 +385,11 @@ impl ClusterState {
     }
 
     /// Makes claims of a leecher's users the cluster's own. Where that has one of the same name, it gets what both
-    /// asked for, or, if they are for different places, the leecher's gets another name.
+    /// asked for, or, if they are for different places or remotes, the leecher's gets another name.
     pub(super) fn adopt(&mut self, node: NodeId, out: &mut Vec<Change>) -> Executed {
+        if self.has_orphaned_files(node) {
+            self.pin_orphaned_files(node, out)?;
+        }
         let owner = Owner::Node(node);
         let has_some = |claimed: &Claimed| match claimed {
             Claimed::Once { owner: by, .. } => *by == owner,
@@ -404,6 +415,10 @@ impl ClusterState {
             before.into_iter().partition(|claim| claim.owner == owner);
         let is_typed = self.level().has(Feature::TypedClaims);
         let key = |claim: &Claim| (is_typed.then_some(claim.source), claim.name.clone());
+        let can_join = |own: &Claim, other: &Claim| {
+            own.constraint == other.constraint
+                && (!is_typed || !own.is_archived() && other.remotes().all(|it| own.has_remote(it)))
+        };
         let own = claims.iter().enumerate().filter(|(_, claim)| claim.owner == Owner::Cluster);
         let mut own: BTreeMap<_, _> = own.map(|(at, claim)| (key(claim), at)).collect();
         for mut claim in adopted {
@@ -417,7 +432,7 @@ impl ClusterState {
                         claims.push(claim);
                         break;
                     }
-                    Some(same) if same.constraint == claim.constraint => {
+                    Some(same) if can_join(same, &claim) => {
                         claim::join(same, &claim);
                         break;
                     }
@@ -479,7 +494,7 @@ impl ClusterState {
                 let is_plain_union = merged == pin.spec;
                 network::merge_origins(&mut merged.metadata, claims);
                 let lacks_remotes = merged == pin.spec;
-                marks::merge(&mut merged.metadata, claims);
+                claim::merge_remotes(&mut merged.metadata, claims);
                 if !is_plain_union && !lacks_remotes && merged != pin.spec {
                     broken.push(format!(
                         "{cid} is kept as {:?}, and claimed as {claims:?}",
@@ -521,8 +536,8 @@ fn is_meant(claim: &Claim, owner: Owner, which: &Which) -> bool {
         Which::Numbered(id) => claim.owner == owner && claim.id == *id,
         Which::All => claim.owner != Owner::Files,
         Which::Matching(filter) => {
-            let is_direct = direct::is_direct(&claim.metadata);
-            claim.owner == owner && filter.matches(claim.source, &claim.name, claim.id, is_direct)
+            claim.owner == owner
+                && filter.matches(claim.source, &claim.name, claim.id, claim.is_direct())
         }
     }
 }

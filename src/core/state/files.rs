@@ -11,7 +11,7 @@ use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::member::Member;
 use crate::pin::{PinSpec, SharedPin};
-use crate::records::TableId;
+use crate::records::{TableId, Write};
 
 fn is_files_only(claimed: &Claimed) -> bool {
     match claimed {
@@ -115,6 +115,23 @@ impl ClusterState {
         self.end_claims(&swap.root, |claim| is_named(claim, &staged), out);
         self.retire_roots(&old, &new, &committed, out);
         self.done()
+    }
+
+    /// Removes an owner's row, and the claims on its roots.
+    pub(super) fn remove_namespace(&mut self, owner: Owner, out: &mut Vec<Change>) -> Executed {
+        let name = files::root_claim(owner);
+        for root in self.namespace(owner)?.retained() {
+            self.end_claims(root, |claim| is_named(claim, &name), out);
+        }
+        let removal = Write { key: files::key(owner), value: None, expected: None };
+        self.write_records(TableId::FILES, &[removal], out)
+    }
+
+    /// Whether a removed leecher has left a namespace, which nobody can change any more.
+    pub(super) fn has_orphaned_files(&self, node: NodeId) -> bool {
+        self.level().has(Feature::RemoteFiles)
+            && !self.members.contains_key(&node)
+            && self.namespace(Owner::Node(node)).is_ok_and(|it| it.root().is_some())
     }
 
     /// Lets the claim on the previous root expire, and removes those on roots that are no longer retained.

@@ -148,7 +148,7 @@ impl ClusterState {
                 Some(pin) if pin.read().revision != *revision => Err(Refusal::StaleRevision),
                 Some(_) => Ok(()),
             },
-            Op::Adopt { node } if !self.has_claims(*node) => {
+            Op::Adopt { node } if !self.has_claims(*node) && !self.has_orphaned_files(*node) => {
                 Err(Refusal::NothingClaimed { node: *node })
             }
             Op::Claim { claims, .. } if claims.len() > limits::PIN_MANY_MAX => {

@@ -16,7 +16,6 @@ use crate::level::Feature;
 use crate::member::{Liveness, Member};
 use crate::pin::{Pin, SharedPin};
 use crate::remote::evidence::{CHECK_TTL_MS, Evidence, PackCheck};
-use crate::remote::marks;
 use crate::remote::op::RemoteOp;
 
 fn stays(member: &Member) -> bool {
@@ -25,7 +24,7 @@ fn stays(member: &Member) -> bool {
 
 /// Whether a claim keeps its replicas only until it has a checked copy.
 pub(super) fn is_archiving(claim: &Claim) -> bool {
-    claim.replicas_max > 0 && marks::is_archived(&claim.metadata)
+    claim.replicas_max > 0 && claim.is_archived()
 }
 
 impl ClusterState {

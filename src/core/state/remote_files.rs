@@ -13,10 +13,10 @@ use crate::command::{Placed, PlacedClaim, Refusal};
 use crate::constraint::Constraint;
 use crate::delta::Change;
 use crate::files::{self, NAMESPACE_KEY, Namespace};
-use crate::id::Cid;
+use crate::id::{Cid, NodeId};
 use crate::index;
 use crate::member::Member;
-use crate::pin::network::RECOVERED;
+use crate::pin::network::{PUBLIC_KEY, RECOVERED};
 use crate::pin::{ContentKind, PinSpec};
 use crate::records::{TableId, Write};
 use crate::remote::files::{Progress, covers};
@@ -225,6 +225,32 @@ impl ClusterState {
             self.end_claims(&marker.root, |claim| is_named(claim, &name), out);
         }
         self.done()
+    }
+
+    /// Replaces a removed leecher's namespace with pins of the cluster: its root, and those that remotes keep for it.
+    pub(super) fn pin_orphaned_files(&mut self, node: NodeId, out: &mut Vec<Change>) -> Executed {
+        let key = files::key(Owner::Node(node));
+        // Files are neither indexed nor announced.
+        let mut private = index::unlisted();
+        private.insert(PUBLIC_KEY.to_owned(), "false".to_owned());
+        let current = self.current_marker(&key);
+        let id = |marker: &Marker| (marker.revision, marker.root.clone());
+        let mut roots = BTreeMap::from_iter(current.iter().map(|it| (id(it), private.clone())));
+        for remote in self.remotes.all().map(|it| it.remote()) {
+            let covered = current.iter().filter(|_| covers(self.records(), remote));
+            for marker in
+                Progress::read(self.records(), &remote.prefix, &key).markers().chain(covered)
+            {
+                let metadata = roots.entry(id(marker)).or_insert_with(|| private.clone());
+                marks::toggle(metadata, &remote.name, true);
+            }
+        }
+        let replicas = self.default_replicas(&Constraint::default());
+        for ((revision, root), metadata) in roots {
+            let name = format!("files of {node}, revision {revision}");
+            self.claim(Owner::Cluster, &unplaced(&root, name, metadata, replicas), out);
+        }
+        self.remove_namespace(Owner::Node(node), out)
     }
 
     /// Remembers which namespaces are still as the backup had them.

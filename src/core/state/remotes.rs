@@ -16,7 +16,7 @@ use crate::level::Feature;
 use crate::limits;
 use crate::member::Member;
 use crate::pin::network::RECOVERED;
-use crate::pin::{Pin, PinSpec, SharedPin, direct};
+use crate::pin::{Pin, PinSpec, SharedPin};
 use crate::placement::capacity;
 use crate::records::{TableId, Write};
 use crate::remote::catalog::{Catalog, CatalogStep, PackState};
@@ -32,7 +32,7 @@ fn conflict(reason: String) -> Refusal {
 
 /// Other owners have quotas, which are counted from what holders measure.
 fn may_archive(claim: &Claim) -> bool {
-    claim.owner == Owner::Cluster && !direct::is_direct(&claim.metadata)
+    claim.owner == Owner::Cluster && !claim.is_direct()
 }
 
 fn facts<'a>(state: &ClusterState, pin: &'a Pin) -> PinFacts<'a> {
@@ -48,14 +48,12 @@ fn facts<'a>(state: &ClusterState, pin: &'a Pin) -> PinFacts<'a> {
         size_bytes: *size_bytes,
         // The blocks of an adopted root are on the remote already.
         has_source: *replicas_max == 0
-            || pin.spec.name == RECOVERED
-            || pin.pinned_on().next().is_some(),
+            || pin.pinned_on().next().is_some()
+            || has_claim(|it| it.name == RECOVERED && it.remotes().next().is_some()),
         is_replicated: *replicas_max > 0 && live >= usize::from(*replicas_min),
         awaits_check: (*replicas_max == 0 && pin.pinned_on().next().is_some())
             || has_claim(is_archiving),
-        is_files: has_claim(|it| {
-            it.owner == Owner::Files && marks::remotes(&it.metadata).next().is_some()
-        }),
+        is_files: has_claim(|it| it.owner == Owner::Files && it.remotes().next().is_some()),
     }
 }
 
@@ -93,9 +91,7 @@ impl ClusterState {
             return (Vec::new(), None);
         };
         let is_meant = |claim: &Claim| {
-            may_archive(claim)
-                && marks::names(&claim.metadata, &remote.name)
-                && !marks::is_archived(&claim.metadata)
+            may_archive(claim) && claim.has_remote(&remote.name) && !claim.is_archived()
         };
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let page = catalog.copies().range((from, Bound::Unbounded)).take(limits::PAGE_MAX);
@@ -322,7 +318,7 @@ impl ClusterState {
         self.edit_claims(root, out, |claim| {
             if may_archive(claim) && is_meant(claim) {
                 marks::toggle(&mut claim.metadata, name, true);
-                marks::archive(claim);
+                marks::archive(&mut claim.metadata, (claim.replicas_min, claim.replicas_max));
             }
         });
         self.release_archived(root, self.default_evidence(), out);
@@ -331,7 +327,7 @@ impl ClusterState {
     fn archive_unread(&mut self, root: &Cid, remote: &Remote, out: &mut Vec<Change>) {
         let copy = self.remotes.get(&remote.name).and_then(|catalog| catalog.copies().get(root));
         if copy.is_some_and(|copy| upkeep::is_unread(&remote.policy, copy, self.clock_ms)) {
-            self.archive(root, &remote.name, |it| marks::names(&it.metadata, &remote.name), out);
+            self.archive(root, &remote.name, |it| it.has_remote(&remote.name), out);
         }
     }
 
@@ -347,7 +343,7 @@ impl ClusterState {
             (claim.id, marks::former_replicas(&claim.metadata).unwrap_or_else(default))
         };
         let claims = self.claims(root);
-        let archived = claims.iter().filter(|it| marks::is_archived(&it.metadata) && is_meant(it));
+        let archived = claims.iter().filter(|it| it.is_archived() && is_meant(it));
         let restored: BTreeMap<_, _> = archived.map(replicas).collect();
         self.edit_claims(root, out, |claim| {
             if let Some(replicas) = restored.get(&claim.id) {
@@ -361,8 +357,7 @@ impl ClusterState {
         self.edit_claims(root, out, |claim| marks::toggle(&mut claim.metadata, name, false));
         let readable = self.remotes.all().map(Catalog::remote).filter(|it| it.kind.has_packs());
         let readable: Vec<String> = readable.map(|it| it.name.clone()).collect();
-        let names_readable =
-            |claim: &Claim| readable.iter().any(|it| marks::names(&claim.metadata, it));
+        let names_readable = |claim: &Claim| readable.iter().any(|it| claim.has_remote(it));
         // These were waiting for a copy that will not come.
         self.unarchive(root, |claim| !names_readable(claim), out);
         // Others were waiting only for this remote.
@@ -374,7 +369,7 @@ impl ClusterState {
         let is_unkept = |root: &Cid, claim: &Claim| {
             let has_copy =
                 |name| self.remotes.get(name).is_some_and(|it| it.copies().contains_key(root));
-            claim.replicas_max == 0 && !marks::remotes(&claim.metadata).any(has_copy)
+            claim.replicas_max == 0 && !claim.remotes().any(has_copy)
         };
         let has_unkept = |root: &Cid| self.claims(root).iter().any(|claim| is_unkept(root, claim));
         // Without a remote, `check_pin` finds them.

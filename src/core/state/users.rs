@@ -12,7 +12,6 @@ use crate::accounts::{self, Accounts, Quota, QuotaUsage, log};
 use crate::claim::{Claim, Key, Owner, UserId};
 use crate::command::{Author, ClientOp, Refusal};
 use crate::delta::Change;
-use crate::files;
 use crate::id::{Cid, NodeId};
 use crate::limits;
 use crate::pin::{Pin, PinSpec, SharedPin, direct};
@@ -173,11 +172,7 @@ impl ClusterState {
         if self.claims.ledgers.contains_key(&owner) {
             return self.done();
         }
-        let (namespace, name) = (self.namespace(owner)?, files::root_claim(owner));
-        for root in namespace.retained() {
-            self.end_claims(root, |claim| claim.owner == Owner::Files && claim.name == name, out);
-        }
-        self.write_records(TableId::FILES, &[accounts::remove(files::key(owner))], out)?;
+        self.remove_namespace(owner, out)?;
         self.write_records(TableId::ACCOUNTS, &[accounts::remove_user(user)], out)
     }
 

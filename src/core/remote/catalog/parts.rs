@@ -31,6 +31,8 @@ pub enum CatalogPart {
     Copies(Vec<(Cid, PinCopy)>),
     /// Some of its registered roots.
     Registered(Vec<(Cid, String)>),
+    /// Some of the roots that a pack has to record again.
+    Extended(Vec<(Cid, u64)>),
 }
 
 fn chunks<'a, K: Clone + 'a, V: Clone + 'a>(
@@ -55,6 +57,7 @@ impl Catalog {
             .chain(chunks(self.packs.iter(), ITEMS_MAX).map(CatalogPart::Packs))
             .chain(chunks(self.copies.iter(), COPIES_MAX).map(CatalogPart::Copies))
             .chain(chunks(self.registered.iter(), ITEMS_MAX).map(CatalogPart::Registered))
+            .chain(chunks(self.extended.iter(), ITEMS_MAX).map(CatalogPart::Extended))
     }
 
     pub(in crate::remote) fn load(&mut self, part: CatalogPart) {
@@ -63,6 +66,7 @@ impl Catalog {
                 (self.backup, self.needs_reconcile) = (backup, needs_reconcile);
                 self.revision = revision;
             }
+            CatalogPart::Extended(roots) => self.extended.extend(roots),
             CatalogPart::Packs(packs) => self.packs.extend(packs),
             CatalogPart::Copies(copies) => {
                 for (root, copy) in copies {

@@ -51,7 +51,7 @@ pub struct StoredCopy {
     pub root: Cid,
     /// See [`PinCopy::packs`].
     pub packs: Vec<(PackId, u32)>,
-    /// What the registration returned; empty for S3.
+    /// What the registration returned; for S3, the [extension](Catalog::extension) as of the start of the upload.
     pub handle: String,
 }
 
@@ -183,6 +183,9 @@ impl Catalog {
             // Otherwise its entry was removed meanwhile.
             let Some(registered) = self.registered.get_mut(root) else { return };
             registered.clone_from(handle);
+        }
+        if self.extension(root) == *handle {
+            self.extended.remove(root);
         }
         // First, so that the packs that both use are never unused.
         self.count(&copy);

@@ -67,7 +67,7 @@ impl ClusterState {
 
     /// A direct claim must not replace a recursive one, whose children would then be collected.
     fn check_direct(&self, key: Key<'_>, spec: &PinSpec) -> Result<(), Refusal> {
-        let is_recursive = |old: &Claim| key.supersedes(old) && !direct::is_direct(&old.metadata);
+        let is_recursive = |old: &Claim| key.supersedes(old) && !old.is_direct();
         if direct::is_direct(&spec.metadata)
             && self.with_claims(&spec.cid, |claims| claims.iter().any(is_recursive))
         {

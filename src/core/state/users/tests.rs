@@ -3,6 +3,7 @@
 use super::*;
 use crate::command::{FilesSwap, Measured, Op, Outcome, Placed, PlacedClaim};
 use crate::constraint::Constraint;
+use crate::files;
 use crate::fixture::{World, cid, pin_spec};
 use crate::level::Level;
 use crate::ops::{ClaimLsRequest, PinLsRequest};
