@@ -18,6 +18,8 @@ use ipfs_kit_core::state::ClusterState;
 use super::{Caller, Operations, failure, no_cluster};
 use ipfs_kit_actors::api::Failure;
 
+mod leaving;
+
 /// How long a master may take to leave Raft before its removal is given up.
 const LEAVE_RAFT_WITHIN: Duration = Duration::from_secs(10);
 
@@ -176,7 +178,8 @@ impl Handles<ops::NodeLeave, Caller> for Operations {
         if caller.member != Some(node) {
             self.check_right(Right::LetOthersLeave, caller)?;
         }
-        let warnings = self.name_warnings(node).await;
+        let mut warnings = self.name_warnings(node).await;
+        warnings.extend(self.check_may_leave(node).await?);
         self.check_last_master(node)?;
         let before = self.node_info(node).ok_or_else(|| gone(node))?;
         let draining = Op::SetLiveness { node, liveness: Liveness::Draining };

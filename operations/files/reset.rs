@@ -7,7 +7,9 @@ use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, CidRequest, FilesChanged, Handles, Nothing, RemoteCopyState};
+use ipfs_kit_core::ops::{
+    self, CidRequest, FilesChanged, FilesResetRequest, Handles, Nothing, RemoteCopyState,
+};
 use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_core::remote::files::Progress;
 use ipfs_kit_core::remote::objects::Marker;
@@ -16,43 +18,70 @@ use ipfs_kit_core::remote::rows;
 use super::edit::Edit;
 use crate::{Caller, Operations, failure};
 
+/// How much of a root a member, which may be down, or a remote has.
+#[derive(PartialEq, Eq)]
+enum Remains {
+    All,
+    Part,
+    Nothing,
+}
+
 impl Handles<ops::FilesReset, Caller> for Operations {
-    async fn handle(&self, _: Nothing, caller: Caller) -> Result<FilesChanged, Failure> {
+    async fn handle(
+        &self,
+        request: FilesResetRequest,
+        caller: Caller,
+    ) -> Result<FilesChanged, Failure> {
         let head = self.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await?;
-        let lost = match head.namespace.root() {
-            Some(root) if !self.is_root_kept(root).await? => Box::new(root.to_cid()),
-            _ => {
-                let hint = "`files.rm` removes files; if their holders are permanently gone, run `node.rm` first";
-                return Err(
-                    failure(Code::Conflict, "the mutable files are not lost".into()).hint(hint)
-                );
-            }
+        let not_lost = || {
+            failure(Code::Conflict, "the mutable files are not lost".into())
+                .hint("`files.rm` removes files; if their holders are permanently gone, run `node.rm` first")
         };
+        let (lost, copied) =
+            (head.namespace.root().ok_or_else(not_lost)?, self.copied_roots(head.owner));
         let mut newest = None;
-        for marker in self.copied_roots(head.owner) {
-            if self.is_root_kept(&marker.root).await? {
-                newest = Some(Box::new(marker.root.to_cid()));
+        for root in [lost].into_iter().chain(copied.iter().rev().map(|it| &it.root)) {
+            match self.remains_of(root).await? {
+                Remains::All if root == lost => return Err(not_lost()),
+                Remains::All => {
+                    newest = Some(Box::new(root.to_cid()));
+                    break;
+                }
+                Remains::Part if !request.force => {
+                    let message = format!("some of the files in {root} may still be readable");
+                    return Err(failure(Code::Conflict, message).hint(
+                        "pin or download those that you need, then reset with the force option",
+                    ));
+                }
+                Remains::Part | Remains::Nothing => {}
             }
         }
-        self.edit_files(Arc::new(Edit::Reset(lost, newest)), None, caller).await
+        self.edit_files(Arc::new(Edit::Reset(Box::new(lost.to_cid()), newest)), None, caller).await
     }
 }
 
 impl Operations {
-    /// Whether a member, which may be down, or a remote has all of a root.
-    async fn is_root_kept(&self, root: &Cid) -> Result<bool, Failure> {
+    async fn remains_of(&self, root: &Cid) -> Result<Remains, Failure> {
         let request = CidRequest { cid: root.clone() };
+        let part_if = |has_part| if has_part { Remains::Part } else { Remains::Nothing };
         if self.parts.cluster.is_none() {
             return match self.ask::<ops::DagStat>(request).await {
                 Err(error) if error.code == Code::NotFound || error.code == Code::Corrupt => {
-                    Ok(false)
+                    Ok(part_if(self.parts.blocks.has(root.to_cid())))
                 }
-                result => result.map(|_| true),
+                result => result.map(|_| Remains::All),
             };
         }
         let pin = self.ask::<ops::PinStatus>(request).await?;
-        Ok(pin.replicas.iter().any(|it| it.state == ReplicaState::Pinned && it.liveness.is_some())
-            || pin.remotes.iter().any(|copy| copy.state == RemoteCopyState::Stored))
+        let has_copy = |state| pin.remotes.iter().any(|copy| copy.state == state);
+        if pin.replicas.iter().any(|it| it.state == ReplicaState::Pinned && it.liveness.is_some())
+            || has_copy(RemoteCopyState::Stored)
+        {
+            return Ok(Remains::All);
+        }
+        // A replica with a corrupt block still has the others.
+        let stat = || self.content_stat(ops::PathRequest { path: root.to_string() });
+        Ok(part_if(has_copy(RemoteCopyState::Damaged) || stat().await.is_ok()))
     }
 
     /// The roots of a namespace that are kept for remotes, oldest first.

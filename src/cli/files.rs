@@ -69,11 +69,11 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: FilesCommand) -> V
             session.print_all(&history.items, HISTORY)?;
             return Ok(Done::Fully);
         }
-        FilesCommand::Reset => {
+        FilesCommand::Reset { force } => {
             let what = "If the mutable files are lost, they will be replaced with their newest remote copy, or with \
                         an empty directory.";
             session.confirm(what, "reset").await?;
-            client.run::<ops::FilesReset>(&Nothing {}).await?
+            client.run::<ops::FilesReset>(&ops::FilesResetRequest { force }).await?
         }
         FilesCommand::Write(args) => write(session, args).await?,
         FilesCommand::Mkdir { path, parents, cid_version } => {

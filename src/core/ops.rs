@@ -81,8 +81,9 @@ pub use describe::{ClusterDescription, DescribedMember, DescribedPins};
 pub use dispatch::{Dispatcher, not_admitted};
 pub use files::{
     BlockRef, FileStat, FilesChanged, FilesChcidRequest, FilesChmodRequest, FilesCpRequest,
-    FilesFlushed, FilesMkdirRequest, FilesMvRequest, FilesPathRequest, FilesRevision,
-    FilesRevisions, FilesRmRequest, FilesTouchRequest, FilesWriteOptions, RefsOptions,
+    FilesFlushed, FilesMkdirRequest, FilesMvRequest, FilesPathRequest, FilesResetRequest,
+    FilesRevision, FilesRevisions, FilesRmRequest, FilesTouchRequest, FilesWriteOptions,
+    RefsOptions,
 };
 pub use files_commit::{FilesCommitRequest, FilesHead, FilesStageRequest, FilesTurnResult};
 pub use follows::{
@@ -101,7 +102,7 @@ pub use keys::{
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{
     Joined, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, TokenCreateRequest, TokenCreated,
-    TokenInfo, TokenList, TokenRequest,
+    TokenInfo, TokenList, TokenRequest, Unassigned,
 };
 pub use moves::{AssignedJob, Masters, Moving, RoleForecast, RoleStep, StuckPin};
 pub use names::{

@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from checks import check_files, check_health, for_each, needed_blocks, verify_remotes
-from cluster import USERS, Cluster
+from cluster import USERS, Cluster, Node
 from history import History, Scope, Step, Table, has_replica
 from model import ANY, OPERATOR, UPLOAD, Model, Request, now
 
@@ -51,7 +51,7 @@ def purge_user(cluster: Cluster, histories: list[History], _: Step) -> None:
     cluster.members[0].add_user(user)
 
 
-@event(0, "calm killed", "node.join api.token.revoke cluster.token.create")
+@event(0, "calm killed leaving", "node.join node.leave api.token.revoke cluster.token.create")
 def join(cluster: Cluster, histories: list[History], step: Step) -> None:
     if not (node := cluster.standalone):
         return
@@ -71,12 +71,16 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
     cluster.members.append(node)
     cluster.standalone, node.user_tokens = None, cluster.user_tokens
     cluster.up()
+    if step.shape == "leaving":
+        leave(cluster, node)
     for history in histories:
         old, new = history.on_standalone, history.on_cluster
         promised = old.model.promised()
         # The claims arrive at some time from now on.
         request = Request(is_acknowledged=True)
         for grant in old.model.grants:
+            # Unpinned blocks are only on the node that received them.
+            grant.is_excused |= grant.claim.source == UPLOAD and step.shape == "leaving"
             claim = grant.claim._replace(owner=OPERATOR, source=UPLOAD if grant.claim.source == UPLOAD else ANY)
             new.model.grant(replace(grant, request=request, claim=claim, is_stored=grant in promised, inherits=None))
         for (user, path), directory in old.directories.items():
@@ -84,6 +88,17 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
         history.on_standalone = Scope(Model(is_standalone=True))
     for_each(histories, check_moved)
     for_each(histories, check_files)
+
+
+def leave(cluster: Cluster, node: Node) -> None:
+    def attempt() -> None:
+        with suppress(NotFound):
+            cluster.api.call("node.leave", node=node.name)
+        require(all(it["name"] != node.name for it in cluster.api.items("node.ls")), f"{node.name} has not left")
+
+    cluster.retry(attempt)
+    cluster.members.remove(node)
+    node.kill()
 
 
 def check_moved(history: History) -> None:

@@ -26,7 +26,7 @@ NOT_DRAWN = {
     "it makes content unreadable on purpose": "deny.add deny.rm",
     "it needs a clock jump, and the nodes use the machine's clock": "cluster.time.confirm",
     "it needs a leecher, and the clusters have none": "pin.adopt",
-    "members keep their roles and stay; the simulator draws these changes": "node.leave node.rm node.role",
+    "members keep their roles and are never lost; the simulator draws that": "node.rm node.role",
 }
 
 

@@ -112,6 +112,21 @@ def loss_of_the_cluster_after_a_pin_without_new_blocks(site: Site) -> None:
     assert_archived(site, master, cid, tree / "part")
 
 
+def loss_of_the_cluster_after_a_pin_became_permanent(site: Site) -> None:
+    master, tree = site.single_master(), site.directory({"file": 5 * KIB})
+    options = ["--replicas", 0, "--remote", REMOTE, "--expire", "1h"]
+    cid = master.add(tree, *options)
+    master.add(site.network.file(KIB), *options)
+    master.run("remote", "set", REMOTE, "--grace", "1h")
+    backup, packs = master.json("remote", "backup", REMOTE)["name"], site.packs()
+    master.run("pin", "set", cid, "--no-expire")
+    eventually("the root is recorded again", lambda: len(site.objects("indexes")) > len(packs))
+    master = site.restore("--backup", backup)
+    assert master.json("remote", "reconcile", REMOTE, "--adopt")["pinned"] == 1
+    assert master.pin(cid)["expires_ms"] is None
+    assert_archived(site, master, cid, tree)
+
+
 def write(node: Member, path: str, *login: object) -> str:
     """Writes a mutable file that contains its path, and returns the new root."""
     node.run(*login, "files", "write", "-ep", path, stdin=path.encode())
@@ -195,6 +210,22 @@ def loss_of_the_only_holder_of_copied_files(site: Site) -> None:
     assert names(master) == ["copied", "new"]
 
 
+def loss_of_a_part_of_the_files(site: Site) -> None:
+    master = site.single_master("--default")
+    write(master, "/lost")
+    master.run("remote", "backup", REMOTE)
+    packs = site.packs()
+    write(master, "/intact")
+    master.run("remote", "backup", REMOTE)
+    lose(site, packs)
+    master = site.restore()
+    assert master.json("remote", "reconcile", REMOTE, "--adopt", status=4)["damaged"]
+    assert master.error_code("-y", "files", "reset") == "E_CONFLICT"
+    assert master.text("files", "read", "/intact") == "/intact"
+    master.run("-y", "files", "reset", "--force")
+    assert names(master) == []
+
+
 CASES = [
     loss_of_a_shared_pack_on_a_standalone_node,
     loss_of_a_pack_before_content_is_added_again,
@@ -204,8 +235,10 @@ CASES = [
     loss_of_a_pack_before_the_last_replicated_claim_expires,
     loss_of_a_pack_before_the_other_remote_is_removed,
     loss_of_the_cluster_after_a_pin_without_new_blocks,
+    loss_of_the_cluster_after_a_pin_became_permanent,
     loss_of_the_cluster_with_copied_files,
     loss_of_the_cluster_and_of_the_newest_copy_of_files,
     loss_of_the_cluster_with_uncopied_files,
+    loss_of_a_part_of_the_files,
     loss_of_the_only_holder_of_copied_files,
 ]

@@ -105,6 +105,41 @@ async fn each_pin_of_a_joining_node_gets_a_claim_and_changes_no_other() {
     }
 }
 
+#[tokio::test]
+async fn a_member_cannot_leave_with_content_that_the_cluster_has_not_accepted() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    master.until(&["cluster", "config", "get"], |info| info["revision"] == 1).await;
+    master.says(&["cluster", "config", "set", "leechers.bytes_max", "1KiB"]).await;
+    let file = place.file("file", "x".repeat(2000));
+    for (name, keep) in [("pins", &["add"][..]), ("files", &["files", "write", "-e", "/a"])] {
+        let node = place.node(name, &[]).await;
+        node.says(&[keep, &[file.to_str().unwrap()]].concat()).await;
+        let (token, addr) = (master.token(&["--role", "leecher"]).await, free_address());
+        let folder = node.stopped().await;
+        let join = ["init", "--join", &token, "--listen", &addr, "--advertise", &addr];
+        assert!(kit(&folder, &join, &[]).await.status.success());
+        let node = Node::up(&folder, &[]).await;
+        node.until(&["node", "show", name], |_| true).await;
+        let ended = master.run(&["--yes", "node", "leave", name]).await;
+        ended.refused(8, "E_CONFLICT", &["before it joined"]);
+    }
+}
+
+#[tokio::test]
+async fn a_member_cannot_leave_with_the_only_blocks_of_a_pin() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let worker = place.worker("w", &master).await;
+    let leecher = place.member("l", &master, "leecher").await;
+    master.until(&["cluster", "config", "get"], |info| info["revision"] == 1).await;
+    let file = place.file("block", "block");
+    let cid = leecher.says(&["-q", "block", "put", file.to_str().unwrap()]).await;
+    worker.kill().await;
+    leecher.says(&["pin", "add", cid.trim(), "--on=w", "--replicas=1"]).await;
+    master.run(&["--yes", "node", "leave", "l"]).await.refused(8, "E_CONFLICT", &[cid.trim()]);
+}
+
 /// How a node's token comes to `init`, and whether others could have read it.
 #[tokio::test]
 async fn a_token_need_not_stand_in_the_list_of_processes() {

@@ -98,7 +98,11 @@ pub enum FilesCommand {
     /// List the latest roots, and whether each is still retained
     History,
     /// Replace lost files with their newest remote copy, or with an empty directory. Asks for confirmation
-    Reset,
+    Reset {
+        /// Also discard the files that can still be read
+        #[arg(long)]
+        force: bool,
+    },
 }
 
 /// Arguments of `files write`.

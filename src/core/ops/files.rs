@@ -174,6 +174,14 @@ pub struct FilesChanged {
     pub revision: u64,
 }
 
+/// How to replace mutable files that are lost.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct FilesResetRequest {
+    /// Also discard the files that can still be read.
+    pub force: bool,
+}
+
 /// What a path refers to. Every acknowledged change is already durable.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FilesFlushed {

@@ -4,9 +4,18 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::later;
-use crate::id::{ClusterId, NodeId, TokenId};
+use crate::id::{Cid, ClusterId, NodeId, TokenId};
 use crate::member::{Cordon, Liveness, RaftStanding, Role};
 use crate::proto::Usage;
+
+/// What a member keeps although the cluster has not assigned it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Unassigned {
+    /// It has pins or mutable files from before it joined, which the cluster has not accepted yet.
+    pub has_own_content: bool,
+    /// The roots that it keeps until their pins have replicas.
+    pub leased: Vec<Cid>,
+}
 
 /// All members.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]

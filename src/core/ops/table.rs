@@ -34,7 +34,7 @@ use super::{
     RoleShowRequest, StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest,
     TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest,
     TasksSubmitRequest, TimeConfirmRequest, TimeInfo, TokenCreateRequest, TokenCreated, TokenInfo,
-    TokenList, TokenRequest,
+    TokenList, TokenRequest, Unassigned,
 };
 use crate::cache::figures::{Amount, CacheFigures};
 use crate::health::NodeHealth;

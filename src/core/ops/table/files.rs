@@ -40,7 +40,7 @@ macro_rules! rows {
                     Nothing => Nothing, "{}";
                 /// replace mutable files that are lost with their newest remote copy, or with an empty directory
                 FilesReset = "files.reset" [Everyone, Ipfs, Local] Files:
-                    Nothing => FilesChanged, "{}";
+                    FilesResetRequest => FilesChanged, "{}";
                 /// remove a mutable file or directory
                 FilesRm = "files.rm" [Everyone, Ipfs, Local] Files:
                     FilesRmRequest => FilesChanged, FILE;

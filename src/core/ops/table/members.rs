@@ -26,6 +26,9 @@ macro_rules! rows {
                 /// move a member's pins to others, then remove it
                 NodeLeave = "node.leave" [Everyone, Cluster, Leader] Nodes + Audited:
                     NodeRequest => NodeInfo, NODE;
+                /// show what a member keeps although the cluster has not assigned it
+                NodeUnassigned = "node.unassigned" [Members, Cluster, Any, Internal]:
+                    Nothing => Unassigned, "{}";
                 /// list all members
                 NodeLs = "node.ls" [Everyone, Cluster, Leader] Read:
                     Nothing => NodeList, "{}";
