@@ -58,6 +58,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -103,11 +104,13 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         :param trickle: Use the trickle layout for files.
         :param wrap: Put the path into a new folder, so that its name is kept.
         :param wrap_as: Put the tree into a new root directory, under this name.
-        :return: A result with ``blocks``, ``bytes``, ``claims_beside``, ``copies``, ``directories``, ``files``,
-            ``index``, ``needed``, ``root``, ``skipped``, ``symlinks``, ``unverified``.
+        :return: A result with ``blocks``, ``bytes``, ``claims_beside``, ``copies``, ``directories``, ``dropped``,
+            ``files``, ``index``, ``needed``, ``root``, ``skipped``, ``symlinks``, ``unverified``.
         """
 
     @forwarded
@@ -133,6 +136,7 @@ class Operations:
         pin_roots: bool = True,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Takes in a CAR and pins its roots.
@@ -154,10 +158,11 @@ class Operations:
         :param metadata: Key-value pin metadata, as a JSON object encoded in a string, because query parameters are
             strings.
         :param name: The pins' name.
-        :param pin_roots: Whether to pin the roots; otherwise the next garbage collection removes the unreferenced
-            blocks.
+        :param pin_roots: Whether to pin the roots; otherwise unreferenced blocks are kept for ``storage.gc_grace``.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         """
 
     @forwarded
@@ -181,7 +186,7 @@ class Operations:
     @forwarded
     def alerts_silence(
         self,
-        kind: Literal["quorum-lost", "pins-unavailable", "quorum-at-risk", "pins-under-replicated", "repair-paused", "member-lost", "disk-filling", "corrupt-blocks", "restart-loop", "clock-skew", "slow-raft-disk", "webhook-failing", "remote-failing"],
+        kind: Literal["quorum-lost", "pins-unavailable", "quorum-at-risk", "pins-under-replicated", "repair-paused", "member-lost", "disk-filling", "corrupt-blocks", "restart-loop", "clock-skew", "slow-raft-disk", "webhook-failing", "remote-failing", "files-unavailable", "gc-failing", "name-expiring", "follow-failing"],
         for_ms: int | None = None,
         *,
         for_: str | float | timedelta | None = None,
@@ -295,7 +300,7 @@ class Operations:
 
         :param hash: The hash function by name.
         :param input_codec: The codec of the input data, by name, if it must be converted to ``codec``.
-        :param pin: Whether to pin the block; otherwise the next garbage collection removes it, unless it is
+        :param pin: Whether to pin the block; otherwise it is kept for ``storage.gc_grace``, or while it is
             referenced.
         """
 
@@ -436,6 +441,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: Mapping[str, Any] | None = None,
         prefix: str = "",
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         statuses: Sequence[Literal["pinned", "partial", "pinning", "surplus", "failed"]] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
@@ -452,6 +458,7 @@ class Operations:
         :param name: Only claims whose name, or a metadata value, matches. Keys: ``ignore_case``, ``key``,
             ``partial``, ``text``.
         :param prefix: Only claims whose name begins with this.
+        :param source: Only claims from this source.
         :param statuses: Only claims that have one of these statuses; empty means any.
         :return: A result with ``count``, ``items``.
         """
@@ -789,6 +796,7 @@ class Operations:
         pin_roots: bool = True,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Import a CAR and pin its roots.
@@ -813,10 +821,11 @@ class Operations:
         :param metadata: Key-value pin metadata, as a JSON object encoded in a string, because query parameters are
             strings.
         :param name: The pins' name.
-        :param pin_roots: Whether to pin the roots; otherwise the next garbage collection removes the unreferenced
-            blocks.
+        :param pin_roots: Whether to pin the roots; otherwise unreferenced blocks are kept for ``storage.gc_grace``.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         :return: A result with ``blocks``, ``bytes``, ``roots``, ``stored_blocks``.
         """
 
@@ -1061,6 +1070,16 @@ class Operations:
         :param length: At most this many bytes; to the end without it.
         :param offset: First byte.
         :return: A result with ``bytes``, ``size_bytes``.
+        """
+
+    @forwarded
+    def files_reset(self, *, force: bool = False, correlation_id: str | None = None) -> Result:
+        """Replace mutable files that are lost with their newest remote copy, or with an empty directory.
+
+        Runs ``files.reset``.
+
+        :param force: Also discard the files that can still be read.
+        :return: A result with ``revision``, ``root``.
         """
 
     @forwarded
@@ -1355,6 +1374,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -1396,6 +1416,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         :param trickle: Use the trickle layout for files.
         :param wrap: Put the path into a new folder, so that its name is kept.
         :param wrap_as: Put the tree into a new root directory, under this name.
@@ -1434,6 +1456,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         trickle: bool | None = None,
         wrap_as: str | None = None,
         correlation_id: str | None = None,
@@ -1472,6 +1495,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         :param trickle: Use the trickle layout for files.
         :param wrap_as: Put the tree into a new root directory, under this name.
         """
@@ -1512,6 +1537,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -1553,6 +1579,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         :param trickle: Use the trickle layout for files.
         :param wrap: Put the path into a new folder, so that its name is kept.
         :param wrap_as: Put the tree into a new root directory, under this name.
@@ -1594,6 +1622,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -1635,6 +1664,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         :param trickle: Use the trickle layout for files.
         :param wrap: Put the path into a new folder, so that its name is kept.
         :param wrap_as: Put the tree into a new root directory, under this name.
@@ -1668,6 +1699,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID: on members of the cluster, or here without one.
@@ -1686,6 +1718,8 @@ class Operations:
             members. Empty means any member. Keys: ``nodes``, ``zones``.
         :param direct: Keep only the root block. A recursive claim on the same root takes precedence.
         :param kind: The type of a root, as known when it was added.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         """
 
     @forwarded
@@ -1721,6 +1755,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         trickle: bool | None = None,
         wrap_as: str | None = None,
         correlation_id: str | None = None,
@@ -1759,6 +1794,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         :param trickle: Use the trickle layout for files.
         :param wrap_as: Put the tree into a new root directory, under this name.
         """
@@ -1782,7 +1819,7 @@ class Operations:
 
         :param hash: The hash function by name.
         :param input_codec: The codec of the input data, by name, if it must be converted to ``codec``.
-        :param pin: Whether to pin the block; otherwise the next garbage collection removes it, unless it is
+        :param pin: Whether to pin the block; otherwise it is kept for ``storage.gc_grace``, or while it is
             referenced.
         """
 
@@ -1825,6 +1862,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID, or a local file or folder, on members.
@@ -1845,6 +1883,8 @@ class Operations:
             members. Empty means any member. Keys: ``nodes``, ``zones``.
         :param direct: Keep only the root block. A recursive claim on the same root takes precedence.
         :param kind: The type of a root, as known when it was added.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         """
 
     @forwarded
@@ -2044,6 +2084,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID: on members of the cluster, or here without one.
@@ -2062,6 +2103,8 @@ class Operations:
             members. Empty means any member. Keys: ``nodes``, ``zones``.
         :param direct: Keep only the root block. A recursive claim on the same root takes precedence.
         :param kind: The type of a root, as known when it was added.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         """
 
     @forwarded
@@ -2138,6 +2181,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -2179,6 +2223,8 @@ class Operations:
         :param raw_leaves: Store leaves as raw blocks. Default: as ``cid_version`` implies, or the profile's choice.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         :param trickle: Use the trickle layout for files.
         :param wrap: Put the path into a new folder, so that its name is kept.
         :param wrap_as: Put the tree into a new root directory, under this name.
@@ -2287,6 +2333,7 @@ class Operations:
         pin_roots: bool = True,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Takes in a CAR and pins its roots.
@@ -2308,10 +2355,11 @@ class Operations:
         :param metadata: Key-value pin metadata, as a JSON object encoded in a string, because query parameters are
             strings.
         :param name: The pins' name.
-        :param pin_roots: Whether to pin the roots; otherwise the next garbage collection removes the unreferenced
-            blocks.
+        :param pin_roots: Whether to pin the roots; otherwise unreferenced blocks are kept for ``storage.gc_grace``.
         :param replicas_max: Target number of replicas. Default: the cluster setting.
         :param replicas_min: Minimum number of replicas. Default: the cluster setting.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         """
 
     @forwarded
@@ -2442,7 +2490,7 @@ class Operations:
         :param node: The member; empty means the node that receives the request, except when removing a member.
         :return: A result with ``addrs``, ``away``, ``cordon``, ``heard_ms_ago``, ``leader``, ``liveness``,
             ``name``, ``node``, ``peer``, ``pins``, ``raft``, ``role``, ``runs``, ``unreachable``, ``usage``,
-            ``zone``.
+            ``warnings``, ``zone``.
         """
 
     @forwarded
@@ -2454,7 +2502,7 @@ class Operations:
         :param node: The member; empty means the node that receives the request, except when removing a member.
         :return: A result with ``addrs``, ``away``, ``cordon``, ``heard_ms_ago``, ``leader``, ``liveness``,
             ``name``, ``node``, ``peer``, ``pins``, ``raft``, ``role``, ``runs``, ``unreachable``, ``usage``,
-            ``zone``.
+            ``warnings``, ``zone``.
         """
 
     @forwarded
@@ -2509,7 +2557,7 @@ class Operations:
         :param node: The member; empty means the node that receives the request, except when removing a member.
         :return: A result with ``addrs``, ``away``, ``cordon``, ``heard_ms_ago``, ``leader``, ``liveness``,
             ``name``, ``node``, ``peer``, ``pins``, ``raft``, ``role``, ``runs``, ``unreachable``, ``usage``,
-            ``zone``.
+            ``warnings``, ``zone``.
         """
 
     @forwarded
@@ -2547,7 +2595,7 @@ class Operations:
         Runs ``node.rm``. Only for masters.
 
         :param node: The member; empty means the node that receives the request, except when removing a member.
-        :return: A result with ``index``, ``node``.
+        :return: A result with ``index``, ``node``, ``warnings``.
         """
 
     @forwarded
@@ -2566,7 +2614,7 @@ class Operations:
         :param role: The role to give the member.
         :return: A result with ``addrs``, ``away``, ``cordon``, ``heard_ms_ago``, ``leader``, ``liveness``,
             ``name``, ``node``, ``peer``, ``pins``, ``raft``, ``role``, ``runs``, ``unreachable``, ``usage``,
-            ``zone``.
+            ``warnings``, ``zone``.
         """
 
     @forwarded
@@ -2578,7 +2626,7 @@ class Operations:
         :param node: The member; empty means the node that receives the request, except when removing a member.
         :return: A result with ``addrs``, ``away``, ``cordon``, ``heard_ms_ago``, ``leader``, ``liveness``,
             ``name``, ``node``, ``peer``, ``pins``, ``raft``, ``role``, ``runs``, ``unreachable``, ``usage``,
-            ``zone``.
+            ``warnings``, ``zone``.
         """
 
     @forwarded
@@ -2590,7 +2638,7 @@ class Operations:
         :param node: The member; empty means the node that receives the request, except when removing a member.
         :return: A result with ``addrs``, ``away``, ``cordon``, ``heard_ms_ago``, ``leader``, ``liveness``,
             ``name``, ``node``, ``peer``, ``pins``, ``raft``, ``role``, ``runs``, ``unreachable``, ``usage``,
-            ``zone``.
+            ``warnings``, ``zone``.
         """
 
     @forwarded
@@ -2620,6 +2668,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Pin a CID in the cluster, or locally on a standalone node.
@@ -2641,9 +2690,12 @@ class Operations:
             members. Empty means any member. Keys: ``nodes``, ``zones``.
         :param direct: Keep only the root block. A recursive claim on the same root takes precedence.
         :param kind: The type of a root, as known when it was added.
+        :param source: The interface that the claim belongs to. It is ``native`` unless the name has the form of
+            that interface's.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
-            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
+            ``unavailable``.
         """
 
     @forwarded
@@ -2665,8 +2717,9 @@ class Operations:
         :param cid: The root CID of the DAG.
         :param remote: Default: the pin's remote, the default remote, or the only one.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
-            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
+            ``unavailable``.
         """
 
     @forwarded
@@ -2737,8 +2790,9 @@ class Operations:
         :param replicas_max: Target number of replicas; the cluster's default if omitted.
         :param replicas_min: Minimum number of replicas; the cluster's default if omitted.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
-            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
+            ``unavailable``.
         """
 
     @forwarded
@@ -2807,8 +2861,9 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
-            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
+            ``unavailable``.
         """
 
     @forwarded
@@ -2819,8 +2874,9 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
-            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
+            ``unavailable``.
         """
 
     @forwarded
@@ -2829,8 +2885,10 @@ class Operations:
         cid: str,
         *,
         all: bool | None = None,
+        direct: bool | None = None,
         id: int | None = None,
         name: str | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Remove a claim on a root; it stays pinned while other claims exist.
@@ -2839,9 +2897,65 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :param all: Remove all owners' claims; only for users of masters.
+        :param direct: Remove only direct claims, however many there are.
         :param id: Remove only the claim with this id, and not a later one of the same name.
         :param name: Remove only the claim with this name. If omitted, the caller must have exactly one.
+        :param source: Remove only the claims from this source, however many there are.
         :return: A result with ``cid``, ``claims_left``, ``index``.
+        """
+
+    @forwarded
+    def pin_set(
+        self,
+        cid: str,
+        *,
+        replicas: int | str | tuple[int, int] | None = None,
+        zone: str | Sequence[str] | None = None,
+        on: int | str | Sequence[int | str] | None = None,
+        meta: Mapping[str, str] | None = None,
+        tag: str | Sequence[str] | None = None,
+        index: int | str | None = None,
+        public: bool | None = None,
+        remote: str | Sequence[str] | None = None,
+        no_remote: bool | None = None,
+        expire: str | float | timedelta | None = None,
+        constraint: Mapping[str, Any] | None = None,
+        expires_in_ms: int | None = None,
+        metadata: Mapping[str, str] | None = None,
+        name: str | None = None,
+        no_expire: bool = False,
+        replicas_max: int | None = None,
+        replicas_min: int | None = None,
+        unset: Sequence[str] | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
+        """Change some options of the caller's claim, and keep the others.
+
+        Runs ``pin.set``.
+
+        :param cid: The root CID of the DAG.
+        :param replicas: Number of replicas: N, "MIN-MAX" or (MIN, MAX).
+        :param zone: Zones in which to place the replicas.
+        :param on: Members on which to place the replicas, by number or name.
+        :param meta: Metadata to store with the pin.
+        :param tag: Searchable tags.
+        :param index: Depth to index: a number, "all" or "none".
+        :param public: Announce the pin to the IPFS network.
+        :param remote: Remotes that keep a copy.
+        :param no_remote: Keep no copy on the default remote.
+        :param expire: Time until it expires, such as "30d".
+        :param constraint: The new placement constraint; an empty one allows any member. Keys: ``nodes``, ``zones``.
+        :param expires_in_ms: Milliseconds from now until it expires.
+        :param metadata: Metadata entries to add or overwrite.
+        :param name: The name of the claim. If omitted, the caller must have exactly one.
+        :param no_expire: Make it permanent.
+        :param replicas_max: Target number of replicas; 0 archives the claim, and more restores it.
+        :param replicas_min: Minimum number of replicas.
+        :param unset: Metadata keys to remove.
+        :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
+            ``unavailable``.
         """
 
     @forwarded
@@ -2852,8 +2966,9 @@ class Operations:
 
         :param cid: The root CID of the DAG.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
-            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
+            ``unavailable``.
         """
 
     @forwarded
@@ -2878,6 +2993,7 @@ class Operations:
         expires_in_ms: int | None = None,
         name: str | None = None,
         new_name: str | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
         unpin: bool = False,
         correlation_id: str | None = None,
     ) -> Result:
@@ -2892,10 +3008,12 @@ class Operations:
         :param expires_in_ms: Milliseconds until the new claim expires, instead of the old one's expiry.
         :param name: The name of the claim on ``from``. If omitted, the caller must have exactly one.
         :param new_name: The name of the claim on ``to``, if it differs.
+        :param source: Which claim is meant if several sources use the name.
         :param unpin: Remove the claim on ``from`` once ``to`` has its minimum number of replicas.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
-            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
+            ``unavailable``.
         """
 
     @forwarded
@@ -2917,8 +3035,9 @@ class Operations:
         :param status: Its last seen status; if omitted, the call returns immediately.
         :param within_ms: How long to wait for a change, in milliseconds; at most ``PinWaitRequest::WITHIN_MAX_MS``.
         :return: A result with ``cid``, ``claim_count``, ``claims``, ``constraint``, ``created_ms``, ``direct``,
-            ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``, ``replicas_live``,
-            ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``.
+            ``dropped``, ``expires_ms``, ``kind``, ``metadata``, ``name``, ``remotes``, ``replicas``,
+            ``replicas_live``, ``replicas_max``, ``replicas_min``, ``revision``, ``size_bytes``, ``status``,
+            ``unavailable``.
         """
 
     @forwarded
@@ -3071,7 +3190,7 @@ class Operations:
 
         Runs ``remote.ls``.
 
-        :return: A result with ``items``.
+        :return: A result with ``files``, ``items``.
         """
 
     @forwarded
@@ -3090,7 +3209,7 @@ class Operations:
         :param name: The remote's name.
         :param action: After the last page of ``adopt`` or ``delete``, deletions and backups resume.
         :param after: The ``next`` of the previous page.
-        :return: A result with ``damaged``, ``next``, ``pinned``, ``unknown``.
+        :return: A result with ``damaged``, ``files``, ``files_pinned``, ``next``, ``pinned``, ``unknown``.
         """
 
     @forwarded
@@ -3162,7 +3281,7 @@ class Operations:
         :param name: The remote's name.
         :param after: The ``next`` of the previous page.
         :param percent: The probability with which each pack is read, from 1 to 100 percent. Default: 100.
-        :return: A result with ``bytes``, ``damaged``, ``next``, ``packs``, ``packs_left``.
+        :return: A result with ``bytes``, ``damaged``, ``missing``, ``next``, ``packs``, ``packs_left``, ``pins``.
         """
 
     @forwarded

@@ -40,7 +40,10 @@ class Operations:
 '''
 SCALARS = {"string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None"}
 #: The fields of a `pin.ls` row, which `pin.add` accepts and ignores.
-IGNORED = {"pin.add": {"claim_count", "claims", "created_ms", "replicas", "replicas_live", "revision", "status"}}
+IGNORED = {
+    "pin.add": {"claim_count", "claims", "created_ms", "dropped", "replicas", "replicas_live", "revision", "status"}
+    | {"unavailable"}
+}
 #: Fields of `add` that apply to local files and not to bytes.
 ONLY_FOR_PATHS = {"hidden", "wrap"}
 
@@ -148,7 +151,8 @@ def check_field(operation: str, field: str, request: Schema) -> None:
     for key in field.split("/"):
         schema = schema.get("properties", {}).get(key, schema.get("additionalProperties", False))
         assert schema is not False, f"a flag of {operation} sets {field}, which its request does not have"
-        schema = resolved(schema, request)
+        # Of an optional field, the first alternative is its value.
+        schema = alternatives(schema, request)[0]
 
 
 def from_request(operation: str, request: Schema) -> list[Parameter]:
