@@ -3,7 +3,7 @@
 import argparse
 import http.client
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from urllib.parse import urlencode
 
@@ -32,7 +32,9 @@ class Rpc:
             body = head.encode() + data + f"\r\n--{BOUNDARY}--\r\n".encode()
             headers = {"Content-Type": f"multipart/form-data; boundary={BOUNDARY}"}
         with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_SECONDS)) as connection:
-            connection.request("POST", f"/api/v0/{command}?{urlencode(pairs)}", body, headers)
+            # A server that refuses an upload responds and closes without reading the rest.
+            with suppress(BrokenPipeError, ConnectionResetError):
+                connection.request("POST", f"/api/v0/{command}?{urlencode(pairs)}", body, headers)
             response = connection.getresponse()
             return response.status, response.read()
 
