@@ -38,6 +38,8 @@ const REVIEW: Duration = Duration::from_secs(5);
 /// How long a root must be no pin before its lease ends: longer than any node goes on with a command
 /// that nobody waits for (20 s at the user's node, then 30 s at the one that it was passed on to).
 const ABSENT_FOR: Duration = Duration::from_secs(90);
+/// Intervals after which a postponed collection counts as failed.
+const POSTPONED_MAX: u32 = 30;
 /// Leases whose roots are asked after together.
 const JUDGED_AT_ONCE: usize = 256;
 
@@ -83,6 +85,8 @@ pub struct Deps {
 pub struct StoreActor {
     deps: Deps,
     collecting: bool,
+    /// Since when uploads have kept every collection from starting.
+    postponed: Option<Instant>,
     reviewing: bool,
     /// Leases whose roots are no pins, and since when.
     absent: Rc<RefCell<BTreeMap<LeaseId, Instant>>>,
@@ -173,6 +177,7 @@ impl StoreActor {
         Self {
             deps,
             collecting: false,
+            postponed: None,
             reviewing: false,
             absent: Rc::default(),
             trouble: None,
@@ -345,6 +350,7 @@ impl Handler<Collected> for StoreActor {
 
     fn handle(&mut self, Collected(result): Collected, _: &mut Ctx<Self>) {
         self.collecting = false;
+        let postponed = self.postponed.take().unwrap_or_else(Instant::now);
         match result {
             Ok(Outcome::Swept { report, kept, damaged }) => {
                 tracing::debug!(?report, "collected");
@@ -359,7 +365,13 @@ impl Handler<Collected> for StoreActor {
                 self.fetch_again(damaged);
             }
             Ok(Outcome::NothingNew) => {}
-            Ok(Outcome::Busy) => tracing::debug!("imports are under way; collecting later"),
+            Ok(Outcome::Busy) => {
+                tracing::debug!("imports are under way; collecting later");
+                self.postponed = Some(postponed);
+                if postponed.elapsed() >= self.deps.gc * POSTPONED_MAX {
+                    self.deps.blocks.record_gc(Err("it cannot start while an upload is open"));
+                }
+            }
             Err(reason) => tracing::warn!(%reason, "the collection was given up"),
         }
     }
