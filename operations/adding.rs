@@ -132,7 +132,7 @@ impl Operations {
                 self.check_not_denied(&wish.cid)?;
                 let (metadata, replicas) =
                     (std::mem::take(&mut wish.metadata), wish.replicas_max.or(wish.replicas_min));
-                wish.metadata = self.own_remote_marks(metadata, false, replicas)?;
+                wish.metadata = self.own_remote_marks(metadata, false, true, replicas)?;
             }
         }
         for wish in &wishes {

@@ -11,19 +11,20 @@ use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
+use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::ops::{
     self, CidRequest, Line, PathRequest, PinAddRequest, PinClaimsRequest, PinInfo, PinsAddRequest,
     PinsStatusRequest,
 };
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::pin::network::RECOVERED;
-use ipfs_kit_core::remote::marks;
+use ipfs_kit_core::remote::{marks, rows};
 use ipfs_kit_core::restart::RestartPolicy;
 
-use super::Operations;
+use super::{Operations, failure};
 use crate::background::optional_task;
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::content::holdings::Label;
+use ipfs_kit_actors::content::holdings::{Label, NEVER};
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_supervision::ChildSpec;
 
@@ -96,10 +97,18 @@ impl Operations {
     ) -> Result<Vec<(Cid, Result<(), Failure>)>, Failure> {
         let pins = own.keys().map(|cid| CidRequest { cid: cid.clone() }).collect();
         let known = self.ask::<ops::PinsStatus>(PinsStatusRequest { pins }).await?;
+        let (Some(first), Some(last)) = (own.keys().next(), own.keys().next_back()) else {
+            return Ok(Vec::new());
+        };
+        let expiries = self.parts.holdings.expiries(first.clone()..=last.clone()).await;
+        let expiries = expiries.map_err(|reason| failure(Code::Busy, reason))?;
         let (mut answers, mut pins) = (Vec::new(), Vec::new());
         for ((cid, label), line) in own.into_iter().zip(known.items) {
+            let until_ms = expiries.get(&cid).copied().unwrap_or(NEVER);
             match line {
-                Line::Done(pin) if is_accounted_for(&pin, &label) => answers.push((cid, Ok(()))),
+                Line::Done(pin) if is_accounted_for(&pin, &label, until_ms) => {
+                    answers.push((cid, Ok(())))
+                }
                 Line::Done(_) => {
                     let request = PinClaimsRequest { cid: cid.clone(), prefix: String::new() };
                     let claims = self.ask::<ops::PinClaims>(request).await;
@@ -136,9 +145,30 @@ impl Operations {
         // Older versions stored invalid depths and took them for the default. The cluster would refuse the pin for ever.
         label.metadata.retain(|key, value| key != DEPTH_KEY || is_depth(value));
         // The remotes of a standalone node are not the cluster's.
-        label.metadata.retain(|key, _| !marks::is_mark(key));
+        label.metadata.retain(|key, value| !marks::is_mark(key) || value == marks::NO_REMOTE);
+        if is_recovered(&label) {
+            // Its owner may have declined the default remote.
+            marks::toggle(&mut label.metadata, marks::NO_REMOTE, true);
+        } else if !direct::is_direct(&label.metadata)
+            && marks::remotes(&label.metadata).next().is_none()
+        {
+            // By name, so that a claim without them is not taken for this one.
+            let defaults = cluster.view.read(|view| {
+                rows::in_records(view.records())
+                    .filter(|it| it.policy.is_default)
+                    .map(|it| it.name)
+                    .collect()
+            });
+            marks::set_remotes(&mut label.metadata, defaults);
+        }
         // What is no file and no folder can be kept as well.
         let stat = self.content_stat(PathRequest { path: cid.to_string() }).await.ok();
+        // A leaving member cannot be an origin. Its lease delays its removal instead.
+        let stays = |node: &_| {
+            cluster.view.read(|view| {
+                view.members().get(node).is_none_or(|it| it.liveness != Liveness::Draining)
+            })
+        };
         PinAddRequest {
             source: Source::implied(&label.name, false),
             name: label.name,
@@ -146,18 +176,27 @@ impl Operations {
             metadata: direct::marked(label.metadata, false),
             size_bytes: stat.as_ref().and_then(|info| info.size_bytes),
             kind: stat.map(|info| info.kind).unwrap_or_default(),
-            origin: Some(cluster.node),
+            origin: Some(cluster.node).filter(stays),
             ..PinAddRequest::of(cid)
         }
     }
 }
 
-/// Whether a root that was only held for an earlier epoch is kept in this one. The claims of mutable files end with
-/// later commits, and those of a named user whenever that user wants.
-fn is_accounted_for(pin: &PinInfo, label: &Label) -> bool {
-    let is_recovered = label.name == RECOVERED && label.created_ms == 0;
+/// Whether a root that was only held for an earlier epoch is kept as long in this one. The claims of mutable files
+/// end with later commits, and those of a named user whenever that user wants. The packs of an archived claim may have
+/// been deleted since the backup.
+fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64) -> bool {
     let is_direct = direct::is_direct(&label.metadata);
     let mut lasting =
         pin.claims.iter().filter(|claim| !matches!(claim.owner, Owner::Files | Owner::User(_)));
-    is_recovered && lasting.any(|claim| is_direct || !claim.direct)
+    is_recovered(label)
+        && lasting.any(|claim| {
+            claim.replicas_max > 0
+                && (is_direct || !claim.direct)
+                && claim.expires_ms.unwrap_or(NEVER) >= until_ms
+        })
+}
+
+fn is_recovered(label: &Label) -> bool {
+    label.name == RECOVERED && label.created_ms == 0
 }

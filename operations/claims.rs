@@ -154,7 +154,10 @@ impl Handles<ops::PinSet, Caller> for Operations {
         loop {
             let expected = old.options();
             let replaces = Some(old.predecessor(Some(expected.clone())));
-            let new = PinAddRequest { replaces, ..request.applied_to(&old) };
+            let new = PinAddRequest {
+                replaces,
+                ..request.applied_to(&old, self.parts.cluster.is_some())
+            };
             match self.ask_for::<ops::PinAdd>(new, caller).await {
                 Err(error) if error.code == Code::Conflict => {
                     old = read().await?;

@@ -7,7 +7,9 @@ use ipfs_kit_content::cid::{Cid, identity_data};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id;
-use ipfs_kit_core::ops::{Erased, PinAddRequest, PinsAddRequest};
+use ipfs_kit_core::ops::{
+    Erased, PinAddRequest, PinFollowRequest, PinUpdateRequest, PinsAddRequest,
+};
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::LeaseError;
 use tokio::time::Instant;
@@ -21,6 +23,14 @@ use ipfs_kit_actors::ports::{WorkLane, work};
 
 /// Between two looks whether there is room for leases.
 const ROOM_PAUSE: Duration = Duration::from_millis(500);
+
+/// Whether a request may be acknowledged while only a lease keeps its content.
+pub(super) fn is_pinning(request: &Erased) -> bool {
+    request.is::<PinAddRequest>()
+        || request.is::<PinsAddRequest>()
+        || request.is::<PinUpdateRequest>()
+        || request.is::<PinFollowRequest>()
+}
 
 impl Operations {
     /// Leases the local content that a user's request pins until the pins have their replicas; returns the request.
@@ -100,6 +110,8 @@ impl Operations {
                 }
             }
         }
+        // After the lease, so that either the leader hears of it or the request fails.
+        self.check_not_leaving()?;
         if blocks.is_collecting() {
             // It may know nothing of the leases, and asks no more once it sweeps.
             let guards = self.parts.guards.clone();

@@ -112,6 +112,8 @@ pub struct Operations {
     role: Shared<Role>,
     /// Members that content was read from a moment ago.
     recent: Shared<Option<(Instant, Vec<NodeId>)>>,
+    /// Whether the leader may remove this member without asking for its leases again.
+    is_leaving: Shared<bool>,
     /// Members that were dialled back a moment ago because they asked for it.
     dialled: Shared<BTreeMap<NodeId, Instant>>,
     /// This node's replicas as they were last counted, and until when that count is used.
@@ -164,6 +166,7 @@ impl Operations {
             parts,
             role,
             recent,
+            is_leaving: Shared::new(false),
             dialled: Shared::new(BTreeMap::new()),
             copy_tally,
             overview: Mutex::default(),

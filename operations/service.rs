@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::here::is_pinning;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{self, Failure, Io};
@@ -68,11 +69,17 @@ impl Dispatcher for Operations {
         request: Erased,
         caller: Caller,
     ) -> Result<Erased, Failure> {
+        let may_lease = is_pinning(&request) && self.check_not_leaving().is_ok();
         let request = self.protect_local_content(request).await?;
-        match self.untyped_claims(caller) {
+        let response = match self.untyped_claims(caller) {
             Some(claims) => claims.run(route, request).await,
             None => self.route_request(route, request, caller).await,
+        }?;
+        if may_lease {
+            // The leader ignores a lease whose pin is not committed yet.
+            self.check_not_leaving()?;
         }
+        Ok(response)
     }
 
     async fn run_here(

@@ -49,6 +49,12 @@ fn is_visible(entry: &Entry, caller: Caller) -> bool {
     caller.principal.visibility().shows(task_owner(&entry.needs.namespace))
 }
 
+/// A task that the caller may not see is unknown.
+fn find(state: &ClusterState, id: TaskId, caller: Caller) -> Result<&Entry, Failure> {
+    let visible = state.tasks().get(id).ok().filter(|entry| is_visible(entry, caller));
+    visible.ok_or_else(|| refused(TaskRefusal::Unknown { task: id }))
+}
+
 /// Workers run jobs with the cluster's rights, so a task must not do what its caller could not do directly.
 fn check_kinds(spec: &TaskSpec, caller: Caller) -> Result<(), Failure> {
     for kind in spec.steps().map(|step| step.kind) {
@@ -63,17 +69,18 @@ fn check_kinds(spec: &TaskSpec, caller: Caller) -> Result<(), Failure> {
 }
 
 impl Operations {
-    /// Looks at a task as it is after everything that was acknowledged. One that the caller may not see is unknown.
+    /// Looks at a task as it is after everything that was acknowledged.
     async fn task<R>(
         &self,
         id: TaskId,
         caller: Caller,
         look: impl FnOnce(&Entry) -> R,
     ) -> Result<R, Failure> {
-        let find = |state: &ClusterState| {
-            state.tasks().get(id).ok().filter(|entry| is_visible(entry, caller)).map(look)
-        };
-        self.linearizable(find).await?.ok_or_else(|| refused(TaskRefusal::Unknown { task: id }))
+        self.linearizable(|state| find(state, id, caller).map(look)).await?
+    }
+
+    async fn task_info(&self, id: TaskId, caller: Caller) -> Result<TaskInfo, Failure> {
+        self.linearizable(|state| Ok(TaskInfo::of(state, id, find(state, id, caller)?))).await?
     }
 
     /// Whether the caller has submitted a task, or may manage everybody's.
@@ -178,7 +185,7 @@ impl Operations {
     ) -> Result<TaskInfo, Failure> {
         self.check_own_task(id, caller).await?;
         self.change_tasks(op, caller).await?;
-        self.task(id, caller, |entry| TaskInfo::of(id, entry)).await
+        self.task_info(id, caller).await
     }
 
     async fn survey(&self) -> Result<Tenure, Failure> {
@@ -246,7 +253,7 @@ impl Handles<ops::TaskShow, Caller> for Operations {
         TaskRequest { id }: TaskRequest,
         caller: Caller,
     ) -> Result<TaskInfo, Failure> {
-        self.task(id, caller, |entry| TaskInfo::of(id, entry)).await
+        self.task_info(id, caller).await
     }
 }
 
@@ -268,7 +275,7 @@ impl Handles<ops::TaskWait, Caller> for Operations {
             task.end.is_none() && after.is_none_or(|after| task.revision <= after)
         };
         self.until_tasks(within_ms, |tasks| !tasks.get(id).is_ok_and(is_same)).await;
-        self.task(id, caller, |entry| TaskInfo::of(id, entry)).await
+        self.task_info(id, caller).await
     }
 }
 
@@ -288,7 +295,7 @@ impl Handles<ops::TaskChanges, Caller> for Operations {
             let (revision, id) =
                 changed.last().map_or(known, |(id, entry)| (entry.task.revision, *id));
             let visible = changed.into_iter().filter(|(_, entry)| is_visible(entry, caller));
-            let items = visible.map(|(id, entry)| TaskInfo::of(id, entry)).collect();
+            let items = visible.map(|(id, entry)| TaskInfo::of(state, id, entry)).collect();
             TaskEvents { items, next: TaskEventsRequest { revision, id, ..request } }
         })
         .await
@@ -307,7 +314,7 @@ impl Handles<ops::TaskLs, Caller> for Operations {
             let mut wanted =
                 state.tasks().after(request.after.unwrap_or_default()).filter(is_wanted);
             let page = wanted.by_ref().take(limit);
-            let items: Vec<_> = page.map(|(id, entry)| TaskInfo::of(id, entry)).collect();
+            let items: Vec<_> = page.map(|(id, entry)| TaskInfo::of(state, id, entry)).collect();
             TaskPage { next: wanted.next().and(items.last()).map(|last| last.id), items }
         })
         .await

@@ -210,7 +210,9 @@ impl Operations {
         caller: Caller,
     ) -> Result<PinInfo, Failure> {
         let replicas = request.replicas_max.or(request.replicas_min);
-        request.metadata = self.own_remote_marks(request.metadata, request.direct, replicas)?;
+        let is_new = request.replaces.as_ref().is_none_or(|old| old.expected.is_none());
+        request.metadata =
+            self.own_remote_marks(request.metadata, request.direct, is_new, replicas)?;
         let change = Change::pinned(&request.cid, &request.name);
         let dropped = self.standalone_dropped(&request, caller).await?;
         let pin = match caller.principal.user() {

@@ -12,6 +12,7 @@ mod records;
 mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use ipfs_kit_core::id::Cid;
@@ -24,8 +25,8 @@ use crate::content::guard::Whole;
 use crate::ports::{Executor, WorkLane};
 use crate::shared::Shared;
 pub use changes::Changes;
-pub use records::Label;
 use records::{Entry, Table};
+pub use records::{Label, NEVER};
 
 const DIR: &str = "holdings";
 const BATCH_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -225,6 +226,27 @@ impl Holdings {
         self.write(Entry::Held(held), None)
     }
 
+    /// Records when the pin of a root expires that is held, or with a proof, is about to be. A root of an earlier epoch
+    /// that would now expire sooner becomes an own pin.
+    pub fn set_expiry(
+        &self,
+        cid: &Cid,
+        at_ms: u64,
+        whole: Option<Whole>,
+    ) -> impl Future<Output = Result<(), String>> + use<> {
+        self.write(Entry::Expiry(cid.clone(), at_ms), whole)
+    }
+
+    /// The recorded expiries of the roots in a range.
+    pub fn expiries<R: RangeBounds<Cid> + Send + 'static>(
+        &self,
+        roots: R,
+    ) -> impl Future<Output = Result<BTreeMap<Cid, u64>, String>> + use<R> {
+        self.look(|table| {
+            table.expiries.range(roots).map(|(cid, at_ms)| (cid.clone(), *at_ms)).collect()
+        })
+    }
+
     /// Writes down that a root is not held any more; durable when the future is done. From then on it may be
     /// collected. It has its place in the order from this call on.
     pub fn release(&self, cid: &Cid) -> impl Future<Output = Result<(), String>> + use<> {
@@ -287,6 +309,7 @@ impl Inner {
             }
             Ok::<(), WalError>(())
         })?;
+        table.drop_unheld_expiries();
         if unreadable > 0 {
             tracing::warn!(unreadable, "records of held roots were skipped");
         }
@@ -312,7 +335,8 @@ impl Inner {
                         let root = entry.cid();
                         let now = ahead.get(root).copied();
                         let now = now.unwrap_or_else(|| self.table.granted(root));
-                        let is_assigned = matches!(entry, Entry::Held(_) | Entry::Direct(_));
+                        let is_assigned =
+                            matches!(entry, Entry::Held(_) | Entry::Direct(_) | Entry::Expiry(..));
                         // Whoever asked may be gone.
                         if is_assigned && whole.is_none() && now.is_none() {
                             let _ = written.send(Err(format!("{root} is not held")));
@@ -321,7 +345,7 @@ impl Inner {
                                 "the direct pin of {root} has yet to move to the cluster"
                             )));
                         } else if let Some(entry) = self.table.admit(entry, now) {
-                            ahead.insert(entry.cid().clone(), entry.leaves());
+                            ahead.insert(entry.cid().clone(), entry.leaves(now));
                             batch.push(Writing { entry, written, _whole: whole });
                         } else {
                             let _ = written.send(Ok(()));

@@ -93,6 +93,7 @@ impl ClusterPart {
         let (unreachable, refused) = (Shared::new(None), Shared::new(None));
         let (session, away) = (Shared::new(None), Shared::new(BTreeSet::new()));
         let auditor = Auditor {
+            view: view.clone(),
             node,
             consensus: handle.clone(),
             coordination: refs.coordination.clone(),

@@ -10,8 +10,10 @@ use ipfs_kit_content::cid::{Cid as ContentCid, verify};
 use ipfs_kit_content::links::links;
 use ipfs_kit_core::audit::{Audits, Finding};
 use ipfs_kit_core::command::Op;
+use ipfs_kit_core::drain::leave_blocker;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Liveness;
+use ipfs_kit_core::ops::{NodeUnassigned, UnassignedRequest};
 use ipfs_kit_core::pin::{ReplicaReport, ReplicaState, SharedPin, direct};
 use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::rebalance::rows::RebalanceStep;
@@ -22,7 +24,7 @@ use crate::cluster::places::{self, Place};
 use crate::cluster::rpc::Rpc;
 use crate::consensus::ConsensusHandle;
 use crate::ports::{Clock, Entropy};
-use crate::shared::Shared;
+use crate::shared::{Shared, SharedView};
 use crate::supervision::ActorRef;
 
 /// Between two looks of the leader's own accord.
@@ -53,6 +55,8 @@ pub struct Auditor {
     pub coordination: ActorRef<Coordination>,
     /// Asks the holders.
     pub rpc: Rpc,
+    /// Says how requests are encoded.
+    pub view: SharedView,
     /// Says when something was found.
     pub clock: Arc<dyn Clock>,
     /// Chooses what is asked for, so that nobody can know it.
@@ -127,6 +131,7 @@ impl Auditor {
             Op::Rebalance(RebalanceStep::Complete(moving)) => {
                 (&moving.cid, std::slice::from_ref(&moving.from))
             }
+            Op::Remove { node } => return self.may_remove(*node).await,
             _ => return true,
         };
         let staying = self.consensus.state.read(|state| {
@@ -154,6 +159,17 @@ impl Auditor {
             }
         }
         true
+    }
+
+    /// Whether a leaving member confirms that nothing would be lost with it.
+    async fn may_remove(&self, node: NodeId) -> bool {
+        let request = UnassignedRequest { is_final: true };
+        let answer =
+            self.rpc.run::<NodeUnassigned>(&self.view, node, &request, COMMIT_WITHIN).await;
+        let blocker = self.consensus.state.read(|state| leave_blocker(state, node, answer.ok()));
+        blocker
+            .inspect(|reason| tracing::warn!(%node, %reason, "a member cannot leave yet"))
+            .is_none()
     }
 
     /// The assignment under which a member says that it has a copy.

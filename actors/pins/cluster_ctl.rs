@@ -163,7 +163,7 @@ impl ClusterCtlActor {
         ctx.task("propose", deadlines::MEMBERS, async move {
             if !auditor.can_spare(&op).await {
                 // The planner plans anew, with what was found.
-                tracing::info!(?op, "a copy is kept, since another one was not shown");
+                tracing::info!(?op, "a removal is postponed, because it could lose content");
                 return;
             }
             let submit = Submit::new(op.clone(), WITHIN);

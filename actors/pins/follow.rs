@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
-use futures_util::FutureExt;
-use futures_util::future::{join_all, try_join};
+use futures_util::future::{join_all, try_join3};
+use futures_util::{FutureExt, TryFutureExt};
 use ipfs_kit_core::delta::Change;
 use ipfs_kit_core::id::{Cid, Incarnation, NodeId};
 use ipfs_kit_core::limits;
-use ipfs_kit_core::pin::{ReplicaReport, ReplicaState};
+use ipfs_kit_core::pin::{ReplicaReport, ReplicaState, SharedPin};
 use ipfs_kit_core::pin_tracker::{
     self, Config, Desire, Effect, FailureClass, Held, Input, PinTracker, Status,
 };
@@ -20,6 +20,7 @@ use ipfs_kit_core::proto::{Gossip, Topic};
 use ipfs_kit_core::throttle::Throttle;
 use tokio::time::Instant;
 
+use self::expiries::Expiries;
 use crate::cluster::monitoring::{Monitoring, ReportByHeartbeat};
 use crate::cluster::rpc::Rpc;
 use crate::content::fetched::{TransferError, Transferred};
@@ -33,6 +34,7 @@ use crate::pins::right_of_way::RightOfWay;
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{ActorRef, Ctx, TaskHandle, supervised};
 
+mod expiries;
 mod replica;
 
 use replica::{Replica, earlier_roots};
@@ -84,6 +86,7 @@ pub struct FollowActor {
     givers: BTreeMap<Option<NodeId>, NodeId>,
     /// Guards what was fetched until it is recorded.
     whole: BTreeMap<Cid, Whole>,
+    expiries: Expiries,
     reports: Vec<ReplicaReport>,
     gathering: bool,
     saying: Throttle,
@@ -92,7 +95,7 @@ pub struct FollowActor {
 
 #[derive(Message)]
 #[rtype(result = "()")]
-struct Restored(Result<(Vec<Held>, BTreeSet<Cid>), String>);
+struct Restored(Result<(Vec<Held>, BTreeSet<Cid>, Expiries), String>);
 
 #[derive(Message)]
 #[rtype(result = "()")]
@@ -154,6 +157,7 @@ impl FollowActor {
             fetches: BTreeMap::new(),
             givers: BTreeMap::new(),
             whole: BTreeMap::new(),
+            expiries: Expiries::default(),
             reports: Vec::new(),
             gathering: false,
             saying: Throttle::new(SAID_A_SECOND),
@@ -246,6 +250,12 @@ impl FollowActor {
         let holdings = &self.deps.holdings;
         // Said here and not in the task, so that a successor of this actor asks after it.
         let write = |what: Record| {
+            if let Record::Held(Held { cid, .. }) = &what
+                && let Some(at_ms) = self.expiries.0.get(cid)
+            {
+                // It shares the assignment's sync, and is repeated with it.
+                drop(holdings.set_expiry(cid, *at_ms, self.whole.get(cid).cloned()));
+            }
             let written = match &what {
                 Record::Held(held) if self.tracker.is_direct(&held.cid) => {
                     let block = self.whole.get(&held.cid).cloned();
@@ -308,18 +318,19 @@ impl FollowActor {
         }));
     }
 
-    fn whole_view(&self) -> Option<Input> {
+    fn whole_view(&mut self) -> Option<Input> {
         let me = self.deps.node;
         self.deps.view.read(|view| {
             let index = view.tells_pins_of(me).then(|| view.index())?;
-            let desires =
-                view.pins().values().filter_map(|pin| Desire::of(&pin.read(), me)).collect();
+            self.expiries.0.retain(|cid, _| view.pins().contains_key(cid));
+            let desire = |pin: &SharedPin| self.expiries.desire(&self.deps, &pin.read());
+            let desires = view.pins().values().filter_map(desire).collect();
             Some(Input::View { index, desires })
         })
     }
 
     /// What the view as it is now asks for each of some pins: a change on the way may be history already.
-    fn wishes(&self, changes: &[Change]) -> Vec<Input> {
+    fn wishes(&mut self, changes: &[Change]) -> Vec<Input> {
         let me = self.deps.node;
         self.deps.view.read(|view| {
             if !view.tells_pins_of(me) {
@@ -329,7 +340,11 @@ impl FollowActor {
             let wish = |change: &Change| {
                 let Change::Pin(edit) = change else { return None };
                 let cid = &edit.key;
-                let desire = view.pins().get(cid).and_then(|pin| Desire::of(&pin.read(), me));
+                let pin = view.pins().get(cid);
+                let desire = pin.and_then(|pin| self.expiries.desire(&self.deps, &pin.read()));
+                if desire.is_none() {
+                    self.expiries.0.remove(cid);
+                }
                 let not_desired = || Input::NotDesired { index, cid: cid.clone() };
                 Some(desire.map_or_else(not_desired, Input::Desired))
             };
@@ -368,7 +383,12 @@ impl Actor for FollowActor {
     type Context = Ctx<Self>;
 
     fn started(&mut self, ctx: &mut Ctx<Self>) {
-        let restored = try_join(self.deps.holdings.assigned(), self.deps.holdings.direct());
+        let holdings = &self.deps.holdings;
+        let restored = try_join3(
+            holdings.assigned(),
+            holdings.direct(),
+            holdings.expiries(..).map_ok(Expiries),
+        );
         ctx.task("restore", deadlines::DISK, async move { Restored(restored.await) });
     }
 }
@@ -380,7 +400,8 @@ impl Handler<Restored> for FollowActor {
 
     fn handle(&mut self, Restored(result): Restored, ctx: &mut Ctx<Self>) {
         match result {
-            Ok((complete, direct)) => {
+            Ok((complete, direct, expiries)) => {
+                self.expiries = expiries;
                 let restored = Input::Restored { complete };
                 let view = self.whole_view();
                 let direct = direct.into_iter().map(Input::RestoredDirect);

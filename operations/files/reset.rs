@@ -6,6 +6,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files;
+use ipfs_kit_core::follow::View;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, CidRequest, FilesChanged, FilesResetRequest, Handles, Nothing, RemoteCopyState,
@@ -41,7 +42,7 @@ impl Handles<ops::FilesReset, Caller> for Operations {
             (head.namespace.root().ok_or_else(not_lost)?, self.copied_roots(head.owner));
         let mut newest = None;
         for root in [lost].into_iter().chain(copied.iter().rev().map(|it| &it.root)) {
-            match self.remains_of(root).await? {
+            match self.remains_of(root, request.force).await? {
                 Remains::All if root == lost => return Err(not_lost()),
                 Remains::All => {
                     newest = Some(Box::new(root.to_cid()));
@@ -61,7 +62,7 @@ impl Handles<ops::FilesReset, Caller> for Operations {
 }
 
 impl Operations {
-    async fn remains_of(&self, root: &Cid) -> Result<Remains, Failure> {
+    async fn remains_of(&self, root: &Cid, force: bool) -> Result<Remains, Failure> {
         let request = CidRequest { cid: root.clone() };
         let part_if = |has_part| if has_part { Remains::Part } else { Remains::Nothing };
         if self.parts.cluster.is_none() {
@@ -79,9 +80,22 @@ impl Operations {
         {
             return Ok(Remains::All);
         }
+        if force || has_copy(RemoteCopyState::Damaged) {
+            return Ok(Remains::Part);
+        }
+        let is_awaited = |view: &View| view.restored().is_some_and(|it| !it.awaited.is_empty());
+        if self.parts.view().is_some_and(|view| view.read(is_awaited)) {
+            return Err(failure(
+                Code::Unavailable,
+                "former workers that have not rejoined may have the files".into(),
+            )
+            .hint("rejoin them first; if they are permanently gone, reset with the force option"));
+        }
         // A replica with a corrupt block still has the others.
-        let stat = || self.content_stat(ops::PathRequest { path: root.to_string() });
-        Ok(part_if(has_copy(RemoteCopyState::Damaged) || stat().await.is_ok()))
+        match self.content_stat(ops::PathRequest { path: root.to_string() }).await {
+            Err(error) if error.code == Code::NotFound => Ok(Remains::Nothing),
+            found => found.map(|_| Remains::Part),
+        }
     }
 
     /// The roots of a namespace that are kept for remotes, oldest first.

@@ -80,9 +80,7 @@ pub(crate) fn with_remotes(
     let metadata = &mut request.metadata;
     // Updating a claim names the default remote that it got.
     let is_default = |name| catalogs.defaults().any(|remote| remote.name == name);
-    if matches!(owner, Owner::Node(_))
-        && marks::remotes(metadata).any(|name| name != marks::NO_REMOTE && !is_default(name))
-    {
+    if matches!(owner, Owner::Node(_)) && marks::requested(metadata).any(|name| !is_default(name)) {
         return Err(failure(
             Code::NotPermitted,
             "users of a leecher cannot choose a remote".into(),
@@ -171,7 +169,7 @@ impl Operations {
         metadata: &Metadata,
         replicas: Option<u16>,
     ) -> Result<(), Failure> {
-        for name in marks::remotes(metadata).filter(|name| *name != marks::NO_REMOTE) {
+        for name in marks::requested(metadata) {
             self.ask_for_remote(name).await?;
         }
         self.check_no_standalone_archive(metadata, replicas)
@@ -182,7 +180,7 @@ impl Operations {
         metadata: &Metadata,
         replicas: Option<u16>,
     ) -> Result<(), Failure> {
-        let has_remote = marks::remotes(metadata).any(|name| name != marks::NO_REMOTE);
+        let has_remote = marks::requested(metadata).next().is_some();
         if self.parts.cluster.is_none()
             && (marks::is_archived(metadata) || (has_remote && replicas == Some(0)))
         {

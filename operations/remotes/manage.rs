@@ -58,16 +58,17 @@ impl Operations {
 
     fn check_no_only_copy(&self, remote: &Remote) -> Result<(), Failure> {
         let Some(consensus) = self.parts.consensus() else { return Ok(()) };
+        let away = self.away();
         let only = consensus.state.read(|state| {
             let copies = state.remotes().get(&remote.name)?.copies();
             copies
                 .keys()
-                .find(|root| state.depends_on_remote(root, &remote.name, Evidence::Recorded))
+                .find(|root| state.depends_on_remote(root, &remote.name, Evidence::Recorded, &away))
                 .cloned()
         });
         let Some(root) = only else { return Ok(()) };
         Err(failure(Code::Conflict, format!("the remote {} has the only copy of {root}", remote.name))
-            .hint("give its archived pins replicas with `pin.restore`, archive them elsewhere, or remove them"))
+            .hint("give its archived pins replicas with `pin.restore`, archive them elsewhere, or remove them; start their holders if they are down"))
     }
 }
 

@@ -42,7 +42,7 @@ pub(super) struct PackedPin {
     /// Only for Storacha, whose index lists every block of a root.
     pub(super) entries: BTreeMap<PackId, Vec<Entry>>,
     /// The extension of the pin that this upload records.
-    pub(super) extension: String,
+    pub(super) extension: Option<u64>,
 }
 
 /// The next pack, and the pins that are complete once it and the earlier ones are stored.

@@ -84,12 +84,11 @@ impl Operations {
             return Err(RemoteError::new(RemoteFault::Refused, reason).into());
         }
         let mut page = RemoteReconciled::default();
-        let markers = self.markers_to_adopt(remote, &*client, action).await?;
         for (id, bytes) in
             listed.iter().filter(|(id, _)| !before.contains_key(id) && !now.contains_key(id))
         {
             page.unknown.push(UnknownPack { name: id.pack_name(), bytes: *bytes });
-            self.decide(remote, &*client, action, (*id, *bytes), &markers, &mut page).await?;
+            self.decide(remote, &*client, action, (*id, *bytes), &mut page).await?;
             if began.elapsed() >= PAGE_TIME {
                 last = Some(*id);
                 break;
@@ -113,6 +112,7 @@ impl Operations {
             |id: PackId| DamagedPack { name: id.pack_name(), reason: "it is missing".to_owned() };
         page.damaged.extend(lost.into_iter().filter(is_used).map(damaged));
         if last.is_none() {
+            let markers = self.markers_to_adopt(remote, &*client, action).await?;
             self.adopt_files(remote, markers, &mut page).await?;
         }
         Ok(RemoteReconciled { next: last.map(PackId::pack_name), ..page })
@@ -160,13 +160,12 @@ impl Operations {
             let claims = consensus.state.read(|state| state.claims(&marker.root));
             let is_kept =
                 claims.iter().any(|it| it.owner == Owner::Files && it.has_remote(&remote.name));
-            let pinned =
-                match is_kept && !claim::remote_deadlines(&claims).contains_key(&remote.name) {
-                    true => 0,
-                    false => self.pin_adopted(remote, [marker.root.clone()].into()).await?,
-                };
+            let pinned = match is_kept {
+                true => 0,
+                false => self.pin_adopted(remote, [marker.root.clone()].into()).await?,
+            };
             page.pinned += pinned;
-            if pinned > 0 && !is_kept {
+            if !is_kept && (pinned > 0 || claims.iter().any(|it| it.name == RECOVERED)) {
                 page.files_pinned.insert(marker.namespace, marker.root);
             } else if may_adopt {
                 page.files.push(marker.namespace);
@@ -181,7 +180,6 @@ impl Operations {
         client: &dyn RemoteClient,
         action: ReconcileAction,
         (id, bytes): (PackId, u64),
-        markers: &[Marker],
         page: &mut RemoteReconciled,
     ) -> Result<(), Stopped> {
         match action {
@@ -190,16 +188,13 @@ impl Operations {
                 client.delete(&RemoteObject::named(id.index_name())).await?;
                 client.delete(&RemoteObject::named(id.pack_name())).await?;
             }
-            ReconcileAction::Adopt => {
-                match self.adopt_pack(remote, client, id, bytes, markers).await {
-                    Ok(pinned) => page.pinned += pinned,
-                    Err(Stopped::Remote(error)) if error.is_damage() => {
-                        page.damaged
-                            .push(DamagedPack { name: id.pack_name(), reason: error.reason });
-                    }
-                    Err(stopped) => return Err(stopped),
+            ReconcileAction::Adopt => match self.adopt_pack(remote, client, id, bytes).await {
+                Ok(pinned) => page.pinned += pinned,
+                Err(Stopped::Remote(error)) if error.is_damage() => {
+                    page.damaged.push(DamagedPack { name: id.pack_name(), reason: error.reason });
                 }
-            }
+                Err(stopped) => return Err(stopped),
+            },
         }
         Ok(())
     }
@@ -211,7 +206,6 @@ impl Operations {
         client: &dyn RemoteClient,
         id: PackId,
         bytes: u64,
-        markers: &[Marker],
     ) -> Result<u64, Stopped> {
         if !(1..=pack::PACK_BYTES_MAX as u64).contains(&bytes) {
             return Err(RemoteError::new(RemoteFault::Corrupt, "no pack has this size").into());
@@ -237,9 +231,9 @@ impl Operations {
             }
         };
         files.index_hash = pack::index_hash(&pack::write_index(id.0, &entries));
-        // First, because a pack that the state knows is not examined again.
+        // First, because a pack that the state knows is not examined again. Roots of mutable files are
+        // included: an index does not show whether somebody had pinned them too.
         let roots = entries.iter().filter(|entry| entry.is_root).map(|entry| Cid::from(&entry.cid));
-        let roots = roots.filter(|root| markers.iter().all(|marker| marker.root != *root));
         let pinned = self.pin_adopted(remote, roots.collect()).await?;
         self.commit_step(remote, CatalogStep::Adopt(id, files)).await?;
         Ok(pinned)

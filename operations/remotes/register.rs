@@ -65,7 +65,7 @@ impl Operations {
             {
                 match reply {
                     Ok(Registered::Done { handle }) => {
-                        copies.push(StoredCopy { root, packs: Vec::new(), handle })
+                        copies.push((StoredCopy { root, packs: Vec::new(), handle }, None))
                     }
                     Ok(Registered::Pending) => memory.retry_later(&root, None),
                     Err(error) if error.fault == RemoteFault::Refused => {

@@ -67,7 +67,7 @@ fn successors<'a>(
     root: &'a Cid,
     name: &'a str,
 ) -> impl Iterator<Item = &'a Catalog> {
-    let is_needed = state.depends_on_remote(root, name, Evidence::Absent);
+    let is_needed = state.depends_on_remote(root, name, Evidence::Absent, &[].into());
     state
         .remotes()
         .all()

@@ -18,16 +18,21 @@ use crate::records::write_failure;
 type Metadata = BTreeMap<String, String>;
 
 impl Operations {
-    /// The metadata of a new pin, with the default remotes.
+    /// The metadata of a new pin, with the default remotes. A refusal of them is kept for a cluster that the node joins.
     pub(crate) fn own_remote_marks(
         &self,
         mut metadata: Metadata,
         is_direct: bool,
+        takes_default: bool,
         replicas: Option<u16>,
     ) -> Result<Metadata, Failure> {
-        self.parts.own_remotes.read(|all| resolve_remotes(all, &mut metadata, !is_direct))?;
+        let declines = !is_direct && marks::remotes(&metadata).eq([marks::NO_REMOTE]);
+        self.parts
+            .own_remotes
+            .read(|all| resolve_remotes(all, &mut metadata, takes_default && !is_direct))?;
         check_not_direct(&metadata, is_direct)?;
         self.check_no_standalone_archive(&metadata, replicas)?;
+        marks::toggle(&mut metadata, marks::NO_REMOTE, declines);
         Ok(metadata)
     }
 

@@ -122,12 +122,8 @@ impl Operations {
             match remote.kind {
                 RemoteKind::Storacha => self.register_uploads(remote, client, pins?).await?,
                 _ => {
-                    let copies = pins?.into_iter().map(|it| (it.extension.clone(), it));
-                    self.store_copies(
-                        remote,
-                        copies.map(|(handle, it)| copy_of(it, handle)).collect(),
-                    )
-                    .await?
+                    let copies = pins?.into_iter().map(|it| copy_of(it, String::new()));
+                    self.store_copies(remote, copies.collect()).await?
                 }
             }
         }
@@ -207,21 +203,30 @@ impl Operations {
     pub(super) async fn store_copies(
         &self,
         remote: &Remote,
-        copies: Vec<StoredCopy>,
+        copies: Vec<(StoredCopy, Option<u64>)>,
     ) -> Result<(), Stopped> {
         let (memory, mut copies) = (self.remotes.of(remote), copies.into_iter().peekable());
         while copies.peek().is_some() {
             let (mut some, mut packs) = (Vec::new(), 0);
-            while let Some(copy) = copies.next_if(|next| {
+            while let Some(copy) = copies.next_if(|(next, _)| {
                 packs += next.packs.len();
                 some.is_empty() || (some.len() < STEP_ITEMS_MAX && packs <= COPY_PACKS_MAX)
             }) {
                 some.push(copy);
             }
-            let step = CatalogStep::Store(some);
+            let (some, extensions): (_, Vec<_>) = some.into_iter().unzip();
+            let step = match extensions.iter().any(Option::is_some) {
+                true => CatalogStep::StoreExtended(some, extensions.clone()),
+                false => CatalogStep::Store(some),
+            };
             self.commit_step(remote, step.clone()).await?;
-            for root in step.stored_roots() {
-                if self.read_catalog(remote, |catalog| catalog.is_due(root)) == Some(true) {
+            for (root, extension) in step.stored_roots().zip(extensions) {
+                // A pin that was extended during its upload is due again, without a failure.
+                let is_extended = |now: Option<u64>| now > extension;
+                if self
+                    .read_catalog(remote, |it| it.is_due(root) && !is_extended(it.extension(root)))
+                    == Some(true)
+                {
                     memory.retry_later(
                         root,
                         Some("one of its packs was deleted or damaged meanwhile".into()),
@@ -234,6 +239,6 @@ impl Operations {
     }
 }
 
-pub(super) fn copy_of(pin: PackedPin, handle: String) -> StoredCopy {
-    StoredCopy { root: pin.root, packs: pin.packs.into_iter().collect(), handle }
+pub(super) fn copy_of(pin: PackedPin, handle: String) -> (StoredCopy, Option<u64>) {
+    (StoredCopy { root: pin.root, packs: pin.packs.into_iter().collect(), handle }, pin.extension)
 }

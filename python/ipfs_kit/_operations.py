@@ -3503,8 +3503,8 @@ class Operations:
 
         :param id: The task id, unique within the cluster.
         :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``has_item_results``, ``id``,
-            ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``,
-            ``running``, ``started_ms``, ``state``, ``succeeded``.
+            ``is_result_expired``, ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``,
+            ``reused``, ``revision``, ``running``, ``started_ms``, ``state``, ``succeeded``.
         """
 
     @forwarded
@@ -3679,8 +3679,8 @@ class Operations:
 
         :param id: The task id, unique within the cluster.
         :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``has_item_results``, ``id``,
-            ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``,
-            ``running``, ``started_ms``, ``state``, ``succeeded``.
+            ``is_result_expired``, ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``,
+            ``reused``, ``revision``, ``running``, ``started_ms``, ``state``, ``succeeded``.
         """
 
     @forwarded
@@ -3763,8 +3763,8 @@ class Operations:
 
         :param id: The task id, unique within the cluster.
         :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``has_item_results``, ``id``,
-            ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``,
-            ``running``, ``started_ms``, ``state``, ``succeeded``.
+            ``is_result_expired``, ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``,
+            ``reused``, ``revision``, ``running``, ``started_ms``, ``state``, ``succeeded``.
         """
 
     @forwarded
@@ -3795,8 +3795,8 @@ class Operations:
         :param within_ms: Maximum wait in milliseconds; at most 10000.
         :param after: Return as soon as the task's revision exceeds this. Default: when the task has finished.
         :return: A result with ``by``, ``ended_ms``, ``failed``, ``failure``, ``has_item_results``, ``id``,
-            ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``, ``reused``, ``revision``,
-            ``running``, ``started_ms``, ``state``, ``succeeded``.
+            ``is_result_expired``, ``items``, ``kind``, ``name``, ``namespace``, ``queued_ms``, ``result``,
+            ``reused``, ``revision``, ``running``, ``started_ms``, ``state``, ``succeeded``.
         """
 
     @forwarded

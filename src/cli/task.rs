@@ -3,14 +3,12 @@
 use std::io::Write;
 use std::time::Duration;
 
-use ipfs_kit_core::access::task_owner;
-use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    ByteRange, CidRequest, Explanation, Nothing, PinStatus, TaskCancel, TaskCheck, TaskExplain,
-    TaskInfo, TaskItems, TaskItemsRequest, TaskKinds, TaskLogs, TaskLogsRequest, TaskLs,
-    TaskLsRequest, TaskRequest, TaskRetry, TaskRun, TaskShow,
+    ByteRange, Explanation, Nothing, TaskCancel, TaskCheck, TaskExplain, TaskInfo, TaskItems,
+    TaskItemsRequest, TaskKinds, TaskLogs, TaskLogsRequest, TaskLs, TaskLsRequest, TaskRequest,
+    TaskRetry, TaskRun, TaskShow,
 };
 use ipfs_kit_core::task::TaskId;
 use serde_json::Value;
@@ -32,7 +30,7 @@ const KIND: Column = Column::text("KIND", "/kind");
 const STATE: Column = Column::text("STATE", "/state");
 const DONE: Column = Column::shown("DONE", "/succeeded", Show::Custom(done));
 const QUEUED: Column = Column::shown("QUEUED", "/queued_ms", Show::Time);
-const RESULT: Column = Column::text("RESULT", "/result");
+const RESULT: Column = Column::shown("RESULT", "/result", Show::Custom(result_cell));
 const FAILURE: Column = Column::shown("FAILURE", "/failure", Show::Custom(failure));
 const NODE: Column = Column::shown("NODE", "/node", Show::Custom(node));
 
@@ -75,6 +73,11 @@ static KINDS: &[Column] = &[
 
 fn done(task: &Value) -> String {
     format!("{}/{}", task["succeeded"], task["items"])
+}
+
+fn result_cell(row: &Value) -> String {
+    let note = if row["is_result_expired"] == true { " (expired)" } else { "" };
+    text(&row["result"]) + note
 }
 
 fn failure(row: &Value) -> String {
@@ -177,12 +180,7 @@ async fn watched<W: Write>(session: &mut Session<W>, id: TaskId) -> VerbResult {
 
 async fn result<W: Write>(session: &mut Session<W>, id: TaskId) -> VerbResult {
     let task = watch::to_its_end(session, id).await?;
-    // A named user cannot see the claims that keep results.
-    if let Some(cid) = &task.result
-        && task_owner(&task.namespace) == Owner::Cluster
-        && let Err(error) = session.client.run::<PinStatus>(&CidRequest { cid: cid.clone() }).await
-        && CliError::from(error).code() == Code::NotFound
-    {
+    if task.is_result_expired {
         session.say("the result has expired or was unpinned; submit the task again if you need it");
     }
     match &task {

@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 
 use crate::constraint::Constraint;
-use crate::id::NodeId;
+use crate::id::{Cid, NodeId};
+use crate::level::Feature;
 use crate::member::{Liveness, Member};
-use crate::ops::{AssignedJob, Moving, StuckPin};
+use crate::ops::{AssignedJob, Moving, StuckPin, Unassigned};
 use crate::pin::{Pin, ReplicaState};
 use crate::placement::{Fleet, Rejection, Wish};
 use crate::state::{ClusterState, Slot};
@@ -49,6 +50,48 @@ pub fn look(
 pub fn jobs(state: &ClusterState, node: NodeId) -> Vec<AssignedJob> {
     let items = state.tasks().leases_of(node).map(|(lease, ..)| lease.item);
     items.map(|item| AssignedJob { task: item.task, item: item.number }).collect()
+}
+
+/// Why content could be lost with a leaving member, although no replica is assigned to it.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum LeaveBlocker {
+    /// Usually the cluster refuses them, so it takes an operator.
+    #[error("has pins or files from before it joined that are not in the cluster yet")]
+    OwnContent,
+    /// The pin does not name the member as its origin.
+    #[error("has the content of {0}, which has no replica yet")]
+    OnlyCopy(Cid),
+    /// The member ends the lease once it has verified the replicas.
+    #[error("keeps {0} until its replicas are verified")]
+    Leased(Cid),
+    /// Only the member knows what it keeps.
+    #[error("does not answer, and may have content that no other member has")]
+    NoAnswer,
+}
+
+/// What keeps a member from being removed, given its answer; the most lasting reason first.
+pub fn leave_blocker(
+    state: &ClusterState,
+    node: NodeId,
+    answer: Option<Unassigned>,
+) -> Option<LeaveBlocker> {
+    let Some(Unassigned { has_own_content, leased }) = answer else {
+        // Earlier releases cannot answer.
+        return state.level().has(Feature::ConfirmedLeave).then_some(LeaveBlocker::NoAnswer);
+    };
+    if has_own_content {
+        return Some(LeaveBlocker::OwnContent);
+    }
+    let is_present = |node| state.members().get(&node).is_some_and(Member::is_present);
+    let blocker = |pin: Pin| {
+        let is_awaited = pin.spec.replicas_max == 0 || pin.spec.origin == Some(node);
+        match is_awaited || pin.pinned_on().any(is_present) {
+            true => LeaveBlocker::Leased(pin.spec.cid),
+            false => LeaveBlocker::OnlyCopy(pin.spec.cid),
+        }
+    };
+    let pins = leased.iter().filter_map(|root| state.pins().get(root));
+    pins.map(|pin| blocker(pin.read())).min_by_key(|it| matches!(it, LeaveBlocker::Leased(_)))
 }
 
 /// Why a member's copy of a pin can't go; `None` if it will.

@@ -99,6 +99,8 @@ pub enum Feature {
     RemoteFiles,
     /// Health covers mutable files, archives, names, follows and garbage collection.
     FullHealth,
+    /// A leaving member is removed only after it has said what it still keeps.
+    ConfirmedLeave,
 }
 
 impl Level {
@@ -137,7 +139,8 @@ impl Level {
             Feature::TypedClaims
             | Feature::CheckedCopies
             | Feature::RemoteFiles
-            | Feature::FullHealth => 13,
+            | Feature::FullHealth
+            | Feature::ConfirmedLeave => 13,
         };
         self.0 >= since
     }

@@ -102,7 +102,7 @@ pub use keys::{
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{
     Joined, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, TokenCreateRequest, TokenCreated,
-    TokenInfo, TokenList, TokenRequest, Unassigned,
+    TokenInfo, TokenList, TokenRequest, Unassigned, UnassignedRequest,
 };
 pub use moves::{AssignedJob, Masters, Moving, RoleForecast, RoleStep, StuckPin};
 pub use names::{

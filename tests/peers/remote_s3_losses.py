@@ -102,6 +102,17 @@ def loss_of_a_pack_before_the_other_remote_is_removed(site: Site) -> None:
     assert_archived(site, master, cid, file)
 
 
+def loss_of_the_only_holder_before_the_remote_is_removed(site: Site) -> None:
+    master = site.single_master()
+    worker = site.joiner(master, "worker", "w1")
+    site.join(worker)
+    cid = master.add(site.network.file(KIB), "--on", "w1", "--remote", REMOTE)
+    master.wait_until_stored(cid)
+    worker.destroy()
+    eventually("the holder is away", lambda: master.json("node", "show", "w1")["away"])
+    assert master.error_code("-y", "remote", "rm", REMOTE) == "E_CONFLICT"
+
+
 def loss_of_the_cluster_after_a_pin_without_new_blocks(site: Site) -> None:
     master, tree = site.single_master(), site.directory({"part/file": 5 * KIB, "other": 5 * KIB})
     master.add(tree, "--replicas", 0, "--remote", REMOTE)
@@ -125,6 +136,26 @@ def loss_of_the_cluster_after_a_pin_became_permanent(site: Site) -> None:
     assert master.json("remote", "reconcile", REMOTE, "--adopt")["pinned"] == 1
     assert master.pin(cid)["expires_ms"] is None
     assert_archived(site, master, cid, tree)
+
+
+def loss_of_the_master_after_an_archived_pin_left_the_bucket(site: Site) -> None:
+    master, file, backup = site.single_master("--default"), site.network.file(KIB), site.network.path()
+    worker = site.joiner(master, "worker", "w1")
+    site.join(worker)
+    archived = master.add(file, "--replicas", 0)
+    master.run("cluster", "backup", backup)
+    master.add(file, "--on", "w1", "--no-remote")
+    unknown = master.add(site.network.file(KIB), "--on", "w1", "--no-remote")
+    master.destroy()
+    worker.kill()
+    lose(site, site.packs())
+    master = site.master()
+    master.run("cluster", "restore", backup)
+    worker.run("cluster", "rejoin", "--join", master.up().text("-q", "cluster", "token", "create"))
+    worker.up()
+    eventually("the pins are recovered", lambda: not worker.json("call", "node.unassigned")["has_own_content"])
+    assert (master.pin(archived)["replicas_max"], master.copies(unknown)) == (1, {})
+    site.assert_content(master, archived, file)
 
 
 def write(node: Member, path: str, *login: object) -> str:
@@ -156,12 +187,42 @@ def loss_of_the_cluster_with_copied_files(site: Site) -> None:
 
     master = site.restore()
     reconciled = master.json("remote", "reconcile", REMOTE, "--adopt")
-    assert (len(reconciled["files"]), reconciled["pinned"]) == (2, 0), reconciled
+    assert (len(reconciled["files"]), reconciled["pinned"]) == (2, 2), reconciled
     assert master.text(*alice, "files", "read", "/b-alice") == "/b-alice"
     write(master, "/c")
     assert (names(master), names(master, *alice)) == (["a", "b", "c"], ["a-alice", "b-alice"])
     master.run("remote", "set", REMOTE, "--no-default")
     wait_for_markers(site)
+
+
+def loss_of_the_cluster_after_the_root_of_the_files_was_pinned(site: Site) -> None:
+    master = site.single_master("--default")
+    master.run("remote", "set", REMOTE, "--grace", "1h")
+    root = write(master, "/a")
+    wait_for_markers(site, root)
+    backup, packs = master.json("remote", "backup", REMOTE)["name"], site.packs()
+    master.run("pin", "add", root, "--name", "snapshot")
+    eventually("the root is recorded again", lambda: len(site.objects("indexes")) > len(packs))
+    master = site.restore("--backup", backup)
+    master.run("remote", "reconcile", REMOTE, "--adopt")
+    assert "recovered" in [claim["name"] for claim in master.pin(root)["claims"]]
+
+
+def joining_with_a_pin_that_declined_the_default_remote(site: Site) -> None:
+    master, node = site.single_master("--default"), site.node("alone").up()
+    file = site.network.file(KIB)
+    declined, plain = node.add(site.network.file(KIB), "--no-remote"), node.add(file)
+    master.add(file, "--no-remote", "--meta", "k=v")
+    node.run("remote", "add", REMOTE, URL, *site.location, "--default")
+    for cid in declined, plain:
+        node.run("pin", "set", cid, "--meta", "k=v")
+        assert node.copies(cid) == {}
+    node.kill()
+    node.run("init", "--join", master.text("-q", "cluster", "token", "create"))
+    node.up()
+    eventually("the pins have moved", lambda: not node.json("call", "node.unassigned")["has_own_content"])
+    master.wait_until_stored(plain)
+    assert master.copies(declined) == {}
 
 
 def loss_of_the_cluster_and_of_the_newest_copy_of_files(site: Site) -> None:
@@ -234,9 +295,13 @@ CASES = [
     loss_of_a_pack_before_the_policy_archives,
     loss_of_a_pack_before_the_last_replicated_claim_expires,
     loss_of_a_pack_before_the_other_remote_is_removed,
+    loss_of_the_only_holder_before_the_remote_is_removed,
     loss_of_the_cluster_after_a_pin_without_new_blocks,
     loss_of_the_cluster_after_a_pin_became_permanent,
+    loss_of_the_master_after_an_archived_pin_left_the_bucket,
     loss_of_the_cluster_with_copied_files,
+    loss_of_the_cluster_after_the_root_of_the_files_was_pinned,
+    joining_with_a_pin_that_declined_the_default_remote,
     loss_of_the_cluster_and_of_the_newest_copy_of_files,
     loss_of_the_cluster_with_uncopied_files,
     loss_of_a_part_of_the_files,

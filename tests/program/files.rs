@@ -141,3 +141,21 @@ async fn a_recursive_claim_wins_over_a_direct_one() {
     collect(&master).await;
     assert_eq!(master.says(&["cat", &file]).await, "below");
 }
+
+#[tokio::test]
+async fn a_reset_waits_for_members_that_may_have_the_files() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let holder = place.worker("holder", &master).await;
+    master.says(&["node", "cordon", "m"]).await;
+    write(&place, &holder, "/a", "a").await;
+    holder.kill().await;
+    let other = place.worker("other", &master).await.folder_after_kill().await;
+    master.until(&["--yes", "node", "rm", "holder"], |_| true).await;
+    master.says(&["node", "uncordon", "m"]).await;
+    let ended = master.run(&["--yes", "files", "reset"]).await;
+    assert!(ended.stderr.contains("a node that may have it could not be reached"), "{ended:?}");
+    let _other = Node::up(&other, &[]).await;
+    master.until(&["--yes", "files", "reset"], |_| true).await;
+    assert!(names(&master, "/").await.is_empty());
+}

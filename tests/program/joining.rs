@@ -123,7 +123,45 @@ async fn a_member_cannot_leave_with_content_that_the_cluster_has_not_accepted() 
         node.until(&["node", "show", name], |_| true).await;
         let ended = master.run(&["--yes", "node", "leave", name]).await;
         ended.refused(8, "E_CONFLICT", &["before it joined"]);
+        node.kill().await;
+        master.run(&["--yes", "node", "leave", name]).await.refused(
+            8,
+            "E_CONFLICT",
+            &["does not answer"],
+        );
     }
+}
+
+#[tokio::test]
+async fn a_leaving_member_stays_for_content_that_was_pinned_there_meanwhile() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let (holder, leaving) = (place.worker("w", &master).await, place.worker("l", &master).await);
+    master.until(&["cluster", "config", "get"], |info| info["revision"] == 1).await;
+    let store = async |command: &[&str], text: &str| {
+        let file = place.file(text, text);
+        leaving
+            .says(&[&["-q"], command, &[file.to_str().unwrap()]].concat())
+            .await
+            .trim()
+            .to_owned()
+    };
+    let bound = store(&["add", "--on=l", "--replicas=1"], "bound").await;
+    let (early, late) =
+        (store(&["block", "put"], "early").await, store(&["block", "put"], "late").await);
+    let holder = holder.folder_after_kill().await;
+    master.says(&["--yes", "node", "leave", "l"]).await;
+    leaving.says(&["pin", "add", &early, "--on=w", "--replicas=1"]).await;
+    master.says(&["--yes", "pin", "rm", &bound]).await;
+    master
+        .has_written(&format!("cannot leave yet node=n3 reason=has the content of {early}"))
+        .await;
+    leaving.run(&["pin", "add", &late]).await.refused(8, "E_CONFLICT", &["is leaving"]);
+
+    let leaving = leaving.folder_after_kill().await;
+    master.has_written("cannot leave yet node=n3 reason=does not answer").await;
+    let _nodes = (Node::up(&leaving, &[]).await, Node::up(&holder, &[]).await);
+    master.until(&["pin", "status", &early], |pin| pin["replicas_live"] == 1).await;
 }
 
 #[tokio::test]

@@ -263,3 +263,58 @@ async fn workers_rejoin_a_restored_cluster_and_nothing_is_copied() {
     assert!(!master.says(&["status"]).await.contains("have not rejoined"));
     assert!(master.json(&["task", "run", "noop"]).await["id"].as_u64().unwrap() > task);
 }
+
+#[tokio::test]
+async fn pins_that_were_extended_after_the_backup_outlast_their_former_expiry() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let workers = [place.worker("w1", &master).await, place.worker("w2", &master).await];
+    let changes = [
+        ("--no-expire", true),
+        ("--expire=2h", true),
+        ("--no-expire --on=w2", true),
+        ("--expire=30m", false),
+        ("--meta=k=v", false),
+        ("--on=w2", false),
+    ];
+    let mut pins = Vec::new();
+    for (number, _) in changes.iter().enumerate() {
+        pins.push(
+            add(&master, &place, &number.to_string(), &["--expire=1h", "--replicas=1", "--on=w1"])
+                .await,
+        );
+    }
+    master.says(&["files", "mkdir", "/a"]).await;
+    let file = place.path("cluster.backup");
+    master.says(&["cluster", "backup", file.to_str().unwrap()]).await;
+    for (cid, (change, _)) in pins.iter().zip(changes) {
+        master.says(&[vec!["pin", "set", cid], change.split(' ').collect()].concat()).await;
+        if change.contains("w2") {
+            master.until(&["pin", "status", cid], |pin| pin["replicas"][0]["node"] == 3).await;
+        }
+    }
+    // Its record follows the others.
+    add(&master, &place, "last", &["--replicas=1", "--on=w1"]).await;
+    master.kill().await;
+
+    let folder = place.path("new");
+    found(&folder).await;
+    assert!(
+        kit(&folder, &["cluster", "restore", file.to_str().unwrap()], &[]).await.status.success()
+    );
+    let (master, mut rejoined) = (Node::up(&folder, &[]).await, Vec::new());
+    let reset = master.run(&["--yes", "files", "reset"]).await;
+    assert!(reset.stderr.contains("have not rejoined may have the files"), "{reset:?}");
+    for worker in workers {
+        let (folder, token) = (worker.folder_after_kill().await, master.token(&[]).await);
+        assert!(kit(&folder, &["cluster", "rejoin", "--join", &token], &[]).await.status.success());
+        rejoined.push(Node::up(&folder, &[]).await);
+    }
+    for worker in &rejoined {
+        worker.until(&["call", "node.unassigned"], |it| it["has_own_content"] == false).await;
+    }
+    for (cid, (change, is_recovered)) in pins.iter().zip(changes) {
+        let pin = master.json(&["pin", "status", cid]).await;
+        assert_eq!(pin["expires_ms"].is_null(), is_recovered, "{change}: {pin}");
+    }
+}

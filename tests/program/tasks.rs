@@ -280,5 +280,7 @@ async fn task_result_says_when_the_result_is_no_longer_kept() {
         assert!(!warns().await);
         master.says(&["--yes", "pin", "rm", "--all", task["result"].as_str().unwrap()]).await;
         assert!(warns().await);
+        assert_eq!(master.json(&["task", "show", &id]).await["is_result_expired"], true);
+        assert!(master.says(&["task", "show", &id]).await.contains("(expired)"));
     }
 }

@@ -19,12 +19,17 @@ const RELEASED: u8 = 2;
 const LABELLED: u8 = 3;
 /// As [`HELD`], for the root block alone.
 const DIRECT: u8 = 4;
+/// When a held root's pin expires, eight bytes, then the CID.
+const EXPIRY: u8 = 5;
 /// A label at its bounds, with room.
 const LABEL_BYTES_MAX: usize = 256 * 1024;
 
 /// The assignment of a root that this node's own user has pinned: without a cluster nobody assigns anything, and a
 /// cluster's first assignment is a later log index.
 const OWN: u64 = 0;
+
+/// The expiry of a permanent pin, and of a root without a record of one.
+pub const NEVER: u64 = u64::MAX;
 
 /// What is remembered of a node's own pin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +55,8 @@ pub(super) enum Entry {
     Released(Cid),
     /// It is not held for this node's own user any more.
     Disowned(Cid),
+    /// Its pin expires at this time. Nothing is released by it; it shows whether a later epoch lacks an extension.
+    Expiry(Cid, u64),
 }
 
 /// What is held.
@@ -66,6 +73,8 @@ pub(super) struct Table {
     /// Assignments of roots that are own pins, written when the own pin ends. Until then its record keeps
     /// the blocks, and after a restart the tracker finds them and records the assignment again.
     deferred: BTreeMap<Cid, Entry>,
+    /// See [`Entry::Expiry`].
+    pub expiries: BTreeMap<Cid, u64>,
 }
 
 impl Entry {
@@ -78,16 +87,18 @@ impl Entry {
             Self::Held(Held { cid, .. })
             | Self::Direct(Held { cid, .. })
             | Self::Own(cid, _)
+            | Self::Expiry(cid, _)
             | Self::Released(cid)
             | Self::Disowned(cid) => cid,
         }
     }
 
-    /// The assignment for which the root is held afterwards.
-    pub fn leaves(&self) -> Option<u64> {
+    /// The assignment for which the root is held afterwards, if it is held for `now` before.
+    pub fn leaves(&self, now: Option<u64>) -> Option<u64> {
         match self {
             Self::Held(held) | Self::Direct(held) => Some(held.granted),
             Self::Own(..) => Some(OWN),
+            Self::Expiry(..) => now,
             Self::Released(_) | Self::Disowned(_) => None,
         }
     }
@@ -128,6 +139,7 @@ impl Entry {
             Self::Held(Held { cid, granted }) => vec![record(HELD, *granted, cid, &[])],
             Self::Direct(Held { cid, granted }) => vec![record(DIRECT, *granted, cid, &[])],
             Self::Released(cid) | Self::Disowned(cid) => vec![record(RELEASED, 0, cid, &[])],
+            Self::Expiry(cid, at_ms) => vec![record(EXPIRY, *at_ms, cid, &[])],
             Self::Own(cid, label) => {
                 let mut records = vec![record(HELD, OWN, cid, &[])];
                 if *label != Label::default() {
@@ -149,6 +161,7 @@ impl Entry {
             HELD => Some(Self::Held(Held { cid: cid(rest)?, granted: number })),
             DIRECT => Some(Self::Direct(Held { cid: cid(rest)?, granted: number })),
             RELEASED => Some(Self::Released(cid(rest)?)),
+            EXPIRY => Some(Self::Expiry(cid(rest)?, number)),
             LABELLED => {
                 let (root, label) = rest.split_at_checked(usize::try_from(number).ok()?)?;
                 let label = codec::open(Kind::Record, label, LABEL_BYTES_MAX).ok()?;
@@ -172,6 +185,10 @@ impl Table {
         let cid = entry.cid().clone();
         let is_direct = self.is_direct(&cid);
         match (entry, now) {
+            (Entry::Expiry(_, at_ms), Some(OWN | Held::FORMER)) if at_ms < self.expiry(&cid) => {
+                Entry::Released(cid).over(now, is_direct)
+            }
+            (entry @ Entry::Expiry(..), _) => Some(entry),
             (entry @ (Entry::Held(_) | Entry::Direct(_)), Some(OWN)) => {
                 self.deferred.insert(cid, entry);
                 None
@@ -190,6 +207,20 @@ impl Table {
 
     pub fn apply(&mut self, entry: Entry) {
         let cid = entry.cid().clone();
+        match entry {
+            Entry::Expiry(_, NEVER) | Entry::Released(_) | Entry::Disowned(_) => {
+                self.expiries.remove(&cid)
+            }
+            Entry::Expiry(_, at_ms) => self.expiries.insert(cid.clone(), at_ms),
+            // That of an own pin belongs to an earlier epoch.
+            Entry::Held(_) | Entry::Direct(_) if self.granted(&cid) == Some(OWN) => {
+                self.expiries.remove(&cid)
+            }
+            Entry::Held(_) | Entry::Direct(_) | Entry::Own(..) => None,
+        };
+        if matches!(entry, Entry::Expiry(..)) {
+            return;
+        }
         self.labels.remove(&cid);
         let is_direct = match &entry {
             Entry::Own(_, label) => direct::is_direct(&label.metadata),
@@ -200,11 +231,11 @@ impl Table {
         } else {
             self.direct.remove(&cid);
         }
-        let before = match entry.leaves() {
+        let before = match entry.leaves(None) {
             Some(granted) => self.held.insert(cid.clone(), granted),
             None => self.held.remove(&cid),
         };
-        self.own_count += usize::from(entry.leaves() == Some(OWN));
+        self.own_count += usize::from(entry.leaves(None) == Some(OWN));
         self.own_count -= usize::from(before == Some(OWN));
         if let Entry::Own(_, label) = entry
             && label != Label::default()
@@ -214,7 +245,16 @@ impl Table {
     }
 
     pub fn len(&self) -> usize {
-        self.held.len() + self.labels.len()
+        self.held.len() + self.labels.len() + self.expiries.len()
+    }
+
+    pub fn expiry(&self, cid: &Cid) -> u64 {
+        self.expiries.get(cid).copied().unwrap_or(NEVER)
+    }
+
+    /// A crash can leave an expiry without the assignment that was to follow it.
+    pub fn drop_unheld_expiries(&mut self) {
+        self.expiries.retain(|cid, _| self.held.contains_key(cid));
     }
 
     pub fn own_count(&self) -> usize {
@@ -238,7 +278,7 @@ impl Table {
     /// Written and deferred assignments, by root.
     pub fn all_assigned(&self) -> Vec<Held> {
         let deferred = self.deferred.iter().filter_map(|(cid, entry)| {
-            entry.leaves().map(|granted| Held { cid: cid.clone(), granted })
+            entry.leaves(None).map(|granted| Held { cid: cid.clone(), granted })
         });
         let mut all: Vec<Held> = self.assigned().chain(deferred).collect();
         all.sort_by(|one, other| one.cid.cmp(&other.cid));
@@ -278,6 +318,9 @@ impl Table {
             let is_direct = self.is_direct(&held.cid);
             Entry::assigned(held, is_direct)
         });
-        assigned.chain(self.own().map(|(cid, label)| Entry::Own(cid.clone(), label)))
+        let expiries = self.expiries.iter().map(|(cid, at_ms)| Entry::Expiry(cid.clone(), *at_ms));
+        assigned
+            .chain(self.own().map(|(cid, label)| Entry::Own(cid.clone(), label)))
+            .chain(expiries)
     }
 }

@@ -72,7 +72,7 @@ pub(crate) fn upload_note(
         (Some(0), Ack::Local) => Some(format!(
             "the remote copy is pending; ipfs-kit pin status {root} --wait waits until the pin is archived"
         )),
-        _ => pending_on(root, marks::remotes(metadata).filter(|name| *name != marks::NO_REMOTE)),
+        _ => pending_on(root, marks::requested(metadata)),
     }
 }
 

@@ -3,6 +3,7 @@
 use super::{Source, renamed};
 use crate::id::NodeId;
 use crate::ops::{ClaimList, OwnClaim, PinAddRequest};
+use crate::remote::marks;
 
 /// The request that adds a permanent pin and changes none of its owner's `claims`. `None` if one of these has its name
 /// and keeps as much, as after an interrupted attempt.
@@ -32,6 +33,10 @@ pub fn beside(mut pin: PinAddRequest, claims: &ClaimList, node: NodeId) -> Optio
 fn covers(OwnClaim { claim, metadata, .. }: &OwnClaim, pin: &PinAddRequest) -> bool {
     claim.expires_ms.is_none()
         && claim.replicas_max > 0
+        && marks::requested(&pin.metadata).all(|name| marks::names(metadata, name))
         && (pin.direct || !claim.direct)
-        && pin.metadata.iter().all(|(key, value)| metadata.get(key) == Some(value))
+        && pin
+            .metadata
+            .iter()
+            .all(|(key, value)| marks::is_mark(key) || metadata.get(key) == Some(value))
 }

@@ -63,8 +63,14 @@ impl Options {
 
     /// Describes each of these options that `new` does not have.
     pub fn dropped_by(&self, new: &Self) -> Vec<String> {
-        let remotes = marks::remotes(&self.metadata).filter(|it| !marks::names(&new.metadata, it));
+        let remotes =
+            marks::requested(&self.metadata).filter(|it| !marks::names(&new.metadata, it));
         let mut dropped: Vec<_> = remotes.map(|name| format!("the copy on {name}")).collect();
+        if marks::names(&self.metadata, marks::NO_REMOTE)
+            && !marks::names(&new.metadata, marks::NO_REMOTE)
+        {
+            dropped.push("the exemption from the default remote".to_owned());
+        }
         let keys = self.metadata.keys().filter(|key| {
             !new.metadata.contains_key(*key) && !marks::is_mark(key) && *key != direct::DIRECT_KEY
         });

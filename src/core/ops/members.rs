@@ -8,6 +8,15 @@ use crate::id::{Cid, ClusterId, NodeId, TokenId};
 use crate::member::{Cordon, Liveness, RaftStanding, Role};
 use crate::proto::Usage;
 
+/// Asks a member what would be lost with it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UnassignedRequest {
+    /// The leader is about to remove it, so it must stop accepting pins of its local content.
+    #[serde(default)]
+    pub is_final: bool,
+}
+
 /// What a member keeps although the cluster has not assigned it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Unassigned {

@@ -34,7 +34,7 @@ use super::{
     RoleShowRequest, StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest,
     TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest,
     TasksSubmitRequest, TimeConfirmRequest, TimeInfo, TokenCreateRequest, TokenCreated, TokenInfo,
-    TokenList, TokenRequest, Unassigned,
+    TokenList, TokenRequest, Unassigned, UnassignedRequest,
 };
 use crate::cache::figures::{Amount, CacheFigures};
 use crate::health::NodeHealth;

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::later;
 use crate::id::{Cid, NodeId};
+use crate::state::ClusterState;
 use crate::task::TaskId;
 use crate::task::job::{Confinement, JobFailure};
 use crate::task::row::{Item, Task, TaskState};
@@ -144,11 +145,15 @@ pub struct TaskInfo {
     #[serde(default, with = "later")]
     #[schemars(with = "bool")]
     pub has_item_results: bool,
+    /// Whether its result, or a part of it, has expired or was unpinned.
+    #[serde(default, with = "later")]
+    #[schemars(with = "bool")]
+    pub is_result_expired: bool,
 }
 
 impl TaskInfo {
     /// What the table says.
-    pub fn of(id: TaskId, entry: &Entry) -> Self {
+    pub fn of(state: &ClusterState, id: TaskId, entry: &Entry) -> Self {
         let task = &entry.task;
         Self {
             id,
@@ -169,6 +174,7 @@ impl TaskInfo {
             ended_ms: task.end.as_ref().map(|end| end.at_ms),
             revision: task.revision,
             has_item_results: task.spec.last_item().is_none(),
+            is_result_expired: task.is_result_expired(|pin| state.pins().contains_key(pin)),
         }
     }
 }

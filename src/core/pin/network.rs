@@ -41,7 +41,10 @@ impl Announce {
         match (self, metadata.get(PUBLIC_KEY).map(String::as_str)) {
             (Self::None, _) | (Self::Public, None) => false,
             (_, Some(mark)) => mark == "true",
-            (Self::All, None) => !is_task_claim(name) && name != RECOVERED,
+            // A member adds its number to the name if that is taken.
+            (Self::All, None) => {
+                !is_task_claim(name) && name.split(" (n").next() != Some(RECOVERED)
+            }
         }
     }
 

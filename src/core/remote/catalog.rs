@@ -269,9 +269,9 @@ impl Catalog {
             && (!self.can_serve(root) || self.extended.contains_key(root))
     }
 
-    /// Identifies the extension of a root that no pack has recorded yet; empty if there is none.
-    pub fn extension(&self, root: &Cid) -> String {
-        self.extended.get(root).map(u64::to_string).unwrap_or_default()
+    /// The log index at which a root's pin was extended, if no pack has recorded that yet.
+    pub fn extension(&self, root: &Cid) -> Option<u64> {
+        self.extended.get(root).copied()
     }
 
     /// The packs of a root's copy.

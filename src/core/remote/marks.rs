@@ -27,6 +27,11 @@ pub fn remotes(metadata: &Metadata) -> impl Iterator<Item = &str> {
     names.map(str::trim).filter(|name| !name.is_empty())
 }
 
+/// The same for a request or a standalone node's pin, which may say [`NO_REMOTE`] instead.
+pub fn requested(metadata: &Metadata) -> impl Iterator<Item = &str> {
+    remotes(metadata).filter(|name| *name != NO_REMOTE)
+}
+
 /// Whether a claim or a pin names this remote.
 pub fn names(metadata: &Metadata, remote: &str) -> bool {
     remotes(metadata).any(|name| name == remote)

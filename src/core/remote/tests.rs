@@ -102,9 +102,12 @@ fn upload(world: &mut World, pack: u64) {
 }
 
 fn store(world: &mut World, n: u64, pack: u64, bytes: u32) {
-    let handle = catalog(world).extension(&cid(n));
+    let (extension, handle) = (catalog(world).extension(&cid(n)), String::new());
     let copy = StoredCopy { root: cid(n), packs: vec![(PackId(pack), bytes)], handle };
-    step(world, CatalogStep::Store(vec![copy]));
+    match extension {
+        None => step(world, CatalogStep::Store(vec![copy])),
+        Some(_) => step(world, CatalogStep::StoreExtended(vec![copy], vec![extension])),
+    };
 }
 
 fn mark(world: &mut World, pack: u64, state: PackState) -> PackState {

@@ -7,6 +7,8 @@
 //! A pin's revision changes neither with its holders' reports nor with their liveness or cordons. So a reassignment that
 //! was safe when the leader planned it may not be when it is applied.
 
+use std::collections::BTreeSet;
+
 use super::ClusterState;
 use crate::claim::Claim;
 use crate::command::Op;
@@ -45,15 +47,23 @@ impl ClusterState {
         if is_fresh { Evidence::Checked(&check.packs) } else { Evidence::Absent }
     }
 
-    /// Whether a pin would be lost, now or with the end of another claim, without its copy on this remote.
-    pub fn depends_on_remote(&self, root: &Cid, name: &str, evidence: Evidence<'_>) -> bool {
+    /// Whether a pin would be lost, now or with the end of another claim, without its copy on this remote. Replicas on
+    /// members that are `away` do not count.
+    pub fn depends_on_remote(
+        &self,
+        root: &Cid,
+        name: &str,
+        evidence: Evidence<'_>,
+        away: &BTreeSet<NodeId>,
+    ) -> bool {
         let catalog = self.remotes.get(name).filter(|it| it.remote().kind.has_packs());
         let has_copy = catalog.is_some_and(|it| it.copies().contains_key(root));
         let Some(pin) = self.pins.get(root).filter(|_| has_copy).map(SharedPin::read) else {
             return false;
         };
         let has_other = |metadata| self.remotes.has_copy(root, metadata, Some(name), evidence);
-        let is_present = |node| self.members.get(&node).is_some_and(Member::is_present);
+        let is_present =
+            |node| !away.contains(&node) && self.members.get(&node).is_some_and(Member::is_present);
         let claims = self.claims(root);
         (!pin.pinned_on().any(is_present) && !has_other(&pin.spec.metadata))
             || claims.iter().any(|claim| claim.replicas_max == 0 && !has_other(&claim.metadata))

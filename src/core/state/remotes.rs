@@ -123,7 +123,7 @@ impl ClusterState {
             )),
             RemoteOp::Release(..)
             | RemoteOp::DetachChecked(..)
-            | RemoteOp::Step(_, CatalogStep::Lose(_))
+            | RemoteOp::Step(_, CatalogStep::Lose(_) | CatalogStep::StoreExtended(..))
                 if !self.level().has(Feature::CheckedCopies) =>
             {
                 Err(conflict(
@@ -139,8 +139,9 @@ impl ClusterState {
                     RemoteOp::DetachChecked(.., check) => self.evidence(root, check),
                     _ => self.default_evidence(),
                 };
-                let only =
-                    roots.iter().find(|root| self.depends_on_remote(root, name, evidence(root)));
+                let only = roots
+                    .iter()
+                    .find(|root| self.depends_on_remote(root, name, evidence(root), &[].into()));
                 only.map_or(Ok(()), |root| {
                     Err(conflict(format!("{name} has the only copy of {root}")))
                 })

@@ -43,7 +43,7 @@ pub(super) fn events(
     let later = state.tasks().after(TaskId(done));
     let visible = later.filter(|(_, entry)| visibility.shows(task_owner(&entry.needs.namespace)));
     let tasks = visible.flat_map(|(id, entry)| {
-        let task = TaskInfo::of(id, entry);
+        let task = TaskInfo::of(state, id, entry);
         let steps = [
             (Some(task.queued_ms), "queued".to_owned()),
             (task.started_ms, "started".to_owned()),

@@ -15,7 +15,7 @@ pub(super) fn tasks(
     let visible = later.filter(|(_, entry)| visibility.shows(task_owner(&entry.needs.namespace)));
     let rows = visible.map(|(id, entry)| {
         let is_shown = specs_of.is_none_or(|node| node == entry.task.by);
-        ((None, id.0, 0), (TaskInfo::of(id, entry), is_shown.then_some(&entry.task.spec)))
+        ((None, id.0, 0), (TaskInfo::of(state, id, entry), is_shown.then_some(&entry.task.spec)))
     });
     Slice::of(
         rows,

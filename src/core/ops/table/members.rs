@@ -28,7 +28,7 @@ macro_rules! rows {
                     NodeRequest => NodeInfo, NODE;
                 /// show what a member keeps although the cluster has not assigned it
                 NodeUnassigned = "node.unassigned" [Members, Cluster, Any, Internal]:
-                    Nothing => Unassigned, "{}";
+                    UnassignedRequest => Unassigned, "{}";
                 /// list all members
                 NodeLs = "node.ls" [Everyone, Cluster, Leader] Read:
                     Nothing => NodeList, "{}";

@@ -21,6 +21,7 @@ fn only_what_users_chose_is_announced() {
         (Owner::Cluster, &log, &plain, [false; 3]),
         (Owner::Cluster, &result, &plain, [false; 3]),
         (Owner::Cluster, RECOVERED, &plain, [false; 3]),
+        (Owner::Cluster, "recovered (n2)", &plain, [false; 3]),
         (Owner::Index, "", &public, [false; 3]),
         (Owner::Files, "", &public, [false; 3]),
     ];

@@ -42,6 +42,8 @@ pub enum CatalogStep {
     Adopt(PackId, PackFiles),
     /// A pinning service no longer has these roots.
     Lose(Vec<Cid>),
+    /// These copies are complete, and each records the [extension](Catalog::extension) that its upload began with.
+    StoreExtended(Vec<StoredCopy>, Vec<Option<u64>>),
 }
 
 /// A copy that is complete.
@@ -51,14 +53,18 @@ pub struct StoredCopy {
     pub root: Cid,
     /// See [`PinCopy::packs`].
     pub packs: Vec<(PackId, u32)>,
-    /// What the registration returned; for S3, the [extension](Catalog::extension) as of the start of the upload.
+    /// What the registration returned; empty for S3.
     pub handle: String,
 }
 
 impl CatalogStep {
     /// The roots whose copies it stores.
     pub fn stored_roots(&self) -> impl Iterator<Item = &Cid> {
-        let copies = if let Self::Store(copies) = self { &copies[..] } else { &[] };
+        let copies = if let Self::Store(copies) | Self::StoreExtended(copies, _) = self {
+            &copies[..]
+        } else {
+            &[]
+        };
         copies.iter().map(|copy| &copy.root)
     }
 
@@ -71,7 +77,9 @@ impl CatalogStep {
             Self::Forget(ids) => format!("{} packs are deleted", ids.len()),
             Self::Register(roots) => format!("register {} roots", roots.len()),
             Self::Unregister(root) => format!("{root} is unregistered"),
-            Self::Store(copies) => format!("{} copies are stored", copies.len()),
+            Self::Store(copies) | Self::StoreExtended(copies, _) => {
+                format!("{} copies are stored", copies.len())
+            }
             Self::Read(roots) => format!("{} pins were read", roots.len()),
             Self::BackUp(_) => "a backup is stored".to_owned(),
             Self::Adopt(id, _) => format!("adopt pack {id}"),
@@ -114,7 +122,12 @@ impl Catalog {
                     self.derive(root);
                 }
             }
-            CatalogStep::Store(copies) => copies.iter().for_each(|copy| self.store(copy, now_ms)),
+            CatalogStep::Store(copies) => {
+                copies.iter().for_each(|copy| self.store(copy, None, now_ms))
+            }
+            CatalogStep::StoreExtended(copies, extensions) => {
+                copies.iter().zip(extensions).for_each(|(copy, it)| self.store(copy, *it, now_ms));
+            }
             CatalogStep::Read(roots) => roots.iter().for_each(|root| self.note_read(root, now_ms)),
             CatalogStep::BackUp(backup) => return self.backup = Some(*backup),
             CatalogStep::Lose(_) if self.remote.kind.has_packs() => {}
@@ -172,7 +185,12 @@ impl Catalog {
             .collect()
     }
 
-    fn store(&mut self, StoredCopy { root, packs, handle }: &StoredCopy, now_ms: u64) {
+    fn store(
+        &mut self,
+        StoredCopy { root, packs, handle }: &StoredCopy,
+        extension: Option<u64>,
+        now_ms: u64,
+    ) {
         let old = self.copies.get(root);
         let (stored_ms, read_ms) = old.map_or((now_ms, now_ms), |it| (it.stored_ms, it.read_ms));
         let copy = PinCopy { packs: packs.clone(), stored_ms, read_ms };
@@ -184,7 +202,7 @@ impl Catalog {
             let Some(registered) = self.registered.get_mut(root) else { return };
             registered.clone_from(handle);
         }
-        if self.extension(root) == *handle {
+        if self.extension(root) == extension {
             self.extended.remove(root);
         }
         // First, so that the packs that both use are never unused.

@@ -53,6 +53,22 @@ impl Task {
         self.merge().filter(|_| self.has_succeeded())?.result()
     }
 
+    /// Whether it has succeeded, and a pin that kept its result is gone.
+    pub(crate) fn is_result_expired(&self, is_pinned: impl Fn(&Cid) -> bool) -> bool {
+        let is_expired = |item: &Item| {
+            item.result()
+                .zip(item.result_pin())
+                .is_some_and(|(result, pin)| !is_pinned(pin) && !is_pinned(result))
+        };
+        self.has_succeeded()
+            && match self.spec.last_item() {
+                Some(last) => self.items.get(last as usize).is_some_and(is_expired),
+                None => {
+                    !self.directory().is_some_and(&is_pinned) && self.items.iter().any(is_expired)
+                }
+            }
+    }
+
     pub(crate) fn wants_directory(&self) -> bool {
         let items = self.visible_items();
         self.spec.reduce.is_none()

@@ -1,0 +1,32 @@
+//! Keeps the holdings' record of when each pin expires up to date. After a restore, it is the only evidence that a pin
+//! was extended since the backup.
+
+use std::collections::BTreeMap;
+
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::pin::Pin;
+use ipfs_kit_core::pin_tracker::Desire;
+
+use super::Deps;
+use crate::content::holdings::NEVER;
+
+/// The expiring pins that are assigned to this node. A copy, because the holdings are locked during a sync.
+#[derive(Default)]
+pub(super) struct Expiries(pub BTreeMap<Cid, u64>);
+
+impl Expiries {
+    /// What a pin asks of this node. Records its expiry if that has changed.
+    pub fn desire(&mut self, deps: &Deps, pin: &Pin) -> Option<Desire> {
+        let desire = Desire::of(pin, deps.node)?;
+        let (cid, expires_ms) = (&pin.spec.cid, pin.spec.expires_ms);
+        let before = match expires_ms {
+            Some(at_ms) => self.0.insert(cid.clone(), at_ms),
+            None => self.0.remove(cid),
+        };
+        if before != expires_ms {
+            // It fails for a root that is not held yet, whose expiry is written with its assignment.
+            drop(deps.holdings.set_expiry(cid, expires_ms.unwrap_or(NEVER), None));
+        }
+        Some(desire)
+    }
+}
