@@ -17,7 +17,6 @@ use ipfs_kit_core::ops::{
     PinsStatusRequest,
 };
 use ipfs_kit_core::pin::direct;
-use ipfs_kit_core::pin::network::RECOVERED;
 use ipfs_kit_core::remote::{marks, rows};
 use ipfs_kit_core::restart::RestartPolicy;
 
@@ -146,20 +145,14 @@ impl Operations {
         label.metadata.retain(|key, value| key != DEPTH_KEY || is_depth(value));
         // The remotes of a standalone node are not the cluster's.
         label.metadata.retain(|key, value| !marks::is_mark(key) || value == marks::NO_REMOTE);
-        if is_recovered(&label) {
+        if label.source() == Source::Recovered {
             // Its owner may have declined the default remote.
             marks::toggle(&mut label.metadata, marks::NO_REMOTE, true);
-        } else if !direct::is_direct(&label.metadata)
-            && marks::remotes(&label.metadata).next().is_none()
-        {
+        } else if !direct::is_direct(&label.metadata) {
             // By name, so that a claim without them is not taken for this one.
-            let defaults = cluster.view.read(|view| {
-                rows::in_records(view.records())
-                    .filter(|it| it.policy.is_default)
-                    .map(|it| it.name)
-                    .collect()
+            cluster.view.read(|view| {
+                marks::default_to(&mut label.metadata, rows::in_records(view.records()))
             });
-            marks::set_remotes(&mut label.metadata, defaults);
         }
         // What is no file and no folder can be kept as well.
         let stat = self.content_stat(PathRequest { path: cid.to_string() }).await.ok();
@@ -170,7 +163,7 @@ impl Operations {
             })
         };
         PinAddRequest {
-            source: Source::implied(&label.name, false),
+            source: label.source(),
             name: label.name,
             direct: direct::is_direct(&label.metadata),
             metadata: direct::marked(label.metadata, false),
@@ -183,20 +176,17 @@ impl Operations {
 }
 
 /// Whether a root that was only held for an earlier epoch is kept as long in this one. The claims of mutable files
-/// end with later commits, and those of a named user whenever that user wants. The packs of an archived claim may have
-/// been deleted since the backup.
+/// and follows end with later versions, and those of a named user whenever that user wants. The packs of an archived
+/// claim may have been deleted since the backup.
 fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64) -> bool {
     let is_direct = direct::is_direct(&label.metadata);
     let mut lasting =
         pin.claims.iter().filter(|claim| !matches!(claim.owner, Owner::Files | Owner::User(_)));
-    is_recovered(label)
+    label.source() == Source::Recovered
         && lasting.any(|claim| {
             claim.replicas_max > 0
+                && claim.source() != Source::Follow
                 && (is_direct || !claim.direct)
                 && claim.expires_ms.unwrap_or(NEVER) >= until_ms
         })
-}
-
-fn is_recovered(label: &Label) -> bool {
-    label.name == RECOVERED && label.created_ms == 0
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::here::is_pinning;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{self, Failure, Io};
@@ -30,6 +29,7 @@ use super::{
     Caller, Operations, alerts, announcing, bringing, files, follows, handle, names, overview,
     remotes,
 };
+use crate::here::is_pinning;
 
 /// The operations of a node, over its shells and the role that they run in now.
 pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
@@ -77,7 +77,9 @@ impl Dispatcher for Operations {
         }?;
         if may_lease {
             // The leader ignores a lease whose pin is not committed yet.
-            self.check_not_leaving()?;
+            self.check_not_leaving().map_err(|error| {
+                error.hint("the pin is committed, but its content may leave with this member; check it with `pin.status` on another one")
+            })?;
         }
         Ok(response)
     }

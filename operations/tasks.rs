@@ -323,16 +323,17 @@ impl Handles<ops::TaskLs, Caller> for Operations {
 
 impl Handles<ops::TaskItems, Caller> for Operations {
     async fn handle(&self, request: TaskItemsRequest, caller: Caller) -> Result<ItemPage, Failure> {
-        self.task(request.id, caller, |Entry { task, .. }| {
+        self.linearizable(|state| {
+            let task = &find(state, request.id, caller)?.task;
             let mut rest = (0..).zip(task.visible_items()).skip(request.from as usize);
             let page = rest.by_ref().take(limits::PAGE_MAX);
-            ItemPage {
-                items: page.map(|(number, item)| ItemInfo::of(task, number, item)).collect(),
+            Ok(ItemPage {
+                items: page.map(|(number, item)| ItemInfo::of(state, task, number, item)).collect(),
                 list: task.spec.fan_out.as_ref().map(|fan_out| fan_out.list.clone()),
                 next: rest.next().map(|(number, _)| number),
-            }
+            })
         })
-        .await
+        .await?
     }
 }
 

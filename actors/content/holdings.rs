@@ -26,12 +26,14 @@ use crate::ports::{Executor, WorkLane};
 use crate::shared::Shared;
 pub use changes::Changes;
 use records::{Entry, Table};
-pub use records::{Label, NEVER};
+pub use records::{Label, NEVER, WITH_THE_FILES};
 
 const DIR: &str = "holdings";
 const BATCH_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// Entries in one batch; each is under 200 bytes, but for labels.
 const BATCH_ENTRIES: usize = 8192;
+/// Refused expiries that are added to one batch.
+const RETRIES_MAX: usize = 2048;
 /// Bytes of labels after which a batch is full.
 const BATCH_LABEL_BYTES: usize = 1024 * 1024;
 
@@ -65,6 +67,8 @@ struct Inner {
     table: Table,
     records: usize,
     slack_records: usize,
+    /// Expiries that the disk refused. Nobody asks for them again, so they go ahead of the next turns.
+    unwritten: BTreeMap<Cid, u64>,
 }
 
 /// Hears whether its record was written.
@@ -237,6 +241,13 @@ impl Holdings {
         self.write(Entry::Expiry(cid.clone(), at_ms), whole)
     }
 
+    /// Writes the expiries that the disk has refused, as any other call would.
+    pub fn retry_expiries(&self) {
+        if self.inner.try_lock().is_ok_and(|inner| !inner.unwritten.is_empty()) {
+            drop(self.look(|_| ()));
+        }
+    }
+
     /// The recorded expiries of the roots in a range.
     pub fn expiries<R: RangeBounds<Cid> + Send + 'static>(
         &self,
@@ -289,6 +300,8 @@ fn stopping() -> String {
 struct Writing {
     entry: Entry,
     written: Written,
+    /// The expiry that was asked for, which `entry` may have replaced.
+    expiry_ms: Option<u64>,
     /// Dropped once the record is in the set.
     _whole: Option<Whole>,
 }
@@ -317,7 +330,7 @@ impl Inner {
             // What it said of a root is found out again: the tracker compares with what is asked.
             tracing::warn!(segment, offset, "cut the end off the records of held roots");
         }
-        Ok(Self { wal, table, records, slack_records })
+        Ok(Self { wal, table, records, slack_records, unwritten: BTreeMap::new() })
     }
 
     fn take_turns(&mut self, waiting: &Mutex<Waiting>, failure: &OnceLock<String>) {
@@ -329,7 +342,7 @@ impl Inner {
             let mut batch: Vec<Writing> = Vec::new();
             // For what roots are held once the batch is written.
             let mut ahead: BTreeMap<Cid, Option<u64>> = BTreeMap::new();
-            for turn in turns {
+            for turn in self.retries().into_iter().chain(turns) {
                 match turn {
                     Turn::Write { entry, whole, written } => {
                         let root = entry.cid();
@@ -337,22 +350,31 @@ impl Inner {
                         let now = now.unwrap_or_else(|| self.table.granted(root));
                         let is_assigned =
                             matches!(entry, Entry::Held(_) | Entry::Direct(_) | Entry::Expiry(..));
+                        let expiry_ms = entry.expiry_ms();
+                        if expiry_ms.is_some() {
+                            self.unwritten.remove(root);
+                        }
                         // Whoever asked may be gone.
                         if is_assigned && whole.is_none() && now.is_none() {
                             let _ = written.send(Err(format!("{root} is not held")));
+                        } else if is_assigned && self.unwritten.contains_key(root) {
+                            // The assignment would hide that the root is of an earlier epoch.
+                            let _ = written
+                                .send(Err(format!("the expiry of {root} is not written yet")));
                         } else if self.table.must_wait(&entry, now) {
                             let _ = written.send(Err(format!(
                                 "the direct pin of {root} has yet to move to the cluster"
                             )));
                         } else if let Some(entry) = self.table.admit(entry, now) {
                             ahead.insert(entry.cid().clone(), entry.leaves(now));
-                            batch.push(Writing { entry, written, _whole: whole });
+                            batch.push(Writing { entry, written, expiry_ms, _whole: whole });
                         } else {
                             let _ = written.send(Ok(()));
                         }
                     }
                     Turn::Look(look) => {
                         self.write_batch(std::mem::take(&mut batch), failure);
+                        ahead.clear();
                         look(&self.table);
                     }
                 }
@@ -366,6 +388,15 @@ impl Inner {
         }
     }
 
+    fn retries(&self) -> Vec<Turn> {
+        let retry = |(cid, at_ms): (&Cid, &u64)| Turn::Write {
+            entry: Entry::Expiry(cid.clone(), *at_ms),
+            whole: None,
+            written: oneshot::channel().0,
+        };
+        self.unwritten.iter().take(RETRIES_MAX).map(retry).collect()
+    }
+
     fn write_batch(&mut self, batch: Vec<Writing>, failure: &OnceLock<String>) {
         if batch.is_empty() {
             return;
@@ -375,10 +406,12 @@ impl Inner {
             failure.get_or_init(|| cause.to_owned());
         }
         let result = result.map(drop).map_err(|error| error.to_string());
-        for Writing { entry, written, _whole } in batch {
+        for Writing { entry, written, expiry_ms, _whole } in batch {
             if result.is_ok() {
                 self.records += 1;
                 self.table.apply(entry);
+            } else if let Some(at_ms) = expiry_ms {
+                self.unwritten.insert(entry.cid().clone(), at_ms);
             }
             // The waiter may have restarted; it asks again.
             let _ = written.send(result.clone());

@@ -280,6 +280,7 @@ impl Actor for StoreActor {
             let before = actor.damaged;
             actor.measure();
             actor.look_after_disk();
+            actor.deps.holdings.retry_expiries();
             if actor.damaged > before {
                 // It finds the held roots that are not whole any more, so that they are fetched again.
                 actor.last = None;

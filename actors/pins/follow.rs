@@ -522,7 +522,10 @@ impl Handler<RootAssigned> for FollowActor {
     type Result = ();
 
     fn handle(&mut self, RootAssigned(desire): RootAssigned, ctx: &mut Ctx<Self>) {
-        self.drive(ctx, [Input::Desired(desire)]);
+        // A root of an earlier epoch waits for the view, which has the expiry to compare.
+        if self.tracker.is_unknown(&desire.cid) {
+            self.drive(ctx, [Input::Desired(desire)]);
+        }
     }
 }
 

@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ipfs_kit_actors::api::{AddEvent, Failure};
-use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{
     self, CidRequest, Handles, Nothing, PinAddRequest, PinArchiveRequest, PinInfo,
 };
-use ipfs_kit_core::pin::network::RECOVERED;
 use ipfs_kit_core::remote::catalogs::Catalogs;
 use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{Remote, marks};
@@ -44,11 +43,12 @@ pub(super) fn resolve_remotes(
     metadata: &mut Metadata,
     takes_default: bool,
 ) -> Result<(), Failure> {
+    if takes_default {
+        marks::default_to(metadata, catalogs.defaults());
+    }
     let mut names: BTreeSet<String> = marks::remotes(metadata).map(str::to_owned).collect();
     if names.len() == 1 && names.contains(marks::NO_REMOTE) {
         names.clear();
-    } else if names.is_empty() && takes_default {
-        names.extend(catalogs.defaults().map(|remote| remote.name.clone()));
     }
     if let Some(unknown) = names.iter().find(|name| catalogs.get(name).is_none()) {
         return Err(no_remote(unknown));
@@ -99,7 +99,7 @@ pub(crate) fn with_remotes(
     // The restored state may count on packs that were deleted since its backup. Only reconciling itself may go on.
     let needs_reconcile = |name: &&str| catalogs.get(name).is_some_and(|it| it.needs_reconcile());
     if let Some(name) = marks::remotes(metadata).find(needs_reconcile)
-        && request.name != RECOVERED
+        && request.source != Source::Recovered
     {
         return Err(failure(
             Code::Conflict,

@@ -12,7 +12,6 @@ use ipfs_kit_core::ops::{
     RemoteUsageList,
 };
 use ipfs_kit_core::remote::catalog::{Catalog, STEP_ITEMS_MAX};
-use ipfs_kit_core::remote::evidence::Evidence;
 use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{self, Remote, RemoteKind, RemotePolicy};
 use ipfs_kit_core::rights::Right;
@@ -54,21 +53,6 @@ impl Operations {
         self.own_pins_changed();
         self.remotes.added.notify_one();
         Ok(())
-    }
-
-    fn check_no_only_copy(&self, remote: &Remote) -> Result<(), Failure> {
-        let Some(consensus) = self.parts.consensus() else { return Ok(()) };
-        let away = self.away();
-        let only = consensus.state.read(|state| {
-            let copies = state.remotes().get(&remote.name)?.copies();
-            copies
-                .keys()
-                .find(|root| state.depends_on_remote(root, &remote.name, Evidence::Recorded, &away))
-                .cloned()
-        });
-        let Some(root) = only else { return Ok(()) };
-        Err(failure(Code::Conflict, format!("the remote {} has the only copy of {root}", remote.name))
-            .hint("give its archived pins replicas with `pin.restore`, archive them elsewhere, or remove them; start their holders if they are down"))
     }
 }
 

@@ -6,14 +6,14 @@ use std::ops::Bound;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::remote::{LISTED_MAX, RemoteClient};
 use ipfs_kit_content::pack::{self, Entry};
-use ipfs_kit_core::claim::{self, Owner};
+use ipfs_kit_core::claim::{self, Claim, Owner, RECOVERED, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, DamagedPack, Handles, Line, PinAddRequest, PinsAddRequest, ReconcileAction,
     RemoteReconcileRequest, RemoteReconciled, UnknownPack,
 };
-use ipfs_kit_core::pin::network::RECOVERED;
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::remote::catalog::{CatalogStep, PackFiles, PackState};
 use ipfs_kit_core::remote::objects::{Marker, PACKS, PackId, RemoteObject};
 use ipfs_kit_core::remote::op::FilesStep;
@@ -165,7 +165,7 @@ impl Operations {
                 false => self.pin_adopted(remote, [marker.root.clone()].into()).await?,
             };
             page.pinned += pinned;
-            if !is_kept && (pinned > 0 || claims.iter().any(|it| it.name == RECOVERED)) {
+            if !is_kept && (pinned > 0 || claims.iter().any(|it| it.source == Source::Recovered)) {
                 page.files_pinned.insert(marker.namespace, marker.root);
             } else if may_adopt {
                 page.files.push(marker.namespace);
@@ -248,11 +248,11 @@ impl Operations {
             });
         });
         self.remotes.of(remote).adopted.write(|adopted| adopted.extend(roots.iter().cloned()));
-        let request = |cid: Cid| PinAddRequest {
-            name: RECOVERED.to_owned(),
-            replicas_max: Some(0),
-            metadata: [(marks::REMOTE_KEY.to_owned(), remote.name.clone())].into(),
-            ..PinAddRequest::of(cid)
+        let request = |cid: Cid| {
+            let claims = consensus.state.read(|state| state.claims(&cid));
+            let mut request = adopted(cid, claims);
+            marks::toggle(&mut request.metadata, &remote.name, true);
+            request
         };
         let (requests, mut pinned) = (roots.into_iter().map(request).collect::<Vec<_>>(), 0);
         for pins in requests.chunks(PINNED_AT_ONCE) {
@@ -267,5 +267,26 @@ impl Operations {
             }
         }
         Ok(pinned)
+    }
+}
+
+/// A permanent, recursive claim on a root. It is archived, unless a member has recovered the root already.
+fn adopted(cid: Cid, claims: Vec<Claim>) -> PinAddRequest {
+    let new = PinAddRequest {
+        name: RECOVERED.to_owned(),
+        source: Source::Recovered,
+        ..PinAddRequest::of(cid)
+    };
+    let is_same =
+        |it: &Claim| it.owner == Owner::Cluster && it.source == new.source && it.name == new.name;
+    match claims.into_iter().find(is_same) {
+        Some(old) => PinAddRequest {
+            replicas_min: Some(old.replicas_min),
+            replicas_max: Some(old.replicas_max),
+            metadata: direct::marked(old.metadata, false),
+            constraint: old.constraint,
+            ..new
+        },
+        None => PinAddRequest { replicas_max: Some(0), ..new },
     }
 }

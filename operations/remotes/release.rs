@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::audit::Finding;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_core::remote::catalog::{COPY_PACKS_MAX, Catalog, STEP_ITEMS_MAX, SizeClass};
@@ -17,7 +20,7 @@ use tokio::time::Instant;
 
 use super::Stopped;
 use super::verify::PAGE_TIME;
-use crate::Operations;
+use crate::{Operations, failure};
 
 /// Packs that one round reads, unless a single copy has more.
 const ROUND_PACKS_MAX: usize = 64;
@@ -66,15 +69,41 @@ fn successors<'a>(
     state: &'a ClusterState,
     root: &'a Cid,
     name: &'a str,
-) -> impl Iterator<Item = &'a Catalog> {
-    let is_needed = state.depends_on_remote(root, name, Evidence::Absent, &[].into());
+    away: &BTreeSet<NodeId>,
+) -> impl Iterator<Item = &'a Catalog> + use<'a> {
+    let is_needed = state.depends_on_remote(root, name, Evidence::Absent, away);
     state
         .remotes()
         .all()
         .filter(move |it| is_needed && it.remote().name != name && it.can_serve(root))
 }
 
+/// Fails if one of these roots cannot do without its copy on a remote.
+fn check_dispensable<'a>(
+    state: &ClusterState,
+    roots: impl IntoIterator<Item = &'a Cid>,
+    Remote { name, .. }: &Remote,
+    evidence: Evidence<'_>,
+    away: &BTreeSet<NodeId>,
+) -> Result<(), Failure> {
+    let only = roots.into_iter().find(|root| state.depends_on_remote(root, name, evidence, away));
+    let Some(root) = only else { return Ok(()) };
+    Err(failure(Code::Conflict, format!("the remote {name} has the only copy of {root}"))
+        .hint("give its archived pins replicas with `pin.restore`, archive them elsewhere, or remove them; start their holders if they are down"))
+}
+
 impl Operations {
+    /// Refuses a remote's removal before its first page, if the catalogs show that a later one would fail.
+    pub(super) fn check_no_only_copy(&self, remote: &Remote) -> Result<(), Failure> {
+        let Some(consensus) = self.parts.consensus() else { return Ok(()) };
+        let away = self.away();
+        consensus.state.read(|state| {
+            let roots =
+                state.remotes().get(&remote.name).into_iter().flat_map(|it| it.copies().keys());
+            check_dispensable(state, roots, remote, Evidence::Recorded, &away)
+        })
+    }
+
     fn begin_check(&self) -> PackCheck {
         PackCheck {
             index: self.applied_index(),
@@ -137,6 +166,26 @@ impl Operations {
         Ok(check)
     }
 
+    /// The members that are away, or fail an audit of one of their replicas of these roots.
+    async fn doubtful_holders(&self, roots: &[Cid]) -> BTreeSet<NodeId> {
+        let mut away = self.away();
+        let Some(cluster) = &self.parts.cluster else { return away };
+        let mut samples = BTreeMap::new();
+        cluster.consensus.state.read(|state| {
+            for pin in roots.iter().filter_map(|root| Some(state.pins().get(root)?.read())) {
+                for node in pin.pinned_on().filter(|node| !away.contains(node)) {
+                    samples.insert(node, (pin.spec.cid.clone(), pin.replicas[&node].granted));
+                }
+            }
+        });
+        let audits = samples.into_iter().map(|(node, (root, granted))| async move {
+            (cluster.auditor.check(node, &root, granted, &[]).await != Finding::Whole)
+                .then_some(node)
+        });
+        away.extend(join_all(audits).await.into_iter().flatten());
+        away
+    }
+
     /// The command that takes the first of these roots off a remote, after checking the copies that they then need.
     pub(super) async fn detach_command(
         &self,
@@ -148,16 +197,20 @@ impl Operations {
         let Some(consensus) = self.parts.consensus() else {
             return Ok(RemoteOp::Detach(prefix, roots));
         };
-        let mut list = Checklist::default();
+        let (mut list, away) = (Checklist::default(), self.doubtful_holders(&roots).await);
         let (count, level) = consensus.state.read(|state| {
             let fits = |(at, root): &(usize, &Cid)| {
                 let max = if *at == 0 { usize::MAX } else { COPY_PACKS_MAX };
-                successors(state, root, &remote.name).all(|it| list.add(it, root, u64::MAX, max))
+                successors(state, root, &remote.name, &away)
+                    .all(|it| list.add(it, root, u64::MAX, max))
             };
             (roots.iter().enumerate().take_while(fits).count(), state.level())
         });
         roots.truncate(count);
         let check = self.check_in_request(list, until).await?;
+        // `apply` checks this again, but does not know who is away.
+        let evidence = Evidence::Checked(&check.packs);
+        consensus.state.read(|state| check_dispensable(state, &roots, remote, evidence, &away))?;
         Ok(match level.has(Feature::CheckedCopies) {
             true => RemoteOp::DetachChecked(prefix, roots, check),
             false => RemoteOp::Detach(prefix, roots),

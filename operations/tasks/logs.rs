@@ -36,7 +36,15 @@ impl Handles<ops::TaskLogs, Caller> for Operations {
             }
             (None, Some(log)) => {
                 let range = ByteRange { offset, length: Some(TASK_LOG_PART_BYTES_MAX as u64) };
-                let bytes = bytes_of(self.open_file(&log.to_string(), range).await?).await?;
+                let explain = |error: Failure| match error.code == Code::NotFound {
+                    true => {
+                        error.hint("logs expire with their results; `task.items` shows which have")
+                    }
+                    false => error,
+                };
+                let bytes =
+                    bytes_of(self.open_file(&log.to_string(), range).await.map_err(explain)?)
+                        .await?;
                 Some(bytes).filter(|bytes| !bytes.is_empty())
             }
             (None, None) => None,

@@ -58,7 +58,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -136,7 +136,7 @@ class Operations:
         pin_roots: bool = True,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Takes in a CAR and pins its roots.
@@ -441,7 +441,7 @@ class Operations:
         metadata: Mapping[str, str] | None = None,
         name: Mapping[str, Any] | None = None,
         prefix: str = "",
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         statuses: Sequence[Literal["pinned", "partial", "pinning", "surplus", "failed"]] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
@@ -796,7 +796,7 @@ class Operations:
         pin_roots: bool = True,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Import a CAR and pin its roots.
@@ -1374,7 +1374,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -1456,7 +1456,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         trickle: bool | None = None,
         wrap_as: str | None = None,
         correlation_id: str | None = None,
@@ -1537,7 +1537,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -1622,7 +1622,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -1699,7 +1699,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID: on members of the cluster, or here without one.
@@ -1755,7 +1755,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         trickle: bool | None = None,
         wrap_as: str | None = None,
         correlation_id: str | None = None,
@@ -1862,7 +1862,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID, or a local file or folder, on members.
@@ -2084,7 +2084,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Keeps a CID: on members of the cluster, or here without one.
@@ -2181,7 +2181,7 @@ class Operations:
         raw_leaves: bool | None = None,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         trickle: bool | None = None,
         wrap: bool = False,
         wrap_as: str | None = None,
@@ -2333,7 +2333,7 @@ class Operations:
         pin_roots: bool = True,
         replicas_max: int | None = None,
         replicas_min: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Takes in a CAR and pins its roots.
@@ -2668,7 +2668,7 @@ class Operations:
         replicas_max: int | None = None,
         replicas_min: int | None = None,
         size_bytes: int | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Pin a CID in the cluster, or locally on a standalone node.
@@ -2888,7 +2888,7 @@ class Operations:
         direct: bool | None = None,
         id: int | None = None,
         name: str | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         correlation_id: str | None = None,
     ) -> Result:
         """Remove a claim on a root; it stays pinned while other claims exist.
@@ -2993,7 +2993,7 @@ class Operations:
         expires_in_ms: int | None = None,
         name: str | None = None,
         new_name: str | None = None,
-        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch"] | None = None,
+        source: Literal["native", "kubo", "ipfs-cluster", "pinning-service", "replaced", "follow", "task", "task-batch", "recovered"] | None = None,
         unpin: bool = False,
         correlation_id: str | None = None,
     ) -> Result:

@@ -22,7 +22,7 @@ mod source;
 #[cfg(test)]
 mod tests;
 
-pub use source::{REPLACED_PREFIX, REPLACED_TTL_MS, REQUEST_PREFIX, Source};
+pub use source::{RECOVERED, REPLACED_PREFIX, REPLACED_TTL_MS, REQUEST_PREFIX, Source};
 
 /// A claim's id. A root's first claim may have id 0; all other ids are never reused.
 #[derive(

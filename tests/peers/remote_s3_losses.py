@@ -109,8 +109,24 @@ def loss_of_the_only_holder_before_the_remote_is_removed(site: Site) -> None:
     cid = master.add(site.network.file(KIB), "--on", "w1", "--remote", REMOTE)
     master.wait_until_stored(cid)
     worker.destroy()
+    assert master.error_code("-y", "remote", "rm", REMOTE) == "E_CONFLICT"
     eventually("the holder is away", lambda: master.json("node", "show", "w1")["away"])
     assert master.error_code("-y", "remote", "rm", REMOTE) == "E_CONFLICT"
+
+
+def loss_of_the_only_holder_and_a_pack_before_the_other_remote_is_removed(site: Site) -> None:
+    master = site.master()
+    master.set_credentials({REMOTE: site.server.key, "second": site.server.key})
+    site.add_remote(master.up())
+    master.run("remote", "add", "second", URL, *site.location)
+    worker = site.joiner(master, "worker", "w1")
+    site.join(worker)
+    cid = master.add(site.network.file(KIB), "--on", "w1", "--remote", REMOTE, "--remote", "second")
+    eventually("both copies are stored", lambda: set(master.copies(cid).values()) == {"stored"})
+    worker.destroy()
+    eventually("the holder is away", lambda: master.json("node", "show", "w1")["away"])
+    lose(site, site.packs())
+    assert master.error_code("-y", "remote", "rm", "second") == "E_CONFLICT"
 
 
 def loss_of_the_cluster_after_a_pin_without_new_blocks(site: Site) -> None:
@@ -156,6 +172,26 @@ def loss_of_the_master_after_an_archived_pin_left_the_bucket(site: Site) -> None
     eventually("the pins are recovered", lambda: not worker.json("call", "node.unassigned")["has_own_content"])
     assert (master.pin(archived)["replicas_max"], master.copies(unknown)) == (1, {})
     site.assert_content(master, archived, file)
+
+
+def loss_of_the_master_after_a_pin_got_a_replica_and_a_copy(site: Site) -> None:
+    master, backup = site.single_master("--default"), site.network.path()
+    worker = site.joiner(master, "worker", "w1")
+    site.join(worker)
+    master.run("cluster", "backup", backup)
+    cid = master.add(site.network.file(KIB), "--on", "w1")
+    master.wait_until_stored(cid)
+    master.destroy()
+    worker.kill()
+    master = site.master()
+    master.run("cluster", "restore", backup)
+    worker.run("cluster", "rejoin", "--join", master.up().text("-q", "cluster", "token", "create"))
+    worker.up()
+    eventually("the pin is recovered", lambda: not worker.json("call", "node.unassigned")["has_own_content"])
+    master.run("pin", "set", cid, "--meta", "k=v")
+    master.run("remote", "reconcile", REMOTE, "--adopt")
+    master.wait_until_stored(cid)
+    assert master.pin(cid)["metadata"] == {"k": "v", "ipfs-kit.remote": REMOTE}
 
 
 def write(node: Member, path: str, *login: object) -> str:
@@ -296,9 +332,11 @@ CASES = [
     loss_of_a_pack_before_the_last_replicated_claim_expires,
     loss_of_a_pack_before_the_other_remote_is_removed,
     loss_of_the_only_holder_before_the_remote_is_removed,
+    loss_of_the_only_holder_and_a_pack_before_the_other_remote_is_removed,
     loss_of_the_cluster_after_a_pin_without_new_blocks,
     loss_of_the_cluster_after_a_pin_became_permanent,
     loss_of_the_master_after_an_archived_pin_left_the_bucket,
+    loss_of_the_master_after_a_pin_got_a_replica_and_a_copy,
     loss_of_the_cluster_with_copied_files,
     loss_of_the_cluster_after_the_root_of_the_files_was_pinned,
     joining_with_a_pin_that_declined_the_default_remote,

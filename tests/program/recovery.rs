@@ -293,6 +293,8 @@ async fn pins_that_were_extended_after_the_backup_outlast_their_former_expiry() 
             master.until(&["pin", "status", cid], |pin| pin["replicas"][0]["node"] == 3).await;
         }
     }
+    let files = master.json(&["files", "stat", "/"]).await["cid"].as_str().unwrap().to_owned();
+    master.says(&["pin", "add", &files, "--name=snapshot"]).await;
     // Its record follows the others.
     add(&master, &place, "last", &["--replicas=1", "--on=w1"]).await;
     master.kill().await;
@@ -317,4 +319,6 @@ async fn pins_that_were_extended_after_the_backup_outlast_their_former_expiry() 
         let pin = master.json(&["pin", "status", cid]).await;
         assert_eq!(pin["expires_ms"].is_null(), is_recovered, "{change}: {pin}");
     }
+    let pin = master.json(&["pin", "set", &files, "--name=recovered", "--meta=k=v"]).await;
+    assert_eq!((&pin["name"], &pin["metadata"]["k"]), (&"recovered".into(), &"v".into()));
 }

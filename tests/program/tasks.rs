@@ -277,9 +277,11 @@ async fn task_result_says_when_the_result_is_no_longer_kept() {
         let task = run(&master, &[inputs, &root, "transform", "compress"]).await;
         let id = task["id"].to_string();
         let warns = async || master.run(&["task", "result", &id]).await.stderr.contains("expired");
-        assert!(!warns().await);
+        let item =
+            async || master.json(&["task", "items", &id]).await[0]["is_result_expired"].clone();
+        assert!(!warns().await && item().await == false);
         master.says(&["--yes", "pin", "rm", "--all", task["result"].as_str().unwrap()]).await;
-        assert!(warns().await);
+        assert!(warns().await && item().await == true);
         assert_eq!(master.json(&["task", "show", &id]).await["is_result_expired"], true);
         assert!(master.says(&["task", "show", &id]).await.contains("(expired)"));
     }

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ipfs_kit_core::claim::{RECOVERED, Source};
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::direct;
-use ipfs_kit_core::pin::network::RECOVERED;
 use ipfs_kit_core::pin_tracker::Held;
 use ipfs_kit_store::wal::Replayed;
 use serde::{Deserialize, Serialize};
@@ -30,6 +30,17 @@ const OWN: u64 = 0;
 
 /// The expiry of a permanent pin, and of a root without a record of one.
 pub const NEVER: u64 = u64::MAX;
+/// The expiry of a current root that only mutable files keep. Their earlier and staged roots have 0.
+pub const WITH_THE_FILES: u64 = NEVER - 1;
+
+/// Whether a pin with this expiry may end before one with the recorded expiry.
+fn may_end_sooner(at_ms: u64, recorded_ms: u64) -> bool {
+    match at_ms {
+        // Any commit may end it.
+        WITH_THE_FILES => !matches!(recorded_ms, 0 | WITH_THE_FILES),
+        _ => at_ms < recorded_ms,
+    }
+}
 
 /// What is remembered of a node's own pin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +51,17 @@ pub struct Label {
     pub metadata: BTreeMap<String, String>,
     /// When it was asked for, in milliseconds of this machine's clock; 0 where that is not known.
     pub created_ms: u64,
+}
+
+impl Label {
+    /// The source of the claim that it becomes in a cluster.
+    pub fn source(&self) -> Source {
+        match Source::implied(&self.name, false) {
+            // Only a user's pin has a time.
+            Source::Recovered if self.created_ms != 0 => Source::Native,
+            source => source,
+        }
+    }
 }
 
 /// What one record says of a root.
@@ -91,6 +113,10 @@ impl Entry {
             | Self::Released(cid)
             | Self::Disowned(cid) => cid,
         }
+    }
+
+    pub fn expiry_ms(&self) -> Option<u64> {
+        if let Self::Expiry(_, at_ms) = self { Some(*at_ms) } else { None }
     }
 
     /// The assignment for which the root is held afterwards, if it is held for `now` before.
@@ -185,7 +211,9 @@ impl Table {
         let cid = entry.cid().clone();
         let is_direct = self.is_direct(&cid);
         match (entry, now) {
-            (Entry::Expiry(_, at_ms), Some(OWN | Held::FORMER)) if at_ms < self.expiry(&cid) => {
+            (Entry::Expiry(_, at_ms), Some(OWN | Held::FORMER))
+                if may_end_sooner(at_ms, self.expiry(&cid)) =>
+            {
                 Entry::Released(cid).over(now, is_direct)
             }
             (entry @ Entry::Expiry(..), _) => Some(entry),

@@ -335,3 +335,36 @@ fn no_assignment_replaces_a_direct_pin_that_is_still_to_be_offered() {
     now(open.hold(6, whole(&root))).unwrap();
     assert_eq!(open.scopes(), [(root, false)]);
 }
+
+#[test]
+fn expiries_that_a_full_disk_refused_are_written_later() {
+    let disk = Arc::new(SimDisk::new(1));
+    let open = || Holdings::open_within(TIGHT, disk.clone(), Arc::new(Inline), [7; 16]).unwrap();
+    let (extended, former, holdings) = (cid(1), cid(2), open());
+    now(holdings.hold(8, whole(&extended))).unwrap();
+    now(holdings.hold(Held::FORMER, whole(&former))).unwrap();
+    disk.set_capacity(0);
+    let refused_ms = (1..10_000)
+        .find(|at_ms| now(holdings.set_expiry(&extended, *at_ms, None)).is_err())
+        .unwrap();
+    assert!(now(holdings.set_expiry(&former, 5, None)).is_err());
+    disk.set_capacity(u64::MAX);
+    holdings.retry_expiries();
+    drop(holdings);
+    let holdings = open();
+    assert_eq!(now(holdings.expiries(..)).unwrap(), [(extended, refused_ms)].into());
+    assert!(now(holdings.label(&former)).unwrap().is_some());
+}
+
+#[test]
+fn a_root_of_an_earlier_epoch_is_offered_if_it_may_now_end_sooner() {
+    let holdings = Holdings::open(Arc::new(SimDisk::new(1)), Arc::new(Inline), [7; 16]).unwrap();
+    let files = WITH_THE_FILES;
+    let cases = [(9, files, true), (files, 9, true), (0, files, false), (files, files, false)];
+    for (root, (recorded_ms, restored_ms, is_offered)) in (1..).map(cid).zip(cases) {
+        now(holdings.set_expiry(&root, recorded_ms, Some(whole(&root)))).unwrap();
+        now(holdings.hold(Held::FORMER, whole(&root))).unwrap();
+        now(holdings.set_expiry(&root, restored_ms, None)).unwrap();
+        assert_eq!(now(holdings.label(&root)).unwrap().is_some(), is_offered, "{recorded_ms}");
+    }
+}

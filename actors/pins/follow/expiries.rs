@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use ipfs_kit_core::files::NAMESPACE_KEY;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::Pin;
 use ipfs_kit_core::pin_tracker::Desire;
 
 use super::Deps;
-use crate::content::holdings::NEVER;
+use crate::content::holdings::{NEVER, WITH_THE_FILES};
 
 /// The expiring pins that are assigned to this node. A copy, because the holdings are locked during a sync.
 #[derive(Default)]
@@ -18,13 +19,18 @@ impl Expiries {
     /// What a pin asks of this node. Records its expiry if that has changed.
     pub fn desire(&mut self, deps: &Deps, pin: &Pin) -> Option<Desire> {
         let desire = Desire::of(pin, deps.node)?;
-        let (cid, expires_ms) = (&pin.spec.cid, pin.spec.expires_ms);
+        let cid = &pin.spec.cid;
+        // A pin has the metadata of the files' claim only while no user has one.
+        let expires_ms = match pin.spec.metadata.contains_key(NAMESPACE_KEY) {
+            true => Some(pin.spec.expires_ms.map_or(WITH_THE_FILES, |_| 0)),
+            false => pin.spec.expires_ms,
+        };
         let before = match expires_ms {
             Some(at_ms) => self.0.insert(cid.clone(), at_ms),
             None => self.0.remove(cid),
         };
         if before != expires_ms {
-            // It fails for a root that is not held yet, whose expiry is written with its assignment.
+            // The holdings retry a failed write. A root that is not held yet gets its expiry with its assignment.
             drop(deps.holdings.set_expiry(cid, expires_ms.unwrap_or(NEVER), None));
         }
         Some(desire)

@@ -10,8 +10,10 @@ use crate::remote::marks;
 pub fn beside(mut pin: PinAddRequest, claims: &ClaimList, node: NodeId) -> Option<PinAddRequest> {
     let is_cut = claims.count > claims.items.len() as u64;
     let name = pin.name.clone();
+    // The other sources would take a renamed claim for one of their own.
+    let source = if pin.source == Source::Recovered { pin.source } else { Source::Native };
     if is_cut {
-        (pin.source, pin.name) = (Source::Native, renamed(&name, node, 1));
+        (pin.source, pin.name) = (source, renamed(&name, node, 1));
     }
     for again in 1.. {
         let mut named = claims.items.iter().filter(|own| own.claim.name == pin.name).peekable();
@@ -21,7 +23,7 @@ pub fn beside(mut pin: PinAddRequest, claims: &ClaimList, node: NodeId) -> Optio
         if named.any(|own| covers(own, &pin)) {
             return None;
         }
-        (pin.source, pin.name) = (Source::Native, renamed(&name, node, again));
+        (pin.source, pin.name) = (source, renamed(&name, node, again));
     }
     if pin.source.is_one_per_root() && claims.items.iter().any(|it| it.claim.source() == pin.source)
     {

@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 pub const REQUEST_PREFIX: &str = "pinning:";
 /// What the name of a [`Source::Replaced`] claim begins with.
 pub const REPLACED_PREFIX: &str = "pinning-replaced:";
+/// The name of a [`Source::Recovered`] claim.
+pub const RECOVERED: &str = "recovered";
 /// How long a [`Source::Replaced`] claim waits for its successor, in milliseconds.
 pub const REPLACED_TTL_MS: u64 = 24 * 3600 * 1000;
 
@@ -35,6 +37,8 @@ pub enum Source {
     Task,
     /// Outputs of a fan-out that are released once they are merged.
     TaskBatch,
+    /// Content that a member or a remote still had after a restore. Its owner is not known.
+    Recovered,
 }
 
 impl Source {
@@ -42,8 +46,10 @@ impl Source {
     ///
     /// Tasks and replacements never made a permanent claim, so one that only has such a name is its owner's.
     pub fn implied(name: &str, expires: bool) -> Self {
-        use Source::{Follow, IpfsCluster, Kubo, PinningService, Replaced, Task, TaskBatch};
-        let all = [Follow, Kubo, IpfsCluster, PinningService, Replaced, TaskBatch, Task];
+        use Source::{
+            Follow, IpfsCluster, Kubo, PinningService, Recovered, Replaced, Task, TaskBatch,
+        };
+        let all = [Follow, Kubo, IpfsCluster, PinningService, Replaced, TaskBatch, Task, Recovered];
         all.into_iter().find(|source| source.can_make(name, expires)).unwrap_or_default()
     }
 
@@ -64,6 +70,11 @@ impl Source {
             Self::IpfsCluster => is_of_api("ipfs-cluster"),
             Self::PinningService => name.starts_with(REQUEST_PREFIX),
             Self::Replaced => expires && name.starts_with(REPLACED_PREFIX),
+            // A member adds its number to the name if that is taken.
+            Self::Recovered => name.strip_prefix(RECOVERED).is_some_and(|rest| {
+                let numbers = rest.strip_prefix(" (n").and_then(|it| it.strip_suffix(')'));
+                numbers.map_or(rest.is_empty(), |it| it.split(", ").all(is_number))
+            }),
             Self::Follow => {
                 let parts = name.strip_suffix(')').and_then(|it| it.rsplit_once(" (follow "));
                 !expires && parts.is_some_and(|(_, id)| id.len() == 16 && hex::decode(id).is_ok())

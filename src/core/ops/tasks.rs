@@ -218,11 +218,15 @@ pub struct ItemInfo {
     pub failure: Option<JobFailure>,
     /// The sandbox of the process that produced its result.
     pub confinement: Option<Confinement>,
+    /// Whether its result has expired or was unpinned.
+    #[serde(default, with = "later")]
+    #[schemars(with = "bool")]
+    pub is_result_expired: bool,
 }
 
 impl ItemInfo {
     /// What the table says.
-    pub fn of(task: &Task, number: u32, item: &Item) -> Self {
+    pub fn of(state: &ClusterState, task: &Task, number: u32, item: &Item) -> Self {
         let is_dropped = task.end.is_some() && item.state() == TaskState::Queued;
         Self {
             item: number,
@@ -232,6 +236,7 @@ impl ItemInfo {
             result: item.result().cloned(),
             failure: item.failure().cloned(),
             confinement: item.last.as_ref().and_then(|last| last.ending.confinement),
+            is_result_expired: task.is_item_expired(item, |pin| state.pins().contains_key(pin)),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::claim::{Claim, Owner};
+use crate::claim::{Claim, Owner, Source};
 use crate::limits;
 use crate::task::is_task_claim;
 
@@ -18,8 +18,6 @@ pub const PUBLIC_KEY: &str = "ipfs-kit.public";
 pub const ORIGINS_KEY: &str = "ipfs-kit.origins";
 /// Origins of one pin.
 pub const ORIGINS_MAX: usize = 8;
-/// The name of a pin that was held for an earlier epoch and is unknown to the present one. Its owner is not known.
-pub const RECOVERED: &str = "recovered";
 
 type Metadata = BTreeMap<String, String>;
 
@@ -41,9 +39,9 @@ impl Announce {
         match (self, metadata.get(PUBLIC_KEY).map(String::as_str)) {
             (Self::None, _) | (Self::Public, None) => false,
             (_, Some(mark)) => mark == "true",
-            // A member adds its number to the name if that is taken.
+            // By name, so that an upgrade announces nothing that earlier releases left out.
             (Self::All, None) => {
-                !is_task_claim(name) && name.split(" (n").next() != Some(RECOVERED)
+                !is_task_claim(name) && Source::implied(name, false) != Source::Recovered
             }
         }
     }

@@ -116,6 +116,11 @@ impl PinTracker {
         self.entries.contains(cid)
     }
 
+    /// Whether the records have been read, and a root is neither held nor desired.
+    pub fn is_unknown(&self, cid: &Cid) -> bool {
+        self.restored && !self.is_tracking(cid)
+    }
+
     fn release(&mut self, index: u64, cid: &Cid) {
         self.advance(cid, |entry| {
             let is_old = index < entry.recorded;

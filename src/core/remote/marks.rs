@@ -3,7 +3,10 @@
 //! A claim with [`ARCHIVE_KEY`] keeps its replicas until one of its remotes has a verified copy that can be read back.
 //! Only then does the state set its replicas to 0; no request can.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
+
+use super::Remote;
 
 /// The key with the names of the remotes, separated by commas.
 pub const REMOTE_KEY: &str = "ipfs-kit.remote";
@@ -43,6 +46,14 @@ pub fn set_remotes(metadata: &mut Metadata, remotes: BTreeSet<String>) {
         joined if joined.is_empty() => metadata.remove(REMOTE_KEY),
         joined => metadata.insert(REMOTE_KEY.to_owned(), joined),
     };
+}
+
+/// Names the default ones of these remotes in a request that has made no choice.
+pub fn default_to(metadata: &mut Metadata, all: impl Iterator<Item = impl Borrow<Remote>>) {
+    if remotes(metadata).next().is_none() {
+        let defaults = all.filter(|it| it.borrow().policy.is_default);
+        set_remotes(metadata, defaults.map(|it| it.borrow().name.clone()).collect());
+    }
 }
 
 /// Adds a remote, or removes it.

@@ -475,7 +475,7 @@ fn a_root_that_is_adopted_from_a_bucket_is_due_although_an_older_claim_has_no_re
     let mut world = world();
     claim(&mut world, 1, "older", &[]);
     let archived = [(marks::REMOTE_KEY, "a"), (marks::ARCHIVE_KEY, marks::DEFAULT_REPLICAS)];
-    claim(&mut world, 1, crate::pin::network::RECOVERED, &archived);
+    claim(&mut world, 1, crate::claim::RECOVERED, &archived);
     assert!(catalog(&world).is_due(&cid(1)));
 }
 

@@ -6,7 +6,7 @@ use std::ops::Bound;
 use super::ClusterState;
 use super::apply::Executed;
 use super::release::is_archiving;
-use crate::claim::{Claim, Owner};
+use crate::claim::{Claim, Owner, Source};
 use crate::command::{PlacedClaim, Refusal};
 use crate::constraint::Constraint;
 use crate::delta::Change;
@@ -15,7 +15,6 @@ use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
 use crate::member::Member;
-use crate::pin::network::RECOVERED;
 use crate::pin::{Pin, PinSpec, SharedPin};
 use crate::placement::capacity;
 use crate::records::{TableId, Write};
@@ -49,7 +48,7 @@ fn facts<'a>(state: &ClusterState, pin: &'a Pin) -> PinFacts<'a> {
         // The blocks of an adopted root are on the remote already.
         has_source: *replicas_max == 0
             || pin.pinned_on().next().is_some()
-            || has_claim(|it| it.name == RECOVERED && it.remotes().next().is_some()),
+            || has_claim(|it| it.source == Source::Recovered && it.remotes().next().is_some()),
         is_replicated: *replicas_max > 0 && live >= usize::from(*replicas_min),
         awaits_check: (*replicas_max == 0 && pin.pinned_on().next().is_some())
             || has_claim(is_archiving),

@@ -1,7 +1,7 @@
 //! Which claims are announced, and invalid values.
 
 use super::*;
-use crate::claim::ClaimId;
+use crate::claim::{ClaimId, RECOVERED};
 use crate::constraint::Constraint;
 use crate::task::{TaskId, shared_claim_name};
 

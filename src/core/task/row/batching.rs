@@ -55,18 +55,21 @@ impl Task {
 
     /// Whether it has succeeded, and a pin that kept its result is gone.
     pub(crate) fn is_result_expired(&self, is_pinned: impl Fn(&Cid) -> bool) -> bool {
-        let is_expired = |item: &Item| {
-            item.result()
-                .zip(item.result_pin())
-                .is_some_and(|(result, pin)| !is_pinned(pin) && !is_pinned(result))
-        };
+        let is_expired = |item| self.is_item_expired(item, &is_pinned);
         self.has_succeeded()
             && match self.spec.last_item() {
                 Some(last) => self.items.get(last as usize).is_some_and(is_expired),
+                // The first test saves looking at every item.
                 None => {
                     !self.directory().is_some_and(&is_pinned) && self.items.iter().any(is_expired)
                 }
             }
+    }
+
+    /// Whether an item has a result that none of the task's pins keeps.
+    pub(crate) fn is_item_expired(&self, item: &Item, is_pinned: impl Fn(&Cid) -> bool) -> bool {
+        let pins = [item.result(), item.result_pin(), self.directory(), self.merged_pin()];
+        item.result().is_some() && !pins.into_iter().flatten().any(is_pinned)
     }
 
     pub(crate) fn wants_directory(&self) -> bool {

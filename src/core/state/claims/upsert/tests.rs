@@ -140,6 +140,8 @@ fn stored_claims_get_the_source_that_keeps_their_data() {
         ("task 2, batch", false, Source::Native),
         ("task 1 for ten ms", true, Source::Task),
         ("task log for 5 ms, 2 copies", true, Source::Task),
+        ("recovered (n2)", false, Source::Recovered),
+        ("recovered (nas)", false, Source::Native),
         ("task list.txt", true, Source::Native),
     ];
     let mut world = World::with_workers(1);
