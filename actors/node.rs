@@ -38,6 +38,7 @@ mod world;
 
 pub use ended::Ended;
 pub use parts::{Cluster, Parts};
+pub use stores::release_preallocation;
 pub use world::{Interface, StartError, World};
 
 /// A node that runs.

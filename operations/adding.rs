@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::proofs::Shown;
-use super::refusals::{DISK_FAILED, check_own, check_reserved};
+use super::refusals::{DISK_FAILED, check_own, check_reserved, lease_failure};
 use super::replica_progress::Estimate;
 use super::{Caller, Operations, busy, failure};
 use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
@@ -322,9 +322,7 @@ impl Operations {
         let job = move || lease_import(&blocks, &root);
         let leased = work(&*self.parts.executor, WorkLane::Files, job).await;
         let stopping = |_| failure(Code::Busy, "the node is stopping".into());
-        leased.map_err(stopping)?.map_err(|error| {
-            failure(Code::Store, format!("the root can't be leased: {error}")).hint(DISK_FAILED)
-        })
+        leased.map_err(stopping)?.map_err(|error| lease_failure(&error))
     }
 
     async fn release(&self, lease: LeaseId) {

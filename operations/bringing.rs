@@ -31,6 +31,8 @@ use ipfs_kit_supervision::ChildSpec;
 const BROUGHT_AT_ONCE: usize = 256;
 /// Until what the cluster did not take is offered again: members may come, and leaders.
 const AGAIN_AFTER: Duration = Duration::from_secs(10);
+/// How often to look whether roots of an earlier epoch have become own pins.
+const FORMER_POLL: Duration = Duration::from_secs(1);
 
 /// The part of a member that brings its cluster what was pinned before; it ends when that is done.
 pub(super) fn bringing(operations: Arc<Operations>, cluster: Cluster) -> ChildSpec {
@@ -48,7 +50,10 @@ impl Operations {
         loop {
             match self.bring_once(cluster).await {
                 Ok(None) if !self.parts.holdings.has_to_offer() => return,
-                Ok(None) => {}
+                Ok(None) => {
+                    tokio::time::sleep(FORMER_POLL).await;
+                    continue;
+                }
                 Ok(Some(refused)) | Err(refused) => {
                     if told.as_ref() != Some(&refused.message) {
                         let (code, reason) = (&refused.code, &refused.message);

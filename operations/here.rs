@@ -14,7 +14,7 @@ use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::LeaseError;
 use tokio::time::Instant;
 
-use super::refusals::{DISK_FAILED, stopping, walk_failure};
+use super::refusals::{DISK_FAILED, lease_failure, stopping, walk_failure};
 use super::{Operations, WITHIN, failure};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::LookError;
@@ -104,10 +104,7 @@ impl Operations {
                     return Err(failure(Code::Busy, message)
                         .hint("nothing was pinned; try again when more of them have completed"));
                 }
-                Err(error) => {
-                    let message = format!("can't lease the local content: {error}");
-                    return Err(failure(Code::Store, message).hint(DISK_FAILED));
-                }
+                Err(error) => return Err(lease_failure(&error)),
             }
         }
         // After the lease, so that either the leader hears of it or the request fails.

@@ -124,6 +124,9 @@ impl Handles<ops::NodeMoving, Caller> for Operations {
                 .read(|state| drain::look(state, node, after, LOOK_PINS, &mut moving));
             if after.is_none() {
                 moving.jobs = consensus.state.read(|state| drain::jobs(state, node));
+                if moving.pins == 0 {
+                    moving.unassigned = self.drain_blocker(node).await.map(|it| it.to_string());
+                }
                 return Ok(moving);
             }
             tokio::task::yield_now().await;

@@ -12,6 +12,7 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
 use ipfs_kit_core::pin::{direct, network};
 use ipfs_kit_core::state::check_texts;
+use ipfs_kit_store::blocks::LeaseError;
 
 use super::failure;
 use ipfs_kit_actors::api::Failure;
@@ -97,6 +98,12 @@ pub(super) const DISK_FULL: &str = "unpin something, free disk space, or change 
 /// What to do when the disk takes nothing.
 pub(super) const DISK_FAILED: &str =
     "nothing was pinned; check the disk, and see `status` and the node's log for details";
+
+pub(super) fn lease_failure(error: &LeaseError) -> Failure {
+    let (code, hint) =
+        if error.is_full() { (Code::Full, DISK_FULL) } else { (Code::Store, DISK_FAILED) };
+    failure(code, format!("the root can't be leased: {error}")).hint(hint)
+}
 
 pub(super) fn stopping() -> Failure {
     failure(Code::Busy, "the node is stopping".into())

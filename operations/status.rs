@@ -13,7 +13,6 @@ use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::restored::{NEXT_WAIT_MS, Restored};
 use ipfs_kit_core::time::Jump;
 
-use super::refusals::DISK_FULL;
 use super::{Caller, Operations, failure};
 use ipfs_kit_actors::api::Failure;
 
@@ -110,7 +109,7 @@ impl Operations {
             ));
         }
         if self.parts.usage.read(|it| it.max_bytes > 0 && it.max_bytes <= it.used_bytes.max(1)) {
-            warnings.push(format!("the store has no free space; {DISK_FULL}"));
+            warnings.push("the store has no free space; unpin something, free disk space, or change storage.max or storage.reserve".into());
         }
         let Some(cluster) = self.parts.cluster.as_ref() else {
             // In a cluster another copy takes the place of a damaged one.

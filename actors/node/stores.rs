@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use ipfs_kit_content::hash;
 use ipfs_kit_core::follow::View;
+use ipfs_kit_core::id::PeerKey;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::role::probe::Runs;
 use ipfs_kit_core::role::{self, Taken};
@@ -89,6 +90,22 @@ fn open_blocks(
         write_behind: settings.hash_threads > 0,
         ..BlockStoreOptions::new(identity, hash::matches)
     };
+    open_and_report(disk, options)
+}
+
+/// Frees the space that a killed node has left preallocated for blocks, as a clean stop does.
+pub fn release_preallocation(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), StartError> {
+    let blocks = open_and_report(disk, BlockStoreOptions::new(identity_of(key), hash::matches))?;
+    if let Err(error) = blocks.close() {
+        tracing::warn!(%error, "the preallocated space was not released");
+    }
+    Ok(())
+}
+
+fn open_and_report(
+    disk: &Arc<dyn Disk>,
+    options: BlockStoreOptions,
+) -> Result<BlockStore, StartError> {
     let (blocks, report) = BlockStore::open(Arc::clone(disk), "blocks", options)?;
     for damaged in &report.damaged {
         tracing::error!(?damaged, "a block has decayed; another copy will be fetched");

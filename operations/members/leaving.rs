@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::leases::leased_pin;
+use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_core::drain::{LeaveBlocker, leave_blocker};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::member::Member;
 use ipfs_kit_core::ops::{self, Handles, Unassigned, UnassignedRequest};
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::rights::Right;
@@ -50,23 +52,30 @@ impl Operations {
         Ok(())
     }
 
+    async fn unassigned_of(&self, cluster: &Cluster, node: NodeId) -> Option<Unassigned> {
+        if node == cluster.node {
+            return Some(self.unassigned(false));
+        }
+        let request = UnassignedRequest { is_final: false };
+        ask::<ops::NodeUnassigned>(cluster, node, &request, ANSWER_WITHIN).await.ok()
+    }
+
+    /// Why a member without assignments cannot be stopped yet. One that is down has nothing to hand over.
+    pub(crate) async fn drain_blocker(&self, node: NodeId) -> Option<LeaveBlocker> {
+        let cluster = self.parts.cluster.as_ref()?;
+        let (kept, state) = (self.unassigned_of(cluster, node).await, &cluster.consensus.state);
+        let is_up = !self.away().contains(&node)
+            && state.read(|state| state.members().get(&node).is_some_and(Member::is_present));
+        let blocker = state.read(|state| leave_blocker(state, node, kept));
+        blocker.filter(|it| is_up || *it != LeaveBlocker::NoAnswer)
+    }
+
     /// Refuses a leave that may never end, since it cannot be cancelled. The leader asks again before the removal.
     pub(super) async fn check_may_leave(&self, node: NodeId) -> Result<Option<String>, Failure> {
         let cluster = self.parts.cluster.as_ref().ok_or_else(no_cluster)?;
-        let kept = match node == cluster.node {
-            true => Ok(self.unassigned(false)),
-            false => {
-                ask::<ops::NodeUnassigned>(
-                    cluster,
-                    node,
-                    &UnassignedRequest { is_final: false },
-                    ANSWER_WITHIN,
-                )
-                .await
-            }
-        };
-        let is_silent = kept.is_err();
-        match cluster.consensus.state.read(|state| leave_blocker(state, node, kept.ok())) {
+        let kept = self.unassigned_of(cluster, node).await;
+        let is_silent = kept.is_none();
+        match cluster.consensus.state.read(|state| leave_blocker(state, node, kept)) {
             Some(reason @ LeaveBlocker::Leased(_)) => Ok(Some(format!("{node} {reason}"))),
             Some(reason) => {
                 Err(failure(Code::Conflict, format!("{node} {reason}")).hint(

@@ -117,6 +117,7 @@ impl Handles<ops::RemoteRm, Caller> for Operations {
         self.check_may_manage_remotes(caller)?;
         let mut remote = self.remote_named(&request.name).await?;
         self.check_no_only_copy(&remote)?;
+        self.check_no_unknown_packs(&remote).await?;
         if let Some(path) = self.read_records(|it| naming_remote(it, &remote.name)).await? {
             let message = format!("the follow of {path} names the remote {}", remote.name);
             return Err(failure(Code::Conflict, message)

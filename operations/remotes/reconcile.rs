@@ -24,7 +24,7 @@ use super::Stopped;
 use super::files::list_markers;
 use super::upload::read_back;
 use super::verify::{PAGE_TIME, cursor};
-use crate::{Caller, Operations};
+use crate::{Caller, Operations, failure};
 
 const PINNED_AT_ONCE: usize = 512;
 
@@ -51,6 +51,32 @@ impl Handles<ops::RemoteReconcile, Caller> for Operations {
 }
 
 impl Operations {
+    /// Fails if the bucket has packs from after a restored backup. A bucket that is gone must stay removable.
+    pub(super) async fn check_no_unknown_packs(&self, remote: &Remote) -> Result<(), Failure> {
+        let is_doubtful = remote.kind == RemoteKind::S3
+            && self.read_catalog(remote, |it| it.needs_reconcile()) == Some(true);
+        let mut next = is_doubtful.then_some(Bound::Unbounded);
+        while let Some(after) = next {
+            let page = match self.reconcile_page(remote, ReconcileAction::Report, after).await {
+                Err(Stopped::Remote(error)) => {
+                    tracing::warn!(remote = %remote.name, prefix = %remote.prefix, %error, "removing a remote that cannot be reconciled");
+                    break;
+                }
+                page => page.map_err(|stopped| stopped.failure(remote))?,
+            };
+            if !page.unknown.is_empty() {
+                let message = format!(
+                    "the remote {} has packs that the restored cluster does not know",
+                    remote.name
+                );
+                return Err(failure(Code::Conflict, message)
+                    .hint("adopt or delete them with `remote.reconcile` first"));
+            }
+            next = page.next.map(|it| cursor(Some(&it))).transpose()?;
+        }
+        Ok(())
+    }
+
     fn states_after(&self, remote: &Remote, after: Bound<PackId>) -> BTreeMap<PackId, PackState> {
         let states = self.read_catalog(remote, |catalog| {
             catalog

@@ -2576,7 +2576,7 @@ class Operations:
         Runs ``node.moving``.
 
         :param node: The member; empty means the node that receives the request, except when removing a member.
-        :return: A result with ``bytes``, ``jobs``, ``node``, ``pins``, ``stuck``, ``stuck_count``.
+        :return: A result with ``bytes``, ``jobs``, ``node``, ``pins``, ``stuck``, ``stuck_count``, ``unassigned``.
         """
 
     @forwarded

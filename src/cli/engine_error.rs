@@ -27,7 +27,7 @@ pub const COPIED: &str = "run only one of the two; a copy of a data directory is
 
 /// What to do about a folder that the node can't use.
 const WRITABLE: &str = "the data directory and its contents must be owned by the user who runs the node, \
-    writable, and on a healthy disk; nothing was changed";
+    writable, and on a healthy disk with free space; nothing was changed";
 
 /// The user's form of an engine's error.
 pub fn engine_error(error: &EngineError) -> CliError {

@@ -211,14 +211,17 @@ async fn until_moved<W: Write>(
         let answer = session.client.run::<NodeMoving>(request).await;
         let is_late = deadline.is_some_and(|deadline| began.elapsed() >= deadline);
         if let Some(moving) = if is_late { Some(answer?) } else { shown(answer)? } {
-            let now = (moving.pins, moving.stuck_count, moving.jobs.len());
-            if last != Some(now) {
+            let now =
+                (moving.pins, moving.stuck_count, moving.jobs.len(), moving.unassigned.clone());
+            if last.as_ref() != Some(&now) {
                 progress.stage(remaining(&moving));
                 (last, stuck_looks) = (Some(now), 0);
             }
             stuck_looks += 1;
             let is_stuck = moving.pins == moving.stuck_count && stuck_looks > STUCK_LOOKS;
-            let is_over = moving.jobs.is_empty() && (moving.pins == 0 || is_stuck);
+            let is_over = moving.jobs.is_empty()
+                && moving.unassigned.is_none()
+                && (moving.pins == 0 || is_stuck);
             if is_over || is_late {
                 return Ok((moving, !is_over));
             }
@@ -232,6 +235,7 @@ fn remaining(moving: &Moving) -> String {
     let mut by_task = BTreeMap::<_, usize>::new();
     moving.jobs.iter().for_each(|job| *by_task.entry(job.task).or_default() += 1);
     let mut text = format!("{} pins left, {}", moving.pins, display_size(moving.bytes));
+    text.extend(moving.unassigned.iter().map(|reason| format!("; it {reason}")));
     for (task, count) in by_task.iter().take(TASKS_NAMED_MAX) {
         text += &format!("; {count} {} of task {task}", if *count == 1 { "job" } else { "jobs" });
     }

@@ -332,7 +332,10 @@ fn report<W: Write>(session: &mut Session<W>, info: &PinInfo, done: Done) -> Ver
     session.print(info, FIELDS, "/status")?;
     if done == Done::Degraded {
         let cid = &info.cid;
-        session.say(&format!("pinning {cid} failed on every holder; see the reasons above"));
+        session.say(&match info.replicas_max {
+            0 => format!("{cid} is archived, and has no intact remote copy"),
+            _ => format!("pinning {cid} failed on every holder; see the reasons above"),
+        });
     } else if let Some(note) = remotes::pending_note(info) {
         session.say(&note);
     }

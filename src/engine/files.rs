@@ -4,9 +4,10 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use ipfs_kit_actors::node::release_preallocation;
 use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_adapters::clock::SystemClock;
-use ipfs_kit_core::id::Incarnation;
+use ipfs_kit_core::id::{Incarnation, PeerKey};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_net as net;
@@ -100,12 +101,16 @@ pub(super) fn remove_join_token(folder: &Path) -> Result<(), EngineError> {
 
 /// A number for this run that no earlier one had, whatever the clock did; durable on return. A file that does
 /// not say which was the last one is refused: a smaller number would be another node's to the members.
-pub(super) fn next_incarnation(folder: &Path, disk: &dyn Disk) -> Result<Incarnation, EngineError> {
+pub(super) fn next_incarnation(
+    folder: &Path,
+    disk: &Arc<dyn Disk>,
+    key: &PeerKey,
+) -> Result<Incarnation, EngineError> {
     let malformed = || EngineError::Malformed {
         path: folder.join(INCARNATION_FILE),
         expected: "the number of this node's last run",
     };
-    let least = match read_bounded(disk, INCARNATION_FILE, INCARNATION_BYTES_MAX)? {
+    let least = match read_bounded(&**disk, INCARNATION_FILE, INCARNATION_BYTES_MAX)? {
         None => 1,
         Some(bytes) => {
             let last = std::str::from_utf8(&bytes).ok().and_then(|text| text.trim().parse().ok());
@@ -113,7 +118,16 @@ pub(super) fn next_incarnation(folder: &Path, disk: &dyn Disk) -> Result<Incarna
         }
     };
     let next = SystemClock.wall_ms().max(least);
-    write_atomic(disk, INCARNATION_FILE, next.to_string().as_bytes())
-        .map_err(|error| EngineError::SmallFile(error.into()))?;
+    let write = || write_atomic(&**disk, INCARNATION_FILE, next.to_string().as_bytes());
+    let mut written = write();
+    // This is a run's first write, so it is the one that finds the disk full.
+    if written.as_ref().is_err_and(DiskError::is_full) {
+        release_preallocation(disk, key)?;
+        written = write();
+    }
+    written.map_err(|error| EngineError::SmallFile(error.into()))?;
     Ok(Incarnation(next))
 }
+
+#[cfg(test)]
+mod tests;

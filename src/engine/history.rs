@@ -177,7 +177,7 @@ pub async fn rejoin_with(
     }
     // A master's log is of no use there, and it is promoted again like any worker.
     let role = role_of(settings, Some(before)).min(Role::Worker);
-    let incarnation = next_incarnation(&settings.folder, &*place.disk)?;
+    let incarnation = next_incarnation(&settings.folder, &place.disk, &place.key)?;
     let runtime = tokio::runtime::Handle::current();
     let threads = Threads::start(runtime.clone()).map_err(EngineError::Threads)?;
     let admitted = joining::ask(settings, incarnation, (&threads, &runtime), token, role).await?;

@@ -152,7 +152,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     secrets::refuse_exposed(folder)?;
     let keypair = files::read_key(&folder.join(files::KEY_FILE))?;
     let key = PeerKey(keypair.peer_key().into());
-    let incarnation = files::next_incarnation(folder, &*disk)?;
+    let incarnation = files::next_incarnation(folder, &disk, &key)?;
     let tokens = Tokens::open(folder)?;
     let runtime = tokio::runtime::Handle::current();
     let executor = Arc::new(Threads::start(runtime.clone()).map_err(EngineError::Threads)?);

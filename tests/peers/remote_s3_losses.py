@@ -189,6 +189,7 @@ def loss_of_the_master_after_a_pin_got_a_replica_and_a_copy(site: Site) -> None:
     worker.up()
     eventually("the pin is recovered", lambda: not worker.json("call", "node.unassigned")["has_own_content"])
     master.run("pin", "set", cid, "--meta", "k=v")
+    assert master.error_code("-y", "remote", "rm", REMOTE) == "E_CONFLICT"
     master.run("remote", "reconcile", REMOTE, "--adopt")
     master.wait_until_stored(cid)
     assert master.pin(cid)["metadata"] == {"k": "v", "ipfs-kit.remote": REMOTE}

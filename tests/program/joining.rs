@@ -123,7 +123,10 @@ async fn a_member_cannot_leave_with_content_that_the_cluster_has_not_accepted() 
         node.until(&["node", "show", name], |_| true).await;
         let ended = master.run(&["--yes", "node", "leave", name]).await;
         ended.refused(8, "E_CONFLICT", &["before it joined"]);
+        let ended = master.run(&["node", "drain", name, "--deadline=1s"]).await;
+        ended.refused(62, "E_TIMEOUT", &["before it joined"]);
         node.kill().await;
+        master.says(&["node", "drain", name]).await;
         master.run(&["--yes", "node", "leave", name]).await.refused(
             8,
             "E_CONFLICT",

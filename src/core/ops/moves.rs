@@ -75,6 +75,10 @@ pub struct Moving {
     #[serde(default, with = "later")]
     #[schemars(with = "Vec<AssignedJob>")]
     pub jobs: Vec<AssignedJob>,
+    /// What it still keeps without an assignment, once no pin is assigned to it.
+    #[serde(default, with = "later")]
+    #[schemars(with = "Option<String>")]
+    pub unassigned: Option<String>,
 }
 
 /// An item of a task that is leased to a member.
@@ -89,7 +93,15 @@ pub struct AssignedJob {
 impl Moving {
     /// Nothing, as long as nobody has looked.
     pub fn of(node: NodeId) -> Self {
-        Self { node, pins: 0, bytes: 0, stuck: Vec::new(), stuck_count: 0, jobs: Vec::new() }
+        Self {
+            node,
+            pins: 0,
+            bytes: 0,
+            stuck: Vec::new(),
+            stuck_count: 0,
+            jobs: Vec::new(),
+            unassigned: None,
+        }
     }
 }
 

@@ -81,6 +81,13 @@ pub enum LeaseError {
     Wal(#[from] WalError),
 }
 
+impl LeaseError {
+    /// Whether freeing disk space would help.
+    pub fn is_full(&self) -> bool {
+        matches!(self, Self::Wal(WalError::Disk(error)) if error.is_full())
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Leases {
     wal: Wal,
