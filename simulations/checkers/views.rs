@@ -1,9 +1,8 @@
-//! VIEW-1 during a run: a follower has exactly the pins that the masters assign to it at the index of its view.
+//! VIEW-1 during a run: every view has exactly the pins and settings that the masters have at its index.
 //!
 //! Members are left to the final scan, because a referral adds masters to a view before the log does.
 
 use ipfs_kit_core::follow::{Scope, View};
-use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::invariant::{VIEW_1, Violation};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::state::ClusterState;
@@ -30,26 +29,29 @@ impl Views {
         self.turn += 1;
         let machines = cluster.machines();
         let machine = machines.get(self.turn.checked_rem(machines.len())?)?;
-        let follower = machine.handle().filter(|_| machine.role == Role::Worker)?;
+        let follower = machine.handle()?;
         let masters = cluster.members().filter(|machine| machine.role == Role::Master);
-        let (index, cid) = masters.filter_map(|master| master.handle()).find_map(|master| {
-            master.state(|state| follower.view(|view| wrong_pin(view, state))).flatten().flatten()
+        let (index, row) = masters.filter_map(|master| master.handle()).find_map(|master| {
+            master.state(|state| follower.view(|view| wrong_row(view, state))).flatten().flatten()
         })?;
         let name = &cluster.world.host(machine.host).name;
-        let detail = format!("the view of {name} differs from the masters in {cid} at {index}");
+        let detail = format!("the view of {name} differs from the masters in {row} at {index}");
         Some(Violation { id: VIEW_1.id, detail })
     }
 }
 
-/// The common index and a pin in which the two differ; `None` if they agree or are not comparable.
-fn wrong_pin(view: &View, state: &ClusterState) -> Option<(u64, Cid)> {
-    let Scope::Holder(node) = view.scope() else { return None };
+/// The common index and a row in which the two differ; `None` if they agree or are not comparable.
+fn wrong_row(view: &View, state: &ClusterState) -> Option<(u64, String)> {
     if (view.epoch(), view.index(), view.hash()) != (state.epoch(), state.index(), state.hash()) {
         return None;
     }
+    if view.settings() != state.settings() {
+        return Some((view.index(), "a setting".to_owned()));
+    }
+    let Scope::Holder(node) = view.scope() else { return None };
     let pins = view.pins();
     let stale = pins.iter().find(|(cid, pin)| state.pins().get(cid) != Some(*pin));
     let missing = || state.holdings(node).map(|pin| pin.cid()).find(|cid| !pins.contains_key(cid));
     let cid = stale.map(|(cid, _)| cid.clone()).or_else(missing)?;
-    Some((view.index(), cid))
+    Some((view.index(), cid.to_string()))
 }

@@ -272,6 +272,11 @@ impl View {
         &self.pins
     }
 
+    /// The rows that every member receives.
+    pub fn settings(&self) -> &Rows<Setting> {
+        &self.settings
+    }
+
     /// Jumps of the masters' clocks.
     pub fn time(&self) -> &Time {
         setting::time(&self.settings)
