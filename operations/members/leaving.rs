@@ -5,10 +5,9 @@ use std::time::Duration;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::leases::leased_pin;
 use ipfs_kit_actors::node::Cluster;
-use ipfs_kit_core::drain::{LeaveBlocker, leave_blocker};
+use ipfs_kit_core::drain::{LeaveBlocker, drain_blocker, leave_blocker};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::member::Member;
 use ipfs_kit_core::ops::{self, Handles, Unassigned, UnassignedRequest};
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::rights::Right;
@@ -60,14 +59,12 @@ impl Operations {
         ask::<ops::NodeUnassigned>(cluster, node, &request, ANSWER_WITHIN).await.ok()
     }
 
-    /// Why a member without assignments cannot be stopped yet. One that is down has nothing to hand over.
+    /// Why a member without assignments cannot be stopped yet.
     pub(crate) async fn drain_blocker(&self, node: NodeId) -> Option<LeaveBlocker> {
         let cluster = self.parts.cluster.as_ref()?;
         let (kept, state) = (self.unassigned_of(cluster, node).await, &cluster.consensus.state);
-        let is_up = !self.away().contains(&node)
-            && state.read(|state| state.members().get(&node).is_some_and(Member::is_present));
-        let blocker = state.read(|state| leave_blocker(state, node, kept));
-        blocker.filter(|it| is_up || *it != LeaveBlocker::NoAnswer)
+        let away = self.away();
+        state.read(|state| drain_blocker(state, node, kept, &away))
     }
 
     /// Refuses a leave that may never end, since it cannot be cancelled. The leader asks again before the removal.

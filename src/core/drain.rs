@@ -94,6 +94,17 @@ pub fn leave_blocker(
     pins.map(|pin| blocker(pin.read())).min_by_key(|it| matches!(it, LeaveBlocker::Leased(_)))
 }
 
+/// What keeps a drained member from being stopped. One that is down or `away` has nothing to hand over.
+pub fn drain_blocker(
+    state: &ClusterState,
+    node: NodeId,
+    answer: Option<Unassigned>,
+    away: &BTreeSet<NodeId>,
+) -> Option<LeaveBlocker> {
+    let is_up = !away.contains(&node) && state.members().get(&node).is_some_and(Member::is_present);
+    leave_blocker(state, node, answer).filter(|it| is_up || *it != LeaveBlocker::NoAnswer)
+}
+
 /// Why a member's copy of a pin can't go; `None` if it will.
 fn obstacle(state: &ClusterState, fleet: &Fleet<'_>, node: NodeId, pin: &Pin) -> Option<String> {
     let placements = state.placements(pin);
