@@ -115,9 +115,18 @@ impl Handles<ops::RemoteSet, Caller> for Operations {
 impl Handles<ops::RemoteRm, Caller> for Operations {
     async fn handle(&self, request: RemoteRequest, caller: Caller) -> Result<Remote, Failure> {
         self.check_may_manage_remotes(caller)?;
-        let mut remote = self.remote_named(&request.name).await?;
+        let remote = self.remote_named(&request.name).await?;
         self.check_no_only_copy(&remote)?;
         self.check_no_unknown_packs(&remote).await?;
+        Handles::<ops::RemoteForget, _>::handle(self, request, caller).await
+    }
+}
+
+impl Handles<ops::RemoteForget, Caller> for Operations {
+    async fn handle(&self, request: RemoteRequest, caller: Caller) -> Result<Remote, Failure> {
+        self.check_may_manage_remotes(caller)?;
+        let mut remote = self.remote_named(&request.name).await?;
+        self.check_no_only_copy(&remote)?;
         if let Some(path) = self.read_records(|it| naming_remote(it, &remote.name)).await? {
             let message = format!("the follow of {path} names the remote {}", remote.name);
             return Err(failure(Code::Conflict, message)

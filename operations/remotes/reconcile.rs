@@ -51,7 +51,7 @@ impl Handles<ops::RemoteReconcile, Caller> for Operations {
 }
 
 impl Operations {
-    /// Fails if the bucket has packs from after a restored backup. A bucket that is gone must stay removable.
+    /// Fails if the bucket has packs from after a restored backup, or cannot be listed.
     pub(super) async fn check_no_unknown_packs(&self, remote: &Remote) -> Result<(), Failure> {
         let is_doubtful = remote.kind == RemoteKind::S3
             && self.read_catalog(remote, |it| it.needs_reconcile()) == Some(true);
@@ -59,8 +59,9 @@ impl Operations {
         while let Some(after) = next {
             let page = match self.reconcile_page(remote, ReconcileAction::Report, after).await {
                 Err(Stopped::Remote(error)) => {
-                    tracing::warn!(remote = %remote.name, prefix = %remote.prefix, %error, "removing a remote that cannot be reconciled");
-                    break;
+                    let hint = "it may have packs from after the restored backup; repair the access, or use \
+                                `remote.forget` if it is gone";
+                    return Err(error.failure(&remote.name).hint(hint));
                 }
                 page => page.map_err(|stopped| stopped.failure(remote))?,
             };

@@ -3185,6 +3185,17 @@ class Operations:
         """
 
     @forwarded
+    def remote_forget(self, name: str, *, correlation_id: str | None = None) -> Result:
+        """Remove a remote as ``remote.rm`` does, without looking for packs from after a restored backup.
+
+        Runs ``remote.forget``.
+
+        :param name: The remote's name.
+        :return: A result with ``endpoint``, ``kind``, ``name``, ``policy``, ``prefix``, ``region``,
+            ``service_did``, ``url``.
+        """
+
+    @forwarded
     def remote_ls(self, *, correlation_id: str | None = None) -> Result:
         """List the remotes.
 

@@ -6,8 +6,8 @@ use std::io::Write;
 
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{
-    Nothing, RemoteAdd, RemoteAddRequest, RemoteBackup, RemoteLs, RemoteOptions, RemoteRequest,
-    RemoteRm, RemoteSet, RemoteSetRequest,
+    Nothing, RemoteAdd, RemoteAddRequest, RemoteBackup, RemoteForget, RemoteLs, RemoteOptions,
+    RemoteRequest, RemoteRm, RemoteSet, RemoteSetRequest,
 };
 use ipfs_kit_core::remote::{Remote, RemoteKind};
 use serde_json::Value;
@@ -82,7 +82,8 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: RemoteCommand) -> 
             session.print_all(&list.items, LIST)?;
             Ok(Done::Fully)
         }
-        RemoteCommand::Rm { name } => rm(session, name).await,
+        RemoteCommand::Rm { name } => rm(session, name, false).await,
+        RemoteCommand::Forget { name } => rm(session, name, true).await,
         RemoteCommand::Check { name } => status::check(session, name).await,
         RemoteCommand::Status { name } => status::status(session, name).await,
         RemoteCommand::Backup { name } => {
@@ -149,12 +150,16 @@ async fn set<W: Write>(session: &mut Session<W>, args: RemoteSetArgs) -> VerbRes
     Ok(Done::Fully)
 }
 
-async fn rm<W: Write>(session: &mut Session<W>, name: String) -> VerbResult {
+async fn rm<W: Write>(session: &mut Session<W>, name: String, is_gone: bool) -> VerbResult {
     let what = format!(
         "The copies on {name} will no longer count, and adding the remote again starts with a new prefix."
     );
     session.confirm_on_terminal(&what, &name).await?;
-    let remote = session.client.run::<RemoteRm>(&RemoteRequest { name }).await?;
+    let request = RemoteRequest { name };
+    let remote = match is_gone {
+        true => session.client.run::<RemoteForget>(&request).await?,
+        false => session.client.run::<RemoteRm>(&request).await?,
+    };
     session.print(&remote, REMOVED, "/name")?;
     let (url, prefix) = (remote.url.trim_end_matches('/'), &remote.prefix);
     let left = match remote.kind {

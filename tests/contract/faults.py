@@ -59,10 +59,11 @@ def collect_garbage(cluster: Cluster, _: Step) -> None:
         cluster.collect_garbage()
 
 
-@fault(1, operations="remote.rm remote.add")
+@fault(1, operations="remote.rm remote.forget remote.add")
 def replace_remote(cluster: Cluster, _: Step) -> None:
-    with suppress(Failed):
-        cluster.api.call("remote.rm", name=REMOTES[1])
+    for operation in "remote.rm", "remote.forget":
+        with suppress(Failed):
+            cluster.api.call(operation, name=REMOTES[1])
     cluster.retry(cluster.add_remotes)
 
 

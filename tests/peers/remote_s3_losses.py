@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from remote_nodes import KIB, REMOTE, URL, Member, Site, eventually
-from remote_proxy import denied, flipped
+from remote_proxy import denied, error, flipped
 
 
 def lose(site: Site, packs: Iterable[str]) -> None:
@@ -195,6 +195,15 @@ def loss_of_the_master_after_a_pin_got_a_replica_and_a_copy(site: Site) -> None:
     assert master.pin(cid)["metadata"] == {"k": "v", "ipfs-kit.remote": REMOTE}
 
 
+def loss_of_the_master_and_of_access_to_the_bucket(site: Site) -> None:
+    site.single_master().run("remote", "backup", REMOTE)
+    master = site.restore()
+    with site.proxy.injecting(error(403, "InvalidAccessKeyId")):
+        assert master.error_code("-y", "remote", "rm", REMOTE) == "E_REMOTE"
+        master.run("-y", "remote", "forget", REMOTE)
+    assert master.json("remote", "ls") == []
+
+
 def write(node: Member, path: str, *login: object) -> str:
     """Writes a mutable file that contains its path, and returns the new root."""
     node.run(*login, "files", "write", "-ep", path, stdin=path.encode())
@@ -338,6 +347,7 @@ CASES = [
     loss_of_the_cluster_after_a_pin_became_permanent,
     loss_of_the_master_after_an_archived_pin_left_the_bucket,
     loss_of_the_master_after_a_pin_got_a_replica_and_a_copy,
+    loss_of_the_master_and_of_access_to_the_bucket,
     loss_of_the_cluster_with_copied_files,
     loss_of_the_cluster_after_the_root_of_the_files_was_pinned,
     joining_with_a_pin_that_declined_the_default_remote,

@@ -24,6 +24,11 @@ pub enum RemoteCommand {
         /// Name of the remote
         name: String,
     },
+    /// Remove a remote whose bucket is gone: like rm, but without listing the bucket after a restore
+    Forget {
+        /// Name of the remote
+        name: String,
+    },
     /// Test the endpoint, credentials, region, clock and permissions from every master
     Check {
         /// Name of the remote

@@ -20,6 +20,9 @@ macro_rules! rows {
                 /// write, read and delete a probe on a remote, from every master
                 RemoteCheck = "remote.check" [Everyone, Node, Local] Admin:
                     RemoteRequest => RemoteChecked, REMOTE;
+                /// remove a remote as `remote.rm` does, without looking for packs from after a restored backup
+                RemoteForget = "remote.forget" [Everyone, Node, Leader] Admin + Audited:
+                    RemoteRequest => Remote, REMOTE;
                 /// find blocks in the packs of the remotes
                 RemoteLocate = "remote.locate" [Everyone, Node, AnyMaster, Internal]:
                     RemoteCids => RemoteLocations, r#"{"cids":[]}"#;
