@@ -128,7 +128,7 @@ pub fn check_rust(source: &Source) -> Vec<Violation> {
 /// The table of error codes.
 pub(crate) const CODES: &str = "src/core/error_code.rs";
 /// Rooms whose texts are for users of every interface.
-const INNER: [&str; 3] = ["src/core", "actors", "operations"];
+const INNER: [&str; 3] = ["src/core", "actors", "src/operations"];
 const LINES_MAX: usize = 600;
 const MARKS: &[&str] = &[
     concat!("TO", "DO"),
@@ -151,7 +151,10 @@ fn is_biased(line: &str) -> bool {
 /// Whether a file holds tests only.
 pub fn is_test(path: &Path) -> bool {
     let text = path.to_string_lossy();
-    text.ends_with("tests.rs") || text.contains("/tests/") || text.starts_with("tests/")
+    let is_tool = path.starts_with("tests/fuzz") || path.starts_with("tests/trials");
+    text.ends_with("tests.rs")
+        || text.contains("/tests/")
+        || (path.starts_with("tests") && !is_tool)
 }
 
 #[cfg(test)]

@@ -109,7 +109,7 @@ const BANNED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "supervision/Cargo.toml",
+        "actors/supervision/Cargo.toml",
         &[
             "libp2p",
             "axum",
@@ -127,7 +127,7 @@ const BANNED: &[(&str, &[&str])] = &[
         &["libp2p", "axum", "raft", "redb", "getrandom", "object_store", "ipfs-kit-net"],
     ),
     (
-        "operations/Cargo.toml",
+        "src/operations/Cargo.toml",
         &["actix", "libp2p", "axum", "raft", "clap", "getrandom", "ipfs-kit-net"],
     ),
     ("simulations/Cargo.toml", &["libp2p", "axum", "getrandom", "ipfs-kit-net"]),

@@ -42,7 +42,7 @@ fn every_task_in_the_sources_is_tried() {
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
-            if path.is_dir() {
+            if path.is_dir() && !path.ends_with("supervision") {
                 folders.push(path);
             } else if path.extension().is_some_and(|ending| ending == "rs") {
                 named.extend(task_names(&std::fs::read_to_string(path).unwrap()));

@@ -44,7 +44,7 @@ fn named(source: &str) -> Vec<String> {
 fn look_into(folder: &Path, found: &mut Vec<(PathBuf, String)>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
-        if path.is_dir() {
+        if path.is_dir() && !path.ends_with("supervision") {
             look_into(&path, found);
         } else if path.extension().is_some_and(|extension| extension == "rs")
             && path.file_name().is_some_and(|name| name != "tests.rs")
@@ -59,7 +59,7 @@ fn look_into(folder: &Path, found: &mut Vec<(PathBuf, String)>) {
 fn every_operation_that_a_text_names_is_in_the_registry_and_has_a_command() {
     let root = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("../..");
     let mut found = Vec::new();
-    for folder in ["src/core", "actors", "operations"] {
+    for folder in ["src/core", "actors", "src/operations"] {
         look_into(&root.join(folder), &mut found);
     }
     assert!(found.len() > 20, "{found:?}");

@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # Fuzzes every target, coverage-guided, and fails at the end if anything was found. What is found lies in
-# fuzz/found/TARGET; put it below fuzz/regressions/TARGET when it is mended.
+# tests/fuzz/found/TARGET; put it below tests/fuzz/regressions/TARGET when it is mended.
 #
 # libFuzzer comes with its crate; the compiler's own coverage pass does the rest, on stable Rust, for the
 # workspace's packages only, so that the dependencies are those of any release build. Needs a C++ compiler.
 #
-# Usage: fuzz/run.sh [-m MINUTES] [-j JOBS] [-r] [TARGET...]
+# Usage: tests/fuzz/run.sh [-m MINUTES] [-j JOBS] [-r] [TARGET...]
 #   -m  minutes for each target, 5 by default; fractions are fine
 #   -j  targets at a time, the number of cores by default
 #   -r  targets of the rooms core, consensus, content and store only, which build much faster
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 minutes=5
 jobs="$(nproc)"
@@ -26,7 +26,7 @@ done
 shift $((OPTIND - 1))
 seconds="$(awk -v m="$minutes" 'BEGIN { s = int(m * 60); print s < 1 ? 1 : s }')"
 
-here="$PWD/fuzz"
+here="$PWD/tests/fuzz"
 target_dir="${CARGO_TARGET_DIR:-$PWD/target}/fuzz"
 RUSTFLAGS="--cfg fuzzing" RUSTC_WORKSPACE_WRAPPER="$here/rustc-with-coverage.sh" \
   cargo build -q --release -p ipfs-kit-fuzz "${features[@]}" --bin ipfs-kit-fuzz --target-dir "$target_dir"
@@ -49,7 +49,7 @@ one() {
       /number_of_executed_units/ { n = $2 }
       END { printf "%-18s clean: %s runs, %s edges\n", t, n, c }' "$corpus/$target.log"
   else
-    echo "$target FAILED, see $corpus/$target.log and fuzz/found/$target"
+    echo "$target FAILED, see $corpus/$target.log and tests/fuzz/found/$target"
     tail -n 25 "$corpus/$target.log"
     return 1
   fi

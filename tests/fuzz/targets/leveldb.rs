@@ -10,7 +10,7 @@ use ipfs_kit_cli::scan_leveldb;
 
 macro_rules! fixture {
     ($name:literal) => {
-        ($name, include_bytes!(concat!("../../src/cli/import/leveldb/kubo/", $name)).as_slice())
+        ($name, include_bytes!(concat!("../../../src/cli/import/leveldb/kubo/", $name)).as_slice())
     };
 }
 

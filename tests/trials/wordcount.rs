@@ -30,7 +30,7 @@ const POLL_MS: u64 = 50;
 const NATIVE_FILES: u32 = 10_000;
 const WASM_FILES: u32 = 3_000;
 const MAP_FILES: u32 = 1_000;
-const MAP_SCRIPT: &str = include_str!("../examples/wordcount/map.py");
+const MAP_SCRIPT: &str = include_str!("../../examples/wordcount/map.py");
 /// The name that the script gives its task.
 const MAP_TASK: &str = "wordcount";
 
