@@ -18,7 +18,7 @@ python_new_env "$program" -r "$here/tests/requirements.txt"
 
 # Away from the sources, so that what is imported is what was installed.
 cd "$(dirname "$python")/.."
-cp -r "$here"/{tests,pyproject.toml,README.md,../docs/catalogue.md} .
+cp -r "$here"/{tests,pyproject.toml,README.md,../docs/guides/catalogue.md} .
 # Tests find the clone here. IPFS_KIT_UPDATE=1 writes generated files to it, not to the copy.
 export PYTHON_TESTS_SOURCE="$here/tests"
 exec "$python" -m pytest -q "$@"

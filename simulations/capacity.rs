@@ -2,7 +2,7 @@
 //!
 //! The product's own placement, repair planner and rebalancing search decide which replica goes where, on a real
 //! `ClusterState` whose pins have a size and no content. Only the duration of the transfers is a model.
-//! `docs/capacity.md` lists its assumptions.
+//! `docs/guides/capacity.md` lists its assumptions.
 
 mod answers;
 mod cluster;

@@ -50,5 +50,5 @@ PYTHON
 promtool check rules "$queries"
 
 for metric in $(grep -ohE '\b(ipfs_kit|process)_[a-z_]+' "$rules" "$dashboard" | sort -u); do
-  grep -qF "\`${metric#ipfs_kit_}\`" docs/monitoring.md || { echo "$metric is not in docs/monitoring.md" >&2; exit 1; }
+  grep -qF "\`${metric#ipfs_kit_}\`" docs/guides/monitoring.md || { echo "$metric is not in docs/guides/monitoring.md" >&2; exit 1; }
 done

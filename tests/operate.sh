@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs docs/install.md, docs/machines.md and docs/monitoring.md on clean Debian systems. Each machine in those pages
+# Runs docs/guides/install.md, docs/guides/machines.md and docs/guides/monitoring.md on clean Debian systems. Each machine in those pages
 # is a container with systemd as PID 1 and its own address on a local bridge. Every code block whose fence names a
 # machine is run on that machine, unchanged.
 #
@@ -19,7 +19,7 @@ awk -v folder="$work/blocks" '
   /^```sh [a-z0-9]+$/ { file = sprintf("%s/%03d.%s", folder, ++count, $2); next }
   /^```$/ { file = "" }
   file { print > file }
-' docs/machines.md docs/monitoring.md docs/install.md
+' docs/guides/machines.md docs/guides/monitoring.md docs/guides/install.md
 
 token=
 run_block() {

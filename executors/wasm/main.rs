@@ -1,4 +1,4 @@
-//! Runs one WebAssembly job (WASI preview 1) as a child of a node; see `docs/executors.md`.
+//! Runs one WebAssembly job (WASI preview 1) as a child of a node; see `docs/reference/executors.md`.
 
 mod bounds;
 mod clock;

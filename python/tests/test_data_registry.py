@@ -147,7 +147,7 @@ def test_a_direct_pin_does_not_count_as_keeping_the_content(registry: Registry, 
 def test_the_manual_runs(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(home / "cache"))
     tests = Path(os.environ.get("PYTHON_TESTS_SOURCE") or Path(__file__).parent)
-    manual = (tests.parents[1] / "docs/python-data.md").read_text()
+    manual = (tests.parents[1] / "docs/guides/python-data.md").read_text()
     blocks = re.findall(r"^```python\n(.*?)^```", manual, re.MULTILINE | re.DOTALL)
     assert blocks
     exec("\n".join(blocks), {})  # noqa: S102 - the manual is part of the repository

@@ -222,7 +222,7 @@ def test_asyncio_cancellation(kit: IPFSKit, root: str, everything: bool) -> None
 
 def test_the_example_of_the_manual(kit: IPFSKit, root: str) -> None:
     tests = Path(os.environ.get("PYTHON_TESTS_SOURCE") or Path(__file__).parent)
-    [code] = re.findall(r"```python\n(.*?)```", (tests.parents[1] / "docs/python-map.md").read_text(), re.DOTALL)
+    [code] = re.findall(r"```python\n(.*?)```", (tests.parents[1] / "docs/guides/python-map.md").read_text(), re.DOTALL)
     variables: dict[str, Any] = {"kit": kit}
     exec(code, variables)  # noqa: S102
     assert variables["total"] == WORDS

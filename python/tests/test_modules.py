@@ -232,7 +232,7 @@ def test_dataset_manager_and_loader(master: ipfs_kit, leecher: ipfs_kit) -> None
 
 def test_the_manual_lists_every_method() -> None:
     source = Path(os.environ.get("PYTHON_TESTS_SOURCE") or Path(__file__).parent)
-    manual = (source / "../../docs/python-modules.md").read_text()
+    manual = (source / "../../docs/reference/python-modules.md").read_text()
     rows = re.findall(
         r"^\| `(\w+)` \| `(\w+)`[^|]*\| (.*) \|$", manual.partition("## The IPFS network")[0], re.MULTILINE
     )

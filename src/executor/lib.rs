@@ -11,7 +11,7 @@
 //! node is gone, and the child kills its session. Confinement can't be undone, so a child serves one job, which
 //! it may repeat on other inputs in the same folder.
 //!
-//! `docs/executors.md` says what is promised, and what is not.
+//! `docs/reference/executors.md` says what is promised, and what is not.
 
 mod child;
 mod confine;

@@ -1,5 +1,5 @@
 //! `/metrics`: the node, its API and its process in OpenMetrics text, which Prometheus and its relatives
-//! read. Only what was counted or measured; the names are listed in `docs/monitoring.md`.
+//! read. Only what was counted or measured; the names are listed in `docs/guides/monitoring.md`.
 
 use std::fmt;
 use std::sync::Arc;

@@ -148,9 +148,9 @@ fn the_http_reference_is_current() {
     }
     let text = format!(
         "A node serves its API on `api.sock` in the data directory, and on `api.listen` if that is set. Over TCP, send\n\
-         the content of `api.token` as a bearer token ([security](../security.md)). [openapi.json](openapi.json) has\n\
+         the content of `api.token` as a bearer token ([security](security.md)). [openapi.json](openapi.json) has\n\
          the schemas of all requests and responses; the node serves it too. Failures have the status and the body\n\
-         described in [errors](errors.md). For `/healthz`, `/readyz` and `/metrics` see [monitoring](../monitoring.md).\n\n\
+         described in [errors](errors.md). For `/healthz`, `/readyz` and `/metrics` see [monitoring](../guides/monitoring.md).\n\n\
          ```sh\ncurl --unix-socket ~/.ipfs-kit/api.sock -d '{{\"limit\":10}}' http://localhost/api/v1/call/pin.ls\n```\n\n\
          ## Routes\n\n{}\n## Operations\n\n\
          `POST /api/v1/call/NAME` runs an operation with a JSON request. The roles are those of the node that is asked.\n\n{}",

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows docs/from-ipfs-cluster.md: moves 1,000 pins from ipfs-cluster on two Kubo nodes, stops those, and reads
+# Follows docs/guides/from-ipfs-cluster.md: moves 1,000 pins from ipfs-cluster on two Kubo nodes, stops those, and reads
 # everything back. It runs in a network namespace that has only loopback.
 #
 # Usage: tests/peers/cluster_migration.sh --program FILE [--rounds N] [--only PATTERN]

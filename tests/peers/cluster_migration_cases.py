@@ -17,7 +17,7 @@ from compare_nodes import wait_for
 from kubo_nodes import parser_of, stopped_kubo
 from swarm_runner import run
 
-MANUAL = Path(__file__).parents[2] / "docs" / "from-ipfs-cluster.md"
+MANUAL = Path(__file__).parents[2] / "docs" / "guides" / "from-ipfs-cluster.md"
 PINS = 1000
 TRANSFER_TIMEOUT_SECONDS = 900
 # The port in the manual, which is free in this namespace.

@@ -1,4 +1,4 @@
-//! Files that are hard to add: the rows of `docs/bad-input.md` about what is put in.
+//! Files that are hard to add: the rows of `docs/reference/bad-input.md` about what is put in.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};

@@ -1,4 +1,4 @@
-//! Nodes' folders that are not as they should be: the rows of `docs/bad-input.md` about what lies there.
+//! Nodes' folders that are not as they should be: the rows of `docs/reference/bad-input.md` about what lies there.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Clients and strangers that mean no good: the rows of `docs/bad-input.md` about what comes over sockets.
+//! Clients and strangers that mean no good: the rows of `docs/reference/bad-input.md` about what comes over sockets.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

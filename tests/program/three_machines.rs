@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 
 use super::harness::{KIT, PATIENCE, Place};
 
-const PAGE: &str = include_str!("../../docs/three-machines.md");
+const PAGE: &str = include_str!("../../docs/tutorials/three-machines.md");
 
 /// Stands for the build, which this test has behind it.
 const BUILT: &str = r#"

@@ -320,7 +320,7 @@ fn every_row_of_bad_input_and_of_rafts_pitfalls_has_its_test() {
         sources(&[".rs"]).unwrap().iter().flat_map(|source| tests_of(&source.text)).collect();
     let read = |path: &str| std::fs::read_to_string(root().join(path)).unwrap();
     let codes = read(CODES);
-    for (path, rows_min) in [("docs/bad-input.md", 50), ("src/consensus/README.md", 24)] {
+    for (path, rows_min) in [("docs/reference/bad-input.md", 50), ("src/consensus/README.md", 24)] {
         let table = read(path);
         assert!(rows(&table).len() >= rows_min, "{path}");
         none(check_table(path, &table, &tests, &codes));

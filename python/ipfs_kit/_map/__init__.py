@@ -1,4 +1,4 @@
-"""The implementation of ``kit.map``; see docs/python-map.md.
+"""The implementation of ``kit.map``; see docs/guides/python-map.md.
 
 ``bundle`` packs a function for the workers, ``job`` calls it there, and ``task`` submits and follows the fan-out.
 """

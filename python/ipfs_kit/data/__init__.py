@@ -1,6 +1,6 @@
 """Data sets and models by CID: a resumable loader for training, and a registry of versions.
 
-See docs/python-data.md. Importing this package imports neither torch, numpy nor pyarrow.
+See docs/guides/python-data.md. Importing this package imports neither torch, numpy nor pyarrow.
 """
 
 from ._dataset import Dataset

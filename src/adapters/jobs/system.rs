@@ -6,7 +6,7 @@ use memmap2::MmapMut;
 const NO_JIT: &str = "jobs can't make memory executable, so WebAssembly, Java and Node.js will fail; \
     under systemd, set MemoryDenyWriteExecute=no";
 const NO_SHM: &str = "jobs have no /dev/shm, so Python's multiprocessing will fail; \
-    allow user and mount namespaces as docs/executors.md describes";
+    allow user and mount namespaces as docs/reference/executors.md describes";
 
 /// Jobs inherit this process's restrictions.
 pub(super) fn jit_warning() -> Option<&'static str> {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::declare::{GLOBAL, Support};
 use crate::table::{ABSENT, COMMANDS};
 
-const MANUAL: &str = include_str!("../../../../docs/from-kubo.md");
+const MANUAL: &str = include_str!("../../../../docs/guides/from-kubo.md");
 
 fn quoted(paths: &[&str]) -> String {
     paths.iter().map(|path| format!("`{path}`")).collect::<Vec<_>>().join(", ")
