@@ -8,6 +8,7 @@
 //!   cluster/   one-for-one      coordination  state-sync  monitoring  dynamic-role  alerts
 //!   consensus/ one-for-one      raft (while the node is a master)
 //!   role/      one-for-one      see [`node::roles`]
+//!   accounts files overview …   one [`service`] for each feature; like the interfaces, each restarts alone
 //!   …                           interfaces: started last, stopped first
 //! ```
 //!
@@ -22,12 +23,13 @@ pub mod content;
 mod deadlines;
 pub mod events;
 pub mod index;
-pub mod names;
+pub mod naming;
 mod news;
 pub mod node;
 pub mod pins;
 pub mod planted;
 pub mod ports;
+pub mod service;
 pub mod shared;
 pub mod tasks;
 

@@ -10,7 +10,7 @@ use crate::api;
 use crate::content::leases::LeaseVerdict;
 use crate::node::ended::end_once;
 use crate::node::farewell::Farewell;
-use crate::node::service::Service;
+use crate::node::service::NodeService;
 use crate::node::settings::NodeSettings;
 use crate::node::stores::open_stores;
 use crate::supervision::{Exit, Root, Tree, launch};
@@ -45,7 +45,7 @@ pub use world::{Interface, StartError, World};
 pub struct RunningNode {
     root: Root,
     api: Arc<dyn api::Node>,
-    service: Arc<dyn Service>,
+    service: Arc<dyn NodeService>,
     tree: Tree,
     ended: oneshot::Receiver<Ended>,
     farewell: Option<Farewell>,

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use ipfs_kit_actors::cluster::monitoring::Expelled;
 use ipfs_kit_actors::content::outside::Outside;
 use ipfs_kit_actors::content::tiers::Bounds;
-use ipfs_kit_actors::names::Naming;
+use ipfs_kit_actors::naming::Naming;
 use ipfs_kit_actors::node as actors_node;
 use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::node::membership;
@@ -32,6 +32,7 @@ pub use self::profile::{Profile, Sabotage};
 pub use self::requests::Requests;
 use crate::rng::{self, Rng};
 use crate::trace::Trace;
+use crate::world::dht::SimDht;
 use crate::world::entropy::SimEntropy;
 use crate::world::net::Outage;
 use crate::world::webhook::SimWebhook;
@@ -53,6 +54,8 @@ pub struct Cluster {
     pub zones: usize,
     /// Where nodes send alerts, from their next start on.
     pub webhooks: Vec<SimWebhook>,
+    /// With one, nodes that start from now on have IPNS keys, and announce their pins.
+    pub dht: Option<SimDht>,
     /// Each node's storage limit, from its next start on.
     pub storage_bytes_max: u64,
     /// The shortest cooldown between automatic changes of role that anybody has set, in milliseconds.
@@ -82,6 +85,7 @@ impl Cluster {
             profile,
             zones: ZONES,
             webhooks: Vec::new(),
+            dht: None,
             storage_bytes_max: 1 << 30,
             cooldown_min_ms: Profile::COOLDOWN_MS,
             requests: Cell::default(),
@@ -394,7 +398,7 @@ impl Cluster {
         place.jobs.start_clock();
         let entropy = SimEntropy::new(self.world.seed, host, machine.runs);
         let webhooks = self.webhooks.iter().map(|it| Arc::new(it.clone()) as Arc<dyn Webhook>);
-        let world = actors_node::World {
+        let mut world = actors_node::World {
             outside: Outside::default(),
             announce: Announce::None,
             webhooks: webhooks.collect(),
@@ -411,6 +415,9 @@ impl Cluster {
             service: ipfs_kit_operations::over,
             interfaces: Vec::new(),
         };
+        if let Some(dht) = &self.dht {
+            dht.connect(&mut world);
+        }
         machine.run = Some(Run::launch(settings, world, &self.profile));
     }
 

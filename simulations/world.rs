@@ -1,6 +1,7 @@
 //! The simulated machines: each has a network port, a disk, a wall clock and an executor.
 
 pub mod clock;
+pub mod dht;
 pub mod disk;
 pub mod entropy;
 pub mod executor;

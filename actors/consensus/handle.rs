@@ -315,6 +315,11 @@ impl ConsensusHandle {
         self.status.read(|status| status.leader)
     }
 
+    /// Ends when Raft has made this node the leader.
+    pub async fn until_elected(&self) {
+        self.leadership.until(|| self.status.read(|status| status.leading).then_some(())).await;
+    }
+
     /// Told whenever another leads, or nobody does.
     pub(crate) fn leadership(&self) -> &News {
         &self.leadership

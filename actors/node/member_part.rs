@@ -26,7 +26,7 @@ use crate::node::ended::{End, Ended};
 use crate::node::listeners::{listeners, on_applied, on_leadership, own_word};
 use crate::node::parts::Cluster;
 use crate::node::refs::Refs;
-use crate::node::service::Service;
+use crate::node::service::NodeService;
 use crate::node::settings::{Membership, NodeSettings};
 use crate::node::stores::{Stores, no_state};
 use crate::node::world::World;
@@ -299,7 +299,7 @@ impl ClusterPart {
         scheduler::Deps { node, consensus, requests, rpc, runner, clock, outlook }
     }
 
-    pub(super) fn index(&self, flush_ms: u64, service: &Arc<dyn Service>) -> index::Deps {
+    pub(super) fn index(&self, flush_ms: u64, service: &Arc<dyn NodeService>) -> index::Deps {
         let (blocks, shards) =
             (service.parts().blocks.clone(), Arc::clone(&service.parts().shards));
         let service = Arc::clone(service);
@@ -307,7 +307,7 @@ impl ClusterPart {
         index::Deps { consensus: self.cluster.consensus.clone(), blocks, shards, flush_ms, flush }
     }
 
-    pub(super) fn runner(&self, world: &World, service: &Arc<dyn Service>) -> runner::Deps {
+    pub(super) fn runner(&self, world: &World, service: &Arc<dyn NodeService>) -> runner::Deps {
         let Cluster { node, requests, guide, rpc, scheduler, view, .. } = self.cluster.clone();
         let (jobs, one, many) = (Arc::clone(&world.jobs), Arc::clone(service), Arc::clone(service));
         let perform = Arc::new(move |job| Arc::clone(&one).perform(job));

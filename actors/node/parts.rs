@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ipfs_kit_core::id::{ClusterId, NodeId};
-use ipfs_kit_core::member::MemberSpec;
+use ipfs_kit_core::member::{MemberSpec, Role};
+use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::pin_tracker;
 use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::rebalance::driver::Progress as RebalanceProgress;
@@ -13,6 +14,7 @@ use ipfs_kit_core::role::probe::{Probe, Runs};
 use ipfs_kit_core::scrub::Progress;
 use ipfs_kit_core::sync::Arrivals;
 use ipfs_kit_store::blocks::BlockStore;
+use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::raft_log::RaftLog;
 use tokio::time::Instant;
 
@@ -34,7 +36,7 @@ use crate::content::store::StoreActor;
 use crate::content::tiers::Tiers;
 use crate::index::IndexActor;
 use crate::index::shards::Shards;
-use crate::names::Naming;
+use crate::naming::Naming;
 use crate::node::own_records::OwnRecords;
 use crate::node::own_remotes::OwnRemotes;
 use crate::pins::auditor::Auditor;
@@ -45,7 +47,7 @@ use crate::pins::right_of_way::RightOfWay;
 use crate::planted::PlantedBugs;
 use crate::ports::jobs::Jobs;
 use crate::ports::remote::RemoteClients;
-use crate::ports::{Clock, Entrance, Entropy, Executor, Machine};
+use crate::ports::{Clock, Entrance, Entropy, Executor, Machine, Webhook};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{ActorRef, Tree};
 use crate::tasks::runner::RunnerActor;
@@ -55,6 +57,11 @@ use crate::tasks::scheduler::SchedulerActor;
 pub struct Parts {
     /// This node's place in its cluster.
     pub cluster: Option<Cluster>,
+    /// The role whose actors run now.
+    pub role: Shared<Role>,
+    pub disk: Arc<dyn Disk>,
+    pub announce: Announce,
+    pub webhooks: Vec<Arc<dyn Webhook>>,
     /// The block store.
     pub blocks: BlockStore,
     /// Keeps it in order.

@@ -27,7 +27,7 @@ use crate::consensus::{ConsensusHandle, ProposeError, StatePart};
 use crate::content::ipfs::{IpfsActor, ServeBlocks, ServeHave, ServeProof};
 use crate::deadlines;
 use crate::events::{BeaconHeard, ConnectionChanged};
-use crate::node::service::Service;
+use crate::node::service::NodeService;
 use crate::node::settings::Newer;
 use crate::ports::{Inbound, Verdict};
 use crate::shared::SharedView;
@@ -59,7 +59,7 @@ pub struct Router {
     /// Admits nodes.
     pub admissions: Admissions,
     /// Runs operations.
-    pub service: Arc<dyn Service>,
+    pub service: Arc<dyn NodeService>,
     /// Takes gossiped outcomes.
     pub outcomes: crate::pins::outcomes::Outcomes,
     /// Answers check-ins.

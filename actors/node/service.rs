@@ -7,27 +7,21 @@ use futures_util::future::BoxFuture;
 use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::index::ShardId;
-use ipfs_kit_core::member::Role;
-use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
-use ipfs_kit_store::disk::Disk;
 
 use crate::api;
 use crate::content::leases::LeaseVerdict;
 use crate::content::outside::remotes::RemoteReader;
-use crate::names::keystore::Keystore;
-use crate::node::parts::{Cluster, Parts};
-use crate::ports::Webhook;
-use crate::shared::Shared;
+use crate::node::parts::Parts;
 use crate::supervision::ChildSpec;
 use crate::tasks::runner::{BatchJob, Job, Updates};
 
-/// Makes a node's service, over its shells and the role that they run in now.
-pub type MakeService = fn(Parts, Shared<Role>) -> Arc<dyn Service>;
+/// Makes a node's service.
+pub type MakeService = fn(Parts) -> Arc<dyn NodeService>;
 
 /// The operations of a node, as its tree reaches them.
-pub trait Service: RemoteReader {
+pub trait NodeService: RemoteReader {
     /// The node's shells.
     fn parts(&self) -> &Parts;
 
@@ -37,7 +31,7 @@ pub trait Service: RemoteReader {
     /// Runs an operation for a user of another member, who may have it run.
     fn serve_member(&self, from: NodeId, name: String, asked: Bytes) -> BoxFuture<'_, Response>;
 
-    /// [`Service::serve_member`], for a member that asks whoever leads or was asked to pass it on.
+    /// [`NodeService::serve_member`], for a member that asks whoever leads or was asked to pass it on.
     fn serve_forwarded(
         &self,
         from: NodeId,
@@ -58,27 +52,9 @@ pub trait Service: RemoteReader {
     fn flush_index(self: Arc<Self>, shard: ShardId)
     -> BoxFuture<'static, Result<(), api::Failure>>;
 
-    /// The part of a member that brings its cluster what was pinned here before; it ends when that is done.
-    fn bringing(self: Arc<Self>, cluster: &Cluster) -> ChildSpec;
+    /// The actor of alerts, which runs below `cluster`.
+    fn alerts(&self) -> ChildSpec;
 
-    /// The task that renews and republishes the IPNS names of these keys.
-    fn republishing(self: Arc<Self>, keystore: Keystore) -> ChildSpec;
-
-    /// The task that announces pins to the IPFS network, and keeps its position on this disk.
-    fn announcing(self: Arc<Self>, announce: Announce, disk: Arc<dyn Disk>) -> ChildSpec;
-
-    /// The task that records the history of the overview, while this node is a master or standalone.
-    fn recording_overview(self: Arc<Self>) -> ChildSpec;
-
-    /// The task that uploads to the remotes while this node leads or is standalone, and reports reads.
-    fn driving_remotes(self: Arc<Self>) -> ChildSpec;
-
-    /// The task that commits changes to mutable files.
-    fn committing_files(self: Arc<Self>) -> ChildSpec;
-
-    /// The task that updates the pins that follow a name, while this node leads or is standalone.
-    fn following(self: Arc<Self>) -> ChildSpec;
-
-    /// The task that raises and clears alerts while this node leads, and notifies its webhooks.
-    fn alerting(self: Arc<Self>, cluster: &Cluster, webhooks: Vec<Arc<dyn Webhook>>) -> ChildSpec;
+    /// The actors of the other features.
+    fn features(&self) -> Vec<ChildSpec>;
 }

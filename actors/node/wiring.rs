@@ -1,6 +1,5 @@
 //! The tree of a node, declared from top to bottom.
 
-use ipfs_kit_core::pin::network::Announce;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,7 +20,7 @@ use crate::node::member_part::ClusterPart;
 use crate::node::parts::Parts;
 use crate::node::refs::Refs;
 use crate::node::roles::{self, RoleDeps};
-use crate::node::service::Service;
+use crate::node::service::NodeService;
 use crate::node::settings::NodeSettings;
 use crate::node::specs::{BUSY_MAILBOX, consensus_spec};
 use crate::node::stores::{Stores, first_role};
@@ -33,7 +32,7 @@ use crate::supervision::{ChildSpec, Strategy, SupervisorRef, SupervisorSpec, Tre
 /// A node's tree, ready to be launched.
 pub(super) struct Wired {
     pub spec: SupervisorSpec,
-    pub service: Arc<dyn Service>,
+    pub service: Arc<dyn NodeService>,
     pub judge_lease: Shared<Option<LeaseJudge>>,
     pub farewell: Option<Farewell>,
 }
@@ -83,6 +82,10 @@ pub(super) fn wire(
     };
     let parts = Parts {
         cluster: part.as_ref().map(|part| part.cluster.clone()),
+        role: role.clone(),
+        disk: Arc::clone(&world.disk),
+        announce: world.announce,
+        webhooks: world.webhooks.clone(),
         blocks: stores.blocks.clone(),
         store: refs.store.clone(),
         gc_grace_ms: settings.timing.gc_grace_ms,
@@ -115,7 +118,7 @@ pub(super) fn wire(
         hash_threads: settings.hash_threads,
         bugs: bugs.clone(),
     };
-    let service = (world.service)(parts, role.clone());
+    let service = (world.service)(parts);
     let reader: Arc<dyn RemoteReader> = service.clone();
     world.outside.remotes.connect(Arc::downgrade(&reader));
     let role_deps = RoleDeps {
@@ -169,30 +172,16 @@ pub(super) fn wire(
     );
     if let Some(part) = &part {
         let running = role.clone();
-        let alerts = Arc::clone(&service).alerting(&part.cluster, world.webhooks.clone());
+        let alerts = service.alerts();
         root = root
             .child(part.cluster_spec(&refs, &control, &role_deps, running, alerts))
             .child(consensus_spec(role.read(|role| *role), &part.consensus));
     }
     root = root.child(roles::role_spec(role.read(|role| *role), &role_deps));
-    root = root.child(Arc::clone(&service).committing_files());
-    root = root.child(Arc::clone(&service).recording_overview());
-    root = root.child(Arc::clone(&service).driving_remotes());
-    if let Some(part) =
-        part.as_ref().filter(|_| stores.holdings.has_to_offer() || !stores.records.is_empty())
-    {
-        root = root.child(Arc::clone(&service).bringing(&part.cluster));
-    }
-    if let Some(keystore) = &world.naming.keystore {
-        root = root.child(Arc::clone(&service).republishing(keystore.clone()));
-        root = root.child(Arc::clone(&service).following());
-    }
-    if world.announce != Announce::None {
-        root = root.child(Arc::clone(&service).announcing(world.announce, Arc::clone(&world.disk)));
-    }
+    root = service.features().into_iter().fold(root, SupervisorSpec::child);
     let handle = Arc::clone(&service).handle();
     for interface in &world.interfaces {
-        root = root.child(interface(Arc::clone(&handle)));
+        root = root.child(interface(Arc::clone(&handle)).isolated());
     }
     let farewell = part.map(|part| Farewell {
         node: part.cluster.node,

@@ -14,7 +14,7 @@ use ipfs_kit_store::wal::WalError;
 use crate::api;
 use crate::consensus::RecoveryError;
 use crate::content::outside::Outside;
-use crate::names::Naming;
+use crate::naming::Naming;
 use crate::node::journal::JournalError;
 use crate::node::service::MakeService;
 use crate::ports::jobs::Jobs;

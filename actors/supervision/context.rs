@@ -18,6 +18,7 @@ use ipfs_kit_core::restart::Cause;
 use super::actor_ref::ActorRef;
 use super::body::SupervisedActor;
 use super::fault::Fault;
+use super::jobs::Jobs;
 use super::node::Node;
 use super::outcomes::{Hearing, Outcome, Outcomes};
 use super::path::ActorPath;
@@ -119,6 +120,11 @@ impl<A: SupervisedActor> Ctx<A> {
             self.parts.spawn(Hearing(outcomes.clone()));
         }
         outcomes
+    }
+
+    /// Where this actor reports its recurring work.
+    pub fn jobs(&self) -> Jobs {
+        self.node.jobs.clone()
     }
 
     /// A reference to this actor, to be given away.

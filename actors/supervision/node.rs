@@ -12,6 +12,7 @@ use ipfs_kit_core::restart::{Exit, GroupRule, Importance};
 use tokio::time::{Duration, Instant};
 
 use super::dead_letters::{DeadLetter, DeadReason};
+use super::jobs::Jobs;
 use super::latency::Histogram;
 use super::path::ActorPath;
 use super::tasks::UnderWay;
@@ -50,6 +51,7 @@ pub(crate) struct NodeSpec {
     pub(crate) kind: Kind,
     pub(crate) type_name: &'static str,
     pub(crate) importance: Importance,
+    pub(crate) is_isolated: bool,
     /// Position among its siblings.
     pub(crate) order: u32,
     /// Messages that may wait; 0 for what has no mailbox.
@@ -72,6 +74,7 @@ pub(crate) struct Node {
     gate: Gate,
     /// What its incarnation has begun beside its own code.
     pub(crate) under_way: Arc<UnderWay>,
+    pub(crate) jobs: Jobs,
     handle: Mutex<Option<Arc<dyn Any + Send + Sync>>>,
     #[cfg(any(test, feature = "chaos"))]
     pub(crate) injections: super::chaos::Injections,
@@ -173,6 +176,7 @@ impl Node {
             figures_clock: hub.figures_clock().clone(),
             gate: Gate::default(),
             under_way,
+            jobs: Jobs::default(),
             handle: Mutex::new(None),
             #[cfg(any(test, feature = "chaos"))]
             injections: super::chaos::Injections::default(),
@@ -193,6 +197,10 @@ impl Node {
     /// Its next start is planned: it says nothing about how it ended.
     pub(crate) fn plan_swap(&self) {
         lock(&self.life).is_swapping = true;
+    }
+
+    pub(crate) fn is_isolated(&self) -> bool {
+        self.spec.is_isolated
     }
 
     pub(crate) fn path(&self) -> &ActorPath {
@@ -458,6 +466,8 @@ impl Node {
             kind: self.spec.kind,
             type_name: short_type_name(self.spec.type_name),
             importance: self.spec.importance,
+            isolated: self.spec.is_isolated,
+            jobs: self.jobs.view(),
             state: life.state,
             incarnation: life.incarnation,
             since_ms: life.since_ms,

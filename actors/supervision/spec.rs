@@ -160,6 +160,13 @@ impl ChildSpec {
         self
     }
 
+    /// See [`ChildRule::is_isolated`].
+    #[must_use]
+    pub fn isolated(mut self) -> Self {
+        self.rule.is_isolated = true;
+        self
+    }
+
     /// How long it may take to be ready.
     #[must_use]
     pub fn start_timeout(mut self, timeout: Duration) -> Self {
@@ -229,6 +236,7 @@ impl ChildSpec {
             kind: self.kind(),
             type_name: self.type_name,
             importance: self.rule.importance,
+            is_isolated: self.rule.is_isolated,
             order,
             capacity: self.capacity,
             handler_budget: self.handler_budget,

@@ -275,8 +275,10 @@ impl Supervisor {
                     self.order(child, Order::Kill(Some(missed)));
                 }
                 Effect::BackOff { child, crash, until_ms } => {
-                    self.ctx.node().count_group_restart();
                     if let Some(slot) = self.slots.get(&child) {
+                        if !slot.node.is_isolated() {
+                            self.ctx.node().count_group_restart();
+                        }
                         let delay_ms = until_ms.saturating_sub(self.now_ms());
                         tracing::info!(path = %slot.node.path(), crash, delay_ms, "restarting");
                         slot.node.change(Change::BackOff { until_ms });

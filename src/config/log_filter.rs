@@ -12,7 +12,7 @@ const MODULES_MAX: usize = 32;
 /// Longest name of a module.
 const MODULE_LEN_BYTES_MAX: usize = 64;
 /// Crates that users name without their prefix: `net` is `ipfs_kit_net`.
-const CRATES: [&str; 16] = [
+const CRATES: [&str; 15] = [
     "actors",
     "adapters",
     "api",
@@ -25,13 +25,26 @@ const CRATES: [&str; 16] = [
     "frames",
     "http",
     "net",
-    "operations",
     "remote",
     "store",
     "supervision",
 ];
+/// The crates that `operations` selects. Each can be named by itself too.
+const OPERATIONS: [&str; 9] = [
+    "accounts",
+    "alerts",
+    "files",
+    "handlers",
+    "joining",
+    "names",
+    "operations",
+    "overview",
+    "remotes",
+];
+
 /// Module paths that earlier releases logged under, with the targets that replace them; the longest comes first.
-const FORMER: [(&str, &[&str]); 4] = [
+const FORMER: [(&str, &[&str]); 5] = [
+    ("actors::names", &["ipfs_kit_actors::naming"]),
     ("ipfs_kit::api::common", &["ipfs_kit_http"]),
     ("ipfs_kit::api::v1", &["ipfs_kit_api_v1"]),
     ("ipfs_kit::api", &["ipfs_kit_http", "ipfs_kit_api"]),
@@ -177,7 +190,7 @@ impl LogFilter {
         let mut modules: Vec<_> =
             self.modules.iter().map(|(module, level)| (targets(module), *level)).collect();
         // Later ones win, so a name for several crates must not follow the name of one of them.
-        modules.sort_by_key(|(targets, _)| targets.len() == 1);
+        modules.sort_by_key(|(targets, _)| std::cmp::Reverse(targets.len()));
         modules
             .into_iter()
             .flat_map(|(targets, level)| targets.into_iter().map(move |target| (target, level)))
@@ -194,12 +207,26 @@ fn targets(module: &str) -> Vec<String> {
     }
     // What these names selected before their code was spread over several crates.
     match module {
-        "actors" => return prefixed(&["actors", "operations", "supervision"]),
+        "actors" => return prefixed(&[&["actors", "supervision"], &OPERATIONS[..]].concat()),
+        "operations" | "ipfs_kit_operations" => return prefixed(&OPERATIONS),
         "http" => return prefixed(&["http", "api"]),
         _ => {}
     }
+    if let Some(rest) = module.trim_start_matches("ipfs_kit_").strip_prefix("operations::") {
+        return vec![match rest.split("::").next().unwrap_or_default() {
+            "alerts" | "files" | "names" | "overview" | "remotes" => format!("ipfs_kit_{rest}"),
+            "announcing" | "follows" | "keys" => format!("ipfs_kit_names::{rest}"),
+            "audit" => "ipfs_kit_operations::audit".into(),
+            "bringing" => "ipfs_kit_joining".into(),
+            _ => format!("ipfs_kit_handlers::{rest}"),
+        }];
+    }
     let first = module.split("::").next().unwrap_or_default();
-    vec![if CRATES.contains(&first) { format!("ipfs_kit_{module}") } else { module.to_owned() }]
+    vec![if CRATES.contains(&first) || OPERATIONS.contains(&first) {
+        format!("ipfs_kit_{module}")
+    } else {
+        module.to_owned()
+    }]
 }
 
 #[cfg(test)]

@@ -12,7 +12,8 @@
 //! - an exit that the machine asked for counts for nothing; any other counts once in the window;
 //! - more than `max_restarts` in `period_ms` stops everything and ends with the cause, and so do more failures of
 //!   one child in a row than that, however long each of them takes: a life that was not up for longer than its
-//!   start took is a failure.
+//!   start took is a failure;
+//! - an isolated child's exits touch no sibling and are not in the window; an optional one's never stop anything.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -148,9 +149,11 @@ impl Child {
         matches!(self.actual, Actual::Stopping { .. } | Actual::Dying { .. })
     }
 
-    /// Up, or not meant to be.
+    /// Up, not meant to be, or isolated and possibly unable to start.
     fn lets_successors_start(&self) -> bool {
-        !matches!(self.goal, Goal::Run | Goal::Restart) || matches!(self.actual, Actual::Up { .. })
+        !matches!(self.goal, Goal::Run | Goal::Restart)
+            || matches!(self.actual, Actual::Up { .. })
+            || (self.rule.is_isolated && self.crashes_in_row > 0)
     }
 }
 
@@ -409,17 +412,20 @@ impl Restarts {
         child.crashes_in_row = child.crashes_in_row.saturating_add(1);
         child.failures_in_row = child.failures_in_row.saturating_add(1);
         let (crash, failures) = (child.crashes_in_row, child.failures_in_row);
+        let ChildRule { is_isolated, importance, .. } = child.rule;
 
         while self.restarts_ms.front().is_some_and(|at| !self.in_window(*at, now_ms)) {
             self.restarts_ms.pop_front();
         }
-        self.restarts_ms.push_back(now_ms);
+        if !is_isolated {
+            self.restarts_ms.push_back(now_ms);
+        }
         let Intensity { max_restarts, period_ms } = self.group.intensity;
         if self.restarts_ms.len() > max_restarts as usize {
             let text = format!("more than {max_restarts} restarts in {period_ms} ms; last {exit}");
             return self.escalate(Cause::new("intensity", text), effects);
         }
-        if failures > max_restarts {
+        if failures > max_restarts && (!is_isolated || importance == Importance::Essential) {
             let text = format!(
                 "failed {failures} times in a row, at the start or soon after; last {exit}"
             );
@@ -428,7 +434,10 @@ impl Restarts {
         let delay_ms = self.group.back_off.delay_ms(crash, &mut self.rng);
         let until_ms = now_ms.saturating_add(delay_ms);
         effects.push(Effect::BackOff { child: ix, crash, until_ms });
-        self.restart_range(ix, until_ms, effects);
+        match self.children.get_mut(&ix).filter(|_| is_isolated) {
+            Some(child) => child.not_before_ms = until_ms,
+            None => self.restart_range(ix, until_ms, effects),
+        }
     }
 
     /// Marks everything that restarts together with `crashed`.

@@ -54,6 +54,8 @@ mod pinning;
 pub mod secrets;
 mod settings;
 mod swarm;
+#[cfg(test)]
+mod tests;
 mod tls;
 
 pub use addresses::advertised;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use ipfs_kit_actors::names::Naming;
-use ipfs_kit_actors::names::keystore::Keystore;
+use ipfs_kit_actors::naming::Naming;
+use ipfs_kit_actors::naming::keystore::Keystore;
 use ipfs_kit_actors::ports::Executor;
 use ipfs_kit_adapters::dns::LazyDns;
 use ipfs_kit_api_gateway::parse_dnslinks;

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use ipfs_kit_actors::names::keystore::KEYS_DIR;
+use ipfs_kit_actors::naming::keystore::KEYS_DIR;
 use ipfs_kit_client::folder::{METRICS_TOKEN_FILE, TOKEN_FILE};
 use ipfs_kit_client::users::trusted_users;
 use ipfs_kit_config::CREDENTIALS_FILE;

@@ -7,9 +7,11 @@ use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{self, Failure};
 use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::ops::{Dispatcher, Erased};
+use ipfs_kit_handlers::Caller;
+use ipfs_kit_handlers::authentication::{authenticate, authorise_client};
+use ipfs_kit_handlers::reader::NodeReader;
 
-use crate::reader::NodeReader;
-use crate::{Caller, Operations};
+use crate::Operations;
 
 /// A handle that runs every operation for `caller`, who is a user of this node.
 pub(super) fn node(operations: Arc<Operations>, caller: Caller) -> Arc<dyn api::Node> {
@@ -25,7 +27,7 @@ impl api::Node for Handle {
     fn call(&self, name: String, json: Bytes) -> BoxFuture<'static, Result<Bytes, Failure>> {
         let (operations, caller) = (Arc::clone(&self.operations), self.caller);
         Box::pin(async move {
-            let caller = operations.authorise_client(caller, &name)?;
+            let caller = authorise_client(&operations.ctx, caller, &name)?;
             operations.call(&name, &json, caller).await
         })
     }
@@ -37,7 +39,7 @@ impl api::Node for Handle {
     ) -> BoxFuture<'static, Result<Erased, Failure>> {
         let (operations, caller) = (Arc::clone(&self.operations), self.caller);
         Box::pin(async move {
-            let caller = operations.authorise_client(caller, name)?;
+            let caller = authorise_client(&operations.ctx, caller, name)?;
             operations.ask_erased(name, request, caller).await
         })
     }
@@ -47,18 +49,18 @@ impl api::Node for Handle {
         name: &'static str,
         input: Erased,
     ) -> BoxFuture<'static, Result<Erased, Failure>> {
-        match self.operations.authorise_client(self.caller, name) {
+        match authorise_client(&self.operations.ctx, self.caller, name) {
             Ok(caller) => Box::pin(Arc::clone(&self.operations).open_erased(name, input, caller)),
             Err(failure) => Box::pin(std::future::ready(Err(failure))),
         }
     }
 
     fn acting_as(self: Arc<Self>, credential: Credential) -> Result<Arc<dyn api::Node>, Failure> {
-        let caller = self.operations.authenticate(self.caller.presenting(credential))?;
+        let caller = authenticate(&self.operations.ctx, self.caller.presenting(credential))?;
         Ok(node(Arc::clone(&self.operations), caller))
     }
 
     fn reader(&self) -> Result<Arc<dyn api::Reader>, Failure> {
-        Ok(Arc::new(NodeReader::new(Arc::clone(&self.operations))))
+        Ok(Arc::new(NodeReader::new(Arc::clone(&self.operations.ctx))))
     }
 }

@@ -6,12 +6,11 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{self, Failure, Io};
 use ipfs_kit_actors::content::leases::LeaseVerdict;
-use ipfs_kit_actors::names::keystore::Keystore;
-use ipfs_kit_actors::node::service::Service;
-use ipfs_kit_actors::node::{Cluster, Parts};
-use ipfs_kit_actors::ports::Webhook;
-use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_actors::content::outside::remotes::{FromRemotes, RemoteReader};
+use ipfs_kit_actors::node::Parts;
+use ipfs_kit_actors::node::service::NodeService;
 use ipfs_kit_actors::tasks::runner::{BatchJob, Job, Updates};
+use ipfs_kit_content::cid::Cid as BlockCid;
 use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::index::ShardId;
@@ -22,19 +21,21 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::pin::network::Announce;
 use ipfs_kit_core::proto::{Forwarded, Response};
 use ipfs_kit_core::task::messages::Ending;
-use ipfs_kit_store::disk::Disk;
+use ipfs_kit_handlers::adding::judge;
+use ipfs_kit_handlers::claims::untyped::untyped_claims;
+use ipfs_kit_handlers::here::{is_pinning, protect_local_content};
+use ipfs_kit_handlers::index::upkeep::flush_as_leader;
+use ipfs_kit_handlers::jobs::batch::do_batch;
+use ipfs_kit_handlers::jobs::do_job;
+use ipfs_kit_handlers::{Caller, Services};
+use ipfs_kit_remotes::reads::note_read;
+use ipfs_kit_remotes::release::check_before_archiving;
+use ipfs_kit_remotes::standalone::own_pins_changed;
 use ipfs_kit_supervision::ChildSpec;
 
-use super::{
-    Caller, Operations, alerts, announcing, bringing, files, follows, handle, names, overview,
-    remotes,
-};
-use crate::here::is_pinning;
-
-/// The operations of a node, over its shells and the role that they run in now.
-pub fn over(parts: Parts, role: Shared<Role>) -> Arc<dyn Service> {
-    Arc::new(Operations::new(parts, role))
-}
+use crate::audit::handle_and_audit;
+use crate::site::{route_request, run_forwarded, serve};
+use crate::{Operations, handle};
 
 impl Dispatcher for Operations {
     type By = Caller;
@@ -52,14 +53,14 @@ impl Dispatcher for Operations {
     }
 
     fn role(&self) -> Role {
-        self.role.read(|role| *role)
+        self.ctx.role.read(|role| *role)
     }
 
     fn is_running(&self, component: Component) -> bool {
         match component {
             Component::Node | Component::Ipfs => true,
-            Component::Cluster => self.parts.cluster.is_some(),
-            Component::Index => self.parts.index.path().is_some(),
+            Component::Cluster => self.ctx.cluster.is_some(),
+            Component::Index => self.ctx.index.path().is_some(),
         }
     }
 
@@ -69,15 +70,15 @@ impl Dispatcher for Operations {
         request: Erased,
         caller: Caller,
     ) -> Result<Erased, Failure> {
-        let may_lease = is_pinning(&request) && self.check_not_leaving().is_ok();
-        let request = self.protect_local_content(request).await?;
-        let response = match self.untyped_claims(caller) {
-            Some(claims) => claims.run(route, request).await,
-            None => self.route_request(route, request, caller).await,
+        let may_lease = is_pinning(&request) && self.ctx.check_not_leaving().is_ok();
+        let request = protect_local_content(&self.ctx, request).await?;
+        let response = match untyped_claims(&self.ctx, caller) {
+            Some(claims) => claims.run(route.name, request).await,
+            None => route_request(self, route, request, caller).await,
         }?;
         if may_lease {
             // The leader ignores a lease whose pin is not committed yet.
-            self.check_not_leaving().map_err(|error| {
+            self.ctx.check_not_leaving().map_err(|error| {
                 error.hint("the pin is committed, but its content may leave with this member; check it with `pin.status` on another one")
             })?;
         }
@@ -90,22 +91,22 @@ impl Dispatcher for Operations {
         request: Erased,
         caller: Caller,
     ) -> Result<Erased, Failure> {
-        self.handle_and_audit(route, request, caller).await
+        handle_and_audit(self, route, request, caller).await
     }
 }
 
-impl Service for Operations {
+impl NodeService for Operations {
     fn parts(&self) -> &Parts {
-        &self.parts
+        &self.ctx.parts
     }
 
     fn handle(self: Arc<Self>) -> Arc<dyn api::Node> {
-        let caller = self.local_caller();
+        let caller = self.ctx.local_caller();
         handle::node(self, caller)
     }
 
     fn serve_member(&self, from: NodeId, name: String, asked: Bytes) -> BoxFuture<'_, Response> {
-        Box::pin(async move { self.serve(from, &name, &asked, None, None).await })
+        Box::pin(async move { serve(self, from, &name, &asked, None, None).await })
     }
 
     fn serve_forwarded(
@@ -114,54 +115,87 @@ impl Service for Operations {
         forwarded: Forwarded,
         credential: Option<Credential>,
     ) -> BoxFuture<'_, Response> {
-        Box::pin(self.run_forwarded(from, forwarded, credential))
+        Box::pin(run_forwarded(self, from, forwarded, credential))
     }
 
     fn judge_leases(&self, roots: Vec<Cid>) -> BoxFuture<'_, Vec<LeaseVerdict>> {
-        Box::pin(self.judge(roots))
+        Box::pin(judge(&self.ctx, roots))
     }
 
     fn perform(self: Arc<Self>, job: Job) -> BoxFuture<'static, Ending> {
-        Box::pin(async move { self.do_job(&job).await })
+        Box::pin(async move { do_job(&self.ctx, &job).await })
     }
 
     fn perform_batch(self: Arc<Self>, batch: BatchJob) -> BoxFuture<'static, Updates> {
-        Box::pin(async move { self.do_batch(&batch).await })
+        Box::pin(async move { do_batch(&self.ctx, &batch).await })
     }
 
     fn flush_index(self: Arc<Self>, shard: ShardId) -> BoxFuture<'static, Result<(), Failure>> {
-        Box::pin(async move { self.flush_as_leader(shard).await })
+        Box::pin(async move { flush_as_leader(&self.ctx, shard).await })
     }
 
-    fn announcing(self: Arc<Self>, announce: Announce, disk: Arc<dyn Disk>) -> ChildSpec {
-        announcing::task(self, announce, disk)
+    fn alerts(&self) -> ChildSpec {
+        self.alerts.spec(self.ctx.consensus())
     }
 
-    fn bringing(self: Arc<Self>, cluster: &Cluster) -> ChildSpec {
-        bringing::bringing(self, cluster.clone())
+    fn features(&self) -> Vec<ChildSpec> {
+        let (ctx, consensus) = (&self.ctx, self.ctx.consensus());
+        let mut all = vec![
+            self.users.spec(consensus),
+            self.files.spec(consensus),
+            self.monitor.spec(consensus),
+            self.remotes.spec(consensus),
+            self.names.spec(consensus),
+            self.follows.spec(consensus),
+        ];
+        if consensus.is_some() && (ctx.holdings.has_to_offer() || !ctx.records.is_empty()) {
+            all.push(self.joining.spec(consensus));
+        }
+        if ctx.announce != Announce::None {
+            all.push(self.announcer.spec(consensus));
+        }
+        all
+    }
+}
+
+impl Services for Operations {
+    fn route(
+        &self,
+        name: &'static str,
+        request: Erased,
+        caller: Caller,
+    ) -> BoxFuture<'_, Result<Erased, Failure>> {
+        Box::pin(async move {
+            let route = <Self as Dispatcher>::route(name).ok_or_else(|| ops::undeclared(name))?;
+            route_request(self, &route, request, caller).await
+        })
     }
 
-    fn republishing(self: Arc<Self>, keystore: Keystore) -> ChildSpec {
-        names::publish::republishing(self, keystore)
+    fn note_read(&self, root: &BlockCid) {
+        note_read(&self.remotes.current(), root);
     }
 
-    fn recording_overview(self: Arc<Self>) -> ChildSpec {
-        overview::task(self)
+    fn own_pins_changed(&self) {
+        own_pins_changed(&self.remotes.current());
     }
 
-    fn driving_remotes(self: Arc<Self>) -> ChildSpec {
-        remotes::driver::task(self)
+    fn check_before_archiving<'a>(&'a self, root: &'a Cid) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(
+            async move { check_before_archiving(&self.remotes.current(), root).await.map(drop) },
+        )
     }
 
-    fn committing_files(self: Arc<Self>) -> ChildSpec {
-        files::writer::task(self)
+    fn announcing(&self) -> Option<ops::Announcing> {
+        self.announcer.current().progress()
+    }
+}
+
+impl RemoteReader for Operations {
+    fn has_remotes(&self) -> bool {
+        self.remotes.current().has_remotes()
     }
 
-    fn following(self: Arc<Self>) -> ChildSpec {
-        follows::driver::following(self)
-    }
-
-    fn alerting(self: Arc<Self>, cluster: &Cluster, webhooks: Vec<Arc<dyn Webhook>>) -> ChildSpec {
-        alerts::task::alerting(self, cluster.clone(), webhooks)
+    fn remote_blocks<'a>(&'a self, cids: &'a [BlockCid]) -> BoxFuture<'a, FromRemotes> {
+        Box::pin(async move { self.remotes.current().remote_blocks(cids).await })
     }
 }

@@ -33,6 +33,9 @@ fn the_rules_notice_what_they_are_for() {
     assert_eq!(check_rust(&long).len(), 1);
 }
 
+const BANNED_IN_HANDLERS: &[&str] =
+    &["actix", "libp2p", "axum", "raft", "clap", "getrandom", "ipfs-kit-net"];
+
 /// What each room may not know. The left side may depend on anything else.
 const BANNED: &[(&str, &[&str])] = &[
     (
@@ -126,10 +129,15 @@ const BANNED: &[(&str, &[&str])] = &[
         "actors/Cargo.toml",
         &["libp2p", "axum", "raft", "redb", "getrandom", "object_store", "ipfs-kit-net"],
     ),
-    (
-        "src/operations/Cargo.toml",
-        &["actix", "libp2p", "axum", "raft", "clap", "getrandom", "ipfs-kit-net"],
-    ),
+    ("src/operations/Cargo.toml", BANNED_IN_HANDLERS),
+    ("src/handlers/Cargo.toml", BANNED_IN_HANDLERS),
+    ("actors/accounts/Cargo.toml", BANNED_IN_HANDLERS),
+    ("actors/alerts/Cargo.toml", BANNED_IN_HANDLERS),
+    ("actors/files/Cargo.toml", BANNED_IN_HANDLERS),
+    ("actors/joining/Cargo.toml", BANNED_IN_HANDLERS),
+    ("actors/names/Cargo.toml", BANNED_IN_HANDLERS),
+    ("actors/overview/Cargo.toml", BANNED_IN_HANDLERS),
+    ("actors/remotes/Cargo.toml", BANNED_IN_HANDLERS),
     ("simulations/Cargo.toml", &["libp2p", "axum", "getrandom", "ipfs-kit-net"]),
 ];
 

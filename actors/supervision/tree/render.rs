@@ -56,6 +56,14 @@ impl Snapshot {
         let tasks = node.tasks.oldest.as_ref().map_or(String::new(), |oldest| {
             format!("{}: {} {}", node.tasks.running, oldest.name, millis(oldest.age_ms))
         });
+        let jobs = node.jobs.iter().filter(|(_, job)| job.active > 0).map(|(name, job)| match job
+            .failing
+        {
+            0 => name.clone(),
+            failing => format!("{name} ({failing} failing)"),
+        });
+        let jobs = jobs.collect::<Vec<_>>().join(", ");
+        let tasks = if jobs.is_empty() { tasks } else { jobs };
         let busy = node.mailbox.is_some_and(|mailbox| mailbox.handled > 0);
         let p99 = if busy { micros(node.handler.p99_us) } else { String::new() };
         let restarts = match (node.restarts_in_window, node.restarts_limit) {

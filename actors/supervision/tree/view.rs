@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipfs_kit_core::restart::{Exit, Importance, Strategy};
 use serde::{Deserialize, Serialize};
 
+use crate::jobs::JobView;
 use crate::path::ActorPath;
 
 /// What a node of the tree is.
@@ -179,6 +180,9 @@ pub struct NodeView {
     pub type_name: String,
     /// What its absence means.
     pub importance: Importance,
+    /// Whether it restarts without its siblings.
+    #[serde(default)]
+    pub isolated: bool,
     /// What it is doing.
     pub state: State,
     /// Times it was started; 0 before the first.
@@ -203,6 +207,9 @@ pub struct NodeView {
     /// Its tasks.
     #[serde(default)]
     pub tasks: TasksView,
+    /// Its recurring work, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub jobs: BTreeMap<String, JobView>,
     /// What it is busy with.
     pub current: Option<CurrentMessage>,
     /// Handlers that held the thread longer than their budget.

@@ -151,7 +151,12 @@ impl Injected {
             return Err(format!("its last exit is shown as {last:?}"));
         }
         let parent = policy::parent(now, &self.path)?;
-        if parent.restarts_in_window.is_none_or(|count| count == 0) {
+        if is.isolated
+            && parent.restarts_in_window > policy::parent(before, &self.path)?.restarts_in_window
+        {
+            return Err(format!("{} counts the restart of an isolated child", parent.path));
+        }
+        if !is.isolated && parent.restarts_in_window.is_none_or(|count| count == 0) {
             return Err(format!("{} counts no restart", parent.path));
         }
         Ok(())

@@ -12,6 +12,7 @@ mod jobs;
 mod policy;
 mod queue;
 mod seldom;
+mod services;
 mod tasks;
 mod works;
 
@@ -81,6 +82,12 @@ fn every_child_of_the_leecher_comes_back() {
 
 /// What a role's tree must have at least: a tree that misses a branch would pass by not being tested.
 const MASTER: &[&str] = &[
+    "accounts",
+    "files",
+    "follows",
+    "overview",
+    "remotes",
+    "republisher",
     "cluster/alerts",
     "consensus/raft",
     "role/cluster-ctl",

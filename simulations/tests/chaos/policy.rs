@@ -23,6 +23,7 @@ pub fn range<'a>(snapshot: &'a Snapshot, path: &ActorPath) -> Result<Vec<&'a Nod
     let of_child = parent.children.iter().position(|child| child.path == *path);
     let at = of_child.ok_or_else(|| format!("{path} is not there"))?;
     Ok(match parent.strategy {
+        Some(_) if parent.children[at].isolated => vec![&parent.children[at]],
         Some(Strategy::OneForOne) => vec![&parent.children[at]],
         Some(Strategy::RestForOne) => parent.children[at..].iter().collect(),
         Some(Strategy::OneForAll) => parent.children.iter().collect(),

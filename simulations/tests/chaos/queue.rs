@@ -19,6 +19,7 @@ use ipfs_kit_actors::events::ViewMoved;
 use ipfs_kit_actors::index::{Describe, IndexActor};
 use ipfs_kit_actors::pins::cluster_ctl::ClusterCtlActor;
 use ipfs_kit_actors::pins::follow::FollowActor;
+use ipfs_kit_actors::service::{Request, ServiceActor};
 use ipfs_kit_actors::tasks::messages::NoticeCame;
 use ipfs_kit_actors::tasks::runner::RunnerActor;
 use ipfs_kit_actors::tasks::scheduler::{SchedulerActor, TasksChanged};
@@ -138,6 +139,6 @@ fn question(tree: &Tree, path: &ActorPath) -> Option<Answer> {
         "runner" => ask!(RunnerActor, NoticeCame(Default::default())),
         "index" => ask!(IndexActor, Describe(Vec::new())),
         "cache" => ask!(CacheActor, WriteCache),
-        _ => None,
+        _ => ask!(ServiceActor, Request(async {}.boxed())),
     }
 }

@@ -59,6 +59,7 @@ fn every_task_in_the_sources_is_tried() {
         jobs::RUNNERS,
         index::TRIED,
         cache::TRIED,
+        crate::services::TRIED,
     ]
     .concat();
     assert_eq!(named, tried.into_iter().map(str::to_owned).collect());

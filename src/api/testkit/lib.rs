@@ -1,6 +1,6 @@
 //! A node for the tests of both ends of the API: content in memory, scripted answers.
 
-#![expect(clippy::unwrap_used, missing_docs, reason = "only tests use this crate")]
+#![expect(clippy::unwrap_used, reason = "only tests use this crate")]
 
 use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};

@@ -49,9 +49,11 @@ fn module_paths_of_earlier_releases_select_the_same_code() {
     assert_eq!(targets("ipfs_kit::engine::front"), ["ipfs_kit_engine::front"]);
     assert_eq!(targets("ipfs_kit::api::common::door"), ["ipfs_kit_http::door"]);
     assert_eq!(targets("ipfs_kit::api::v1"), ["ipfs_kit_api_v1"]);
-    assert_eq!(
-        targets("actors"),
-        ["ipfs_kit_actors", "ipfs_kit_operations", "ipfs_kit_supervision"]
-    );
+    assert_eq!(targets("actors")[..2], ["ipfs_kit_actors", "ipfs_kit_supervision"]);
+    assert_eq!(targets("actors")[2..], targets("operations"));
+    assert!(targets("operations").contains(&"ipfs_kit_remotes".to_owned()));
+    assert_eq!(targets("operations::remotes::driver"), ["ipfs_kit_remotes::driver"]);
+    assert_eq!(targets("operations::follows"), ["ipfs_kit_names::follows"]);
+    assert_eq!(targets("ipfs_kit_operations::adding"), ["ipfs_kit_handlers::adding"]);
     assert_eq!(targets("ipfs_kit::api"), ["ipfs_kit_http", "ipfs_kit_api"]);
 }

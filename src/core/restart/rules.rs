@@ -155,6 +155,8 @@ pub struct ChildRule {
     pub restart: RestartPolicy,
     /// What its absence means.
     pub importance: Importance,
+    /// No sibling depends on it: it restarts alone under any strategy, and outside the supervisor's window.
+    pub is_isolated: bool,
     /// How long it may take until it reports ready; unlimited for supervisors.
     pub start_timeout_ms: Option<u64>,
     /// How long it may take to stop before it is killed; unlimited for supervisors.

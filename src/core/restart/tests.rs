@@ -14,6 +14,7 @@ mod histories;
 const PERMANENT: ChildRule = ChildRule {
     restart: RestartPolicy::Permanent,
     importance: Importance::Optional,
+    is_isolated: false,
     start_timeout_ms: Some(1_000),
     stop_deadline_ms: Some(500),
 };
@@ -385,4 +386,31 @@ fn a_long_cause_is_cut_at_a_character_boundary() {
     assert_eq!(cause.text.len(), CAUSE_LEN_BYTES_MAX);
     let cause = Cause::new("error", format!("x{}", "ä".repeat(CAUSE_LEN_BYTES_MAX)));
     assert_eq!(cause.text.len(), CAUSE_LEN_BYTES_MAX - 1);
+}
+
+const ISOLATED: ChildRule = ChildRule { is_isolated: true, ..PERMANENT };
+
+#[test]
+fn an_isolated_child_restarts_alone_however_often_it_fails() {
+    for strategy in [Strategy::OneForOne, Strategy::RestForOne, Strategy::OneForAll] {
+        let mut restarts = running(group(strategy, 1), &[PERMANENT, ISOLATED, PERMANENT]);
+        for (crash, now_ms, until_ms) in [(1, 0, 100), (2, 100, 300), (3, 300, 700)] {
+            assert_eq!(
+                restarts.on_exit(now_ms, ix(1), &panicked()),
+                [back_off(1, crash, until_ms)]
+            );
+            assert_eq!(restarts.on_wake(until_ms), [start(1)]);
+        }
+        assert_eq!(restarts.restarts_in_window(700), 0);
+    }
+}
+
+#[test]
+fn an_isolated_child_that_cannot_start_delays_no_other_and_escalates_if_essential() {
+    let essential = ChildRule { importance: Importance::Essential, ..ISOLATED };
+    let mut restarts = restarts(group(Strategy::RestForOne, 1), &[essential, PERMANENT]);
+    restarts.start(0);
+    assert_eq!(restarts.on_exit(0, ix(0), &panicked()), [back_off(0, 1, 100), start(1)]);
+    assert_eq!(restarts.on_wake(100), [start(0)]);
+    assert!(escalated(&restarts.on_exit(100, ix(0), &panicked())));
 }

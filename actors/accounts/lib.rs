@@ -1,0 +1,19 @@
+//! Users, their tokens, and the audit log.
+
+mod audit;
+mod users;
+
+use std::sync::Arc;
+
+use ipfs_kit_actors::service::ServiceRef;
+use ipfs_kit_handlers::Context;
+
+pub struct Users {
+    ctx: Arc<Context>,
+}
+
+impl Users {
+    pub fn service(ctx: Arc<Context>) -> ServiceRef<Self> {
+        ServiceRef::new(move || Self { ctx: Arc::clone(&ctx) })
+    }
+}

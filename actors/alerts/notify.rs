@@ -1,0 +1,107 @@
+//! Notifications to one webhook: the committed alerts while this node leads, and its own lost quorum at any time.
+
+use std::time::Duration;
+
+use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_actors::ports::Webhook;
+use ipfs_kit_actors::service::Runner;
+use ipfs_kit_core::alert::Alert;
+use ipfs_kit_core::alert::webhook::{self, Delivery};
+use ipfs_kit_core::level::Feature;
+
+use crate::Alerts;
+use crate::evaluate::{TICK, commit_alerts, has_lasted};
+use crate::table::{alert_table, lost_quorum};
+
+/// The result of one attempt.
+enum Attempt {
+    /// There may be more to send.
+    Done,
+    /// Nothing is due, or nothing can be committed now.
+    Idle,
+    /// The webhook did not accept the notification, for this reason.
+    Failed(String),
+}
+
+async fn post(cluster: &Cluster, hook: &dyn Webhook, alert: &Alert) -> Result<(), String> {
+    hook.post(webhook::body(cluster.id, alert).into()).await
+}
+
+pub(crate) async fn notify_webhook(
+    service: &Alerts,
+    runner: &Runner,
+    cluster: &Cluster,
+    hook: &dyn Webhook,
+) {
+    let mut accepted = None;
+    let deliver_all = async |_| loop {
+        let attempt = match notify_quorum(service, cluster, hook).await {
+            Attempt::Idle => notify_committed(service, cluster, hook, &mut accepted).await,
+            attempt => attempt,
+        };
+        if let Attempt::Failed(reason) = attempt {
+            service.failing.write(|failing| failing.insert(hook.id().to_owned()));
+            tracing::warn!(webhook = hook.name(), %reason, "an alert was not delivered; retrying");
+            return false;
+        }
+        service.failing.write(|failing| failing.remove(hook.id()));
+        if matches!(attempt, Attempt::Idle) {
+            return true;
+        }
+    };
+    let pause = |failures| match failures {
+        0 => TICK,
+        _ => Duration::from_millis(webhook::retry_ms(failures)),
+    };
+    runner.repeat("notify", pause, deliver_all).await;
+}
+
+async fn notify_quorum(service: &Alerts, cluster: &Cluster, hook: &dyn Webhook) -> Attempt {
+    let now_ms = service.ctx.clock.wall_ms();
+    let is_silenced = |alert: &Alert| {
+        alert_table(service).is_ok_and(|table| table.marked(alert.clone(), now_ms).silenced)
+    };
+    let outage = service.outages.read(|all| all.get(hook.id()).cloned());
+    let alert = match (outage, lost_quorum(&service.ctx, cluster)) {
+        (None, Some(lost)) if has_lasted(cluster, &lost, now_ms) && !is_silenced(&lost) => lost,
+        (Some(sent), None) => Alert { cleared_ms: Some(now_ms), ..sent },
+        _ => return Attempt::Idle,
+    };
+    if let Err(reason) = post(cluster, hook, &alert).await {
+        return Attempt::Failed(reason);
+    }
+    service.outages.write(|all| match alert.cleared_ms {
+        None => all.insert(hook.id().to_owned(), alert),
+        Some(_) => all.remove(hook.id()),
+    });
+    Attempt::Done
+}
+
+/// `accepted` is the last notification that was accepted, so that a failed commit does not repeat it.
+async fn notify_committed(
+    service: &Alerts,
+    cluster: &Cluster,
+    hook: &dyn Webhook,
+    accepted: &mut Option<(u64, &'static str)>,
+) -> Attempt {
+    let consensus = &cluster.consensus;
+    if !consensus.leading() || !consensus.state.read(|state| state.level().has(Feature::Alerts)) {
+        return Attempt::Idle;
+    }
+    let Ok(table) = alert_table(service) else { return Attempt::Idle };
+    let next = webhook::next(&table, hook.id(), service.ctx.now_committed_ms());
+    let Some(Delivery { alert, progress }) = next else { return Attempt::Idle };
+    if let Some(alert) = alert.filter(|alert| *accepted != Some((alert.id, alert.status()))) {
+        if let Err(reason) = post(cluster, hook, &alert).await {
+            return Attempt::Failed(reason);
+        }
+        *accepted = Some((alert.id, alert.status()));
+    }
+    match commit_alerts(&service.ctx, table.set_progress(hook.id(), &progress)).await {
+        Ok(()) => Attempt::Done,
+        Err(error) => {
+            tracing::debug!(reason = %error.message, "a delivery was not recorded");
+            Attempt::Idle
+        }
+    }
+}

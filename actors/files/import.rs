@@ -1,0 +1,95 @@
+//! Moving the files of a node that was standalone to `/imported/NODE`. Those of its users go beside them, unless
+//! the cluster inherits the users.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_content::mfs::{PutOptions, Tree};
+use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::files;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::FilesHead;
+use ipfs_kit_core::records::{TableId, Write};
+use ipfs_kit_handlers::records::write_own_records;
+use ipfs_kit_handlers::user_claims::{own_accounts, own_files};
+use ipfs_kit_handlers::{Caller, Context, failure};
+
+use crate::Files;
+use crate::change::link_content;
+use crate::leader::files_head;
+use crate::read::find_file;
+use crate::replicate::build_root;
+use crate::tree::{parse_path, snapshot, workspace};
+use crate::writer::commit_replicated;
+
+/// Names that are tried, for nodes of the same name that joined earlier.
+const NAMES_MAX: u32 = 100;
+
+/// Links this node's own roots into its new namespace, and then forgets them. It can be repeated after any failure.
+pub async fn bring_files(service: &Files) -> Result<(), Failure> {
+    // A user who is still here may yet become one of the cluster, and keep its files.
+    let users = own_accounts(&service.ctx, |own| own.users());
+    let waiting: Vec<String> = users.iter().map(|user| files::key(Owner::User(user.id))).collect();
+    for key in service.ctx.records.keys(TableId::FILES) {
+        if !waiting.contains(&key) {
+            bring_namespace(service, key).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Makes the root that a user had on this node the first one that the user has in the cluster. It succeeds only
+/// while this node leads, because `caller` has no token that another member could verify.
+pub async fn pass_on_files(ctx: &Context, caller: Caller) -> Result<(), Failure> {
+    let head = files_head(ctx, caller).await?;
+    let Some(root) = own_files(ctx, head.owner)?.root().cloned() else { return Ok(()) };
+    let is_moved = match head.namespace.root() {
+        Some(current) => *current == root,
+        None => {
+            let own = FilesHead { namespace: own_files(ctx, head.owner)?, ..head.clone() };
+            let snapshot = snapshot(ctx, own).await?;
+            let built = build_root(ctx, &snapshot, Vec::new()).await?;
+            commit_replicated(ctx, &head, &built, caller).await?
+        }
+    };
+    if !is_moved {
+        // The user has other files by now, so these go to `/imported`.
+        return Ok(());
+    }
+    let removal = Write { key: files::key(head.owner), value: None, expected: None };
+    write_own_records(ctx, TableId::FILES, vec![removal]).await
+}
+
+async fn bring_namespace(service: &Files, key: String) -> Result<(), Failure> {
+    let namespace = service.ctx.records.files(&key);
+    let namespace = namespace.map_err(|reason| failure(Code::Corrupt, reason))?;
+    let Some(root) = namespace.root().cloned() else { return Ok(()) };
+    let workspace = workspace(&service.ctx, Vec::new());
+    let stat = workspace.run(root.to_cid(), |root, local| Tree::stat_cid(*root, local)).await?;
+    if stat.1?.links > 0 {
+        link_imported(service, root, &key).await?;
+    }
+    let removal = Write { key, value: None, expected: None };
+    write_own_records(&service.ctx, TableId::FILES, vec![removal]).await
+}
+
+async fn link_imported(service: &Files, root: Cid, key: &str) -> Result<(), Failure> {
+    let (node, caller) =
+        (service.ctx.spec.read(|spec| spec.name.clone()), service.ctx.local_caller());
+    let name = if key == files::key(Owner::Cluster) { node } else { format!("{node}-{key}") };
+    for number in 1..=NAMES_MAX {
+        let suffix = if number == 1 { String::new() } else { format!("-{number}") };
+        let path = parse_path(&format!("/imported/{name}{suffix}"))?;
+        let found = find_file(&service.ctx, path.clone(), caller).await.map(|found| found.stat.cid);
+        match found {
+            Ok(cid) if cid == root.to_cid() => return Ok(()),
+            Ok(_) => {}
+            Err(error) if error.code == Code::NotFound => {
+                let options = PutOptions { parents: true, ..PutOptions::default() };
+                return link_content(service, root, path, options, None, caller).await.map(drop);
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Err(failure(Code::Destination, format!("/imported/{name} already exists"))
+        .hint("move it elsewhere with `files.mv`"))
+}

@@ -1,0 +1,101 @@
+//! Building a new root, and waiting for its replicas.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::guard::Guard;
+use ipfs_kit_content::mfs::Tree;
+use ipfs_kit_core::claim::{Owner, Source};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::files::{STAGED_MS, staged_claim};
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{self, FilesStageRequest};
+use ipfs_kit_handlers::adding::{Awaited, wait_for_true_copies};
+use ipfs_kit_handlers::refusals::no_cluster;
+use ipfs_kit_handlers::{Caller, Context, failure};
+use tokio::sync::mpsc;
+
+use crate::edit::{Edit, files_caller};
+use crate::tree::{Snapshot, latest_files};
+
+/// How often the claim on a staged root is renewed.
+const RENEW_EVERY: Duration = Duration::from_millis(STAGED_MS / 3);
+
+/// A root whose new blocks are in this node's store.
+pub(crate) struct Built {
+    pub(crate) root: Guard,
+    dag_size_bytes: u64,
+    /// The result of each edit, in order.
+    pub(crate) results: Vec<Result<(), Failure>>,
+}
+
+/// Applies edits in order. One that fails leaves the tree as it was.
+pub(crate) async fn build_root(
+    ctx: &Context,
+    snapshot: &Snapshot,
+    edits: Vec<Arc<Edit>>,
+) -> Result<Built, Failure> {
+    // The new blocks are below no root until the guard is taken.
+    let _flight = ctx.flights.begin();
+    let workspace = &snapshot.workspace;
+    let (mut tree, mut results) = (snapshot.tree()?, Vec::new());
+    for edit in edits {
+        let (edited, result) =
+            workspace.run(tree, move |tree, local| edit.apply(tree, local)).await?;
+        tree = edited;
+        results.push(result);
+    }
+    let flushed = workspace.run(tree, |tree, local| Tree::stat_cid(tree.flush(local)?, local));
+    let stat = flushed.await?.1?;
+    let root = ctx.guards.guard(stat.cid);
+    Ok(Built { root, dag_size_bytes: stat.dag_size_bytes, results })
+}
+
+/// Stages a root, and waits for as long as its holders keep fetching.
+pub(crate) async fn replicate_root(
+    ctx: &Context,
+    owner: Owner,
+    built: &Built,
+    caller: Caller,
+) -> Result<(), Failure> {
+    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+    let root = Cid::from(built.root.root());
+    let news = cluster.pin_news.wait_for(&root);
+    let claim =
+        Awaited { owner: Owner::Files, source: Source::Native, name: staged_claim(owner), news };
+    let request = FilesStageRequest { owner, root, dag_size_bytes: built.dag_size_bytes };
+    let (events, _nobody_listens) = mpsc::channel(1);
+    loop {
+        let pin = ctx.ask_for::<ops::FilesStage>(request.clone(), caller).await?;
+        claim.news.knows(pin.revision);
+        let waiting = wait_for_true_copies(ctx, pin, &claim, &events);
+        if let Ok(waited) = tokio::time::timeout(RENEW_EVERY, waiting).await {
+            return waited.map(drop).map_err(|error| not_replicated(&request.root, error));
+        }
+    }
+}
+
+/// Replicates an edit with much new content before it is queued, so that other writers do not wait for the transfer.
+pub(crate) async fn replicate_ahead(
+    ctx: &Context,
+    edit: Arc<Edit>,
+    caller: Caller,
+) -> Result<(), Failure> {
+    if ctx.cluster.is_none() {
+        return Ok(());
+    }
+    let snapshot = latest_files(ctx, caller).await?;
+    let mut built = build_root(ctx, &snapshot, vec![edit]).await?;
+    built.results.pop().unwrap_or(Ok(()))?;
+    replicate_root(ctx, snapshot.head.owner, &built, files_caller(ctx, caller)).await
+}
+
+/// Pins report these failures as their own, which would be misleading here.
+fn not_replicated(root: &Cid, error: Failure) -> Failure {
+    if error.code != Code::Replication && error.code != Code::NotFound {
+        return error;
+    }
+    failure(Code::Unavailable, format!("the new root {root} could not be replicated"))
+        .hint(format!("nothing was changed; `pin.status {root}` shows the holders' reasons"))
+}

@@ -1,0 +1,117 @@
+//! Replaces the root of a namespace that is lost. Every other change has to read the root first.
+
+use std::sync::Arc;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::files;
+use ipfs_kit_core::follow::View;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{
+    self, CidRequest, FilesChanged, FilesResetRequest, Handles, Nothing, RemoteCopyState,
+};
+use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_core::remote::files::Progress;
+use ipfs_kit_core::remote::objects::Marker;
+use ipfs_kit_core::remote::rows;
+use ipfs_kit_handlers::content::content_stat;
+use ipfs_kit_handlers::{Caller, Context, failure};
+
+use crate::Files;
+use crate::edit::Edit;
+use crate::writer::edit_files;
+
+/// How much of a root a member, which may be down, or a remote has.
+#[derive(PartialEq, Eq)]
+enum Remains {
+    All,
+    Part,
+    Nothing,
+}
+
+impl Handles<ops::FilesReset, Caller> for Files {
+    async fn handle(
+        &self,
+        request: FilesResetRequest,
+        caller: Caller,
+    ) -> Result<FilesChanged, Failure> {
+        let head = self.ctx.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await?;
+        let not_lost = || {
+            failure(Code::Conflict, "the mutable files are not lost".into())
+                .hint("`files.rm` removes files; if their holders are permanently gone, run `node.rm` first")
+        };
+        let (lost, copied) =
+            (head.namespace.root().ok_or_else(not_lost)?, copied_roots(&self.ctx, head.owner));
+        let mut newest = None;
+        for root in [lost].into_iter().chain(copied.iter().rev().map(|it| &it.root)) {
+            match remains_of(&self.ctx, root, request.force).await? {
+                Remains::All if root == lost => return Err(not_lost()),
+                Remains::All => {
+                    newest = Some(Box::new(root.to_cid()));
+                    break;
+                }
+                Remains::Part if !request.force => {
+                    let message = format!("some of the files in {root} may still be readable");
+                    return Err(failure(Code::Conflict, message).hint(
+                        "pin or download those that you need, then reset with the force option",
+                    ));
+                }
+                Remains::Part | Remains::Nothing => {}
+            }
+        }
+        edit_files(self, Arc::new(Edit::Reset(Box::new(lost.to_cid()), newest)), None, caller).await
+    }
+}
+
+async fn remains_of(ctx: &Context, root: &Cid, force: bool) -> Result<Remains, Failure> {
+    let request = CidRequest { cid: root.clone() };
+    let part_if = |has_part| if has_part { Remains::Part } else { Remains::Nothing };
+    if ctx.cluster.is_none() {
+        return match ctx.ask::<ops::DagStat>(request).await {
+            Err(error) if error.code == Code::NotFound || error.code == Code::Corrupt => {
+                Ok(part_if(ctx.blocks.has(root.to_cid())))
+            }
+            result => result.map(|_| Remains::All),
+        };
+    }
+    let pin = ctx.ask::<ops::PinStatus>(request).await?;
+    let has_copy = |state| pin.remotes.iter().any(|copy| copy.state == state);
+    if pin.replicas.iter().any(|it| it.state == ReplicaState::Pinned && it.liveness.is_some())
+        || has_copy(RemoteCopyState::Stored)
+    {
+        return Ok(Remains::All);
+    }
+    if force || has_copy(RemoteCopyState::Damaged) {
+        return Ok(Remains::Part);
+    }
+    let is_awaited = |view: &View| view.restored().is_some_and(|it| !it.awaited.is_empty());
+    if ctx.view().is_some_and(|view| view.read(is_awaited)) {
+        return Err(failure(
+            Code::Unavailable,
+            "former workers that have not rejoined may have the files".into(),
+        )
+        .hint("rejoin them first; if they are permanently gone, reset with the force option"));
+    }
+    // A replica with a corrupt block still has the others.
+    match content_stat(ctx, ops::PathRequest { path: root.to_string() }).await {
+        Err(error) if error.code == Code::NotFound => Ok(Remains::Nothing),
+        found => found.map(|_| Remains::Part),
+    }
+}
+
+/// The roots of a namespace that are kept for remotes, oldest first.
+fn copied_roots(ctx: &Context, owner: Owner) -> Vec<Marker> {
+    let (mut markers, key) = (Vec::new(), files::key(owner));
+    if let Some(view) = ctx.view() {
+        view.read(|view| {
+            for remote in rows::in_records(view.records()) {
+                markers.extend(
+                    Progress::read(view.records(), &remote.prefix, &key).markers().cloned(),
+                );
+            }
+        });
+    }
+    markers.sort();
+    markers
+}

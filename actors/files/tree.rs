@@ -1,0 +1,204 @@
+//! Running the pure tree code off the actors' thread, and fetching the blocks that it lacks.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::guard::Guard;
+use ipfs_kit_actors::content::ipfs::FindError;
+use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::content::tiers::Purpose;
+use ipfs_kit_actors::ports::{Executor, WorkLane, work};
+use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_content::cid::{Block, Cid};
+use ipfs_kit_content::import::{BlockSink, SinkError};
+use ipfs_kit_content::mfs::{BadPath, MfsError, MfsPath, Tree};
+use ipfs_kit_content::read::{BlockSource, SourceError};
+use ipfs_kit_core::cache::figures::Tier;
+use ipfs_kit_core::error_code::{Code, Reason};
+use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::ops::{self, FilesHead, Nothing};
+use ipfs_kit_handlers::cars::put_failure;
+use ipfs_kit_handlers::content::read_failure;
+use ipfs_kit_handlers::refusals::stopping;
+use ipfs_kit_handlers::{Caller, Context, failure};
+use ipfs_kit_store::blocks::{BlockStore, GetError, PutError, VerifiedBlock};
+
+use crate::edit::PARAMS;
+
+/// This node's store, and the blocks that were fetched for one step.
+pub(crate) struct Local {
+    store: BlockStore,
+    fetched: BTreeMap<Cid, Bytes>,
+}
+
+impl BlockSource for Local {
+    fn get(&self, cid: &Cid) -> Result<Option<Bytes>, SourceError> {
+        if let Some(block) = self.fetched.get(cid) {
+            return Ok(Some(block.clone()));
+        }
+        match self.store.get(*cid) {
+            // Another member may have an intact copy.
+            Err(GetError::Corrupt { .. }) => Ok(None),
+            read => read.map_err(SourceError::new),
+        }
+    }
+}
+
+impl BlockSink for Local {
+    fn put(&self, block: Block) -> Result<(), SinkError> {
+        self.put_many(vec![block])
+    }
+
+    fn put_many(&self, blocks: Vec<Block>) -> Result<(), SinkError> {
+        let verified = |block: Block| VerifiedBlock::already_checked(block.cid, block.data);
+        let blocks: Vec<VerifiedBlock> = blocks.into_iter().map(verified).collect();
+        self.store.put_verified(&blocks).map(drop).map_err(SinkError::new)
+    }
+}
+
+/// Where the blocks of a tree come from and go to.
+pub(crate) struct Workspace {
+    store: BlockStore,
+    remote: Blocks,
+    executor: Arc<dyn Executor>,
+}
+
+impl Workspace {
+    /// Repeats `step` until it has all its blocks. The state is returned even if the step fails; the outer error means
+    /// that the node is stopping.
+    pub(crate) async fn run<S, R, F>(
+        &self,
+        state: S,
+        step: F,
+    ) -> Result<(S, Result<R, Failure>), Failure>
+    where
+        S: Send + 'static,
+        R: Send + 'static,
+        F: Fn(&mut S, &Local) -> Result<R, MfsError> + Send + 'static,
+    {
+        let mut moved =
+            (state, step, Local { store: self.store.clone(), fetched: BTreeMap::new() });
+        loop {
+            let (mut state, step, local) = moved;
+            let job = move || {
+                let result = step(&mut state, &local);
+                (state, step, local, result)
+            };
+            let done = work(&*self.executor, WorkLane::Bulk, job).await;
+            let (state, step, mut local, result) = done.map_err(|_| stopping())?;
+            let cid = match result {
+                Err(MfsError::Missing { cid }) if !local.fetched.contains_key(&cid) => cid,
+                result => return Ok((state, result.map_err(tree_failure))),
+            };
+            match self.remote.find(vec![cid]).await {
+                Ok(found) => local.fetched.extend(found),
+                Err(error) => return Ok((state, Err(read_failure(&error)))),
+            }
+            if !local.fetched.contains_key(&cid) {
+                return Ok((state, Err(missing(cid))));
+            }
+            moved = (state, step, local);
+        }
+    }
+}
+
+/// A namespace at one revision. Garbage collection keeps what this node has of it.
+pub(crate) struct Snapshot {
+    pub(crate) head: FilesHead,
+    pub(crate) root: Guard,
+    pub(crate) workspace: Workspace,
+}
+
+impl Snapshot {
+    pub(crate) fn tree(&self) -> Result<Tree, Failure> {
+        Tree::open(*self.root.root(), PARAMS).map_err(tree_failure)
+    }
+}
+
+pub(crate) fn workspace(ctx: &Context, sources: Vec<NodeId>) -> Workspace {
+    let (ipfs, tiers) = (ctx.ipfs.clone(), ctx.tiers.clone());
+    let purpose = Purpose::Read(Shared::default());
+    let remote = Blocks { ipfs, sources, tiers, purpose, farthest: Tier::Remote };
+    let (store, executor) = (ctx.blocks.clone(), ctx.executor.clone());
+    Workspace { store, remote, executor }
+}
+
+/// The caller's namespace, with every acknowledged change.
+pub(crate) async fn latest_files(ctx: &Context, caller: Caller) -> Result<Snapshot, Failure> {
+    let head = ctx.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await?;
+    snapshot(ctx, head).await
+}
+
+pub(crate) async fn snapshot(ctx: &Context, head: FilesHead) -> Result<Snapshot, Failure> {
+    let workspace = workspace(ctx, head.holders.clone());
+    let committed = head.namespace.root().map(|root| root.to_cid());
+    let root = match committed {
+        Some(root) => ctx.guards.guard(root),
+        None => {
+            // Before the first write, no member stores the empty directory.
+            let _flight = ctx.flights.begin();
+            let empty = Tree::empty(PARAMS).map_err(tree_failure)?;
+            let (_, root) = workspace.run(empty, |tree, local| tree.flush(local)).await?;
+            ctx.guards.guard(root?)
+        }
+    };
+    Ok(Snapshot { head, root, workspace })
+}
+
+pub(crate) fn parse_path(path: &str) -> Result<MfsPath, Failure> {
+    path.parse().map_err(bad_path)
+}
+
+pub(crate) fn bad_path(error: BadPath) -> Failure {
+    failure(Code::Usage, error.to_string()).hint("use an absolute path, such as /docs/a.txt")
+}
+
+fn missing(cid: Cid) -> Failure {
+    read_failure(&Error::Find(FindError::not_here(cid)))
+}
+
+/// Like `put_failure`, whose hint for a full store is about pins.
+pub(crate) fn store_failure(error: &PutError) -> Failure {
+    let failure = put_failure(error);
+    if failure.code != Code::Full {
+        return failure;
+    }
+    failure.hint(
+        "the files were not changed; run `store.gc`, free disk space, or change storage.max or \
+         storage.reserve",
+    )
+}
+
+fn tree_failure(error: MfsError) -> Failure {
+    let message = with_causes(&error);
+    match error {
+        MfsError::Missing { cid } => missing(cid),
+        MfsError::Read(error) => read_failure(&Error::Content(*error)),
+        MfsError::Sink(error) => match error.source.downcast_ref::<PutError>() {
+            Some(error) => store_failure(error),
+            None => failure(Code::Store, message),
+        },
+        MfsError::NotFound { .. } | MfsError::NotADirectory { .. } => {
+            failure(Code::NotFound, message)
+                .reason(Reason::NoSuchPath)
+                .hint("`files.ls` lists the entries")
+        }
+        MfsError::Exists { .. } => {
+            failure(Code::Destination, message).hint("remove it first, or use another path")
+        }
+        MfsError::IsADirectory { .. } | MfsError::IsASymlink { .. } => {
+            failure(Code::NotAFile, message).hint("`files.stat` shows its type")
+        }
+        MfsError::NotUnixfs { .. } => failure(Code::NotUnixfs, message),
+        MfsError::Conflict { .. } => {
+            failure(Code::Conflict, message).hint("nothing was written; repeat the write")
+        }
+        MfsError::NodeTooLarge { .. } | MfsError::GapTooLarge { .. } => {
+            failure(Code::TooLarge, message)
+        }
+        _ => failure(Code::Usage, message),
+    }
+}

@@ -1,0 +1,230 @@
+//! The task that commits this node's edits. Edits of one namespace that arrive during a commit share the next.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::guard::Guard;
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_actors::service::{Runner, Service};
+use ipfs_kit_core::access::Credential;
+use ipfs_kit_core::accounts::activity::Change;
+use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::files::{self, Verdict};
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{self, FilesChanged, FilesCommitRequest, FilesHead, Nothing};
+use ipfs_kit_core::records::TableId;
+use ipfs_kit_handlers::authentication::authenticate;
+use ipfs_kit_handlers::records::write_own_records;
+use ipfs_kit_handlers::refusals::stopping;
+use ipfs_kit_handlers::user_claims::{check_standalone_files, note_change};
+use ipfs_kit_handlers::{Caller, Context, failure};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
+
+use crate::Files;
+use crate::edit::{Edit, Queued, files_caller};
+use crate::replicate::{Built, build_root, replicate_root};
+use crate::tree::{snapshot, store_failure};
+
+/// Edits in one commit.
+const BATCH_MAX: usize = 256;
+
+/// How long a batch may wait for its turn, and then for its replicas.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// The namespace after a commit, and the result of each edit in it.
+type Committed = (FilesChanged, Vec<Result<(), Failure>>);
+
+impl Service for Files {
+    const NAME: &'static str = "files";
+
+    async fn run(&self, runner: &Runner) {
+        commit_edits(self, runner).await;
+    }
+}
+
+/// Queues an edit, and waits until it is durable and visible through every member.
+pub(crate) async fn edit_files(
+    service: &Files,
+    edit: Arc<Edit>,
+    content: Option<Guard>,
+    caller: Caller,
+) -> Result<FilesChanged, Failure> {
+    let (reply, replied) = oneshot::channel();
+    let queued = Queued {
+        edit,
+        credential: files_caller(&service.ctx, caller).credential,
+        _content: content,
+        reply,
+    };
+    // Covers the batch before this edit's, and a writer that is not running.
+    let waiting = tokio::time::timeout(4 * WAIT_MAX, async {
+        service.edits.send(queued).await.ok()?;
+        replied.await.ok()
+    });
+    let replied = waiting.await.ok().flatten();
+    replied.unwrap_or_else(|| Err(uncertain("the writer did not respond")))
+}
+
+async fn commit_edits(service: &Files, runner: &Runner) {
+    let mut status = runner.register("commit");
+    let mut queue = service.queue.lock().await;
+    // An edit that was taken from the queue, and belongs to the next batch.
+    let mut next: Option<Queued> = None;
+    loop {
+        let first = match next.take() {
+            Some(first) => Some(first),
+            None => queue.recv().await,
+        };
+        let Some(first) = first else { return };
+        let credential = first.credential;
+        let mut batch = vec![first];
+        let committed =
+            commit_batch(&service.ctx, credential, &mut batch, &mut next, &mut queue).await;
+        status.record(committed.is_ok());
+        for (at, queued) in batch.into_iter().enumerate() {
+            let result = match &committed {
+                Ok((changed, results)) => results[at].clone().map(|()| changed.clone()),
+                Err(error) => Err(error.clone()),
+            };
+            // The caller may have stopped waiting.
+            let _ = queued.reply.send(result);
+        }
+    }
+}
+
+async fn commit_batch(
+    ctx: &Context,
+    credential: Option<Credential>,
+    batch: &mut Vec<Queued>,
+    next: &mut Option<Queued>,
+    queue: &mut mpsc::Receiver<Queued>,
+) -> Result<Committed, Failure> {
+    let node = ctx.local_caller();
+    let caller = authenticate(ctx, credential.map_or(node, |it| node.presenting(it)))?;
+    let until = Instant::now() + WAIT_MAX;
+    while Instant::now() < until {
+        // Before the root is read, so that it is current for every edit of the batch.
+        while batch.len() < BATCH_MAX
+            && next.is_none()
+            && let Ok(queued) = queue.try_recv()
+        {
+            if queued.credential == credential {
+                batch.push(queued);
+            } else {
+                *next = Some(queued);
+            }
+        }
+        let Some(head) = take_turn(ctx, caller).await? else { continue };
+        batch.retain(|queued| !queued.reply.is_closed());
+        let edits = batch.iter().map(|queued| Arc::clone(&queued.edit)).collect();
+        match attempt_commit(ctx, head, edits, caller).await {
+            Ok(Some(committed)) => return Ok(committed),
+            Ok(None) => {}
+            Err(error) => {
+                end_turn(ctx).await;
+                return Err(error);
+            }
+        }
+    }
+    Err(failure(Code::Busy, "other members kept the mutable files busy".into())
+        .hint("nothing was changed; try again"))
+}
+
+async fn take_turn(ctx: &Context, caller: Caller) -> Result<Option<FilesHead>, Failure> {
+    if ctx.cluster.is_none() {
+        return ctx.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await.map(Some);
+    }
+    Ok(ctx.ask_for::<ops::FilesTurn>(Nothing {}, caller).await?.head)
+}
+
+async fn end_turn(ctx: &Context) {
+    if ctx.cluster.is_some()
+        && let Err(reason) = ctx.ask::<ops::FilesRelease>(Nothing {}).await
+    {
+        tracing::debug!(?reason, "the turn to commit mutable files will time out");
+    }
+}
+
+/// `None` if another commit came first, so that the edits have to be applied again.
+async fn attempt_commit(
+    ctx: &Context,
+    head: FilesHead,
+    edits: Vec<Arc<Edit>>,
+    caller: Caller,
+) -> Result<Option<Committed>, Failure> {
+    let snapshot = snapshot(ctx, head).await?;
+    let built = build_root(ctx, &snapshot, edits).await?;
+    let (root, revision) = (Cid::from(built.root.root()), snapshot.head.namespace.revision());
+    if built.root.root() == snapshot.root.root() {
+        end_turn(ctx).await;
+        return Ok(Some((FilesChanged { root, revision }, built.results)));
+    }
+    if ctx.cluster.is_none() {
+        commit_standalone(ctx, &snapshot.head, root.clone()).await?;
+        note_change(ctx, caller, Change::committed(&root));
+    } else if !commit_replicated(ctx, &snapshot.head, &built, caller).await? {
+        return Ok(None);
+    }
+    Ok(Some((FilesChanged { root, revision: revision + 1 }, built.results)))
+}
+
+async fn commit_standalone(ctx: &Context, head: &FilesHead, root: Cid) -> Result<(), Failure> {
+    // So that a user is not removed, and gets no further pin, between the check and the write.
+    let _exclusive = match head.owner {
+        Owner::User(_) => Some(ctx.accounts_lock.lock().await),
+        _ => None,
+    };
+    check_standalone_files(ctx, head.owner, &root).await?;
+    let blocks = ctx.blocks.clone();
+    let synced = work(&*ctx.executor, WorkLane::Bulk, move || blocks.sync()).await;
+    synced.map_err(|_| stopping())?.map_err(|error| store_failure(&error))?;
+    let namespace = head.namespace.with(root, ctx.clock.wall_ms(), 0);
+    write_own_records(ctx, TableId::FILES, vec![namespace.write(files::key(head.owner))]).await
+}
+
+/// Whether the root was committed; `false` if it never can be.
+pub(crate) async fn commit_replicated(
+    ctx: &Context,
+    head: &FilesHead,
+    built: &Built,
+    caller: Caller,
+) -> Result<bool, Failure> {
+    let (owner, from) = (head.owner, head.namespace.revision());
+    let replicated =
+        tokio::time::timeout(WAIT_MAX, replicate_root(ctx, owner, built, caller)).await;
+    replicated.map_err(|_| {
+        failure(Code::Unavailable, "the change did not get its replicas in time".into())
+            .hint("nothing was changed; `node.ls` shows whether the holders are up")
+    })??;
+    let mut random = [0; 8];
+    ctx.entropy.fill(&mut random);
+    let (root, commit) = (Cid::from(built.root.root()), u64::from_le_bytes(random));
+    let request = FilesCommitRequest { owner, from, root, commit };
+    let Err(error) = ctx.ask_for::<ops::FilesCommit>(request, caller).await else {
+        return Ok(true);
+    };
+    if error.code == Code::Quota {
+        // The revision is compared first, so this is not the answer to a repetition.
+        return Err(error);
+    }
+    // Only the history can tell: even a refusal may answer the repetition of a commit that took effect.
+    let now = ctx.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await;
+    let now = now.ok().filter(|now| now.owner == owner);
+    match now.map_or(Verdict::Unknown, |now| now.namespace.verdict(from, commit)) {
+        Verdict::Applied => Ok(true),
+        Verdict::Superseded => Ok(false),
+        Verdict::Unknown => Err(uncertain(&error.message)),
+    }
+}
+
+/// The only failure after which a change may have been applied.
+fn uncertain(cause: &str) -> Failure {
+    failure(
+        Code::Timeout,
+        format!("the change was not confirmed, and may still be applied: {cause}"),
+    )
+    .hint("check with `files.stat` before repeating it")
+}

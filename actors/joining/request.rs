@@ -1,0 +1,52 @@
+//! The claim that an own pin becomes.
+
+use ipfs_kit_actors::content::holdings::Label;
+use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_core::claim::Source;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
+use ipfs_kit_core::member::Liveness;
+use ipfs_kit_core::ops::{PathRequest, PinAddRequest};
+use ipfs_kit_core::pin::direct;
+use ipfs_kit_core::remote::{marks, rows};
+use ipfs_kit_handlers::Context;
+use ipfs_kit_handlers::content::content_stat;
+
+pub(crate) async fn request_of(
+    ctx: &Context,
+    cluster: &Cluster,
+    cid: Cid,
+    mut label: Label,
+) -> PinAddRequest {
+    // Older versions stored invalid depths and took them for the default. The cluster would refuse the pin for ever.
+    label.metadata.retain(|key, value| key != DEPTH_KEY || is_depth(value));
+    // The remotes of a standalone node are not the cluster's.
+    label.metadata.retain(|key, value| !marks::is_mark(key) || value == marks::NO_REMOTE);
+    if label.source() == Source::Recovered {
+        // Its owner may have declined the default remote.
+        marks::toggle(&mut label.metadata, marks::NO_REMOTE, true);
+    } else if !direct::is_direct(&label.metadata) {
+        // By name, so that a claim without them is not taken for this one.
+        cluster
+            .view
+            .read(|view| marks::default_to(&mut label.metadata, rows::in_records(view.records())));
+    }
+    // What is no file and no folder can be kept as well.
+    let stat = content_stat(ctx, PathRequest { path: cid.to_string() }).await.ok();
+    // A leaving member cannot be an origin. Its lease delays its removal instead.
+    let stays = |node: &_| {
+        cluster.view.read(|view| {
+            view.members().get(node).is_none_or(|it| it.liveness != Liveness::Draining)
+        })
+    };
+    PinAddRequest {
+        source: label.source(),
+        name: label.name,
+        direct: direct::is_direct(&label.metadata),
+        metadata: direct::marked(label.metadata, false),
+        size_bytes: stat.as_ref().and_then(|info| info.size_bytes),
+        kind: stat.map(|info| info.kind).unwrap_or_default(),
+        origin: Some(cluster.node).filter(stays),
+        ..PinAddRequest::of(cid)
+    }
+}

@@ -1,0 +1,197 @@
+//! Reading and changing the catalogs, and what else the handlers and the driver share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::ports::remote::RemoteClient;
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_core::command::Op;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::remote::catalog::{Catalog, CatalogStep, PackState, STEP_ITEMS_MAX};
+use ipfs_kit_core::remote::catalogs::Catalogs;
+use ipfs_kit_core::remote::objects::{PackId, RemoteObject};
+use ipfs_kit_core::remote::op::RemoteOp;
+use ipfs_kit_core::remote::ranges::RANGE_BYTES_MAX;
+use ipfs_kit_core::remote::{self, Remote, RemoteError, RemoteFault};
+use ipfs_kit_core::rights::Right;
+use ipfs_kit_handlers::records::write_failure;
+use ipfs_kit_handlers::refusals::stopping;
+use ipfs_kit_handlers::remote_claims::no_remote;
+use ipfs_kit_handlers::{Caller, Context, failure};
+
+/// How often the leader looks for work in a catalog.
+pub(crate) const POLL: Duration = Duration::from_millis(500);
+
+/// A page begins no pack after this time, so that it ends before its request does.
+pub(crate) const PAGE_TIME: Duration = Duration::from_secs(5);
+
+/// Why work on a remote has stopped.
+#[derive(Debug)]
+pub(crate) enum Stopped {
+    /// The remote has failed, which the operator has to know.
+    Remote(RemoteError),
+    /// This node cannot commit, or is stopping.
+    Node(Failure),
+}
+
+impl From<RemoteError> for Stopped {
+    fn from(error: RemoteError) -> Self {
+        Self::Remote(error)
+    }
+}
+
+impl From<Failure> for Stopped {
+    fn from(failure: Failure) -> Self {
+        Self::Node(failure)
+    }
+}
+
+impl Stopped {
+    pub(crate) fn failure(self, remote: &Remote) -> Failure {
+        match self {
+            Self::Remote(error) => error.failure(&remote.name),
+            Self::Node(failure) => failure,
+        }
+    }
+}
+
+/// On a master or a standalone node: looks at the catalogs as they are applied here.
+pub(crate) fn read_catalogs<R>(ctx: &Context, look: impl FnOnce(&Catalogs) -> R) -> R {
+    match ctx.consensus() {
+        Some(consensus) => consensus.state.read(|state| look(state.remotes())),
+        None => ctx.own_remotes.read(look),
+    }
+}
+
+/// The same for one remote; `None` once it is removed.
+pub(crate) fn read_catalog<R>(
+    ctx: &Context,
+    remote: &Remote,
+    look: impl FnOnce(&Catalog) -> R,
+) -> Option<R> {
+    read_catalogs(ctx, |catalogs| catalogs.with_prefix(&remote.prefix).ok().map(look))
+}
+
+/// [`read_catalogs`] with everything that was acknowledged.
+pub(crate) async fn current_catalogs<R>(
+    ctx: &Context,
+    look: impl FnOnce(&Catalogs) -> R,
+) -> Result<R, Failure> {
+    match ctx.cluster {
+        Some(_) => ctx.linearizable(|state| look(state.remotes())).await,
+        None => Ok(ctx.own_remotes.read(look)),
+    }
+}
+
+pub(crate) async fn remote_named(ctx: &Context, name: &str) -> Result<Remote, Failure> {
+    let found = current_catalogs(ctx, |all| all.get(name).map(|it| it.remote().clone())).await?;
+    found.ok_or_else(|| no_remote(name))
+}
+
+/// On any node: the remotes that it has heard of.
+pub(crate) fn known_remotes(ctx: &Context) -> Vec<Remote> {
+    match ctx.view() {
+        Some(view) => view.read(|view| remote::rows::in_records(view.records()).collect()),
+        None => ctx.own_remotes.read(|all| all.all().map(|it| it.remote().clone()).collect()),
+    }
+}
+
+pub(crate) async fn commit_remote(
+    ctx: &Context,
+    op: RemoteOp,
+    caller: Caller,
+) -> Result<(), Failure> {
+    if ctx.cluster.is_some() {
+        return ctx.submit_to_see(Op::Remote(Box::new(op)), caller).await;
+    }
+    let now_ms = ctx.clock.wall_ms();
+    let change =
+        move |catalogs: &mut Catalogs| catalogs.judge(&op).map(|()| catalogs.apply(&op, now_ms));
+    ctx.own_remotes.change(change).await.map_err(write_failure)
+}
+
+pub(crate) async fn commit_step(
+    ctx: &Context,
+    remote: &Remote,
+    step: CatalogStep,
+) -> Result<(), Failure> {
+    commit_remote(ctx, RemoteOp::Step(remote.prefix.clone(), step), ctx.leader_caller()).await
+}
+
+pub(crate) async fn remote_client(
+    ctx: &Context,
+    remote: &Remote,
+) -> Result<Arc<dyn RemoteClient>, RemoteError> {
+    ctx.remote_clients.open(remote).await?.ok_or_else(|| {
+        let name = ctx.spec.read(|spec| spec.name.clone());
+        RemoteError::new(
+            RemoteFault::Credentials,
+            format!("the node {name} has no credentials for it"),
+        )
+    })
+}
+
+/// Hashes and decodes away from the actors' thread.
+pub(crate) async fn on_bulk_lane<R: Send + 'static>(
+    ctx: &Context,
+    job: impl FnOnce() -> R + Send + 'static,
+) -> Result<R, Failure> {
+    work(&*ctx.executor, WorkLane::Bulk, job).await.map_err(|_| stopping())
+}
+
+pub(crate) fn random_bytes(ctx: &Context) -> [u8; 8] {
+    let mut random = [0; 8];
+    ctx.entropy.fill(&mut random);
+    random
+}
+
+/// In a cluster, only a master's clients may. The `admin` scope was checked with the operation.
+pub(crate) fn check_may_manage_remotes(ctx: &Context, caller: Caller) -> Result<(), Failure> {
+    match ctx.cluster {
+        Some(_) => ctx.check_right(Right::ManageRemotes, caller),
+        None => Ok(()),
+    }
+}
+
+pub(crate) async fn mark_packs(
+    ctx: &Context,
+    remote: &Remote,
+    packs: &[PackId],
+    state: PackState,
+) -> Result<(), Stopped> {
+    for some in packs.chunks(STEP_ITEMS_MAX) {
+        commit_step(ctx, remote, CatalogStep::Mark(some.to_vec(), state)).await?;
+    }
+    Ok(())
+}
+
+/// Fails unless the remote returns exactly these bytes.
+pub(crate) async fn read_back(
+    client: &dyn RemoteClient,
+    object: &RemoteObject,
+    written: &Bytes,
+) -> Result<(), RemoteError> {
+    let mut offset = 0;
+    for part in written.chunks(RANGE_BYTES_MAX as usize) {
+        let end = offset + part.len() as u64;
+        if client.get(object, offset..end).await? != part {
+            let reason =
+                format!("{} was read back with other bytes than were written", object.name);
+            return Err(RemoteError::new(RemoteFault::Corrupt, reason));
+        }
+        offset = end;
+    }
+    Ok(())
+}
+
+pub(crate) fn bad_cursor() -> Failure {
+    failure(Code::Usage, "the cursor is not valid".into())
+        .hint("pass the `next` of the previous page")
+}
+
+/// The log index that this node has applied; 0 on a standalone node.
+pub(crate) fn applied_index(ctx: &Context) -> u64 {
+    ctx.consensus().map_or(0, |consensus| consensus.state.read(|state| state.index()))
+}

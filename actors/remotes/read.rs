@@ -1,0 +1,201 @@
+//! Reads blocks from the remotes: a master locates them, neighbours share a request, and each is verified.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, stream};
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::outside::remotes::{FromRemotes, RemoteReader};
+use ipfs_kit_content::cid::{Cid, verify};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::ops::{
+    self, BlockLocation, Handles, Nothing, RemoteBytes, RemoteCids, RemoteLocations, RemotePack,
+    RemoteRangeRequest, RemoteSuspectRequest,
+};
+use ipfs_kit_core::remote::catalog::STEP_ITEMS_MAX;
+use ipfs_kit_core::remote::ranges::{self, MergedRange, RANGE_BYTES_MAX};
+use ipfs_kit_core::remote::{RemoteError, RemoteFault};
+use ipfs_kit_handlers::remote_claims::no_remote;
+use ipfs_kit_handlers::{Caller, Context, failure};
+
+use crate::Remotes;
+use crate::catalogs::{known_remotes, on_bulk_lane, read_catalogs, remote_client};
+
+/// Bytes of blocks that one call reads.
+const READ_BYTES_MAX: u64 = 32 << 20;
+
+const REQUESTS_AT_ONCE: usize = 8;
+
+/// How long a reader waits until the leader knows of a pack that has failed.
+const REPORT_WITHIN: Duration = Duration::from_secs(2);
+
+/// Packs that wait for the leader to verify them.
+const SUSPECTS_MAX: usize = 16;
+
+impl RemoteReader for Remotes {
+    fn has_remotes(&self) -> bool {
+        known_remotes(&self.ctx).iter().any(|remote| remote.kind.has_packs())
+    }
+
+    fn remote_blocks<'a>(&'a self, cids: &'a [Cid]) -> BoxFuture<'a, FromRemotes> {
+        Box::pin(async move {
+            let cids = &cids[..cids.len().min(STEP_ITEMS_MAX)];
+            let request = RemoteCids { cids: cids.iter().map(Into::into).collect() };
+            match self.ctx.ask::<ops::RemoteLocate>(request).await {
+                Ok(located) => read_located(&self.ctx, cids, located).await,
+                Err(error) => {
+                    tracing::warn!(reason = %error.message, "blocks could not be located on the remotes");
+                    FromRemotes { blocks: Vec::new(), has_failed: true }
+                }
+            }
+        })
+    }
+}
+
+/// The blocks in a response that match their CIDs.
+fn verified(MergedRange { range, blocks }: MergedRange<Cid>, bytes: &Bytes) -> Vec<(Cid, Bytes)> {
+    let block = |(at, cid): (BlockLocation, Cid)| {
+        let block = bytes.get((at.offset - range.offset) as usize..)?.get(..at.len as usize)?;
+        verify(&cid, block).ok()?;
+        // A cached block must not keep the whole response in memory.
+        let is_most = 2 * block.len() >= bytes.len() && !block.is_empty();
+        Some((cid, if is_most { bytes.slice_ref(block) } else { Bytes::copy_from_slice(block) }))
+    };
+    blocks.into_iter().filter_map(block).collect()
+}
+
+async fn read_located(ctx: &Context, cids: &[Cid], located: RemoteLocations) -> FromRemotes {
+    let RemoteLocations { packs, blocks: locations } = located;
+    if locations.first().is_none_or(Vec::is_empty) {
+        return FromRemotes::default();
+    }
+    let mut bytes = 0;
+    let fits = |(_, locations): &(Cid, Vec<BlockLocation>)| {
+        bytes += locations.first().map_or(0, |location| u64::from(location.len));
+        bytes <= READ_BYTES_MAX
+    };
+    let mut missing: BTreeMap<Cid, _> =
+        cids.iter().copied().zip(locations).take_while(fits).collect();
+    let (mut blocks, mut failed) = (Vec::new(), BTreeSet::new());
+    for nth in 0.. {
+        let wanted =
+            missing.iter().filter_map(|(cid, locations)| Some((*locations.get(nth)?, *cid)));
+        let merged = ranges::merge(wanted.collect());
+        if merged.is_empty() {
+            break;
+        }
+        let reads: Vec<_> = merged.into_iter().map(|it| read_merged(ctx, &packs, it)).collect();
+        let mut reads = stream::iter(reads).buffer_unordered(REQUESTS_AT_ONCE);
+        while let Some((found, suspect)) = reads.next().await {
+            found.iter().for_each(|(cid, _)| drop(missing.remove(cid)));
+            blocks.extend(found);
+            failed.extend(suspect);
+        }
+    }
+    if let Some(pack) = failed.first().and_then(|at| packs.get(*at as usize)) {
+        let request = RemoteSuspectRequest { name: pack.remote.clone(), pack: pack.id };
+        let reported =
+            tokio::time::timeout(REPORT_WITHIN, ctx.ask::<ops::RemoteSuspect>(request)).await;
+        if !reported.is_ok_and(|result| result.is_ok()) {
+            tracing::debug!(pack = %pack.id, "the leader was not told of a pack that failed");
+        }
+    }
+    FromRemotes {
+        blocks,
+        has_failed: cids.first().is_some_and(|first| missing.contains_key(first)),
+    }
+}
+
+/// The good blocks of one request, and the position of its pack unless all were.
+async fn read_merged(
+    ctx: &Context,
+    packs: &[RemotePack],
+    merged: MergedRange<Cid>,
+) -> (Vec<(Cid, Bytes)>, Option<u32>) {
+    let (range, count) = (merged.range, merged.blocks.len());
+    let Some(pack) = packs.get(range.pack as usize) else { return (Vec::new(), None) };
+    let found = match read_range(ctx, pack, range).await {
+        Ok(bytes) => on_bulk_lane(ctx, move || verified(merged, &bytes)).await,
+        Err(error) => Err(error),
+    };
+    let (remote, id) = (&pack.remote, pack.id);
+    match found {
+        Ok(found) if found.len() == count => (found, None),
+        Ok(found) => {
+            tracing::error!(%remote, pack = %id, "a remote returned wrong bytes");
+            (found, Some(range.pack))
+        }
+        Err(error) => {
+            tracing::warn!(%remote, pack = %id, reason = %error.message, "a pack could not be read");
+            (Vec::new(), Some(range.pack))
+        }
+    }
+}
+
+/// From the remote itself, or through a master if this member lacks valid credentials.
+async fn read_range(
+    ctx: &Context,
+    pack: &RemotePack,
+    range: BlockLocation,
+) -> Result<Bytes, Failure> {
+    let BlockLocation { offset, len, .. } = range;
+    match read_directly(ctx, pack, offset, len).await {
+        Err(error)
+            if ctx.cluster.is_some()
+                && matches!(error.fault, RemoteFault::Credentials | RemoteFault::Permission) =>
+        {
+            let request =
+                RemoteRangeRequest { name: pack.remote.clone(), pack: pack.id, offset, len };
+            Ok(ctx.ask::<ops::RemoteRange>(request).await?.bytes)
+        }
+        read => read.map_err(|error| error.failure(&pack.remote)),
+    }
+}
+
+async fn read_directly(
+    ctx: &Context,
+    pack: &RemotePack,
+    offset: u32,
+    len: u32,
+) -> Result<Bytes, RemoteError> {
+    if len == 0 {
+        return Ok(Bytes::new());
+    }
+    let remote = known_remotes(ctx).into_iter().find(|remote| remote.name == pack.remote);
+    let unknown =
+        || RemoteError::new(RemoteFault::Credentials, "this node has not heard of it yet");
+    let client = remote_client(ctx, &remote.ok_or_else(unknown)?).await?;
+    client.get(&pack.object, u64::from(offset)..u64::from(offset) + u64::from(len)).await
+}
+
+impl Handles<ops::RemoteRange, Caller> for Remotes {
+    async fn handle(&self, request: RemoteRangeRequest, _: Caller) -> Result<RemoteBytes, Failure> {
+        let RemoteRangeRequest { name, pack: id, offset, len } = request;
+        let files = read_catalogs(&self.ctx, |all| {
+            Some(all.get(&name)?.packs().get(&id).map(|it| it.files.clone()))
+        });
+        let has_range =
+            |bytes| len <= RANGE_BYTES_MAX && u64::from(offset) + u64::from(len) <= bytes;
+        let Some(files) = files.ok_or_else(|| no_remote(&name))?.filter(|it| has_range(it.bytes))
+        else {
+            return Err(failure(Code::NotFound, format!("{name} has no such range in pack {id}")));
+        };
+        let pack = RemotePack { remote: name, id, object: files.pack(id) };
+        let read = read_directly(&self.ctx, &pack, offset, len).await;
+        Ok(RemoteBytes { bytes: read.map_err(|error| error.failure(&pack.remote))? })
+    }
+}
+
+impl Handles<ops::RemoteSuspect, Caller> for Remotes {
+    async fn handle(&self, request: RemoteSuspectRequest, _: Caller) -> Result<Nothing, Failure> {
+        let remote =
+            read_catalogs(&self.ctx, |all| all.get(&request.name).map(|it| it.remote().clone()));
+        let memory = self.of(&remote.ok_or_else(|| no_remote(&request.name))?);
+        memory
+            .suspects
+            .write(|suspects| suspects.len() < SUSPECTS_MAX && suspects.insert(request.pack));
+        Ok(Nothing {})
+    }
+}

@@ -1,0 +1,185 @@
+//! Remotes that list roots: pinning services, and Storacha's uploads. The intent is committed first, so that a root is
+//! removed there even if the leader fails in between.
+
+use std::ops::Bound;
+
+use futures_util::{StreamExt, stream};
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::ports::remote::{Registered, Registration, RemoteClient};
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::ops::RemoteVerified;
+use ipfs_kit_core::remote::catalog::{CatalogStep, STEP_ITEMS_MAX, StoredCopy};
+use ipfs_kit_core::remote::{Remote, RemoteFault};
+use ipfs_kit_handlers::Context;
+use tokio::time::Instant;
+
+use crate::Remotes;
+use crate::catalogs::{
+    PAGE_TIME, Stopped, bad_cursor, commit_step, random_bytes, read_catalog, remote_client,
+};
+use crate::copies::{copy_of, store_copies};
+use crate::origins::{Addresses, origins};
+use crate::packer::PackedPin;
+
+const REQUESTS_AT_ONCE: usize = 4;
+
+/// Roots between two commits.
+const ROOTS_AT_ONCE: usize = 64;
+
+async fn intend_to_register(ctx: &Context, remote: &Remote, roots: &[Cid]) -> Result<(), Stopped> {
+    let new = read_catalog(ctx, remote, |catalog| {
+        roots.iter().filter(|root| catalog.handle(root).is_none()).cloned().collect::<Vec<_>>()
+    });
+    for some in new.unwrap_or_default().chunks(STEP_ITEMS_MAX) {
+        commit_step(ctx, remote, CatalogStep::Register(some.to_vec())).await?;
+    }
+    Ok(())
+}
+
+/// Asks a pinning service to pin roots, or how far it is with them.
+pub(crate) async fn pin_at_service(
+    service: &Remotes,
+    remote: &Remote,
+    client: &dyn RemoteClient,
+    roots: Vec<Cid>,
+) -> Result<(), Stopped> {
+    let (memory, mut addresses) = (service.of(remote), Addresses::new());
+    for some in roots.chunks(ROOTS_AT_ONCE) {
+        let mut requests = Vec::new();
+        for root in some {
+            match origins(&service.ctx, root, &mut addresses).await {
+                Ok(origins) => requests.push((root.clone(), origins)),
+                Err(reason) => memory.retry_later(root, Some(reason)),
+            }
+        }
+        let _exclusive = memory.registering.lock().await;
+        intend_to_register(&service.ctx, remote, some).await?;
+        let register = |(root, origins): (Cid, Vec<String>)| async move {
+            let registration = Registration { root: root.to_cid(), origins, shards: Vec::new() };
+            (client.register(registration).await, root)
+        };
+        let mut replies = stream::iter(requests).map(register).buffered(REQUESTS_AT_ONCE);
+        let (mut copies, mut failed) = (Vec::new(), Ok(()));
+        while failed.is_ok()
+            && let Some((reply, root)) = replies.next().await
+        {
+            match reply {
+                Ok(Registered::Done { handle }) => {
+                    copies.push((StoredCopy { root, packs: Vec::new(), handle }, None))
+                }
+                Ok(Registered::Pending) => memory.retry_later(&root, None),
+                Err(error) if error.fault == RemoteFault::Refused => {
+                    memory.retry_later(&root, Some(error.reason));
+                }
+                Err(error) => failed = Err(error),
+            }
+        }
+        store_copies(service, remote, copies).await?;
+        failed?;
+    }
+    Ok(())
+}
+
+/// One page of `remote.verify`: looks up the stored roots at a pinning service, and renews those that it lacks.
+pub(crate) async fn verify_at_service(
+    service: &Remotes,
+    remote: &Remote,
+    after: Option<String>,
+    percent: u64,
+) -> Result<RemoteVerified, Failure> {
+    let mut after = after.map(|it| it.parse::<Cid>()).transpose().map_err(|_| bad_cursor())?;
+    let client =
+        remote_client(&service.ctx, remote).await.map_err(|it| it.failure(&remote.name))?;
+    let (mut page, began) = (RemoteVerified::default(), Instant::now());
+    while began.elapsed() < PAGE_TIME {
+        let range = (after.as_ref().map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let next = read_catalog(&service.ctx, remote, |it| {
+            Some(it.copies().range(range).next()?.0.clone())
+        });
+        let Some(root) = next.flatten() else { return Ok(page) };
+        let is_first = after.replace(root.clone()).is_none();
+        if !is_first && u64::from_le_bytes(random_bytes(&service.ctx)) % 100 >= percent {
+            continue;
+        }
+        page.pins += 1;
+        if !client.is_pinned(root.to_cid()).await.map_err(|it| it.failure(&remote.name))? {
+            renew(service, remote, &*client, root.clone())
+                .await
+                .map_err(|it| it.failure(remote))?;
+            page.missing.push(root);
+        }
+    }
+    Ok(RemoteVerified { next: after.map(|root| root.to_string()), ..page })
+}
+
+async fn renew(
+    service: &Remotes,
+    remote: &Remote,
+    client: &dyn RemoteClient,
+    root: Cid,
+) -> Result<(), Stopped> {
+    let level = service.ctx.consensus().map(|it| it.state.read(|state| state.level()));
+    if level.is_none_or(|level| level.has(Feature::CheckedCopies)) {
+        return Ok(commit_step(&service.ctx, remote, CatalogStep::Lose(vec![root])).await?);
+    }
+    // Earlier cluster versions cannot make a stored copy pending.
+    pin_at_service(service, remote, client, vec![root]).await
+}
+
+/// Lists pins whose packs are stored as uploads, and commits their copies.
+pub(crate) async fn register_uploads(
+    service: &Remotes,
+    remote: &Remote,
+    client: &dyn RemoteClient,
+    pins: Vec<PackedPin>,
+) -> Result<(), Stopped> {
+    let memory = service.of(remote);
+    for mut pin in pins {
+        let _exclusive = memory.registering.lock().await;
+        let entries = std::mem::take(&mut pin.entries);
+        let known = read_catalog(&service.ctx, remote, |catalog| {
+            let shard = |(id, blocks)| Some((catalog.packs().get(&id)?.files.pack(id), blocks));
+            let shards: Option<Vec<_>> = entries.into_iter().map(shard).collect();
+            Some((shards?, catalog.handle(&pin.root).map(str::to_owned)))
+        });
+        let Some((shards, old)) = known.flatten() else { continue };
+        let root = pin.root.to_cid();
+        match old {
+            // The service would otherwise keep the former shards in the upload.
+            Some(handle) => client.unregister(root, &handle).await?,
+            None => {
+                intend_to_register(&service.ctx, remote, std::slice::from_ref(&pin.root)).await?
+            }
+        }
+        match client.register(Registration { root, origins: Vec::new(), shards }).await {
+            Ok(Registered::Done { handle }) => {
+                store_copies(service, remote, vec![copy_of(pin, handle)]).await?
+            }
+            Ok(Registered::Pending) => memory.retry_later(&pin.root, None),
+            Err(error) if error.fault == RemoteFault::Refused => {
+                memory.retry_later(&pin.root, Some(error.reason));
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+/// Removes the entries of roots that no pin needs there.
+pub(crate) async fn unregister_obsolete(service: &Remotes, remote: &Remote) -> Result<(), Stopped> {
+    let memory = service.of(remote);
+    let next = || {
+        read_catalog(&service.ctx, remote, |catalog| {
+            let root = catalog.obsolete().first().filter(|_| !catalog.needs_reconcile())?;
+            Some((root.clone(), catalog.handle(root)?.to_owned()))
+        })?
+    };
+    while next().is_some() {
+        let _exclusive = memory.registering.lock().await;
+        let Some((root, handle)) = next() else { break };
+        remote_client(&service.ctx, remote).await?.unregister(root.to_cid(), &handle).await?;
+        commit_step(&service.ctx, remote, CatalogStep::Unregister(root)).await?;
+    }
+    Ok(())
+}

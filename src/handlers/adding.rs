@@ -1,0 +1,424 @@
+//! Adding: import, pin, wait for the copies.
+
+pub mod options;
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::ipfs::{Import, Imported};
+use ipfs_kit_actors::content::leases::{Flight, LeaseVerdict, grace_deadline, lease_import};
+use ipfs_kit_actors::pins::pin_news::Waiting;
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_core::claim::{Owner, Source};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::hint::Step;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{
+    self, CidRequest, Line, PinAddRequest, PinInfo, PinStatusKind, PinWaitRequest,
+    PinsStatusRequest,
+};
+use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_store::blocks::LeaseId;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use crate::adding::options::{check_unpinned, plan, wrapped};
+use crate::claims::put_claim;
+use crate::deny::check_not_denied;
+use crate::pins::pin_change;
+use crate::proofs::{Shown, holders_show};
+use crate::refusals::{DISK_FAILED, busy, check_own, check_reserved, lease_failure};
+use crate::remote_claims::{check_remotes_of_add, own_remote_marks, wait_until_archived};
+use crate::replica_progress::{Estimate, report_transfer};
+use crate::user_claims::{hold_for, standalone_dropped};
+use crate::{Caller, Context, failure};
+
+/// An import has no deadline of its own; whoever waits for it decides.
+const IMPORT_DEADLINE: Duration = Duration::from_secs(30 * 24 * 3600);
+
+/// Pause after a look at the copies that nobody answered.
+const LOOK_AGAIN: Duration = Duration::from_millis(500);
+
+/// Leases whose holders are asked at once.
+const JUDGED_AT_ONCE: usize = 16;
+
+/// How long an unanswered look is tried again before the add gives up waiting.
+const LOOK_PATIENCE: Duration = Duration::from_secs(60);
+
+/// Imports a tree and, in a cluster, pins it; see `api::Node::add` for what it promises.
+pub async fn add(
+    ctx: &Context,
+    source: Box<dyn ImportSource>,
+    options: AddOptions,
+    events: mpsc::Sender<AddEvent>,
+    caller: Caller,
+) -> Result<Added, Failure> {
+    let (imported, flight) = import(ctx, source, &options, &events).await?;
+    if options.only_hash {
+        return Ok(added(&imported, &Kept::default()));
+    }
+    if options.pin == Some(false) {
+        // `store.gc` ends the grace period, but must not break a caller that pins or links the root next.
+        lease(ctx, &imported.root).await?;
+        return Ok(added(&imported, &Kept::default()));
+    }
+    keep_imported(ctx, &imported, flight, &options, &events, caller).await
+}
+
+/// The first half of an add. Nothing is collected until the flight ends.
+pub(crate) async fn import(
+    ctx: &Context,
+    source: Box<dyn ImportSource>,
+    options: &AddOptions,
+    events: &mpsc::Sender<AddEvent>,
+) -> Result<(Imported, Flight), Failure> {
+    check_unpinned(options)?;
+    let (plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
+    if ctx.cluster.is_none() {
+        let copies = options.replicas_max.or(options.replicas_min);
+        let ends = options.expires_in_ms.is_some();
+        check_own(&options.name, &options.metadata, copies, ends, &options.constraint)?;
+    }
+    if !options.only_hash && options.pin != Some(false) {
+        // Before anything is read and stored for nothing.
+        check_reserved(&options.metadata)?;
+        ctx.check_quorum()?;
+        let replicas = options.replicas_max.or(options.replicas_min);
+        check_remotes_of_add(ctx, &options.metadata, replicas).await?;
+    }
+    let flight = ctx.flights.begin();
+    let import = Import { source, plan, events: events.clone() };
+    let imported = ctx.ipfs.ask_within(import, IMPORT_DEADLINE).await;
+    let imported = imported.map_err(|e| busy(&e))?.map_err(|error| import_failure(&error))?;
+    Ok((imported, flight))
+}
+
+/// The second half.
+pub(crate) async fn keep_imported(
+    ctx: &Context,
+    imported: &Imported,
+    flight: Flight,
+    options: &AddOptions,
+    events: &mpsc::Sender<AddEvent>,
+    caller: Caller,
+) -> Result<Added, Failure> {
+    let wish = PinAddRequest {
+        source: options.source,
+        name: options.name.clone(),
+        metadata: options.metadata.clone(),
+        size_bytes: Some(imported.bytes),
+        kind: imported.kind,
+        replicas_min: options.replicas_min,
+        replicas_max: options.replicas_max,
+        expires_in_ms: options.expires_in_ms,
+        constraint: options.constraint.clone(),
+        ..PinAddRequest::of(imported.root.clone())
+    };
+    let kept = keep(ctx, vec![wish], options.ack, flight, events, caller).await?;
+    let kept = kept.first().cloned().unwrap_or_default();
+    Ok(added(imported, &kept))
+}
+
+/// Pins roots whose blocks are all here and durable. All of them are leased before the first is
+/// pinned, and a lease ends when its pin can do without. After an error the pins that are committed
+/// stay, and the store's shell looks after the leases.
+pub(crate) async fn keep(
+    ctx: &Context,
+    mut wishes: Vec<PinAddRequest>,
+    ack: Ack,
+    flight: Flight,
+    events: &mpsc::Sender<AddEvent>,
+    caller: Caller,
+) -> Result<Vec<Kept>, Failure> {
+    let mut leases = Vec::new();
+    if ctx.cluster.is_none() {
+        for wish in &mut wishes {
+            check_not_denied(ctx, &wish.cid)?;
+            let (metadata, replicas) =
+                (std::mem::take(&mut wish.metadata), wish.replicas_max.or(wish.replicas_min));
+            wish.metadata = own_remote_marks(ctx, metadata, false, true, replicas)?;
+        }
+    }
+    for wish in &wishes {
+        leases.push(lease(ctx, &wish.cid).await?);
+    }
+    let Some(cluster) = ctx.cluster.clone() else {
+        let mut kept = Vec::new();
+        for wish in wishes {
+            // Whoever gave the wish has put or looked at every block during the flight.
+            let guard = ctx.guards.guard(wish.cid.to_cid());
+            let dropped = standalone_dropped(ctx, &wish, caller).await?;
+            hold_for(ctx, guard.imported(&flight), wish, caller).await?;
+            kept.push(Kept { copies: 1, needed: 1, dropped, ..Kept::default() });
+        }
+        for lease in leases {
+            release(ctx, lease).await;
+        }
+        return Ok(kept);
+    };
+    let mut pins = Vec::new();
+    for wish in wishes {
+        // Before the first copies can be there.
+        let news = cluster.pin_news.wait_for(&wish.cid);
+        let claim = Awaited {
+            owner: ctx.owner(caller)?,
+            source: wish.source,
+            name: wish.name.clone(),
+            news,
+        };
+        let is_archived = wish.replicas_max.or(wish.replicas_min) == Some(0);
+        let pin =
+            put_claim(ctx, PinAddRequest { origin: Some(cluster.node), ..wish }, caller).await?;
+        claim.news.knows(pin.revision);
+        // A slow listener misses a step, not the result.
+        let _ = events.try_send(AddEvent::Committed { index: pin.revision });
+        pins.push((pin, claim, is_archived));
+    }
+    // From here on the pins speak for the leases.
+    drop(flight);
+    let mut kept = Vec::new();
+    for ((pin, claim, is_archived), lease) in pins.into_iter().zip(leases) {
+        let mut one = wait_until_kept(ctx, pin.clone(), &claim, lease, ack, events).await?;
+        if is_archived && ack == Ack::Replicated {
+            wait_until_archived(ctx, pin, (claim.owner, &claim.name), events).await?;
+            (one.copies, one.unverified, one.needed) = (0, 0, 0);
+        }
+        kept.push(one);
+    }
+    Ok(kept)
+}
+
+/// Waits for the replicas that `ack` asks for, and ends the lease if the pin can do without it.
+async fn wait_until_kept(
+    ctx: &Context,
+    pin: PinInfo,
+    claim: &Awaited,
+    lease: LeaseId,
+    ack: Ack,
+    events: &mpsc::Sender<AddEvent>,
+) -> Result<Kept, Failure> {
+    let (index, dropped) = (Some(pin.revision), pin.dropped.clone());
+    // Now, because later looks at the pin include the claims that the caller may not see.
+    let claims_beside = pin.claim_count.saturating_sub(1);
+    let (pin, shown) = match ack {
+        Ack::Replicated => wait_for_true_copies(ctx, pin, claim, events).await?,
+        Ack::Local if pin.durable_copies() == 0 => (pin, Shown::NotAll(0)),
+        Ack::Local => {
+            let shown = holders_show(ctx, &pin).await;
+            (pin, shown)
+        }
+    };
+    // With no copy so far, or none that was shown, the lease stays until there is one, see the store's shell.
+    if shown == Shown::All {
+        release(ctx, lease).await;
+    }
+    let (copies, (_, needed, _)) = (pin.durable_copies(), claim.stands(&pin));
+    let unverified = match shown {
+        Shown::All => 0,
+        Shown::NotAll(count) => count,
+        // Only with `Ack::Local`, which does not wait for the replacement.
+        Shown::Untrue => 1,
+    };
+    Ok(Kept { copies, unverified, needed, index, claims_beside, dropped })
+}
+
+/// What the leases of some roots are good for, in their order.
+pub async fn judge(ctx: &Context, roots: Vec<Cid>) -> Vec<LeaseVerdict> {
+    let count = roots.len();
+    let pins = roots.into_iter().map(|cid| CidRequest { cid }).collect();
+    match ctx.ask::<ops::PinsStatus>(PinsStatusRequest { pins }).await {
+        Ok(looked) if looked.items.len() == count => {
+            let judged = looked.items.into_iter().map(|line| judge_lease(ctx, line));
+            stream::iter(judged).buffered(JUDGED_AT_ONCE).collect().await
+        }
+        Ok(_) | Err(_) => vec![LeaseVerdict::Needed; count],
+    }
+}
+
+async fn judge_lease(ctx: &Context, line: Line<PinInfo>) -> LeaseVerdict {
+    match line {
+        // A standalone node has a pin only once it holds it.
+        Line::Done(pin)
+            if ctx.cluster.is_none()
+                || (pin.durable_copies() >= pin.replicas_min
+                    && holders_show(ctx, &pin).await == Shown::All) =>
+        {
+            // The replicas of a direct pin lack the children, for which a recursive claim may still be committed.
+            if pin.direct { LeaseVerdict::NoPin } else { LeaseVerdict::Done }
+        }
+        Line::Failed { error } if error.code == Code::NotFound => LeaseVerdict::NoPin,
+        Line::Done(_) | Line::Failed { .. } => LeaseVerdict::Needed,
+    }
+}
+
+/// Waits until the minimum of copies is durable and no holder has been found without what it reports.
+pub async fn wait_for_true_copies(
+    ctx: &Context,
+    mut pin: PinInfo,
+    claim: &Awaited,
+    events: &mpsc::Sender<AddEvent>,
+) -> Result<(PinInfo, Shown), Failure> {
+    loop {
+        pin = wait_for_copies(ctx, pin, claim, events).await?;
+        let shown = holders_show(ctx, &pin).await;
+        if shown != Shown::Untrue {
+            return Ok((pin, shown));
+        }
+        pin = ctx.ask::<ops::PinStatus>(CidRequest { cid: pin.cid }).await?;
+    }
+}
+
+/// Waits until the minimum of copies is durable, or until it can't be any more.
+async fn wait_for_copies(
+    ctx: &Context,
+    mut pin: PinInfo,
+    claim: &Awaited,
+    events: &mpsc::Sender<AddEvent>,
+) -> Result<PinInfo, Failure> {
+    let (mut told, mut estimate) = (None, Estimate::default());
+    let mut answered = Instant::now();
+    loop {
+        let (copies, needed, status) = claim.stands(&pin);
+        if told != Some(copies) {
+            told = Some(copies);
+            let event = AddEvent::Replicated { copies, needed, bytes: None, total_bytes: None };
+            let _ = events.try_send(event);
+        }
+        if copies >= needed {
+            return Ok(pin);
+        }
+        if status == PinStatusKind::Failed {
+            return Err(replication_failure(&pin));
+        }
+        let known = PinWaitRequest::after(&pin);
+        let changed = tokio::select! {
+            biased;
+            changed = pin_change(ctx, &known, Instant::now(), &claim.news, pin.clone()) => changed,
+            () = events.closed() => {
+                let message = "the caller stopped waiting for the replicas";
+                return Err(failure(Code::Cancelled, message.into()));
+            }
+            never = report_transfer(ctx, &pin, (copies, needed), &mut estimate, events) => match never {},
+        };
+        match changed {
+            Ok(now) => {
+                answered = Instant::now();
+                pin = now;
+            }
+            Err(failure) if failure.code.is_retryable() && answered.elapsed() < LOOK_PATIENCE => {
+                tokio::time::sleep(LOOK_AGAIN).await;
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+}
+
+/// Until when blocks that are uploaded now without a pin are kept.
+pub(crate) fn grace_ends_ms(ctx: &Context) -> Option<u64> {
+    grace_deadline(ctx.clock.wall_ms(), ctx.gc_grace_ms)
+}
+
+pub(crate) async fn lease(ctx: &Context, root: &Cid) -> Result<LeaseId, Failure> {
+    let (blocks, root) = (ctx.blocks.clone(), root.to_cid());
+    let job = move || lease_import(&blocks, &root);
+    let leased = work(&*ctx.executor, WorkLane::Files, job).await;
+    let stopping = |_| failure(Code::Busy, "the node is stopping".into());
+    leased.map_err(stopping)?.map_err(|error| lease_failure(&error))
+}
+
+async fn release(ctx: &Context, lease: LeaseId) {
+    let blocks = ctx.blocks.clone();
+    let job = move || blocks.release_lease(lease);
+    if let Ok(Err(reason)) = work(&*ctx.executor, WorkLane::Files, job).await {
+        tracing::warn!(%reason, "an import's lease stays until it is looked at again");
+    }
+}
+
+/// A claim whose copies are waited for.
+pub struct Awaited {
+    pub owner: Owner,
+    pub source: Source,
+    pub name: String,
+    pub news: Waiting,
+}
+
+impl Awaited {
+    /// Durable copies that count for it, the fewest that satisfy it, and how it is; others may want more.
+    fn stands(&self, pin: &PinInfo) -> (u16, u16, PinStatusKind) {
+        match pin.claim_from(self.owner, self.source, &self.name) {
+            Some(claim) => (claim.copies, claim.replicas_min, claim.status),
+            None => (pin.durable_copies(), pin.replicas_min, pin.status),
+        }
+    }
+}
+
+/// A root that is pinned.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Kept {
+    pub(crate) copies: u16,
+    /// How many of `copies` are on holders that did not prove possession.
+    pub(crate) unverified: u16,
+    /// The claim's minimum number of replicas.
+    pub(crate) needed: u16,
+    /// `None` without a cluster.
+    pub(crate) index: Option<u64>,
+    /// Claims of others on the same root.
+    pub(crate) claims_beside: u64,
+    /// See [`PinInfo::dropped`].
+    pub(crate) dropped: Vec<String>,
+}
+
+fn added(imported: &Imported, kept: &Kept) -> Added {
+    Added {
+        root: imported.root.clone(),
+        files: imported.files,
+        directories: imported.directories,
+        symlinks: imported.symlinks,
+        bytes: imported.bytes,
+        blocks: imported.blocks,
+        copies: kept.copies,
+        unverified: kept.unverified,
+        needed: kept.needed,
+        index: kept.index,
+        claims_beside: kept.claims_beside,
+        dropped: kept.dropped.clone(),
+    }
+}
+
+fn replication_failure(pin: &PinInfo) -> Failure {
+    let reasons: Vec<String> = pin
+        .replicas
+        .iter()
+        .filter_map(|replica| match &replica.state {
+            ReplicaState::Failed { reason } => Some(format!("{}: {reason}", replica.node)),
+            _ => None,
+        })
+        .collect();
+    let message = format!(
+        "the pin is committed, but replication failed on every holder; {} of {} \
+         replicas exist ({})",
+        pin.durable_copies(),
+        pin.replicas_min,
+        reasons.join("; ")
+    );
+    failure(Code::Replication, message)
+        .hint("the cluster keeps retrying at a low rate; `pin.status` shows the progress")
+}
+
+pub(crate) fn import_failure(error: &ImportError) -> Failure {
+    let message = with_causes(error);
+    match error {
+        ImportError::Read { .. } => failure(Code::Read, message)
+            .hint("nothing was pinned; add again once the file can be read"),
+        ImportError::Invalid { .. } => failure(Code::InvalidTree, message)
+            .hint(format!("nothing was added; rename it, or {}", Step::LeaveOut)),
+        ImportError::Store { code: Code::Full, .. } => failure(Code::Full, message).hint(
+            "unpin something, free disk space, or change storage.max or \
+                 storage.reserve; nothing was pinned",
+        ),
+        ImportError::Store { code, .. } => failure(*code, message).hint(DISK_FAILED),
+        ImportError::Cancelled => failure(Code::Cancelled, message),
+    }
+}

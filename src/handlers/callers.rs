@@ -1,0 +1,50 @@
+//! For whom an operation runs.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::access::{Credential, Principal, Scope};
+use ipfs_kit_core::command::RequestId;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::{NodeId, TokenId};
+
+use crate::failure;
+
+/// For whom an operation runs.
+#[derive(Clone, Copy, Debug)]
+pub struct Caller {
+    /// The id of the one command that decides; asked for again, it takes effect once. `None`: a new one.
+    pub request: Option<RequestId>,
+    /// The member whose user it is; none: there is no cluster.
+    pub member: Option<NodeId>,
+    /// Another member's user: that member asks again whoever leads then.
+    pub is_elsewhere: bool,
+    /// What it has presented, which goes with an operation that is forwarded; `None` for the operator.
+    pub credential: Option<Credential>,
+    /// What the credential allowed when it was last verified.
+    pub principal: Principal,
+}
+
+impl Caller {
+    /// The same with a credential that has yet to be verified. Until then it has no scope but `read`.
+    pub fn presenting(self, credential: Credential) -> Self {
+        let principal = Principal::Token { id: TokenId([0; 8]), user: None, scopes: 0 };
+        Self { credential: Some(credential), principal, ..self }
+    }
+
+    /// Fails unless it has a scope. `what` completes "... is required to".
+    pub fn check_scope(self, scope: Scope, what: &str) -> Result<(), Failure> {
+        let who = match self.principal {
+            principal if principal.has(scope) => return Ok(()),
+            Principal::Anonymous => "a request without a token",
+            Principal::Operator | Principal::Token { .. } => "this token",
+        };
+        let message = format!("{who} lacks the {scope} scope, which is required to {what}");
+        Err(failure(Code::NotPermitted, message).hint(
+            "use a token that has this scope; an administrator creates one with `api.token.create`",
+        ))
+    }
+
+    /// The same for a command that may be repeated.
+    pub fn anew(self) -> Self {
+        Self { request: None, ..self }
+    }
+}

@@ -1,0 +1,319 @@
+//! CARs: taking in blocks and pinning roots, giving out whole DAGs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
+
+use bytes::{Bytes, BytesMut};
+use futures_util::stream::{self, BoxStream, StreamExt};
+use ipfs_kit_actors::api::{AddEvent, CarImported, CarOptions, CarRoot, Failure};
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::fetched::is_full;
+use ipfs_kit_actors::content::guard::Look;
+use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_content::car::{self, CarError, CarReader};
+use ipfs_kit_content::cid::{self, Block, VerifyError};
+use ipfs_kit_content::hash::KNOWN;
+use ipfs_kit_content::walk::{DagWalk, LeafMemory};
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::hint::Step;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::PinAddRequest;
+use ipfs_kit_store::blocks::{BlockStore, Key, PutError, VerifiedBlock};
+use tokio::sync::mpsc;
+
+use crate::adding::{grace_ends_ms, keep};
+use crate::completeness::walk_until_missing;
+use crate::content::size::kind_and_size;
+use crate::content::{blocks_of, read_failure};
+use crate::own_pins::inspect_dag;
+use crate::refusals::{DISK_FAILED, DISK_FULL, check_own, stopping, walk_failure};
+use crate::{Caller, Context, failure};
+
+/// Blocks that an export asks for at once.
+const LOOK_AHEAD: usize = 16;
+
+/// Bytes that an export keeps of what it fetched ahead.
+const KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// Bytes of a CAR that go out together.
+const CHUNK_LEN_BYTES: usize = 256 * 1024;
+
+/// Bytes of blocks that are put together.
+const BATCH_BYTES: usize = 4 * 1024 * 1024;
+
+/// Blocks that are put together.
+const BATCH_BLOCKS: usize = 1024;
+
+/// Most roots of a CAR that are pinned: each takes a lease and a commit.
+const ROOTS_MAX: usize = 256;
+
+/// Blocks of a CAR that are compared with its roots, in memory. Any further ones count as unpinned.
+const COMPARED_MAX: usize = 131_072;
+
+/// Leaves that a walk remembers; beyond it a leaf that is linked often may be written often.
+const LEAVES: LeafMemory = LeafMemory::First(1_000_000);
+
+/// Takes in a CAR; see `api::Node::import_car`.
+pub async fn import_car(
+    ctx: &Context,
+    car: Box<dyn Read + Send>,
+    options: CarOptions,
+    events: mpsc::Sender<AddEvent>,
+    caller: Caller,
+) -> Result<CarImported, Failure> {
+    if ctx.cluster.is_none() {
+        let copies = options.replicas_max.or(options.replicas_min);
+        let ends = options.expires_in_ms.is_some();
+        check_own(&options.name, &options.metadata, copies, ends, &options.constraint)?;
+    }
+    // No collection begins until the roots are leased.
+    let flight = ctx.flights.begin();
+    let (blocks, told) = (ctx.blocks.clone(), events.clone());
+    let (pins_roots, until_ms) = (options.pin_roots, grace_ends_ms(ctx));
+    let job = move || take_in(car, &blocks, &told, pins_roots, until_ms);
+    let taken = work(&*ctx.executor, WorkLane::Bulk, job).await;
+    let taken = taken.map_err(|_| stopping())??;
+    let mut imported = CarImported {
+        roots: taken.roots.iter().map(loose).collect(),
+        blocks: taken.blocks,
+        bytes: taken.bytes,
+        stored_blocks: taken.stored,
+    };
+    if !options.pin_roots || taken.roots.is_empty() {
+        return Ok(imported);
+    }
+    let distinct: BTreeSet<Cid> = taken.roots.iter().cloned().collect();
+    let wishes = wishes(ctx, distinct, &options).await?;
+    let roots: Vec<Cid> = wishes.iter().map(|wish| wish.cid.clone()).collect();
+    let kept = keep(ctx, wishes, options.ack, flight, &events, caller).await?;
+    let kept: BTreeMap<Cid, _> = roots.into_iter().zip(kept).collect();
+    for root in &mut imported.roots {
+        if let Some(kept) = kept.get(&root.cid) {
+            (root.pinned, root.copies, root.index) = (true, kept.copies, kept.index);
+            root.unverified = kept.unverified;
+            root.dropped.clone_from(&kept.dropped);
+        }
+    }
+    Ok(imported)
+}
+
+/// What to pin, after a look that every root is whole here.
+async fn wishes(
+    ctx: &Context,
+    roots: BTreeSet<Cid>,
+    options: &CarOptions,
+) -> Result<Vec<PinAddRequest>, Failure> {
+    if roots.len() > ROOTS_MAX {
+        let message = format!("the CAR has {} roots, more than {ROOTS_MAX}", roots.len());
+        return Err(failure(Code::TooLarge, message)
+            .hint(format!("{}, and pin what is needed", Step::PinNoRoots)));
+    }
+    let mut wishes = Vec::new();
+    for cid in roots {
+        if let Look::Absent(absent) = inspect_dag(ctx, &cid).await? {
+            let message = format!("{absent}, a block below the root {cid}, is missing");
+            return Err(failure(Code::Incomplete, message).hint(format!(
+                "nothing was pinned; import a complete CAR, or {}",
+                Step::PinNoRoots
+            )));
+        }
+        let (kind, size_bytes) = kind_and_size(ctx, &cid).await;
+        wishes.push(PinAddRequest {
+            source: options.source,
+            name: options.name.clone(),
+            metadata: options.metadata.clone(),
+            size_bytes,
+            kind,
+            replicas_min: options.replicas_min,
+            replicas_max: options.replicas_max,
+            expires_in_ms: options.expires_in_ms,
+            constraint: options.constraint.clone(),
+            ..PinAddRequest::of(cid)
+        });
+    }
+    Ok(wishes)
+}
+
+/// Gives out a DAG; see `api::Node::export_car`.
+pub async fn export_car(ctx: &Context, root: Cid) -> BoxStream<'static, Result<Bytes, Failure>> {
+    let blocks = blocks_of(ctx, root.clone()).await;
+    match Export::new(root.to_cid(), blocks) {
+        Err(failure) => stream::iter([Err(failure)]).boxed(),
+        Ok(export) => stream::unfold(Some(export), |export| async move {
+            let mut export = export?;
+            match export.next_chunk().await {
+                Ok(chunk) if chunk.is_empty() => None,
+                Ok(chunk) => Some((Ok(chunk), Some(export))),
+                Err(failure) => Some((Err(failure), None)),
+            }
+        })
+        .boxed(),
+    }
+}
+
+fn loose(cid: &Cid) -> CarRoot {
+    CarRoot {
+        cid: cid.clone(),
+        pinned: false,
+        copies: 0,
+        unverified: 0,
+        index: None,
+        dropped: Vec::new(),
+    }
+}
+
+/// What was in a CAR; every block is durable.
+#[derive(Debug)]
+struct Taken {
+    roots: Vec<Cid>,
+    blocks: u64,
+    bytes: u64,
+    stored: u64,
+}
+
+/// Stores every block of a CAR that is not here. Those that no pin will keep are kept until `until_ms`. Runs on a
+/// thread for blocking work.
+fn take_in(
+    car: Box<dyn Read + Send>,
+    blocks: &BlockStore,
+    events: &mpsc::Sender<AddEvent>,
+    pins_roots: bool,
+    until_ms: Option<u64>,
+) -> Result<Taken, Failure> {
+    let mut car = CarReader::open(car).map_err(|error| car_failure(&error))?;
+    // An empty identity CID is the usual placeholder for a root.
+    let is_pinned = pins_roots && car.roots().iter().any(|root| root.hash().size() > 0);
+    let mut compared = BTreeMap::new();
+    let mut put = |batch: &[VerifiedBlock]| {
+        let is_compared = is_pinned && until_ms.is_some() && compared.len() < COMPARED_MAX;
+        compared.extend(batch.iter().filter(|_| is_compared).map(|it| (*it.key(), false)));
+        let report = blocks.put_until(batch, until_ms.filter(|_| !is_compared));
+        report.map(|it| it.stored as u64).map_err(|error| put_failure(&error))
+    };
+    let roots = car.roots().iter().map(Cid::from).collect();
+    let mut taken = Taken { roots, blocks: 0, bytes: 0, stored: 0 };
+    let (mut batch, mut batch_bytes) = (Vec::new(), 0);
+    while let Some(block) = car.next_block().map_err(|error| car_failure(&error))? {
+        let Block { cid, data } = block;
+        taken.blocks += 1;
+        taken.bytes += data.len() as u64;
+        batch_bytes += data.len();
+        // The reader has just checked it.
+        batch.push(VerifiedBlock::already_checked(cid, data));
+        if batch_bytes >= BATCH_BYTES || batch.len() >= BATCH_BLOCKS {
+            if events.is_closed() {
+                return Err(failure(
+                    Code::Cancelled,
+                    "the caller stopped waiting for the import".into(),
+                ));
+            }
+            taken.stored += put(&batch)?;
+            (batch, batch_bytes) = (Vec::new(), 0);
+            // A slow listener misses a step, not the result.
+            let _ = events.try_send(AddEvent::Blocks { blocks: taken.blocks, bytes: taken.bytes });
+        }
+    }
+    taken.stored += put(&batch)?;
+    if let Some(until_ms) = until_ms.filter(|_| is_pinned) {
+        keep_unpinned(blocks, car.roots(), compared, until_ms).map_err(|it| put_failure(&it))?;
+    }
+    blocks.sync().map_err(|error| put_failure(&error))?;
+    Ok(taken)
+}
+
+/// Starts the grace period of the blocks that are below no root, or of all if the roots cannot be pinned.
+fn keep_unpinned(
+    blocks: &BlockStore,
+    roots: &[cid::Cid],
+    mut is_reached: BTreeMap<Key, bool>,
+    until_ms: u64,
+) -> Result<(), PutError> {
+    let roots = BTreeSet::from_iter(roots);
+    let mut can_pin = roots.len() <= ROOTS_MAX;
+    for root in roots {
+        let reach = |cid: cid::Cid| _ = is_reached.entry(cid.into()).and_modify(|it| *it = true);
+        can_pin = can_pin && walk_until_missing(blocks, *root, u64::MAX, reach)?.is_none();
+    }
+    is_reached.retain(|_, is_reached| !can_pin || !*is_reached);
+    if is_reached.is_empty() { Ok(()) } else { blocks.keep_until(is_reached.keys(), until_ms) }
+}
+
+pub fn put_failure(error: &PutError) -> Failure {
+    let message = format!("can't store blocks: {error}");
+    if is_full(error) {
+        return failure(Code::Full, message).hint(DISK_FULL);
+    }
+    failure(Code::Store, message).hint(DISK_FAILED)
+}
+
+fn car_failure(error: &CarError) -> Failure {
+    let message = format!("can't import the CAR: {}", with_causes(error));
+    match error {
+        CarError::Read { .. } => failure(Code::Read, message)
+            .hint("nothing was pinned; send it again, blocks already stored are not rewritten"),
+        CarError::NotACar { .. } | CarError::Version { .. } => failure(Code::Car, message)
+            .hint("nothing was pinned; create a CAR with `dag.export` or Kubo"),
+        CarError::Block { source: VerifyError::Unverifiable { .. }, .. } => {
+            failure(Code::Hash, message).hint(format!("nothing was pinned; {KNOWN}"))
+        }
+        _ => {
+            failure(Code::Car, message).hint("nothing was pinned; get an undamaged copy of the CAR")
+        }
+    }
+}
+
+/// A DAG on its way out, depth first in the order of the links, so that the same DAG gives the same bytes
+/// on every node.
+struct Export {
+    blocks: Blocks,
+    walk: DagWalk,
+    ahead: BTreeMap<cid::Cid, Bytes>,
+    ahead_bytes: usize,
+    out: BytesMut,
+}
+
+impl Export {
+    fn new(root: cid::Cid, blocks: Blocks) -> Result<Self, Failure> {
+        let walk = DagWalk::new([root], LEAVES).map_err(|error| walk_failure(&error))?;
+        let header =
+            car::header(&[root]).map_err(|error| failure(Code::TooLarge, error.to_string()))?;
+        Ok(Self { blocks, walk, ahead: BTreeMap::new(), ahead_bytes: 0, out: header[..].into() })
+    }
+
+    /// The next bytes; none at the end.
+    async fn next_chunk(&mut self) -> Result<Bytes, Failure> {
+        while self.out.len() < CHUNK_LEN_BYTES
+            && let Some(cid) = self.walk.next(1).pop()
+        {
+            let block = self.block(cid).await.map_err(|error| read_failure(&error))?;
+            self.walk.visited(&cid, Some(&block)).map_err(|error| walk_failure(&error))?;
+            self.out.extend_from_slice(&car::section_head(&cid, block.len()));
+            self.out.extend_from_slice(&block);
+        }
+        Ok(self.out.split().freeze())
+    }
+
+    async fn block(&mut self, cid: cid::Cid) -> Result<Bytes, Error> {
+        if let Some(block) = self.ahead.remove(&cid) {
+            self.ahead_bytes -= block.len();
+            return Ok(block);
+        }
+        let mut cids = vec![cid];
+        cids.extend(self.walk.peek(LOOK_AHEAD - 1).into_iter().filter(|next| *next != cid));
+        if self.ahead_bytes > KEPT_BYTES_MAX {
+            self.ahead.clear();
+            self.ahead_bytes = 0;
+        }
+        cids.retain(|wanted| !self.ahead.contains_key(wanted));
+        let mut needed = None;
+        for (found, block) in self.blocks.find(cids).await? {
+            if found == cid {
+                needed = Some(block);
+            } else if self.ahead.insert(found, block.clone()).is_none() {
+                self.ahead_bytes += block.len();
+            }
+        }
+        needed.ok_or(Error::Find(ipfs_kit_actors::content::ipfs::FindError::not_here(cid)))
+    }
+}

@@ -1,0 +1,214 @@
+//! Values in DAGs: reading them by path, storing them as blocks.
+
+use bytes::Bytes;
+use ipfs_kit_actors::api::{Ack, Failure, Put, PutOptions};
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::guard::Look;
+use ipfs_kit_actors::content::ipfs::FindError;
+use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_content::cid::{self, Codec, Hash, hashed_cid};
+use ipfs_kit_content::hash::KNOWN;
+use ipfs_kit_content::ipld::{self, Found, Ipld, IpldError};
+use ipfs_kit_content::limits::{MAX_BLOCK_LEN_BYTES, MAX_RESOLVE_DEPTH};
+use ipfs_kit_content::links::links;
+use ipfs_kit_content::read::{ReadError, Resolver};
+use ipfs_kit_content::walk::{DagWalk, LeafMemory};
+use ipfs_kit_core::error_code::{Code, Reason};
+use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles};
+use ipfs_kit_store::blocks::VerifiedBlock;
+use tokio::sync::mpsc;
+
+use crate::adding::{grace_ends_ms, keep, lease};
+use crate::cars::put_failure;
+use crate::content::{blocks_of, read_failure};
+use crate::own_pins::inspect_dag;
+use crate::paths::{immutable_path, split_path};
+use crate::refusals::{stopping, walk_failure};
+use crate::{Caller, Context, failure};
+
+/// Blocks that a walk asks for at once.
+const LOOK_AHEAD: usize = 16;
+
+/// Leaves that a walk remembers; beyond it a leaf that is linked often is counted often.
+const LEAVES: LeafMemory = LeafMemory::First(1_000_000);
+
+/// The value at a path; see `api::Node::value`.
+pub async fn value(ctx: &Context, path: &str, codec: &str) -> Result<Bytes, Failure> {
+    let codec = codec_by_name(codec)?;
+    let path = immutable_path(ctx, path).await?;
+    let (root, rest) = split_path(&path)?;
+    let names: Vec<String> =
+        rest.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect();
+    if names.len() > MAX_RESOLVE_DEPTH {
+        let error = ReadError::PathTooDeep { depth: names.len() };
+        return Err(read_failure(&Error::Content(error)));
+    }
+    let blocks = blocks_of(ctx, root.clone()).await;
+    let value = find_value(&blocks, root.to_cid(), &names).await?;
+    ipld::encode(codec, &value).map(Bytes::from).map_err(|error| ipld_failure(&error))
+}
+
+/// Stores a block; see `api::Node::put`.
+pub async fn put(
+    ctx: &Context,
+    data: Bytes,
+    options: PutOptions,
+    caller: Caller,
+) -> Result<Put, Failure> {
+    let codec = codec_by_name(&options.codec)?;
+    let hash = Hash::from_name(&options.hash).ok_or_else(|| {
+        failure(Code::Hash, format!("unsupported hash function {:?}", options.hash)).hint(KNOWN)
+    })?;
+    if data.len() > MAX_BLOCK_LEN_BYTES {
+        let error = IpldError::TooLarge { len_bytes: data.len() };
+        return Err(ipld_failure(&error));
+    }
+    let block = match &options.input_codec {
+        None => data,
+        Some(input) => {
+            let value = ipld::decode(codec_by_name(input)?, &data);
+            let value = value.map_err(|error| ipld_failure(&error))?;
+            ipld::encode(codec, &value).map_err(|error| ipld_failure(&error))?.into()
+        }
+    };
+    let cid = hashed_cid(codec, hash, &block);
+    // A block that is not of its codec could neither be read nor copied.
+    links(&cid, &block).map_err(|error| wrong_codec(&with_causes(&error)))?;
+    // No collection begins until it is pinned.
+    let flight = ctx.flights.begin();
+    let size_bytes = block.len() as u64;
+    let (blocks, verified) = (ctx.blocks.clone(), VerifiedBlock::already_checked(cid, block));
+    let until_ms = grace_ends_ms(ctx).filter(|_| !options.pin && !options.lease);
+    let job = move || {
+        blocks.put_until(&[verified], until_ms)?;
+        blocks.sync()
+    };
+    let stored = work(&*ctx.executor, WorkLane::Bulk, job).await;
+    stored.map_err(|_| stopping())?.map_err(|error| put_failure(&error))?;
+    if options.pin {
+        let look = inspect_dag(ctx, &cid.into()).await?;
+        if let Look::Absent(absent) = look {
+            let message = format!("{absent}, a block below {cid}, is missing");
+            return Err(failure(Code::Incomplete, message)
+                .hint("the block is stored but not pinned; put the blocks it links to first"));
+        }
+        let wish = ops::PinAddRequest::of(cid.into());
+        let (events, _nobody_listens) = mpsc::channel(1);
+        keep(ctx, vec![wish], Ack::Replicated, flight, &events, caller).await?;
+    } else if options.lease {
+        lease(ctx, &cid.into()).await?;
+    }
+    Ok(Put { cid: cid.into(), size_bytes, pinned: options.pin })
+}
+
+impl Handles<ops::DagStat, Caller> for Context {
+    async fn handle(&self, request: CidRequest, _: Caller) -> Result<DagFigures, Failure> {
+        let root = request.cid.to_cid();
+        let blocks = blocks_of(self, request.cid.clone()).await;
+        let mut walk = DagWalk::new([root], LEAVES).map_err(|error| walk_failure(&error))?;
+        let mut size_bytes = 0;
+        loop {
+            let mut wanted = walk.next(LOOK_AHEAD);
+            if wanted.is_empty() {
+                let totals = walk.totals();
+                let blocks = totals.nodes + totals.leaves;
+                return Ok(DagFigures { cid: request.cid, blocks, size_bytes });
+            }
+            // Of a leaf that is here only the size is needed.
+            for cid in wanted.clone() {
+                if Codec::of(&cid) == Some(Codec::Raw)
+                    && let Some(len_bytes) = self.blocks.size(cid)
+                {
+                    size_bytes += len_bytes;
+                    walk.visited(&cid, None).map_err(|error| walk_failure(&error))?;
+                    wanted.retain(|other| *other != cid);
+                }
+            }
+            while !wanted.is_empty() {
+                let found = blocks.find(wanted.clone()).await.map_err(|e| read_failure(&e))?;
+                for (cid, block) in found {
+                    size_bytes += block.len() as u64;
+                    walk.visited(&cid, Some(&block)).map_err(|error| walk_failure(&error))?;
+                    wanted.retain(|other| *other != cid);
+                }
+            }
+        }
+    }
+}
+
+async fn find_value(blocks: &Blocks, root: cid::Cid, names: &[String]) -> Result<Ipld, Failure> {
+    let (mut cid, mut names) = (root, names);
+    let mut followed_links = 0;
+    loop {
+        if Codec::of(&cid) == Some(Codec::DagPb)
+            && let Some((name, rest)) = names.split_first()
+        {
+            let mut resolver =
+                Resolver::new(cid, name).map_err(|error| read_failure(&Error::Content(error)))?;
+            let entry = blocks.next(&mut resolver).await.map_err(|error| read_failure(&error))?;
+            let entry = entry.ok_or_else(|| nothing(cid, name))?;
+            (cid, names) = (entry.cid, rest);
+            continue;
+        }
+        let value = decode(blocks, cid).await?;
+        let link = match ipld::follow(&value, names) {
+            // A path that ends at a link means what it links to; the root itself is no such path.
+            Found::Value(Ipld::Link(link)) if !names.is_empty() => (*link, names.len()),
+            Found::Value(found) => return Ok(found.clone()),
+            Found::Link { cid, followed } => (cid, followed),
+            Found::Nothing { followed } => return Err(nothing(cid, &names[..followed].join("/"))),
+        };
+        // Links inside their own CIDs could go on without using up names.
+        followed_links += 1;
+        if followed_links > MAX_RESOLVE_DEPTH {
+            let error = ReadError::PathTooDeep { depth: followed_links };
+            return Err(read_failure(&Error::Content(error)));
+        }
+        (cid, names) = (link.0, &names[link.1..]);
+    }
+}
+
+async fn decode(blocks: &Blocks, cid: cid::Cid) -> Result<Ipld, Failure> {
+    let Some(codec) = Codec::of(&cid) else {
+        let message = format!("unknown codec 0x{:x} in {cid}", cid.codec());
+        return Err(failure(Code::Codec, message).hint(KNOWN_CODECS));
+    };
+    let found = blocks.find(vec![cid]).await.map_err(|error| read_failure(&error))?;
+    let found = found.into_iter().find(|(found, _)| *found == cid);
+    let absent = || read_failure(&Error::Find(FindError::not_here(cid)));
+    let (_, block) = found.ok_or_else(absent)?;
+    ipld::decode(codec, &block).map_err(|error| ipld_failure(&error))
+}
+
+fn wrong_codec(message: &str) -> Failure {
+    failure(Code::Codec, message.into())
+        .hint("specify the data's actual codec; raw accepts any data")
+}
+
+const KNOWN_CODECS: &str = "supported codecs are raw, dag-pb, dag-cbor, dag-json and dag-jose";
+
+fn nothing(cid: cid::Cid, path: &str) -> Failure {
+    failure(Code::NotFound, format!("there is no {path} in {cid}"))
+        .reason(Reason::NoSuchPath)
+        .hint(format!("`dag.get {cid}` shows the whole value"))
+}
+
+fn codec_by_name(name: &str) -> Result<Codec, Failure> {
+    Codec::from_name(name)
+        .ok_or_else(|| failure(Code::Codec, format!("unknown codec {name:?}")).hint(KNOWN_CODECS))
+}
+
+fn ipld_failure(error: &IpldError) -> Failure {
+    let message = with_causes(error);
+    match error {
+        IpldError::TooLarge { .. } | IpldError::TooManyValues { .. } => {
+            failure(Code::TooLarge, message).hint("use `add`, which splits larger data into blocks")
+        }
+        IpldError::Encode { .. } => failure(Code::Codec, message)
+            .hint("dag-cbor and dag-json can encode any value; dag-pb and raw can't"),
+        IpldError::Decode { .. } | IpldError::DagPb { .. } => {
+            failure(Code::Codec, message).hint("specify the data's actual codec, or fix the data")
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Blocks for the gateway. What this node has is read without an actor's mailbox and without asking a master.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use ipfs_kit_actors::api::{Failure, Reach, Reader};
+use ipfs_kit_actors::content::ipfs::read::Blocks;
+use ipfs_kit_actors::content::ipfs::stored_range;
+use ipfs_kit_actors::content::tiers::Purpose;
+use ipfs_kit_actors::content::tiers::memory::MemoryTier;
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_content::cid::{Cid, identity_data};
+use ipfs_kit_content::deny::Denylist;
+use ipfs_kit_core::cache::figures::Tier;
+use ipfs_kit_core::cache::heat::Heat;
+use ipfs_kit_core::cache::memory::Reason;
+use tokio::sync::Semaphore;
+
+use crate::Context;
+use crate::content::{read_failure, sources};
+use crate::deny::denylist;
+use crate::refusals::stopping;
+
+/// Memory for stored blocks that were verified a moment ago.
+const HOT_BYTES: u64 = 32 << 20;
+
+/// Larger blocks are read from the store each time, which does not hash them again.
+const HOT_BLOCK_BYTES_MAX: usize = 256 << 10;
+
+/// Reads that wait for the disk at once. Each may hold a thread and a whole block.
+const DISK_READS_MAX: usize = 6;
+
+const WHOLE: Range<usize> = 0..usize::MAX;
+
+pub struct NodeReader {
+    ctx: Arc<Context>,
+    hot: MemoryTier,
+    disk_reads: Semaphore,
+}
+
+impl NodeReader {
+    pub fn new(ctx: Arc<Context>) -> Self {
+        let (hot, disk_reads) = (MemoryTier::new(HOT_BYTES), Semaphore::new(DISK_READS_MAX));
+        Self { ctx, hot, disk_reads }
+    }
+
+    async fn read_disk(&self, cid: Cid, range: Range<usize>) -> Result<Option<Bytes>, Failure> {
+        let parts = &self.ctx.parts;
+        let Some(len) = self.stored_len(&cid) else { return Ok(None) };
+        let _permit = self.disk_reads.acquire().await.map_err(|_| stopping())?;
+        let blocks = parts.blocks.clone();
+        let detach = move |bytes: Bytes| {
+            if bytes.len() < len { Bytes::copy_from_slice(&bytes) } else { bytes }
+        };
+        let read = move || stored_range(&blocks, cid, range).map(|bytes| bytes.map(detach));
+        let read = work(&*parts.executor, WorkLane::Bulk, read).await;
+        read.map_err(|_| stopping())?.map_err(|error| read_failure(&error.into()))
+    }
+
+    fn keep_hot(&self, cid: &Cid, block: &Bytes) {
+        if block.len() <= HOT_BLOCK_BYTES_MAX {
+            // The store's buffer may be larger than the block.
+            let block = Bytes::copy_from_slice(block);
+            self.hot.put(0, cid.into(), block, Heat::first(0), Reason::Read);
+        }
+    }
+
+    async fn search(
+        &self,
+        root: Cid,
+        cids: Vec<Cid>,
+        reach: Reach,
+    ) -> Result<Vec<(Cid, Bytes)>, Failure> {
+        let parts = &self.ctx.parts;
+        let (ipfs, tiers) = (parts.ipfs.clone(), parts.tiers.clone());
+        let purpose = Purpose::Read(Shared::default());
+        let mut blocks = Blocks { ipfs, sources: Vec::new(), tiers, purpose, farthest: Tier::Disk };
+        let is_cached = cids.first().is_some_and(|cid| parts.tiers.is_cached(cid));
+        if reach > Reach::Node {
+            blocks.farthest = if reach == Reach::Cluster { Tier::Members } else { Tier::Remote };
+            if !is_cached {
+                blocks.sources = sources(&self.ctx, root.into()).await;
+            }
+        }
+        blocks.find(cids).await.map_err(|error| read_failure(&error))
+    }
+}
+
+impl Reader for NodeReader {
+    fn at_hand(&self, cid: &Cid) -> Option<Bytes> {
+        let store = &self.ctx.blocks;
+        // A block that was collected is not served from memory either.
+        let hot = || self.hot.get(0, &cid.into()).filter(|_| store.has(cid));
+        let cached = || store.get_cached(cid, WHOLE).inspect(|block| self.keep_hot(cid, block));
+        identity_data(cid).or_else(hot).or_else(cached)
+    }
+
+    fn note_read(&self, root: &Cid) {
+        self.ctx.note_read(root);
+    }
+
+    fn stored_len(&self, cid: &Cid) -> Option<usize> {
+        self.ctx.blocks.size(cid).map(|len| len as usize)
+    }
+
+    fn stored_for_peer(&self, cid: &Cid) -> Option<Bytes> {
+        let read = self.ctx.blocks.get_unverified(cid);
+        read.inspect_err(|error| tracing::error!(%error, "a block can't be served")).ok()?
+    }
+
+    fn stored_range(
+        &self,
+        cid: Cid,
+        range: Range<usize>,
+    ) -> BoxFuture<'_, Result<Option<Bytes>, Failure>> {
+        Box::pin(async move {
+            match self.ctx.blocks.get_cached(cid, range.clone()) {
+                Some(bytes) => Ok(Some(bytes)),
+                None => self.read_disk(cid, range).await,
+            }
+        })
+    }
+
+    fn find(
+        &self,
+        root: Cid,
+        cids: Vec<Cid>,
+        reach: Reach,
+    ) -> BoxFuture<'_, Result<Vec<(Cid, Bytes)>, Failure>> {
+        Box::pin(async move {
+            let Some(first) = cids.first().copied() else { return Ok(Vec::new()) };
+            match self.read_disk(first, WHOLE).await? {
+                Some(block) => {
+                    self.keep_hot(&first, &block);
+                    Ok(vec![(first, block)])
+                }
+                None => self.search(root, cids, reach).await,
+            }
+        })
+    }
+
+    fn denylist(&self) -> Result<Arc<Denylist>, Failure> {
+        denylist(&self.ctx)
+    }
+}

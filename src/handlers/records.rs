@@ -1,0 +1,91 @@
+//! The key-value tables, in a cluster or on a standalone node.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::cluster::coordination::refusal_failure;
+use ipfs_kit_actors::node::own_records::WriteError;
+use ipfs_kit_core::command::Op;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::limits;
+use ipfs_kit_core::member::Role;
+use ipfs_kit_core::records::{Record, Records, TableId, Write};
+
+use crate::refusals::stopping;
+use crate::{Caller, Context, failure};
+
+/// Bytes of values on one page of a list.
+const PAGE_BYTES_MAX: usize = 1 << 20;
+
+pub fn write_failure(error: WriteError) -> Failure {
+    match error {
+        WriteError::Refused(refusal) => refusal_failure(&refusal),
+        WriteError::Disk(error) if error.is_full() => {
+            failure(Code::Full, error.to_string()).hint("nothing was changed; free some disk space")
+        }
+        WriteError::Disk(error) => {
+            failure(Code::Store, error.to_string()).hint("nothing was changed")
+        }
+        WriteError::Stopping(_) => stopping(),
+    }
+}
+
+/// On a master or a standalone node: looks at the tables with everything that was acknowledged.
+pub async fn read_records<R>(
+    ctx: &Context,
+    look: impl FnOnce(Records<'_>) -> R,
+) -> Result<R, Failure> {
+    match ctx.cluster {
+        Some(_) => ctx.linearizable(|state| look(state.records())).await,
+        None => Ok(ctx.records.read(look)),
+    }
+}
+
+/// The rows behind a key, and the key to continue from.
+pub async fn page_of(
+    ctx: &Context,
+    table: TableId,
+    after: &str,
+) -> Result<(Vec<Record>, Option<String>), Failure> {
+    read_records(ctx, |records| {
+        let mut bytes = 0;
+        let rows = records.after(table, after).take(limits::PAGE_MAX).take_while(|record| {
+            bytes += record.key.len() + record.value.len();
+            bytes <= PAGE_BYTES_MAX
+        });
+        let page: Vec<Record> = rows.cloned().collect();
+        let last = page.last().map(|record| record.key.clone());
+        (page, last.filter(|last| records.after(table, last).next().is_some()))
+    })
+    .await
+}
+
+/// Makes all writes or none; durable on return.
+pub async fn write_records(
+    ctx: &Context,
+    table: TableId,
+    writes: Vec<Write>,
+    caller: Caller,
+) -> Result<(), Failure> {
+    if ctx.cluster.is_none() {
+        return write_own_records(ctx, table, writes).await;
+    }
+    if ctx.standing(caller)?.1 == Role::Leecher {
+        return Err(failure(
+            Code::NotPermitted,
+            "users of a leecher can't change this for the cluster".into(),
+        )
+        .hint("run it on a worker or a master; `node.ls` shows them"));
+    }
+    ctx.submit_to_see(Op::WriteRecords { table, writes }, caller).await
+}
+
+pub async fn write_own_records(
+    ctx: &Context,
+    table: TableId,
+    writes: Vec<Write>,
+) -> Result<(), Failure> {
+    let written = ctx.records.write(table, writes).await;
+    if table == TableId::USER_CLAIMS {
+        ctx.own_pins_changed();
+    }
+    written.map_err(write_failure)
+}

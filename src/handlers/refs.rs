@@ -1,0 +1,123 @@
+//! `refs`: the links of a DAG, depth first.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::{StreamExt, stream};
+use ipfs_kit_actors::api::{Failure, Io, Items};
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::ipfs::FindError;
+use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_content::cid::Codec;
+use ipfs_kit_content::dag_pb;
+use ipfs_kit_content::limits::MAX_WALK_FRONTIER;
+use ipfs_kit_content::links::links;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::ops::{self, BlockRef, Opens, PathRequest, RefsOptions};
+
+use crate::content::{blocks_of, content_stat, read_failure};
+use crate::paths::{immutable_path, split_path};
+use crate::{Caller, Context, failure};
+
+/// The CID that a path leads to. A root need not be UnixFS, and is not read.
+pub async fn resolve_cid(ctx: &Context, path: &str) -> Result<Cid, Failure> {
+    let path = immutable_path(ctx, path).await?.to_string();
+    let (root, rest) = split_path(&path)?;
+    if rest.trim_matches('/').is_empty() {
+        return Ok(root);
+    }
+    let info = content_stat(ctx, PathRequest { path: path.clone() }).await?;
+    info.cid.ok_or_else(|| failure(Code::Content, format!("{path} has an invalid CID")))
+}
+
+struct Refs {
+    blocks: Blocks,
+    depth_max: u32,
+    /// With `unique`: the listed CIDs, each with the least depth at which it was found.
+    seen: Option<BTreeMap<Cid, u32>>,
+    /// Links still to list, with their depths; the next is last.
+    pending: Vec<(BlockRef, u32)>,
+    /// The block whose links come next, and its depth.
+    unread: Option<(Cid, u32)>,
+}
+
+impl Refs {
+    async fn next(&mut self) -> Result<Option<BlockRef>, Failure> {
+        loop {
+            if let Some((cid, depth)) = self.unread.take().filter(|it| it.1 < self.depth_max) {
+                // Only the root has to exist if it is a leaf.
+                if depth == 0 || !cid.is_raw() {
+                    self.read(cid, depth).await?;
+                }
+            }
+            let Some((link, depth)) = self.pending.pop() else { return Ok(None) };
+            let before = self.seen.as_ref().and_then(|seen| seen.get(&link.cid).copied());
+            // With a depth limit, a block that is found higher up has more levels to list.
+            if before.is_some_and(|before| before <= depth || self.depth_max == u32::MAX) {
+                continue;
+            }
+            if let Some(seen) = &mut self.seen {
+                seen.insert(link.cid.clone(), depth);
+            }
+            self.unread = Some((link.cid.clone(), depth));
+            if before.is_none() {
+                return Ok(Some(link));
+            }
+        }
+    }
+
+    async fn read(&mut self, from: Cid, depth: u32) -> Result<(), Failure> {
+        let cid = from.to_cid();
+        let found = self.blocks.find(vec![cid]).await.map_err(|error| read_failure(&error))?;
+        let Some((_, block)) = found.into_iter().find(|(found, _)| *found == cid) else {
+            return Err(read_failure(&Error::Find(FindError::not_here(cid))));
+        };
+        let below = named_links(&from, &block)?;
+        self.pending.extend(below.into_iter().rev().map(|link| (link, depth + 1)));
+        if self.pending.len() + self.seen.as_ref().map_or(0, BTreeMap::len) > MAX_WALK_FRONTIER {
+            let message = format!("more than {MAX_WALK_FRONTIER} links have to be remembered");
+            return Err(failure(Code::TooLarge, message).hint("list a part of the DAG"));
+        }
+        Ok(())
+    }
+}
+
+fn named_links(from: &Cid, block: &[u8]) -> Result<Vec<BlockRef>, Failure> {
+    let link = |cid: Cid, name: &[u8]| BlockRef {
+        from: from.clone(),
+        cid,
+        name: String::from_utf8_lossy(name).into_owned(),
+    };
+    let cid = from.to_cid();
+    if Codec::of(&cid) == Some(Codec::DagPb)
+        && let Ok(node) = dag_pb::decode(block)
+    {
+        let named = node.links.iter().map(|it| link(it.cid.into(), it.name.unwrap_or_default()));
+        return Ok(named.collect());
+    }
+    let below = links(&cid, block).map_err(|error| failure(Code::Content, with_causes(&error)))?;
+    Ok(below.into_iter().map(|cid| link(cid.into(), &[])).collect())
+}
+
+impl Opens<ops::Refs, Io, Caller> for Context {
+    async fn open(
+        self: Arc<Self>,
+        options: RefsOptions,
+        _: Caller,
+    ) -> Result<Items<BlockRef>, Failure> {
+        let root = resolve_cid(&self, &options.path).await?;
+        let refs = Refs {
+            blocks: blocks_of(&self, root.clone()).await,
+            depth_max: if options.recursive { options.max_depth.unwrap_or(u32::MAX) } else { 1 },
+            seen: options.unique.then(BTreeMap::new),
+            pending: Vec::new(),
+            unread: Some((root, 0)),
+        };
+        let links = stream::try_unfold(refs, |mut refs| async move {
+            let link = refs.next().await?;
+            Ok::<_, Failure>(link.map(|link| (link, refs)))
+        });
+        Ok(links.boxed())
+    }
+}

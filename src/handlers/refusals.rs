@@ -1,0 +1,141 @@
+//! What operations refuse alike, and with which words.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::cluster::coordination::{SubmitError, no_quorum, refusal_failure};
+use ipfs_kit_content::hash::KNOWN;
+use ipfs_kit_content::links::{LinksError, check_followable};
+use ipfs_kit_content::walk::WalkError;
+use ipfs_kit_core::constraint::Constraint;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::hint::Step;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
+use ipfs_kit_core::pin::{direct, network};
+use ipfs_kit_core::state::check_texts;
+use ipfs_kit_store::blocks::LeaseError;
+use ipfs_kit_supervision::AskError;
+
+/// How long a unary operation may take before it is answered with a timeout.
+pub const WITHIN: Duration = Duration::from_secs(20);
+
+/// Said by an operation that found out on the way that this node does not lead any more.
+pub const NOT_LEADER: Code = Code::NotLeader;
+
+/// What only a cluster can promise is refused, not left out, and so is what it would refuse.
+pub fn check_own(
+    name: &str,
+    metadata: &BTreeMap<String, String>,
+    copies: Option<u16>,
+    ends: bool,
+    constraint: &Constraint,
+) -> Result<(), Failure> {
+    if let Some(copies) = copies.filter(|copies| *copies > 1) {
+        let message = format!("{copies} replicas need a cluster; this node can hold one");
+        return Err(failure(Code::TooFewHolders, message)
+            .hint(format!("request one replica, or {}", Step::Join)));
+    }
+    if !constraint.is_anywhere() {
+        return Err(needs_cluster("a standalone node does not support placement constraints"));
+    }
+    if ends {
+        return Err(needs_cluster("a standalone node does not support pin expiry"));
+    }
+    check_texts(name, metadata).map_err(|refusal| refusal_failure(&refusal))?;
+    check_reserved(metadata)
+}
+
+/// Refuses values of the reserved keys that would silently be ignored.
+pub(crate) fn check_reserved(metadata: &BTreeMap<String, String>) -> Result<(), Failure> {
+    if direct::is_direct(metadata) {
+        let message = format!("the metadata key {} is reserved", direct::DIRECT_KEY);
+        return Err(failure(Code::Usage, message).hint("use the direct option of `pin.add`"));
+    }
+    network::check(metadata).map_err(|error| {
+        failure(Code::Usage, error.to_string())
+            .hint("correct the value, or omit it; `id` on a peer prints its addresses")
+    })?;
+    match metadata.get(DEPTH_KEY).filter(|value| !is_depth(value)) {
+        None => Ok(()),
+        Some(value) => {
+            let message = format!("the metadata {DEPTH_KEY} has the invalid value {value:?}");
+            Err(failure(Code::Usage, message).hint("use a depth from 0 to 255, all or none"))
+        }
+    }
+}
+
+/// Why a DAG can't be walked to its end.
+pub(crate) fn walk_failure(error: &WalkError) -> Failure {
+    let message = with_causes(error);
+    match error {
+        WalkError::Links { source } => links_failure(source, message),
+        _ => failure(Code::Content, message),
+    }
+}
+
+/// Refuses what no node could ever keep whole: nobody would know whether a copy is right, or what belongs
+/// to it.
+pub fn check_pinnable(cid: &Cid) -> Result<(), Failure> {
+    check_followable(&cid.to_cid()).map_err(|error| links_failure(&error, with_causes(&error)))
+}
+
+fn links_failure(error: &LinksError, message: String) -> Failure {
+    match error {
+        LinksError::UnsupportedCodec { .. } => failure(Code::Codec, message).hint(FOLLOWED_CODECS),
+        LinksError::Unverifiable(_) => failure(Code::Hash, message).hint(KNOWN),
+        LinksError::DagPb { .. } | LinksError::Ipld { .. } => failure(Code::Content, message),
+    }
+}
+
+const FOLLOWED_CODECS: &str = "the blocks it links to could not be pinned; links are followed in dag-pb, dag-cbor, \
+     dag-json and dag-jose, and raw, cbor and json have none";
+
+pub fn needs_cluster(message: &str) -> Failure {
+    failure(Code::NotRunning, message.into())
+        .hint(format!("pin without that option, or {}", Step::Join))
+}
+
+/// What to do when the store is full.
+pub(crate) const DISK_FULL: &str = "unpin something, free disk space, or change storage.max or storage.reserve; nothing was pinned";
+
+/// What to do when the disk takes nothing.
+pub(crate) const DISK_FAILED: &str =
+    "nothing was pinned; check the disk, and see `status` and the node's log for details";
+
+pub(crate) fn lease_failure(error: &LeaseError) -> Failure {
+    let (code, hint) =
+        if error.is_full() { (Code::Full, DISK_FULL) } else { (Code::Store, DISK_FAILED) };
+    failure(code, format!("the root can't be leased: {error}")).hint(hint)
+}
+
+pub fn stopping() -> Failure {
+    failure(Code::Busy, "the node is stopping".into())
+}
+
+pub fn not_pinned(cid: &Cid) -> Failure {
+    failure(Code::NotFound, format!("{cid} is not pinned")).hint("`pin.ls` shows what is pinned")
+}
+
+pub fn nobody_leads(last: String) -> Failure {
+    no_quorum(&SubmitError::NoLeader { within_ms: WITHIN.as_millis() as u64, last })
+}
+
+pub fn not_leader() -> Failure {
+    failure(NOT_LEADER, "this node is no longer the leader".into())
+}
+
+/// A failure without a hint.
+pub fn failure(code: Code, message: String) -> Failure {
+    Failure::new(code, message)
+}
+
+pub fn no_cluster() -> Failure {
+    failure(Code::NotRunning, "this node is not in a cluster".into()).hint(Step::Join.words())
+}
+
+pub fn busy(error: &AskError) -> Failure {
+    failure(Code::Busy, error.to_string()).hint("try again in a moment")
+}
