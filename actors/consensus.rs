@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_consensus as raft;
+use ipfs_kit_core::cluster::sync::Applied;
 use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::member::Member;
 use ipfs_kit_core::rights::may_send_raft;
-use ipfs_kit_core::sync::Applied;
 use ipfs_kit_store::checkpoint::{CheckpointError, Checkpoints};
 use ipfs_kit_store::raft_log::{self, RaftLog, RaftLogError};
 use tokio::sync::mpsc;

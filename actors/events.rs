@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actix::Message;
-use ipfs_kit_core::delta::{Beacon, Change};
+use ipfs_kit_core::cluster::delta::{Beacon, Change};
 use ipfs_kit_core::id::NodeId;
 
 /// Who leads, as this master knows it.

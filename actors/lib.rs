@@ -15,8 +15,6 @@
 //! How to read it: [`ports`] is the world as the shells need it, [`api`] what interfaces hold; [`node`] puts a node
 //! together, [`supervision`] keeps it alive; [`cluster`], [`consensus`], [`pins`], [`tasks`] and [`content`] are its concerns.
 
-pub mod api;
-pub mod causes;
 pub mod cluster;
 pub mod consensus;
 pub mod content;
@@ -33,4 +31,5 @@ pub mod service;
 pub mod shared;
 pub mod tasks;
 
+pub use ipfs_kit_interface::{self as api, causes};
 pub use ipfs_kit_supervision as supervision;

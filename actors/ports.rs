@@ -11,10 +11,10 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
 use futures_util::stream::BoxStream;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::role::probe::Probe;
-use ipfs_kit_core::token::JoinToken;
 use tokio::sync::oneshot;
 
 use crate::api::Failure;
@@ -59,7 +59,7 @@ pub trait HttpProviders: Send + Sync {
 #[error("{reason}")]
 pub struct GatewayError {
     /// What it says about the gateway.
-    pub fault: ipfs_kit_core::fetch::gateways::Fault,
+    pub fault: ipfs_kit_core::content::fetch::gateways::Fault,
     /// What happened.
     pub reason: String,
 }

@@ -3,9 +3,9 @@
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
-use ipfs_kit_core::announced::{Announced, differs};
+use ipfs_kit_core::cluster::announced::{Announced, differs};
+use ipfs_kit_core::cluster::failure::{Config, Effect, FailureDetector, HeartbeatAnswer, Input};
 use ipfs_kit_core::codec::{self, Kind};
-use ipfs_kit_core::failure::{Config, Effect, FailureDetector, HeartbeatAnswer, Input};
 use ipfs_kit_core::id::{Incarnation, NodeId, PeerKey};
 use ipfs_kit_core::limits::REQUEST_BYTES_MAX;
 use ipfs_kit_core::member::{HoldPolicy, Liveness, Member, MemberSpec, RaftStanding, Role};

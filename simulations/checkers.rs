@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use ipfs_kit_actors::consensus::RaftStatus;
-use ipfs_kit_core::delta::SetHash;
+use ipfs_kit_core::cluster::delta::SetHash;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::invariant::{self, History, Violation};
 use ipfs_kit_core::member::Liveness;

@@ -1,14 +1,14 @@
-//! The shell around [`ipfs_kit_core::whom`]: whom to ask for what belongs elsewhere, and how long to wait for
+//! The shell around [`ipfs_kit_core::cluster::whom`]: whom to ask for what belongs elsewhere, and how long to wait for
 //! the answer.
 //!
 //! A member that works on something long is waited for; one that is frozen, cut off or deposed is not.
 
 use std::time::Duration;
 
+use ipfs_kit_core::cluster::whom::Whom;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::{Liveness, Role};
 use ipfs_kit_core::proto::{Request, Response};
-use ipfs_kit_core::whom::Whom;
 use tokio::time::Instant;
 
 use crate::cluster::rpc::{Rpc, RpcError};

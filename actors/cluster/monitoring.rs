@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
-use ipfs_kit_core::announced::Announced;
+use ipfs_kit_core::cluster::announced::Announced;
+use ipfs_kit_core::cluster::delta::{Beacon, Change};
+use ipfs_kit_core::cluster::failure::{self, FailureDetector, HeartbeatAnswer};
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::command::Op;
-use ipfs_kit_core::delta::{Beacon, Change};
-use ipfs_kit_core::failure::{self, FailureDetector, HeartbeatAnswer};
-use ipfs_kit_core::follow::View;
 use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::level::{Census, Level, Program};
 use ipfs_kit_core::limits;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_core::connections;
+use ipfs_kit_core::cluster::connections;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::RaftStanding;
 use ipfs_kit_core::quorum::{Facts, NoQuorum, is_recent, judge};

@@ -1,9 +1,9 @@
 //! Places of those who are answered: heartbeats, questions that are held until something happens, large answers and
 //! small ones have their own, and of each kind no member takes them all.
 
+use ipfs_kit_core::content::shares::Shares;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::proto::Request;
-use ipfs_kit_core::shares::Shares;
 
 use crate::shared::Shared;
 

@@ -1,4 +1,4 @@
-//! State-sync: the shell around [`ipfs_kit_core::sync`]. This node's view follows the log, and a master's log reaches
+//! State-sync: the shell around [`ipfs_kit_core::cluster::sync`]. This node's view follows the log, and a master's log reaches
 //! the followers.
 
 use std::collections::BTreeMap;
@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
-use ipfs_kit_core::delta::Delta;
-use ipfs_kit_core::follow::{Outgoing, Referral, Scope, View};
+use ipfs_kit_core::cluster::delta::Delta;
+use ipfs_kit_core::cluster::follow::{Outgoing, Referral, Scope, View};
+use ipfs_kit_core::cluster::sync::{
+    self, Arrivals, Effect, Input, Leadership, Note, Question, Syncer,
+};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::proto::{Gossip, Request, Response, Topic};
-use ipfs_kit_core::sync::{self, Arrivals, Effect, Input, Leadership, Note, Question, Syncer};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 

@@ -1,12 +1,12 @@
 //! Applying committed entries: the state changes here and nowhere else.
 
 use ipfs_kit_consensus as raft;
+use ipfs_kit_core::cluster::sync::{Applied, AppliedEntry};
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Entry;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::state::{Applied as Effects, Standing};
-use ipfs_kit_core::sync::{Applied, AppliedEntry};
 
 use super::{ConsensusError, Task};
 

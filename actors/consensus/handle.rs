@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_consensus::SnapshotManifest;
+use ipfs_kit_core::cluster::masters_clock::MastersClock;
+use ipfs_kit_core::cluster::timekeeper::{Clocks, Reading, Timekeeper};
 use ipfs_kit_core::command::{Command, Outcome};
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::masters_clock::MastersClock;
 use ipfs_kit_core::proto::Response;
 use ipfs_kit_core::state::ClusterState;
-use ipfs_kit_core::timekeeper::{Clocks, Reading, Timekeeper};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::{Command, Entry, Outcome, RequestId};
+use ipfs_kit_core::content::shares::Shares;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::limits;
-use ipfs_kit_core::shares::Shares;
 use tokio::sync::oneshot;
 
 use super::ProposeError;

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_consensus as raft;
+use ipfs_kit_core::cluster::sync::Applied;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::state::{ClusterState, Loader};
-use ipfs_kit_core::sync::Applied;
 use ipfs_kit_store::checkpoint::{Checkpoint, CheckpointError, Checkpoints, ChunkHashes, Manifest};
 
 use super::recovery_error::RecoveryError;

@@ -1,13 +1,13 @@
-//! What the leader commits about time, ahead of all other commands. See [`ipfs_kit_core::time`].
+//! What the leader commits about time, ahead of all other commands. See [`ipfs_kit_core::cluster::time`].
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_consensus as raft;
+use ipfs_kit_core::cluster::timekeeper::Reading;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::{Command, Entry, Op};
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::timekeeper::Reading;
 use tokio::time::Instant;
 
 use super::{ConsensusError, Task};

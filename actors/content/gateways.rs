@@ -1,5 +1,5 @@
 //! Gateways: servers outside the cluster that are asked for what no member has, in the order that
-//! [`ipfs_kit_core::fetch::gateways`] gives. Every byte is checked against its CID before it is believed.
+//! [`ipfs_kit_core::content::fetch::gateways`] gives. Every byte is checked against its CID before it is believed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,8 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use ipfs_kit_content::cid::{Cid, VerifyError, verify};
-use ipfs_kit_core::fetch::Asked;
-use ipfs_kit_core::fetch::gateways::{Answer, Fault, GatewayLedger, Next, Round};
+use ipfs_kit_core::content::fetch::Asked;
+use ipfs_kit_core::content::fetch::gateways::{Answer, Fault, GatewayLedger, Next, Round};
 use ipfs_kit_store::blocks::BlockStore;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;

@@ -16,7 +16,7 @@ use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::pin_tracker::Held;
+use ipfs_kit_core::replicas::pin_tracker::Held;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::wal::{CutTail, Record, Replayed, Wal, WalError, WalOptions};
 use tokio::sync::oneshot;

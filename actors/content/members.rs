@@ -1,15 +1,17 @@
-//! The other members, as whoever lacks blocks asks them: the shell around [`ipfs_kit_core::fetch`].
+//! The other members, as whoever lacks blocks asks them: the shell around [`ipfs_kit_core::content::fetch`].
 
 use std::cell::LazyCell;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, verify};
-use ipfs_kit_core::fetch::{Asked, Config, Facts, Fetch, Given, Kind, Next, Question, TOLD_MS};
+use ipfs_kit_core::content::fetch::{
+    Asked, Config, Facts, Fetch, Given, Kind, Next, Question, TOLD_MS,
+};
+use ipfs_kit_core::content::silence::Silences;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::role::probe::Samples;
-use ipfs_kit_core::silence::Silences;
 use tokio::time::Instant;
 
 use crate::cluster::rpc::{Rpc, RpcError, unexpected};

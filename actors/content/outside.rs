@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_content::cid::Cid;
-use ipfs_kit_core::fetch::Asked;
+use ipfs_kit_core::content::fetch::Asked;
 use tokio::time::Instant;
 
 use crate::content::fetched::{TransferError, Transferred};

@@ -1,7 +1,7 @@
 //! Bulk transfer of a DAG: from members that have it into this node's store, verified as it arrives.
 //!
 //! The receiver walks the DAG and asks for what it lacks, many blocks to a request and several requests
-//! under way at once, of whom [`ipfs_kit_core::fetch`] says. What is stored already is never asked for, so a transfer
+//! under way at once, of whom [`ipfs_kit_core::content::fetch`] says. What is stored already is never asked for, so a transfer
 //! that broke goes on where it stopped, and one that finished costs a walk over the inner nodes.
 
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::walk::DagWalk;
-use ipfs_kit_core::fetch::{Config, Fetch, Given, Kind, Next, Question};
+use ipfs_kit_core::content::fetch::{Config, Fetch, Given, Kind, Next, Question};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::FetchSource;
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};

@@ -17,7 +17,7 @@ use ipfs_kit_core::ops::{
     FilesTurnResult, Handles, Nothing, PinAddRequest, PinInfo,
 };
 use ipfs_kit_core::pin::{ContentKind, PinSpec, ReplicaState, SharedPin, direct};
-use ipfs_kit_core::placement::Fleet;
+use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::{index, query};
 use ipfs_kit_handlers::pins::{

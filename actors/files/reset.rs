@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files;
-use ipfs_kit_core::follow::View;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, CidRequest, FilesChanged, FilesResetRequest, Handles, Nothing, RemoteCopyState,

@@ -1,4 +1,4 @@
-//! Announces the pins that this node holds to the DHT, on the schedule of [`ipfs_kit_core::providing`].
+//! Announces the pins that this node holds to the DHT, on the schedule of [`ipfs_kit_core::content::providing`].
 
 mod entities;
 mod roots;
@@ -14,13 +14,13 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::swarm::Swarm;
 use ipfs_kit_actors::service::{Runner, Service, ServiceRef};
 use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_core::content::providing::{DEFAULT_INTERVAL_MS, Effect, Input, Providing};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::PAGE_MAX;
 use ipfs_kit_core::ops::{
     self, AnnouncedRequest, AnnouncedRoots, Announcing, CidRequest, Handles, NetworkMode, Nothing,
 };
-use ipfs_kit_core::providing::{DEFAULT_INTERVAL_MS, Effect, Input, Providing};
 use ipfs_kit_handlers::deny::denylist;
 use ipfs_kit_handlers::{Caller, Context, failure};
 

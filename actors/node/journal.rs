@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::codec::{self, Kind};
-use ipfs_kit_core::follow::View;
 use ipfs_kit_core::role::Taken;
 use ipfs_kit_core::role::probe::Runs;
 use ipfs_kit_store::disk::{Disk, DiskError};

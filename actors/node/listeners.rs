@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use ipfs_kit_core::follow::View;
+use ipfs_kit_core::cluster::follow::View;
+use ipfs_kit_core::cluster::sync::Applied;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::proto::Gossip;
-use ipfs_kit_core::sync::Applied;
 
 use crate::cluster::rpc::OwnWord;
 use crate::cluster::state_sync::{AppliedWaiting, Inbox};
@@ -78,7 +78,7 @@ pub(super) fn own_word(outcomes: &Outcomes, tasks: TaskGossip) -> OwnWord {
 
 fn concerns_members(moved: &ViewMoved) -> bool {
     moved.changes.as_ref().is_none_or(|changes| {
-        changes.iter().any(|c| matches!(c, ipfs_kit_core::delta::Change::Member(_)))
+        changes.iter().any(|c| matches!(c, ipfs_kit_core::cluster::delta::Change::Member(_)))
     })
 }
 

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ipfs_kit_core::cluster::failure;
+use ipfs_kit_core::replicas::pin_tracker;
 use ipfs_kit_core::role::Taken;
 use ipfs_kit_core::role::probe::Samples;
-use ipfs_kit_core::{failure, pin_tracker};
 use tokio::time::Instant;
 
 use crate::cluster::coordination;

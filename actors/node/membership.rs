@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::{Command, Entry, Op, Outcome, RequestId};
 use ipfs_kit_core::error_code::{AnyCode, Code};
@@ -13,7 +14,6 @@ use ipfs_kit_core::member::MemberSpec;
 use ipfs_kit_core::proto::{JoinReply, JoinRequest};
 use ipfs_kit_core::setting::Setting;
 use ipfs_kit_core::state::{ClusterState, Standing};
-use ipfs_kit_core::token::JoinToken;
 use tokio::time::Instant;
 
 use crate::node::settings::Membership;

@@ -6,6 +6,7 @@ use ipfs_kit_core::accounts::standalone::UserClaim;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::files::Namespace;
+use ipfs_kit_core::files::read_namespace;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::records::{Records, TableId, Write};
 use ipfs_kit_core::setting::Setting;
@@ -58,7 +59,7 @@ impl OwnRecords {
 
     /// The mutable files in the row `key`; an error says why it cannot be decoded.
     pub fn files(&self, key: &str) -> Result<Namespace, String> {
-        let read = self.read(|records| Namespace::read(records, key));
+        let read = self.read(|records| read_namespace(records, key));
         read.map_err(|error| format!("the root of the mutable files cannot be decoded: {error}"))
     }
 

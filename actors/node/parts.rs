@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ipfs_kit_core::cluster::sync::Arrivals;
+use ipfs_kit_core::content::scrub::Progress;
 use ipfs_kit_core::id::{ClusterId, NodeId};
 use ipfs_kit_core::member::{MemberSpec, Role};
 use ipfs_kit_core::pin::network::Announce;
-use ipfs_kit_core::pin_tracker;
 use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::rebalance::driver::Progress as RebalanceProgress;
-use ipfs_kit_core::replication::Status as PlannerStatus;
+use ipfs_kit_core::replicas::pin_tracker;
+use ipfs_kit_core::replicas::replication::Status as PlannerStatus;
 use ipfs_kit_core::role::probe::{Probe, Runs};
-use ipfs_kit_core::scrub::Progress;
-use ipfs_kit_core::sync::Arrivals;
 use ipfs_kit_store::blocks::BlockStore;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::raft_log::RaftLog;

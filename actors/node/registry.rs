@@ -1,8 +1,9 @@
 //! Whom the network lets in, and whom it stays connected to.
 
-use ipfs_kit_core::follow::View;
+use ipfs_kit_core::cluster::connections;
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::{connections, limits};
+use ipfs_kit_core::limits;
 
 use crate::consensus::ConsensusHandle;
 use crate::ports::{Keep, PeerEntry, Registry};

@@ -7,15 +7,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ipfs_kit_core::cluster::connections;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Command;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{NodeId, PeerKey};
 use ipfs_kit_core::level::Program;
+use ipfs_kit_core::limits;
 use ipfs_kit_core::ops;
 use ipfs_kit_core::proto::{Gossip, JoinReply, JoinRequest, Request, Response, Topic};
 use ipfs_kit_core::rights::{self, authorise};
-use ipfs_kit_core::{connections, limits};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::cluster::admission::{self, Admissions};

@@ -24,7 +24,7 @@ pub struct NodeSettings {
     /// Raft.
     pub raft: RaftSettings,
     /// The leader's planner.
-    pub replication: ipfs_kit_core::replication::Config,
+    pub replication: ipfs_kit_core::replicas::replication::Config,
     /// Fewest copies of a pin that does not say.
     pub replicas_min: u16,
     /// Copies aimed at by a pin that does not say.

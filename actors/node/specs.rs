@@ -6,10 +6,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_core::follow::{Scope, View};
+use ipfs_kit_core::cluster::follow::{Scope, View};
+use ipfs_kit_core::cluster::sync::scope_of;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::role::Part;
-use ipfs_kit_core::sync::scope_of;
 use tokio::sync::oneshot;
 
 use crate::cluster::admission::Admissions;

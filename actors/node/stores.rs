@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use ipfs_kit_content::hash;
-use ipfs_kit_core::follow::View;
+use ipfs_kit_core::cluster::follow::View;
+use ipfs_kit_core::cluster::sync::scope_of;
 use ipfs_kit_core::id::PeerKey;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::role::probe::Runs;
 use ipfs_kit_core::role::{self, Taken};
 use ipfs_kit_core::state::ClusterState;
-use ipfs_kit_core::sync::scope_of;
 use ipfs_kit_store::blocks::{BlockStore, BlockStoreOptions};
 use ipfs_kit_store::checkpoint::Checkpoints;
 use ipfs_kit_store::disk::Disk;

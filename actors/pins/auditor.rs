@@ -8,16 +8,16 @@ use std::time::Duration;
 
 use ipfs_kit_content::cid::{Cid as ContentCid, verify};
 use ipfs_kit_content::links::links;
-use ipfs_kit_core::audit::{Audits, Finding};
 use ipfs_kit_core::command::Op;
-use ipfs_kit_core::drain::leave_blocker;
+use ipfs_kit_core::content::shares::Shares;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::ops::{NodeUnassigned, UnassignedRequest};
 use ipfs_kit_core::pin::{ReplicaReport, ReplicaState, SharedPin, direct};
 use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::rebalance::rows::RebalanceStep;
-use ipfs_kit_core::shares::Shares;
+use ipfs_kit_core::replicas::audit::{Audits, Finding};
+use ipfs_kit_core::replicas::drain::leave_blocker;
 
 use crate::cluster::coordination::{Coordination, Submit};
 use crate::cluster::places::{self, Place};

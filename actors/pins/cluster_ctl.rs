@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, SpawnHandle};
+use ipfs_kit_core::cluster::timekeeper::STEP_MS_MAX;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::rebalance::driver::{Facts, Progress, Rebalancer};
-use ipfs_kit_core::replication::{self, Effect, Input, Note, Planner, Status};
-use ipfs_kit_core::timekeeper::STEP_MS_MAX;
+use ipfs_kit_core::replicas::replication::{self, Effect, Input, Note, Planner, Status};
 use tokio::time::Instant;
 
 use crate::cluster::coordination::{Coordination, Submit};

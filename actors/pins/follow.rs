@@ -9,14 +9,14 @@ use std::time::Duration;
 use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
 use futures_util::future::{join_all, try_join3};
 use futures_util::{FutureExt, TryFutureExt};
-use ipfs_kit_core::delta::Change;
+use ipfs_kit_core::cluster::delta::Change;
 use ipfs_kit_core::id::{Cid, Incarnation, NodeId};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::pin::{ReplicaReport, ReplicaState, SharedPin};
-use ipfs_kit_core::pin_tracker::{
+use ipfs_kit_core::proto::{Gossip, Topic};
+use ipfs_kit_core::replicas::pin_tracker::{
     self, Config, Desire, Effect, FailureClass, Held, Input, PinTracker, Status,
 };
-use ipfs_kit_core::proto::{Gossip, Topic};
 use ipfs_kit_core::throttle::Throttle;
 use tokio::time::Instant;
 

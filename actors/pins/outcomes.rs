@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ipfs_kit_core::audit::Finding;
 use ipfs_kit_core::command::Op;
+use ipfs_kit_core::content::shares::Shares;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::pin::{ReplicaReport, ReplicaState, SharedPin};
-use ipfs_kit_core::shares::Shares;
+use ipfs_kit_core::replicas::audit::Finding;
 
 use crate::cluster::coordination::{Coordination, Submit};
 use crate::consensus::ConsensusHandle;

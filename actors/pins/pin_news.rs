@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use ipfs_kit_core::delta::Change;
+use ipfs_kit_core::cluster::delta::Change;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::table::Edit;
 

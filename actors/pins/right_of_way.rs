@@ -1,11 +1,11 @@
-//! The shell around [`ipfs_kit_core::right_of_way`]: one for each node, shared by all that do bulk work.
+//! The shell around [`ipfs_kit_core::replicas::right_of_way`]: one for each node, shared by all that do bulk work.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::right_of_way;
+use ipfs_kit_core::replicas::right_of_way;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{Instant, sleep, timeout};
 

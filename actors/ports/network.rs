@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-pub use ipfs_kit_core::connections::Keep;
+pub use ipfs_kit_core::cluster::connections::Keep;
 use ipfs_kit_core::id::{NodeId, PeerKey};
 use ipfs_kit_core::member::{RaftStanding, Role};
 use ipfs_kit_core::proto::Topic;

@@ -1,7 +1,7 @@
 //! Backups of the cluster state on a remote.
 
 use bytes::Bytes;
-use ipfs_kit_core::backup;
+use ipfs_kit_core::cluster::backup;
 use ipfs_kit_core::ops::RemoteBackedUp;
 use ipfs_kit_core::remote::catalog::{CatalogStep, LatestBackup};
 use ipfs_kit_core::remote::objects::{BACKUPS, RemoteObject, backup_name, backup_time_ms};

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::audit::Finding;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::level::Feature;
@@ -14,6 +13,7 @@ use ipfs_kit_core::remote::catalog::{COPY_PACKS_MAX, Catalog, STEP_ITEMS_MAX, Si
 use ipfs_kit_core::remote::evidence::{Evidence, PackCheck};
 use ipfs_kit_core::remote::objects::PackId;
 use ipfs_kit_core::remote::op::RemoteOp;
+use ipfs_kit_core::replicas::audit::Finding;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::{Context, failure};
 use tokio::time::Instant;

@@ -1,6 +1,6 @@
 //! One bound on all memories and tables of a guest.
 
-use ipfs_kit_core::task::job::JobLimits;
+use ipfs_kit_model::task::job::JobLimits;
 use ipfs_kit_executor::Limit;
 use wasmtime::{ResourceLimiter, Result};
 

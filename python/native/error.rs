@@ -1,7 +1,7 @@
 //! Failures of a node or of its client, as Python's exceptions.
 
 use ipfs_kit_client::Error;
-use ipfs_kit_core::error_code::{AnyCode, Code, Reason};
+use ipfs_kit_model::error_code::{AnyCode, Code, Reason};
 use pyo3::create_exception;
 use pyo3::exceptions::PyException;
 use pyo3::prelude::*;

@@ -24,6 +24,6 @@ mod _native {
     /// The names of the registry.
     #[pyfunction]
     fn operations() -> Vec<&'static str> {
-        ipfs_kit_core::ops::ALL.iter().map(|info| info.name).collect()
+        ipfs_kit_model::ops::ALL.iter().map(|info| info.name).collect()
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::{Client, Error, Target};
-use ipfs_kit_core::ops::{AddOptions, ByteRange, TableOutput, TablePageRequest};
+use ipfs_kit_model::ops::{AddOptions, ByteRange, TableOutput, TablePageRequest};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use ipfs_kit_core::cluster::delta::Change;
 use ipfs_kit_core::command::{Command, Entry, Op, Outcome, Placed, RequestId};
-use ipfs_kit_core::delta::Change;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, ClusterId, Incarnation, NodeId, TokenId};
 use ipfs_kit_core::limits::{REPORTS_MAX, TOKEN_LIFE_MS_MAX, TOKEN_USES_MAX};

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::placement::{Fleet, Wish};
 use ipfs_kit_core::quantity::display_size;
+use ipfs_kit_core::replicas::placement::{Fleet, Wish};
 
 use super::cluster::{Cluster, Pin, cid_of};
 use super::description::{PinGroup, SAMPLE_MAX};

@@ -7,7 +7,7 @@ use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::{Liveness, Role};
 use ipfs_kit_core::pin::{ReplicaReport, ReplicaState};
-use ipfs_kit_core::replication::{Config, Effect, Input, MassLossPolicy, Planner};
+use ipfs_kit_core::replicas::replication::{Config, Effect, Input, MassLossPolicy, Planner};
 
 use super::answers::{Loss, Target};
 use super::cluster::{Cluster, Pin, number_of};

@@ -6,7 +6,7 @@ use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_core::alert::table::AlertTable;
 use ipfs_kit_core::alert::{AlertKey, AlertKind};
 use ipfs_kit_core::constraint::Constraint;
-use ipfs_kit_core::files::Namespace;
+use ipfs_kit_core::files::read_namespace;
 use ipfs_kit_core::invariant::Violation;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::{Liveness, Role};
@@ -56,7 +56,7 @@ fn scan(state: &ClusterState) -> BTreeSet<AlertKind> {
     let mut kinds = BTreeSet::new();
     let rows = state.records().after(TableId::FILES, "");
     let roots: BTreeSet<_> = rows
-        .filter_map(|row| Namespace::read(state.records(), &row.key).ok()?.root().cloned())
+        .filter_map(|row| read_namespace(state.records(), &row.key).ok()?.root().cloned())
         .collect();
     for pin in state.pins().values().map(SharedPin::read) {
         let claims = state.claims(&pin.spec.cid);

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::invariant;
 use ipfs_kit_core::member::{Liveness, Member, RaftStanding, Role};
 use ipfs_kit_core::ops::Moving;
 use ipfs_kit_core::pin::{Pin, ReplicaState};
-use ipfs_kit_core::{drain, invariant};
+use ipfs_kit_core::replicas::drain;
 
 use super::{moves, roles, tasks};
 use crate::cluster::Cluster;

@@ -2,7 +2,7 @@
 //!
 //! Members are left to the final scan, because a referral adds masters to a view before the log does.
 
-use ipfs_kit_core::follow::{Scope, View};
+use ipfs_kit_core::cluster::follow::{Scope, View};
 use ipfs_kit_core::invariant::{VIEW_1, Violation};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::state::ClusterState;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use ipfs_kit_actors::node::membership::{self, JoinFailure};
 use ipfs_kit_actors::node::settings::Membership;
 use ipfs_kit_actors::ports::{Network, Peers};
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::member::MemberSpec;
-use ipfs_kit_core::token::JoinToken;
 
 use crate::world::Host;
 

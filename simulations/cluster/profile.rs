@@ -5,7 +5,7 @@ use std::fmt;
 
 use ipfs_kit_actors::node::settings::{RaftSettings, Timing};
 use ipfs_kit_actors::planted::Bug;
-use ipfs_kit_core::replication;
+use ipfs_kit_core::replicas::replication;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

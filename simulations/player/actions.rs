@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use ipfs_kit_actors::api;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     ClusterConfigSet, ClusterRebalanceStart, ConfigSetRequest, LeaderTransfer,
@@ -14,7 +15,6 @@ use ipfs_kit_core::ops::{
     NodeRoleRequest, NodeUncordon, Nothing, Operation, TokenCreate, TokenCreateRequest,
 };
 use ipfs_kit_core::setting::config::Key;
-use ipfs_kit_core::token::JoinToken;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 

@@ -15,6 +15,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 use ipfs_kit_actors::api;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::{Liveness, RaftStanding, Role};
@@ -23,7 +24,6 @@ use ipfs_kit_core::ops::{
     TokenCreateRequest,
 };
 use ipfs_kit_core::role::decision::{Decided, Why};
-use ipfs_kit_core::token::JoinToken;
 use tokio::task::JoinHandle;
 
 use super::client::ask;

@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 
 use ipfs_kit_actors::api::{Ack, AddOptions};
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{TokenCreate, TokenCreateRequest};
 use ipfs_kit_core::proto::Request;
-use ipfs_kit_core::token::JoinToken;
 
 use super::client::{self, Added};
 use super::{convergence, faultless};

@@ -14,7 +14,7 @@ use ipfs_kit_actors::ports::{Gateway, GatewayError};
 use ipfs_kit_client::pipe::{PipeSender, pipe};
 use ipfs_kit_config::GatewayUrl;
 use ipfs_kit_content::cid::{Cid, verify};
-use ipfs_kit_core::fetch::gateways::Fault;
+use ipfs_kit_core::content::fetch::gateways::Fault;
 use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
 use reqwest::header::{ACCEPT, CONTENT_TYPE, DATE, HeaderMap, RETRY_AFTER};
 use reqwest::{Client, Response, StatusCode, redirect};

@@ -4,10 +4,10 @@ use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::path::Path;
 
 use ipfs_kit_config::{self as config, Entry, Loaded, Origin, Settings};
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::PeerKey;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_engine::init::{self, Place};
 use ipfs_kit_engine::{self as engine, EngineError};
 use ipfs_kit_store::folder::FolderError;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use ipfs_kit_client::staging::refuse_existing;
 use ipfs_kit_config::{self as config, Settings};
-use ipfs_kit_core::backup::{self, BACKUP_BYTES_MAX};
+use ipfs_kit_core::cluster::backup::{self, BACKUP_BYTES_MAX};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::state::{ClusterState, FormerMember, LeftBehind, RestoredFiles};

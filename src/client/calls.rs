@@ -8,8 +8,8 @@ use std::borrow::Cow;
 use std::path::PathBuf;
 
 use data_encoding::BASE64;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{
     AddOptions, Added, BlockRef, CarOptions, FilesWriteOptions, PutOptions, Table, TableFormat,
     TableQuery,
 };

@@ -7,10 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use hyper::Method;
-use ipfs_kit_core::cache::figures::ReadFigures;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{ByteRange, ContentInfo, Operation};
-use ipfs_kit_core::proto::OperationFailure as Failure;
+use ipfs_kit_model::cache::figures::ReadFigures;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::{ByteRange, ContentInfo, Operation};
+use ipfs_kit_model::proto::OperationFailure as Failure;
 use serde_json::Value;
 use tokio::time::Instant;
 

@@ -6,9 +6,9 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ipfs_kit_core::error_code::{AnyCode, Code, Reason};
-use ipfs_kit_core::hint::Step;
-use ipfs_kit_core::proto::OperationFailure as Failure;
+use ipfs_kit_model::error_code::{AnyCode, Code, Reason};
+use ipfs_kit_model::hint::Step;
+use ipfs_kit_model::proto::OperationFailure as Failure;
 
 use crate::address::ApiAddress;
 use crate::folder::FolderError;

@@ -96,7 +96,7 @@ impl ApiToken {
 
     /// Whether it is a named token, of which a node has only a hash, rather than the node's own.
     pub fn is_named(&self) -> bool {
-        self.0.starts_with(ipfs_kit_core::access::Secret::PREFIX)
+        self.0.starts_with(ipfs_kit_model::access::Secret::PREFIX)
     }
 
     /// Its bytes, for what is made of them.

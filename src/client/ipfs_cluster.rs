@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 
 use chrono::{DateTime, SecondsFormat};
-use ipfs_kit_core::claim::Source;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::limits::{PIN_NAME_LEN_BYTES_MAX, REPLICAS_MAX};
-use ipfs_kit_core::ops::{OwnClaim, PinInfo};
-use ipfs_kit_core::pin::network::ORIGINS_KEY;
-use ipfs_kit_core::proto::OperationFailure as Failure;
+use ipfs_kit_model::claim::Source;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::limits::{PIN_NAME_LEN_BYTES_MAX, REPLICAS_MAX};
+use ipfs_kit_model::ops::{OwnClaim, PinInfo};
+use ipfs_kit_model::pin::network::ORIGINS_KEY;
+use ipfs_kit_model::proto::OperationFailure as Failure;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 #[cfg(test)]

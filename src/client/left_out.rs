@@ -1,8 +1,8 @@
 //! What a copy of a tree is without, because it can't be there: names that the place does not take, and what
 //! can't be read. The rest is whole.
 
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::proto::OperationFailure as Failure;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::proto::OperationFailure as Failure;
 
 /// The code under which the node says it.
 pub const CODE: Code = Code::LeftOut;

@@ -3,8 +3,8 @@
 //! An event is an unnamed message. `gap` says that events may be missing, and `failure` ends the stream. A block with
 //! only an id moves the position past events that were not selected, and keeps the connection alive.
 
-use ipfs_kit_core::event::{Event, EventId, EventPage};
-use ipfs_kit_core::proto::OperationFailure;
+use ipfs_kit_model::event::{Event, EventId, EventPage};
+use ipfs_kit_model::proto::OperationFailure;
 
 use crate::error::Error;
 use crate::request::parse;

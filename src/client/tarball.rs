@@ -20,7 +20,7 @@ pub const END: [u8; 2 * BLOCK_LEN_BYTES] = [0; 2 * BLOCK_LEN_BYTES];
 /// Longest name or link target that is kept; Linux allows 4096 in one path, a tree may be deeper.
 pub const NAME_LEN_BYTES_MAX: usize = 64 * 1024;
 /// Most names from the root down.
-pub const DEPTH_MAX: usize = ipfs_kit_core::limits::TREE_DEPTH_MAX;
+pub const DEPTH_MAX: usize = ipfs_kit_model::limits::TREE_DEPTH_MAX;
 // The message names it.
 const _: () = assert!(DEPTH_MAX == 256);
 /// The name of the root's own entry.

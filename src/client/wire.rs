@@ -1,7 +1,7 @@
 //! The contract of `/api/v1` that both ends share: routes, headers, lines of streams.
 
-use ipfs_kit_core::ops::{AddEvent, Added, BlockRef, ContentInfo};
-use ipfs_kit_core::proto::OperationFailure as Failure;
+use ipfs_kit_model::ops::{AddEvent, Added, BlockRef, ContentInfo};
+use ipfs_kit_model::proto::OperationFailure as Failure;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -3,9 +3,10 @@
 //!
 //! The machines decide; whoever owns the bytes drops what they say.
 
+pub use ipfs_kit_model::cache::*;
+
 pub mod ahead;
 pub mod disk;
-pub mod figures;
 pub mod guess;
 pub mod heat;
 pub mod memory;

@@ -26,7 +26,7 @@ pub use attributed::{Author, ClientOp};
 /// One log entry: commands in order, and the leader's clock.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Entry {
-    /// Cluster time when it was proposed, in milliseconds; see [`crate::time`]. 0: the leader stamps nothing.
+    /// Cluster time when it was proposed, in milliseconds; see [`crate::cluster::time`]. 0: the leader stamps nothing.
     pub stamped_ms: u64,
     /// What to do, in this order.
     pub commands: Vec<Command>,

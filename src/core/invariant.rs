@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::delta::SetHash;
-use crate::follow::View;
+use crate::cluster::delta::SetHash;
+use crate::cluster::follow::View;
 use crate::id::{Cid, NodeId, PeerKey, TokenId};
 use crate::limits;
 use crate::member::{Liveness, Member, RaftStanding, Role};

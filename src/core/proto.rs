@@ -4,14 +4,15 @@
 //! [`crate::codec`] and bounded by [`crate::limits`] before it is decoded.
 
 use bytes::Bytes;
-use schemars::JsonSchema;
+pub use ipfs_kit_model::proto::*;
 use serde::{Deserialize, Serialize};
 
 use crate::access::Credential;
+use crate::cluster::delta::{Beacon, Delta};
+use crate::cluster::follow::{self, Referral, Scope, View};
+use crate::cluster::token::JoinToken;
 use crate::command::{Command, Outcome, RequestId};
-use crate::delta::{Beacon, Delta};
 use crate::error_code::{AnyCode, Reason};
-use crate::follow::{self, Referral, Scope, View};
 use crate::id::{Cid, ClusterId, Incarnation, NodeId};
 use crate::level::{Feature, Level, Program};
 use crate::member::{Member, MemberSpec};
@@ -19,11 +20,6 @@ use crate::pin::{ReplicaReport, SharedPin};
 use crate::role::probe::Probe;
 use crate::task::LeaseId;
 use crate::task::messages::{Batch, CheckIn, Notice, Orders, Reports};
-use crate::token::JoinToken;
-
-mod failure;
-
-pub use failure::OperationFailure;
 
 /// A unary request between members.
 #[derive(Clone, PartialEq, Serialize, Deserialize, Debug)]
@@ -172,17 +168,6 @@ pub struct Heartbeat {
     pub usage: Usage,
     /// Outcomes that no delta has confirmed yet; the repair path of the gossiped ones.
     pub reports: Vec<ReplicaReport>,
-}
-
-/// A member's storage usage and limit.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
-pub struct Usage {
-    /// Number of stored blocks.
-    pub blocks: u64,
-    /// Bytes used.
-    pub used_bytes: u64,
-    /// Bytes it may use: its limit, or less if its file system has less room.
-    pub max_bytes: u64,
 }
 
 /// An operation that belongs on the leader, or on any master.
@@ -383,7 +368,7 @@ pub enum Topic {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct JoinRequest {
     /// The whole token, in the form of the first level: whoever has read it knows its level.
-    #[serde(with = "crate::token::first")]
+    #[serde(with = "crate::cluster::token::first")]
     pub token: JoinToken,
     /// What the node says of itself.
     pub spec: MemberSpec,

@@ -18,6 +18,7 @@ use crate::state::{ClusterState, TokenRecord};
 mod claims;
 mod find;
 mod health;
+pub mod tasks;
 #[cfg(test)]
 mod tests;
 

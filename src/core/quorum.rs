@@ -4,6 +4,8 @@
 //! intervals, the masters that this node reaches say why: enough of them are about to elect a leader, which is
 //! worth waiting for; with too few of them nothing is decided until somebody brings them back.
 
+pub use ipfs_kit_model::quorum::*;
+
 use crate::id::NodeId;
 
 /// Intervals between heartbeats that may pass without a word of a leader.
@@ -20,33 +22,6 @@ pub struct Facts {
     pub unled_ms: u64,
     /// Milliseconds between two heartbeats.
     pub interval_ms: u64,
-}
-
-/// Nothing can be decided. Nothing is lost by it, and what is stored can still be read.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("{}", self.explain())]
-pub struct NoQuorum {
-    /// Masters that vote.
-    pub voters: usize,
-    /// Those of them that are not reached.
-    pub missing: Vec<NodeId>,
-    /// For how long no leader has been heard, in milliseconds.
-    pub unled_ms: u64,
-}
-
-impl NoQuorum {
-    fn explain(&self) -> String {
-        let (there, needed) = (self.voters - self.missing.len(), majority(self.voters));
-        let silence = format!("no contact with a leader for {} s", self.unled_ms / 1000);
-        if there >= needed {
-            return format!("{silence}, although {there} of {} masters are reachable", self.voters);
-        }
-        format!("{there} of {} masters reachable, {needed} are needed; {silence}", self.voters)
-    }
-}
-
-fn majority(voters: usize) -> usize {
-    voters / 2 + 1
 }
 
 /// Why nothing can be decided, if that is so.

@@ -4,7 +4,7 @@
 //! where a message arrives: a member's own checks are for its users, and bind nobody who has changed its
 //! program.
 
-use crate::follow::Scope;
+use crate::cluster::follow::Scope;
 use crate::id::NodeId;
 use crate::member::{RaftStanding, Role};
 use crate::ops::{self, OpInfo, Shape, Site};

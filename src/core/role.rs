@@ -6,15 +6,14 @@
 //! serve what the voters promise.
 
 pub mod advice;
-pub mod decision;
-pub mod floors;
 pub mod forecast;
 mod parts;
 pub mod policy;
-pub mod probe;
 mod taken;
 #[cfg(test)]
 mod tests;
+
+pub use ipfs_kit_model::role::*;
 
 use crate::member::{Member, RaftStanding, Role};
 

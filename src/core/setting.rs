@@ -1,22 +1,16 @@
 //! What holds for the whole cluster: the replicated table of settings.
 
-pub mod config;
-pub(crate) mod record;
-mod value;
-
 use std::borrow::Cow;
 
-use schemars::JsonSchema;
+pub use ipfs_kit_model::setting::*;
 use serde::{Deserialize, Serialize};
 
-pub use value::Form;
-
+use crate::cluster::restored::Restored;
+use crate::cluster::time::Time;
 use crate::codec::{self, Kind};
 use crate::level::Level;
-use crate::restored::Restored;
 use crate::role::decision::Decisions;
 use crate::table::{Row, Rows, Scope};
-use crate::time::Time;
 use config::Config;
 use record::{Record, TableHead, TableId};
 
@@ -39,21 +33,6 @@ pub enum Setting {
     Record(Record),
     /// The revision and size of a key-value table.
     TableHead(TableHead),
-}
-
-/// Pin limits for the users of one leecher. An omitted value means no limit.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug, Default, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct LeecherLimits {
-    /// Maximum number of replicas of a root.
-    #[serde(default)]
-    pub replicas_max: Option<u16>,
-    /// Maximum total bytes claimed; each claim counts once, regardless of its replicas.
-    #[serde(default)]
-    pub bytes_max: Option<u64>,
-    /// Maximum TTL of a claim, in milliseconds.
-    #[serde(default)]
-    pub life_ms_max: Option<u64>,
 }
 
 /// Which setting, in the same order.

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::accounts::activity::Activity;
+use crate::cluster::delta::{Change, SetHash};
 use crate::command::{Outcome, RequestId};
-use crate::delta::{Change, SetHash};
 use crate::id::{Cid, ClusterId, Incarnation, NodeId, PeerKey, TokenId};
 use crate::level::Level;
 use crate::member::{Member, Role};

@@ -9,10 +9,10 @@ use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::ports::Entrance;
 use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_config::Settings;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_store::disk::Disk;
 use tokio::sync::{mpsc, oneshot};
 

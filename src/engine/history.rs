@@ -12,11 +12,11 @@ use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_config::Settings;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::id::{NodeId, PeerKey};
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::{Member, RaftStanding, Role};
 use ipfs_kit_core::state::{ClusterState, LeftBehind};
-use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::folder::Folder;
 

@@ -13,9 +13,9 @@ use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_adapters::rival;
 use ipfs_kit_config::Settings;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::id::{Incarnation, PeerKey};
 use ipfs_kit_core::member::{MemberSpec, Role};
-use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_store::disk::Disk;
 
 use super::addresses::{advertised, check_listen, net_config};

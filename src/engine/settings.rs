@@ -7,7 +7,7 @@ use ipfs_kit_actors::node::settings::{Membership, NodeSettings, RaftSettings, Ti
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::id::{Incarnation, PeerKey};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
-use ipfs_kit_core::replication;
+use ipfs_kit_core::replicas::replication;
 
 use super::addresses::advertised;
 

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
-use ipfs_kit_core::task::job::{FailureClass, JobFailure, JobLimits};
+use ipfs_kit_model::task::job::{FailureClass, JobFailure, JobLimits};
 use nix::libc;
 
 /// `EX_TEMPFAIL` of `sysexits.h`.

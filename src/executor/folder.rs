@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
-use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_model::task::job::JobFailure;
 
 use crate::failure::{Blame, Limit, resource, user};
 use crate::job::{INPUTS, Job, OUTPUT, Program, SCRATCH};

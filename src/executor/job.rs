@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::{io, iter};
 
-use ipfs_kit_core::task::job::{Confinement, JobFailure, JobLimits};
+use ipfs_kit_model::task::job::{Confinement, JobFailure, JobLimits};
 use serde::{Deserialize, Serialize};
 
 /// Where in its folder a job finds its inputs.

@@ -1,7 +1,7 @@
 //! The built-in kinds. They work in the job's folder, stream their files, and give the same bytes on every machine.
 
-use ipfs_kit_core::task::job::JobFailure;
-use ipfs_kit_core::task::spec::Kind;
+use ipfs_kit_model::task::job::JobFailure;
+use ipfs_kit_model::task::spec::Kind;
 
 pub(crate) mod analyze;
 mod arguments;

@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_model::task::job::JobFailure;
 
 use crate::failure::{Blame, user};
 use crate::job::{INPUTS, OUTPUT, SCRATCH};

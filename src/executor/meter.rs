@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_model::task::job::JobFailure;
 use rustix::process::Pid;
 
 use crate::failure::{Blame, Limit};

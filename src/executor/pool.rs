@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
-use ipfs_kit_core::task::job::{Confinement, JobFailure};
+use ipfs_kit_model::task::job::{Confinement, JobFailure};
 
 use crate::child::Child;
 use crate::confine::shm;

@@ -5,8 +5,8 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use ipfs_kit_core::limits::TASK_LOG_BYTES_MAX;
-use ipfs_kit_core::task::job::{Confinement, FailureClass, JobFailure};
+use ipfs_kit_model::limits::TASK_LOG_BYTES_MAX;
+use ipfs_kit_model::task::job::{Confinement, FailureClass, JobFailure};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::{WorkLane, work};
-use ipfs_kit_core::backup;
+use ipfs_kit_core::cluster::backup;
 use ipfs_kit_core::state::ClusterState;
 
 use crate::Context;

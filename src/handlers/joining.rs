@@ -1,9 +1,9 @@
 //! A node that was alone joins a cluster while it runs.
 
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{self, Handles, Joined, NodeJoinRequest};
-use ipfs_kit_core::token::JoinToken;
 
 use crate::user_claims::own_accounts;
 use crate::{Caller, Context, failure};

@@ -1,6 +1,6 @@
 //! Warnings about protections that this node's machine lacks.
 
-use ipfs_kit_core::follow::View;
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::machine::volatile_warning;
 use ipfs_kit_core::member::Role;
 

@@ -12,7 +12,7 @@ use ipfs_kit_core::ops::{
     self, CidRequest, Each, Handles, Line, Operation, PinCommitted, PinInfo, PinsAdd,
     PinsAddRequest, PinsAdded, PinsInfo, PinsStatus, PinsStatusRequest,
 };
-use ipfs_kit_core::placement::Fleet;
+use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::{codec, limits, query};
 

@@ -2,7 +2,6 @@
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::command::Op;
-use ipfs_kit_core::drain;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Feature;
@@ -10,6 +9,7 @@ use ipfs_kit_core::member::{Cordon, Role};
 use ipfs_kit_core::ops::{
     self, Handles, Moving, NodeInfo, NodeRequest, NodeRoleRequest, RoleForecast,
 };
+use ipfs_kit_core::replicas::drain;
 use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::role::forecast::{Unsafe, forecast};
 use ipfs_kit_core::state::ClusterState;

@@ -27,9 +27,9 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
 use ipfs_kit_core::pin::{PinSpec, ReplicaState, direct};
-use ipfs_kit_core::pin_tracker::Desire;
-use ipfs_kit_core::placement::{Fleet, Wish, capacity};
 use ipfs_kit_core::query;
+use ipfs_kit_core::replicas::pin_tracker::Desire;
+use ipfs_kit_core::replicas::placement::{Fleet, Wish, capacity};
 use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::setting::config::Config;
 use ipfs_kit_core::state::{ClusterState, check_constraint, check_pin};

@@ -9,13 +9,13 @@ use ipfs_kit_actors::content::ipfs::prove;
 use ipfs_kit_actors::ports::{Entropy, WorkLane, work};
 use ipfs_kit_content::cid::{Cid as ContentCid, identity_data};
 use ipfs_kit_content::links::links;
-use ipfs_kit_core::audit::Finding;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::limits::PROOF_BLOCKS_MAX;
 use ipfs_kit_core::ops::{self, CopyChecked, Handles, PinCheckRequest, PinInfo};
 use ipfs_kit_core::pin::{ReplicaState, direct};
 use ipfs_kit_core::proto::{Request, Response};
+use ipfs_kit_core::replicas::audit::Finding;
 use ipfs_kit_store::blocks::BlockStore;
 
 use crate::refusals::no_cluster;

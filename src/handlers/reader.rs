@@ -24,6 +24,8 @@ use crate::content::{read_failure, sources};
 use crate::deny::denylist;
 use crate::refusals::stopping;
 
+const _: () = assert!(ipfs_kit_actors::api::CHUNK_BYTES == ipfs_kit_store::blocks::CHUNK_BYTES);
+
 /// Memory for stored blocks that were verified a moment ago.
 const HOT_BYTES: u64 = 32 << 20;
 

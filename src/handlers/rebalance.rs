@@ -6,7 +6,6 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::pins::free_space;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::explain::explain;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{
     self, CidRequest, Handles, Nothing, PinExplanation, RebalancePlan, RebalanceStatus,
@@ -14,6 +13,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::query;
 use ipfs_kit_core::rebalance::report::{self, Preview};
 use ipfs_kit_core::rebalance::rows::RebalanceStep;
+use ipfs_kit_core::replicas::explain::explain;
 use ipfs_kit_core::state::ClusterState;
 use tokio::time::Instant;
 

@@ -8,6 +8,7 @@ use ipfs_kit_core::member::Member;
 use ipfs_kit_core::ops::{
     self, Handles, NodeSketch, RoleAdvice, RoleFit, RoleInfo, RoleList, RolePlan, RoleShowRequest,
 };
+use ipfs_kit_core::role::advice;
 use ipfs_kit_core::role::floors::Floors;
 use ipfs_kit_core::role::policy;
 use ipfs_kit_core::role::probe::Probe;
@@ -88,7 +89,7 @@ pub(crate) fn role_plan(ctx: &Context) -> Option<RolePlan> {
     let interval = cluster.outlook.interval;
     let mut plan =
         masters::consult(&cluster.consensus, &cluster.heard, interval, now_ms, |facts, fit| {
-            RolePlan::of(&facts.plan(fit), facts.exchange(fit), now_ms)
+            advice::describe(&facts.plan(fit), facts.exchange(fit), now_ms)
         });
     plan.advice.extend(weak_members(ctx));
     Some(plan)

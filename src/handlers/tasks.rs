@@ -19,10 +19,12 @@ use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
-    self, Explanation, Handles, ItemInfo, ItemPage, KindList, Nothing, TaskEvents,
-    TaskEventsRequest, TaskInfo, TaskItemsRequest, TaskLsRequest, TaskPage, TaskRequest,
-    TaskSubmitted, TaskWaitRequest, TasksSubmitRequest,
+    self, Explanation, Handles, ItemPage, KindList, Nothing, TaskEvents, TaskEventsRequest,
+    TaskInfo, TaskItemsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted,
+    TaskWaitRequest, TasksSubmitRequest,
 };
+use ipfs_kit_core::query::tasks::item_info;
+use ipfs_kit_core::query::tasks::task_info;
 use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::task::batch::BatchedSubmission;
@@ -81,8 +83,8 @@ async fn find_task<R>(
     ctx.linearizable(|state| find(state, id, caller).map(look)).await?
 }
 
-async fn task_info(ctx: &Context, id: TaskId, caller: Caller) -> Result<TaskInfo, Failure> {
-    ctx.linearizable(|state| Ok(TaskInfo::of(state, id, find(state, id, caller)?))).await?
+async fn show_task(ctx: &Context, id: TaskId, caller: Caller) -> Result<TaskInfo, Failure> {
+    ctx.linearizable(|state| Ok(task_info(state, id, find(state, id, caller)?))).await?
 }
 
 /// Whether the caller has submitted a task, or may manage everybody's.
@@ -186,7 +188,7 @@ async fn manage_task(
 ) -> Result<TaskInfo, Failure> {
     check_own_task(ctx, id, caller).await?;
     change_tasks(ctx, op, caller).await?;
-    task_info(ctx, id, caller).await
+    show_task(ctx, id, caller).await
 }
 
 async fn survey(ctx: &Context) -> Result<Tenure, Failure> {
@@ -253,7 +255,7 @@ impl Handles<ops::TaskShow, Caller> for Context {
         TaskRequest { id }: TaskRequest,
         caller: Caller,
     ) -> Result<TaskInfo, Failure> {
-        task_info(self, id, caller).await
+        show_task(self, id, caller).await
     }
 }
 
@@ -275,7 +277,7 @@ impl Handles<ops::TaskWait, Caller> for Context {
             task.end.is_none() && after.is_none_or(|after| task.revision <= after)
         };
         until_tasks(self, within_ms, |tasks| !tasks.get(id).is_ok_and(is_same)).await;
-        task_info(self, id, caller).await
+        show_task(self, id, caller).await
     }
 }
 
@@ -295,7 +297,7 @@ impl Handles<ops::TaskChanges, Caller> for Context {
             let (revision, id) =
                 changed.last().map_or(known, |(id, entry)| (entry.task.revision, *id));
             let visible = changed.into_iter().filter(|(_, entry)| is_visible(entry, caller));
-            let items = visible.map(|(id, entry)| TaskInfo::of(state, id, entry)).collect();
+            let items = visible.map(|(id, entry)| task_info(state, id, entry)).collect();
             TaskEvents { items, next: TaskEventsRequest { revision, id, ..request } }
         })
         .await
@@ -314,7 +316,7 @@ impl Handles<ops::TaskLs, Caller> for Context {
             let mut wanted =
                 state.tasks().after(request.after.unwrap_or_default()).filter(is_wanted);
             let page = wanted.by_ref().take(limit);
-            let items: Vec<_> = page.map(|(id, entry)| TaskInfo::of(state, id, entry)).collect();
+            let items: Vec<_> = page.map(|(id, entry)| task_info(state, id, entry)).collect();
             TaskPage { next: wanted.next().and(items.last()).map(|last| last.id), items }
         })
         .await
@@ -328,7 +330,7 @@ impl Handles<ops::TaskItems, Caller> for Context {
             let mut rest = (0..).zip(task.visible_items()).skip(request.from as usize);
             let page = rest.by_ref().take(limits::PAGE_MAX);
             Ok(ItemPage {
-                items: page.map(|(number, item)| ItemInfo::of(state, task, number, item)).collect(),
+                items: page.map(|(number, item)| item_info(state, task, number, item)).collect(),
                 list: task.spec.fan_out.as_ref().map(|fan_out| fan_out.list.clone()),
                 next: rest.next().map(|(number, _)| number),
             })

@@ -1,6 +1,7 @@
 //! Join tokens.
 
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{PeerKey, TokenId};
@@ -11,7 +12,6 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::query;
 use ipfs_kit_core::rights::Right;
-use ipfs_kit_core::token::JoinToken;
 
 use crate::refusals::no_cluster;
 use crate::time::token_time_ms;

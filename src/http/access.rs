@@ -11,11 +11,11 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::post;
 use axum::{Extension, Router};
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::folder::{ApiToken, FolderError, METRICS_TOKEN_FILE, TOKEN_FILE};
 use ipfs_kit_client::proof::{Challenges, End, Nonce};
 use ipfs_kit_client::wire::{self, Challenge, Countered, Proof};
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 use serde::de::DeserializeOwned;
 
 use super::answers::{failure_response, json_response};

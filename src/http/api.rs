@@ -8,7 +8,7 @@ use axum::Router;
 use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
 use axum::response::Response;
-use ipfs_kit_actors::api::{Failure, Node};
+use ipfs_kit_interface::{Failure, Node};
 
 use super::access::{Purpose, Tokens};
 use super::answers::failure_response;

@@ -10,9 +10,9 @@ use axum::middleware::{self, Next};
 use axum::response::Response;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
-use ipfs_kit_actors::api::{Failure, Node};
-use ipfs_kit_core::access::{Credential, Secret};
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::{Failure, Node};
+use ipfs_kit_model::access::{Credential, Secret};
+use ipfs_kit_model::error_code::Code;
 
 use super::access::{Caller, Tokens};
 use super::answers::{failure_response, no_route};

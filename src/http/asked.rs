@@ -2,8 +2,8 @@
 
 use axum::extract::{Path, Query};
 use axum::http::Uri;
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 use serde::de::DeserializeOwned;
 
 /// A failure of the client, which asks for something that can't be.

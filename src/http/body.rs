@@ -8,9 +8,9 @@ use axum::http::HeaderMap;
 use axum::http::header::EXPECT;
 use bytes::BytesMut;
 use futures_util::{StreamExt, stream};
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::pipe::stalled;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 
 /// Why a body was not taken in. Nothing of it was used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

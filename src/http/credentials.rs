@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
-use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_client::address::ApiAddress;
-use ipfs_kit_core::access::{Credential, Secret};
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::{Failure, Node};
+use ipfs_kit_model::access::{Credential, Secret};
+use ipfs_kit_model::error_code::Code;
 
 use super::access::Tokens;
 

@@ -8,10 +8,10 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use ipfs_kit_actors::api::{self, Failure, Node};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::health::{NodeHealth, Reason, ReasonCode};
-use ipfs_kit_core::ops::{self, Nothing};
+use ipfs_kit_interface::{self as api, Failure, Node};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::health::{NodeHealth, Reason, ReasonCode};
+use ipfs_kit_model::ops::{self, Nothing};
 use tokio::sync::Notify;
 
 use super::access::{self, Tokens};

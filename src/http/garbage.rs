@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use ipfs_kit_actors::api::{self, Failure, Node};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, BlockPageRequest, Nothing};
+use ipfs_kit_interface::{self as api, Failure, Node};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{self, BlockPageRequest, Nothing};
 
 /// The largest store whose removed blocks are named. Every CID is kept in memory to find them.
 const LISTED_BLOCKS_MAX: u64 = 500_000;

@@ -13,7 +13,7 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use hyper::body::{Frame, SizeHint};
-use ipfs_kit_core::throttle::Throttle;
+use ipfs_kit_model::throttle::Throttle;
 use tokio::time::{Instant, Sleep};
 
 use super::listener_meter::ListenerMeter;

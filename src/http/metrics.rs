@@ -7,14 +7,14 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use ipfs_kit_actors::api;
-use ipfs_kit_core::cache::figures::{CacheFigures, Held, PrefetchFigures, TierFigures};
-use ipfs_kit_core::member::Liveness;
-use ipfs_kit_core::metrics::{
+use ipfs_kit_interface as api;
+use ipfs_kit_model::cache::figures::{CacheFigures, Held, PrefetchFigures, TierFigures};
+use ipfs_kit_model::member::Liveness;
+use ipfs_kit_model::metrics::{
     ClusterMetrics, MailboxMetrics, NodeMetrics, PartMetrics, RaftMetrics, RiskMetrics,
     StoreMetrics,
 };
-use ipfs_kit_core::ops::{self, Nothing};
+use ipfs_kit_model::ops::{self, Nothing};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::encoding::{

@@ -3,8 +3,8 @@
 //! Content is passed on as slices of the input. Only a part's headers, or bytes that may begin a boundary, are held back.
 
 use bytes::{Buf, Bytes};
-use ipfs_kit_actors::api::Mtime;
 use ipfs_kit_content::limits::MAX_PATH_DEPTH;
+use ipfs_kit_interface::Mtime;
 use memchr::memmem::{self, Finder};
 
 #[cfg(test)]

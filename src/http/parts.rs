@@ -10,9 +10,9 @@ use axum::http::{HeaderMap, HeaderValue};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::try_join3;
-use ipfs_kit_actors::api::{CarImported, CarOptions, Failure, Node};
 use ipfs_kit_client::pipe::pipe;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::{CarImported, CarOptions, Failure, Node};
+use ipfs_kit_model::error_code::Code;
 use tokio::sync::mpsc;
 
 use crate::body::{self, Unread};

@@ -7,9 +7,9 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
-use ipfs_kit_actors::api::{self, Node};
-use ipfs_kit_core::health::{NodeHealth, Reason, ReasonCode};
-use ipfs_kit_core::ops::{self, Nothing};
+use ipfs_kit_interface::{self as api, Node};
+use ipfs_kit_model::health::{NodeHealth, Reason, ReasonCode};
+use ipfs_kit_model::ops::{self, Nothing};
 
 use super::answers::json_response;
 

@@ -1,6 +1,6 @@
 //! The `Range` header (RFC 9110, 14.1.2), one range at most.
 
-use ipfs_kit_actors::api::ByteRange;
+use ipfs_kit_interface::ByteRange;
 
 /// What a request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

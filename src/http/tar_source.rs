@@ -2,8 +2,8 @@
 
 use std::io::{self, Read};
 
-use ipfs_kit_actors::api::{Attributes, ImportError, ImportSink, ImportSource};
 use ipfs_kit_client::tarball::{self, EntryKind, TarError};
+use ipfs_kit_interface::{Attributes, ImportError, ImportSink, ImportSource};
 
 /// Files that come beside an archive, whose entries have no bytes for them.
 pub trait Beside: Send {

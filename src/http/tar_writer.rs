@@ -3,13 +3,13 @@
 use axum::body::Bytes;
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
-use ipfs_kit_actors::api::{ByteRange, Failure, Node, WalkEntry, WalkKind, Walked};
 use ipfs_kit_client::left_out::LeftOut;
 use ipfs_kit_client::pipe::{Gathering, Gone, PipeSender};
 use ipfs_kit_client::tarball::{self, DirectoryNames, EntryKind};
 use ipfs_kit_content::name;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_interface::{ByteRange, Failure, Node, WalkEntry, WalkKind, Walked};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
 
 use super::answers;
 

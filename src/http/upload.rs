@@ -7,9 +7,9 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
-use ipfs_kit_actors::api::{AddEvent, Failure};
 use ipfs_kit_client::pipe::{BlockingReader, PipeSender, pipe};
 use ipfs_kit_client::wire::{AddEnd, AddLine};
+use ipfs_kit_interface::{AddEvent, Failure};
 use serde::Serialize;
 use tokio::sync::mpsc;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::routing::get;
-use ipfs_kit_actors::api::Node;
+use ipfs_kit_interface::Node;
 
 use super::access::Purpose;
 use super::answers::wrong_method;

@@ -1,6 +1,6 @@
 //! Bitswap 1.2, 1.1 and 1.0 as a libp2p behaviour: fetches blocks for sessions, and serves a [`BlockSource`].
 //!
-//! The decisions are in [`ipfs_kit_core::bitswap`], and [`Behaviour`] carries out their effects. The swarm's task does
+//! The decisions are in [`ipfs_kit_core::content::bitswap`], and [`Behaviour`] carries out their effects. The swarm's task does
 //! nothing slow: connections encode and decode on their own tasks, and hashing and store reads use the blocking pool.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -14,8 +14,8 @@ use futures_util::stream::FuturesUnordered;
 use ipfs_kit_content::cid::{Cid, verifiable};
 use ipfs_kit_content::hash::IDENTITY;
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
-use ipfs_kit_core::bitswap::client::{self, Client};
-use ipfs_kit_core::bitswap::server::{self, Server};
+use ipfs_kit_core::content::bitswap::client::{self, Client};
+use ipfs_kit_core::content::bitswap::server::{self, Server};
 use libp2p::PeerId;
 use libp2p::swarm::ToSwarm;
 use tokio::sync::Semaphore;
@@ -33,7 +33,7 @@ mod serve;
 mod tests;
 pub mod wire;
 
-pub use ipfs_kit_core::bitswap::client::SessionId;
+pub use ipfs_kit_core::content::bitswap::client::SessionId;
 
 /// Most CIDs in [`Stat::wantlist`].
 const STAT_WANTS_MAX: usize = 1_024;

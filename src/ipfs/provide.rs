@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::{AsyncWriteExt, FutureExt, StreamExt, stream};
 use ipfs_kit_content::cid::Cid;
-use ipfs_kit_core::providing::keyspace::{Region, Survey, closest};
+use ipfs_kit_core::content::providing::keyspace::{Region, Survey, closest};
 use libp2p::{PeerId, Stream};
 use ring::digest::{SHA256, digest};
 use tokio::sync::oneshot;

@@ -1,6 +1,6 @@
 //! The node's log: its forms, its levels, and what must never be in it.
 
-use ipfs_kit_core::token::JoinToken;
+use ipfs_kit_core::cluster::token::JoinToken;
 use serde_json::Value;
 
 use super::harness::{Node, Place, free_address, http_get, kit};

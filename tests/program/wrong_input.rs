@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 
-use ipfs_kit_core::token::JoinToken;
+use ipfs_kit_core::cluster::token::JoinToken;
 use serde_json::{Value, json};
 
 use super::harness::{Node, Place, free_address, http_post, kit, kit_through, up_ends};

@@ -126,9 +126,10 @@ pub fn check_rust(source: &Source) -> Vec<Violation> {
 }
 
 /// The table of error codes.
-pub(crate) const CODES: &str = "src/core/error_code.rs";
+pub(crate) const CODES: &str = "src/model/error_code.rs";
 /// Rooms whose texts are for users of every interface.
-const INNER: [&str; 4] = ["src/core", "src/handlers", "actors", "src/operations"];
+const INNER: [&str; 6] =
+    ["src/model", "src/interface", "src/core", "src/handlers", "actors", "src/operations"];
 const LINES_MAX: usize = 600;
 const MARKS: &[&str] = &[
     concat!("TO", "DO"),

@@ -42,6 +42,10 @@ const BANNED: &[(&str, &[&str])] = &[
         "src/core/Cargo.toml",
         &["tokio", "actix", "libp2p", "raft", "rand", "getrandom", "ipfs-kit-"],
     ),
+    (
+        "src/model/Cargo.toml",
+        &["tokio", "actix", "libp2p", "raft", "rand", "getrandom", "ipfs-kit-"],
+    ),
     ("src/consensus/Cargo.toml", &["tokio", "actix", "libp2p", "getrandom", "ipfs-kit-"]),
     ("src/content/Cargo.toml", &["tokio", "actix", "libp2p", "raft", "getrandom", "ipfs-kit-"]),
     ("src/store/Cargo.toml", &["tokio", "actix", "libp2p", "raft", "getrandom", "ipfs-kit-"]),
@@ -63,6 +67,7 @@ const BANNED: &[(&str, &[&str])] = &[
             "raft",
             "axum",
             "ipfs-kit-core",
+            "ipfs-kit-model",
             "ipfs-kit-consensus",
             "ipfs-kit-content",
             "ipfs-kit-store",
@@ -146,7 +151,9 @@ fn no_room_knows_what_it_must_not() {
     let mut violations = Vec::new();
     for (path, banned) in BANNED {
         let manifest = std::fs::read_to_string(root().join(path)).unwrap();
-        for name in dependencies(&manifest) {
+        let is_own_model =
+            |name: &String| *path == "src/core/Cargo.toml" && name == "ipfs-kit-model";
+        for name in dependencies(&manifest).into_iter().filter(|name| !is_own_model(name)) {
             let hit = banned
                 .iter()
                 .find(|ban| name == **ban || (ban.ends_with('-') && name.starts_with(**ban)));
@@ -159,7 +166,8 @@ fn no_room_knows_what_it_must_not() {
     none(violations);
 }
 
-/// A change to one API recompiles neither the server, nor another API, nor the operations.
+/// A change to one API recompiles neither the server, nor another API, nor the operations. A change to the core, Raft or
+/// an actor recompiles no API.
 #[test]
 fn only_the_engine_depends_on_an_api() {
     let mut violations = Vec::new();
@@ -171,7 +179,12 @@ fn only_the_engine_depends_on_an_api() {
             apis += usize::from(is_api);
             let is_wrong = match is_api {
                 true => !is_in("src/engine") && !is_in("src/api/testkit"),
-                false => name == "ipfs-kit-operations" && (is_in("src/api") || is_in("src/http")),
+                false => {
+                    ["src/api", "src/client", "src/http", "src/interface"].into_iter().any(is_in)
+                        && name.strip_prefix("ipfs-kit-").is_some_and(|it| {
+                            !["client", "content", "http", "interface", "model"].contains(&it)
+                        })
+                }
             };
             if is_wrong {
                 let rule = format!("may not depend on {name}; APIs share code through src/http");

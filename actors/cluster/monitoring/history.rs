@@ -1,8 +1,8 @@
 //! Whether this member leaves its cluster's history for a newer one.
 
 use actix::Handler;
-use ipfs_kit_core::follow::View;
-use ipfs_kit_core::history::{self, Facts, Verdict};
+use ipfs_kit_core::cluster::follow::View;
+use ipfs_kit_core::cluster::history::{self, Facts, Verdict};
 use tokio::time::Instant;
 
 use super::{Expelled, Monitoring};

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use actix::{Handler, Message};
-use ipfs_kit_core::announced::differs;
+use ipfs_kit_core::cluster::announced::differs;
+use ipfs_kit_core::cluster::failure::{self, HeartbeatAnswer};
 use ipfs_kit_core::command::Op;
-use ipfs_kit_core::failure::{self, HeartbeatAnswer};
 use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::level::{Level, Program};
 use ipfs_kit_core::member::Member;

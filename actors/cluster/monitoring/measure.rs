@@ -1,7 +1,7 @@
 //! What this member has measured of itself goes along with its heartbeats.
 
 use actix::{Handler, Message};
-use ipfs_kit_core::follow::View;
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::proto::{Heartbeat, Request};

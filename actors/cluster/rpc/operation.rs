@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ipfs_kit_core::follow::View;
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{self, Operation, Packing};
 use ipfs_kit_core::proto::{Request, Response};

@@ -6,7 +6,7 @@
 use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ipfs_kit_core::sync::{Applied, Backlog};
+use ipfs_kit_core::cluster::sync::{Applied, Backlog};
 
 #[cfg(test)]
 mod tests;

@@ -10,8 +10,8 @@ use futures_util::future::join_all;
 use ipfs_kit_content::car::{CarError, CarReader};
 use ipfs_kit_content::cid::{Cid, Codec, Multihash};
 use ipfs_kit_content::walk::DagWalk;
-use ipfs_kit_core::fetch::Asked;
-use ipfs_kit_core::fetch::gateways::{Answer, Fault, Round};
+use ipfs_kit_core::content::fetch::Asked;
+use ipfs_kit_core::content::fetch::gateways::{Answer, Fault, Round};
 use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
 
 use super::{Destination, Gateways, REQUESTS_MAX, fault_of};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::pin_tracker::Held;
+use ipfs_kit_core::replicas::pin_tracker::Held;
 
 use super::records::{Entry, Table};
 use super::{Holdings, lock};

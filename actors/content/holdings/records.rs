@@ -6,7 +6,7 @@ use ipfs_kit_core::claim::{RECOVERED, Source};
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::direct;
-use ipfs_kit_core::pin_tracker::Held;
+use ipfs_kit_core::replicas::pin_tracker::Held;
 use ipfs_kit_store::wal::Replayed;
 use serde::{Deserialize, Serialize};
 

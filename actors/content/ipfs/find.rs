@@ -6,7 +6,7 @@ use actix::{Handler, Message};
 use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, VerifyError, verifiable};
 use ipfs_kit_core::cache::figures::Tier;
-use ipfs_kit_core::fetch::{Asked, Config};
+use ipfs_kit_core::content::fetch::{Asked, Config};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_store::blocks::{BlockStore, GetError};
 

@@ -1,4 +1,4 @@
-//! The shell of [`ipfs_kit_core::scrub`]: checks blocks when it says so, and remembers over restarts how far it is and
+//! The shell of [`ipfs_kit_core::content::scrub`]: checks blocks when it says so, and remembers over restarts how far it is and
 //! what it found.
 
 use std::sync::Arc;
@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use actix::{AsyncContext, Handler, Message};
 use ipfs_kit_core::codec::{self, Kind};
+use ipfs_kit_core::content::scrub::{
+    Effect, Findings, Input, PIECE_BYTES, Place, Progress, Scrub, Segment,
+};
 use ipfs_kit_core::ops::ScrubFigures;
-use ipfs_kit_core::scrub::{Effect, Findings, Input, PIECE_BYTES, Place, Progress, Scrub, Segment};
 use ipfs_kit_store::blocks::{self, BlockStore, Checked, Checker, Key};
 use ipfs_kit_store::disk::{Disk, DiskError};
 use ipfs_kit_store::files::{read_record, write_record};

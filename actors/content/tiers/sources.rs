@@ -7,7 +7,7 @@ use futures_util::future::{FutureExt, LocalBoxFuture, try_join_all};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::cache::figures::Tier;
-use ipfs_kit_core::fetch::{Asked, Config, Next};
+use ipfs_kit_core::content::fetch::{Asked, Config, Next};
 use ipfs_kit_core::id::NodeId;
 
 use super::{Purpose, Tiers};

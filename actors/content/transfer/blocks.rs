@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use ipfs_kit_content::cid::Cid;
-use ipfs_kit_core::fetch::{Config, Next};
+use ipfs_kit_core::content::fetch::{Config, Next};
 use ipfs_kit_core::id::NodeId;
 use tokio::time::Instant;
 

@@ -1,10 +1,10 @@
-//! Lets one holder of a pin fetch it from outside the cluster, as [`ipfs_kit_core::fetch::holders`] decides.
+//! Lets one holder of a pin fetch it from outside the cluster, as [`ipfs_kit_core::content::fetch::holders`] decides.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use ipfs_kit_content::cid::{Cid, Codec};
-use ipfs_kit_core::fetch::holders::{Decision, Holders};
+use ipfs_kit_core::content::fetch::holders::{Decision, Holders};
 use ipfs_kit_core::id::{Cid as RootCid, NodeId};
 use ipfs_kit_core::ops::{CidRequest, PinFetching};
 use ipfs_kit_core::pin::{ReplicaState, network};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
-use ipfs_kit_core::providing::Cursor;
+use ipfs_kit_core::content::providing::Cursor;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::files::{read_record, write_record};
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use ipfs_kit_core::files::NAMESPACE_KEY;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::Pin;
-use ipfs_kit_core::pin_tracker::Desire;
+use ipfs_kit_core::replicas::pin_tracker::Desire;
 
 use super::Deps;
 use crate::content::holdings::{NEVER, WITH_THE_FILES};

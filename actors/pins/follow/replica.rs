@@ -1,8 +1,9 @@
 //! How much has to be fetched for a replica: the root block, the changes since an earlier root, or the whole DAG.
 
 use ipfs_kit_core::claim::Owner;
-use ipfs_kit_core::files::{self, NAMESPACE_KEY, Namespace};
-use ipfs_kit_core::follow::View;
+use ipfs_kit_core::cluster::follow::View;
+use ipfs_kit_core::files::read_namespace;
+use ipfs_kit_core::files::{self, NAMESPACE_KEY};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::pin::{SharedPin, direct};
 
@@ -54,6 +55,6 @@ pub(super) fn earlier_roots(view: &View, me: NodeId, root: &Cid) -> Vec<Cid> {
         // The assignment has overtaken the view. A wrong guess costs one block read.
         None => Some(files::key(Owner::Cluster)),
     };
-    let namespace = key.and_then(|key| Namespace::read(view.records(), &key).ok());
+    let namespace = key.and_then(|key| read_namespace(view.records(), &key).ok());
     namespace.unwrap_or_default().retained().cloned().collect()
 }

@@ -3,7 +3,7 @@
 use std::pin::pin;
 
 use futures_util::FutureExt;
-use ipfs_kit_core::right_of_way::{FEW, PAUSE_MS, SINGLE_FILE_MS};
+use ipfs_kit_core::replicas::right_of_way::{FEW, PAUSE_MS, SINGLE_FILE_MS};
 
 use super::*;
 

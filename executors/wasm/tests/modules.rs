@@ -5,8 +5,8 @@ use std::fs::{self, File};
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::PathBuf;
 
-use ipfs_kit_core::task::job::FailureClass::{self, Resource, Transient, User};
-use ipfs_kit_core::task::job::{JobFailure, JobLimits};
+use ipfs_kit_model::task::job::FailureClass::{self, Resource, Transient, User};
+use ipfs_kit_model::task::job::{JobFailure, JobLimits};
 use ipfs_kit_executor::{Job, Pool, Program};
 use tempfile::TempDir;
 

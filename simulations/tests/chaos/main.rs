@@ -12,6 +12,7 @@ mod jobs;
 mod policy;
 mod queue;
 mod seldom;
+#[cfg(test)]
 mod services;
 mod tasks;
 mod works;

@@ -23,7 +23,7 @@ use ipfs_kit_actors::service::{Request, ServiceActor};
 use ipfs_kit_actors::tasks::messages::NoticeCame;
 use ipfs_kit_actors::tasks::runner::RunnerActor;
 use ipfs_kit_actors::tasks::scheduler::{SchedulerActor, TasksChanged};
-use ipfs_kit_core::follow::Scope;
+use ipfs_kit_core::cluster::follow::Scope;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_simulations::cluster::Cluster;
 use ipfs_kit_simulations::stage::{Broken, Stage};

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use ipfs_kit_core::cluster::follow::Scope;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::{Command, Op, RequestId};
-use ipfs_kit_core::follow::Scope;
 use ipfs_kit_core::id::{Incarnation, NodeId, TokenId};
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::limits;
@@ -14,7 +15,6 @@ use ipfs_kit_core::ops::{self, Nothing};
 use ipfs_kit_core::proto::{
     Heartbeat, HeartbeatReply, JoinReply, JoinRequest, Request, Response, Usage,
 };
-use ipfs_kit_core::token::JoinToken;
 use ipfs_kit_simulations::cluster::node::Handle;
 use ipfs_kit_simulations::runner::play_scene;
 use ipfs_kit_simulations::scenarios::{LEECHER, story};

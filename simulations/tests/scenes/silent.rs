@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use ipfs_kit_actors::api::{self, AddOptions, Node};
-use ipfs_kit_core::follow::View;
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::member::Liveness;
 use ipfs_kit_core::ops::{

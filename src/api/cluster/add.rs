@@ -3,15 +3,15 @@
 use std::slice;
 
 use futures_util::TryStreamExt;
-use ipfs_kit_actors::api::{Ack, AddOptions, Attributes, CarOptions, Failure};
-use ipfs_kit_core::claim::Source;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, CidRequest, PathRequest};
 use ipfs_kit_http::chunked::{self, Chunks, Lines};
 use ipfs_kit_http::multipart::Part;
 use ipfs_kit_http::parts::Upload;
 use ipfs_kit_http::parts::tree::{Entry, Imported, Observer, Top};
+use ipfs_kit_interface::{Ack, AddOptions, Attributes, CarOptions, Failure};
+use ipfs_kit_model::claim::Source;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{self, CidRequest, PathRequest};
 use serde_json::{Value, json};
 
 use crate::call::Call;

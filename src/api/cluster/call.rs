@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use ipfs_kit_actors::api::{self, Failure, Node};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::Operation;
+use ipfs_kit_interface::{self as api, Failure, Node};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::Operation;
 
 use crate::directory::Directory;
 use crate::query::Query;

@@ -1,11 +1,11 @@
 //! The one claim that this API keeps for each caller and CID.
 
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::ipfs_cluster::{self, Pin, Time, UNNAMED, pin_name};
-use ipfs_kit_core::claim::Source;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::claim::Source;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{
     self, ClaimInfo, OwnClaim, PinClaimsRequest, PinInfo, PinRmRequest, PinUpdateRequest,
 };
 

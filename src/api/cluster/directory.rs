@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ipfs_kit_actors::api::{self, Failure, Node};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::ops::{self, NodeInfo, Nothing, PinInfo};
+use ipfs_kit_interface::{self as api, Failure, Node};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::NodeId;
+use ipfs_kit_model::ops::{self, NodeInfo, Nothing, PinInfo};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::ipfs_cluster::Time;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{self, NodeInfo, Nothing};
-use ipfs_kit_core::proto::Usage;
 use ipfs_kit_http::garbage;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::member::Role;
+use ipfs_kit_model::ops::{self, NodeInfo, Nothing};
+use ipfs_kit_model::proto::Usage;
 use serde_json::{Value, json};
 
 use crate::call::Call;

@@ -17,14 +17,14 @@ use axum::http::header::{CONNECTION, ORIGIN};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::Response;
-use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_client::address::ApiAddress;
-use ipfs_kit_core::error_code::Code;
 use ipfs_kit_http::cors::Cors;
 use ipfs_kit_http::limits::Limiter;
 use ipfs_kit_http::origins::Origins;
 use ipfs_kit_http::parts::Upload;
 use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, proxy};
+use ipfs_kit_interface::{Failure, Node};
+use ipfs_kit_model::error_code::Code;
 use serde_json::json;
 
 mod add;

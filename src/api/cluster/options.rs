@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::ipfs_cluster::{self, EVERYWHERE, NAME_BYTES_MAX, Time};
-use ipfs_kit_core::claim::Source;
-use ipfs_kit_core::constraint::Constraint;
-use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::member::{Liveness, Role};
-use ipfs_kit_core::ops::{NodeInfo, PinAddRequest};
-use ipfs_kit_core::pin::network::ORIGINS_KEY;
-use ipfs_kit_core::quantity::parse_duration;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::claim::Source;
+use ipfs_kit_model::constraint::Constraint;
+use ipfs_kit_model::id::{Cid, NodeId};
+use ipfs_kit_model::member::{Liveness, Role};
+use ipfs_kit_model::ops::{NodeInfo, PinAddRequest};
+use ipfs_kit_model::pin::network::ORIGINS_KEY;
+use ipfs_kit_model::quantity::parse_duration;
 
 use crate::call::Call;
 use crate::directory::Peers;

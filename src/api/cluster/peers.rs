@@ -3,13 +3,13 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::address::{Host, HostPort};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::PeerKey;
-use ipfs_kit_core::member::Liveness;
-use ipfs_kit_core::ops::{self, NodeInfo, NodeRequest, NodeStatus, Nothing};
 use ipfs_kit_http::parts::Upload;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::PeerKey;
+use ipfs_kit_model::member::Liveness;
+use ipfs_kit_model::ops::{self, NodeInfo, NodeRequest, NodeStatus, Nothing};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

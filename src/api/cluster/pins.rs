@@ -5,16 +5,16 @@ use std::slice;
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, stream};
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::ipfs_cluster::Pin;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::limits::PAGE_MAX;
-use ipfs_kit_core::ops::{
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::limits::PAGE_MAX;
+use ipfs_kit_model::ops::{
     self, CidRequest, Line, NameResolveRequest, PathRequest, PinInfo, PinLsRequest, PinStatusKind,
     PinsStatusRequest,
 };
-use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_model::pin::ReplicaState;
 
 use crate::call::Call;
 use crate::claims;

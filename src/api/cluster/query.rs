@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::limits::QUERY_BYTES_MAX;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::limits::QUERY_BYTES_MAX;
 
 /// Begins the name of each parameter that is a metadata entry.
 pub(crate) const METADATA_PREFIX: &str = "meta-";

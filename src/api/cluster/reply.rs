@@ -8,10 +8,10 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future, stream};
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::error_code::Code;
 use ipfs_kit_http::answers::{in_json, json_response};
 use ipfs_kit_http::chunked::{self, Chunks, reads_trailers};
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 use serde::Serialize;
 use serde_json::json;
 

@@ -1,10 +1,10 @@
 //! The routes, and the query parameters that each accepts.
 
 use axum::http::Method;
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_content::limits::MAX_RESOLVE_DEPTH;
 use ipfs_kit_content::name;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 use percent_encoding::percent_decode_str;
 
 use crate::query::{METADATA_PREFIX, usage};

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::ipfs_cluster::{Pin, Time};
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::member::{Liveness, Role};
-use ipfs_kit_core::ops::{PinInfo, PinStatusKind, ReplicaInfo};
-use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::member::{Liveness, Role};
+use ipfs_kit_model::ops::{PinInfo, PinStatusKind, ReplicaInfo};
+use ipfs_kit_model::pin::ReplicaState;
 use serde::Serialize;
 
 use crate::directory::Peers;

@@ -6,9 +6,9 @@
 use axum::http::header::AUTHORIZATION;
 use axum::http::{HeaderMap, HeaderValue};
 use data_encoding::BASE64URL_NOPAD;
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::error_code::Code;
 use ipfs_kit_http::{Tokens, token_of};
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::hmac;
 use serde_json::json;

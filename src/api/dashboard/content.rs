@@ -10,15 +10,15 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
-use ipfs_kit_actors::api::{
-    AddOptions, Attributes, ByteRange, Failure, ImportError, ImportSink, ImportSource, Items, Node,
-};
 use ipfs_kit_client::pipe::BlockingReader;
 use ipfs_kit_client::wire::{self, AddEnd};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{Table, TableFormat, TableOutput, TablePageRequest};
 use ipfs_kit_http::answers::{begun, json_response};
 use ipfs_kit_http::asked;
+use ipfs_kit_interface::{
+    AddOptions, Attributes, ByteRange, Failure, ImportError, ImportSink, ImportSource, Items, Node,
+};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::{Table, TableFormat, TableOutput, TablePageRequest};
 
 struct FileSource(BlockingReader);
 

@@ -1,8 +1,8 @@
 //! What keeps other sites and hostile text out: the headers of every response, and the origin of requests.
 
 use axum::http::{HeaderMap, HeaderValue};
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 
 /// Trusted types without a policy make the browser refuse every assignment of a string as markup or code.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \

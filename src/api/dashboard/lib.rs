@@ -15,11 +15,11 @@ use axum::http::header::CONNECTION;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::Response;
-use ipfs_kit_actors::api::{Failure, Node};
-use ipfs_kit_core::error_code::Code;
 use ipfs_kit_http::answers::{failure_response, in_json};
 use ipfs_kit_http::limits::Limiter;
 use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, body, proxy};
+use ipfs_kit_interface::{Failure, Node};
+use ipfs_kit_model::error_code::Code;
 
 mod assets;
 mod content;

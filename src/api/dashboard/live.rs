@@ -10,9 +10,9 @@ use std::time::Duration;
 use axum::body::{Body, Bytes};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
-use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_client::sse;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::{Failure, Node};
+use ipfs_kit_model::error_code::Code;
 use serde_json::{Value, json};
 
 use crate::sessions::{SessionId, Sessions};

@@ -11,12 +11,12 @@ use axum::http::header::{AUTHORIZATION, COOKIE, ORIGIN, SET_COOKIE};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::Response;
-use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_client::login;
 use ipfs_kit_client::proof::Nonce;
-use ipfs_kit_core::error_code::Code;
 use ipfs_kit_http::answers::json_response;
 use ipfs_kit_http::{Authenticator, Tokens, proxy, token_of};
+use ipfs_kit_interface::{Failure, Node};
+use ipfs_kit_model::error_code::Code;
 use serde_json::json;
 use tokio::time::Instant;
 

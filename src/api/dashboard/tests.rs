@@ -10,13 +10,13 @@ use axum::extract::Request;
 use axum::response::Response;
 use futures_util::future::{self, BoxFuture};
 use futures_util::{FutureExt, StreamExt, stream};
-use ipfs_kit_actors::api::{Failure, Items, Node};
 use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
-use ipfs_kit_core::access::{Credential, Need, Secret};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops;
 use ipfs_kit_http::limits::{Limiter, Limits};
 use ipfs_kit_http::{Handler, ListenerMeter, Tokens};
+use ipfs_kit_interface::{Failure, Items, Node};
+use ipfs_kit_model::access::{Credential, Need, Secret};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

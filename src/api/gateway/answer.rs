@@ -8,13 +8,13 @@ use axum::http::header::{CACHE_CONTROL, ETAG};
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, Version};
 use axum::response::Response;
-use ipfs_kit_actors::api::{Node, Reach, Reader};
 use ipfs_kit_content::hash::sha2_256;
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::ipns::Name;
 use ipfs_kit_content::path::{ContentPath, Root};
 use ipfs_kit_content::read::{Resolved, Terminal};
 use ipfs_kit_http::proxy::Client;
+use ipfs_kit_interface::{Node, Reach, Reader};
 use percent_encoding::percent_decode_str;
 
 use crate::asked::{Asked, Site, cleaned};

@@ -8,7 +8,7 @@ use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::name;
 use ipfs_kit_content::read::{DirectoryCursor, DirectoryEntry, Resolved};
-use ipfs_kit_core::limits::TREE_DEPTH_MAX;
+use ipfs_kit_model::limits::TREE_DEPTH_MAX;
 
 use crate::asked::Asked;
 use crate::format::Format;

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
-use ipfs_kit_actors::api::CHUNK_BYTES;
+use ipfs_kit_interface::CHUNK_BYTES;
 
 const HELD_BYTES_MAX: usize = 12 << 20;
 /// Small enough to stay in the CPU's cache until it is sent.

@@ -3,9 +3,9 @@
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_DISPOSITION;
 use axum::response::Response;
-use ipfs_kit_actors::api::Reach;
 use ipfs_kit_content::cid::Codec;
 use ipfs_kit_content::read::Resolved;
+use ipfs_kit_interface::Reach;
 
 use crate::asked::Asked;
 use crate::escape;

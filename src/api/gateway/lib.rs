@@ -13,10 +13,10 @@ use axum::extract::Request;
 use axum::http::Method;
 use axum::http::header::ORIGIN;
 use axum::response::{IntoResponse, Response};
-use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_http::cors::Cors;
 use ipfs_kit_http::limits::Limiter;
 use ipfs_kit_http::{Handler, proxy};
+use ipfs_kit_interface::{Failure, Node};
 
 mod answer;
 mod archive;

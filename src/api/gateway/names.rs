@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use ipfs_kit_actors::api::{self, Node, Reach};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::deny::Denylist;
 use ipfs_kit_content::ipns::Name;
 use ipfs_kit_content::ipns::resolution::{Resolution, dnslink_host, dnslink_of};
 use ipfs_kit_content::path::{ContentPath, Root};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{NameInfo, NameLookup, NameRequest, NameShow};
+use ipfs_kit_interface::{self as api, Node, Reach};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::{NameInfo, NameLookup, NameRequest, NameShow};
 
 use crate::options::Options;
 use crate::refusal::Refusal;

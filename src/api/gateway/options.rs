@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use ipfs_kit_actors::api::Reach;
 use ipfs_kit_content::path::{ContentPath, parse_domain};
+use ipfs_kit_interface::Reach;
 
 /// The TXT records of a name, and how long they may be cached. There are none if the name does not exist.
 pub type TxtRecords = (Vec<String>, Duration);

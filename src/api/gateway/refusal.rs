@@ -3,10 +3,10 @@
 use axum::http::header::{ALLOW, CONTENT_RANGE, CONTENT_TYPE, RETRY_AFTER, X_CONTENT_TYPE_OPTIONS};
 use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_content::read::ReadError;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_interface::causes::with_causes;
+use ipfs_kit_model::error_code::Code;
 
 /// See the module. In the middle of a response it breaks the connection.
 #[derive(Debug, thiserror::Error)]

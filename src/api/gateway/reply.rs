@@ -13,9 +13,9 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::{TryStreamExt, stream};
-use ipfs_kit_actors::api::CHUNK_BYTES;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::unixfs::Mtime;
+use ipfs_kit_interface::CHUNK_BYTES;
 use tokio::sync::oneshot;
 
 use crate::asked::Asked;

@@ -10,16 +10,16 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use data_encoding::{BASE64, HEXLOWER};
-use ipfs_kit_actors::api::{self, Failure, Reach};
 use ipfs_kit_content::hash::sha2_256;
 use ipfs_kit_content::ipns::Name;
 use ipfs_kit_content::path::{Root, parse_cid};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{
+use ipfs_kit_http::proxy::Client;
+use ipfs_kit_interface::{self as api, Failure, Reach};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::{
     self, NameInfo, NameRequest, Nothing, PeerAddrs, PeerRequest, ProviderList, ProvidersRequest,
     SwarmInfo,
 };
-use ipfs_kit_http::proxy::Client;
 
 use crate::answer::Gateway;
 use crate::asked::Asked;

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
-use ipfs_kit_actors::api::{CHUNK_BYTES, Failure, Reach, Reader};
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::deny::Denylist;
 use ipfs_kit_content::read::{Cursor, FileCursor, PathWalk, Step, Terminal};
+use ipfs_kit_interface::{CHUNK_BYTES, Failure, Reach, Reader};
 
 use crate::buffers::Buffers;
 use crate::media_type::Sniffed;

@@ -3,9 +3,9 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ipfs_kit_actors::api::CHUNK_BYTES;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::read::{BlockRange, Cursor, FileCursor, Step};
+use ipfs_kit_interface::CHUNK_BYTES;
 
 use crate::refusal::Refusal;
 use crate::source::{LOOK_AHEAD, Source};

@@ -6,14 +6,14 @@ use axum::http::header::{ALLOW, AUTHORIZATION};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
-use ipfs_kit_actors::api::{self, Failure, Node};
 use ipfs_kit_client::address::ApiAddress;
-use ipfs_kit_core::access::Scope;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{Nothing, Whoami};
 use ipfs_kit_http::cors::Cors;
 use ipfs_kit_http::origins::Origins;
 use ipfs_kit_http::{Authenticator, proxy};
+use ipfs_kit_interface::{self as api, Failure, Node};
+use ipfs_kit_model::access::Scope;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::{Nothing, Whoami};
 
 use crate::error::{Error, failed, plain};
 

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::BoxFuture;
-use ipfs_kit_actors::api::{self, Node};
 use ipfs_kit_client::address::ApiAddress;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::Operation;
 use ipfs_kit_http::parts::Upload;
+use ipfs_kit_interface::{self as api, Node};
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::Operation;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

@@ -2,9 +2,9 @@
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::error_code::Code;
 use ipfs_kit_http::answers::json_response;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 use serde_json::{Value, json};
 
 #[derive(Debug, thiserror::Error)]

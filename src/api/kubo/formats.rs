@@ -5,8 +5,8 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use cid::multibase::{self, Base};
 use ipfs_kit_content::ipns::Name;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::pin::ContentKind;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::pin::ContentKind;
 use serde_json::{Value, json};
 
 use crate::error::{Error, failed};

@@ -16,11 +16,11 @@ use axum::http::HeaderValue;
 use axum::http::header::{CONNECTION, ORIGIN};
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use ipfs_kit_actors::api::Node;
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_http::limits::Limiter;
 use ipfs_kit_http::parts::Upload;
 use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, chunked, proxy};
+use ipfs_kit_interface::Node;
 use tokio_util::sync::CancellationToken;
 
 mod access;

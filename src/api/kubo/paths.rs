@@ -1,15 +1,15 @@
 //! Content paths as Kubo parses and resolves them, with its error texts.
 
 use bytes::Bytes;
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_content::cid::Codec;
 use ipfs_kit_content::ipld::{self, Found, Ipld};
 use ipfs_kit_content::limits::MAX_RESOLVE_DEPTH;
 use ipfs_kit_content::unixfs::{Data, DataType};
 use ipfs_kit_content::{dag_pb, name};
-use ipfs_kit_core::error_code::{Code, Reason};
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, NameResolveRequest, PathRequest};
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::{Code, Reason};
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{self, NameResolveRequest, PathRequest};
 
 use crate::call::Call;
 use crate::error::{Error, failed};

@@ -10,9 +10,9 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_http::chunked::{self, line};
 pub(crate) use ipfs_kit_http::chunked::{Lines, driven};
+use ipfs_kit_interface::Failure;
 use serde_json::Value;
 use tokio::time::Instant;
 

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_actors::api::{self, Failure, Node};
-use ipfs_kit_core::limits::PIN_METADATA_LEN_BYTES_MAX;
-use ipfs_kit_core::ops::{self, Nothing};
-use ipfs_kit_core::pin::network::ORIGINS_MAX;
+use ipfs_kit_interface::{self as api, Failure, Node};
+use ipfs_kit_model::limits::PIN_METADATA_LEN_BYTES_MAX;
+use ipfs_kit_model::ops::{self, Nothing};
+use ipfs_kit_model::pin::network::ORIGINS_MAX;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 

@@ -1,9 +1,9 @@
 //! The operations on the claim of one request, run as its caller.
 
-use ipfs_kit_actors::api::{self, Failure, Node};
-use ipfs_kit_core::claim::Source;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{
+use ipfs_kit_interface::{self as api, Failure, Node};
+use ipfs_kit_model::claim::Source;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::{
     self, ClaimList, ClaimLsRequest, Nothing, OwnClaim, PinAddRequest, PinClaimsRequest,
     PinRmRequest,
 };

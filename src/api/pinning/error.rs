@@ -3,9 +3,9 @@
 use axum::http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::Response;
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_http::answers::json_response;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::{Code, Reason};
 use serde_json::json;
 
 /// A request that is not valid, and how to correct it.

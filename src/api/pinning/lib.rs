@@ -16,13 +16,13 @@ use axum::http::header::{ALLOW, CONNECTION, ORIGIN};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
-use ipfs_kit_actors::api::{Failure, Node};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_http::answers::json_response;
 use ipfs_kit_http::cors::Cors;
 use ipfs_kit_http::limits::Limiter;
 use ipfs_kit_http::{Anonymous, Authenticator, Handler, Tokens, body, proxy};
+use ipfs_kit_interface::{Failure, Node};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::PinAddRequest;
 
 mod addresses;
 mod claims;

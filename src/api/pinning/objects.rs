@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 
 use chrono::{DateTime, SecondsFormat, Utc};
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::claim::{REQUEST_PREFIX, Source};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::limits::{PIN_METADATA_LEN_BYTES_MAX, PIN_METADATA_MAX};
-use ipfs_kit_core::ops::{ClaimList, OwnClaim, PinAddRequest, PinStatusKind};
-use ipfs_kit_core::pin::network::{self, ORIGINS_KEY, PUBLIC_KEY};
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::claim::{REQUEST_PREFIX, Source};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::limits::{PIN_METADATA_LEN_BYTES_MAX, PIN_METADATA_MAX};
+use ipfs_kit_model::ops::{ClaimList, OwnClaim, PinAddRequest, PinStatusKind};
+use ipfs_kit_model::pin::network::{self, ORIGINS_KEY, PUBLIC_KEY};
 use serde::{Deserialize, Serialize};
 
 use crate::addresses;

@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use chrono::DateTime;
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::claim::{REQUEST_PREFIX, Source};
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::limits::PAGE_MAX;
-use ipfs_kit_core::ops::{ClaimLsRequest, PinStatusKind, TextFilter};
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::claim::{REQUEST_PREFIX, Source};
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::limits::PAGE_MAX;
+use ipfs_kit_model::ops::{ClaimLsRequest, PinStatusKind, TextFilter};
 use url::form_urlencoded;
 
 use crate::error::invalid;

@@ -11,18 +11,18 @@ use axum::body::Bytes;
 use futures_util::future::{self, BoxFuture};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt};
-use ipfs_kit_actors::api::{
+use ipfs_kit_interface::{
     AddEvent, AddOptions, Added, Attributes, ByteRange, CarImported, CarOptions, CarRoot, Failure,
     ImportError, ImportSink, ImportSource, Io, Node, OpenFile, Put, PutOptions, VerifyLine,
     WalkEntry, WalkKind, Walked,
 };
-use ipfs_kit_core::access::Credential;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{
+use ipfs_kit_model::access::Credential;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{
     self, ContentInfo, Handles, LsPage, LsRequest, Operation, PathRequest, Streamed, Visitor,
 };
-use ipfs_kit_core::pin::ContentKind;
+use ipfs_kit_model::pin::ContentKind;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
@@ -319,8 +319,8 @@ impl Shared {
 
     fn table(
         &self,
-        request: ipfs_kit_core::ops::TablePageRequest,
-        output: ipfs_kit_core::ops::TableOutput,
+        request: ipfs_kit_model::ops::TablePageRequest,
+        output: ipfs_kit_model::ops::TableOutput,
     ) -> BoxStream<'static, Result<Bytes, Failure>> {
         stream::iter([Ok(format!("{:?} as {:?}", request.table, output.format).into())]).boxed()
     }

@@ -1,10 +1,10 @@
 //! Metrics of a fake node.
 
-use ipfs_kit_core::cache::figures::{
+use ipfs_kit_model::cache::figures::{
     CacheFigures, Held, Pattern, PrefetchFigures, Tier, TierFigures,
 };
-use ipfs_kit_core::member::{Liveness, Role};
-use ipfs_kit_core::metrics::{
+use ipfs_kit_model::member::{Liveness, Role};
+use ipfs_kit_model::metrics::{
     ClusterMetrics, CopyTally, MailboxMetrics, MakingMetrics, MemberCount, NodeMetrics,
     PartMetrics, PinTally, RaftMetrics, RepairMetrics, RepairedByRepetition, RiskMetrics,
     StoreMetrics,

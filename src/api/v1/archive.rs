@@ -6,7 +6,6 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue, Uri};
 use axum::response::IntoResponse;
 use futures_util::StreamExt;
-use ipfs_kit_actors::api::Walked;
 use ipfs_kit_client::pipe::pipe;
 use ipfs_kit_client::tarball::DirectoryNames;
 use ipfs_kit_client::wire::{self, ArchiveEnd};
@@ -14,6 +13,7 @@ use ipfs_kit_content::name;
 use ipfs_kit_http::answers::Answer;
 use ipfs_kit_http::asked::{self, usage};
 use ipfs_kit_http::tar_writer;
+use ipfs_kit_interface::Walked;
 use schemars::JsonSchema;
 use serde::Deserialize;
 

@@ -8,14 +8,14 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::stream;
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::wire;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{self, Operation};
 use ipfs_kit_http::answers::{Answer, in_json, json_response};
 use ipfs_kit_http::asked::usage;
 use ipfs_kit_http::leaving::Leaving;
 use ipfs_kit_http::{Acting, Purpose, body};
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::{self, Operation};
 
 use super::shared::V1;
 

@@ -7,14 +7,14 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue, Uri};
 use axum::response::Response;
 use futures_util::StreamExt;
-use ipfs_kit_actors::api::{self, Failure};
 use ipfs_kit_client::sse;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::event::EventId;
-use ipfs_kit_core::ops::{EventsFollow, EventsFollowRequest};
 use ipfs_kit_http::answers::failure_response;
 use ipfs_kit_http::leaving::Leaving;
 use ipfs_kit_http::{asked, ndjson};
+use ipfs_kit_interface::{self as api, Failure};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::event::EventId;
+use ipfs_kit_model::ops::{EventsFollow, EventsFollowRequest};
 use tokio::sync::mpsc;
 
 use super::shared::V1;

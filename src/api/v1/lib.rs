@@ -7,9 +7,9 @@ use axum::Router;
 use axum::extract::Request;
 use axum::routing::get;
 use ipfs_kit_client::wire;
-use ipfs_kit_core::ops;
 use ipfs_kit_http::Api;
 use ipfs_kit_http::answers::{Refused, no_route, wrong_method};
+use ipfs_kit_model::ops;
 
 mod archive;
 mod calls;

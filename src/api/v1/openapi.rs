@@ -3,9 +3,9 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use ipfs_kit_client::wire::PREFIX;
-use ipfs_kit_core::ops::{self, Audience, OpInfo};
-use ipfs_kit_core::proto::OperationFailure;
 use ipfs_kit_http::answers::json_response;
+use ipfs_kit_model::ops::{self, Audience, OpInfo};
+use ipfs_kit_model::proto::OperationFailure;
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};

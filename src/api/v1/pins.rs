@@ -13,14 +13,14 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use futures_util::stream::FuturesOrdered;
 use futures_util::{FutureExt, StreamExt};
-use ipfs_kit_actors::api::{self, Failure, Node};
-use ipfs_kit_core::ops::{
-    Each, Line, Operation, PinsAdd, PinsAddRequest, PinsStatus, PinsStatusRequest,
-};
 use ipfs_kit_http::answers::Answer;
 use ipfs_kit_http::body;
 use ipfs_kit_http::leaving::Leaving;
 use ipfs_kit_http::ndjson::{self, LINES_MAX};
+use ipfs_kit_interface::{self as api, Failure, Node};
+use ipfs_kit_model::ops::{
+    Each, Line, Operation, PinsAdd, PinsAddRequest, PinsStatus, PinsStatusRequest,
+};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;

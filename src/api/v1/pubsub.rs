@@ -3,12 +3,12 @@
 use axum::http::Uri;
 use axum::response::Response;
 use futures_util::StreamExt;
-use ipfs_kit_actors::api::{self, Failure};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{PubsubSub, TopicLine, TopicRequest};
 use ipfs_kit_http::answers::failure_response;
 use ipfs_kit_http::leaving::Leaving;
 use ipfs_kit_http::{asked, ndjson};
+use ipfs_kit_interface::{self as api, Failure};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::{PubsubSub, TopicLine, TopicRequest};
 use tokio::sync::mpsc;
 
 use super::shared::V1;

@@ -4,14 +4,14 @@ use ipfs_kit_client::sse;
 use ipfs_kit_client::wire::{
     AddLine, ArchiveEnd, CAR, HandoverOffer, LsLine, NDJSON, OCTETS, RefLine, TAR,
 };
-use ipfs_kit_core::cache::figures::ReadFigures;
-use ipfs_kit_core::event::Event;
-use ipfs_kit_core::ops::{
+use ipfs_kit_model::cache::figures::ReadFigures;
+use ipfs_kit_model::event::Event;
+use ipfs_kit_model::ops::{
     AddOptions, CarImported, CarOptions, CidRequest, EventsFollowRequest, FilesChanged,
     FilesWriteOptions, Line, PinAddRequest, PinCommitted, PinInfo, Put, PutOptions, RefsOptions,
     TableFormat, TopicLine, TopicRequest, VerifyLine,
 };
-use ipfs_kit_core::proto::OperationFailure;
+use ipfs_kit_model::proto::OperationFailure;
 
 use super::endpoint::{Endpoint, get, post, put};
 use super::{archive, calls, dag, events, files, pins, pubsub, streams, tables};

@@ -11,11 +11,11 @@ use axum::extract::FromRequestParts;
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use futures_util::{Stream, StreamExt};
-use ipfs_kit_actors::api::{Failure, Node};
-use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_client::wire::{self, ArchiveEnd};
-use ipfs_kit_core::cache::figures::ReadFigures;
 use ipfs_kit_http::{Acting, Context, Tokens};
+use ipfs_kit_interface::shared::Shared;
+use ipfs_kit_interface::{Failure, Node};
+use ipfs_kit_model::cache::figures::ReadFigures;
 
 use super::handover::Handovers;
 

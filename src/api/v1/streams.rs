@@ -8,18 +8,18 @@ use axum::http::header::{ACCEPT_RANGES, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_T
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
-use ipfs_kit_actors::api::{
-    AddOptions, Attributes, ByteRange, Failure, ImportError, ImportSink, ImportSource, OpenFile,
-    run,
-};
 use ipfs_kit_client::wire::{self, LsLine};
-use ipfs_kit_core::ops::{ContentStat, PathRequest};
 use ipfs_kit_http::answers::{Answer, begun};
 use ipfs_kit_http::asked::{self, usage};
 use ipfs_kit_http::ndjson;
 use ipfs_kit_http::range::{self, Range};
 use ipfs_kit_http::tar_source::TarSource;
 use ipfs_kit_http::upload;
+use ipfs_kit_interface::{
+    AddOptions, Attributes, ByteRange, Failure, ImportError, ImportSink, ImportSource, OpenFile,
+    run,
+};
+use ipfs_kit_model::ops::{ContentStat, PathRequest};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio::sync::mpsc;

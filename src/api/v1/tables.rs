@@ -5,10 +5,10 @@ use axum::extract::Path;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, Uri};
 use axum::response::IntoResponse;
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::ops::{TableFormat, TableOutput, TablePageRequest, TableQuery};
 use ipfs_kit_http::answers::{Answer, begun};
 use ipfs_kit_http::asked::{self, usage};
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::ops::{TableFormat, TableOutput, TablePageRequest, TableQuery};
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 

@@ -8,8 +8,8 @@ use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
 use ipfs_kit_client::handover::take_up;
 use ipfs_kit_client::tarball::{END, EntryKind, entry_header, padding};
 use ipfs_kit_client::wire::{HandoverOffer, TICKET_HEADER};
-use ipfs_kit_core::error_code::Code;
 use ipfs_kit_http::MetricsAccess;
+use ipfs_kit_model::error_code::Code;
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 

@@ -59,7 +59,9 @@ fn look_into(folder: &Path, found: &mut Vec<(PathBuf, String)>) {
 fn every_operation_that_a_text_names_is_in_the_registry_and_has_a_command() {
     let root = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("../..");
     let mut found = Vec::new();
-    for folder in ["src/core", "src/handlers", "actors", "src/operations"] {
+    for folder in
+        ["src/model", "src/interface", "src/core", "src/handlers", "actors", "src/operations"]
+    {
         look_into(&root.join(folder), &mut found);
     }
     assert!(found.len() > 20, "{found:?}");

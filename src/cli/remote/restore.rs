@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ipfs_kit_config::Settings;
-use ipfs_kit_core::backup::BACKUP_BYTES_MAX;
+use ipfs_kit_core::cluster::backup::BACKUP_BYTES_MAX;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::remote::name_in_prefix;
 use ipfs_kit_core::remote::objects::{BACKUPS, backup_time_ms};

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 
 use futures_util::StreamExt;
-use ipfs_kit_core::event::EventPage;
-use ipfs_kit_core::ops::{
+use ipfs_kit_model::event::EventPage;
+use ipfs_kit_model::ops::{
     self, AddOptions, ByteRange, CarImported, CidRequest, EventsFollowRequest, FilesChanged,
     Nothing, PathRequest, Put, PutOptions, RefsOptions, Schemas, TableFormat, TableOutput,
     TopicMessage, TopicRequest, VerifyLine,

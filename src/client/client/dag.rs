@@ -2,8 +2,8 @@
 
 use futures_util::{Stream, StreamExt};
 use hyper::Method;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{
     AddEvent, CarImported, CarOptions, Put, PutOptions, Table, TableOutput, TableQuery, VerifyLine,
 };
 

@@ -2,8 +2,8 @@
 
 use futures_util::{Stream, StreamExt, future, stream};
 use hyper::Method;
-use ipfs_kit_core::event::EventPage;
-use ipfs_kit_core::ops::EventsFollowRequest;
+use ipfs_kit_model::event::EventPage;
+use ipfs_kit_model::ops::EventsFollowRequest;
 
 use super::Client;
 use crate::error::Error;

@@ -2,7 +2,7 @@
 
 use futures_util::{Stream, StreamExt};
 use hyper::Method;
-use ipfs_kit_core::ops::{BlockRef, ByteRange, FilesChanged, FilesWriteOptions, RefsOptions};
+use ipfs_kit_model::ops::{BlockRef, ByteRange, FilesChanged, FilesWriteOptions, RefsOptions};
 
 use super::{Client, Download};
 use crate::error::{Error, Unsent};

@@ -8,7 +8,7 @@ use std::os::unix::net::UnixStream;
 
 use hyper::Method;
 use hyper::header::CONTENT_TYPE;
-use ipfs_kit_core::ops::{AddEvent, AddOptions, Added, ByteRange};
+use ipfs_kit_model::ops::{AddEvent, AddOptions, Added, ByteRange};
 
 use super::{Client, Download, catting};
 use crate::error::{Error, Unsent};

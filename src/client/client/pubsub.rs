@@ -2,7 +2,7 @@
 
 use futures_util::{Stream, StreamExt, stream};
 use hyper::Method;
-use ipfs_kit_core::ops::{TopicLine, TopicMessage, TopicRequest};
+use ipfs_kit_model::ops::{TopicLine, TopicMessage, TopicRequest};
 
 use super::Client;
 use crate::error::Error;

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use futures_util::StreamExt;
-use ipfs_kit_core::ops::{AddEvent, AddOptions, Added};
+use ipfs_kit_model::ops::{AddEvent, AddOptions, Added};
 use serde::de::DeserializeOwned;
 use tokio::sync::oneshot;
 

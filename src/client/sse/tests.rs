@@ -1,7 +1,7 @@
 //! What is encoded is decoded, whatever an event's text contains.
 
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::event::EventKind;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::event::EventKind;
 
 use super::*;
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_model::error_code::Code;
 
 /// Why nothing appears at a destination. What was there before is untouched.
 #[derive(Debug, thiserror::Error)]

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_model::error_code::Code;
 
 use crate::staging::DestinationError;
 use crate::tarball::TarError;

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_model::error_code::Code;
 
 use crate::tarball::{END, entry_header, padding};
 

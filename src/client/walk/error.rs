@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::io;
 use std::path::PathBuf;
 
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_model::error_code::Code;
 
 use crate::tarball::DEPTH_MAX;
 

@@ -4,7 +4,7 @@ use std::fs::{File, OpenOptions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::os::unix::net::UnixListener;
 
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_model::error_code::Code;
 
 use super::files::READ_LEN_BYTES;
 use super::*;

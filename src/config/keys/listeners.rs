@@ -196,7 +196,7 @@ pub(super) const LISTENERS: &[Key] = &[
         "kubo.origins",
         Form::Texts("origins"),
         "",
-        "Further origins whose scripts may call the Kubo RPC API, with full control of the node; * means all.",
+        "Further origins whose scripts may call the Kubo RPC API, with the rights of a request without a token; * means all.",
     ),
     key(
         "kubo.tls_certificate",

@@ -1,33 +1,14 @@
 //! The audit log: the latest administrative changes, as rows of a key-value table.
 
 use bytes::Bytes;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+pub use ipfs_kit_model::accounts::log::*;
 
-use crate::id::NodeId;
 use crate::records::{Records, TableId, Write};
 
 /// Entries that are kept. Every member's view has all of them.
 pub const ENTRIES_MAX: usize = 1000;
 /// Bytes of a request that an entry keeps.
 pub const REQUEST_BYTES_MAX: usize = 400;
-
-/// One change that succeeded.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
-pub struct AuditEntry {
-    /// When it was made, in milliseconds since the Unix epoch.
-    pub at_ms: u64,
-    /// The member that received the request; `None` on a standalone node.
-    pub node: Option<NodeId>,
-    /// The named user who made it.
-    pub user: Option<String>,
-    /// The name of the token that was used; `None` for the node's socket and its own token.
-    pub token: Option<String>,
-    /// The operation's name.
-    pub operation: String,
-    /// Its request as JSON, or for pins, files and tasks what it changed; cut off after 400 bytes.
-    pub request: String,
-}
 
 /// The writes that add an entry, given as JSON, and drop the oldest ones beyond [`ENTRIES_MAX`].
 pub fn append(records: Records<'_>, entry: Bytes) -> Vec<Write> {

@@ -1,7 +1,13 @@
 //! Tokens are accepted only while they and their users exist, and the audit log keeps its latest entries.
 
 use super::*;
+use crate::access::Scope;
+use crate::access::Secret;
 use crate::access::{Need, Visibility};
+use crate::claim::UserId;
+use crate::records::Records;
+use crate::records::TableId;
+use crate::records::Write;
 use crate::setting::Setting;
 use crate::table::Rows;
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::vitals::Vitals;
 use super::{AlertKey, AlertKind};
+use crate::cluster::time::Jump;
 use crate::following::row::Follow;
 use crate::id::NodeId;
 use crate::level::Level;
@@ -13,10 +14,9 @@ use crate::member::{Liveness, Member, RaftStanding, Role};
 use crate::ops::PinSummary;
 use crate::quantity::{display_size, format_duration};
 use crate::records::{Records, TableId};
-use crate::replication::Status;
+use crate::replicas::replication::Status;
 use crate::setting::config::{Config, Key};
 use crate::table::Rows;
-use crate::time::Jump;
 
 /// Less free space than one page of the disk takes no block.
 const FREE_BYTES_MIN: u64 = 4_096;

@@ -10,12 +10,13 @@ use super::*;
 use crate::access::Visibility;
 use crate::command::{Op, Outcome};
 use crate::fixture::World;
+use crate::id::NodeId;
 use crate::level::Level;
 use crate::member::Liveness;
 use crate::pin::ReplicaState;
 use crate::query;
 use crate::records::{TableId, Write};
-use crate::replication::{Input, Planner};
+use crate::replicas::replication::{Input, Planner};
 use crate::setting::Setting;
 use crate::setting::config::{Config, Edit, Key};
 

@@ -2,10 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
-use crate::setting::config::{Config, Key};
+pub use crate::ops::Vitals;
 
 /// Between two reports, in milliseconds.
 pub const REPORT_EVERY_MS: u64 = 5_000;
@@ -17,32 +14,6 @@ pub const COMPONENT_BYTES_MAX: usize = 128;
 pub const GC_ERROR_BYTES_MAX: usize = 300;
 /// Restarts of one component that are remembered; no threshold is higher.
 const RESTARTS_MAX: usize = 64;
-
-/// A member's report on its own health.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub struct Vitals {
-    /// Blocks known to be corrupt.
-    pub damaged_blocks: u64,
-    /// Restarts within `alerts.restart_window`.
-    pub restarts: u64,
-    /// The component that has restarted that often; `None` for the process.
-    pub component: Option<String>,
-    /// Why garbage collection keeps failing.
-    #[serde(default)]
-    pub gc_error: Option<String>,
-}
-
-impl Vitals {
-    /// Whether there were too many restarts.
-    pub fn is_restart_loop(&self, config: &Config) -> bool {
-        config.get(Key::AlertRestarts).is_some_and(|threshold| self.restarts >= threshold)
-    }
-
-    /// Whether the leader has to know.
-    pub fn is_notable(&self, config: &Config) -> bool {
-        self.damaged_blocks > 0 || self.gc_error.is_some() || self.is_restart_loop(config)
-    }
-}
 
 /// When the components of a node have restarted, derived from their counters.
 #[derive(Clone, Debug, Default)]

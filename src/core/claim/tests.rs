@@ -1,7 +1,9 @@
 //! The union of claims: nobody gets less than was asked for.
 
 use super::*;
+use crate::constraint::Constraint;
 use crate::fixture::{cid, pin_spec};
+use crate::pin::PinSpec;
 
 fn claim(id: u64, (min, max): (u16, u16), expires_ms: Option<u64>) -> Claim {
     let spec = PinSpec { expires_ms, name: format!("claim {id}"), ..pin_spec(1, min, max) };

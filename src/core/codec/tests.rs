@@ -1,6 +1,8 @@
 //! Decoding is exact: wrong kinds, newer versions, cut, long and oversized input are all refused.
 
 use super::*;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 mod golden;
 mod sample;

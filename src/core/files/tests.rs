@@ -4,10 +4,12 @@ use proptest::prelude::*;
 
 use super::turns::{POSITION_MS, TURN_MS, Turns};
 use super::*;
+use crate::claim::Owner;
 use crate::claim::Which;
 use crate::command::{FilesSwap, Op, Outcome, Placed, PlacedClaim, Refusal};
 use crate::constraint::Constraint;
 use crate::fixture::{World, cid, pin_spec};
+use crate::id::Cid;
 use crate::id::NodeId;
 use crate::level::Level;
 use crate::pin::{PinSpec, ReplicaState, direct};

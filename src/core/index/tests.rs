@@ -12,7 +12,7 @@ use crate::setting::Setting;
 use crate::state::ClusterState;
 use crate::{limits, query};
 
-const SHARD: ShardId = ShardId(0);
+const SHARD: ShardId = ShardId::FIRST;
 const MANIFEST: u64 = u64::MAX;
 
 fn world() -> World {

@@ -1,8 +1,8 @@
 //! Every check sees what it is there to see: each is shown a broken world.
 
 use super::*;
+use crate::cluster::follow::Scope;
 use crate::fixture::{World, cid, spec};
-use crate::follow::Scope;
 use crate::state::TokenRecord;
 
 /// A healthy world: two workers, one pin that is durable on both.

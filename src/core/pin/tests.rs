@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use serde::Serialize;
 
 use super::*;
 use crate::codec::{self, Kind};
 use crate::fixture::pin_spec;
+use crate::id::NodeId;
+use crate::limits;
 
 fn replica(granted: u64) -> Replica {
     let state = match granted % 3 {

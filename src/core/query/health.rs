@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Risk, pin_status, risk};
 use crate::access::Visibility;
 use crate::claim::{Owner, UserId};
-use crate::files::Namespace;
+use crate::files::read_namespace;
 use crate::id::{Cid, NodeId};
 use crate::ops::PinSummary;
 use crate::records::{Records, TableId};
@@ -46,7 +46,7 @@ fn risk_of_root(state: &ClusterState, away: &BTreeSet<NodeId>, root: &Cid) -> Op
 pub fn namespace_roots(records: Records<'_>, visibility: Visibility) -> Vec<(Owner, Option<Cid>)> {
     let root = |key: &str| {
         let owner = Some(owner_of(key)).filter(|owner| visibility.shows(*owner))?;
-        match Namespace::read(records, key) {
+        match read_namespace(records, key) {
             Ok(namespace) => Some((owner, Some(namespace.root()?.clone()))),
             Err(_) => Some((owner, None)),
         }

@@ -1,6 +1,7 @@
 //! When a node says that nothing can be decided, and when it waits.
 
 use super::*;
+use crate::id::NodeId;
 
 fn facts(reached: &[bool], unled_ms: u64) -> Facts {
     let voters = reached.iter().enumerate().map(|(at, reached)| (NodeId(at as u64 + 1), *reached));

@@ -8,7 +8,7 @@ use super::search::{Found, SLICE, Search};
 use crate::id::{Cid, NodeId};
 use crate::member::{Member, Role};
 use crate::ops::RebalanceWait;
-use crate::replication;
+use crate::replicas::replication;
 use crate::setting::config::Key;
 use crate::state::ClusterState;
 

@@ -10,7 +10,7 @@ use super::shares::{Recipient, divide};
 use crate::claim::Placement;
 use crate::id::NodeId;
 use crate::member::{Liveness, Member};
-use crate::placement::Fleet;
+use crate::replicas::placement::Fleet;
 use crate::state::ClusterState;
 
 /// Bytes are balanced if every member is within this fraction of its share.

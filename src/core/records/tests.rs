@@ -3,9 +3,9 @@
 use bytes::Bytes;
 
 use super::*;
+use crate::cluster::follow::{Scope, View};
 use crate::command::{Op, Outcome};
 use crate::fixture::World;
-use crate::follow::{Scope, View};
 use crate::level::Level;
 use crate::state::ClusterState;
 

@@ -5,8 +5,10 @@ use std::cmp::Reverse;
 use std::fmt;
 
 use super::policy::Facts;
+use super::policy::{Obstacle, Plan};
 use crate::id::NodeId;
 use crate::member::{Member, Role};
+use crate::ops::{RoleDecision, RolePlan};
 
 /// How many times as suitable a worker has to be. One crash halves a master's figure, and is no reason.
 const BETTER_BY: u32 = 3;
@@ -86,5 +88,39 @@ impl Facts<'_> {
         };
         let (master, worker, gain) = spread.or_else(better)?;
         Some(Exchange { master: master.id, worker: worker.id, gain })
+    }
+}
+
+/// A plan as users see it. An exchange is advised only while no master is missing.
+pub fn describe(plan: &Plan, exchange: Option<Exchange>, now_ms: u64) -> RolePlan {
+    let mut shown = RolePlan { next: None, due_in_ms: None, advice: Vec::new() };
+    match plan {
+        Plan::Settled => shown.advice.extend(exchange.as_ref().map(Exchange::to_string)),
+        Plan::Next(planned) => {
+            shown.due_in_ms = Some(planned.due_ms.saturating_sub(now_ms));
+            shown.next = Some(RoleDecision::of(planned.due_ms, Role::Worker, &planned.decision));
+        }
+        Plan::Stuck { lost, obstacle } => {
+            let missing = match lost {
+                Some(lost) => format!("master {lost} is lost"),
+                None => "there are fewer masters than configured".to_owned(),
+            };
+            shown.advice.push(format!("{missing}: {}", words(*obstacle)));
+        }
+    }
+    shown
+}
+
+fn words(obstacle: Obstacle) -> String {
+    match obstacle {
+        Obstacle::Moving(node) => {
+            format!("waiting for the promotion or demotion of {node} to finish")
+        }
+        Obstacle::NoCandidate => {
+            "no worker is eligible for promotion; add one, or remove the lost master".to_owned()
+        }
+        Obstacle::Off => {
+            "masters.replace_after is none, so masters are replaced manually".to_owned()
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::id::NodeId;
 use crate::limits;
 use crate::member::{Liveness, Member, RaftStanding, Role};
-use crate::ops::{Masters, NodeInfo, RoleForecast, RoleStep};
+use crate::ops::{Masters, RoleForecast, RoleStep};
 use crate::table::Rows;
 
 #[cfg(test)]
@@ -109,32 +109,4 @@ fn masters(masters: usize, present: usize) -> Masters {
     let may_fail = present.saturating_sub(masters / 2 + 1);
     let small = |count: usize| count.try_into().unwrap_or(u16::MAX);
     Masters { masters: small(masters), present: small(present), may_fail: small(may_fail) }
-}
-
-impl RoleStep {
-    /// Whether a member that takes on a role has this behind it.
-    pub fn is_done(self, member: &NodeInfo, to: Role) -> bool {
-        match self {
-            Self::HandOver => !member.leader,
-            Self::GiveUpVote => member.raft != RaftStanding::Voter,
-            Self::LeaveRaft => member.raft == RaftStanding::None,
-            Self::Role => member.role == to,
-            Self::Swap => member.runs.is_none_or(|running| running == to),
-            Self::Learner => member.raft != RaftStanding::None,
-            Self::Vote => member.raft == RaftStanding::Voter,
-        }
-    }
-
-    /// What the member does then.
-    pub fn words(self, to: Role) -> String {
-        match self {
-            Self::HandOver => "transfers leadership".into(),
-            Self::GiveUpVote => "gives up its vote".into(),
-            Self::LeaveRaft => "leaves Raft and stops serving as a master".into(),
-            Self::Role => format!("is committed as a {to}"),
-            Self::Swap => format!("runs the components of a {to}; its content stays readable"),
-            Self::Learner => "receives the cluster state as a non-voter".into(),
-            Self::Vote => "catches up and becomes a voter".into(),
-        }
-    }
 }

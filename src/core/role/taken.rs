@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::follow::View;
+use crate::cluster::follow::View;
 use crate::id::NodeId;
 use crate::member::{Member, Role};
 

@@ -3,10 +3,12 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::cluster::follow::View;
 use crate::command::Op;
 use crate::fixture::World;
-use crate::follow::View;
 use crate::id::NodeId;
+use crate::member::RaftStanding;
+use crate::member::Role;
 use crate::table::Scope;
 
 fn committed(role: Role) -> Input {

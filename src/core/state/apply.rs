@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 
 use super::{Applied, ClusterState, Shared, TokenRecord, Window};
 use crate::claim::{Claim, Owner};
+use crate::cluster::delta::{Change, SetHash};
 use crate::command::{Command, Entry, Op, Outcome, Placed, PlacedClaim, Refusal, RequestId};
 use crate::constraint::Constraint;
-use crate::delta::{Change, SetHash};
 use crate::id::{Cid, NodeId, TokenId};
 use crate::limits;
 use crate::member::{Liveness, Member, MemberSpec, RaftStanding, Role};

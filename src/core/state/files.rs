@@ -4,8 +4,9 @@ use super::apply::Executed;
 use super::judge::out_of_bounds;
 use super::{Claimed, ClusterState};
 use crate::claim::{Claim, Owner};
+use crate::cluster::delta::Change;
 use crate::command::{FilesSwap, Placed, PlacedClaim, Refusal};
-use crate::delta::Change;
+use crate::files::read_namespace;
 use crate::files::{self, Namespace, RETAINED_MS};
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
@@ -34,7 +35,7 @@ impl ClusterState {
             let reason = "not all members support mutable files yet; upgrade them first";
             return Err(Refusal::Config { reason: reason.to_owned() });
         }
-        Namespace::read(self.records(), &files::key(owner)).map_err(|error| Refusal::Config {
+        read_namespace(self.records(), &files::key(owner)).map_err(|error| Refusal::Config {
             reason: format!("the root of the mutable files cannot be decoded: {error}"),
         })
     }

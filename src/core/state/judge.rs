@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{ClusterState, Shared, Standing};
-use crate::address::is_address;
+use crate::cluster::address::is_address;
 use crate::command::{Command, Entry, Op, Outcome, Refusal};
 use crate::constraint::Constraint;
 use crate::id::{NodeId, PeerKey, TokenId};

@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 
 use super::ClusterState;
 use crate::claim::Claim;
+use crate::cluster::delta::Change;
 use crate::command::Op;
-use crate::delta::Change;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::member::{Liveness, Member};

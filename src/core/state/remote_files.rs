@@ -9,10 +9,11 @@ use super::ClusterState;
 use super::apply::Executed;
 use super::files::is_named;
 use crate::claim::{Owner, RECOVERED};
+use crate::cluster::delta::Change;
 use crate::command::{Placed, PlacedClaim, Refusal};
 use crate::constraint::Constraint;
-use crate::delta::Change;
-use crate::files::{self, NAMESPACE_KEY, Namespace};
+use crate::files::read_namespace;
+use crate::files::{self, NAMESPACE_KEY};
 use crate::id::{Cid, NodeId};
 use crate::index;
 use crate::member::Member;
@@ -72,7 +73,7 @@ fn unplaced(
 
 impl ClusterState {
     fn current_marker(&self, namespace: &str) -> Option<Marker> {
-        let current = Namespace::read(self.records(), namespace).ok()?;
+        let current = read_namespace(self.records(), namespace).ok()?;
         let (revision, root) = (current.revision(), current.root()?.clone());
         Some(Marker { namespace: namespace.to_owned(), epoch: self.epoch, revision, root })
     }
@@ -301,7 +302,7 @@ impl ClusterState {
 
     fn adopt_files(&mut self, remote: &Remote, marker: &Marker, out: &mut Vec<Change>) -> Executed {
         let Marker { namespace, revision, root, .. } = marker;
-        let old = Namespace::read(self.records(), namespace)
+        let old = read_namespace(self.records(), namespace)
             .map_err(|error| Refusal::Config { reason: error.to_string() })?;
         // The marker's packs may be lost, so a readable root stays until the new one is stored.
         if let Some(readable) = self.current_marker(namespace).filter(|it| self.is_back(&it.root)) {

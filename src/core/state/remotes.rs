@@ -7,22 +7,22 @@ use super::ClusterState;
 use super::apply::Executed;
 use super::release::is_archiving;
 use crate::claim::{Claim, Owner, Source};
+use crate::cluster::delta::Change;
 use crate::command::{PlacedClaim, Refusal};
 use crate::constraint::Constraint;
-use crate::delta::Change;
 use crate::following::row::naming_remote;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
 use crate::member::Member;
 use crate::pin::{Pin, PinSpec, SharedPin};
-use crate::placement::capacity;
 use crate::records::{TableId, Write};
 use crate::remote::catalog::{Catalog, CatalogStep, PackState};
 use crate::remote::catalogs::{Catalogs, PinFacts};
 use crate::remote::evidence::Evidence;
 use crate::remote::op::RemoteOp;
 use crate::remote::{Remote, marks, upkeep};
+use crate::replicas::placement::capacity;
 use crate::setting::config::Config;
 
 fn conflict(reason: String) -> Refusal {

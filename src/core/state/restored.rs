@@ -1,11 +1,11 @@
-//! Former members return to a cluster that was restored from a backup. See [`crate::restored`].
+//! Former members return to a cluster that was restored from a backup. See [`crate::cluster::restored`].
 
 use super::ClusterState;
+use crate::cluster::delta::Change;
+use crate::cluster::restored::{FIRST_WAIT_MS, NEXT_WAIT_MS, Restored};
 use crate::command::Refusal;
-use crate::delta::Change;
 use crate::id::{NodeId, PeerKey};
 use crate::member::{Member, Role};
-use crate::restored::{FIRST_WAIT_MS, NEXT_WAIT_MS, Restored};
 use crate::setting::{self, Setting};
 
 impl ClusterState {

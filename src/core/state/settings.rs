@@ -2,8 +2,8 @@
 
 use super::apply::Executed;
 use super::{ClusterState, judge};
+use crate::cluster::delta::Change;
 use crate::command::Refusal;
-use crate::delta::Change;
 use crate::id::NodeId;
 use crate::level::Feature;
 use crate::member::{Liveness, RaftStanding, Role};

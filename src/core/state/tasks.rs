@@ -1,8 +1,8 @@
 //! Commands about tasks, as far as they concern the rest of the state: who may submit what.
 
 use super::ClusterState;
+use crate::cluster::delta::Change;
 use crate::command::Outcome;
-use crate::delta::Change;
 use crate::id::NodeId;
 use crate::member::Role;
 use crate::setting::config::{Config, Key};

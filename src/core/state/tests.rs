@@ -3,10 +3,10 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::cluster::delta::Delta;
+use crate::cluster::follow::{Scope, View};
 use crate::command::{Command, Entry, Op, Placed, Refusal};
-use crate::delta::Delta;
 use crate::fixture::{World, cid, pin_spec, spec};
-use crate::follow::{Scope, View};
 use crate::invariant::{self, History};
 use crate::limits;
 use crate::member::{Cordon, HoldChoice, HoldPolicy, Liveness, RaftStanding};

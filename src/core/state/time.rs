@@ -1,17 +1,17 @@
-//! Committed time: stamps, jumps of the masters' clocks, and their confirmation. See [`crate::time`].
+//! Committed time: stamps, jumps of the masters' clocks, and their confirmation. See [`crate::cluster::time`].
 
 use super::ClusterState;
 use super::apply::Executed;
 use super::judge::out_of_bounds;
 use crate::claim::Claim;
+use crate::cluster::delta::Change;
+use crate::cluster::time::{Jump, Shift, Time};
 use crate::command::Refusal;
-use crate::delta::Change;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
 use crate::pin::SharedPin;
 use crate::setting::{self, Setting};
-use crate::time::{Jump, Shift, Time};
 
 /// How close to the former time a stamp is if it was made before a step back was applied.
 const IN_FLIGHT_MS: u64 = 60_000;

@@ -1,9 +1,8 @@
 //! What masters keep of a task.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
-use schemars::JsonSchema;
+pub use ipfs_kit_model::task::row::*;
 use serde::{Deserialize, Serialize};
 
 use super::batch::{Batching, Storage};
@@ -23,43 +22,6 @@ const BACK_OFF_MS: u64 = 1_000;
 const BACK_OFF_MS_MAX: u64 = 300_000;
 /// Workers that an item may lose: it may be what brings them down.
 const LOSSES_MAX: u8 = 16;
-
-/// The lifecycle state of a task or an item.
-#[derive(
-    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, Debug,
-)]
-#[serde(rename_all = "lowercase")]
-pub enum TaskState {
-    /// It waits for a worker, for other tasks, or for its next try.
-    Queued,
-    /// It is offered to a worker.
-    Leased,
-    /// A worker fetches its inputs or runs it.
-    Running,
-    /// A worker stores its result.
-    Publishing,
-    /// Its result is durable.
-    Succeeded,
-    /// It failed, and is retried only on request.
-    Failed,
-    /// It was cancelled by a user.
-    Cancelled,
-    /// It did not start in time.
-    Expired,
-}
-
-impl TaskState {
-    /// Whether nothing more happens by itself.
-    pub fn is_final(self) -> bool {
-        self >= Self::Succeeded
-    }
-}
-
-impl fmt::Display for TaskState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&format!("{self:?}").to_lowercase())
-    }
-}
 
 /// A task.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]

@@ -2,7 +2,7 @@
 
 use std::{fs, io};
 
-use ipfs_kit_core::task::job::JobLimits;
+use ipfs_kit_model::task::job::JobLimits;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::thread::{
     CapabilitySet, CapabilitySets, capabilities, set_capabilities, set_no_new_privs,

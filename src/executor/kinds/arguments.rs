@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_model::task::job::JobFailure;
 
 use crate::failure::user;
 

@@ -4,7 +4,7 @@ use std::io::{self, BufRead, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_model::task::job::JobFailure;
 use ipfs_kit_tabular::{Error, Format, Number, Record, text, write_row};
 
 use super::files::{Input, each_entry, each_file, write_one};

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_model::task::job::JobFailure;
 use ipfs_kit_tabular::text::composed;
 use ipfs_kit_tabular::{Error, Mark, Marks, Number, NumberError};
 

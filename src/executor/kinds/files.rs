@@ -5,7 +5,7 @@ use std::fs::{self, File, Metadata};
 use std::io::{self, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_model::task::job::JobFailure;
 
 use crate::failure::{Blame, user};
 use crate::job::{INPUTS, OUTPUT};

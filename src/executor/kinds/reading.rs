@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_model::task::job::JobFailure;
 use ipfs_kit_tabular::{Counts, Csv, Encoding, Format, JsonLines, Mark, Options};
 
 use super::arguments::Arguments;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
-use ipfs_kit_core::task::job::JobFailure;
+use ipfs_kit_model::task::job::JobFailure;
 use ipfs_kit_tabular::{Error, Format, Marks, Record, text, write_row};
 use serde::Serializer;
 

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
-use ipfs_kit_core::task::job::{Confinement, FailureClass, JobFailure, JobLimits};
 use ipfs_kit_executor::{INPUTS, Job, OUTPUT, Pool, Program};
+use ipfs_kit_model::task::job::{Confinement, FailureClass, JobFailure, JobLimits};
 use tempfile::TempDir;
 
 pub const CHILD: &str = env!("CARGO_BIN_EXE_ipfs-kit-test-child");

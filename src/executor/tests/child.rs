@@ -6,8 +6,8 @@ use std::net::UdpSocket;
 use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::process::ExitCode;
 
-use ipfs_kit_core::task::job::JobLimits;
 use ipfs_kit_executor::{Job, Pool, Program};
+use ipfs_kit_model::task::job::JobLimits;
 
 fn main() -> Result<ExitCode, Box<dyn Error>> {
     let args: Vec<String> = std::env::args().skip(1).collect();

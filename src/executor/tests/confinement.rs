@@ -4,8 +4,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
-use ipfs_kit_core::task::job::FailureClass::{Resource, Transient, User};
 use ipfs_kit_executor::{GpuAccess, Program};
+use ipfs_kit_model::task::job::FailureClass::{Resource, Transient, User};
 
 use crate::case::{Case, MIB, pool};
 

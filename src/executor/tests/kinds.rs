@@ -1,7 +1,7 @@
 //! What the built-in kinds write, and what they refuse.
 
-use ipfs_kit_core::task::job::FailureClass::User;
 use ipfs_kit_executor::Program;
+use ipfs_kit_model::task::job::FailureClass::User;
 use serde_json::{Value, json};
 
 use crate::case::Case;

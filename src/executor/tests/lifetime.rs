@@ -5,8 +5,8 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-use ipfs_kit_core::task::job::FailureClass::{NodeLost, Transient, User};
 use ipfs_kit_executor::{Pool, Program, lease_clock_ms};
+use ipfs_kit_model::task::job::FailureClass::{NodeLost, Transient, User};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 

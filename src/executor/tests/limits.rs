@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
-use ipfs_kit_core::task::job::FailureClass::Resource;
-use ipfs_kit_core::task::job::JobLimits;
+use ipfs_kit_model::task::job::FailureClass::Resource;
+use ipfs_kit_model::task::job::JobLimits;
 
 use crate::case::{CHILD, Case, MIB, is_alive};
 

@@ -1,7 +1,7 @@
 //! One child for the jobs of a batch.
 
-use ipfs_kit_core::task::job::{FailureClass, JobFailure};
 use ipfs_kit_executor::{IdleChild, Pool};
+use ipfs_kit_model::task::job::{FailureClass, JobFailure};
 
 use crate::case::{Case, is_alive, pool};
 

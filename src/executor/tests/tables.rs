@@ -1,7 +1,7 @@
 //! Tables as people save them: the result is that of the clean file or an error, and what is left out is reported.
 
-use ipfs_kit_core::task::job::FailureClass::User;
 use ipfs_kit_executor::Program;
+use ipfs_kit_model::task::job::FailureClass::User;
 use serde_json::{Value, json};
 
 use crate::case::Case;

@@ -19,7 +19,7 @@ use ipfs_kit_core::ops::{
     self, DescribeRequest, Descriptions, Handles, PinAddRequest, ShardInfo, ShardRequest, ShardWork,
 };
 use ipfs_kit_core::pin::PinSpec;
-use ipfs_kit_core::placement::Fleet;
+use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_index::{Described, Flush, Manifest, Shard};
 use tokio::time::Instant;
 

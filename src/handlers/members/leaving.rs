@@ -6,13 +6,13 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::leases::leased_pin;
 use ipfs_kit_actors::naming::keystore::SELF;
 use ipfs_kit_actors::node::Cluster;
-use ipfs_kit_core::drain::{LeaveBlocker, drain_blocker, leave_blocker};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{self, Handles, IpnsKey, Nothing, Unassigned, UnassignedRequest};
 use ipfs_kit_core::records::TableId;
+use ipfs_kit_core::replicas::drain::{LeaveBlocker, drain_blocker, leave_blocker};
 use ipfs_kit_core::rights::Right;
 
 use crate::reach::ask_member;

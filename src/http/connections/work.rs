@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::Bounds;

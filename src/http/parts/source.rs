@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 
 use bytes::{Buf, Bytes};
-use ipfs_kit_actors::api::{Attributes, ImportError, ImportSink, ImportSource};
+use ipfs_kit_interface::{Attributes, ImportError, ImportSink, ImportSource};
 use tokio::sync::{mpsc, oneshot};
 
 /// Pieces between the connection and the importer. Each holds at most one read from the socket, about 400 KiB.

@@ -3,10 +3,10 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::try_join;
-use ipfs_kit_actors::api::{AddEvent, AddOptions, Added, Attributes, Failure, Node};
 use ipfs_kit_content::limits::MAX_SYMLINK_TARGET_LEN_BYTES;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_interface::{AddEvent, AddOptions, Added, Attributes, Failure, Node};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 

@@ -1,8 +1,8 @@
 //! What a load balancer and a scraper see, with and without the token.
 
 use ipfs_kit_api_testkit::{self as fake, MetricsAccess, PATIENCE, Served, a_master, failure};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::health::{NodeHealth, Reason, ReasonCode};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::health::{NodeHealth, Reason, ReasonCode};
 use reqwest::{Method, Response};
 use serde_json::{Value, json};
 

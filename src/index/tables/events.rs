@@ -2,7 +2,8 @@
 
 use ipfs_kit_core::access::task_owner;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::ops::{ConfigHistory, TaskInfo};
+use ipfs_kit_core::ops::ConfigHistory;
+use ipfs_kit_core::query::tasks::task_info;
 use ipfs_kit_core::role::decision::Decisions;
 use ipfs_kit_core::task::TaskId;
 
@@ -43,7 +44,7 @@ pub(super) fn events(
     let later = state.tasks().after(TaskId(done));
     let visible = later.filter(|(_, entry)| visibility.shows(task_owner(&entry.needs.namespace)));
     let tasks = visible.flat_map(|(id, entry)| {
-        let task = TaskInfo::of(state, id, entry);
+        let task = task_info(state, id, entry);
         let steps = [
             (Some(task.queued_ms), "queued".to_owned()),
             (task.started_ms, "started".to_owned()),

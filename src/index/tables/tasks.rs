@@ -2,7 +2,7 @@
 
 use ipfs_kit_core::access::task_owner;
 use ipfs_kit_core::codec::sealed_len;
-use ipfs_kit_core::ops::TaskInfo;
+use ipfs_kit_core::query::tasks::task_info;
 use ipfs_kit_core::task::TaskId;
 
 use super::{Position, Slice, Source};
@@ -15,7 +15,7 @@ pub(super) fn tasks(
     let visible = later.filter(|(_, entry)| visibility.shows(task_owner(&entry.needs.namespace)));
     let rows = visible.map(|(id, entry)| {
         let is_shown = specs_of.is_none_or(|node| node == entry.task.by);
-        ((None, id.0, 0), (TaskInfo::of(state, id, entry), is_shown.then_some(&entry.task.spec)))
+        ((None, id.0, 0), (task_info(state, id, entry), is_shown.then_some(&entry.task.spec)))
     });
     Slice::of(
         rows,

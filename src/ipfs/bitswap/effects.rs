@@ -5,7 +5,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
-use ipfs_kit_core::bitswap::{client, server};
+use ipfs_kit_core::content::bitswap::{client, server};
 use libp2p::PeerId;
 use libp2p::swarm::ToSwarm;
 use tokio::sync::oneshot;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 
 use ipfs_kit_content::cid::Cid;
-use ipfs_kit_core::bitswap::{Action, Entry};
+use ipfs_kit_core::content::bitswap::{Action, Entry};
 
 use super::Behaviour;
 

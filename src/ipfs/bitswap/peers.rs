@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use ipfs_kit_core::bitswap::{Entry, client, server};
+use ipfs_kit_core::content::bitswap::{Entry, client, server};
 use libp2p::PeerId;
 use libp2p::core::transport::PortUse;
 use libp2p::core::{Endpoint, Multiaddr};

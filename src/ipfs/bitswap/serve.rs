@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use ipfs_kit_core::bitswap::Presence;
-use ipfs_kit_core::bitswap::server::{Batch, Receipt};
+use ipfs_kit_core::content::bitswap::Presence;
+use ipfs_kit_core::content::bitswap::server::{Batch, Receipt};
 use libp2p::PeerId;
 use tokio::sync::{Semaphore, oneshot};
 

@@ -173,7 +173,7 @@ impl BlockSource for Denying {
 #[tokio::test]
 async fn a_denied_block_is_reported_as_absent() {
     let cid = cid_v1_raw(b"denied");
-    let presences = vec![ipfs_kit_core::bitswap::Presence { cid, has: true }];
+    let presences = vec![ipfs_kit_core::content::bitswap::Presence { cid, has: true }];
     let batch =
         server::Batch { peer: PeerId::random(), blocks: Vec::new(), presences, reserved_bytes: 0 };
     let source: Arc<dyn BlockSource> = Arc::new(Denying);

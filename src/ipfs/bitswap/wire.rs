@@ -10,7 +10,7 @@ use ipfs_kit_content::limits::{MAX_BLOCK_LEN_BYTES, MAX_DIGEST_LEN_BYTES};
 use ipfs_kit_content::protobuf::{
     Fields, Value, bytes_field_len, put_bytes, put_bytes_head, put_number, put_varint,
 };
-use ipfs_kit_core::bitswap::{Action, Entry, Presence};
+use ipfs_kit_core::content::bitswap::{Action, Entry, Presence};
 
 #[cfg(test)]
 mod tests;

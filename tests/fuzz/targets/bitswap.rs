@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ipfs_kit_content::cid::cid_v1_raw;
-use ipfs_kit_core::bitswap::{Action, Entry, Presence};
+use ipfs_kit_core::content::bitswap::{Action, Entry, Presence};
 use ipfs_kit_ipfs::bitswap::wire::{MESSAGE_BYTES_MAX, Message, Payload, Version};
 
 /// The encoded message without its length prefix.

@@ -2,7 +2,8 @@
 
 use std::fmt::Debug;
 
-use ipfs_kit_core::backup;
+use ipfs_kit_core::cluster::backup;
+use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
 use ipfs_kit_core::error_code::Code;
@@ -14,7 +15,6 @@ use ipfs_kit_core::ops::{self, Packing, PinAddRequest, PinsAddRequest};
 use ipfs_kit_core::pin::{ContentKind, PinSpec};
 use ipfs_kit_core::proto::{Forwarded, Gossip, JoinReply, JoinRequest, Request, Response};
 use ipfs_kit_core::state::{ClusterState, Standing};
-use ipfs_kit_core::token::JoinToken;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

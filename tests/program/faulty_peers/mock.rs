@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{AsyncReadExt, AsyncWriteExt};
 use ipfs_kit_content::cid::{Cid, cid_v1_raw};
-use ipfs_kit_core::bitswap::{Action, Entry, Presence};
+use ipfs_kit_core::content::bitswap::{Action, Entry, Presence};
 use ipfs_kit_ipfs::PeerAddr;
 use ipfs_kit_ipfs::bitswap::wire::{Message, Payload, Version};
 use libp2p::core::muxing::{StreamMuxerBox, StreamMuxerExt, SubstreamBox};

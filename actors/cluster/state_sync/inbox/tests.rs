@@ -1,7 +1,7 @@
 //! State-sync is told once of what waits, until that has arrived.
 
-use ipfs_kit_core::delta::SetHash;
-use ipfs_kit_core::sync::AppliedEntry;
+use ipfs_kit_core::cluster::delta::SetHash;
+use ipfs_kit_core::cluster::sync::AppliedEntry;
 
 use super::*;
 

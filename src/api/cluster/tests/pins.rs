@@ -1,8 +1,8 @@
 //! How pins, claims and replicas are translated.
 
 use ipfs_kit_api_testkit::{Item, cid, failure};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::PinAddRequest;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::PinAddRequest;
 use serde_json::{Value, json};
 
 use super::{Api, claim, own_claims, pin};

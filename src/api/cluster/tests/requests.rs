@@ -1,7 +1,7 @@
 //! Access, and how failures reach the client.
 
 use ipfs_kit_api_testkit::{cid, failure};
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_model::error_code::Code;
 use serde_json::json;
 
 use super::{Api, claim, pin};

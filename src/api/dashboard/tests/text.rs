@@ -1,7 +1,7 @@
 //! Names stay text: in responses, in the event stream, and in the pages' script.
 
 use futures_util::StreamExt;
-use ipfs_kit_core::ops;
+use ipfs_kit_model::ops;
 use serde_json::Value;
 
 use super::{Api, HOSTILE, json_of};

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{self, BoxFuture, WeakShared};
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::shared::Shared;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_interface::shared::Shared;
+use ipfs_kit_model::error_code::Code;
 
 /// Lookups of one kind at once. The node's own reads need the rest of the DHT's query slots.
 pub const LOOKUPS_MAX: usize = 8;

@@ -2,7 +2,7 @@
 
 use axum::http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, VARY};
 use axum::response::{IntoResponse, Response};
-use ipfs_kit_core::ops::{PeerAddrs, SwarmInfo};
+use ipfs_kit_model::ops::{PeerAddrs, SwarmInfo};
 use serde_json::{Value, json};
 
 use crate::asked::Asked;

@@ -1,13 +1,13 @@
 //! `add`: each top-level entry of the upload is one import and one pin; with `wrap-with-directory`, all of them together.
 
-use ipfs_kit_actors::api::{AddOptions, Attributes, Mtime};
-use ipfs_kit_core::claim::Source;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, FilesCpRequest, FilesPathRequest};
-use ipfs_kit_core::pin::ContentKind;
 use ipfs_kit_http::multipart::{Part, PartKind};
 use ipfs_kit_http::parts::Upload;
 use ipfs_kit_http::parts::tree::{Entry, Imported, Observer, Top};
+use ipfs_kit_interface::{AddOptions, Attributes, Mtime};
+use ipfs_kit_model::claim::Source;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{self, FilesCpRequest, FilesPathRequest};
+use ipfs_kit_model::pin::ContentKind;
 use serde_json::{Value, json};
 
 use super::{claims, files};

@@ -1,12 +1,12 @@
 //! `block/*`.
 
 use bytes::Bytes;
-use ipfs_kit_actors::api::PutOptions;
 use ipfs_kit_content::cid::{Codec, Hash};
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::{Cid, ParsedCid};
-use ipfs_kit_core::ops::{self, CidRequest};
+use ipfs_kit_interface::PutOptions;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::{Cid, ParsedCid};
+use ipfs_kit_model::ops::{self, CidRequest};
 use serde_json::json;
 
 use super::claims;

@@ -2,12 +2,12 @@
 //!
 //! A standalone node has no claims, but one pin for a CID, which all interfaces share.
 
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::claim::kubo::{self, UNNAMED, pin_name};
-use ipfs_kit_core::claim::{Owner, Source};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::claim::kubo::{self, UNNAMED, pin_name};
+use ipfs_kit_model::claim::{Owner, Source};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{
     self, CidRequest, ClaimInfo, Nothing, PinAddRequest, PinClaimsRequest, PinInfo, PinRmRequest,
     PinStatusKind, PinWaitRequest,
 };

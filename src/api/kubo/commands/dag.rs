@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::TryStreamExt;
-use ipfs_kit_actors::api::{self, Ack, CarImported, CarOptions, PutOptions};
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
-use ipfs_kit_core::claim::Source;
-use ipfs_kit_core::constraint::Constraint;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, CidRequest, RefsOptions};
 use ipfs_kit_http::parts::Upload;
+use ipfs_kit_interface::{self as api, Ack, CarImported, CarOptions, PutOptions};
+use ipfs_kit_model::claim::Source;
+use ipfs_kit_model::constraint::Constraint;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{self, CidRequest, RefsOptions};
 use serde_json::json;
 
 use super::{blocks, claims};

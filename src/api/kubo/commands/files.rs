@@ -2,15 +2,15 @@
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use ipfs_kit_actors::api::{self, ByteRange, Failure};
 use ipfs_kit_content::cid::Hash;
-use ipfs_kit_core::error_code::{Code, Reason};
-use ipfs_kit_core::ops::{
+use ipfs_kit_http::parts::Upload;
+use ipfs_kit_interface::{self as api, ByteRange, Failure};
+use ipfs_kit_model::error_code::{Code, Reason};
+use ipfs_kit_model::ops::{
     self, FileStat, FilesChcidRequest, FilesChmodRequest, FilesCpRequest, FilesMkdirRequest,
     FilesMvRequest, FilesPathRequest, FilesRmRequest, FilesTouchRequest, FilesWriteOptions,
 };
-use ipfs_kit_core::pin::ContentKind;
-use ipfs_kit_http::parts::Upload;
+use ipfs_kit_model::pin::ContentKind;
 use serde_json::{Value, json};
 
 use super::{read, store};

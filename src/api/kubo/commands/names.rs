@@ -3,8 +3,8 @@
 use data_encoding::BASE64;
 use ipfs_kit_content::ipns::key::MAX_KEY_LEN_BYTES;
 use ipfs_kit_content::ipns::{MAX_RECORD_LEN_BYTES, Name};
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::{
     self, IpnsKey, KeyImportRequest, KeyRenameRequest, KeyRequest, NameImportRequest, NameInfo,
     NamePublishRequest, NameRequest, Nothing,
 };

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use data_encoding::BASE64;
 use futures_util::TryStreamExt;
-use ipfs_kit_actors::api;
 use ipfs_kit_content::hash::IDENTITY;
 use ipfs_kit_content::ipns::Name;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{
+use ipfs_kit_interface as api;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::ops::{
     self, CidRequest, Nothing, PeerAddrs, PeerRequest, ProvidersRequest, RefsOptions, SwarmPeer,
     WantlistRequest,
 };

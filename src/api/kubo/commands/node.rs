@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use futures_util::TryStreamExt;
-use ipfs_kit_actors::api::VerifyLine;
 use ipfs_kit_client::address::{ApiAddress, Host};
-use ipfs_kit_core::ops::{self, Nothing};
+use ipfs_kit_interface::VerifyLine;
+use ipfs_kit_model::ops::{self, Nothing};
 use serde_json::{Value, json};
 
 use crate::call::{Call, Command};

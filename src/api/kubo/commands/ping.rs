@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::ops::{self, Nothing};
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::ops::{self, Nothing};
 use serde_json::{Value, json};
 
 use super::network::peer_address;

@@ -5,11 +5,11 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::TryStreamExt;
-use ipfs_kit_actors::api::{self, Items};
-use ipfs_kit_core::claim::Source;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::limits::PAGE_MAX;
-use ipfs_kit_core::ops::{
+use ipfs_kit_interface::{self as api, Items};
+use ipfs_kit_model::claim::Source;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::limits::PAGE_MAX;
+use ipfs_kit_model::ops::{
     self, BlockRef, CidRequest, PinInfo, PinLsRequest, PinStatusKind, PinUpdateRequest,
     RefsOptions, RemoteCopyState,
 };

@@ -3,8 +3,8 @@
 use cid::multibase::{self, Base};
 use data_encoding::BASE64;
 use futures_util::TryStreamExt;
-use ipfs_kit_actors::api;
-use ipfs_kit_core::ops::{self, Nothing, TopicPublishRequest, TopicRequest};
+use ipfs_kit_interface as api;
+use ipfs_kit_model::ops::{self, Nothing, TopicPublishRequest, TopicRequest};
 use serde_json::json;
 
 use crate::call::Call;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::links::links;
-use ipfs_kit_core::ops::{self, BlockPageRequest};
 use ipfs_kit_http::garbage;
+use ipfs_kit_model::ops::{self, BlockPageRequest};
 use serde_json::json;
 
 use crate::call::Call;

@@ -142,6 +142,6 @@ fn values_are_read_and_written_as_in_go() {
     }
     assert_eq!(formats::time(Some(86_400), None), "1970-01-02T00:00:00Z");
     assert_eq!(formats::time(Some(i64::MAX), None), "0001-01-01T00:00:00Z");
-    let mode = formats::go_mode(Some(0o4755), ipfs_kit_core::pin::ContentKind::Directory);
+    let mode = formats::go_mode(Some(0o4755), ipfs_kit_model::pin::ContentKind::Directory);
     assert_eq!((mode, formats::unix_mode(mode)), (0x8080_01ed, 0o4755));
 }

@@ -1,8 +1,8 @@
 //! Tokens, routes, limits and the form of failures.
 
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::access::Secret;
-use ipfs_kit_core::error_code::{Code, Reason};
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::access::Secret;
+use ipfs_kit_model::error_code::{Code, Reason};
 use serde_json::json;
 
 use super::{A, Api, B};

@@ -1,8 +1,8 @@
 //! How the query of a listing becomes a request of `claim.ls`.
 
-use ipfs_kit_core::claim::Source;
-use ipfs_kit_core::ops::ClaimLsRequest;
-use ipfs_kit_core::ops::PinStatusKind::{Failed, Partial, Pinned, Pinning, Surplus};
+use ipfs_kit_model::claim::Source;
+use ipfs_kit_model::ops::ClaimLsRequest;
+use ipfs_kit_model::ops::PinStatusKind::{Failed, Partial, Pinned, Pinning, Surplus};
 use serde_json::json;
 
 use super::node::START_MS;

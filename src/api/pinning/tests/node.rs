@@ -6,19 +6,19 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use axum::body::Bytes;
 use futures_util::future::{self, BoxFuture};
-use ipfs_kit_actors::api::{Failure, Node};
-use ipfs_kit_core::access::Credential;
-use ipfs_kit_core::claim::{ClaimId, Owner, Source};
-use ipfs_kit_core::constraint::Constraint;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::limits::CLAIMS_SHOWN_MAX;
-use ipfs_kit_core::ops::{
+use ipfs_kit_interface::{Failure, Node};
+use ipfs_kit_model::access::Credential;
+use ipfs_kit_model::claim::{ClaimId, Owner, Source};
+use ipfs_kit_model::constraint::Constraint;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::id::Cid;
+use ipfs_kit_model::limits::CLAIMS_SHOWN_MAX;
+use ipfs_kit_model::ops::{
     CallerInfo, ClaimInfo, ClaimList, ClaimLsRequest, NetworkMode, NodeList, OwnClaim,
     PinAddRequest, PinClaimsRequest, PinInfo, PinRemoved, PinRmRequest, PinStatusKind,
     Reachability, SwarmInfo,
 };
-use ipfs_kit_core::pin::ContentKind;
+use ipfs_kit_model::pin::ContentKind;
 
 /// 2026-01-01T00:00:00Z, the creation time of the first claim.
 pub(super) const START_MS: u64 = 1_767_225_600_000;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::limits::{CLAIMS_SHOWN_MAX, PIN_METADATA_MAX};
-use ipfs_kit_core::ops::PinStatusKind;
-use ipfs_kit_core::pin::network;
 use ipfs_kit_core::state::check_texts;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::limits::{CLAIMS_SHOWN_MAX, PIN_METADATA_MAX};
+use ipfs_kit_model::ops::PinStatusKind;
+use ipfs_kit_model::pin::network;
 use serde_json::{Map, Value, json};
 
 use super::{A, Api, B};

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use ipfs_kit_actors::api::Node;
 use ipfs_kit_api_v1::V1;
 use ipfs_kit_api_v1::handover::Handovers;
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
-use ipfs_kit_core::health::{NodeHealth, Reason, ReasonCode};
 use ipfs_kit_http::{Apis, Context, Door, Exposure, Listener, MetricsAccess, Tokens, serve};
+use ipfs_kit_interface::Node;
+use ipfs_kit_model::health::{NodeHealth, Reason, ReasonCode};
 use reqwest::{Client, Method, Response as Answered};
 use serde_json::{Value, json};
 

@@ -9,8 +9,8 @@ use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use ipfs_kit_actors::api::{Failure, Node};
 use ipfs_kit_http::{Access, Api, Context, Purpose};
+use ipfs_kit_interface::{Failure, Node};
 
 pub struct Shelf {
     node: Arc<dyn Node>,

@@ -9,10 +9,10 @@ use std::os::unix::net::UnixStream;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
 
-use ipfs_kit_actors::api::ImportError;
 use ipfs_kit_client::handover::Outcome;
 use ipfs_kit_client::pipe::{BlockingReader, BlockingWriter, pipe};
 use ipfs_kit_http::tar_source::Beside;
+use ipfs_kit_interface::ImportError;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use tokio::runtime::Handle;
 

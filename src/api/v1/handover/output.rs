@@ -4,9 +4,9 @@ use std::io::{self, Write};
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
-use ipfs_kit_actors::api::Failure;
 use ipfs_kit_client::handover::never_waits;
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 use tokio::sync::mpsc;
 
 use super::HandedFiles;

@@ -2,10 +2,10 @@
 
 use axum::body::Bytes;
 use bytes::{Buf, BytesMut};
-use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::limits;
 use ipfs_kit_http::asked::usage;
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
+use ipfs_kit_model::limits;
 use serde::de::DeserializeOwned;
 
 /// Longest line: a pin with all the metadata that it may have, written with escapes.

@@ -1,7 +1,7 @@
 //! Streams of pins as a client sees them.
 
 use ipfs_kit_api_testkit::{self as fake, Served, cid, failure};
-use ipfs_kit_core::error_code::Code;
+use ipfs_kit_model::error_code::Code;
 use reqwest::{Body, Method, StatusCode};
 use serde_json::{Value, json};
 

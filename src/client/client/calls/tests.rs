@@ -1,6 +1,6 @@
 //! Nothing in the registry is out of reach.
 
-use ipfs_kit_core::ops::{ALL, Shape};
+use ipfs_kit_model::ops::{ALL, Shape};
 
 use super::{NAMES, schemas};
 

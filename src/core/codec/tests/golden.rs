@@ -30,6 +30,7 @@ fn samples_of<T: Serialize + DeserializeOwned>(name: &str) -> Samples {
 
 macro_rules! samples {
     ($($type:ty),* $(,)?) => {{
+        use crate::cluster::{delta, token};
         use crate::*;
         [$(samples_of::<$type>(stringify!($type))),*].into_iter().flatten().collect::<Samples>()
     }};

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::remote::evidence::CHECK_TTL_MS;
-use crate::replication::{Effect, Input, Planner};
+use crate::replicas::replication::{Effect, Input, Planner};
 
 fn holders(world: &World) -> usize {
     world.state.pins()[&cid(1)].read().replicas.len()

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::claim::options::{Options, Predecessor};
 use crate::claim::{Claim, ClaimId, Key, Owner, REPLACED_PREFIX, REPLACED_TTL_MS, Source};
+use crate::cluster::delta::Change;
 use crate::command::{Outcome, Placed, PlacedClaim, Refusal, Upsert};
-use crate::delta::Change;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::claim::{Claim, Key, Owner, Source};
+use crate::cluster::delta::Change;
 use crate::command::{Placed, PlacedClaim};
 use crate::constraint::Constraint;
-use crate::delta::Change;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;

@@ -1,0 +1,8 @@
+//! Fetching, serving, announcing and scrubbing blocks.
+
+pub mod bitswap;
+pub mod fetch;
+pub mod providing;
+pub mod scrub;
+pub mod shares;
+pub mod silence;

@@ -1,0 +1,60 @@
+//! Reading blocks for an interface that follows links by itself.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::deny::Denylist;
+use ipfs_kit_model::proto::OperationFailure as Failure;
+
+/// How far a read may go for a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reach {
+    /// This node's store and cache.
+    Node,
+    /// Also the other members.
+    Cluster,
+    /// Also the sources outside the cluster.
+    Anywhere,
+}
+
+/// The unit in which the store reads and checks a part of a block.
+pub const CHUNK_BYTES: usize = 16 << 10;
+
+/// Verified blocks, and the rules about serving them. Usable from any thread.
+pub trait Reader: Send + Sync {
+    /// A block that is in memory or in the page cache. It never waits.
+    fn at_hand(&self, cid: &Cid) -> Option<Bytes>;
+
+    /// Notes that a path below this root is read, which keeps its pin from being archived.
+    fn note_read(&self, _root: &Cid) {}
+
+    /// The length of a block in this node's store.
+    fn stored_len(&self, cid: &Cid) -> Option<usize>;
+
+    /// A stored block for a peer, which verifies it; only its checksum is checked. It blocks the thread.
+    fn stored_for_peer(&self, cid: &Cid) -> Option<Bytes>;
+
+    /// Bytes of a stored block, which do not keep the rest of it in memory. `None`: it is no longer stored.
+    fn stored_range(
+        &self,
+        cid: Cid,
+        range: Range<usize>,
+    ) -> BoxFuture<'_, Result<Option<Bytes>, Failure>>;
+
+    /// The first of these blocks below `root`, and those of the others that came along.
+    fn find(
+        &self,
+        root: Cid,
+        cids: Vec<Cid>,
+        reach: Reach,
+    ) -> BoxFuture<'_, Result<Vec<(Cid, Bytes)>, Failure>>;
+
+    /// The denylist as this node has it now.
+    ///
+    /// # Errors
+    /// The node has not received the cluster's state yet.
+    fn denylist(&self) -> Result<Arc<Denylist>, Failure>;
+}

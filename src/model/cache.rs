@@ -1,0 +1,3 @@
+//! What users see of the cache.
+
+pub mod figures;

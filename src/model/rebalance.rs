@@ -1,0 +1,3 @@
+//! Rebalancing, as users see it.
+
+pub mod rows;
