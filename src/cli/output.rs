@@ -116,21 +116,9 @@ pub fn display_millis(millis: u64) -> String {
 }
 
 /// A moment as UTC, to the second: `2026-11-22 18:59:14`.
-///
-/// The calendar is Howard Hinnant's `civil_from_days` (chrono-Compatible Low-Level Date Algorithms).
 pub fn display_time(unix_ms: u64) -> String {
-    let seconds = unix_ms / 1000;
-    let (days, of_day) = (seconds / 86_400, seconds % 86_400);
-    let shifted = days + 719_468;
-    let (era, of_era) = (shifted / 146_097, shifted % 146_097);
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    let year = year_of_era + era * 400 + u64::from(month <= 2);
-    let (hour, minute, second) = (of_day / 3600, of_day / 60 % 60, of_day % 60);
-    format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}")
+    let time = chrono::DateTime::from_timestamp((unix_ms / 1000).cast_signed(), 0);
+    time.map_or_else(|| format!("{unix_ms} ms after 1970"), |it| it.naive_utc().to_string())
 }
 
 /// Where data goes, in the chosen format.

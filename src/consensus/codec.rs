@@ -6,6 +6,7 @@
 
 use bytes::Bytes;
 use thiserror::Error;
+use unsigned_varint::{decode, encode};
 
 use crate::id::RaftId;
 
@@ -72,12 +73,8 @@ impl Writer {
         self.out.push(value);
     }
 
-    pub fn varint(&mut self, mut value: u64) {
-        while value >= 0x80 {
-            self.out.push((value as u8) | 0x80);
-            value >>= 7;
-        }
-        self.out.push(value as u8);
+    pub fn varint(&mut self, value: u64) {
+        self.fixed(encode::u64(value, &mut encode::u64_buffer()));
     }
 
     pub fn fixed(&mut self, value: &[u8]) {
@@ -123,19 +120,16 @@ impl Reader {
 
     /// Reads a number of at most `max`.
     pub fn varint(&mut self, field: &'static str, max: u64) -> Result<u64, DecodeError> {
-        let mut value: u64 = 0;
-        for shift in (0..).step_by(7) {
-            let byte = self.u8(field)?;
-            if shift == 63 && byte > 1 {
-                return Err(DecodeError::Invalid { field, reason: "the number overflows 64 bits" });
-            }
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 {
-                if byte == 0 && shift > 0 {
-                    return Err(DecodeError::Invalid { field, reason: "the number is padded" });
-                }
-                break;
-            }
+        let invalid = |reason| DecodeError::Invalid { field, reason };
+        let (value, len) = match decode::u64(&self.input) {
+            Ok((value, rest)) => (value, self.remaining() - rest.len()),
+            Err(decode::Error::Insufficient) => return Err(DecodeError::Truncated { field }),
+            Err(decode::Error::NotMinimal) => return Err(invalid("the number is padded")),
+            Err(_) => return Err(invalid("the number overflows 64 bits")),
+        };
+        // The decoder drops the excess bits of a tenth byte.
+        if self.fixed(field, len)?.get(9).is_some_and(|byte| *byte > 1) {
+            return Err(invalid("the number overflows 64 bits"));
         }
         if value > max {
             return Err(DecodeError::TooLarge { field, value, max });

@@ -6,43 +6,8 @@ use crate::limits::MAX_HAMT_FANOUT;
 mod tests;
 
 /// The first 64 bits of MurmurHash3 x64 128 with seed 0.
-///
-/// After the public-domain reference by Austin Appleby (`MurmurHash3_x64_128`).
-pub fn murmur3_x64_64(data: &[u8]) -> u64 {
-    const C1: u64 = 0x87c3_7b91_1142_53d5;
-    const C2: u64 = 0x4cf5_ad43_2745_937f;
-    let mix1 = |k: u64| k.wrapping_mul(C1).rotate_left(31).wrapping_mul(C2);
-    let mix2 = |k: u64| k.wrapping_mul(C2).rotate_left(33).wrapping_mul(C1);
-    // The tail is shorter than a word only once; zeros in its place change nothing.
-    let word = |bytes: &[u8]| bytes.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte));
-
-    let (mut h1, mut h2) = (0_u64, 0_u64);
-    let mut blocks = data.chunks_exact(16);
-    for block in &mut blocks {
-        let (low, high) = block.split_at(8);
-        h1 ^= mix1(word(low));
-        h1 = h1.rotate_left(27).wrapping_add(h2).wrapping_mul(5).wrapping_add(0x52dc_e729);
-        h2 ^= mix2(word(high));
-        h2 = h2.rotate_left(31).wrapping_add(h1).wrapping_mul(5).wrapping_add(0x3849_5ab5);
-    }
-    let tail = blocks.remainder();
-    let (low, high) = tail.split_at(tail.len().min(8));
-    h2 ^= mix2(word(high));
-    h1 ^= mix1(word(low));
-
-    h1 ^= data.len() as u64;
-    h2 ^= data.len() as u64;
-    h1 = h1.wrapping_add(h2);
-    h2 = h2.wrapping_add(h1);
-    finish(h1).wrapping_add(finish(h2))
-}
-
-const fn finish(mut h: u64) -> u64 {
-    h ^= h >> 33;
-    h = h.wrapping_mul(0xff51_afd7_ed55_8ccd);
-    h ^= h >> 33;
-    h = h.wrapping_mul(0xc4ce_b9fe_1a85_ec53);
-    h ^ (h >> 33)
+pub fn murmur3_x64_64(mut data: &[u8]) -> u64 {
+    murmur3::murmur3_x64_128(&mut data, 0).expect("reading a slice cannot fail") as u64
 }
 
 /// The width of a HAMT, as its readers and writers need it.

@@ -23,15 +23,10 @@ impl<'a> Cursor<'a> {
 
     /// Reads a number with 7 bits in each byte.
     pub fn varint(&mut self) -> Parsed<u64> {
-        let mut number = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = self.fixed(1)?;
-            number |= (byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok(number);
-            }
-        }
-        Err("a number is too long")
+        let (number, rest) =
+            unsigned_varint::decode::u64(self.0).map_err(|_| "a number is malformed")?;
+        self.0 = rest;
+        Ok(number)
     }
 
     /// Reads a length and that many bytes.
