@@ -1,4 +1,4 @@
-# Timed steps and background steps, for .ci/run.
+# Timed steps, background steps and the list of skips, for .ci/run.
 
 step_began=$SECONDS
 step_name=
@@ -8,14 +8,34 @@ step() {
   printf '\n== %s (%s s)\n' "$1" "$SECONDS"
 }
 
-# Runs a script that exits with 77, and says why, on a machine that can't run it.
-may_skip() { "$@" || [ $? = 77 ]; }
-
 logs=$(mktemp -d)
+export TEST_SKIPS_FILE=$logs/skips
+touch "$TEST_SKIPS_FILE"
+
+# Runs a script that reports to .ci/skip and exits with 77 on a machine that can't run it.
+may_skip() {
+  local status=0 before
+  before=$(<"$TEST_SKIPS_FILE")
+  "$@" || status=$?
+  [ "$status" = 77 ] || return "$status"
+  [ "$(<"$TEST_SKIPS_FILE")" != "$before" ] || .ci/skip "$1" "exited with 77 without a reason"
+}
+
+# Fails like .ci/skip, in case a test has ignored that script's status.
+list_skips() {
+  printf '\n== skips\n'
+  [ -s "$TEST_SKIPS_FILE" ] || echo "nothing was skipped"
+  sort -u "$TEST_SKIPS_FILE"
+  [ "${CI:-}" != true ] || ! grep -q '^SKIPPED (undeclared)' "$TEST_SKIPS_FILE"
+}
+
 names=() groups=()
 clean_up() {
+  local status=$?
   for group in "${groups[@]}"; do kill -- "-$group" 2>/dev/null || true; done
+  list_skips || status=1
   rm -rf "$logs"
+  exit "$status"
 }
 trap clean_up EXIT
 

@@ -1,9 +1,10 @@
 # shellcheck shell=bash
-# Gives a test script a Python that has this clone's packages installed. Source it from bash with `set -euo pipefail`:
+# Gives a test script a Python that has this clone's packages installed. Source it from bash, in place of
+# tests/harness/lib.sh:
 #
 #   source python/env.sh
 #   python_env "$program" dask 'zarr>=3'
-#   "$python" cases.py
+#   run_cases "$@"
 #
 # python_env PROGRAM [PIP_ARGUMENT...] builds the wheels, installs them and the given packages in a virtual environment,
 # and sets `python` to its interpreter.
@@ -17,40 +18,12 @@
 #
 # Both exit 77 if there is no Python 3.10 or newer, or if packages have to be installed and no index is reachable.
 
-_python_source=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+source "$(dirname "${BASH_SOURCE[0]}")/../tests/harness/lib.sh"
+_python_source=$repository/python
 # A node reads every exported IPFS_KIT_ variable as a setting.
 export -n IPFS_KIT_NATIVE
 
-_python_skip() {
-  echo "SKIPPED: $1"
-  exit 77
-}
-
-_python_interpreter() {
-  local new_enough='import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))' name
-  for name in python3 python3.14 python3.13 python3.12 python3.11 python3.10; do
-    if command -v "$name" >/dev/null && "$name" -c "$new_enough" 2>/dev/null; then
-      echo "$name"
-      return
-    fi
-  done
-  return 1
-}
-
 _python_hash() { sha256sum | cut -c 1-12; }
-
-# DIRECTORY PIP_ARGUMENT...: creates the environment, unless it is complete.
-_python_venv() {
-  local interpreter
-  if [ -e "$1/installed" ] && "$1/bin/python" -c '' 2>/dev/null; then return; fi
-  interpreter=$(_python_interpreter) || _python_skip "Python 3.10 or newer with venv is not installed"
-  "$interpreter" -m venv --clear "$1"
-  # Probed separately, so that a package that cannot be installed is a failure and not a skip.
-  timeout 60 "$1/bin/python" -m pip download --quiet --no-deps --dest "$1/probe" fsspec 2>/dev/null ||
-    _python_skip "no Python package index is reachable"
-  "$1/bin/python" -m pip install --quiet "${@:2}"
-  touch "$1/installed"
-}
 
 # PROGRAM TOOLS WORK: builds the wheel of ipfskit without maturin. maturin selects one package, which changes the
 # features of its dependencies and compiles them all again. This selection has those of `cargo test --workspace`.
@@ -83,7 +56,7 @@ _python_wheels() {
 
 # reuse|new PROGRAM PIP_ARGUMENT...
 _python_install() {
-  local cache=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers/python binary=${2:+$(realpath "$2")} key
+  local cache=$peers_cache/python binary=${2:+$(realpath "$2")} key
   local builders=('maturin>=1.9,<2' 'hatchling>=1.26' 'wheel>=0.42' build)
   local tools work
   tools=$cache/tools-$(echo "${builders[*]}" | _python_hash)
@@ -95,13 +68,13 @@ _python_install() {
     export PIP_DISABLE_PIP_VERSION_CHECK=1
     exec 9>"$work/lock"
     flock 9
-    (flock 8 && _python_venv "$tools" "${builders[@]}") 8>"$tools.lock"
+    need_venv "$tools" "${builders[@]}"
     rm -rf "$work/tree" "$work/wheels"
     _python_wheels "$binary" "$tools" "$work"
     [ "$1" = reuse ] || rm -rf "$work/env"
     [ ! -e "$work/env/installed" ] || ! "$work/env/bin/python" -c '' 2>/dev/null ||
       "$work/env/bin/python" -m pip install --quiet --force-reinstall --no-deps "$work"/wheels/*.whl
-    _python_venv "$work/env" "$work"/wheels/*.whl "${@:3}"
+    need_venv "$work/env" "$work"/wheels/*.whl "${@:3}"
   )
   python=$work/env/bin/python
   [ -z "$binary" ] || export IPFS_KIT_PROGRAM=$binary

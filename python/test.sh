@@ -21,4 +21,4 @@ cd "$(dirname "$python")/.."
 cp -r "$here"/{tests,pyproject.toml,README.md,../docs/guides/catalogue.md} .
 # Tests find the clone here. IPFS_KIT_UPDATE=1 writes generated files to it, not to the copy.
 export PYTHON_TESTS_SOURCE="$here/tests"
-exec "$python" -m pytest -q "$@"
+run_pytest "$@"

@@ -9,7 +9,7 @@
 #
 # `cargo` and `pip-git` install HEAD; the others use the working tree. All parts build in CARGO_TARGET_DIR.
 # Exits 77 if the pip parts were skipped, for lack of Python 3.10 or newer or of a package index, and nothing failed.
-set -euo pipefail
+source "$(dirname "$0")/harness/lib.sh"
 cd "$(dirname "$0")/.."
 root=$PWD
 
@@ -81,30 +81,17 @@ unpack_package() {
 # Prints the `pip install` lines of the page's shell blocks.
 documented_commands() { sed -n '/^```sh$/,/^```$/{/^pip install /p}' python/README.md; }
 
-find_python() {
-  local new_enough='import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))' name
-  for name in python3 python3.14 python3.13 python3.12 python3.11 python3.10; do
-    if command -v "$name" >/dev/null && "$name" -c "$new_enough" 2>/dev/null; then
-      echo "$name"
-      return
-    fi
-  done
-  return 1
-}
-
 status=0
-skip() { echo "SKIPPED: $*"; status=77; }
 
 # install_with_pip PART DIRECTORY COMMANDS: runs the commands in the directory, in a new virtual environment.
 install_with_pip() {
-  local env="$work/$1" log="$work/$1.log" directory=$2 commands=$3 python
+  local env="$work/$1" log="$work/$1.log" directory=$2 commands=$3
   [ -n "$commands" ] || fail "python/README.md has no commands for $1"
-  python=$(find_python) || { skip "Python 3.10 or newer with venv is not installed"; return; }
-  "$python" -m venv "$env"
-  if ! timeout 60 "$env/bin/pip" download --quiet --no-deps --dest "$work/probe" fsspec 2>/dev/null; then
-    skip "no Python package index is reachable"
+  (new_venv "$env") || {
+    status=$?
+    [ "$status" = 77 ] || exit "$status"
     return
-  fi
+  }
 
   (cd "$directory" && PATH="$env/bin:$PATH" PIP_LOG="$log" bash -euxc "$commands")
   # The project does not own these names on any index.

@@ -5,17 +5,12 @@
 # Usage: tests/monitoring.sh
 #
 # Without promtool on the PATH, it is unpacked from the distribution's package under
-# ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers. If that is not possible, the script prints "SKIPPED: why" and exits 77.
-set -euo pipefail
+# ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers. If that is not possible, the script says why and exits 77.
+source "$(dirname "$0")/harness/lib.sh"
 cd "$(dirname "$0")/.."
 
 rules=packaging/monitoring/prometheus-rules.yml
 dashboard=packaging/monitoring/grafana-dashboard.json
-
-skip() {
-  echo "SKIPPED: $1" >&2
-  exit 77
-}
 
 # Needs no root and changes no system file. Up to Debian 12, the tool is part of the package prometheus.
 unpack_promtool() ( # DIRECTORY
@@ -26,9 +21,9 @@ unpack_promtool() ( # DIRECTORY
   dpkg-deb --fsys-tarfile ./*.deb | tar --extract ./usr/bin/promtool && rm ./*.deb && touch installed
 )
 
-command -v python3 >/dev/null || skip "Python is not installed"
+need_command python3
 if ! command -v promtool >/dev/null; then
-  cached=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers/promtool
+  cached=$peers_cache/promtool
   unpack_promtool "$cached" || skip "promtool is not installed, and apt could not download it"
   PATH=$PATH:$cached/usr/bin
 fi

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::process::Command;
 
-/// How the script says that this machine can't run it.
+/// How the script says that this machine can't run it, and that `.ci/skip` allows that.
 const SKIPPED: i32 = 77;
 
 #[test]
@@ -14,10 +14,9 @@ fn the_packages_for_python_work() {
     let mut script = Command::new(here.join("python/test.sh"));
     let done = script.args(["--program", program]).output().unwrap();
     let said = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
-    if done.status.code() == Some(SKIPPED) {
+    for line in said.lines().filter(|line| line.starts_with("SKIPPED")) {
         // Past the test runner, which shows nothing of a test that passes.
-        writeln!(std::io::stderr(), "{}", said.trim()).unwrap();
-        return;
+        writeln!(std::io::stderr(), "{line}").unwrap();
     }
-    assert!(done.status.success(), "{said}");
+    assert!(matches!(done.status.code(), Some(0 | SKIPPED)), "{said}");
 }

@@ -250,4 +250,7 @@ fn too_late() -> CliError {
 }
 
 #[cfg(test)]
+#[path = "../../tests/harness/skip.rs"]
+mod skip;
+#[cfg(test)]
 mod tests;

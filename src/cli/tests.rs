@@ -215,7 +215,9 @@ fn members_and_tokens_are_shown_and_removal_needs_a_yes() {
                 .next_back()
         };
         node.calls.lock().unwrap().clear();
-        if operation != "node.role" && !std::io::IsTerminal::is_terminal(&std::io::stdin()) {
+        if std::io::IsTerminal::is_terminal(&std::io::stdin()) {
+            crate::skip::report("needs to run without a terminal");
+        } else if operation != "node.role" {
             let refused = room.fail(line);
             let text = refused.render(Format::Table);
             assert_eq!(refused.code(), "E_USAGE", "{line}: {text}");

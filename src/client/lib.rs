@@ -32,3 +32,7 @@ pub mod wire;
 
 pub use client::{Client, Download, Target, schemas};
 pub use error::{Error, Innermost, Unsent};
+
+#[cfg(test)]
+#[path = "../../tests/harness/skip.rs"]
+mod skip;

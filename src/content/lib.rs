@@ -29,3 +29,7 @@ pub mod unixfs;
 pub mod walk;
 
 pub use protobuf::WireError;
+
+#[cfg(test)]
+#[path = "../../tests/harness/skip.rs"]
+mod skip;

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Reads from the gateway of a standalone node with real clients. All requests stay on loopback.
 #
-# Usage: tests/peers/clients.sh --program FILE [--screenshots DIRECTORY] [CLIENT...]
+# Usage: tests/peers/clients.sh --program FILE [--screenshots DIRECTORY] [browser|ipfsspec|duckdb|tls|dns]...
 #
 #   --program FILE            the ipfs-kit binary to test
 #   --screenshots DIRECTORY   where the browser saves site.png and listing.png
-#   CLIENT                    by default, all of these:
+#
+# By default, all clients run:
 #     browser    a site and a directory page; needs Chromium (Debian's package is chromium)
 #     ipfsspec   listing and reading; installed from PyPI
 #     duckdb     a Parquet query over HTTP ranges; installed from PyPI
@@ -14,25 +15,14 @@
 #
 # Python packages are cached under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers.
 #
-# Ends with "N passed, M failed", counting clients. If one can't run, the script prints "SKIPPED: why" and continues.
+# Ends with "N passed, M failed", counting clients. If one can't run, the script says why and continues.
 # It then exits 77, unless another one fails.
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
+source "$(dirname "$0")/../harness/lib.sh"
 
 ipfsspec_version=0.6.0
 # conda-forge's httpfs extension is unsigned, so DuckDB refuses it. PyPI has a copy with DuckDB's signature.
 duckdb_version=1.5.5
-cache=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers
 known=(browser ipfsspec duckdb tls dns)
-
-usage() {
-  echo "usage: tests/peers/clients.sh --program FILE [--screenshots DIRECTORY] [CLIENT...]; clients: ${known[*]}" >&2
-  exit 2
-}
-skip() {
-  echo "SKIPPED: $1" >&2
-  exit 77
-}
 
 program='' screenshots='' clients=()
 while [ $# -gt 0 ]; do
@@ -48,45 +38,19 @@ done
 program=$(realpath "$program")
 [ ${#clients[@]} -gt 0 ] || clients=("${known[@]}")
 
-python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null ||
-  skip "Python 3.10 or newer is not installed"
-
-install_packages() ( # DIRECTORY REQUIREMENT...: as in install.sh, under a lock and with a marker that is written last
-  command -v flock >/dev/null || skip "flock (util-linux) is not installed"
-  mkdir -p "$(dirname "$1")"
-  exec 9>"$1.lock"
-  flock 9
-  if [ -e "$1/installed" ] && "$1/bin/python" -c '' 2>/dev/null; then return; fi
-  python3 -m venv --clear "$1" || skip "Python's venv module is not installed"
-  "$1/bin/python" -m pip install --quiet --disable-pip-version-check "${@:2}" || skip "pip could not install ${*:2}"
-  touch "$1/installed"
-)
-
 run_client() { # CLIENT
-  local python=(python3) arguments=() path
+  local arguments=() chromium
   case $1 in
     browser)
-      path=$(command -v chromium || command -v chromium-browser) || skip "Chromium is not installed"
-      arguments=("$path" ${screenshots:+"$screenshots"})
+      chromium=$(find_chromium)
+      arguments=("$chromium" ${screenshots:+"$screenshots"})
       ;;
-    ipfsspec)
-      path=$cache/ipfsspec-$ipfsspec_version
-      install_packages "$path" "ipfsspec==$ipfsspec_version"
-      python=("$path/bin/python")
-      ;;
-    duckdb)
-      path=$cache/duckdb-$duckdb_version
-      install_packages "$path" "duckdb==$duckdb_version" "duckdb-extension-httpfs==$duckdb_version"
-      python=("$path/bin/python")
-      ;;
-    tls) command -v openssl >/dev/null || skip "openssl is not installed" ;;
-    dns)
-      python=(unshare --map-root-user --net --mount)
-      "${python[@]}" true 2>/dev/null || skip "unshare can't create namespaces here"
-      python+=(python3)
-      ;;
+    ipfsspec) need_venv "$peers_cache/ipfsspec-$ipfsspec_version" "ipfsspec==$ipfsspec_version" ;;
+    duckdb) need_venv "$peers_cache/duckdb-$duckdb_version" {duckdb,duckdb-extension-httpfs}"==$duckdb_version" ;;
+    tls) need_command openssl ;;
+    dns) need_mount_namespace ;;
   esac
-  "${python[@]}" -B "$here/clients_$1.py" "$program" "${arguments[@]}"
+  run_python "$repository/tests/peers/clients_$1.py" "$program" "${arguments[@]}"
 }
 
 trap 'exit 130' INT

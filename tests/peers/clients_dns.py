@@ -11,6 +11,7 @@ from contextlib import closing
 
 from clients_node import expect, workspace
 from compare_nodes import wait_for
+from harness.skips import report_skip
 
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 TXT, SERVFAIL, NXDOMAIN = 16, 2, 3
@@ -40,8 +41,7 @@ def start_name_server(work, zone):
     threading.Thread(target=serve, args=(server, zone), daemon=True).start()
     (work / "resolv.conf").write_text("nameserver 127.0.0.1\n")
     if subprocess.run(["mount", "--bind", work / "resolv.conf", "/etc/resolv.conf"], check=False).returncode:
-        print("SKIPPED: /etc/resolv.conf can't be replaced in a mount namespace", file=sys.stderr)
-        sys.exit(77)
+        sys.exit(report_skip("dns", "/etc/resolv.conf can't be replaced in a mount namespace"))
 
 
 def main(program):

@@ -11,22 +11,16 @@
 # Ends with "N passed, M failed". Exits 77 if Python 3.10 is missing or Kubo can't be installed
 # (tests/peers/install.sh). The public fixtures are read from $IPFS_KIT_FIXTURES, by default ../shared/fixtures.
 # Without them the generated content is still compared, and the exit status is 77 unless a request fails.
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
+source "$(dirname "$0")/../harness/lib.sh"
 
-python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null ||
-  { echo "SKIPPED: Python 3.10 or newer is not installed" >&2; exit 77; }
-kubo=$("$here/install.sh" kubo) || exit
+need_peer --kubo kubo
 
 build=true
 for argument; do
   case $argument in --program | --program=* | --self-check | --help | -h) build=false ;; esac
 done
 if "$build"; then
-  (cd "$here/../.." && cargo build --quiet --release --bin ipfs-kit)
-  target=$(cd "$here/../.." && cargo metadata --format-version 1 --no-deps |
-    sed 's/.*"target_directory":"\([^"]*\)".*/\1/')
-  set -- --program "$target/release/ipfs-kit" "$@"
+  program=$(release_binary)
+  set -- --program "$program" "$@"
 fi
-
-exec python3 -B "$here/gateway_compare.py" --kubo "$kubo" "$@"
+run_python "$repository/tests/peers/gateway_compare.py" "$@"

@@ -1,20 +1,16 @@
 #!/usr/bin/env bash
 # Reads and pins through the gateway of a real Kubo, and compares every byte.
 #
-# Usage: tests/peers/gateway.sh [--program FILE] [--large MIB] [DIRECTORY]
+# Usage: tests/peers/gateway.sh [--program FILE] [--large MIB (16 or more)] [DIRECTORY]
 #
 #   --program FILE   the ipfs-kit binary to test; by default, the release binary is built
 #   --large MIB      the size of the file that two pins share; at least 16, which is the default
 #   DIRECTORY        the tree to read and pin; by default, 3 MiB of random files
 #
 # Ends with "N passed, M failed". Exits 77 if Python 3 is missing or Kubo can't be installed (tests/peers/install.sh).
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
+source "$(dirname "$0")/../harness/lib.sh"
+here=$repository/tests/peers
 
-usage() {
-  echo "usage: tests/peers/gateway.sh [--program FILE] [--large MIB (16 or more)] [DIRECTORY]" >&2
-  exit 2
-}
 fail() {
   printf 'gateway.sh: %s\n' "$1" >&2
   exit 1
@@ -42,14 +38,9 @@ if [ -n "$program" ]; then
   program=$(realpath "$program")
 fi
 
-command -v python3 >/dev/null || { echo "SKIPPED: Python 3 is not installed" >&2; exit 77; }
+need_command python3
 kubo=$("$here/install.sh" kubo) || exit
-if [ -z "$program" ]; then
-  cd "$here/../.."
-  cargo build --quiet --release --bin ipfs-kit
-  target=$(cargo metadata --format-version 1 --no-deps | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')
-  program=$target/release/ipfs-kit
-fi
+[ -n "$program" ] || program=$(release_binary)
 
 # The caller's own node and proxy must not get the test's requests.
 unset "${!IPFS_KIT_@}" http_proxy HTTP_PROXY all_proxy ALL_PROXY

@@ -22,6 +22,7 @@ from compare_content import add_fixtures, generate
 from compare_http import CONTENT_HEADERS, CORS_HEADERS, Request, digest, observe
 from compare_nodes import IpfsKit, Kubo, SetupError, wait_for
 from compare_requests import all_requests
+from harness.skips import report_skip
 
 
 @dataclass
@@ -330,11 +331,8 @@ def main():
     except SetupError as error:
         print(f"compare.sh: {error}", file=sys.stderr)
         return 1
-    if not has_fixtures:
-        print(f"SKIPPED: the public fixtures are not in {fixtures}; only generated content was used", file=sys.stderr)
-    if failed:
-        return 1
-    return 0 if has_fixtures else 77
+    status = 0 if has_fixtures else report_skip("compare.sh", "needs the public fixtures in IPFS_KIT_FIXTURES")
+    return 1 if failed else status
 
 
 if __name__ == "__main__":

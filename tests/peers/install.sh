@@ -5,8 +5,8 @@
 #
 # Peers are installed from conda-forge with micromamba, under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers. Without
 # micromamba, Kubo is built with Go 1.26 or newer. ipfs-cluster is always built with Go. Packages come from npm or
-# PyPI. If the peer can't be installed, the script prints "SKIPPED: why" to stderr and exits 77.
-set -euo pipefail
+# PyPI. If the peer can't be installed, the script says why and exits 77.
+source "$(dirname "$0")/../harness/lib.sh"
 
 # The package, its exact version, and its binary or module.
 peers='
@@ -24,17 +24,42 @@ ipfshttpclient 0.8.0a2 __init__.py
 '
 kubo_module_version=v0.42.0
 
-skip() {
-  echo "SKIPPED: $1" >&2
-  exit 77
-}
-
-from_conda_forge() { # DIRECTORY
-  # A private package cache, so that an interrupted download leaves nothing for the next attempt to trust.
-  CONDA_PKGS_DIRS=$1.tmp micromamba create --quiet --yes --prefix "$1" --always-copy \
-    --override-channels --channel conda-forge "$name==$version" ||
-    skip "micromamba could not install $name $version from conda-forge"
-}
+# For these sets of npm packages, the script prints their node_modules directory.
+package_sets='helia storacha kubo-rpc-client'
+helia_packages=(
+  helia@7.1.15
+  @helia/bitswap@4.0.19
+  @helia/ipns@10.1.0
+  @helia/libp2p@2.1.4
+  @helia/unixfs@8.0.7
+  @ipld/dag-pb@4.2.0
+  @libp2p/identify@4.1.19
+  @libp2p/kad-dht@16.4.5
+  @libp2p/noise@17.0.3
+  @libp2p/ping@3.1.13
+  @libp2p/tcp@11.0.30
+  @libp2p/yamux@8.0.3
+  @multiformats/multiaddr@13.0.3
+  libp2p@3.5.2
+  multiformats@14.0.8
+)
+storacha_packages=(
+  @ipld/dag-pb@4.2.0
+  @storacha/blob-index@1.2.9
+  @storacha/upload-api@3.0.0
+  @storacha/upload-client@1.4.2
+  @ucanto/client@9.0.2
+  @ucanto/core@10.4.6
+  @ucanto/principal@9.0.3
+  @ucanto/transport@9.2.1
+  multiformats@13.4.2
+  # The test context of upload-api imports these two without depending on them.
+  @web-std/blob@3.0.5
+  @web3-storage/sigv4@1.0.2
+)
+kubo_rpc_client_packages=(kubo-rpc-client@7.1.0)
+# Fixes the versions of indirect dependencies. A lock file would also name the registry that it was made with.
+published_before=2026-12-26
 
 go_build() ( # DIRECTORY MODULE VERSION
   # These modules have replacements, which `go install` of a version refuses; a module around them does not.
@@ -54,10 +79,11 @@ cluster_from_source() { # DIRECTORY
   go_build "$1" github.com/ipfs-cluster/ipfs-cluster "v$version" || skip "$name needs Go 1.26 or newer to build"
 }
 
-# Only for packages without dependencies, whose versions this would not fix.
-from_npm() { # DIRECTORY
-  npm install --prefix "$1" --ignore-scripts --no-audit --no-fund --no-update-notifier --loglevel error \
-    "$name@$version" || skip "npm could not install $name $version"
+from_npm() { # DIRECTORY PACKAGE...
+  need_command npm
+  # Install scripts may download binaries from other hosts, and the tests need none of them.
+  npm install --prefix "$1" --ignore-scripts --save-exact --before "$published_before" \
+    --no-audit --no-fund --no-update-notifier --loglevel error "${@:2}" || skip "npm could not install $name"
 }
 
 from_pypi() { # DIRECTORY
@@ -66,50 +92,41 @@ from_pypi() { # DIRECTORY
 
 is_installed() { [ -e "$1/installed" ] && [ -f "$1/$file" ]; }
 
-# A conda environment contains its own path, so it can't be built elsewhere and renamed. It is installed in place under
-# a lock, and a marker is written last. The installer inherits the lock, so it holds it even if this script is killed.
-provide() { # DIRECTORY INSTALLER
-  if ! is_installed "$1"; then
-    command -v flock >/dev/null || skip "flock (util-linux) is not installed"
-    mkdir -p "$cache"
-    exec 9>"$1.lock"
-    flock 9
-    if ! is_installed "$1"; then
-      rm -rf "$1/installed" "$1" "$1.tmp"
-      mkdir "$1.tmp"
-      "$2" "$1" >&2
-      rm -rf "$1.tmp"
-      [ -f "$1/$file" ] || { echo "install.sh: $name has no file $file" >&2; exit 1; }
-      touch "$1/installed"
-    fi
-  fi
+provide() { # DIRECTORY INSTALLER [ARGUMENT...]
+  [ -e "$1/$file" ] || rm -f "$1/installed"
+  install_once "$@"
+  [ -e "$1/$file" ] || { echo "install.sh: $name has no file $file" >&2; exit 1; }
   echo "$1/$file"
 }
 
+for name in $package_sets; do
+  [ "$name" = "$*" ] || continue
+  declare -n packages=${name//-/_}_packages
+  file=node_modules
+  # Changing any version gives a new directory.
+  provide "$peers_cache/$name-$(cksum <<<"${packages[*]} $published_before" | cut -d ' ' -f 1)" from_npm "${packages[@]}"
+  exit
+done
+
 while read -r name version binary && [[ -z $name || $name != "${1:-}" ]]; do :; done <<<"$peers"
 if [ $# -ne 1 ] || [ -z "$name" ]; then
-  echo "usage: tests/peers/install.sh NAME; the names are:$(awk 'NF { printf " %s", $1 }' <<<"$peers")" >&2
+  echo "usage: tests/peers/install.sh NAME; the names are:$(awk 'NF { printf " %s", $1 }' <<<"$peers") $package_sets" >&2
   exit 2
 fi
 
-# An interrupted installer must not count as a skip.
-trap 'exit 130' INT
-
-cache=${XDG_CACHE_HOME:-$HOME/.cache}/ipfs-kit-peers
-[[ $cache == /* ]] || cache=$PWD/$cache
 file=bin/$binary
-prebuilt=$cache/${name/\//-}-$version
-built=$cache/kubo-$kubo_module_version
+prebuilt=$peers_cache/${name/\//-}-$version
+built=$peers_cache/kubo-$kubo_module_version
 if [[ $binary == *.js || $binary == *.json ]]; then
   file=node_modules/$name/$binary
-  provide "$prebuilt" from_npm
+  provide "$prebuilt" from_npm "$name@$version"
 elif [[ $binary == *.py ]]; then
   file=$name/$binary
   provide "$prebuilt" from_pypi
 elif [[ $name == ipfs-cluster-* ]]; then
   provide "$prebuilt" cluster_from_source
 elif is_installed "$prebuilt" || command -v micromamba >/dev/null; then
-  provide "$prebuilt" from_conda_forge
+  provide "$prebuilt" from_conda_forge "$name==$version"
 elif [ "$name" != kubo ]; then
   skip "$name needs micromamba, which is not installed"
 elif is_installed "$built" || command -v go >/dev/null; then

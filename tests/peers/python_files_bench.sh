@@ -14,18 +14,13 @@
 #   --random-mib N...    the sizes of the files for random reads (default 1 64)
 #   --reads N            random reads per round (default 2000)
 #   --seconds N          ends a round of random reads early (default 10)
-#
-# Exits 77 if Python 3.10 is missing, or Kubo or the packages can't be installed.
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
+source "$(dirname "$0")/../../python/env.sh"
 
 program=
 if [ "${1:-}" = --program ]; then
   program=${2:?--program needs a file}
   shift 2
 fi
-kubo=$("$here/install.sh" kubo) || exit
-source "$here/../../python/env.sh"
+need_peer --kubo kubo
 python_env "$program" ipfsspec==0.6.0
-
-exec "$python" -B "$here/python_files_bench_cases.py" --kubo "$kubo" "$@"
+run_cases "$@"

@@ -13,17 +13,13 @@
 #   --repetitions N      default 3
 #
 # It makes a release build of the native module, unless IPFS_KIT_NATIVE names one.
-# Exits 77 if Python 3.10 is missing, or Kubo or the packages can't be installed.
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
-[ "${1:-}" = --program ] && [ $# -ge 2 ] || { echo "usage: $0 --program FILE [OPTION..]" >&2; exit 2; }
+source "$(dirname "$0")/../../python/env.sh"
 
-kubo=$("$here/install.sh" kubo) || exit
+[ "${1:-}" = --program ] && [ -n "${2:-}" ] || usage
+need_peer --kubo kubo
 if [ -z "${IPFS_KIT_NATIVE:-}" ]; then
-  (cd "$here/../.." && cargo build --quiet --release --package ipfs-kit-python)
-  IPFS_KIT_NATIVE=${CARGO_TARGET_DIR:-$here/../../target}/release/libipfs_kit_native.so
+  (cd "$repository" && cargo build --quiet --release --package ipfs-kit-python)
+  IPFS_KIT_NATIVE=${CARGO_TARGET_DIR:-$repository/target}/release/libipfs_kit_native.so
 fi
-source "$here/../../python/env.sh"
 python_env "$2" webdataset
-
-exec "$python" -B "$here/python_loader_bench_cases.py" --kubo "$kubo" "$@"
+run_cases "$@"

@@ -14,14 +14,8 @@
 #   --files N            files of 4 KiB (default 50000)
 #   --sizes MIB MIB      the sizes of the two large files (default 256 1024)
 #   --idle-seconds N     how long to count the requests of an idle cluster (default 70)
-#
-# Exits 77 if Python 3.10 is missing, or Garage or rclone can't be installed (tests/peers/install.sh).
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
+source "$(dirname "$0")/../harness/lib.sh"
 
-python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null ||
-  { echo "SKIPPED: Python 3.10 or newer is not installed" >&2; exit 77; }
-garage=$("$here/install.sh" garage) || exit
-rclone=$("$here/install.sh" rclone) || exit
-
-exec python3 -B "$here/remote_bench_cases.py" --server-binary "$garage" --rclone "$rclone" "$@"
+need_peer --server-binary garage
+need_peer --rclone rclone
+run_cases "$@"

@@ -5,17 +5,10 @@
 #
 # Usage: tests/peers/remote_kill.sh --program FILE [--rounds N] [--only PATTERN] [--seed N]
 #
-#   --program FILE       the ipfs-kit binary to test
 #   --rounds N           kill the leader N times, in the same cluster (default 10)
 #   --only PATTERN       use only the phases that match this regular expression: upload, repacking, deletion
 #   --seed N             repeat the choice of the requests, but not the timing (default random)
-#
-# Exits 77 if Python 3.10 is missing or Garage can't be installed (tests/peers/install.sh).
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
+source "$(dirname "$0")/../harness/lib.sh"
 
-python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null ||
-  { echo "SKIPPED: Python 3.10 or newer is not installed" >&2; exit 77; }
-garage=$("$here/install.sh" garage) || exit
-
-exec python3 -B "$here/remote_kill_cases.py" --server-binary "$garage" "$@"
+need_peer --server-binary garage
+run_cases "$@"

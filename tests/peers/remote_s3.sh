@@ -4,27 +4,12 @@
 #
 # Usage: tests/peers/remote_s3.sh --program FILE [--server garage|seaweedfs] [--rounds N] [--only PATTERN]
 #
-#   --program FILE       the ipfs-kit binary to test
 #   --server NAME        the S3 server (default garage)
-#   --rounds N           run each case N times, with new nodes and content
 #   --only PATTERN       run only the cases whose name matches this regular expression, such as lifecycle
-#
-# Ends with "N passed, M failed". Exits 77 if Python 3.10 is missing, or the server or Kubo can't be installed
-# (tests/peers/install.sh).
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
+source "$(dirname "$0")/../harness/lib.sh"
 
-python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null ||
-  { echo "SKIPPED: Python 3.10 or newer is not installed" >&2; exit 77; }
-
-server=garage previous=
-for argument; do
-  [ "$previous" != --server ] || server=$argument
-  [[ $argument != --server=* ]] || server=${argument#*=}
-  previous=$argument
-done
-[[ $server == garage || $server == seaweedfs ]] || { echo "the servers are garage and seaweedfs" >&2; exit 2; }
-binary=$("$here/install.sh" "$server") || exit
-kubo=$("$here/install.sh" kubo) || exit
-
-exec python3 -B "$here/remote_s3_cases.py" --server-binary "$binary" --kubo "$kubo" "$@"
+server=$(option_value --server "$@")
+[[ ${server:=garage} == garage || $server == seaweedfs ]] || usage
+need_peer --server-binary "$server"
+need_peer --kubo kubo
+run_cases "$@"

@@ -11,9 +11,9 @@ import traceback
 from contextlib import ExitStack
 from pathlib import Path
 
+from harness.skips import SKIPPED, report_skip
 from swarm_nodes import KuboPeer, OwnPeer
 
-SKIPPED = 77
 # The last fields of a HAMT shard's block: the hash function murmur3, and a fanout of 256.
 HAMT_SUFFIX = b"\x28\x22\x30\x80\x02"
 
@@ -114,7 +114,8 @@ def run(parser, cases, unavailable=None):
         parser.error("no case is selected")
     skipped = {case: reason for case, reason in (unavailable or {}).items() if case in selected}
     for case, reason in skipped.items():
-        print(f"SKIPPED: {case.__name__}: {reason}", file=sys.stderr)
+        if report_skip(case.__name__, reason) != SKIPPED:
+            return 1
     results = []
     for _ in range(options.rounds):
         with Network(options) as outer:

@@ -100,10 +100,11 @@ async fn as_nobody(node: &Node, group: &str, args: &[&str]) -> Ended {
 
 #[tokio::test]
 async fn other_users_are_let_in_by_group_only() {
-    let may_try = is_root() && nobody_may_run_it().await;
-    if !may_try {
-        eprintln!("skipped what takes another user's place: it needs root");
-        return;
+    if !is_root() {
+        return crate::skip::report("needs root");
+    }
+    if !nobody_may_run_it().await {
+        return crate::skip::report("setpriv cannot run the binary as another user");
     }
     let place = Place::new();
     place.open_to_all();

@@ -323,8 +323,7 @@ async fn a_redirect_from_http_to_https_is_followed_if_the_certificate_is_trusted
         output.is_ok_and(|output| output.status.success())
     };
     if !runs("python3", "--version") || !runs("openssl", "version") {
-        eprintln!("skipped: the HTTPS gateway needs python3 and openssl");
-        return;
+        return crate::skip::report("python3 or openssl is not installed");
     }
     let (place, content) = (Place::new(), "hello world");
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/https_redirect.py");

@@ -192,8 +192,7 @@ async fn no_output_goes_through_a_link_that_was_planted() {
 #[tokio::test]
 async fn a_link_of_somebody_else_leads_to_nothing_of_ones_own() {
     if !is_root() {
-        // Nobody else's links can be made.
-        return;
+        return crate::skip::report("needs root");
     }
     let place = Place::new();
     let node = alone(&place).await;

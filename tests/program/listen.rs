@@ -61,8 +61,7 @@ async fn no_address_at_all_ends_the_node_with_every_reason() {
 #[tokio::test]
 async fn a_machine_without_ipv6_is_served_over_ipv4() {
     if !may_go_without_ipv6().await {
-        eprintln!("not played: it takes the right to make a network of one's own");
-        return;
+        return crate::skip::report("needs a network namespace");
     }
     let place = Place::new();
     // A unix socket leads into the other network.

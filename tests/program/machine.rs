@@ -41,8 +41,7 @@ async fn doctor_says_when_the_open_file_limit_of_the_node_is_unknown() {
 #[tokio::test]
 async fn members_on_tmpfs_warn_and_are_promoted_only_by_an_operator() {
     let Some(place) = Place::in_memory() else {
-        eprintln!("skipped: /dev/shm is not a writable tmpfs with 2 GiB free");
-        return;
+        return crate::skip::report("needs a tmpfs with 2 GiB free at /dev/shm");
     };
     let strict = [("IPFS_KIT_STORAGE_ALLOW_VOLATILE", "false")];
     let master = place.master("m").await;
@@ -77,8 +76,7 @@ fn without_call(call: i64, test: impl AsyncFnOnce() + Send) {
     std::thread::scope(|scope| {
         scope.spawn(|| {
             if !hide() {
-                eprintln!("skipped: a system call can't be hidden without seccomp");
-                return;
+                return crate::skip::report("needs seccomp");
             }
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             runtime.unwrap().block_on(test());

@@ -100,6 +100,9 @@ mod settings;
 #[cfg(test)]
 mod signals;
 #[cfg(test)]
+#[path = "../harness/skip.rs"]
+mod skip;
+#[cfg(test)]
 mod streams;
 #[cfg(test)]
 mod swarm;

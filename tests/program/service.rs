@@ -122,6 +122,8 @@ async fn where_others_could_replace_a_nodes_files_there_is_no_node() {
             own(node.parent().unwrap(), STRANGER);
             refused("it is owned by user ID 65534").await;
             own(node.parent().unwrap(), 0);
+        } else {
+            crate::skip::report("needs root");
         }
         // As in /tmp.
         set_mode(&above, 0o1777);

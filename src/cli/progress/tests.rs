@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn the_form_follows_verbosity_where_no_terminal_is() {
     if std::io::stderr().is_terminal() {
-        return;
+        return crate::skip::report("needs to run without a terminal");
     }
     let form = |verbosity| Progress::bytes("x", Some(1), verbosity).form_name();
     assert_eq!(form(Verbosity::Quiet), "silent");

@@ -122,7 +122,9 @@ fn reconcile_deletes_only_after_a_yes_and_runs_to_the_last_page() {
         let page = json!({"unknown": [pack], "damaged": [], "pinned": 0, "next": next});
         room.served.node.answer("remote.reconcile", Ok(page));
     }
-    if !std::io::IsTerminal::is_terminal(&std::io::stdin()) {
+    if std::io::IsTerminal::is_terminal(&std::io::stdin()) {
+        crate::skip::report("needs to run without a terminal");
+    } else {
         assert_eq!(room.fail("remote reconcile a --delete").code(), "E_USAGE");
         assert!(requests(&room, "remote.reconcile").is_empty());
     }

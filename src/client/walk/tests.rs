@@ -110,7 +110,7 @@ fn an_unreadable_file_is_named_before_anything_is_sent() {
     std::fs::write(&secret, "x").unwrap();
     std::fs::set_permissions(&secret, std::fs::Permissions::from_mode(0o000)).unwrap();
     if File::open(&secret).is_ok() {
-        return; // The superuser may read everything.
+        return crate::skip::report("needs an unprivileged user");
     }
     let walk = Walk::new(&[folder.path().join("tree")], Hidden::Skip).unwrap();
     let error = walk.survey().unwrap_err();

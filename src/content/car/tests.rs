@@ -18,10 +18,7 @@ fn codec_fixtures() -> Option<Vec<u8>> {
     let root = std::path::Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("../..");
     let directory = root.join(directory);
     if !directory.exists() {
-        // Not `eprintln!`, whose output the test runner hides when a test passes.
-        let skipped =
-            format!("SKIPPED: {} does not exist; set IPFS_KIT_FIXTURES\n", directory.display());
-        std::io::Write::write_all(&mut std::io::stderr(), skipped.as_bytes()).unwrap();
+        crate::skip::report("needs the public fixtures in IPFS_KIT_FIXTURES");
         return None;
     }
     Some(std::fs::read(directory.join("codec-fixtures.car")).unwrap())

@@ -82,7 +82,7 @@ fn has_namespaces() -> bool {
     let bind = ["-Urm", "mount", "--bind", "/dev/shm", "/dev/shm"];
     let has = Command::new("unshare").args(bind).output().is_ok_and(|ended| ended.status.success());
     if !has {
-        eprintln!("SKIPPED: nothing can be mounted in a user namespace");
+        crate::skip::report("needs a mount namespace");
     }
     has
 }

@@ -82,7 +82,7 @@ fn a_full_disk_is_the_workers_fault_even_if_the_program_ignores_it() {
         unshare.args(["-Urm", "sh", "-c", node, CHILD]).arg(disk.path()).arg(script).output()
     };
     if !on_small_disk("true").is_ok_and(|ended| ended.status.success()) {
-        return eprintln!("SKIPPED: no file system can be mounted in a user namespace");
+        return crate::skip::report("needs a mount namespace");
     }
     for (script, class) in [
         ("head -c 9000000 /dev/zero >scratch/a", "Transient"),

@@ -7,4 +7,6 @@ mod kinds;
 mod lifetime;
 mod limits;
 mod repeating;
+#[path = "../../../tests/harness/skip.rs"]
+mod skip;
 mod tables;
