@@ -7,7 +7,7 @@
 #   run_cases "$@"
 #
 # python_env PROGRAM [PIP_ARGUMENT...] builds the wheels, installs them and the given packages in a virtual environment,
-# and sets `python` to its interpreter.
+# and sets `python` to its interpreter. Versions are pinned in python/tests/constraints.txt.
 #
 #   PROGRAM           An ipfs-kit binary, which is exported as IPFS_KIT_PROGRAM. The native module then comes from the
 #                     test build. If it is empty, both are release builds and the binary is installed as a wheel.
@@ -57,10 +57,9 @@ _python_wheels() {
 # reuse|new PROGRAM PIP_ARGUMENT...
 _python_install() {
   local cache=$peers_cache/python binary=${2:+$(realpath "$2")} key
-  local builders=('maturin>=1.9,<2' 'hatchling>=1.26' 'wheel>=0.42' build)
-  local tools work
-  tools=$cache/tools-$(echo "${builders[*]}" | _python_hash)
-  key=$({ echo "$_python_source $1 ${2:+test build} ${*:3}" && cat "$_python_source/pyproject.toml"; } | _python_hash)
+  local pins=$_python_source/tests/constraints.txt tools work
+  tools=$cache/tools-$(_python_hash <"$pins")
+  key=$(echo "$_python_source $1 ${2:+test build} ${*:3}" | cat - "$_python_source/pyproject.toml" "$pins" | _python_hash)
   [ "$1" = reuse ] || key=new-$(echo "$_python_source" | _python_hash)
   work=$cache/$key
   mkdir -p "$work"
@@ -68,13 +67,13 @@ _python_install() {
     export PIP_DISABLE_PIP_VERSION_CHECK=1
     exec 9>"$work/lock"
     flock 9
-    need_venv "$tools" "${builders[@]}"
+    need_venv "$tools" -c "$pins" maturin hatchling wheel build
     rm -rf "$work/tree" "$work/wheels"
     _python_wheels "$binary" "$tools" "$work"
     [ "$1" = reuse ] || rm -rf "$work/env"
     [ ! -e "$work/env/installed" ] || ! "$work/env/bin/python" -c '' 2>/dev/null ||
       "$work/env/bin/python" -m pip install --quiet --force-reinstall --no-deps "$work"/wheels/*.whl
-    need_venv "$work/env" "$work"/wheels/*.whl "${@:3}"
+    need_venv "$work/env" -c "$pins" "$work"/wheels/*.whl "${@:3}"
   )
   python=$work/env/bin/python
   [ -z "$binary" ] || export IPFS_KIT_PROGRAM=$binary

@@ -11,5 +11,6 @@
 source "$(dirname "$0")/../harness/lib.sh"
 
 [ $# -ge 4 ] && [ "$1" = --program ] && [ "$3" = --bench ] || usage
-need_venv "$peers_cache/ray-dask" ray 'dask[distributed]'
+ray=2.61.0 dask=2026.11.0
+need_venv "$peers_cache/ray-$ray-dask-$dask" "ray==$ray" "dask[distributed]==$dask"
 FAN_OUT_PYTHON=$python exec "$4" --binary "$2" "${@:5}" fan-out

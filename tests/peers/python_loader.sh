@@ -11,8 +11,10 @@
 source "$(dirname "$0")/../../python/env.sh"
 
 [ "${1:-}" = --program ] && [ -n "${2:-}" ] || usage
+# Rename the directory when a version changes, so that it is installed again.
 torch=$peers_cache/pytorch-trainers
-install_once "$torch" from_conda_forge pytorch-cpu torchdata numpy accelerate pytorch-lightning
+install_once "$torch" from_conda_forge \
+  pytorch-cpu==2.13.0 torchdata==0.11.0 numpy==2.5.4 accelerate==1.13.0 pytorch-lightning==2.6.6
 
 # The native module is built on its own, as for a wheel. In a build of the workspace, actix enables tokio's parking_lot
 # feature, whose global table of threads is corrupt after a fork and crashes PyTorch's workers.
