@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
-import signal
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from harness.kits import isolated
 
-from ipfs_kit import _running, daemon
-from ipfs_kit.filesystem import IPFSKitFileSystem
+from ipfs_kit import daemon
 
 
 @pytest.fixture(params=["fork", "spawn"])
@@ -37,22 +35,11 @@ def shared_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 
 def _home(path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    for name in [name for name in os.environ if name.startswith("IPFS_KIT_") and name != "IPFS_KIT_PROGRAM"]:
-        monkeypatch.delenv(name)
-    monkeypatch.setenv("HOME", str(path))
-    monkeypatch.setenv("XDG_STATE_HOME", str(path / "state"))
-    monkeypatch.chdir(path)
-    # fsspec keeps file systems, and with them the node of another home.
-    IPFSKitFileSystem.clear_instance_cache()
-    yield path
-    # A later file system would use these kits, and start their nodes again.
-    for kit in _running.kits():
-        if kit.settings.folder.is_relative_to(path):
-            kit.close()
-    for socket in path.glob("**/api.sock"):
-        if pid := node_at(socket.parent):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+    with isolated(path):
+        monkeypatch.chdir(path)
+        yield path
+        # Before the environment is restored, because it has recorded the variables of this home.
+        monkeypatch.undo()
 
 
 def node_at(folder: Path) -> int | None:

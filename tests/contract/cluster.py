@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
+from harness import nodes
 from mocks import Bucket, Origin
 from model import OPERATOR, now
 
@@ -33,12 +34,13 @@ def concurrently(function: Callable[[Item], Result], items: Iterable[Item]) -> l
         return list(threads.map(function, items))
 
 
-class Node:
+class Node(nodes.Node):
+    timeout_seconds = None
+
     def __init__(self, cluster: "Cluster", name: str, *init: str) -> None:
         self.cluster, self.name, self.port = cluster, name, next(cluster.ports)
-        self.disk, self.log = cluster.directory / name, cluster.directory / f"{name}.log"
-        self.command = [str(cluster.program), "--folder", str(self.disk / "data")]
-        self.process: subprocess.Popen[bytes] | None = None
+        self.disk = cluster.directory / name
+        super().__init__([str(cluster.program), "--folder", str(self.disk / "data")], self.disk)
         self.is_ready, self.user_tokens = False, cluster.user_tokens
         listeners = enumerate(("API", "KUBO", "CLUSTER_API", "PINNING"), self.port)
         settings = {f"{api}_LISTEN": f"127.0.0.1:{port}" for port, api in listeners}
@@ -55,25 +57,18 @@ class Node:
         self.api = Client(self.port, (self.disk / "data/api.token").read_text().strip())
 
     def run(self, *arguments: str) -> None:
-        command = [*self.command, "--yes", *arguments]
-        done = subprocess.run(command, input="", capture_output=True, text=True, env=self.environment, check=False)
-        require(done.returncode == 0, f"{self.name}: {arguments[:2]}: {done.stderr}")
+        done = self.execute("--yes", *arguments)
+        require(done.returncode == 0, f"{self.name}: {arguments[:2]}: {done.stderr.decode()}")
 
     def client(self, user: str) -> Client:
         return self.api if user == OPERATOR else Client(self.port, self.user_tokens[user])
-
-    def is_running(self) -> bool:
-        return self.process is not None and self.process.poll() is None
 
     def up(self) -> None:
         """Starts the node unless it runs, and waits until it is ready. A full disk may have stopped it."""
 
         def attempt() -> None:
             if not self.is_running():
-                with self.log.open("ab") as log:
-                    self.process = subprocess.Popen(
-                        [*self.command, "up"], stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment
-                    )
+                self.spawn(["up"], {})
             require((health := self.api.call("health"))["ready"], f"{self.name} is not ready: {health}")
 
         self.cluster.retry(attempt)
@@ -81,9 +76,7 @@ class Node:
 
     def kill(self) -> None:
         self.is_ready = False
-        if self.process:
-            self.process.kill()
-            self.process.wait()
+        super().kill()
 
     def leave_free(self, free_bytes: int) -> None:
         def attempt() -> None:

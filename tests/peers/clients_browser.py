@@ -11,7 +11,7 @@ from contextlib import closing
 from pathlib import Path
 
 from clients_node import expect, workspace
-from compare_nodes import TIMEOUT_SECONDS
+from harness.nodes import TIMEOUT_SECONDS
 
 NOBODY = 65534
 FLAGS = (

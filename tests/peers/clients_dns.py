@@ -10,7 +10,7 @@ import threading
 from contextlib import closing
 
 from clients_node import expect, workspace
-from compare_nodes import wait_for
+from harness.nodes import wait_for
 from harness.skips import report_skip
 
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1

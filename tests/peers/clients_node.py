@@ -8,17 +8,15 @@ import tempfile
 from contextlib import contextmanager
 from pathlib import Path
 
-from compare_nodes import IpfsKit, wait_for
+from harness.nodes import IpfsKit, variables
 
 
 class Gateway(IpfsKit):
     def up(self, api=None, **settings):
         """Starts the node. `api` has `api.*` settings, and the other keywords are `gateway.*` settings."""
         settings |= {"listen": "127.0.0.1:0", "access_log": "true"}
-        environment = {f"IPFS_KIT_GATEWAY_{key.upper()}": str(value) for key, value in settings.items()}
-        environment |= {f"IPFS_KIT_API_{key.upper()}": str(value) for key, value in (api or {}).items()}
-        self.port = self.start(["up"], environment | {"IPFS_KIT_LOG_FORMAT": "json"}, self.find_port)
-        wait_for("the API answers", lambda: self.run("status", check=False))
+        super().up(**variables("gateway", settings), **variables("api", api or {}), IPFS_KIT_LOG_FORMAT="json")
+        self.port = self.port_of("gateway")
 
     def add(self, files):
         """Adds a directory, given as bytes by path, and returns its CID."""
@@ -26,7 +24,7 @@ class Gateway(IpfsKit):
         for name, content in files.items():
             (tree / name).parent.mkdir(parents=True, exist_ok=True)
             (tree / name).write_bytes(content)
-        return json.loads(self.run("add", tree, "--output", "json"))["root"]
+        return self.json("add", tree)["root"]
 
     def logged(self, message):
         """Returns the fields of the log events with this message."""
@@ -44,12 +42,11 @@ def workspace(program):
     for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
         del os.environ[name]
     with tempfile.TemporaryDirectory() as work:
-        node = Gateway(program, Path(work) / "node")
+        node = Gateway(program, Path(work) / "node", "--api", "127.0.0.1:0", "--listen", "127.0.0.1:0")
         try:
             yield Path(work), node
         except BaseException:
-            if node.log.exists():
-                print(node.log.read_text(errors="replace")[-2000:], file=sys.stderr)
+            print(node.log_tail(), file=sys.stderr)
             raise
         finally:
             node.stop()

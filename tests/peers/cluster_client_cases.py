@@ -1,12 +1,11 @@
 """The cases of cluster_client.sh. Each runs cluster_client.mjs against one node, which requires a token."""
 
-import argparse
 import subprocess
 import sys
 from pathlib import Path
 
 from cluster_nodes import Member, own_cluster
-from swarm_runner import run
+from harness.runner import parser_of, run
 
 SCRIPT_TIMEOUT_SECONDS = 300
 
@@ -35,6 +34,4 @@ def on_a_standalone_node(network):
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="cluster_client.sh")
-    parser.add_argument("--client", required=True, type=Path, help=argparse.SUPPRESS)
-    sys.exit(run(parser, [on_a_cluster, on_a_standalone_node]))
+    sys.exit(run(parser_of("cluster_client.sh", "--client"), [on_a_cluster, on_a_standalone_node]))

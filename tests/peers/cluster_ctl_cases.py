@@ -1,14 +1,12 @@
 """The cases of cluster_ctl.sh."""
 
-import argparse
 import json
 import sys
-from pathlib import Path
 
 from cluster_nodes import Ctl, own_cluster
-from compare_nodes import wait_for
-from kubo_nodes import parser_of, stopped_kubo
-from swarm_runner import run
+from harness.nodes import wait_for
+from harness.runner import parser_of, run
+from kubo_nodes import stopped_kubo
 
 API_ERROR = 2
 ADD_OPTIONS = [
@@ -142,6 +140,4 @@ def every_command(network):
 
 
 if __name__ == "__main__":
-    parser = parser_of("cluster_ctl.sh")
-    parser.add_argument("--ctl", required=True, type=Path, help=argparse.SUPPRESS)
-    sys.exit(run(parser, [every_command]))
+    sys.exit(run(parser_of("cluster_ctl.sh", "--kubo", "--ctl"), [every_command]))

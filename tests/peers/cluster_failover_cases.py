@@ -1,6 +1,5 @@
 """The case of cluster_failover.sh."""
 
-import argparse
 import base64
 import http.client
 import itertools
@@ -13,8 +12,8 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster_nodes import own_cluster
-from compare_nodes import wait_for
-from swarm_runner import run
+from harness.nodes import wait_for
+from harness.runner import parser_of, run
 
 KILL_EVERY_SECONDS = 10
 PAUSE_SECONDS = 0.1
@@ -128,7 +127,7 @@ def no_acknowledged_pin_is_lost(network):
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="cluster_failover.sh")
+    parser = parser_of("cluster_failover.sh")
     parser.add_argument("--clients", default=200, type=int)
     parser.add_argument("--seconds", default=180, type=int)
     sys.exit(run(parser, [no_acknowledged_pin_is_lost]))

@@ -1,21 +1,19 @@
 """The case of cluster_migration.sh. It runs the code blocks of the manual whose fence names a step: `sh export`."""
 
-import argparse
 import json
 import os
 import random
 import re
 import subprocess
 import sys
-import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from pathlib import Path
 
 from cluster_nodes import ClusterPeer, own_cluster
-from compare_nodes import wait_for
-from kubo_nodes import parser_of, stopped_kubo
-from swarm_runner import run
+from harness.nodes import wait_for
+from harness.runner import parser_of, run
+from kubo_nodes import stopped_kubo
 
 MANUAL = Path(__file__).parents[2] / "docs" / "guides" / "from-ipfs-cluster.md"
 PINS = 1000
@@ -53,10 +51,7 @@ class Shell:
 
 
 def wait_long(what, probe):
-    deadline = time.monotonic() + TRANSFER_TIMEOUT_SECONDS
-    while not probe():
-        assert time.monotonic() < deadline, f"not within {TRANSFER_TIMEOUT_SECONDS} s: {what}"
-        time.sleep(2)
+    wait_for(what, probe, TRANSFER_TIMEOUT_SECONDS, pause=2)
 
 
 def fill(peers, kubo):
@@ -136,7 +131,4 @@ def migration(network):
 
 
 if __name__ == "__main__":
-    parser = parser_of("cluster_migration.sh")
-    for flag in ["--ctl", "--service"]:
-        parser.add_argument(flag, required=True, type=Path, help=argparse.SUPPRESS)
-    sys.exit(run(parser, [migration]))
+    sys.exit(run(parser_of("cluster_migration.sh", "--kubo", "--ctl", "--service"), [migration]))

@@ -1,14 +1,9 @@
 """ipfs-kit and ipfs-cluster as servers of ipfs-cluster's REST API, for the cluster_*.sh scripts."""
 
-import http.client
 import json
-import socket
-import subprocess
-from contextlib import closing
 from urllib.parse import urlencode
 
-from compare_nodes import TIMEOUT_SECONDS, Node, wait_for
-from swarm_nodes import OwnPeer
+from harness.nodes import TIMEOUT_SECONDS, Node, OwnPeer, free_port, http_request, listen_options, wait_for
 
 BOUNDARY = "cluster-tests-8d2b6e4a1f7c3095"
 
@@ -22,10 +17,8 @@ class Rest:
 
     def send(self, method, path, query=None, body=None, headers=None):
         """Returns the status, and the JSON values in the body."""
-        with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_SECONDS)) as connection:
-            connection.request(method, f"{path}?{urlencode(query or {})}", body, headers or {})
-            response = connection.getresponse()
-            return response.status, [json.loads(line) for line in response.read().splitlines()]
+        status, content = http_request(self.port, method, f"{path}?{urlencode(query or {})}", body, headers)
+        return status, [json.loads(line) for line in content.splitlines()]
 
     def values(self, method, path, *arguments):
         status, values = self.send(method, path, *arguments)
@@ -55,36 +48,22 @@ class Rest:
         return all(peer["status"] in ("pinned", "remote") for peer in peers)
 
 
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return free.getsockname()[1]
-
-
 class Member(OwnPeer):
     """An ipfs-kit node that serves the REST API. `rest` is None while it is killed."""
 
     def __init__(self, network, *init, port=0):
-        address = f"127.0.0.1:{free_port()}"
-        super().__init__(network.options.program, network.path(), "--listen", address, "--advertise", address, *init)
+        super().__init__(network.options.program, network.path(), *listen_options(), *init)
         self.environment["IPFS_KIT_CLUSTER_API_LISTEN"] = f"127.0.0.1:{port}"
         self.rest = None
         network.keep(self)
 
     def up(self, **settings):
-        address = self.directory / "cluster_api.addr"
-        address.unlink(missing_ok=True)
-        super().up(**settings)
-        wait_for("the REST API listens", address.exists)
-        self.rest = Rest(int(address.read_text().rpartition(":")[2]))
+        self.rest = Rest(super().up(**settings).port_of("cluster_api"))
         return self
 
     def kill(self):
         self.rest = None
-        self.process.kill()
-        self.process.wait()
-
-    def token(self):
-        return (self.directory / "api.token").read_text().strip()
+        super().kill()
 
 
 def own_cluster(network, roles, init=(), port=0, **settings):
@@ -92,13 +71,12 @@ def own_cluster(network, roles, init=(), port=0, **settings):
     first = Member(network, "--role", "master", "--name", "m0", *init, port=port).up(**settings)
     members = [first]
     for number, role in enumerate(roles[1:], 1):
-        token = first.text("-q", "cluster", "token", "create", "--role", role)
-        member = Member(network, "--join", token, "--role", role, "--name", f"m{number}").up(**settings)
-        wait_for(f"m{number} joins", lambda member=member: member.json("status")["node"] is not None)
+        member = Member(network, *first.join_options(role), "--name", f"m{number}").up(**settings)
+        wait_for(f"m{number} joins", member.has_joined)
         members.append(member)
 
     def is_formed():
-        nodes = json.loads(first.run("--output", "json", "call", "node.ls"))["items"]
+        nodes = first.call("node.ls")["items"]
         return sum(node["raft"] == "voter" for node in nodes) == roles.count("master")
 
     wait_for("every master votes", is_formed)
@@ -114,8 +92,7 @@ class ClusterPeer(Node):
     def __init__(self, network, kubo):
         directory = network.path()
         super().__init__([str(network.options.service)], directory)
-        kept = {name: value for name, value in self.environment.items() if not name.startswith("CLUSTER_")}
-        self.environment = kept | {"IPFS_CLUSTER_PATH": str(directory), "CLUSTER_SECRET": "3c" * 32}
+        self.environment |= {"IPFS_CLUSTER_PATH": str(directory), "CLUSTER_SECRET": "3c" * 32}
         self.run("init", "--consensus", "crdt")
         self.rest = Rest(free_port())
         listen = f"/ip4/127.0.0.1/tcp/{free_port()}"
@@ -139,27 +116,20 @@ class ClusterPeer(Node):
         return self
 
 
-class Ctl:
+class Ctl(Node):
     """`ipfs-cluster-ctl`, pointed at one member."""
 
+    timeout_seconds = 2 * TIMEOUT_SECONDS
+
     def __init__(self, binary, member):
-        self.command = [str(binary), "--host", member.rest.multiaddr]
-        self.environment = {name: value for name, value in member.environment.items() if name != "CLUSTER_CREDENTIALS"}
+        super().__init__([str(binary), "--host", member.rest.multiaddr], member.directory)
         self.history = []
 
     def text(self, *arguments, status=0):
-        arguments = [str(argument) for argument in arguments]
-        self.history.append(" ".join(arguments))
-        done = subprocess.run(
-            [*self.command, *arguments],
-            capture_output=True,
-            text=True,
-            env=self.environment,
-            timeout=2 * TIMEOUT_SECONDS,
-            check=False,
-        )
-        assert done.returncode == status, (arguments, done.returncode, done.stdout, done.stderr)
-        return done.stdout.strip()
+        self.history.append(" ".join(map(str, arguments)))
+        done = self.execute(*arguments)
+        assert done.returncode == status, done
+        return done.stdout.decode().strip()
 
     def json(self, *arguments, status=0):
         """Returns the values that a command prints."""

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from compare_formats import BASE58, car_sections, encode, peer_id_to_name, raw_cid, read_car
+from harness.nodes import Node, SetupError, http_request
 
 # An element with this ID exists in a generated page only if a name was not escaped.
 INJECTED_ID = "injected"
@@ -92,6 +93,19 @@ class Content:
 
 def noise(seed, size):
     return hashlib.shake_128(seed.encode()).digest(size)
+
+
+def export_records(kubo, names):
+    """Returns the IPNS records of `names`, a dictionary, under the same keys."""
+    # `ipfs routing get` refuses to run offline, but the gateway serves the same bytes.
+    port, records = kubo.daemon("--offline"), {}
+    for label, name in names.items():
+        status, records[label] = http_request(port, "GET", f"/ipns/{name}?format=ipns-record")
+        if status != 200:
+            raise SetupError(f"Kubo answered {status} for the record of {name}")
+    # Only the daemon: later commands still need the resolver.
+    Node.stop(kubo)
+    return records
 
 
 def generate(kubo, directory):
@@ -214,7 +228,7 @@ def add_names(kubo, content):
     publish("chain", f"/ipns/{keys['ed25519']}")
     publish("denied", tree)
     publish("tampered", f"{tree}/web")
-    records = kubo.export_records(keys)
+    records = export_records(kubo, keys)
     tampered = records.pop("tampered").replace(b"/web", b"/odd")
     for label, record in records.items():
         content.records[keys[label]] = content.write(f"{label}.ipns-record", record)

@@ -1,7 +1,5 @@
 """The cases of dashboard.sh."""
 
-import argparse
-import json
 import os
 import re
 import sys
@@ -9,34 +7,28 @@ from pathlib import Path
 from urllib.parse import quote
 
 from clients_browser import HOSTILE_NAMES
-from cluster_nodes import free_port
-from compare_nodes import wait_for
 from dashboard_tab import Tab
-from swarm_nodes import Peer
-from swarm_runner import run
+from harness.nodes import IpfsKit, listen_options, wait_for
+from harness.runner import parser_of, run
 
 MARKUP = "\"'></script><img src=x onerror=ran=1><b>\u202e"
 PINS = ("sensor-archive", "field-recordings", "site-backup", "model-weights", "orthophotos", "lab-notebooks")
 HOLDERS = "[aria-label=Holders]"
 
 
-class Member(Peer):
+class Member(IpfsKit):
     """A node that serves the dashboard, and may run `sh` for tasks."""
 
     def __init__(self, network, name, *init):
-        directory, address = network.path(), f"127.0.0.1:{free_port()}"
-        super().__init__([str(network.options.program), "--folder", str(directory)], directory)
+        init = ("--name", name, *listen_options(), "--storage-max", "256MiB", *init)
+        super().__init__(network.options.program, network.path(), *init)
         self.name = name
         self.environment |= {
             "IPFS_KIT_DASHBOARD_LISTEN": "127.0.0.1:0",
             "IPFS_KIT_TASKS_PROGRAMS": os.path.realpath("/bin/sh"),
         }
-        self.run("init", "--name", name, "--listen", address, "--advertise", address, "--storage-max", "256MiB", *init)
-        network.keep(self)
-        self.start(["up"], {}, lambda: self.run("-q", "dashboard", check=False) and 1)
-
-    def call(self, operation, **request):
-        return json.loads(self.run("--output", "json", "call", operation, json.dumps(request)))
+        network.keep(self).up()
+        wait_for("the dashboard listens", lambda: self.run("-q", "dashboard", check=False))
 
     def link(self):
         """The tests' Chromium reaches no host but `localhost`."""
@@ -50,10 +42,6 @@ class Member(Peer):
     def await_task(self, number, state):
         wait_for(f"task {number} is {state}", lambda: self.call("task.show", id=int(number))["state"] == state)
 
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
 
 def start_cluster(network, masters, workers):
     """Returns the members by name: master-1, worker-1 and so on."""
@@ -61,8 +49,7 @@ def start_cluster(network, masters, workers):
     members = {first.name: first}
     for role, numbers in (("master", range(2, masters + 1)), ("worker", range(1, workers + 1))):
         for number in numbers:
-            token = first.text("-q", "cluster", "token", "create", "--role", role)
-            options = ("--join", token, "--role", role, "--zone", f"rack-{number}")
+            options = (*first.join_options(role), "--zone", f"rack-{number}")
             members[f"{role}-{number}"] = Member(network, f"{role}-{number}", *options)
 
     def is_formed():
@@ -361,9 +348,7 @@ def a_standalone_node_and_its_logins(network):
 CASES = [a_standalone_node_and_its_logins, hostile_text, the_other_actions, a_cluster_through_failures]
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="dashboard.sh")
-    parser.add_argument("--chromium", required=True, help=argparse.SUPPRESS)
-    parser.add_argument("--axe", required=True, type=Path, help=argparse.SUPPRESS)
+    parser = parser_of("dashboard.sh", "--chromium", "--axe")
     parser.add_argument("--screenshots", type=Path)
     parser.add_argument("--assets", type=Path)
     sys.exit(run(parser, CASES))

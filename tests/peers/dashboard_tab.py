@@ -7,7 +7,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from clients_browser import Browser
-from compare_nodes import SetupError, wait_for
+from harness.nodes import SetupError, wait_for
 
 DESKTOP, PHONE = (1440, 900), (360, 740)
 # Requests whose response nobody waits for.

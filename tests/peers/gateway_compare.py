@@ -20,8 +20,8 @@ from pathlib import Path
 
 from compare_content import add_fixtures, generate
 from compare_http import CONTENT_HEADERS, CORS_HEADERS, Request, digest, observe
-from compare_nodes import IpfsKit, Kubo, SetupError, wait_for
 from compare_requests import all_requests
+from harness.nodes import GATEWAY_DOMAINS, IpfsKit, Kubo, SetupError, wait_for
 from harness.skips import report_skip
 
 
@@ -287,6 +287,37 @@ def parse_arguments():
     return arguments
 
 
+def serve_with_kubo(kubo, content):
+    """Loads the content, and returns the gateway's port."""
+    kubo.run("dag", "import", "--pin-roots=false", *content.cars, *content.incomplete_cars)
+    # An offline Kubo stores invalid records too, and rejects them when it reads them.
+    for name, path in (content.records | content.invalid_records).items():
+        kubo.run("routing", "put", "--allow-offline", f"/ipns/{name}", path)
+    (kubo.directory / "denylists").mkdir()
+    (kubo.directory / "denylists" / "test.deny").write_bytes(content.denylist.read_bytes())
+    dnslinks = ",".join(f"{name}:{path}" for name, path in content.dnslinks.items())
+    return kubo.daemon("--offline", IPFS_NS_MAP=dnslinks)
+
+
+def serve_with_ipfs_kit(node, content):
+    environment = {
+        "IPFS_KIT_GATEWAY_LISTEN": "127.0.0.1:0",
+        "IPFS_KIT_GATEWAY_DOMAINS": ",".join(GATEWAY_DOMAINS),
+        "IPFS_KIT_GATEWAY_DNSLINK": ",".join(f"{name}={path}" for name, path in content.dnslinks.items()),
+    }
+    port = node.up(**environment).port_of("gateway")
+    node.run("dag", "import", *content.cars)
+    node.run("dag", "import", "--pin-roots=false", *content.incomplete_cars)
+    for name, path in content.records.items():
+        node.run("name", "import", name, path)
+    for name, path in content.invalid_records.items():
+        if node.run("name", "import", name, path, check=False) is not None:
+            raise SetupError(f"name import accepted the invalid record {path.name}")
+    if content.denylist.stat().st_size:
+        node.run("deny", "import", content.denylist)
+    return port
+
+
 def run(arguments, fixtures, stack):
     work = Path(stack.enter_context(tempfile.TemporaryDirectory()))
 
@@ -309,8 +340,9 @@ def run(arguments, fixtures, stack):
 
     subject = (Kubo, arguments.kubo) if arguments.self_check else (IpfsKit, arguments.program)
     nodes = create(Kubo, arguments.kubo, "kubo"), create(*subject, "subject")
+    serve = {Kubo: serve_with_kubo, IpfsKit: serve_with_ipfs_kit}
     with ThreadPoolExecutor() as pool:
-        ports = list(pool.map(lambda node: node.serve(content), nodes))
+        ports = list(pool.map(lambda node: serve[type(node)](node, content), nodes))
     if has_denials:
         last_rule = Request("", "/ipns/denied.example.org/")
         wait_for("the denylist applies", lambda: all(observe(port, last_rule)["status"] == 410 for port in ports))

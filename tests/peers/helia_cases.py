@@ -1,50 +1,24 @@
 """The cases of helia.sh. Each runs twice, with ipfs-kit and Helia in opposite roles."""
 
-import argparse
 import hashlib
-import json
 import os
-import select
-import shutil
-import subprocess
 import sys
-from pathlib import Path
 
-from compare_nodes import TIMEOUT_SECONDS, SetupError, wait_for
-from swarm_nodes import OwnPeer
-from swarm_runner import HAMT_SUFFIX, run
+from harness.javascript import Script, node_command
+from harness.nodes import OwnPeer, wait_for
+from harness.runner import HAMT_SUFFIX, parser_of, run
 
 
-class Helia:
+class Helia(Script):
     """A helia_peer.mjs process, with the methods of `OwnPeer` that the cases need."""
 
     def __init__(self, modules, directory, dht):
-        # Node.js resolves imports from the script's own directory, and ignores NODE_PATH for them.
-        directory.mkdir()
-        (directory / "node_modules").symlink_to(modules)
-        script = shutil.copy(Path(__file__).with_name("helia_peer.mjs"), directory)
-        command = ["node", script, *(["--dht"] if dht else [])]
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        super().__init__(node_command("helia_peer.mjs", modules, directory) + (["--dht"] if dht else []))
 
     def up(self):
         identity = self.call("id")
         self.id, self.addresses = identity["id"], identity["addresses"]
         return self
-
-    def stop(self):
-        if not self.process.stdout.closed:
-            self.process.kill()
-            self.process.communicate()
-
-    def call(self, command, *arguments):
-        self.process.stdin.write(json.dumps([command, *arguments], default=str).encode() + b"\n")
-        self.process.stdin.flush()
-        if not select.select([self.process.stdout], [], [], TIMEOUT_SECONDS)[0]:
-            raise SetupError(f"Helia did not finish {command} within {TIMEOUT_SECONDS} s")
-        answer = json.loads(self.process.stdout.readline() or '{"error": "the process exited"}')
-        if "error" in answer:
-            raise SetupError(f"Helia's {command}: {answer['error']}")
-        return answer["result"]
 
     def address(self, transport="/tcp/"):
         return next(address for address in self.addresses if transport in address)
@@ -187,6 +161,4 @@ def ipns(network):
 CASES = [connect, one_block, large_file, hamt_directory, small_blocks, provide_and_find, ipns]
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="helia.sh")
-    parser.add_argument("--modules", required=True, type=Path, help=argparse.SUPPRESS)
-    sys.exit(run(parser, CASES))
+    sys.exit(run(parser_of("helia.sh", "--modules"), CASES))

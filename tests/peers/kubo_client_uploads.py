@@ -2,7 +2,6 @@
 
 import io
 import os
-import shutil
 import subprocess
 import tarfile
 from pathlib import Path
@@ -11,19 +10,18 @@ from unittest import TestCase
 import ipfshttpclient
 import requests
 from cluster_nodes import Member, own_cluster
-from compare_nodes import TIMEOUT_SECONDS, wait_for
+from harness.javascript import node_command
+from harness.nodes import TIMEOUT_SECONDS
+from harness.runner import Network
 from kubo_nodes import Rpc, kubo_rpc, stopped_kubo
-from swarm_runner import Network
 
 # `requests` would send loopback traffic to a configured proxy.
 os.environ["no_proxy"] = "*"
 
 
 def javascript(network: Network, rpc: Rpc, action: str, subject: object) -> str:
-    directory = network.path().parent
-    (directory / "node_modules").symlink_to(network.options.modules)
-    script = shutil.copy(Path(__file__).with_suffix(".mjs"), directory)
-    command = ["node", script, f"http://127.0.0.1:{rpc.port}", action, str(subject)]
+    command = node_command("kubo_client_uploads.mjs", network.options.modules, network.path())
+    command += [f"http://127.0.0.1:{rpc.port}", action, str(subject)]
     return subprocess.check_output(command, env=rpc.node.environment, timeout=2 * TIMEOUT_SECONDS, text=True).strip()
 
 
@@ -36,9 +34,7 @@ def serve_rpc(member: Member) -> Rpc:
     """Restarts a node with the RPC API, and with a short search for missing blocks."""
     member.stop()
     member.environment["IPFS_KIT_KUBO_LISTEN"] = "127.0.0.1:0"
-    address = member.up(timeout="1s").directory / "kubo.addr"
-    wait_for("the Kubo RPC API listens", address.exists)
-    return Rpc(member, int(address.read_text().rpartition(":")[2]))
+    return Rpc(member, member.up(timeout="1s").port_of("kubo"))
 
 
 def files_in(tree: Path) -> dict[str, bytes]:

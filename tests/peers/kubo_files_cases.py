@@ -5,9 +5,9 @@ import random
 import subprocess
 import sys
 
-from compare_nodes import TIMEOUT_SECONDS
-from kubo_nodes import on_both, parser_of
-from swarm_runner import HAMT_SUFFIX, run
+from harness.nodes import TIMEOUT_SECONDS
+from harness.runner import HAMT_SUFFIX, parser_of, run
+from kubo_nodes import on_both
 
 SEEDS = range(50)
 OPERATIONS = 20
@@ -162,4 +162,4 @@ def random_sequences(network):
 
 
 if __name__ == "__main__":
-    sys.exit(run(parser_of("kubo_files.sh"), [random_sequences]))
+    sys.exit(run(parser_of("kubo_files.sh", "--kubo"), [random_sequences]))

@@ -7,9 +7,9 @@ import random
 import subprocess
 import sys
 
-from compare_nodes import wait_for
-from kubo_nodes import kubo_rpc, parser_of, stopped_kubo
-from swarm_runner import run
+from harness.nodes import wait_for
+from harness.runner import parser_of, run
+from kubo_nodes import kubo_rpc, stopped_kubo
 
 LARGE_TIMEOUT_SECONDS = 600
 # The blocks of one upload, after which the import saves a checkpoint.
@@ -122,8 +122,7 @@ def killed_midway(network):
         checkpoint = own.directory / "import-kubo.checkpoint"
         wait_for("a checkpoint", lambda: checkpoint.exists() or process.poll() is not None)
         assert process.poll() is None, "the import has ended"
-    own.process.kill()
-    own.process.wait()
+    own.kill()
     original.replace(block)
     own.up()
     assert root not in {cid for cid, _, _ in own_pins(own)}
@@ -194,4 +193,4 @@ def identity_on_request(network):
 CASES = [killed_midway, running_daemon, losses_are_listed, identity_on_request]
 
 if __name__ == "__main__":
-    sys.exit(run(parser_of("kubo_import.sh"), CASES))
+    sys.exit(run(parser_of("kubo_import.sh", "--kubo"), CASES))

@@ -1,14 +1,11 @@
 """Kubo and ipfs-kit as servers of the Kubo RPC API, for the kubo_*.sh scripts."""
 
-import argparse
 import http.client
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
-from pathlib import Path
 from urllib.parse import urlencode
 
-from compare_nodes import TIMEOUT_SECONDS, wait_for
-from swarm_nodes import KuboPeer, OwnPeer
+from harness.nodes import TIMEOUT_SECONDS, KuboPeer, OwnPeer
 
 BOUNDARY = "kubo-tests-5f1c9a7e3b2d4068"
 EMPTY_DIRECTORY = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn"
@@ -55,10 +52,7 @@ def kubo_rpc(kubo):
 def own_rpc(network):
     own = network.keep(OwnPeer(network.options.program, network.path()))
     own.environment["IPFS_KIT_KUBO_LISTEN"] = "127.0.0.1:0"
-    own.up()
-    address = own.directory / "kubo.addr"
-    wait_for("the Kubo RPC API listens", address.exists)
-    return Rpc(own, int(address.read_text().rpartition(":")[2]))
+    return Rpc(own, own.up().port_of("kubo"))
 
 
 def on_both(network, work):
@@ -66,9 +60,3 @@ def on_both(network, work):
     servers = [kubo_rpc(stopped_kubo(network)), own_rpc(network)]
     with ThreadPoolExecutor(len(servers)) as pool:
         return list(pool.map(work, servers))
-
-
-def parser_of(script):
-    parser = argparse.ArgumentParser(prog=script)
-    parser.add_argument("--kubo", required=True, type=Path, help=argparse.SUPPRESS)
-    return parser

@@ -11,9 +11,9 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from compare_nodes import TIMEOUT_SECONDS
-from kubo_nodes import on_both, parser_of
-from swarm_runner import run
+from harness.nodes import TIMEOUT_SECONDS
+from harness.runner import parser_of, run
+from kubo_nodes import on_both
 
 INVOCATIONS_MIN = 150
 LINE = re.compile(r"(?:(?P<name>[A-Z_0-9]+) = )?(?P<mode>same|sorted|fields|runs|fails|saves) +(?P<rest>.*)")
@@ -161,4 +161,4 @@ def ipfs_command(network):
 
 
 if __name__ == "__main__":
-    sys.exit(run(parser_of("kubo_rpc.sh"), [ipfs_command]))
+    sys.exit(run(parser_of("kubo_rpc.sh", "--kubo"), [ipfs_command]))

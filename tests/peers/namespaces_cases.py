@@ -1,12 +1,10 @@
 """The cases of namespaces.sh. Each gets a `Network`, and builds the switches and hosts that it needs."""
 
-import argparse
 import sys
-from pathlib import Path
 
-from compare_nodes import wait_for
+from harness.nodes import wait_for
+from harness.runner import copy, parser_of, run
 from namespaces_hosts import Host, behind_nat, internet, lan, why_no_nat
-from swarm_runner import copy, run
 
 
 def peers_of(own):
@@ -104,7 +102,6 @@ CASES = [
 ]
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="namespaces.sh")
-    parser.add_argument("--kubo", required=True, type=Path, help=argparse.SUPPRESS)
+    parser = parser_of("namespaces.sh", "--kubo")
     reason = why_no_nat()
     sys.exit(run(parser, CASES, {relay_to_a_node_behind_nat: reason} if reason else None))

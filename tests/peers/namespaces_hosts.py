@@ -3,8 +3,7 @@
 import itertools
 import subprocess
 
-from compare_nodes import SetupError
-from swarm_nodes import KuboPeer, OwnPeer
+from harness.nodes import KuboPeer, OwnPeer, SetupError
 
 # Like a home router, it drops unsolicited packets. If it answered them, they would occupy the ports of a hole punch.
 NAT_RULES = """

@@ -3,7 +3,6 @@
 The suite exits with 0 whatever happens, and leaves a check that aborts out of its total. So only its JSON report counts.
 """
 
-import argparse
 import json
 import os
 import re
@@ -13,8 +12,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+from harness.runner import parser_of, run
 from pinning_nodes import cluster
-from swarm_runner import run
 
 CHECKS = 9
 SUITE_TIMEOUT_SECONDS = 600
@@ -74,7 +73,5 @@ def compliance(network):
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="pinning_compliance.sh")
-    for option in ("--package", "--specification"):
-        parser.add_argument(option, required=True, type=Path, help=argparse.SUPPRESS)
+    parser = parser_of("pinning_compliance.sh", "--package", "--specification")
     sys.exit(run(parser, [guard_refuses_other_addresses, compliance]))

@@ -4,10 +4,9 @@ import json
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from compare_nodes import wait_for
-from kubo_nodes import parser_of
+from harness.nodes import wait_for
+from harness.runner import parser_of, run
 from pinning_nodes import ALL_STATUSES, Service, cases_of, cluster, served, standalone, token_of_new_user
-from swarm_runner import run
 
 # More than three of Kubo's pages.
 BURST = 35
@@ -152,4 +151,4 @@ if __name__ == "__main__":
     cases = cases_of([standalone, cluster], commands, paging, users)
     cases += cases_of([standalone], refusals_and_replacing)
     cases += cases_of([cluster], delegates_after_a_restart, replacing)
-    sys.exit(run(parser_of("pinning_kubo.sh"), cases))
+    sys.exit(run(parser_of("pinning_kubo.sh", "--kubo"), cases))

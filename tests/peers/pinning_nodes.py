@@ -1,11 +1,9 @@
 """ipfs-kit as a pinning service, standalone or in a cluster, for the pinning_*.sh scripts."""
 
-import http.client
 import json
-from contextlib import closing
 from urllib.parse import urlencode
 
-from compare_nodes import TIMEOUT_SECONDS, wait_for
+from harness.nodes import http_request, wait_for
 
 ALL_STATUSES = "queued,pinning,pinned,failed"
 
@@ -14,9 +12,8 @@ class Service:
     """The Pinning Service API of a node, as one token sees it."""
 
     def __init__(self, node, token):
-        address = node.directory / "pinning.addr"
-        wait_for("the Pinning Service API listens", address.exists)
-        self.node, self.address = node, address.read_text().strip()
+        self.node, self.port = node, node.port_of("pinning")
+        self.address = f"127.0.0.1:{self.port}"
         self.url = f"http://{self.address}"
         self.token = token
         # A node that can manage users.
@@ -25,10 +22,8 @@ class Service:
     def send(self, method, path, pin=None):
         """Returns the status and the parsed body."""
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
-        with closing(http.client.HTTPConnection(self.address, timeout=TIMEOUT_SECONDS)) as connection:
-            connection.request(method, path, pin and json.dumps(pin), headers)
-            response = connection.getresponse()
-            return response.status, json.loads(response.read() or "null")
+        status, body = http_request(self.port, method, path, pin and json.dumps(pin), headers)
+        return status, json.loads(body or "null")
 
     def expect(self, expected, method, path, pin=None):
         status, body = self.send(method, path, pin)
@@ -50,8 +45,8 @@ class Service:
 
 
 def token_of_new_user(node, name, **quota):
-    node.run("call", "user.add", json.dumps({"name": name, "quota": quota}))
-    return node.json("call", "api.token.create", json.dumps({"name": name, "user": name, "scopes": ["pin"]}))["token"]
+    node.call("user.add", name=name, quota=quota)
+    return node.call("api.token.create", name=name, user=name, scopes=["pin"])["token"]
 
 
 def served(node, token):
@@ -71,8 +66,7 @@ def standalone(network):
 def cluster(network):
     """A worker serves the API, so that every request is forwarded to the master."""
     master = network.member("--role", "master", "--name", "m1")
-    token = master.text("-q", "cluster", "token", "create", "--role", "worker")
-    worker = network.member("--join", token, "--role", "worker", "--name", "w1")
+    worker = network.member(*master.join_options("worker"), "--name", "w1")
     service = served(worker, token_of_new_user(master, "alice"))
     wait_for("both members are up", lambda: [it["liveness"] for it in worker.json("node", "ls")] == ["alive"] * 2)
     service.admin = master

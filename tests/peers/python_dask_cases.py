@@ -11,7 +11,7 @@ import dask.dataframe
 import pandas
 import pytest
 from distributed import Client, LocalCluster
-from python_nodes import cluster, isolated, kill, member
+from harness.kits import cluster, kill, member, temporary_home
 
 from ipfs_kit import ipfs_kit
 from ipfs_kit.filesystem import IPFSKitFileSystem
@@ -23,7 +23,7 @@ PATH = "files/data/table"
 
 @pytest.fixture(scope="module")
 def kits() -> Iterator[list[ipfs_kit]]:
-    with isolated() as home:
+    with temporary_home() as home:
         yield cluster(home)
         assert not (home / ".ipfs-kit").exists(), "a process fell back to the default leecher"
 

@@ -14,8 +14,9 @@ from pathlib import Path
 from typing import BinaryIO
 
 import fsspec
-from compare_nodes import Kubo
-from python_nodes import isolated
+from harness.kits import temporary_home
+from harness.nodes import Kubo
+from harness.runner import parser_of
 
 from ipfs_kit.filesystem import IPFSKitFileSystem
 
@@ -104,7 +105,7 @@ def random_reads(fs: IPFSKitFileSystem, home: Path, mib: int, options: argparse.
         # A CAR gives both sides the same blocks.
         fs.kit.ask("dag.export", {"cid": cid, "to": str(car)})
         kubo.run("dag", "import", car)
-        port = kubo.start(["daemon", "--offline"], {}, kubo.find_port)
+        port = kubo.daemon("--offline")
         gateway = fsspec.filesystem("ipfs", gateway_addr=f"http://127.0.0.1:{port}")
         for name, reader in (("cat_file", by_range), ("open, seek and read", by_seeking)):
             ours, theirs = (
@@ -116,13 +117,12 @@ def random_reads(fs: IPFSKitFileSystem, home: Path, mib: int, options: argparse.
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python_files_bench.sh")
-    parser.add_argument("--kubo", required=True, type=Path, help=argparse.SUPPRESS)
+    parser = parser_of("python_files_bench.sh", "--kubo")
     for name, default in (("--mib", 1024), ("--reads", 2000), ("--seconds", 10)):
         parser.add_argument(name, type=int, default=default)
     parser.add_argument("--random-mib", type=int, nargs="+", default=[1, 64])
     options = parser.parse_args()
-    with isolated() as home:
+    with temporary_home() as home:
         fs = IPFSKitFileSystem(home / "node")
         sequential(fs, home, options.mib)
         for mib in options.random_mib:

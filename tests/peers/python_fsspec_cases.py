@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 from fsspec.tests import abstract
-from python_nodes import cluster, isolated
+from harness.kits import cluster, temporary_home
 
 from ipfs_kit import ipfs_kit
 from ipfs_kit.filesystem import IPFSKitFileSystem
@@ -16,7 +16,7 @@ from ipfs_kit.filesystem import IPFSKitFileSystem
 
 @pytest.fixture(scope="module", params=["standalone", "transaction", "cluster"])
 def setup(request: pytest.FixtureRequest) -> Iterator[tuple[str, ipfs_kit]]:
-    with isolated() as home:
+    with temporary_home() as home:
         yield request.param, cluster(home)[-1] if request.param == "cluster" else ipfs_kit(ipfs_path=home / "node")
 
 

@@ -1,15 +1,13 @@
 """The measurements of python_loader_bench.sh."""
 
-import argparse
 import os
 import statistics
 import sys
 import time
-from pathlib import Path
 
 import webdataset
+from harness.runner import parser_of, run
 from python_loader_nodes import isolate, kit_of, payload, start_leecher, start_master, write_tars
-from swarm_runner import run
 
 from ipfs_kit.data import DataLoader, Dataset
 
@@ -80,8 +78,7 @@ def loader_against_webdataset(network):
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="python_loader_bench.sh")
-    parser.add_argument("--kubo", required=True, type=Path, help=argparse.SUPPRESS)
+    parser = parser_of("python_loader_bench.sh", "--kubo")
     parser.add_argument("--samples", default=5000, type=int)
     parser.add_argument("--repetitions", default=3, type=int)
     sys.exit(run(parser, [loader_against_webdataset]))

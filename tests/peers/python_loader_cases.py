@@ -1,6 +1,5 @@
 """The cases of python_loader.sh."""
 
-import argparse
 import itertools
 import json
 import os
@@ -14,9 +13,9 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import torch
-from compare_nodes import wait_for
+from harness.nodes import wait_for
+from harness.runner import parser_of, run
 from python_loader_nodes import isolate, kit_of, payload, start_leecher, start_master, start_worker, write_tars
-from swarm_runner import run
 from torchdata.stateful_dataloader import StatefulDataLoader
 
 from ipfs_kit import IPFSError, daemon
@@ -221,4 +220,4 @@ CASES = [
 
 if __name__ == "__main__":
     warnings.filterwarnings("ignore", "This DataLoader will create")
-    sys.exit(run(argparse.ArgumentParser(prog="python_loader.sh"), CASES))
+    sys.exit(run(parser_of("python_loader.sh"), CASES))

@@ -3,20 +3,18 @@
 import io
 import os
 import random
-import socket
 import tarfile
 
-from compare_nodes import wait_for
-from swarm_nodes import OwnPeer
+from harness.nodes import IpfsKit, listen_options, wait_for
 
 from ipfs_kit import ipfs_kit
 
 
-class Member(OwnPeer):
+class Member(IpfsKit):
     """A node of the cluster that is not an IPFS peer."""
 
     def up(self):
-        self.start(["up"], {}, lambda: self.run("status", check=False) and 1)
+        super().up()
         wait_for("the node has the cluster's state", lambda: self.json("status")["view"])
         return self
 
@@ -64,11 +62,7 @@ def write_tars(directory, samples, size, per_tar):
 
 
 def _start(network, role, name, master, settings):
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
-    init = ["--role", role, "--name", name, "--listen", address, "--advertise", address]
-    if master is not None:
-        init += ["--join", master.text("-q", "cluster", "token", "create", "--role", role)]
-    member = network.keep(Member(network.options.program, network.path(), *init))
+    init = master.join_options(role) if master else ["--role", role]
+    member = network.keep(Member(network.options.program, network.path(), "--name", name, *listen_options(), *init))
     member.environment |= settings
     return member.up()

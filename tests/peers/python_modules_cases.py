@@ -1,6 +1,5 @@
 """The cases of python_modules.sh. Each has its own home directory, in which the modules start their nodes."""
 
-import argparse
 import functools
 import json
 import os
@@ -9,15 +8,13 @@ import sys
 import tempfile
 import threading
 from collections.abc import Callable
-from pathlib import Path
 from unittest import mock
 
-from compare_nodes import TIMEOUT_SECONDS, wait_for
+from harness.nodes import LISTEN, TIMEOUT_SECONDS, clean_environment, wait_for
+from harness.runner import Case, Network, parser_of, run
 from remote_nodes import assert_same
-from remote_servers import BUCKET, REGION, Garage, Key, without
+from remote_servers import BUCKET, REGION, Garage, Key
 from remote_storacha_cases import REMOTE, start_master, start_service
-from swarm_nodes import LISTEN
-from swarm_runner import Network, run
 
 from ipfs_kit import IPFSError, IPFSSimpleAPI, daemon, ipfs_kit, settings
 from ipfs_kit_py.ipfs import ipfs_py
@@ -27,20 +24,18 @@ from ipfs_kit_py.storacha_kit import storacha_kit
 from ipfs_kit_py.tiered_cache import TieredCacheManager
 
 MIB = 1 << 20
-Case = Callable[[Network], None]
 
 
 def in_new_home(check: Case) -> Case:
     @functools.wraps(check)
     def case(network: Network) -> None:
         home = tempfile.mkdtemp(dir=network.work)
-        environment = without(dict(os.environ), "AWS_", "IPFS_") | {
+        environment = clean_environment() | {
             "HOME": home,
             "XDG_STATE_HOME": home,
             "IPFS_KIT_PROGRAM": str(network.options.program),
             "IPFS_KIT_IPFS_LOOPBACK_DHT": "true",
         }
-        environment = {name: value for name, value in environment.items() if not name.lower().endswith("_proxy")}
         network.enter_context(mock.patch.dict(os.environ, environment, clear=True))
         network.callback(daemon.Daemon(settings.load({})).stop)
         check(network)
@@ -199,7 +194,5 @@ CASES = [
 ]
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="python_modules.sh")
-    for peer_option in "--kubo", "--garage", "--modules":
-        parser.add_argument(peer_option, required=True, type=Path, help=argparse.SUPPRESS)
+    parser = parser_of("python_modules.sh", "--kubo", "--garage", "--modules")
     sys.exit(run(parser, [in_new_home(case) for case in CASES]))

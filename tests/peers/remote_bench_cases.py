@@ -1,6 +1,5 @@
 """The measurements of remote_bench.sh."""
 
-import argparse
 import hashlib
 import os
 import re
@@ -10,10 +9,10 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from compare_nodes import Node
-from remote_nodes import KIB, MIB, REMOTE, URL, Member, Site, parser_of, run_once
+from harness.nodes import Node
+from remote_nodes import KIB, MIB, REMOTE, URL, Member, Site, run_once, site_parser
 from remote_proxy import count
-from remote_servers import BUCKET, REGION, without
+from remote_servers import BUCKET, REGION
 
 STEP_SECONDS_MAX = 1800
 SMALL_BYTES = 4 * KIB
@@ -35,7 +34,6 @@ def rclone_of(site: Site) -> Node:
         "SECRET_ACCESS_KEY": site.server.key.secret,
         "NO_CHECK_BUCKET": "true",
     }
-    rclone.environment = without(rclone.environment, "AWS_", "RCLONE_")
     rclone.environment |= {f"RCLONE_CONFIG_SERVER_{name}": value for name, value in settings.items()}
     return rclone
 
@@ -149,8 +147,7 @@ def benchmark(site: Site) -> None:
 
 
 if __name__ == "__main__":
-    parser = parser_of("remote_bench.sh")
-    parser.add_argument("--rclone", required=True, type=Path, help=argparse.SUPPRESS)
+    parser = site_parser("remote_bench.sh", "--rclone")
     parser.add_argument("--only", default="", type=re.compile)
     parser.add_argument("--files", default=50_000, type=int)
     parser.add_argument("--sizes", default=[256, 1024], type=int, nargs=2, metavar="MIB")

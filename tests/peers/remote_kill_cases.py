@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
-from remote_nodes import MIB, REMOTE, Member, Site, eventually, parser_of, run_once
+from remote_nodes import MIB, REMOTE, Member, Site, eventually, run_once, site_parser
 from remote_proxy import Interruption
 
 ARCHIVED = ("--replicas", "0", "--remote", REMOTE)
@@ -126,7 +126,7 @@ def nothing_is_lost_and_no_orphan_stays(site: Site) -> None:
 
 
 if __name__ == "__main__":
-    parser = parser_of("remote_kill.sh")
+    parser = site_parser("remote_kill.sh")
     parser.add_argument("--rounds", default=10, type=int)
     parser.add_argument("--only", default="", type=re.compile)
     parser.add_argument("--seed", default=random.randrange(1 << 32), type=int)

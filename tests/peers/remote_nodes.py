@@ -2,7 +2,6 @@
 
 import argparse
 import hashlib
-import http.client
 import json
 import os
 import shutil
@@ -11,16 +10,15 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from functools import partial, wraps
 from pathlib import Path
 from typing import Any, TypeVar
 
-from compare_nodes import TIMEOUT_SECONDS, SetupError
+from harness.nodes import TIMEOUT_SECONDS, IpfsKit, SetupError, http_request, listen_options, wait_for
+from harness.runner import Network, parser_of, passes
 from remote_proxy import Proxy, Request, count
-from remote_servers import BUCKET, REGION, SERVERS, Key, free_ports, without
-from swarm_nodes import Peer
-from swarm_runner import Network, passes
+from remote_servers import BUCKET, REGION, SERVERS, Key
 
 KIB, MIB = 1 << 10, 1 << 20
 REMOTE = "offsite"
@@ -36,11 +34,7 @@ Result = TypeVar("Result")
 
 def eventually(what: str, probe: Callable[[], Result], seconds: float = 2 * TIMEOUT_SECONDS) -> Result:
     """Returns the first true result of `probe`. It polls slowly, because most probes start a process."""
-    deadline = time.monotonic() + seconds
-    while not (result := probe()):
-        assert time.monotonic() < deadline, f"not within {seconds} s: {what}"
-        time.sleep(0.2)
-    return result
+    return wait_for(what, probe, seconds, pause=0.2)
 
 
 def digests(path: Path) -> dict[str, str]:
@@ -55,45 +49,26 @@ def assert_same(actual: Path, expected: Path) -> None:
     assert not different, f"{len(different)} files differ, such as {different[:5]}"
 
 
-class Member(Peer):
+class Member(IpfsKit):
     """An ipfs-kit node with a gateway, and without an IPFS swarm."""
 
     def __init__(self, network: Network, name: str, *init: str) -> None:
-        directory, address = network.path(), f"127.0.0.1:{free_ports(1)[0]}"
-        super().__init__([str(network.options.program), "--folder", str(directory)], directory)
-        self.environment = without(self.environment, "AWS_") | {"IPFS_KIT_GATEWAY_LISTEN": "127.0.0.1:0"}
         self.name, self.timeout_seconds = name, 2 * TIMEOUT_SECONDS
-        self.credentials_file = directory / "remotes.credentials"
-        # What all commands have printed, and the logs of all runs but the last.
+        # What all commands have printed.
         self.printed: list[bytes] = []
-        self.earlier_logs = b""
-        self.run("init", "--name", name, "--listen", address, "--advertise", address, *init)
+        super().__init__(network.options.program, network.path(), "--name", name, *listen_options(), *init)
+        self.environment["IPFS_KIT_GATEWAY_LISTEN"] = "127.0.0.1:0"
+        self.credentials_file = self.directory / "remotes.credentials"
         network.keep(self)
 
     def execute(self, *arguments: object, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
-        command = [*self.command, *map(str, arguments)]
-        done = subprocess.run(
-            command, input=stdin, capture_output=True, env=self.environment, timeout=self.timeout_seconds, check=False
-        )
+        done = super().execute(*arguments, stdin=stdin)
         self.printed += [done.stdout, done.stderr]
         return done
 
-    def run(self, *arguments: object, stdin: bytes = b"", check: bool = True) -> bytes | None:
-        done = self.execute(*arguments, stdin=stdin)
-        if check and done.returncode != 0:
-            raise SetupError(f"{self.name}: {arguments} exited with {done.returncode}: {done.stderr.decode()}")
-        return done.stdout if done.returncode == 0 else None
-
-    def json(self, *arguments: object, status: int = 0) -> Any:
-        done = self.execute("--output", "json", *arguments)
-        assert done.returncode == status, (self.name, arguments, done.returncode, done.stdout, done.stderr)
-        return json.loads(done.stdout)
-
     def error_code(self, *arguments: object) -> str:
         """Runs a command that must fail."""
-        done = self.execute("--output", "json", *arguments)
-        assert done.returncode != 0, f"{arguments} succeeded"
-        return json.loads(done.stderr.splitlines()[-1])["error"]["code"]
+        return json.loads(self.error("--output", "json", *arguments).splitlines()[-1])["error"]["code"]
 
     def set_credentials(self, keys: dict[str, Key]) -> None:
         """`keys` has the key of each remote, by its name."""
@@ -103,28 +78,9 @@ class Member(Peer):
         )
         self.credentials_file.write_text("\n".join(sections))
 
-    def logs(self) -> bytes:
-        return self.earlier_logs + (self.log.read_bytes() if self.log.exists() else b"")
-
-    def up(self) -> "Member":
-        self.earlier_logs = self.logs()
-        (self.directory / "gateway.addr").unlink(missing_ok=True)
-        self.start(["up"], {}, lambda: self.run("status", check=False) is not None)
-        return self
-
-    def is_up(self) -> bool:
-        return self.process is not None and self.process.poll() is None
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-
     def destroy(self) -> None:
         self.kill()
         shutil.rmtree(self.directory)
-
-    def add(self, path: Path, *options: object) -> str:
-        return self.text("-q", "add", *options, path)
 
     def pin(self, cid: str) -> dict[str, Any]:
         return self.json("pin", "status", cid)
@@ -154,13 +110,8 @@ class Member(Peer):
         return self.json("store", "stat")["block_bytes"] <= bytes_max
 
     def gateway(self, path: str) -> bytes:
-        address = self.directory / "gateway.addr"
-        eventually("the gateway listens", address.exists)
-        with closing(http.client.HTTPConnection(address.read_text().strip(), timeout=TIMEOUT_SECONDS)) as connection:
-            connection.request("GET", path)
-            response = connection.getresponse()
-            content = response.read()
-        assert response.status == 200, (path, response.status, content[:500])
+        status, content = http_request(self.port_of("gateway"), "GET", path)
+        assert status == 200, (path, status, content[:500])
         return content
 
 
@@ -195,17 +146,16 @@ class Site:
 
     def joiner(self, master: Member, role: str, name: str, has_credentials: bool = True) -> Member:
         """A node that joins when it is started."""
-        token = master.text("-q", "cluster", "token", "create", "--role", role)
-        return self.node(name, "--join", token, "--role", role, has_credentials=has_credentials)
+        return self.node(name, *master.join_options(role), has_credentials=has_credentials)
 
     def join(self, *joiners: Member) -> None:
         for member in joiners:
             member.up()
         for member in joiners:
-            eventually(f"{member.name} joins", lambda member=member: member.json("status")["node"] is not None)
+            eventually(f"{member.name} joins", member.has_joined)
 
     def running(self) -> list[Member]:
-        return [member for member in self.members if member.is_up()]
+        return [member for member in self.members if member.is_running()]
 
     def add_remote(self, node: Member, *options: str, pack_size: str = "1MiB") -> None:
         policy = ["--grace", f"{GRACE_SECONDS}s", "--pack-size", pack_size]
@@ -330,10 +280,9 @@ def on_site(check: Callable[[Site], None]) -> Callable[[Network], None]:
     return case
 
 
-def parser_of(script: str) -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog=script, allow_abbrev=False)
+def site_parser(script: str, *peers: str) -> argparse.ArgumentParser:
+    parser = parser_of(script, "--server-binary", *peers)
     parser.set_defaults(server="garage")
-    parser.add_argument("--server-binary", required=True, type=Path, help=argparse.SUPPRESS)
     return parser
 
 

@@ -7,12 +7,11 @@ import os
 import sys
 from pathlib import Path
 
-from cluster_nodes import ClusterPeer, Rest, free_port
-from compare_nodes import wait_for
+from cluster_nodes import ClusterPeer, Rest
+from harness.nodes import OwnPeer, free_port, wait_for
+from harness.runner import Network, parser_of, run
 from kubo_nodes import stopped_kubo
 from pinning_nodes import Service, cases_of, served, token_of_new_user
-from swarm_nodes import OwnPeer
-from swarm_runner import Network, run
 
 REMOTE = "offsite"
 # Several blocks.
@@ -34,7 +33,7 @@ class ClusterService(Service):
         peer.up()
         login = {"Authorization": f"Basic {base64.b64encode(b'alice:password').decode()}"}
         self.token = api.values("POST", "/token", None, None, login)[0]["token"]
-        self.address = f"127.0.0.1:{api.port}"
+        self.port, self.address = api.port, f"127.0.0.1:{api.port}"
         self.url = f"http://{self.address}"
         wait_for("the peer reports", lambda: peer.rest.values("GET", "/monitor/metrics/freespace")[0])
 
@@ -102,8 +101,7 @@ def store_and_remove(network: Network, service: Service) -> None:
 def leader_without_replica(network: Network, service: Service) -> None:
     """A member serves only its own blocks, so the origins must be the holder's addresses."""
     origin = Origin(network, service)
-    token = origin.master.text("-q", "cluster", "token", "create", "--role", "worker")
-    worker = network.member("--join", token, "--role", "worker", "--name", "w1")
+    worker = network.member(*origin.master.join_options("worker"), "--name", "w1")
     wait_for(
         "both members are up", lambda: [it["liveness"] for it in origin.master.json("node", "ls")] == ["alive"] * 2
     )
@@ -191,7 +189,7 @@ def no_archiving(network: Network, service: Service) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="remote_pinning.sh")
+    parser = parser_of("remote_pinning.sh")
     for flag in ["--kubo", "--service"]:
         parser.add_argument(flag, type=Path, help=argparse.SUPPRESS)
     # Why the cases with ipfs-cluster can't run.

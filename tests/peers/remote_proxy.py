@@ -13,7 +13,7 @@ from email.utils import formatdate
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, unquote
 
-from compare_nodes import TIMEOUT_SECONDS
+from harness.nodes import TIMEOUT_SECONDS
 from remote_servers import BUCKET
 
 BODY_BYTES_MAX = 256 << 20

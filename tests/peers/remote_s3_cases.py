@@ -1,6 +1,5 @@
 """The cases of remote_s3.sh. Those with faults are in remote_s3_faults.py, and the gate's in remote_s3_lifecycle.py."""
 
-import argparse
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -8,11 +7,11 @@ from pathlib import Path
 
 import remote_s3_faults
 import remote_s3_losses
-from remote_nodes import GRACE_SECONDS, KIB, MIB, REMOTE, Member, Site, digests, eventually, on_site, parser_of
+from harness.runner import run
+from remote_nodes import GRACE_SECONDS, KIB, MIB, REMOTE, Member, Site, digests, eventually, on_site, site_parser
 from remote_proxy import Interruption, count
 from remote_s3_lifecycle import lifecycle, publish
 from remote_servers import BUCKET, SERVERS
-from swarm_runner import run
 
 ARCHIVE_AFTER_SECONDS = 15
 # More than one page of a listing.
@@ -260,7 +259,6 @@ CASES = [
 ]
 
 if __name__ == "__main__":
-    parser = parser_of("remote_s3.sh")
+    parser = site_parser("remote_s3.sh", "--kubo")
     parser.add_argument("--server", default="garage", choices=SERVERS)
-    parser.add_argument("--kubo", required=True, type=Path, help=argparse.SUPPRESS)
     sys.exit(run(parser, [on_site(case) for case in CASES]))

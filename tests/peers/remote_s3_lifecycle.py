@@ -6,8 +6,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+from harness.nodes import KuboPeer
 from remote_nodes import GRACE_SECONDS, KIB, MIB, REMOTE, Member, Site, assert_same, eventually
-from swarm_nodes import KuboPeer
 
 # Longer than the grace period, and than the interval at which the leader looks for work.
 IDLE_SECONDS = GRACE_SECONDS + 1

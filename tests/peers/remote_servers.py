@@ -2,18 +2,16 @@
 
 import hashlib
 import hmac
-import http.client
 import json
 import secrets
-import socket
 import time
-from contextlib import ExitStack, closing, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import quote, urlencode
 from xml.etree import ElementTree
 
-from compare_nodes import TIMEOUT_SECONDS, Node, SetupError
+from harness.nodes import Node, SetupError, free_ports, http_request
 
 BUCKET = "bucket"
 REGION = "test-region"
@@ -25,16 +23,6 @@ class Key:
 
     id: str = field(default_factory=lambda: f"GK{secrets.token_hex(12)}")
     secret: str = field(default_factory=lambda: secrets.token_hex(32))
-
-
-def free_ports(count: int) -> list[int]:
-    with ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
-
-
-def without(environment: dict[str, str], *prefixes: str) -> dict[str, str]:
-    """Keeps the caller's own accounts and settings out of a test."""
-    return {name: value for name, value in environment.items() if not name.startswith(prefixes)}
 
 
 class Bucket:
@@ -58,13 +46,12 @@ class Bucket:
     def send(self, method: str, name: str = "", query: dict[str, str] | None = None, body: bytes = b"") -> bytes:
         path = quote(f"/{BUCKET}/{name}" if name else f"/{BUCKET}")
         encoded = urlencode(sorted((query or {}).items()), quote_via=quote)
-        with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_SECONDS)) as connection:
-            target = f"{path}?{encoded}" if encoded else path
-            connection.request(method, target, body, self.signed_headers(method, path, encoded, body))
-            response = connection.getresponse()
-            content = response.read()
-        if response.status >= 300:
-            raise SetupError(f"{method} {target}: {response.status} {content[:500]!r}")
+        target = f"{path}?{encoded}" if encoded else path
+        status, content = http_request(
+            self.port, method, target, body, self.signed_headers(method, path, encoded, body)
+        )
+        if status >= 300:
+            raise SetupError(f"{method} {target}: {status} {content[:500]!r}")
         return content
 
     def get(self, name: str) -> bytes:
@@ -94,7 +81,7 @@ class Server(Node):
     def __init__(self, command: list[str], directory: Path, port: int) -> None:
         super().__init__(command, directory)
         directory.mkdir()
-        self.environment = without(self.environment, "AWS_", "GARAGE_", "WEED_", "S3_") | {"HOME": str(directory)}
+        self.environment["HOME"] = str(directory)
         self.port, self.url = port, f"http://127.0.0.1:{port}"
         self.key, self.reader = Key(), Key()
         self.bucket = Bucket(port, self.key)
@@ -125,7 +112,7 @@ class Garage(Server):
         """)
 
     def up(self) -> None:
-        self.start(["server"], {}, lambda: self.run("status", check=False) and self.port)
+        self.start(["server"], {}, lambda: self.run("status", check=False))
         node = self.run("node", "id", "--quiet").decode().partition("@")[0]
         self.run("layout", "assign", "--zone", "test", "--capacity", "100G", node)
         self.run("layout", "apply", "--version", "1")
@@ -182,9 +169,7 @@ class SeaweedFs(Server):
 
     def stop(self) -> None:
         # An orderly shutdown takes more than ten seconds.
-        if self.process:
-            self.process.kill()
-            self.process.wait()
+        self.kill()
         # No option moves these sockets.
         for part in self.PARTS:
             Path(f"/tmp/seaweedfs-{part}-grpc-{self.ports[f'{part}.port.grpc']}.sock").unlink(missing_ok=True)

@@ -1,49 +1,25 @@
 """The cases of remote_storacha.sh. Each has its own service, with one space."""
 
-import argparse
 import hashlib
 import json
-import select
-import shutil
-import socket
-import subprocess
 import sys
 from pathlib import Path
-from typing import Any
 
-from compare_nodes import TIMEOUT_SECONDS, SetupError, wait_for
-from swarm_nodes import OwnPeer
-from swarm_runner import Network, run
+from harness.javascript import Script, node_command
+from harness.nodes import OwnPeer, listen_options, wait_for
+from harness.runner import Network, parser_of, run
 
 ABILITIES = ["space/blob/add", "space/blob/remove", "space/index/add", "upload/add", "upload/remove"]
 REMOTE = "cold"
 MIB = 1 << 20
 
 
-class Service:
+class Service(Script):
     """A remote_storacha_service.mjs process."""
 
     def __init__(self, modules: Path, directory: Path) -> None:
-        # Node.js resolves imports from the script's own directory, and ignores NODE_PATH for them.
-        directory.mkdir()
-        (directory / "node_modules").symlink_to(modules)
-        script = shutil.copy(Path(__file__).with_name("remote_storacha_service.mjs"), directory)
+        super().__init__(node_command("remote_storacha_service.mjs", modules, directory))
         self.delegation_file = directory / "delegation.car"
-        self.process = subprocess.Popen(["node", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-
-    def stop(self) -> None:
-        self.process.kill()
-        self.process.communicate()
-
-    def call(self, command: str, *arguments: object) -> Any:
-        self.process.stdin.write(json.dumps([command, *arguments], default=str).encode() + b"\n")
-        self.process.stdin.flush()
-        if not select.select([self.process.stdout], [], [], TIMEOUT_SECONDS)[0]:
-            raise SetupError(f"the service did not finish {command} within {TIMEOUT_SECONDS} s")
-        answer = json.loads(self.process.stdout.readline() or '{"error": "the process exited"}')
-        if "error" in answer:
-            raise SetupError(f"the service's {command}: {answer['error']}")
-        return answer["result"]
 
     def grant(self, abilities: list[str] = ABILITIES, expiration: int | None = None) -> dict[str, str]:
         """Returns the credentials of a new key, and writes its delegation to `delegation_file` too."""
@@ -56,9 +32,7 @@ def start_service(network: Network) -> Service:
 
 def start_master(network: Network, service: Service, credentials: dict[str, str], did: str | None = None) -> OwnPeer:
     """Starts a cluster of one master, and adds the remote."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
-    init = ["--listen", address, "--advertise", address, "--role", "master", "--name", "m1", "--replicas", "1"]
+    init = [*listen_options(), "--role", "master", "--name", "m1", "--replicas", "1"]
     node = network.keep(OwnPeer(network.options.program, network.path(), *init))
     path = node.directory / "remotes.credentials"
     path.touch(0o600)
@@ -176,6 +150,4 @@ CASES = [
 ]
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="remote_storacha.sh")
-    parser.add_argument("--modules", required=True, type=Path, help=argparse.SUPPRESS)
-    sys.exit(run(parser, CASES))
+    sys.exit(run(parser_of("remote_storacha.sh", "--modules"), CASES))

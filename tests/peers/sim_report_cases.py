@@ -1,6 +1,5 @@
 """The cases of sim_report.sh."""
 
-import argparse
 import json
 import subprocess
 import sys
@@ -8,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from dashboard_tab import Tab
-from swarm_runner import Network, run
+from harness.runner import Network, parser_of, run
 
 RUN_TIMEOUT_SECONDS = 600
 MARKUP = "\"'></script><!--<script>ran=1</script><img src=x onerror=ran=1><b>{data}{script}"
@@ -165,9 +164,7 @@ def a_violation_during_setup(network: Network) -> None:
 CASES = [a_run_that_passes, an_unmet_expectation, a_violation_during_setup]
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="sim_report.sh")
-    parser.add_argument("--chromium", required=True, help=argparse.SUPPRESS)
-    parser.add_argument("--axe", required=True, type=Path, help=argparse.SUPPRESS)
+    parser = parser_of("sim_report.sh", "--chromium", "--axe")
     parser.add_argument("--screenshots", type=Path)
     parser.set_defaults(assets=None)
     sys.exit(run(parser, CASES))

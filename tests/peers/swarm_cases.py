@@ -1,14 +1,12 @@
 """The cases of swarm.sh. Each gets a `Network`, and starts the nodes that it needs."""
 
-import argparse
 import os
 import select
 import sys
-from pathlib import Path
 
 import swarm_dht
-from compare_nodes import TIMEOUT_SECONDS, wait_for
-from swarm_runner import HAMT_SUFFIX, copy, run
+from harness.nodes import TIMEOUT_SECONDS, wait_for
+from harness.runner import HAMT_SUFFIX, copy, parser_of, run
 
 
 def blocks_over_tcp(network):
@@ -134,6 +132,4 @@ CASES = [
 ]
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="swarm.sh")
-    parser.add_argument("--kubo", required=True, type=Path, help=argparse.SUPPRESS)
-    sys.exit(run(parser, CASES))
+    sys.exit(run(parser_of("swarm.sh", "--kubo"), CASES))

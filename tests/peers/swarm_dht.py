@@ -2,8 +2,7 @@
 
 import os
 
-from compare_nodes import wait_for
-from swarm_nodes import LISTEN
+from harness.nodes import LISTEN, wait_for
 
 # A dial to a stopped peer fails at once over TCP, but only after a timeout over QUIC.
 TCP = LISTEN[0]
@@ -64,9 +63,8 @@ class Cluster:
             member.wait_for_dht(1)
 
     def join(self, network, role, name):
-        token = self.master.text("-q", "cluster", "token", "create", "--role", role)
-        member = network.member("--join", token, "--role", role, "--name", name, **self.dht.settings)
-        wait_for(f"{name} joins", lambda: member.json("status")["node"] is not None)
+        member = network.member(*self.master.join_options(role), "--name", name, **self.dht.settings)
+        wait_for(f"{name} joins", member.has_joined)
         assert member.json("status")["role"] == role
         return member
 
