@@ -91,7 +91,7 @@ def skip(reason: str) -> NoReturn:
 
 def restart_isolated(peer: str) -> NoReturn:
     if importlib.util.find_spec({"ray": "ray", "dask": "distributed"}[peer]) is None:
-        skip(f"{peer} is not installed; tests/peers/fan_out_bench.sh installs it")
+        skip(f"{peer} is not installed; benches/fan_out.sh installs it")
     # Debian installs ip outside the PATH of ordinary users.
     os.environ["PATH"] += ":/usr/sbin:/sbin"
     if not shutil.which("unshare") or subprocess.run([*ISOLATE, "true"], check=False).returncode:

@@ -1,11 +1,13 @@
-"""The cluster and the data that python_loader.sh and python_loader_bench.sh share."""
+"""The cluster and the data that python_loader.sh and benches/python_loader.sh share."""
 
 import io
 import os
 import random
 import tarfile
+from pathlib import Path
 
 from harness.nodes import IpfsKit, listen_options, wait_for
+from harness.runner import Network
 
 from ipfs_kit import ipfs_kit
 
@@ -19,7 +21,7 @@ class Member(IpfsKit):
         return self
 
 
-def isolate(network):
+def isolate(network: Network) -> None:
     """Keeps the user's settings, caches and proxies out of this process."""
     for name in list(os.environ):
         if (name.startswith("IPFS_KIT_") and name != "IPFS_KIT_PROGRAM") or name.lower().endswith("_proxy"):
@@ -27,28 +29,28 @@ def isolate(network):
     os.environ["XDG_CACHE_HOME"] = os.environ["XDG_STATE_HOME"] = str(network.path())
 
 
-def kit_of(node):
+def kit_of(node: Member) -> ipfs_kit:
     return ipfs_kit(ipfs_path=node.directory, auto_start_daemons=False)
 
 
-def start_master(network):
+def start_master(network: Network) -> Member:
     return _start(network, "master", "m1", None, {})
 
 
-def start_worker(network, master, name):
+def start_worker(network: Network, master: Member, name: str) -> Member:
     return _start(network, "worker", name, master, {})
 
 
-def start_leecher(network, master, name, *, cache=True):
+def start_leecher(network: Network, master: Member, name: str, *, cache: bool = True) -> Member:
     settings = {} if cache else {"IPFS_KIT_CACHE_MAX": "0B", "IPFS_KIT_CACHE_DISK_MAX": "0B"}
     return _start(network, "leecher", name, master, settings)
 
 
-def payload(number, size):
+def payload(number: int, size: int) -> bytes:
     return random.Random(number).randbytes(size)
 
 
-def write_tars(directory, samples, size, per_tar):
+def write_tars(directory: Path, samples: int, size: int, per_tar: int) -> Path:
     """Sample `n` has the members `n.bin` and `n.cls`."""
     directory.mkdir()
     for first in range(0, samples, per_tar):

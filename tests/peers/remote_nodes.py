@@ -1,4 +1,4 @@
-"""What the remote_s3, remote_kill and remote_bench scripts share: a `Site` with an S3 server, a proxy and nodes."""
+"""What remote_s3.sh, remote_kill.sh and benches/remote.sh share: a `Site` with an S3 server, a proxy and nodes."""
 
 import argparse
 import hashlib

@@ -1,4 +1,4 @@
-"""The measurements of remote_bench.sh."""
+"""The measurements of benches/remote.sh."""
 
 import hashlib
 import os
@@ -46,7 +46,8 @@ def seconds_of(node: Node, *arguments: object) -> float:
 
 
 def peak_memory(node: Member) -> str:
-    kib = re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]
+    assert node.process
+    kib = re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[0]
     return f"{int(kib) / KIB:.0f} MiB"
 
 
@@ -120,6 +121,7 @@ def large_file(site: Site, mib: int) -> Iterator[Row]:
     yield from speeds("Sequential read", seconds_of(master, "cat", cid), seconds_of(rclone, "cat", name))
     site.evict()
     with master.background("cat", cid) as process:
+        assert process.stdout
         read = hashlib.sha256()
         while chunk := process.stdout.read(MIB):
             read.update(chunk)
@@ -147,7 +149,7 @@ def benchmark(site: Site) -> None:
 
 
 if __name__ == "__main__":
-    parser = site_parser("remote_bench.sh", "--rclone")
+    parser = site_parser("benches/remote.sh", "--rclone")
     parser.add_argument("--only", default="", type=re.compile)
     parser.add_argument("--files", default=50_000, type=int)
     parser.add_argument("--sizes", default=[256, 1024], type=int, nargs=2, metavar="MIB")

@@ -6,14 +6,14 @@
 # webdataset over the gateway of a Kubo that has all blocks. Both shuffle and run in one process. A time covers opening
 # the data set and one epoch, and is the median of the repetitions. The page cache is warm throughout.
 #
-# Usage: tests/peers/python_loader_bench.sh --program FILE [--samples N] [--repetitions N]
+# Usage: benches/python_loader.sh --program FILE [--samples N] [--repetitions N]
 #
 #   --program FILE       a release build of ipfs-kit; must come first
 #   --samples N          default 5000, which fits in the leecher's default disk cache
 #   --repetitions N      default 3
 #
 # It makes a release build of the native module, unless IPFS_KIT_NATIVE names one.
-source "$(dirname "$0")/../../python/env.sh"
+source "$(dirname "$0")/../python/env.sh"
 
 [ "${1:-}" = --program ] && [ -n "${2:-}" ] || usage
 need_peer --kubo kubo

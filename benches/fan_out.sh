@@ -2,13 +2,13 @@
 # Installs Ray and Dask, and runs the benchmark `fan-out` against them. Both run in a network namespace that has only
 # loopback, which needs unshare (util-linux) and ip (iproute2). It fails on a wrong result or a missed goal.
 #
-# Usage: tests/peers/fan_out_bench.sh --program FILE --bench FILE [--percent N] [--json]
+# Usage: benches/fan_out.sh --program FILE --bench FILE [--percent N] [--json]
 #
 #   --program FILE       the ipfs-kit binary to measure
 #   --bench FILE         the ipfs-kit-bench binary
 #   --percent N          the share of the full number of items (default 100)
 #   --json               print one JSON object per row
-source "$(dirname "$0")/../harness/lib.sh"
+source "$(dirname "$0")/../tests/harness/lib.sh"
 
 [ $# -ge 4 ] && [ "$1" = --program ] && [ "$3" = --bench ] || usage
 ray=2.61.0 dask=2026.11.0

@@ -1,6 +1,6 @@
 """How fast content is read from Python, beside the program itself and plain HTTP, all on this machine.
 
-python bench.py [MIB]
+python benches/python_reads.py [MIB]
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@
 # ipfsspec downloads the whole file for each `cat_file`, and once for `open`, after which it reads from memory. The ratios
 # therefore depend on the size of the file and on the number of reads.
 #
-# Usage: tests/peers/python_files_bench.sh [--program FILE] [--mib N] [--random-mib N...] [--reads N] [--seconds N]
+# Usage: benches/python_files.sh [--program FILE] [--mib N] [--random-mib N...] [--reads N] [--seconds N]
 #
 #   --program FILE       the ipfs-kit binary to measure, with the native module of the test build unless IPFS_KIT_NATIVE
 #                        names another; without it, both are release builds
@@ -14,7 +14,7 @@
 #   --random-mib N...    the sizes of the files for random reads (default 1 64)
 #   --reads N            random reads per round (default 2000)
 #   --seconds N          ends a round of random reads early (default 10)
-source "$(dirname "$0")/../../python/env.sh"
+source "$(dirname "$0")/../python/env.sh"
 
 program=
 if [ "${1:-}" = --program ]; then

@@ -1,14 +1,17 @@
-"""The measurements of python_loader_bench.sh."""
+"""The measurements of benches/python_loader.sh."""
 
 import os
 import statistics
 import sys
 import time
+from collections.abc import Callable, Iterable
+from typing import Any
 
 import webdataset
-from harness.runner import parser_of, run
+from harness.runner import Network, parser_of, run
 from python_loader_nodes import isolate, kit_of, payload, start_leecher, start_master, write_tars
 
+from ipfs_kit import ipfs_kit
 from ipfs_kit.data import DataLoader, Dataset
 
 SAMPLE_BYTES = 100_000
@@ -23,9 +26,9 @@ RATIOS = [
 ]
 
 
-def rate(open_samples, count):
+def rate(open_samples: Callable[[], Iterable[Any]], count: int) -> float:
     """Samples per second, from opening the data set to the end of one epoch."""
-    started, numbers, last = time.perf_counter(), [], None
+    started, numbers = time.perf_counter(), []
     for last in open_samples():
         assert len(last["bin"]) == SAMPLE_BYTES
         numbers.append(int(last["cls"]))
@@ -34,7 +37,7 @@ def rate(open_samples, count):
     return count / seconds
 
 
-def loader_against_webdataset(network):
+def loader_against_webdataset(network: Network) -> None:
     isolate(network)
     count = network.options.samples
     directory = write_tars(network.path(), count, SAMPLE_BYTES, PER_TAR)
@@ -45,14 +48,14 @@ def loader_against_webdataset(network):
     gateway = f"http://127.0.0.1:{kubo.find_port()}/ipfs/{kubo.add(directory, '--chunker=size-1048576')}"
     os.sync()
 
-    def theirs(urls):
+    def theirs(urls: list[str]) -> float:
         return rate(lambda: webdataset.WebDataset(urls, shardshuffle=len(urls)).shuffle(SHUFFLE_SAMPLES), count)
 
-    def ours(kit, **options):
+    def ours(kit: ipfs_kit, **options: Any) -> float:
         os.environ["XDG_CACHE_HOME"] = str(network.path())
         return rate(lambda: DataLoader(cid, kit=kit, **options), count)
 
-    def repetition(number):
+    def repetition(number: int) -> dict[str, float]:
         rates = {
             "webdataset on local tars": theirs([str(tar) for tar in tars]),
             "webdataset over Kubo's gateway": theirs([f"{gateway}/{tar.name}" for tar in tars]),
@@ -78,7 +81,7 @@ def loader_against_webdataset(network):
 
 
 if __name__ == "__main__":
-    parser = parser_of("python_loader_bench.sh", "--kubo")
+    parser = parser_of("benches/python_loader.sh", "--kubo")
     parser.add_argument("--samples", default=5000, type=int)
     parser.add_argument("--repetitions", default=3, type=int)
     sys.exit(run(parser, [loader_against_webdataset]))

@@ -1,4 +1,4 @@
-"""The measurements of python_files_bench.sh. The two sides take turns, and the best round of each counts."""
+"""The measurements of benches/python_files.sh. The two sides take turns, and the best round of each counts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from pathlib import Path
-from typing import BinaryIO
+from typing import BinaryIO, cast
 
 import fsspec
 from harness.kits import temporary_home
@@ -90,7 +90,7 @@ def compare(what: str, unit: str, ours: Callable[[], float], baseline: str, thei
 def sequential(fs: IPFSKitFileSystem, home: Path, mib: int) -> None:
     path = random_file(home / "sequential", mib)
     ours = partial(fs.open, fs.kit.ipfs_add(path)["cid"])
-    local = partial(open, path, "rb")
+    local = cast(Opener, partial(open, path, "rb"))
     # This also fills the page cache.
     assert digest(ours) == digest(local), "wrong content"
     what = f"sequential read of {mib} MiB"
@@ -117,7 +117,7 @@ def random_reads(fs: IPFSKitFileSystem, home: Path, mib: int, options: argparse.
 
 
 def main() -> None:
-    parser = parser_of("python_files_bench.sh", "--kubo")
+    parser = parser_of("benches/python_files.sh", "--kubo")
     for name, default in (("--mib", 1024), ("--reads", 2000), ("--seconds", 10)):
         parser.add_argument(name, type=int, default=default)
     parser.add_argument("--random-mib", type=int, nargs="+", default=[1, 64])

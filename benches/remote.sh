@@ -7,14 +7,14 @@
 # bypass. An upload is timed from `pin add --remote` until the copy is stored, so unlike rclone's it includes reading
 # everything back.
 #
-# Usage: tests/peers/remote_bench.sh --program FILE [--only PATTERN] [--files N] [--sizes MIB MIB] [--idle-seconds N]
+# Usage: benches/remote.sh --program FILE [--only PATTERN] [--files N] [--sizes MIB MIB] [--idle-seconds N]
 #
 #   --program FILE       the ipfs-kit binary to measure
 #   --only PATTERN       run only the parts that match this regular expression: small_files, large_file_MIB
 #   --files N            files of 4 KiB (default 50000)
 #   --sizes MIB MIB      the sizes of the two large files (default 256 1024)
 #   --idle-seconds N     how long to count the requests of an idle cluster (default 70)
-source "$(dirname "$0")/../harness/lib.sh"
+source "$(dirname "$0")/../tests/harness/lib.sh"
 
 need_peer --server-binary garage
 need_peer --rclone rclone
