@@ -12,7 +12,7 @@ pub struct JobView {
     pub active: u32,
     /// The active ones whose last run failed.
     pub failing: u32,
-    /// Finished runs, over all incarnations.
+    /// Finished runs since its supervisor started.
     pub runs: u64,
 }
 

@@ -475,6 +475,10 @@ impl Drop for Supervisor {
     fn drop(&mut self) {
         for slot in self.slots.values() {
             slot.node.close_gate();
+            // Or their tasks would go on, and the next incarnations would wait for them.
+            if slot.node.is_fenced() {
+                slot.node.under_way.close();
+            }
             if !slot.is_at_rest() {
                 slot.node.change(Change::Stopped);
             }
