@@ -7,10 +7,9 @@ use libp2p::PeerId;
 use libp2p::identity::{Keypair, PublicKey};
 use rcgen::{CertificateParams, CustomExtension, DnType, KeyPair, PKCS_ECDSA_P256_SHA256};
 use rustls::pki_types::SignatureVerificationAlgorithm;
-use x509_parser::asn1_rs::{FromDer, Oid};
+use x509_parser::asn1_rs::Oid;
 use x509_parser::certificate::{X509Certificate, X509CertificateParser};
 use x509_parser::nom::Parser;
-use x509_parser::x509::AlgorithmIdentifier;
 
 #[cfg(test)]
 mod tests;
@@ -36,6 +35,7 @@ pub struct Certificate<'a> {
     /// The encoded SubjectPublicKeyInfo of the temporary key.
     pub(super) key_info: &'a [u8],
     signed_key: &'a [u8],
+    encoded: &'a [u8],
     x509: X509Certificate<'a>,
 }
 
@@ -48,7 +48,7 @@ impl<'a> Certificate<'a> {
         let ours = Oid::from(LIBP2P_EXTENSION).ok()?;
         let signed_key = x509.get_extension_unique(&ours).ok()??.value;
         let is_understood = x509.extensions().iter().all(|it| !it.critical || it.oid == ours);
-        is_understood.then_some(Self { key_info: x509.subject_pki.raw, signed_key, x509 })
+        is_understood.then_some(Self { key_info: x509.subject_pki.raw, signed_key, encoded, x509 })
     }
 
     /// The peer that vouches for the temporary key, if its signature is valid.
@@ -69,27 +69,25 @@ impl<'a> Certificate<'a> {
 
     /// Whether the temporary key has signed the certificate with one of these algorithms.
     pub fn is_self_signed(&self, algorithms: &[&dyn SignatureVerificationAlgorithm]) -> bool {
-        let X509Certificate { tbs_certificate: body, signature_algorithm, signature_value, .. } =
-            &self.x509;
-        let key = &body.subject_pki;
-        signature_value.unused_bits == 0
-            && algorithms.iter().any(|it| {
-                is_same(&it.public_key_alg_id(), &key.algorithm)
-                    && is_same(&it.signature_alg_id(), signature_algorithm)
-                    && it
-                        .verify_signature(
-                            &key.subject_public_key.data,
-                            body.as_ref(),
-                            &signature_value.data,
-                        )
-                        .is_ok()
-            })
+        let (body, signature) =
+            (self.x509.tbs_certificate.as_ref(), &self.x509.signature_value.data);
+        let key = &self.x509.subject_pki.subject_public_key.data;
+        // By their encodings, because the parser ignores some tags that the signature does not cover.
+        algorithms.iter().any(|it| {
+            self.key_info == with_algorithm(&[], &it.public_key_alg_id(), key)
+                && self.encoded == with_algorithm(body, &it.signature_alg_id(), signature)
+                && it.verify_signature(key, body, signature).is_ok()
+        })
     }
 }
 
-/// rustls gives the fields of an identifier without their sequence.
-fn is_same(fields: &[u8], parsed: &AlgorithmIdentifier<'_>) -> bool {
-    let encoded =
-        yasna::construct_der(|out| out.write_sequence(|out| out.next().write_der(fields)));
-    AlgorithmIdentifier::from_der(&encoded).is_ok_and(|(_, it)| it == *parsed)
+/// The DER that keys and certificates share: any body, an algorithm and a bit string.
+fn with_algorithm(body: &[u8], algorithm: &[u8], bits: &[u8]) -> Vec<u8> {
+    yasna::construct_der(|out| {
+        out.write_sequence(|out| {
+            out.next().write_der(body);
+            out.next().write_sequence(|out| out.next().write_der(algorithm));
+            out.next().write_bitvec_bytes(bits, 8 * bits.len());
+        })
+    })
 }

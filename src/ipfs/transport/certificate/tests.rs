@@ -37,3 +37,19 @@ fn the_proof_of_identity_is_bound_to_the_temporary_key() {
     let signed_key = Certificate::parse(&victim).unwrap().signed_key;
     assert_eq!(Certificate { signed_key, ..Certificate::parse(&other).unwrap() }.peer(), None);
 }
+
+#[test]
+fn a_repeated_extension_or_an_unknown_critical_one_is_rejected() {
+    let parses_with = |oid: &[u64], is_critical| {
+        let mut params = CertificateParams::default();
+        params.custom_extensions = [LIBP2P_EXTENSION, oid]
+            .map(|it| CustomExtension::from_oid_content(it, vec![5, 0]))
+            .into();
+        params.custom_extensions[1].set_criticality(is_critical);
+        Certificate::parse(params.self_signed(&KeyPair::generate().unwrap()).unwrap().der())
+            .is_some()
+    };
+    assert!(parses_with(&[1, 2, 3], false));
+    assert!(!parses_with(&[1, 2, 3], true));
+    assert!(!parses_with(LIBP2P_EXTENSION, false));
+}
