@@ -87,6 +87,9 @@ impl Story {
 pub async fn run(args: &DemoArgs, output: &mut Output<impl Write>) -> Result<Done, Halt> {
     let story = Story { begun: Instant::now(), json: args.json };
     let (walk, source) = source_of(args)?;
+    if cfg!(debug_assertions) {
+        story.say("this is a debug build; for representative speeds, build with --release");
+    }
     let mut stop = StopSignals::new()?;
     let mut cluster = LocalCluster::new()?;
     if let Ok(value) = std::env::var("IPFS_KIT_GOSSIP_ENABLED") {
