@@ -1,7 +1,7 @@
 //! The actor that runs one feature, such as remotes or alerts.
 //!
-//! Each incarnation gets new state. Its recurring jobs and the requests from its mailbox are its tasks, so a panic in
-//! any of them ends all of them, and no lock or half-made change outlives the restart.
+//! Each incarnation gets new state, apart from what its service chooses to carry over. Its recurring jobs and the
+//! requests from its mailbox are its tasks, so a panic in any of them ends all of them.
 
 mod runner;
 

@@ -1,5 +1,6 @@
 //! Notifications to one webhook: the committed alerts while this node leads, and its own lost quorum at any time.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use ipfs_kit_actors::node::Cluster;
@@ -33,8 +34,8 @@ pub(crate) async fn notify_webhook(
     cluster: &Cluster,
     hook: &dyn Webhook,
 ) {
-    let mut accepted = None;
-    let deliver_all = async |_| loop {
+    let (mut accepted, has_more) = (None, Cell::new(false));
+    let deliver = async |_| {
         let attempt = match notify_quorum(service, cluster, hook).await {
             Attempt::Idle => notify_committed(service, cluster, hook, &mut accepted).await,
             attempt => attempt,
@@ -45,15 +46,15 @@ pub(crate) async fn notify_webhook(
             return false;
         }
         service.failing.write(|failing| failing.remove(hook.id()));
-        if matches!(attempt, Attempt::Idle) {
-            return true;
-        }
+        has_more.set(matches!(attempt, Attempt::Done));
+        true
     };
     let pause = |failures| match failures {
+        0 if has_more.get() => Duration::ZERO,
         0 => TICK,
         _ => Duration::from_millis(webhook::retry_ms(failures)),
     };
-    runner.repeat("notify", pause, deliver_all).await;
+    runner.repeat("notify", pause, deliver).await;
 }
 
 async fn notify_quorum(service: &Alerts, cluster: &Cluster, hook: &dyn Webhook) -> Attempt {

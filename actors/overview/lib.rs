@@ -20,17 +20,19 @@ use crate::memory::Memory;
 pub struct Monitor {
     ctx: Arc<Context>,
     alerts: ServiceRef<Alerts>,
-    memory: Mutex<Memory>,
+    memory: Arc<Mutex<Memory>>,
     /// This node's replicas as they were last counted, and until when that count is used.
     copy_tally: Shared<Option<(Instant, CopyTally)>>,
 }
 
 impl Monitor {
     pub fn service(ctx: Arc<Context>, alerts: ServiceRef<Alerts>) -> ServiceRef<Self> {
+        // The history is needed most after a restart.
+        let memory = Arc::default();
         ServiceRef::new(move || Self {
             ctx: Arc::clone(&ctx),
             alerts: alerts.clone(),
-            memory: Mutex::default(),
+            memory: Arc::clone(&memory),
             copy_tally: Shared::default(),
         })
     }

@@ -1,4 +1,4 @@
-//! What a node knows of the remotes besides the state. All of it can be lost.
+//! What a node knows of the remotes besides the state. None of it is stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub struct Remotes {
     /// Wakes the driver when a remote was added.
     pub(crate) added: Notify,
     /// Wakes the loading of indexes when a reader has timed out.
-    pub(crate) stalled: Notify,
+    pub(crate) stalled: Arc<Notify>,
     /// Whether a standalone node's pins are as its catalogs last saw them.
     pub(crate) knows_own_pins: AtomicBool,
     /// Whether a remote archives unread pins.
@@ -42,13 +42,14 @@ pub struct Remotes {
 
 impl Remotes {
     pub fn service(ctx: Arc<Context>) -> ServiceRef<Self> {
-        // Forgetting these in a restart would archive pins that are in use.
-        let reads = Shared::default();
+        // These outlive a restart, which would otherwise archive pins that are in use, forget suspect packs, and make
+        // readers wait for every index again.
+        let (reads, by_prefix, stalled) = (Shared::default(), Shared::default(), Arc::default());
         ServiceRef::new(move || Self {
             ctx: Arc::clone(&ctx),
-            by_prefix: Shared::default(),
+            by_prefix: by_prefix.clone(),
             added: Notify::new(),
-            stalled: Notify::new(),
+            stalled: Arc::clone(&stalled),
             knows_own_pins: AtomicBool::new(false),
             notes_reads: AtomicBool::new(false),
             reads: reads.clone(),

@@ -209,6 +209,9 @@ fn targets(module: &str) -> Vec<String> {
     match module {
         "actors" => return prefixed(&[&["actors", "supervision"], &OPERATIONS[..]].concat()),
         "operations" | "ipfs_kit_operations" => return prefixed(&OPERATIONS),
+        // Targets are prefixes, and this must not select `remotes`.
+        "remote" => return prefixed(&["remote::"]),
+        "operations::remotes::verify" => return prefixed(&["remotes::integrity"]),
         "http" => return prefixed(&["http", "api"]),
         _ => {}
     }
@@ -217,7 +220,8 @@ fn targets(module: &str) -> Vec<String> {
             "alerts" | "files" | "names" | "overview" | "remotes" => format!("ipfs_kit_{rest}"),
             "announcing" | "follows" | "keys" => format!("ipfs_kit_names::{rest}"),
             "audit" => "ipfs_kit_operations::audit".into(),
-            "bringing" => "ipfs_kit_joining".into(),
+            "bringing" => "ipfs_kit_joining::pins".into(),
+            "user_claims" => "ipfs_kit_joining::users".into(),
             _ => format!("ipfs_kit_handlers::{rest}"),
         }];
     }

@@ -113,7 +113,7 @@ pub enum Request {
         /// From which byte on.
         offset: u64,
     },
-    /// [`Request::Measured`] for a probe with [`Probe::volatile`] set; needs [`Feature::VolatileStorage`].
+    /// [`Request::Measured`] for a probe with [`Probe::volatile`] set; needs `Feature::VolatileStorage`.
     MeasuredVolatile(Heartbeat, Probe),
     /// [`Request::Forwarded`] for a caller who is not the member's operator; needs [`Feature::Users`]. The receiver
     /// verifies the credential itself, so a member cannot act as a user whose token it has not been given.

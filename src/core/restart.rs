@@ -425,7 +425,13 @@ impl Restarts {
             let text = format!("more than {max_restarts} restarts in {period_ms} ms; last {exit}");
             return self.escalate(Cause::new("intensity", text), effects);
         }
-        if failures > max_restarts && (!is_isolated || importance == Importance::Essential) {
+        let failures = match (is_isolated, importance) {
+            (false, _) => failures,
+            // In place of the window.
+            (true, Importance::Essential) => crash,
+            (true, Importance::Optional) => 0,
+        };
+        if failures > max_restarts {
             let text = format!(
                 "failed {failures} times in a row, at the start or soon after; last {exit}"
             );

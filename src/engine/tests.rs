@@ -22,10 +22,13 @@ impl ImportSource for Sevens {
 }
 
 async fn master(directory: &std::path::Path) -> Running {
+    let address =
+        std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let flags = [
         ("folder", directory.to_str().unwrap()),
         ("role", "master"),
-        ("listen", "/ip4/127.0.0.1/tcp/0"),
+        ("listen", &address),
+        ("advertise", &address),
         ("api.listen", "127.0.0.1:0"),
         ("gateway.listen", "127.0.0.1:0"),
         ("kubo.listen", "127.0.0.1:0"),

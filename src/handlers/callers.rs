@@ -43,7 +43,7 @@ impl Caller {
         ))
     }
 
-    /// The same for a command that may be repeated.
+    /// Without a request ID, for a command that may be repeated.
     pub fn anew(self) -> Self {
         Self { request: None, ..self }
     }

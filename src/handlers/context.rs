@@ -246,7 +246,7 @@ impl Context {
         }
     }
 
-    /// Who the caller is, if it has presented a named token. These exist only where [`Feature::Users`] does.
+    /// Who the caller is, if it has presented a named token. These exist only where `Feature::Users` does.
     pub(crate) fn author(&self, caller: Caller) -> Option<Author> {
         // Without a credential, it is this node that acts for a user.
         let (user, token) = caller.credential.map(|_| self.names_of(caller))?;

@@ -1,6 +1,6 @@
 //! What a caller of an API may do: scopes, what each operation requires, and whose data is visible.
 //!
-//! [`crate::accounts`] has the users and tokens that grant these rights.
+//! The core's `accounts` has the users and tokens that grant these rights.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -1,9 +1,5 @@
 //! The replicated tables: rows by key that masters change by commands, and of which every follower keeps the part that
 //! concerns it. One hash over all rows of all tables shows that nothing was missed.
-//!
-//! A further table is a type that implements [`Row`], a variant of [`crate::delta::Change`], and a field of
-//! [`crate::state::ClusterState`] and [`crate::follow::View`]; with the variant in place, the compiler names what is
-//! left. What a table needs is written here, for all of them.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -32,9 +32,13 @@ pub(crate) async fn handle_and_audit(
     json.truncate(json.floor_char_boundary(REQUEST_BYTES_MAX));
     // Before the change, which may remove the caller's own token.
     let (user, token) = operations.ctx.names_of(caller);
-    let response = route.handle(operations, request, caller).await?;
+    let result = route.handle(operations, request, caller).await;
     let (at_ms, operation) = (operations.ctx.clock.wall_ms(), route.name.to_owned());
     let entry = AuditEntry { at_ms, node: caller.member, user, token, operation, request: json };
+    if result.as_ref().is_err_and(|error| error.code == Code::Timeout) {
+        tracing::warn!(?entry, "a change may have been made, and is missing from the audit log");
+    }
+    let response = result?;
     // Boxed, so that the future of every other operation does not have room for a commit.
     let recorded =
         tokio::time::timeout(RECORD_WITHIN, Box::pin(record(&operations.ctx, &entry))).await;

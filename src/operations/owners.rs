@@ -43,12 +43,18 @@ async fn queued<O: Operation>(
 ) -> Response<O> {
     let asked =
         owner.ask(move |service| Box::pin(async move { service.handle(request, caller).await }));
-    asked.await.map_err(|error| unanswered(&error, caller))?
+    asked.await.map_err(|error| unanswered(&error, O::INFO.audience, caller))?
 }
 
-fn unanswered(error: &AskError, caller: Caller) -> Failure {
-    if caller.is_elsewhere {
-        // As after a lost connection, that member asks again with the same request ID.
+fn unanswered(error: &AskError, audience: ops::Audience, caller: Caller) -> Failure {
+    let may_repeat = match error {
+        AskError::Unavailable { .. } => true,
+        // A user's own change would be refused as a duplicate if it had been committed.
+        AskError::Interrupted { .. } => audience == ops::Audience::Internal,
+        AskError::Overloaded { .. } | AskError::Timeout { .. } => false,
+    };
+    if caller.is_elsewhere && may_repeat {
+        // That member then asks again, as after a lost connection.
         not_leader()
     } else if error.may_have_run() {
         failure(Code::Timeout, format!("{error}, and the change may have been applied"))

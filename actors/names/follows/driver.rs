@@ -135,7 +135,11 @@ async fn watch_name(service: &Follows, runner: &Runner, path: &str, resolutions:
                 let permit = resolutions.acquire().await;
                 let resolved = resolve_followed(&service.ctx, path, follow.resolver, is_due).await;
                 drop(permit);
-                let recorded = record_resolution(service, path, &follow, resolved).await;
+                let recorded = match known.is_none() && resolved.is_err() {
+                    // A new leader may not be connected to the resolving member yet, so it reports only a second failure.
+                    true => Ok(None),
+                    false => record_resolution(service, path, &follow, resolved).await,
+                };
                 failures = status.record(matches!(recorded, Ok(Some(_))));
                 match recorded {
                     Ok(Some(cid)) => seen.1 = Some(cid),

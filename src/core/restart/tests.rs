@@ -412,5 +412,6 @@ fn an_isolated_child_that_cannot_start_delays_no_other_and_escalates_if_essentia
     restarts.start(0);
     assert_eq!(restarts.on_exit(0, ix(0), &panicked()), [back_off(0, 1, 100), start(1)]);
     assert_eq!(restarts.on_wake(100), [start(0)]);
-    assert!(escalated(&restarts.on_exit(100, ix(0), &panicked())));
+    restarts.on_ready(100, ix(0));
+    assert!(escalated(&restarts.on_exit(110, ix(0), &panicked())));
 }

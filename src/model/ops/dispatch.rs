@@ -106,7 +106,7 @@ pub trait Dispatcher: Send + Sync + Sized + 'static {
     }
 
     /// Runs a unary operation here, as another node has packed it. Whether it may is judged before, by
-    /// [`crate::rights::authorise`].
+    /// the core's `rights::authorise`.
     fn serve_packed(
         &self,
         name: &str,

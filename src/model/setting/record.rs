@@ -1,4 +1,4 @@
-//! Rows of the key-value tables, which are replicated among the settings. [`crate::records`] reads and writes them.
+//! Rows of the key-value tables, which are replicated among the settings. The core's `records` reads and writes them.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -160,6 +160,7 @@ fn every_enum_that_can_be_decoded_has_golden_bytes() {
     let covered: BTreeSet<&str> = types.chain(JSON_ONLY).collect();
     let mut found = Vec::new();
     decodable_enums(&crate_directory(), &mut found);
+    decodable_enums(&crate_directory().join("../model"), &mut found);
     assert!(found.len() > 40, "{found:?}");
     found.retain(|name| !covered.contains(name.as_str()));
     assert!(found.is_empty(), "add these to the list above: {found:?}");
