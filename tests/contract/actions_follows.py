@@ -1,9 +1,9 @@
 """Following an IPNS name, of which each history has one on the cluster and one on the standalone node."""
 
 from history import WAIT_SECONDS, Call, action
-from model import ANY, OPERATOR, Claim, Grant
 
 from client import Failed, Refused, require, retry
+from model import ANY, OPERATOR, Claim, Grant
 
 
 @action(9, "follow publish", "key.gen name.publish pin.follow")

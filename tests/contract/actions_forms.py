@@ -9,9 +9,9 @@ from urllib.parse import quote
 from actions_uploads import BOUNDARY, MULTIPART, multipart
 from dags import Dag, file, text
 from history import Call, action
-from model import UPLOAD, Claim, Grant
 
 from client import Failed, NotFound, Query
+from model import UPLOAD, Claim, Grant
 
 PATHS = [None, "", "", "a", "a", "b", ".b", "d/a", "d/b", "d/e/a", "f/a", "/a", "/d/a", "./a", "d/", "d//a", "ü %"]
 # How long blocks stay after an upload without a pin.

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from dags import Dag
 from history import Call, action
-from model import ANY, Claim, Grant, Request, Withdrawal
 
 from client import Client, Refused, require
+from model import ANY, Claim, Grant, Request, Withdrawal
 
 
 def targets(call: Call) -> list[Dag]:

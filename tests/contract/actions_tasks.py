@@ -7,9 +7,9 @@ from typing import Any
 from actions_uploads import uploadable
 from dags import CHUNK_BYTES, Dag, binary
 from history import WAIT_SECONDS, Call, action
-from model import ANY, OPERATOR, Claim, Grant
 
 from client import Client, Failed, Refused, require, retry
+from model import ANY, OPERATOR, Claim, Grant
 
 KEEP_MS, KEEP_MS_MIN = 604_800_000, 60_000
 

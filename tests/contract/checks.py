@@ -11,9 +11,9 @@ from actions_follows import follow_version
 from cluster import REMOTES, Cluster, Node, concurrently
 from dags import binary, digest
 from history import EXPIRY_MS, Call, History, Scope, Step
-from model import Grant, Request, now
 
 from client import APIS, Client, Failed, NotFound, require
+from model import Grant, Request, now
 
 
 class WrongHealth(Failed):

@@ -11,9 +11,9 @@ from typing import Any, TypeVar
 
 from harness import nodes
 from mocks import Bucket, Origin
-from model import OPERATOR, now
 
 from client import Client, Failed, Refused, Result, require, retry
+from model import OPERATOR, now
 
 USERS = ("alice", "bob")
 REMOTES = ("r1", "r2")

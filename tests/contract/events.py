@@ -7,9 +7,9 @@ from dataclasses import replace
 from checks import check_files, check_health, for_each, needed_blocks, verify_remotes
 from cluster import USERS, Cluster, Node
 from history import History, Scope, Step, Table, has_replica
-from model import ANY, OPERATOR, UPLOAD, Model, Request, now
 
 from client import NotFound, require
+from model import ANY, OPERATOR, UPLOAD, Model, Request, now
 
 event = Table()
 

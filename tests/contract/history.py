@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 
 from cluster import Cluster
 from dags import Dag, Tree, pool
-from model import OPERATOR, Claim, Grant, Model, Request, now
 
 from client import Failed, Query, Refused, require, retry
+from model import OPERATOR, Claim, Grant, Model, Request, now
 
 EXPIRY_MS = {"soon": 1500, "late": 86_400_000}
 # How long an action waits for a response or for background work. Giving up is no failure; less is promised then.

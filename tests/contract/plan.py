@@ -15,6 +15,7 @@ from dags import pool
 from events import event
 from faults import fault
 from history import Step, Table, action
+
 from model import OPERATOR
 
 # Each of these adds to the tables when it is imported.

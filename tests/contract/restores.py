@@ -18,9 +18,9 @@ from checks import (
 from cluster import REMOTES, Cluster, Node
 from events import event
 from history import WAIT_SECONDS, History, Step, has_copy, has_replica
-from model import Claim, Grant, Request, now
 
 from client import Failed, NotFound, require, retry
+from model import Claim, Grant, Request, now
 
 # How far the remote copy of mutable files may be behind.
 FILES_LAG_SECONDS = 60

@@ -9,10 +9,10 @@ from cluster import USERS, Cluster
 from dags import CHUNK_BYTES, digest
 from events import event
 from history import History, Step
-from model import OPERATOR, Request, now
 from restores import files_as_grants
 
 from client import APIS, Failed, NotFound, Refused, require, retry
+from model import OPERATOR, Request, now
 
 # Earlier roots of the mutable files that a cluster retains.
 RETAINED_ROOTS = 3
