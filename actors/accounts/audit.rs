@@ -17,7 +17,7 @@ impl Handles<ops::AuditLs, Caller> for Users {
         let mut items = read_records(&self.ctx, log::entries).await?.map_err(|error| {
             failure(Code::Corrupt, format!("an entry of the audit log cannot be decoded: {error}"))
         })?;
-        let mut add = |activity: &Activity| items.extend(activity.entries().cloned());
+        let mut add = |activity: &Activity| items.extend(activity.entries());
         match self.ctx.consensus() {
             Some(consensus) => consensus.state.read(|state| add(state.activity())),
             None => self.ctx.own_activity.read(add),

@@ -68,6 +68,7 @@ impl Places {
         let kind = match request {
             Request::Feed { .. }
             | Request::ViewPart { .. }
+            | Request::ViewRecords { .. }
             | Request::Blocks { .. }
             | Request::StateHashes { .. }
             | Request::StateChunk { .. } => &self.large,

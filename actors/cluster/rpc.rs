@@ -109,8 +109,10 @@ impl Rpc {
             request if request.is_pulse() => self.peers.call_pulse(to, bytes, deadline).await?,
             _ => self.peers.call(to, bytes, deadline).await?,
         };
-        let has_many_pins = matches!(request, Request::Feed { .. } | Request::ViewPart { .. })
-            && answer.len() >= DECODED_APART_BYTES;
+        let has_many_pins = matches!(
+            request,
+            Request::Feed { .. } | Request::ViewPart { .. } | Request::ViewRecords { .. }
+        ) && answer.len() >= DECODED_APART_BYTES;
         let decode = move || codec::open(Kind::Response, &answer, limits::RESPONSE_BYTES_MAX);
         let decoded = match has_many_pins {
             true => work(&*self.executor, WorkLane::Bulk, decode).await,

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
 use ipfs_kit_core::cluster::delta::Delta;
-use ipfs_kit_core::cluster::follow::{Outgoing, Referral, Scope, View};
+use ipfs_kit_core::cluster::follow::{After, Outgoing, Referral, Scope, View};
 use ipfs_kit_core::cluster::sync::{
     self, Arrivals, Effect, Input, Leadership, Note, Question, Syncer,
 };
-use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::proto::{Gossip, Request, Response, Topic};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -122,8 +122,7 @@ pub struct ServeViewPart {
     pub member: NodeId,
     /// The view's index.
     pub index: u64,
-    /// The last root that it has.
-    pub after: Cid,
+    pub after: After,
 }
 
 /// A former master has named its successors.
@@ -200,9 +199,9 @@ impl StateSync {
             Effect::Elected { term, leader } => self.deps.guide.elected(term, Some(leader)),
             Effect::Ask { tries, request, within_ms } => self.ask(ctx, tries, request, within_ms),
             Effect::Answer { ticket, answer } => self.answer(ticket, answer),
-            Effect::AnswerWhole { ticket, scope } => {
+            Effect::AnswerWhole { ticket, member, scope } => {
                 let view = self.deps.consensus.state.read(|state| View::of(state, scope));
-                let answer = self.outgoing.begin(self.now_ms(), view);
+                let answer = self.outgoing.begin(self.now_ms(), member, view);
                 self.answer(ticket, answer);
             }
             Effect::ReadState(scope) => {

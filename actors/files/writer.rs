@@ -206,7 +206,7 @@ pub(crate) async fn commit_replicated(
     let Err(error) = ctx.ask_for::<ops::FilesCommit>(request, caller).await else {
         return Ok(true);
     };
-    if error.code == Code::Quota {
+    if error.code == Code::Quota || error.code == Code::Usage {
         // The revision is compared first, so this is not the answer to a repetition.
         return Err(error);
     }

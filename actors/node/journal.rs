@@ -5,13 +5,17 @@ use std::sync::Arc;
 
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::codec::{self, Kind};
+use ipfs_kit_core::records::{TableHead, TableId};
 use ipfs_kit_core::role::Taken;
 use ipfs_kit_core::role::probe::Runs;
+use ipfs_kit_core::setting::Setting;
+use ipfs_kit_core::table::Rows;
 use ipfs_kit_store::disk::{Disk, DiskError};
 use ipfs_kit_store::files::{FileError, read_record, write_record};
 
 use crate::node::settings::{Membership, Newer};
 use crate::ports::{Executor, WorkDropped, WorkLane, work};
+use crate::shared::Shared;
 
 /// Where the membership is kept.
 pub const MEMBERSHIP_FILE: &str = "membership";
@@ -20,6 +24,8 @@ const MEMBERSHIP_BYTES_MAX: u64 = 16 * 1024 * 1024;
 const VIEW_FILE: &str = "view";
 const VIEW_MAGIC: [u8; 4] = *b"IKVW";
 const VIEW_BYTES_MAX: u64 = 1024 * 1024 * 1024;
+/// The view's hashed denylist rules, which are large and seldom change.
+const HASHES_FILE: &str = "view.denylist";
 const RAFT_USED_MAGIC: [u8; 4] = *b"IKRU";
 const ROLE_FILE: &str = "role";
 const ROLE_MAGIC: [u8; 4] = *b"IKRO";
@@ -60,24 +66,24 @@ pub enum JournalError {
 pub struct Journal {
     disk: Arc<dyn Disk>,
     executor: Arc<dyn Executor>,
+    /// The revision that this run has written to [`HASHES_FILE`].
+    saved_hashes: Shared<u64>,
 }
 
 impl Journal {
     /// Over the node's folder.
     pub fn new(disk: Arc<dyn Disk>, executor: Arc<dyn Executor>) -> Self {
-        Self { disk, executor }
+        Self { disk, executor, saved_hashes: Shared::default() }
     }
 
     /// Remembers the view, later. It is a cache of what the masters know: a failure costs a transfer at
     /// the next start and is only logged.
     pub fn save_view(&self, view: View) {
-        let disk = Arc::clone(&self.disk);
+        let (disk, saved_hashes) = (Arc::clone(&self.disk), self.saved_hashes.clone());
         self.executor.run(
             WorkLane::Files,
             Box::new(move || {
-                let bytes = codec::seal(Kind::Record, &view);
-                let written = write_record(&*disk, VIEW_FILE, VIEW_MAGIC, RECORD_VERSION, &bytes);
-                if let Err(reason) = written {
+                if let Err(reason) = saved_hashes.write(|saved| write_view(&*disk, view, saved)) {
                     tracing::warn!(%reason, "the view is not remembered");
                 }
             }),
@@ -124,9 +130,36 @@ impl Journal {
     }
 }
 
+fn write_view(disk: &dyn Disk, mut view: View, saved_hashes: &mut u64) -> Result<(), DiskError> {
+    let head = view.records().head(TableId::DENY_HASHES);
+    let hashes = view.take_records(|table| table == head.table);
+    if head.revision != *saved_hashes {
+        let bytes = codec::seal_sized(Kind::Record, &(head, hashes), head.bytes as usize);
+        write_record(disk, HASHES_FILE, VIEW_MAGIC, RECORD_VERSION, &bytes)?;
+        *saved_hashes = head.revision;
+    }
+    write_record(disk, VIEW_FILE, VIEW_MAGIC, RECORD_VERSION, &codec::seal(Kind::Record, &view))
+}
+
+fn read_view(disk: &dyn Disk) -> Result<Option<View>, JournalError> {
+    let Some(mut view) = load::<View>(disk, VIEW_FILE, VIEW_MAGIC, VIEW_BYTES_MAX)? else {
+        return Ok(None);
+    };
+    // Earlier releases kept every table.
+    view.take_records(|table| !table.is_in_views());
+    let head = view.records().head(TableId::DENY_HASHES);
+    if head.bytes > 0 {
+        let saved =
+            load::<(TableHead, Rows<Setting>)>(disk, HASHES_FILE, VIEW_MAGIC, VIEW_BYTES_MAX)?;
+        let Some((_, hashes)) = saved.filter(|(saved, _)| *saved == head) else { return Ok(None) };
+        view.restore_records(hashes.into_values());
+    }
+    Ok(Some(view))
+}
+
 /// The view as it was remembered; a damaged one is as good as none.
 pub fn load_view(disk: &dyn Disk) -> Option<View> {
-    match load(disk, VIEW_FILE, VIEW_MAGIC, VIEW_BYTES_MAX) {
+    match read_view(disk) {
         Ok(view) => view,
         Err(reason) => {
             tracing::warn!(%reason, "the remembered view is not used");

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_core::cluster::connections;
+use ipfs_kit_core::cluster::follow::After;
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Command;
 use ipfs_kit_core::error_code::Code;
@@ -72,6 +73,10 @@ pub struct Router {
 }
 
 impl Router {
+    async fn view_part(&self, member: NodeId, index: u64, after: After) -> Response {
+        asked(self.state_sync.ask(ServeViewPart { member, index, after }).await)
+    }
+
     /// Passes on what comes in until the network closes its end.
     pub async fn run(self, mut inbound: mpsc::Receiver<Inbound>, ctx: &TaskCtx) {
         let (places, joins) = (Places::new(), Arc::new(Semaphore::new(JOINS_MAX)));
@@ -211,7 +216,10 @@ impl Router {
                 asked(self.state_sync.ask(feed).await)
             }
             Request::ViewPart { index, after } => {
-                asked(self.state_sync.ask(ServeViewPart { member: from, index, after }).await)
+                self.view_part(from, index, After::Pin(after)).await
+            }
+            Request::ViewRecords { index, after } => {
+                self.view_part(from, index, After::Record(after)).await
             }
             Request::Blocks { cids } => asked(self.ipfs.ask(ServeBlocks { cids }).await),
             Request::Have { cids } => asked(self.ipfs.ask(ServeHave { cids }).await),

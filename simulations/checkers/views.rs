@@ -6,6 +6,7 @@ use ipfs_kit_core::cluster::follow::{Scope, View};
 use ipfs_kit_core::invariant::{VIEW_1, Violation};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_core::table::Row;
 
 use crate::cluster::Cluster;
 
@@ -45,7 +46,8 @@ fn wrong_row(view: &View, state: &ClusterState) -> Option<(u64, String)> {
     if (view.epoch(), view.index(), view.hash()) != (state.epoch(), state.index(), state.hash()) {
         return None;
     }
-    if view.settings() != state.settings() {
+    if view.settings().values().ne(state.settings().values().filter(|row| row.is_in(view.scope())))
+    {
         return Some((view.index(), "a setting".to_owned()));
     }
     let Scope::Holder(node) = view.scope() else { return None };

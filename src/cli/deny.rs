@@ -6,7 +6,9 @@ use std::path::Path;
 use ipfs_kit_content::deny::{MAX_LIST_LEN_BYTES, Rule, parse_list};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::limits::DENY_RULES_MAX;
-use ipfs_kit_core::ops::{DenyAdd, DenyLs, DenyRequest, DenyRm, KeyPageRequest};
+use ipfs_kit_core::ops::{
+    DenyAdd, DenyImport, DenyLs, DenyRequest, DenyRm, DenyStage, DenyStageRequest, KeyPageRequest,
+};
 use serde_json::json;
 
 use super::args::DenyCommand;
@@ -18,6 +20,9 @@ use super::source::Source;
 
 static RULES: &[Column] = &[Column::text("RULE", "/rule")];
 static IMPORTED: &[Column] = &[Column::text("RULES", "/rules")];
+
+/// How an older node and an older cluster version refuse `deny.stage`.
+const UNSUPPORTED: [Code; 2] = [Code::UnknownOperation, Code::Conflict];
 
 /// Runs the command.
 pub async fn run<W: Write>(session: &mut Session<W>, command: DenyCommand) -> VerbResult {
@@ -58,21 +63,57 @@ fn read(file: &Path) -> Result<Vec<Rule>, CliError> {
 
 async fn import<W: Write>(session: &mut Session<W>, file: &Path) -> VerbResult {
     let rules = read(file)?;
-    let (mut progress, mut added) = (Progress::items(rules.len() as u64, session.verbosity()), 0);
-    for some in rules.chunks(DENY_RULES_MAX) {
+    let mut progress = Progress::items(rules.len() as u64, session.verbosity());
+    let imported = upload(session, &rules, &mut progress).await;
+    progress.finish();
+    imported?;
+    session.print(&json!({ "rules": rules.len() }), IMPORTED, "/rules")?;
+    Ok(Done::Fully)
+}
+
+async fn upload<W: Write>(
+    session: &mut Session<W>,
+    rules: &[Rule],
+    progress: &mut Progress,
+) -> Result<(), CliError> {
+    let first = session
+        .client
+        .run::<DenyStage>(&DenyStageRequest { rules: Vec::new(), upload: None })
+        .await;
+    let mut upload = match first.map_err(CliError::from) {
+        Err(error) if UNSUPPORTED.iter().any(|code| error.code() == *code) => {
+            return add_each(session, rules, progress).await;
+        }
+        first => first?,
+    };
+    let mut sent = 0;
+    for rules in DenyStageRequest::parts(rules.iter().map(Rule::to_string)) {
+        sent += rules.len() as u64;
+        upload = session
+            .client
+            .run::<DenyStage>(&DenyStageRequest { rules, upload: Some(upload) })
+            .await?;
+        progress.set(sent);
+    }
+    session.client.run::<DenyImport>(&upload).await?;
+    Ok(())
+}
+
+/// For a cluster below version 14.
+async fn add_each<W: Write>(
+    session: &mut Session<W>,
+    rules: &[Rule],
+    progress: &mut Progress,
+) -> Result<(), CliError> {
+    for (added, some) in (0..).step_by(DENY_RULES_MAX).zip(rules.chunks(DENY_RULES_MAX)) {
+        progress.set(added);
         let request = DenyRequest { rules: some.iter().map(Rule::to_string).collect() };
-        if let Err(error) = session.client.run::<DenyAdd>(&request).await {
-            progress.finish();
+        session.client.run::<DenyAdd>(&request).await.inspect_err(|_| {
             session.say(&format!(
                 "the first {added} of {} rules were added; importing again is harmless",
                 rules.len()
             ));
-            return Err(error.into());
-        }
-        added += some.len();
-        progress.set(added as u64);
+        })?;
     }
-    progress.finish();
-    session.print(&json!({ "rules": added }), IMPORTED, "/rules")?;
-    Ok(Done::Fully)
+    Ok(())
 }

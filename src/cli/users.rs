@@ -30,6 +30,7 @@ static CHANGES: &[Column] = &[
     Column::text("USER", "/user"),
     Column::text("TOKEN", "/token"),
     Column::text("OPERATION", "/operation"),
+    Column::text("UNCONFIRMED", "/unconfirmed"),
     Column::text("REQUEST", "/request"),
 ];
 

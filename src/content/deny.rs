@@ -1,6 +1,7 @@
 //! Denylists in the compact format of IPIP-383: reading rules, and matching paths and blocks against them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::fmt::Debug;
 
 use ::cid::multibase::Base;
 
@@ -31,14 +32,25 @@ struct Paths {
     prefixes: Vec<(Vec<u8>, Decision)>,
 }
 
+/// Hashed rules that are stored elsewhere.
+pub trait HashIndex: Debug + Send + Sync {
+    /// The multihash codes that its rules use, with 0 for legacy hashes.
+    fn functions(&self) -> Vec<u64>;
+
+    /// The order of the rule for a digest, and whether it is an exception.
+    fn get(&self, function: u64, digest: &[u8]) -> Option<(u64, bool)>;
+}
+
+/// In place of a multihash code. It is that of the identity function, which no rule uses.
+const LEGACY: u64 = 0;
+
 /// Rules, indexed for matching.
 #[derive(Debug, Default)]
 pub struct Denylist {
     plain: BTreeMap<Vec<u8>, Paths>,
-    hashed: BTreeMap<Vec<u8>, Decision>,
-    /// The multihash codes in `hashed`.
-    functions: BTreeSet<u64>,
-    legacy: BTreeMap<[u8; 32], Decision>,
+    /// By function and digest. It has a key for each function of `indexes` too.
+    hashed: BTreeMap<u64, BTreeMap<Vec<u8>, Decision>>,
+    indexes: Vec<Box<dyn HashIndex>>,
 }
 
 /// Equal for all CIDs of one block, and for all spellings of one name.
@@ -67,17 +79,27 @@ impl Denylist {
                     false => keep_later(&mut paths.exact, path, decision),
                 }
             }
-            Pattern::Hashed(hash) => {
-                self.functions.insert(hash.code());
-                keep_later(&mut self.hashed, hash.to_bytes(), decision);
+            Pattern::Hashed(hash) => keep_later(
+                self.hashed.entry(hash.code()).or_default(),
+                hash.digest().to_vec(),
+                decision,
+            ),
+            Pattern::Legacy(digest) => {
+                keep_later(self.hashed.entry(LEGACY).or_default(), digest.to_vec(), decision)
             }
-            Pattern::Legacy(digest) => keep_later(&mut self.legacy, digest, decision),
         }
+    }
+
+    pub fn add_index(&mut self, index: Box<dyn HashIndex>) {
+        for function in index.functions() {
+            self.hashed.entry(function).or_default();
+        }
+        self.indexes.push(index);
     }
 
     /// Whether it has no rules.
     pub fn is_empty(&self) -> bool {
-        self.plain.is_empty() && self.hashed.is_empty() && self.legacy.is_empty()
+        self.plain.is_empty() && self.hashed.is_empty()
     }
 
     /// Whether a block may not be served or pinned.
@@ -109,7 +131,9 @@ impl Denylist {
     }
 
     fn by_hash(&self, root: &Root, path: &[u8]) -> Option<Decision> {
-        self.functions.first()?;
+        let functions =
+            self.hashed.range(LEGACY + 1..).filter_map(|(code, _)| Hash::from_code(*code));
+        functions.clone().next()?;
         let base58 = |cid: &Cid| Base::Base58Btc.encode(cid.hash().to_bytes());
         let root = match root {
             Root::Cid(cid) => base58(cid),
@@ -118,14 +142,24 @@ impl Denylist {
         };
         let slash: &[u8] = if path.is_empty() { b"" } else { b"/" };
         let text = [root.as_bytes(), slash, path].concat();
-        let functions = self.functions.iter().filter_map(|code| Hash::from_code(*code));
-        functions.filter_map(|it| self.hashed.get(&it.digest(&text).to_bytes())).max().copied()
+        functions
+            .map(|it| it.digest(&text))
+            .filter_map(|hash| self.by_digest(hash.code(), hash.digest()))
+            .max()
+    }
+
+    fn by_digest(&self, function: u64, digest: &[u8]) -> Option<Decision> {
+        let indexed = self.indexes.iter().filter_map(|index| index.get(function, digest));
+        indexed
+            .map(|(order, allows)| Decision { order, allows })
+            .chain(self.hashed.get(&function)?.get(digest).copied())
+            .max()
     }
 
     fn by_legacy_hash(&self, root: &Root, path: &[u8]) -> Option<Decision> {
-        self.legacy.first_key_value()?;
+        self.hashed.get(&LEGACY)?;
         let find = |root: &str| {
-            self.legacy.get(&hash::sha2_256(&[root.as_bytes(), b"/", path].concat())).copied()
+            self.by_digest(LEGACY, &hash::sha2_256(&[root.as_bytes(), b"/", path].concat()))
         };
         match root {
             Root::Cid(cid) => {

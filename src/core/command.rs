@@ -11,6 +11,7 @@ use crate::index::{Head, ShardId};
 use crate::member::{Cordon, Liveness, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport};
 use crate::rebalance::rows::RebalanceStep;
+use crate::records::deny::DenyOp;
 use crate::remote::op::RemoteOp;
 use crate::role::decision::Decision;
 use crate::setting::record::{TableId, Write};
@@ -260,7 +261,7 @@ pub enum Op {
         /// The user.
         user: UserId,
     },
-    /// Appends to the audit log.
+    /// Appends to the audit log. Only earlier releases propose it.
     Audit {
         /// The entry as JSON.
         entry: Bytes,
@@ -278,6 +279,8 @@ pub enum Op {
     Remote(Box<RemoteOp>),
     /// [`Op::Claim`] for claims that state their source, and may replace another claim.
     Upsert(Owner, Vec<Upsert>),
+    /// Imports or removes denylist rules.
+    Deny(DenyOp),
 }
 
 /// The size of a pin, as a holder has counted it from verified blocks.

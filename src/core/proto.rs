@@ -18,6 +18,7 @@ use crate::level::{Feature, Level, Program};
 use crate::member::{Member, MemberSpec};
 use crate::pin::{ReplicaReport, SharedPin};
 use crate::role::probe::Probe;
+use crate::setting::{Setting, SettingKey};
 use crate::task::LeaseId;
 use crate::task::messages::{Batch, CheckIn, Notice, Orders, Reports};
 
@@ -118,6 +119,8 @@ pub enum Request {
     /// [`Request::Forwarded`] for a caller who is not the member's operator; needs [`Feature::Users`]. The receiver
     /// verifies the credential itself, so a member cannot act as a user whose token it has not been given.
     Delegated(Forwarded, Credential),
+    /// The next rows of the key-value tables of a view that was begun.
+    ViewRecords { index: u64, after: SettingKey },
 }
 
 /// What shows that a block is there: its bytes, hashed with a key that the one who asks has just drawn.
@@ -260,6 +263,8 @@ pub enum Response {
     },
     /// [`Response::Orders`] with its batches, for which the positional encoding has no field.
     BatchOrders(Orders, Vec<Batch>),
+    /// The answer to [`Request::ViewRecords`]; the last one only if no pins follow either.
+    ViewRecords { rows: Vec<Setting>, is_last: bool },
 }
 
 impl From<Orders> for Response {

@@ -1,16 +1,18 @@
-//! Key-value tables that every member has in full: reading them, and deciding what a write changes.
-//!
-//! A standalone node keeps the same rows in a file, so both use these functions.
+//! Key-value tables: reading them, and deciding what a write changes.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use bytes::Bytes;
+
 use crate::command::Refusal;
+use crate::level::Feature;
 use crate::limits;
 pub use crate::setting::record::{Record, TableHead, TableId, Write};
-use crate::setting::{Setting, SettingKey};
+use crate::setting::{self, Setting, SettingKey};
 use crate::table::Rows;
 
+pub mod deny;
 #[cfg(test)]
 mod tests;
 
@@ -24,7 +26,7 @@ pub type Edits = BTreeMap<SettingKey, Option<Setting>>;
 #[derive(Clone, Copy)]
 pub struct Records<'a>(pub &'a Rows<Setting>);
 
-fn weight(record: &Record) -> u64 {
+pub(crate) fn weight(record: &Record) -> u64 {
     (2 * record.key.len() + record.value.len()) as u64 + OVERHEAD_BYTES
 }
 
@@ -60,14 +62,17 @@ impl<'a> Records<'a> {
         }
     }
 
+    pub fn heads(self) -> impl Iterator<Item = TableHead> + use<'a> {
+        self.0.range(SettingKey::TableHead(TableId::DENY)..).map_while(|(_, setting)| match setting
+        {
+            Setting::TableHead(head) => Some(*head),
+            _ => None,
+        })
+    }
+
     /// What all tables take together.
     pub fn bytes(self) -> u64 {
-        let from = SettingKey::TableHead(TableId::DENY);
-        let heads = self.0.range(from..).map_while(|(_, setting)| match setting {
-            Setting::TableHead(head) => Some(head.bytes),
-            _ => None,
-        });
-        heads.sum()
+        self.heads().map(|head| head.bytes).sum()
     }
 
     /// What writes change if all of them take effect, in order.
@@ -75,39 +80,70 @@ impl<'a> Records<'a> {
     /// # Errors
     /// A row is not as expected, or a limit would be exceeded.
     pub fn plan(self, table: TableId, writes: &[Write]) -> Result<Edits, Refusal> {
-        let (mut edits, before) = (Edits::new(), self.head(table));
-        let mut head = before;
+        let mut draft = Draft::new(self, table);
         for Write { key, value, expected } in writes {
             if key.is_empty() || key.len() > limits::RECORD_KEY_BYTES_MAX {
                 return Err(too_large("a key", limits::RECORD_KEY_BYTES_MAX));
             }
-            if value.as_ref().is_some_and(|value| value.len() > limits::RECORD_VALUE_BYTES_MAX) {
+            if table != TableId::DENY_STAGED
+                && value.as_ref().is_some_and(|value| value.len() > limits::RECORD_VALUE_BYTES_MAX)
+            {
                 return Err(too_large("a value", limits::RECORD_VALUE_BYTES_MAX));
             }
-            let at = SettingKey::Record(table, key.clone());
-            let old = edits.get(&at).map_or_else(|| self.0.get(&at), Option::as_ref);
-            let old = old.and_then(record_of);
-            if expected.is_some_and(|revision| revision != old.map_or(0, |old| old.revision)) {
+            if expected
+                .is_some_and(|revision| revision != draft.get(key).map_or(0, |old| old.revision))
+            {
                 return Err(Refusal::StaleRecord);
             }
-            head.revision += 1;
-            let revision = head.revision;
-            let new =
-                value.clone().map(|value| Record { table, key: key.clone(), value, revision });
-            head.bytes = head.bytes + new.as_ref().map_or(0, weight) - old.map_or(0, weight);
-            edits.insert(at, new.map(Setting::Record));
+            draft.put(key.clone(), value.clone());
         }
-        let all_bytes = self.bytes() - before.bytes + head.bytes;
+        draft.finish()
+    }
+}
+
+/// Changes of one table that have yet to pass its size limit.
+struct Draft<'a> {
+    records: Records<'a>,
+    head: TableHead,
+    edits: Edits,
+}
+
+impl<'a> Draft<'a> {
+    fn new(records: Records<'a>, table: TableId) -> Self {
+        Self { records, head: records.head(table), edits: Edits::new() }
+    }
+
+    fn get(&self, key: &str) -> Option<&Record> {
+        let at = SettingKey::Record(self.head.table, key.to_owned());
+        self.edits
+            .get(&at)
+            .map_or_else(|| self.records.0.get(&at), Option::as_ref)
+            .and_then(record_of)
+    }
+
+    fn put(&mut self, key: String, value: Option<Bytes>) {
+        self.head.revision += 1;
+        let TableHead { table, revision, bytes } = self.head;
+        let new = value.map(|value| Record { table, key: key.clone(), value, revision });
+        self.head.bytes = bytes + new.as_ref().map_or(0, weight) - self.get(&key).map_or(0, weight);
+        self.edits.insert(SettingKey::Record(table, key), new.map(Setting::Record));
+    }
+
+    fn finish(mut self) -> Result<Edits, Refusal> {
+        let TableHead { table, bytes, .. } = self.head;
+        let before = self.records.head(table).bytes;
+        let ((name, max), others) = if setting::level(self.records.0).has(Feature::TableBudgets) {
+            (table.budget(), 0)
+        } else {
+            let shared = ("denylist rules, names, follows and accounts", limits::RECORDS_BYTES_MAX);
+            (shared, self.records.bytes() - before)
+        };
         // These have limits of their own. Full tables must not keep an alert from being raised, or a run from stopping.
         let is_exempt = table == TableId::ALERTS || table == TableId::REBALANCE;
-        let grows = head.bytes > before.bytes && !is_exempt;
-        if grows && all_bytes > limits::RECORDS_BYTES_MAX as u64 {
-            return Err(too_large(
-                "the size of all denylist rules, names, follows and accounts",
-                limits::RECORDS_BYTES_MAX,
-            ));
+        if bytes > before && !is_exempt && bytes + others > max as u64 {
+            return Err(too_large(&format!("the size of all {name}"), max));
         }
-        edits.insert(SettingKey::TableHead(table), Some(Setting::TableHead(head)));
-        Ok(edits)
+        self.edits.insert(SettingKey::TableHead(table), Some(Setting::TableHead(self.head)));
+        Ok(self.edits)
     }
 }

@@ -168,6 +168,7 @@ pub fn authorise(
         | Request::MeasuredVolatile(..)
         | Request::Feed { .. }
         | Request::ViewPart { .. }
+        | Request::ViewRecords { .. }
         | Request::Blocks { .. }
         | Request::Have { .. }
         | Request::Prove { .. }

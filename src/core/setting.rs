@@ -81,7 +81,7 @@ impl Row for Setting {
     }
 
     fn is_in(&self, _: Scope) -> bool {
-        true
+        !matches!(self, Self::Record(record) if !record.table.is_in_views())
     }
 }
 

@@ -1,35 +1,41 @@
 //! The denylist: changing it, listing it, and keeping it ready for matching.
 
+use std::iter;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::deny::{Denylist, Rule, RuleError};
+use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
-    self, DenyChanged, DenyPage, DenyRequest, DenyRule, Handles, KeyPageRequest,
+    self, DenyChanged, DenyPage, DenyRequest, DenyRule, DenyStageRequest, DenyUpload, Handles,
+    KeyPageRequest, Nothing,
 };
+use ipfs_kit_core::records::deny::{self, DenyOp, StoredRule};
 use ipfs_kit_core::records::{Record, Records, TableId, Write};
 use ipfs_kit_core::state::ClusterState;
 
-use crate::denylist::Built;
-use crate::records::{page_of, read_records, write_records};
+use crate::denylist::{Built, Stored, build};
+use crate::records::{PAGE_BYTES_MAX, commit_tables, read_records, write_records};
+use crate::refusals::stopping;
+use crate::tasks::check_level;
 use crate::{Caller, Context, failure};
 
-/// The value of an exception, and its prefix as text. Other rules have an empty value.
-const ALLOWS: &str = "!";
-
-fn text_of(record: &Record) -> String {
-    format!("{}{}", if record.value.is_empty() { "" } else { ALLOWS }, record.key)
-}
+const IMPORT_AGAIN: &str = "nothing was added; import the list again";
 
 fn parse(request: &DenyRequest) -> Result<Vec<Rule>, Failure> {
     if !(1..=limits::DENY_RULES_MAX).contains(&request.rules.len()) {
         let message = format!("a request takes 1 to {} rules", limits::DENY_RULES_MAX);
         return Err(failure(Code::Usage, message).hint("send them in several requests"));
     }
+    parse_rules(&request.rules)
+}
+
+fn parse_rules(rules: &[String]) -> Result<Vec<Rule>, Failure> {
     let rule = |text: &String| {
         // Only a file has hints and comments; here they would be the rest of a path.
         let has_space = text.trim().contains(char::is_whitespace);
@@ -41,7 +47,7 @@ fn parse(request: &DenyRequest) -> Result<Vec<Rule>, Failure> {
             )
         })
     };
-    request.rules.iter().map(rule).collect()
+    rules.iter().map(rule).collect()
 }
 
 fn changed(rules: &[Rule]) -> DenyChanged {
@@ -67,39 +73,25 @@ pub fn denylist(ctx: &Context) -> Result<Arc<Denylist>, Failure> {
     if let Some(built) = built.filter(|built| built.revisions == revisions) {
         return Ok(built.list);
     }
+    // The cluster's rules override those that this node had before it joined.
+    let sources = || {
+        iter::once(ctx.records.read(Stored::read))
+            .chain(view.map(|it| it.read(|it| Stored::read(it.records()))))
+    };
     Ok(ctx.denylist.write(|built| {
         built.take_if(|built| built.revisions != revisions);
-        Arc::clone(
-            &built.get_or_insert_with(|| Built { revisions, list: build_denylist(ctx) }).list,
-        )
+        Arc::clone(&built.get_or_insert_with(|| Built { revisions, list: build(sources()) }).list)
     }))
-}
-
-fn build_denylist(ctx: &Context) -> Arc<Denylist> {
-    let rules = |records: Records<'_>| -> Vec<(String, u64)> {
-        records.after(TableId::DENY, "").map(|it| (text_of(it), it.revision)).collect()
-    };
-    let of_cluster = ctx.view().map(|view| view.read(|view| rules(view.records())));
-    let mut list = Denylist::default();
-    // The cluster's rules override those that this node had before it joined.
-    for (rules, first) in [(ctx.records.read(rules), 0), (of_cluster.unwrap_or_default(), 1 << 63)]
-    {
-        for (text, revision) in rules {
-            match Rule::parse(&text) {
-                Ok(rule) => list.add(rule, first + revision),
-                Err(reason) => {
-                    tracing::error!(%text, %reason, "a denylist rule is not applied")
-                }
-            }
-        }
-    }
-    Arc::new(list)
 }
 
 /// Refuses to pin a root that is on the denylist.
 pub fn check_not_denied(ctx: &Context, cid: &Cid) -> Result<(), Failure> {
     // A new leader has its state before its view, and must not refuse pins meanwhile for a list that is empty.
-    let is_empty = |state: &ClusterState| state.records().head(TableId::DENY).bytes == 0;
+    let is_empty = |state: &ClusterState| {
+        [TableId::DENY, TableId::DENY_HASHES]
+            .iter()
+            .all(|table| state.records().head(*table).bytes == 0)
+    };
     let is_empty = ctx.consensus().is_some_and(|consensus| consensus.state.read(is_empty));
     if !is_empty && denylist(ctx)?.denies(&cid.to_cid()) {
         return Err(failure(Code::Denied, format!("{cid} is on the denylist"))
@@ -109,18 +101,17 @@ pub fn check_not_denied(ctx: &Context, cid: &Cid) -> Result<(), Failure> {
 }
 
 pub async fn bring_rules(ctx: &Context, own: &[Record]) -> Result<(), Failure> {
-    ctx.ask::<ops::DenyAdd>(DenyRequest { rules: own.iter().map(text_of).collect() })
-        .await
-        .map(drop)
+    ctx.ask::<ops::DenyAdd>(DenyRequest {
+        rules: own.iter().map(|row| StoredRule::from(row).text()).collect(),
+    })
+    .await
+    .map(drop)
 }
 
 impl Handles<ops::DenyAdd, Caller> for Context {
     async fn handle(&self, request: DenyRequest, caller: Caller) -> Result<DenyChanged, Failure> {
         let rules = parse(&request)?;
-        let write = |rule: &Rule| {
-            let value = Bytes::from_static(if rule.allows { ALLOWS.as_bytes() } else { b"" });
-            Write { key: rule.pattern.to_string(), value: Some(value), expected: None }
-        };
+        let write = |rule: &Rule| deny::add(rule.pattern.to_string(), rule.allows);
         write_records(self, TableId::DENY, rules.iter().map(write).collect(), caller).await?;
         Ok(changed(&rules))
     }
@@ -129,35 +120,114 @@ impl Handles<ops::DenyAdd, Caller> for Context {
 impl Handles<ops::DenyRm, Caller> for Context {
     async fn handle(&self, request: DenyRequest, caller: Caller) -> Result<DenyChanged, Failure> {
         let given = parse(&request)?;
-        let find = |records: Records<'_>| {
-            let text = |rule: &Rule| {
-                let stored = records.get(TableId::DENY, &rule.pattern.to_string());
-                // Removing an exception must never remove a rule that denies.
-                stored
-                    .filter(|it| !rule.allows || !it.value.is_empty())
-                    .map(text_of)
-                    .ok_or_else(|| rule.to_string())
-            };
-            given.iter().map(text).collect::<Result<Vec<String>, String>>()
+        let patterns: Vec<String> = given.iter().map(|rule| rule.pattern.to_string()).collect();
+        let find = |it: Records<'_>| {
+            (deny::find(it, &patterns), it.head(TableId::DENY_HASHES).revision > 0)
         };
-        let rules = read_records(self, find).await?.map_err(|key| {
-            failure(Code::NotFound, format!("the denylist has no rule {key}"))
-                .hint("nothing was removed; `deny.ls` shows the rules")
-        })?;
-        let writes = given.iter().map(|rule| Write {
-            key: rule.pattern.to_string(),
-            value: None,
-            expected: None,
-        });
-        write_records(self, TableId::DENY, writes.collect(), caller).await?;
+        let (found, has_pages) = read_records(self, find).await?;
+        let text = |(rule, stored): (&Rule, Option<StoredRule>)| {
+            // Removing an exception must never remove a rule that denies.
+            stored.filter(|it| !rule.allows || it.allows).map(|it| it.text()).ok_or_else(|| {
+                failure(Code::NotFound, format!("the denylist has no rule {rule}"))
+                    .hint("nothing was removed; `deny.ls` shows the rules")
+            })
+        };
+        let rules = given.iter().zip(found).map(text).collect::<Result<_, _>>()?;
+        if has_pages || self.level().has(Feature::TableBudgets) {
+            commit_tables(self, Op::Deny(DenyOp::Remove(patterns)), caller).await?;
+        } else {
+            let writes = patterns.into_iter().map(|key| Write { key, value: None, expected: None });
+            write_records(self, TableId::DENY, writes.collect(), caller).await?;
+        }
         Ok(DenyChanged { rules })
     }
 }
 
 impl Handles<ops::DenyLs, Caller> for Context {
     async fn handle(&self, request: KeyPageRequest, _: Caller) -> Result<DenyPage, Failure> {
-        let (page, next) = page_of(self, TableId::DENY, &request.after).await?;
-        let rule = |record: &Record| DenyRule { rule: text_of(record), order: record.revision };
-        Ok(DenyPage { items: page.iter().map(rule).collect(), next })
+        let rules =
+            read_records(self, |it| deny::list(it, &request.after, limits::PAGE_MAX + 1)).await?;
+        let mut bytes = 0;
+        let page = rules.iter().take(limits::PAGE_MAX).take_while(|rule| {
+            bytes += rule.pattern.len();
+            bytes <= PAGE_BYTES_MAX
+        });
+        let items: Vec<_> =
+            page.map(|rule| DenyRule { rule: rule.text(), order: rule.order }).collect();
+        let last = rules[..items.len()].last().filter(|_| items.len() < rules.len());
+        Ok(DenyPage { items, next: last.map(|rule| rule.pattern.clone()) })
+    }
+}
+
+impl Handles<ops::DenyStage, Caller> for Context {
+    async fn handle(
+        &self,
+        request: DenyStageRequest,
+        caller: Caller,
+    ) -> Result<DenyUpload, Failure> {
+        check_level(self, Feature::TableBudgets, "atomic denylist imports").await?;
+        if request.rules.iter().map(String::len).sum::<usize>() > limits::DENY_PART_BYTES_MAX {
+            return Err(failure(Code::TooLarge, "a part has at most 256 KiB of rules".into())
+                .hint("send smaller parts"));
+        }
+        let DenyUpload { id, parts } = match request.upload {
+            Some(upload)
+                if read_records(self, |it| deny::discard(it, &upload.id).is_empty()).await? =>
+            {
+                return Err(failure(Code::NotFound, "the import is unknown or has expired".into())
+                    .hint(IMPORT_AGAIN));
+            }
+            Some(upload) => upload,
+            None => {
+                let mut random = [0; 8];
+                self.entropy.fill(&mut random);
+                DenyUpload {
+                    id: deny::import_id(self.now_committed_ms(), u64::from_le_bytes(random)),
+                    parts: 0,
+                }
+            }
+        };
+        let upload = DenyUpload { id: id.clone(), parts: parts.saturating_add(1) };
+        let pack = move || {
+            parse_rules(&request.rules).map(|rules| {
+                deny::stage(&id, parts, rules.iter().map(|it| (it.pattern.to_string(), it.allows)))
+            })
+        };
+        let write = work(&*self.executor, WorkLane::Bulk, pack).await.map_err(|_| stopping())??;
+        // A repeated first part has another id, so it must not be deduplicated.
+        let staged = write_records(self, TableId::DENY_STAGED, vec![write], caller.anew()).await;
+        discard_if_too_large(self, &upload.id, staged).await?;
+        Ok(upload)
+    }
+}
+
+impl Handles<ops::DenyImport, Caller> for Context {
+    async fn handle(
+        &self,
+        DenyUpload { id, parts }: DenyUpload,
+        caller: Caller,
+    ) -> Result<Nothing, Failure> {
+        check_level(self, Feature::TableBudgets, "atomic denylist imports").await?;
+        let imported =
+            commit_tables(self, Op::Deny(DenyOp::Import { id: id.clone(), parts }), caller).await;
+        discard_if_too_large(self, &id, imported).await?;
+        Ok(Nothing {})
+    }
+}
+
+/// Such an import would keep others out until it expires.
+async fn discard_if_too_large(
+    ctx: &Context,
+    id: &str,
+    result: Result<(), Failure>,
+) -> Result<(), Failure> {
+    match result {
+        Err(error) if error.code == Code::Usage => {
+            let removals = read_records(ctx, |records| deny::discard(records, id)).await?;
+            write_records(ctx, TableId::DENY_STAGED, removals, ctx.local_caller()).await?;
+            Err(error.hint("nothing was added; import fewer rules, or wait 15 minutes for interrupted imports to expire"))
+        }
+        Err(error) if error.code == Code::Conflict => Err(error.hint(IMPORT_AGAIN)),
+        other => other,
     }
 }

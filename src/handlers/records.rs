@@ -13,7 +13,7 @@ use crate::refusals::stopping;
 use crate::{Caller, Context, failure};
 
 /// Bytes of values on one page of a list.
-const PAGE_BYTES_MAX: usize = 1 << 20;
+pub(crate) const PAGE_BYTES_MAX: usize = 1 << 20;
 
 pub fn write_failure(error: WriteError) -> Failure {
     match error {
@@ -68,6 +68,10 @@ pub async fn write_records(
     if ctx.cluster.is_none() {
         return write_own_records(ctx, table, writes).await;
     }
+    commit_tables(ctx, Op::WriteRecords { table, writes }, caller).await
+}
+
+pub(crate) async fn commit_tables(ctx: &Context, op: Op, caller: Caller) -> Result<(), Failure> {
     if ctx.standing(caller)?.1 == Role::Leecher {
         return Err(failure(
             Code::NotPermitted,
@@ -75,7 +79,7 @@ pub async fn write_records(
         )
         .hint("run it on a worker or a master; `node.ls` shows them"));
     }
-    ctx.submit_to_see(Op::WriteRecords { table, writes }, caller).await
+    ctx.submit_to_see(op, caller).await
 }
 
 pub async fn write_own_records(

@@ -94,13 +94,15 @@ pub enum Feature {
     FullHealth,
     /// A leaving member is removed only after it has said what it still keeps.
     ConfirmedLeave,
+    /// Each key-value table has its own size limit, views send their rows in parts, and denylists are imported whole.
+    TableBudgets,
 }
 
 impl Level {
     /// That of clusters in which nobody has ever committed one.
     pub const FIRST: Self = Self(1);
     /// The highest one that this program knows.
-    pub const KNOWN: Self = Self(13);
+    pub const KNOWN: Self = Self(14);
 
     /// Whether a feature may be used.
     pub fn has(self, feature: Feature) -> bool {
@@ -134,6 +136,7 @@ impl Level {
             | Feature::RemoteFiles
             | Feature::FullHealth
             | Feature::ConfirmedLeave => 13,
+            Feature::TableBudgets => 14,
         };
         self.0 >= since
     }

@@ -26,8 +26,14 @@ pub const GOSSIP_BYTES_MAX: usize = 32 * KIB;
 pub const RECORD_KEY_BYTES_MAX: usize = 2 * KIB;
 /// Its value.
 pub const RECORD_VALUE_BYTES_MAX: usize = 16 * KIB;
-/// All key-value tables together. They travel in the first part of a view.
+/// One key-value table; below cluster version 14, all of them together.
 pub const RECORDS_BYTES_MAX: usize = 8 * MIB;
+/// The imported hashed rules of the denylist: two million.
+pub const DENY_HASHES_BYTES_MAX: usize = 80 * MIB;
+/// The parts of all denylist imports in progress.
+pub const DENY_STAGED_BYTES_MAX: usize = 128 * MIB;
+/// The text of the rules in one part of a denylist import.
+pub const DENY_PART_BYTES_MAX: usize = 256 * KIB;
 /// Denylist rules in one request.
 pub const DENY_RULES_MAX: usize = 256;
 /// Largest join request or answer.

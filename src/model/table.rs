@@ -134,6 +134,12 @@ impl<R: Row> Edit<R> {
         hash.replace(self.old, SetHash::of(self.new.as_ref()))
     }
 
+    /// An edit without the row that changes the hash in the same way, for a row that no follower keeps.
+    #[must_use]
+    pub fn without_row(self) -> Self {
+        Self { key: self.key, old: self.old.minus(SetHash::of(self.new.as_ref())), new: None }
+    }
+
     /// Does the same to a follower's rows.
     pub fn follow(&self, rows: &mut Rows<R>, scope: Scope) {
         match &self.new {

@@ -34,7 +34,15 @@ pub(crate) async fn handle_and_audit(
     let (user, token) = operations.ctx.names_of(caller);
     let result = route.handle(operations, request, caller).await;
     let (at_ms, operation) = (operations.ctx.clock.wall_ms(), route.name.to_owned());
-    let entry = AuditEntry { at_ms, node: caller.member, user, token, operation, request: json };
+    let entry = AuditEntry {
+        at_ms,
+        node: caller.member,
+        user,
+        token,
+        operation,
+        request: json,
+        unconfirmed: false,
+    };
     if result.as_ref().is_err_and(|error| error.code == Code::Timeout) {
         tracing::warn!(?entry, "a change may have been made, and is missing from the audit log");
     }

@@ -86,7 +86,8 @@ unary! {
         CacheWarm ClaimLs ClusterConfig ClusterConfigHistory ClusterConfigRollback ClusterConfigSet
         ClusterDescribe ClusterLimits ClusterLimitsSet ClusterPrograms ClusterRebalancePlan
         ClusterRebalanceStart ClusterRebalanceStatus ClusterRebalanceStop ClusterTime ClusterTimeConfirm
-        ContentLs ContentStat DagStat DenyAdd DenyLs DenyRm Health Id IndexDescribe IndexFind IndexFlush
+        ContentLs ContentStat DagStat DenyAdd DenyImport DenyLs DenyRm DenyStage
+        Health Id IndexDescribe IndexFind IndexFlush
         IndexPageOf IndexPublish IndexRebuild IndexShard IndexShow IndexStatsShow IndexVerify LeaderShow
         LeaderTransfer NodeClock NodeCordon NodeDrain NodeForecast NodeJoin NodeKnown NodeLeave NodeLs
         NodeMoving NodeProbe NodeReach NodeRm NodeRole NodeShow NodeUnassigned NodeUncordon PinAdd PinAdopt

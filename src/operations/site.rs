@@ -9,15 +9,16 @@ use ipfs_kit_actors::cluster::rpc::RpcError;
 use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::command::RequestId;
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::{Feature, Level};
 use ipfs_kit_core::limits;
-use ipfs_kit_core::ops::{self, Dispatcher, Erased, OpInfo, Packing, Route, Site};
+use ipfs_kit_core::ops::{self, Dispatcher, Erased, OpInfo, Operation, Packing, Route, Site};
 use ipfs_kit_core::proto::{Forwarded, Request, Response};
 use ipfs_kit_handlers::authentication::authorise_forwarded;
 use ipfs_kit_handlers::context::{ASK_WITHIN, LEADER_PAUSE};
 use ipfs_kit_handlers::refusals::{NOT_LEADER, WITHIN, busy, no_cluster, nobody_leads};
-use ipfs_kit_handlers::{Caller, Context};
+use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::Instant;
 
 use crate::Operations;
@@ -39,6 +40,17 @@ pub(crate) async fn route_request(
     caller: Caller,
 ) -> Result<Erased, Failure> {
     let info = operations.admit(route.name)?;
+    if route.name == ops::DenyStage::NAME
+        && !lacks_view(&operations.ctx)
+        && !operations.ctx.level().has(Feature::TableBudgets)
+    {
+        // An older leader would not know the operation.
+        return Err(failure(
+            Code::Conflict,
+            "not all members support atomic denylist imports yet".into(),
+        )
+        .hint("use `deny.add`"));
+    }
     let caller = with_request_id(&operations.ctx, caller);
     // Packed once, however often it is forwarded.
     let mut packed: Option<Bytes> = None;

@@ -23,7 +23,7 @@ NOT_DRAWN = {
     """,
     "it stores a record as name.publish does, which is drawn": "name.import",
     "it pins content that the cluster can generate again": "index.publish",
-    "it makes content unreadable on purpose": "deny.add deny.rm",
+    "it makes content unreadable on purpose": "deny.add deny.import deny.rm deny.stage",
     "it needs a clock jump, and the nodes use the machine's clock": "cluster.time.confirm",
     "it needs a leecher, and the clusters have none": "pin.adopt",
     "members keep their roles and are never lost; the simulator draws that": "node.rm node.role",

@@ -10,7 +10,7 @@ use crate::cid::{Cid, Hash, Multihash};
 use crate::path::{ContentPath, PathError, Root, parse_cid};
 
 /// The largest denylist file.
-pub const MAX_LIST_LEN_BYTES: usize = 64 << 20;
+pub const MAX_LIST_LEN_BYTES: usize = 256 << 20;
 const MAX_RULE_LEN_BYTES: usize = 2000;
 /// What has a meaning in a rule.
 const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'%').add(b'*');
@@ -104,7 +104,13 @@ impl Rule {
         };
         // It is stored and sent in its canonical form, which may be longer.
         let rule = Self { pattern, allows };
-        if rule.to_string().len() > MAX_RULE_LEN_BYTES { Err(RuleError::TooLong) } else { Ok(rule) }
+        if matches!(rule.pattern, Pattern::Path { .. })
+            && rule.to_string().len() > MAX_RULE_LEN_BYTES
+        {
+            Err(RuleError::TooLong)
+        } else {
+            Ok(rule)
+        }
     }
 }
 

@@ -5,12 +5,14 @@
 
 use std::collections::VecDeque;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::log::{AuditEntry, REQUEST_BYTES_MAX};
 use crate::claim::{Filter, Which};
 use crate::command::{Author, ClientOp, Outcome, PlacedClaim, Refusal};
 use crate::id::Cid;
+use crate::id::NodeId;
 use crate::task::messages::TaskOp;
 
 /// Entries that are kept.
@@ -20,11 +22,22 @@ const ROOTS_NAMED: usize = 5;
 
 /// The latest entries.
 #[derive(Clone, Debug, Default)]
-pub struct Activity(VecDeque<AuditEntry>);
+pub struct Activity(pub(crate) VecDeque<Entry>);
+
+/// An [`AuditEntry`] as checkpoints store it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Entry {
+    at_ms: u64,
+    node: Option<NodeId>,
+    user: Option<String>,
+    token: Option<String>,
+    operation: String,
+    request: String,
+}
 
 impl Activity {
     /// Adds an entry, and drops the oldest one beyond [`ENTRIES_MAX`].
-    pub fn push(&mut self, entry: AuditEntry) {
+    pub fn push(&mut self, entry: Entry) {
         if self.0.len() >= ENTRIES_MAX {
             self.0.pop_front();
         }
@@ -32,8 +45,10 @@ impl Activity {
     }
 
     /// The entries, oldest first.
-    pub fn entries(&self) -> impl Iterator<Item = &AuditEntry> {
-        self.0.iter()
+    pub fn entries(&self) -> impl Iterator<Item = AuditEntry> {
+        self.0.iter().cloned().map(|Entry { at_ms, node, user, token, operation, request }| {
+            AuditEntry { at_ms, node, user, token, operation, request, unconfirmed: false }
+        })
     }
 }
 
@@ -115,10 +130,10 @@ impl Change {
     }
 
     /// The entry that says who made it, and when.
-    pub fn entry(self, author: Author, at_ms: u64) -> AuditEntry {
+    pub fn entry(self, author: Author, at_ms: u64) -> Entry {
         let (Author { node, user, token }, mut request) = (author, self.json);
         request.truncate(request.floor_char_boundary(REQUEST_BYTES_MAX));
         let operation = self.operation.to_owned();
-        AuditEntry { at_ms, node, user, token: Some(token), operation, request }
+        Entry { at_ms, node, user, token: Some(token), operation, request }
     }
 }

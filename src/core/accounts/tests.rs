@@ -60,8 +60,15 @@ fn the_audit_log_drops_its_oldest_entries() {
     let mut rows = Rows::<Setting>::default();
     for at_ms in 0..log::ENTRIES_MAX as u64 + 5 {
         let (operation, request) = (String::new(), String::new());
-        let entry =
-            log::AuditEntry { at_ms, node: None, user: None, token: None, operation, request };
+        let entry = log::AuditEntry {
+            at_ms,
+            node: None,
+            user: None,
+            token: None,
+            operation,
+            request,
+            unconfirmed: false,
+        };
         let writes = log::append(Records(&rows), serde_json::to_vec(&entry).unwrap().into());
         write(&mut rows, TableId::AUDIT, &writes);
     }

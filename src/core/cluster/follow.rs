@@ -14,8 +14,11 @@ use crate::level::Level;
 use crate::member::Member;
 use crate::pin::SharedPin;
 use crate::records::Records;
+use crate::records::TableId;
+use crate::setting::SettingKey;
 use crate::setting::{self, Setting};
 use crate::state::ClusterState;
+use crate::table::Row;
 use crate::table::Rows;
 pub use crate::table::Scope;
 
@@ -23,7 +26,7 @@ pub mod first;
 mod parts;
 mod referral;
 
-pub use parts::Outgoing;
+pub use parts::{After, Outgoing};
 pub use referral::Referral;
 
 /// A follower's view at one log index.
@@ -129,7 +132,12 @@ impl View {
             hash: state.hash(),
             members: state.members().clone(),
             pins,
-            settings: state.settings().clone(),
+            settings: state
+                .settings()
+                .iter()
+                .filter(|(_, row)| row.is_in(scope))
+                .map(|(key, row)| (key.clone(), row.clone()))
+                .collect(),
         }
     }
 
@@ -290,6 +298,21 @@ impl View {
     /// The key-value tables.
     pub fn records(&self) -> Records<'_> {
         Records(&self.settings)
+    }
+
+    /// Takes out the rows of some key-value tables, to send or save them separately.
+    pub fn take_records(&mut self, is_taken: impl Fn(TableId) -> bool) -> Rows<Setting> {
+        self.settings
+            .extract_if(
+                ..,
+                |key, _| matches!(key, SettingKey::Record(table, _) if is_taken(*table)),
+            )
+            .collect()
+    }
+
+    /// Undoes [`View::take_records`].
+    pub fn restore_records(&mut self, rows: impl IntoIterator<Item = Setting>) {
+        self.settings.extend(rows.into_iter().map(|row| (row.key(), row)));
     }
 
     /// The cluster's level.

@@ -9,7 +9,7 @@ use crate::fixture::World;
 use crate::level::Level;
 use crate::state::ClusterState;
 
-fn world() -> World {
+pub(super) fn world() -> World {
     let mut world = World::with_workers(0);
     world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
     world
@@ -19,7 +19,7 @@ fn put(key: &str, value: &[u8], expected: Option<u64>) -> Write {
     Write { key: key.into(), value: Some(Bytes::copy_from_slice(value)), expected }
 }
 
-fn write(world: &mut World, table: TableId, writes: &[Write]) -> Outcome {
+pub(super) fn write(world: &mut World, table: TableId, writes: &[Write]) -> Outcome {
     world.run(Op::WriteRecords { table, writes: writes.to_vec() })
 }
 
@@ -54,8 +54,9 @@ fn one_stale_write_refuses_all_of_a_command() {
 }
 
 #[test]
-fn full_tables_refuse_growth_and_accept_removals() {
-    let mut world = world();
+fn a_full_table_refuses_growth_and_from_version_14_leaves_the_others_alone() {
+    let mut world = World::with_workers(0);
+    world.run(Op::Set { setting: Setting::Level(serde_json::from_str("12").unwrap()) });
     let value = vec![0; limits::RECORD_VALUE_BYTES_MAX];
     let is_taken = |n: &usize| {
         write(&mut world, TableId::NAMES, &[put(&n.to_string(), &value, None)]).index().is_some()
@@ -65,6 +66,12 @@ fn full_tables_refuse_growth_and_accept_removals() {
     let removal = Write { key: "0".into(), value: None, expected: None };
     assert!(write(&mut world, TableId::NAMES, &[removal]).index().is_some());
     assert!(write(&mut world, TableId::DENY, &[put("a", &value, None)]).index().is_some());
+    let row = |key| [put(key, &value, None)];
+    assert!(write(&mut world, TableId::ACCOUNTS, &row("a")).index().is_none());
+    world.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    assert!(write(&mut world, TableId::NAMES, &row("a")).index().is_some());
+    assert!(write(&mut world, TableId::NAMES, &row("b")).index().is_none());
+    assert!(write(&mut world, TableId::ACCOUNTS, &row("a")).index().is_some());
 }
 
 #[test]

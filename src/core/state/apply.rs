@@ -2,6 +2,7 @@
 
 use super::judge::check_pin;
 use super::window::Recall;
+use crate::records::deny;
 use std::collections::BTreeSet;
 
 use super::{Applied, ClusterState, Shared, TokenRecord, Window};
@@ -34,6 +35,7 @@ impl ClusterState {
         self.index = index;
         self.take_stamp(entry.stamped_ms);
         let mut applied = Applied::default();
+        self.discard_expired_imports(&mut applied.changes);
         for command in &entry.commands {
             let outcome = self.run(command, standing, &mut applied.changes);
             applied.outcomes.push((command.request, outcome));
@@ -123,6 +125,7 @@ impl ClusterState {
             Op::NoteJump { to_ms, .. } => self.note_jump(*to_ms, out),
             Op::ConfirmJump { .. } => self.confirm_jump(out),
             Op::WriteRecords { table, writes } => self.write_records(*table, writes, out),
+            Op::Deny(op) => self.edit_records(deny::plan(self.records(), op)?, out),
             Op::StageFiles { claim, .. } => self.stage(claim, out),
             Op::SwapFiles(swap) => self.swap_files(swap, out),
             Op::Measure { sizes } => self.record_sizes(sizes),

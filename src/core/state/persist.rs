@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::versions::{Shard, Stamp};
 use super::{Claimed, ClusterState, Shared, Slot, TokenRecord, Window};
-use crate::accounts::log::AuditEntry;
+use crate::accounts::activity;
 use crate::claim::{ClaimId, Source};
 use crate::cluster::delta::SetHash;
 use crate::codec::{self, Kind};
@@ -71,7 +71,7 @@ pub(crate) enum Piece {
     Shard(ShardId, Shard),
     /// Before the claims, whose ledgers are derived from them.
     Sizes(Vec<(Cid, u64)>),
-    Activity(Vec<AuditEntry>),
+    Activity(Vec<activity::Entry>),
     Remote(CatalogPart),
     /// A task that runs in batches; it is not among the [`Piece::Tasks`].
     BatchedTask(TaskId, Box<Task>, SavedBatching),
@@ -151,7 +151,7 @@ impl ClusterState {
         )?;
         self.save_tasks(&mut put)?;
         self.save_versions(&mut put)?;
-        put_chunks(self.activity.entries().cloned(), PIECE_ITEMS_MAX, Piece::Activity, &mut put)?;
+        put_chunks(self.activity.0.iter().cloned(), PIECE_ITEMS_MAX, Piece::Activity, &mut put)?;
         self.remotes.parts().try_for_each(|part| put(&Piece::Remote(part)))?;
         let end = Piece::End { digest: *hasher.finalize().as_bytes() };
         write_piece(&codec::seal(Kind::State, &end), &mut sink)

@@ -7,11 +7,11 @@ use crate::command::Refusal;
 use crate::id::NodeId;
 use crate::level::Feature;
 use crate::member::{Liveness, RaftStanding, Role};
-use crate::records::{Edits, Records, TableId, Write};
+use crate::records::{Edits, Records, TableId, Write, deny};
 use crate::role::decision::{CANDIDATES_MAX, Decided, Decision, Why};
 use crate::setting::Setting;
 use crate::setting::config::{self, Config, EditError};
-use crate::table;
+use crate::table::{self, Row, Scope};
 
 impl ClusterState {
     pub(super) fn set(&mut self, setting: Setting, out: &mut Vec<Change>) -> Executed {
@@ -45,14 +45,29 @@ impl ClusterState {
         writes: &[Write],
         out: &mut Vec<Change>,
     ) -> Executed {
-        for (key, row) in self.plan_records(table, writes)? {
-            let edit = table::Edit::make(&mut self.settings, &mut self.hash, key, row);
-            out.extend(edit.map(Box::new).map(Change::Setting));
-        }
+        self.edit_records(self.plan_records(table, writes)?, out)?;
         if table == TableId::ALERTS {
             self.emit_alerts(writes);
         }
         self.done()
+    }
+
+    pub(super) fn edit_records(&mut self, edits: Edits, out: &mut Vec<Change>) -> Executed {
+        for (key, row) in edits {
+            let is_sent = row.as_ref().is_none_or(|row| row.is_in(Scope::MembersOnly));
+            let edit = table::Edit::make(&mut self.settings, &mut self.hash, key, row);
+            let edit = edit.map(|edit| if is_sent { edit } else { edit.without_row() });
+            out.extend(edit.map(Box::new).map(Change::Setting));
+        }
+        self.done()
+    }
+
+    pub(super) fn discard_expired_imports(&mut self, out: &mut Vec<Change>) {
+        let removals = deny::discard_expired(self.records(), self.clock_ms);
+        if !removals.is_empty() {
+            // Removals are never refused.
+            let _ = self.write_records(TableId::DENY_STAGED, &removals, out);
+        }
     }
 
     /// The configuration as it would be.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::NodeId;
 
-/// One change that succeeded.
+/// One change.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AuditEntry {
     /// When it was made, in milliseconds since the Unix epoch.
@@ -20,4 +20,7 @@ pub struct AuditEntry {
     pub operation: String,
     /// Its request as JSON, or for pins, files and tasks what it changed; cut off after 400 bytes.
     pub request: String,
+    /// The request was begun, but its success was not recorded: it may have taken effect wholly, partly or not at all.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unconfirmed: bool,
 }

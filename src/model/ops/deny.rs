@@ -1,7 +1,11 @@
 //! The denylist.
 
+use std::iter;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::limits::DENY_PART_BYTES_MAX;
 
 /// Rules in the compact denylist format (IPIP-383), such as `/ipfs/CID`, `/ipns/NAME/path*` or `//HASH`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
@@ -16,6 +20,43 @@ pub struct DenyRequest {
 pub struct DenyChanged {
     /// The rules in their canonical form.
     pub rules: Vec<String>,
+}
+
+/// An import in progress. Its parts have no effect until `deny.import`, which must follow within 15 minutes.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DenyUpload {
+    /// Chosen by the cluster.
+    pub id: String,
+    /// The number of parts so far.
+    pub parts: u32,
+}
+
+/// The next part of an import.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DenyStageRequest {
+    /// At most 256 KiB of text in all.
+    pub rules: Vec<String>,
+    /// The response to the previous part; absent for the first one.
+    #[serde(default)]
+    pub upload: Option<DenyUpload>,
+}
+
+impl DenyStageRequest {
+    /// Splits rules into the largest parts that are accepted.
+    pub fn parts(rules: impl Iterator<Item = String>) -> impl Iterator<Item = Vec<String>> {
+        let mut rules = rules.peekable();
+        iter::from_fn(move || {
+            let first = rules.next()?;
+            let (mut bytes, mut part) = (first.len(), vec![first]);
+            while let Some(rule) = rules.next_if(|rule| bytes + rule.len() <= DENY_PART_BYTES_MAX) {
+                bytes += rule.len();
+                part.push(rule);
+            }
+            Some(part)
+        })
+    }
 }
 
 /// Asks for a page of a list that is sorted by key.

@@ -7,7 +7,9 @@ use serde_json::Value;
 use super::alerts::*;
 use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
 use super::claims::{ClaimList, ClaimLsRequest, PinClaimsRequest, PinSetRequest, PinUpdateRequest};
-use super::deny::{DenyChanged, DenyPage, DenyRequest, KeyPageRequest};
+use super::deny::{
+    DenyChanged, DenyPage, DenyRequest, DenyStageRequest, DenyUpload, KeyPageRequest,
+};
 use super::describe::ClusterDescription;
 use super::files::*;
 use super::files_commit::{FilesCommitRequest, FilesHead, FilesStageRequest, FilesTurnResult};

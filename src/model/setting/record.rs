@@ -3,6 +3,8 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::limits;
+
 /// A key-value table. Its number is stored, so it never changes and is never given to another table.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Debug)]
 pub struct TableId(u8);
@@ -31,6 +33,32 @@ impl TableId {
     pub const REMOTES: Self = Self(13);
     /// The remotes that cover mutable files, and the roots that they have.
     pub const REMOTE_FILES: Self = Self(16);
+    /// Imported hashed denylist rules, packed into pages.
+    pub const DENY_HASHES: Self = Self(17);
+    /// The parts of denylist imports that are not in force yet.
+    pub const DENY_STAGED: Self = Self(18);
+
+    /// Whether members other than masters need its rows.
+    pub fn is_in_views(self) -> bool {
+        ![Self::AUDIT, Self::REBALANCE, Self::DENY_STAGED].contains(&self)
+    }
+
+    /// What errors call it, and the size beyond which it does not grow.
+    pub fn budget(self) -> (&'static str, usize) {
+        let name = match self {
+            Self::DENY_HASHES => return ("hashed denylist rules", limits::DENY_HASHES_BYTES_MAX),
+            Self::DENY_STAGED => {
+                return ("unfinished denylist imports", limits::DENY_STAGED_BYTES_MAX);
+            }
+            Self::DENY => "denylist rules other than imported hashes",
+            Self::NAMES => "IPNS records",
+            Self::FOLLOWS => "follows",
+            Self::FILES => "histories of mutable files",
+            Self::ACCOUNTS => "users and tokens",
+            _ => "rows of this table",
+        };
+        (name, limits::RECORDS_BYTES_MAX)
+    }
 }
 
 /// One row.
@@ -53,7 +81,7 @@ pub struct TableHead {
     pub table: TableId,
     /// Rises with every write and removal.
     pub revision: u64,
-    /// What its rows count against [`crate::limits::RECORDS_BYTES_MAX`].
+    /// What its rows count against [`TableId::budget`].
     pub bytes: u64,
 }
 

@@ -4,13 +4,15 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use super::{Scope, View};
+use super::View;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
 use crate::pin::SharedPin;
 use crate::proto::{Request, Response};
-use crate::table::Rows;
+use crate::records::{TableId, weight};
+use crate::setting::{Setting, SettingKey};
+use crate::table::{Row, Rows};
 
 /// How long a view is kept after its follower last asked, in milliseconds.
 const KEPT_MS: u64 = 30_000;
@@ -23,50 +25,74 @@ pub struct Outgoing {
 
 struct Rest {
     index: u64,
+    records: Rows<Setting>,
     pins: Rows<SharedPin>,
     until_ms: u64,
 }
 
-/// How many of these pins make one part; at least one, if there are any.
-fn part_len<'a>(pins: impl Iterator<Item = &'a SharedPin>) -> usize {
+/// The last row that a follower has. It asks for the key-value tables first.
+#[derive(Clone, Debug)]
+pub enum After {
+    Record(SettingKey),
+    Pin(Cid),
+}
+
+/// How many of these rows make one part; at least one, if there are any.
+fn part_len<'a, R: Row + 'a>(rows: impl Iterator<Item = &'a R>) -> usize {
     let mut bytes = 0;
-    let fits = |pin: &&SharedPin| {
-        bytes += pin.as_bytes().len();
+    let fits = |row: &&R| {
+        bytes += row.encoded().len();
         bytes <= limits::FEED_BYTES_MAX
     };
-    pins.take_while(fits).count()
+    rows.take_while(fits).count()
+}
+
+/// The part behind a key, and whether it is the last one.
+fn part_after<R: Row>(rows: &Rows<R>, after: &R::Key) -> (Vec<R>, bool) {
+    let mut left = rows.range((Bound::Excluded(after), Bound::Unbounded)).map(|(_, row)| row);
+    let len = part_len(left.clone());
+    (left.by_ref().take(len).cloned().collect(), left.next().is_none())
 }
 
 impl Outgoing {
     /// The answer to a follower that needs this whole view: all of it, or its first part.
-    pub fn begin(&mut self, now_ms: u64, mut view: View) -> Response {
+    pub fn begin(&mut self, now_ms: u64, member: NodeId, mut view: View) -> Response {
         let first_left = view.pins.keys().nth(part_len(view.pins.values())).cloned();
-        match (view.scope, first_left) {
-            (Scope::Holder(member), Some(root)) if view.level().has(Feature::ViewParts) => {
-                let pins = view.pins.split_off(&root);
-                self.rests
-                    .insert(member, Rest { index: view.index, pins, until_ms: now_ms + KEPT_MS });
-                Response::ViewBegun(Box::new(view))
-            }
-            _ => Response::snapshot(view),
+        let first_left = first_left.filter(|_| view.level().has(Feature::ViewParts));
+        let pins = first_left.map(|root| view.pins.split_off(&root)).unwrap_or_default();
+        let is_large = view.level().has(Feature::TableBudgets)
+            && view.record_bytes() > limits::FEED_BYTES_MAX as u64;
+        let records = view.take_records(|_| is_large);
+        if pins.is_empty() && records.is_empty() {
+            return Response::snapshot(view);
         }
+        self.rests
+            .insert(member, Rest { index: view.index, records, pins, until_ms: now_ms + KEPT_MS });
+        Response::ViewBegun(Box::new(view))
     }
 
-    /// The answer to [`Request::ViewPart`]. If the view is not kept any more, the follower has to begin again.
-    pub fn part(&mut self, now_ms: u64, member: NodeId, index: u64, after: &Cid) -> Response {
+    /// The next part. If the view is not kept any more, the follower has to begin again.
+    pub fn part(&mut self, now_ms: u64, member: NodeId, index: u64, after: &After) -> Response {
         let Some(rest) = self.rests.get_mut(&member).filter(|rest| rest.index == index) else {
             return Response::Unavailable { reason: "that view is no longer available".to_owned() };
         };
         rest.until_ms = now_ms + KEPT_MS;
-        let mut left =
-            rest.pins.range((Bound::Excluded(after), Bound::Unbounded)).map(|(_, pin)| pin);
-        let len = part_len(left.clone());
-        let pins = left.by_ref().take(len).cloned().collect();
-        let is_last = left.next().is_none();
-        if is_last {
+        let part = match after {
+            After::Record(key) => {
+                let (rows, is_last) = part_after(&rest.records, key);
+                Response::ViewRecords { rows, is_last: is_last && rest.pins.is_empty() }
+            }
+            After::Pin(root) => {
+                let (pins, is_last) = part_after(&rest.pins, root);
+                Response::ViewPart { pins, is_last }
+            }
+        };
+        if let Response::ViewRecords { is_last: true, .. }
+        | Response::ViewPart { is_last: true, .. } = part
+        {
             self.rests.remove(&member);
         }
-        Response::ViewPart { pins, is_last }
+        part
     }
 
     /// Forgets views whose followers have stopped asking.
@@ -76,8 +102,21 @@ impl Outgoing {
 }
 
 impl View {
+    /// The size of its key-value tables once it has all their rows.
+    fn record_bytes(&self) -> u64 {
+        let heads = self.records().heads().filter(|head| head.table.is_in_views());
+        heads.fold(0, |sum, head| head.bytes.saturating_add(sum))
+    }
+
     /// What to ask for next of a view that was begun; nothing if no state could have that view.
     pub fn next_part(&self) -> Option<Request> {
+        let rows = self.records().heads().flat_map(|head| self.records().after(head.table, ""));
+        if rows.map(weight).sum::<u64>() < self.record_bytes() {
+            let (after, _) =
+                self.settings.range(..SettingKey::TableHead(TableId::DENY)).next_back()?;
+            let request = Request::ViewRecords { index: self.index, after: after.clone() };
+            return (self.record_bytes() < limits::STATE_BYTES_MAX as u64).then_some(request);
+        }
         let bytes: usize = self.pins.values().map(|pin| pin.as_bytes().len()).sum();
         let after = self.pins.keys().next_back().filter(|_| bytes < limits::STATE_BYTES_MAX)?;
         Some(Request::ViewPart { index: self.index, after: after.clone() })
@@ -85,10 +124,19 @@ impl View {
 
     /// With the answer to that: the whole view, or one that is still only begun. Nothing if the answer does not go on.
     pub fn with_part(mut self: Box<Self>, answer: Response) -> Option<Response> {
-        let Response::ViewPart { pins, is_last } = answer else { return None };
-        let before = self.pins.len();
-        self.pins.extend(pins.into_iter().map(|pin| (pin.cid(), pin)));
+        let before = (self.pins.len(), self.settings.len());
+        let is_last = match answer {
+            Response::ViewPart { pins, is_last } => {
+                self.pins.extend(pins.into_iter().map(|pin| (pin.cid(), pin)));
+                is_last
+            }
+            Response::ViewRecords { rows, is_last } => {
+                self.restore_records(rows);
+                is_last
+            }
+            _ => return None,
+        };
         let form = if is_last { Response::View } else { Response::ViewBegun };
-        (self.pins.len() > before).then(|| form(self))
+        ((self.pins.len(), self.settings.len()) != before).then(|| form(self))
     }
 }

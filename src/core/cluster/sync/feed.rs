@@ -19,6 +19,8 @@ pub(super) const GOSSIP_HEAD_START_MS: u64 = 100;
 pub(super) const WHOLE_VIEW_PAUSE_MS: u64 = 500;
 /// Room left in a gossip message for its envelope and signature fields.
 const GOSSIP_BODY_BYTES_MAX: usize = limits::GOSSIP_BYTES_MAX - 512;
+/// After a larger entry, followers take the whole view, which can be sent in parts.
+const DELTA_BYTES_MAX: usize = limits::RESPONSE_BYTES_MAX / 2;
 /// Changes in one delta of an answer, unless a single entry has more.
 const CHANGES_MERGED_MAX: usize = 512;
 /// Changes after which an answer ends: a follower takes them in at once, and has others to serve meanwhile.
@@ -88,7 +90,7 @@ impl Feed {
         let Question { member, from, epoch, scope, wait_ms } = question;
         if epoch != beacon.epoch || !self.ring.leads(from, beacon.index) {
             out.push(if self.may_take_whole(now_ms, member) {
-                Effect::AnswerWhole { ticket, scope }
+                Effect::AnswerWhole { ticket, member, scope }
             } else {
                 let reason = "it had the whole view a moment ago".to_owned();
                 Effect::Answer { ticket, answer: Response::Unavailable { reason } }
@@ -186,6 +188,10 @@ impl Ring {
             *self = Self::default();
         }
         let len_bytes = size_of(&delta);
+        if len_bytes > DELTA_BYTES_MAX {
+            *self = Self::default();
+            return;
+        }
         self.size_bytes += len_bytes;
         self.deltas.push_back(Kept { delta, len_bytes, since_ms: now_ms });
         while self.size_bytes > limits::FEED_RING_BYTES_MAX

@@ -183,6 +183,7 @@ pub enum Effect {
     AnswerWhole {
         /// The question's.
         ticket: u64,
+        member: NodeId,
         /// What the member keeps.
         scope: Scope,
     },

@@ -92,6 +92,8 @@ fn current() -> Samples {
         rebalance::rows::MoveReason,
         rebalance::rows::RebalanceState,
         rebalance::rows::RebalanceStep,
+        records::deny::DenyOp,
+        records::deny::Staged,
         remote::RemoteFault,
         remote::RemoteKind,
         remote::catalog::CatalogPart,

@@ -193,7 +193,7 @@ fn the_command_of_a_named_token_records_what_took_effect() {
     );
 
     let mut full = loaded.activity().clone();
-    (0..activity::ENTRIES_MAX).for_each(|_| full.push(entries[1].clone()));
+    (0..activity::ENTRIES_MAX).for_each(|_| full.push(full.0[1].clone()));
     assert_eq!(full.entries().count(), activity::ENTRIES_MAX);
     assert!(full.entries().all(|entry| entry.operation == "pin.rm"));
 }

@@ -32,12 +32,18 @@ macro_rules! rows {
                 /// add rules to the denylist
                 DenyAdd = "deny.add" [Everyone, Ipfs, Leader] Admin + Audited:
                     DenyRequest => DenyChanged, RULES;
+                /// add all rules of an uploaded denylist, or none
+                DenyImport = "deny.import" [Everyone, Ipfs, Leader] Admin + Audited:
+                    DenyUpload => Nothing, r#"{"id":"000001a2e5a1c0005f3c9d0e7b12a846","parts":1}"#;
                 /// list the rules of the denylist
                 DenyLs = "deny.ls" [Everyone, Ipfs, Master]:
                     KeyPageRequest => DenyPage, "{}";
                 /// remove rules from the denylist
                 DenyRm = "deny.rm" [Everyone, Ipfs, Leader] Admin + Audited:
                     DenyRequest => DenyChanged, RULES;
+                /// upload a part of a denylist for import
+                DenyStage = "deny.stage" [Everyone, Ipfs, Leader]:
+                    DenyStageRequest => DenyUpload, RULES;
                 /// list a directory's entries
                 ContentLs = "ls" [Everyone, Ipfs, Local] Read:
                     LsRequest => LsPage, PATH;

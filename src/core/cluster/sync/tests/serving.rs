@@ -67,7 +67,7 @@ fn who_is_too_far_away_gets_the_whole_view_now_and_then() {
     for at in 0..2 {
         let (_, mut node, index) = master();
         let (what, question) = rows(index)[at];
-        let whole = [Effect::AnswerWhole { ticket: 7, scope: question.scope }];
+        let whole = [Effect::AnswerWhole { ticket: 7, member: WORKER, scope: question.scope }];
         assert_eq!(node.answers(1_000, question), whole, "{what}");
         let other = Question { member: NodeId(3), ..question };
         assert_eq!(node.answers(1_000, other), whole, "{what}: another member");
@@ -136,6 +136,6 @@ fn a_held_question_is_answered_as_a_whole_if_the_state_was_replaced() {
     pins(&mut world, 5);
     let state = View::of(&world.state, Scope::Holder(MASTER));
     node.at(2_100, Input::State(Box::new(state)));
-    let whole = [Effect::AnswerWhole { ticket: 7, scope: Scope::Holder(WORKER) }];
+    let whole = [Effect::AnswerWhole { ticket: 7, member: WORKER, scope: Scope::Holder(WORKER) }];
     assert_eq!(node.at(2_100 + GOSSIP_HEAD_START_MS, Input::Woken), whole);
 }
