@@ -6,10 +6,11 @@ use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_api_cluster::{Options, handler};
 use ipfs_kit_config::Settings;
+use ipfs_kit_http::limits::Limits;
 use ipfs_kit_http::{Tokens, Transport};
 
 use super::error::EngineError;
-use super::own_listener::{OwnListener, Service, concurrency_limit, listen_error, remove_address};
+use super::own_listener::{OwnListener, Service, listen_error, remove_address};
 use super::tls;
 
 const SECTION: &str = "cluster_api";
@@ -41,7 +42,7 @@ pub(super) async fn listen(
             sends_trailers: true,
             ..Transport::default()
         },
-        limits: concurrency_limit(settings.requests),
+        limits: Limits::concurrent(settings.requests),
         address_file,
         bind_error: |error| listen_error(SECTION, &error, Some("ipfs-cluster")),
         handler: Box::new(move |node, address, limiter| {

@@ -7,10 +7,11 @@ use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_api_dashboard::{Options, handler};
 use ipfs_kit_client::login::ADDRESS_FILE;
 use ipfs_kit_config::Settings;
+use ipfs_kit_http::limits::Limits;
 use ipfs_kit_http::{Tokens, Transport};
 
 use super::error::EngineError;
-use super::own_listener::{OwnListener, Service, concurrency_limit, listen_error, remove_address};
+use super::own_listener::{OwnListener, Service, listen_error, remove_address};
 use super::tls;
 
 const SECTION: &str = "dashboard";
@@ -33,7 +34,7 @@ pub(super) async fn listen(
     let service = Service {
         name: SECTION,
         transport: Transport { tls, write_idle: Some(node.api.body_idle), ..Transport::default() },
-        limits: concurrency_limit(settings.requests),
+        limits: Limits::concurrent(settings.requests),
         address_file,
         bind_error: |error| listen_error(SECTION, &error, None),
         handler: Box::new(move |node, _, limiter| Ok(handler(node, options.clone(), limiter))),

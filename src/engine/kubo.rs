@@ -5,11 +5,12 @@ use std::sync::Arc;
 use ipfs_kit_api_kubo::{NodeConfig, Options, handler};
 use ipfs_kit_config::Settings;
 use ipfs_kit_core::ops::NetworkMode;
+use ipfs_kit_http::limits::Limits;
 use ipfs_kit_http::{Tokens, Transport};
 use tokio_util::sync::CancellationToken;
 
 use super::error::EngineError;
-use super::own_listener::{OwnListener, Service, concurrency_limit, listen_error, remove_address};
+use super::own_listener::{OwnListener, Service, listen_error, remove_address};
 use super::tls;
 
 /// The file in the data directory that holds the bound address.
@@ -50,7 +51,7 @@ pub(super) async fn listen(
             sends_trailers: true,
             ..Transport::default()
         },
-        limits: concurrency_limit(settings.requests),
+        limits: Limits::concurrent(settings.requests),
         address_file,
         bind_error: |error| listen_error("kubo", &error, Some("Kubo")),
         handler: Box::new(move |node, address, limiter| {

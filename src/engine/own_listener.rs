@@ -78,11 +78,6 @@ pub(super) fn listen_error(
     EngineError::ListenerSetting { section, key: "listen", reason }
 }
 
-/// Limits only the number of requests in progress, and logs none of them.
-pub(super) fn concurrency_limit(requests: usize) -> Limits {
-    Limits { requests, client_requests: 0, client_rate: 0, bandwidth: 0, is_logged: false }
-}
-
 pub(super) fn remove_address(file: &Path) {
     if let Err(reason) = std::fs::remove_file(file)
         && reason.kind() != std::io::ErrorKind::NotFound

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use ipfs_kit_api_pinning::{Options, handler, is_peer_address};
 use ipfs_kit_config::Settings;
+use ipfs_kit_http::limits::Limits;
 use ipfs_kit_http::{Tokens, Transport};
 
 use super::error::EngineError;
-use super::own_listener::{OwnListener, Service, concurrency_limit, listen_error, remove_address};
+use super::own_listener::{OwnListener, Service, listen_error, remove_address};
 use super::tls;
 
 /// The file in the data directory that holds the bound address.
@@ -36,7 +37,7 @@ pub(super) async fn listen(
     let service = Service {
         name: "pinning",
         transport: Transport { tls, write_idle: Some(node.api.body_idle), ..Transport::default() },
-        limits: concurrency_limit(settings.requests),
+        limits: Limits::concurrent(settings.requests),
         address_file,
         bind_error: |error| listen_error("pinning", &error, None),
         handler: Box::new(move |node, _, limiter| Ok(handler(node, options.clone(), limiter))),

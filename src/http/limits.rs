@@ -42,6 +42,13 @@ pub struct Limits {
     pub is_logged: bool,
 }
 
+impl Limits {
+    /// Limits only the number of requests in progress, and logs none of them.
+    pub const fn concurrent(requests: usize) -> Self {
+        Self { requests, client_requests: 0, client_rate: 0, bandwidth: 0, is_logged: false }
+    }
+}
+
 /// Enforces [`Limits`]; clones share them.
 #[derive(Clone)]
 pub struct Limiter(Arc<Shared>);

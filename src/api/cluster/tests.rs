@@ -91,11 +91,9 @@ impl Api {
             body_idle: PATIENCE,
             wall_ms: || 1000,
         };
-        let limits =
-            Limits { requests, client_requests: 0, client_rate: 0, bandwidth: 0, is_logged: false };
         let any_port: ApiAddress = "127.0.0.1:0".parse().unwrap();
         let listener = Listener::bind(&any_port, Exposure::Local, None).await.unwrap();
-        let limiter = Limiter::new(limits, ListenerMeter::new("cluster_api"));
+        let limiter = Limiter::new(Limits::concurrent(requests), ListenerMeter::new("cluster_api"));
         let handler = handler(Arc::new(node.clone()), listener.address(), options, limiter);
         let address = listener.address().to_string();
         let transport = Transport { sends_trailers: true, ..Transport::default() };

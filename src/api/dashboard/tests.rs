@@ -114,14 +114,7 @@ impl Api {
             session: SESSION,
             wall_ms: || NOW_MS,
         };
-        let limits = Limits {
-            requests: 64,
-            client_requests: 0,
-            client_rate: 0,
-            bandwidth: 0,
-            is_logged: false,
-        };
-        let limiter = Limiter::new(limits, ListenerMeter::new("dashboard"));
+        let limiter = Limiter::new(Limits::concurrent(64), ListenerMeter::new("dashboard"));
         let node = Fake::default();
         let handler = handler(Arc::new(node.clone()), options, limiter);
         let operator = String::from_utf8(token.secret().to_vec()).unwrap();

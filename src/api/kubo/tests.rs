@@ -59,14 +59,8 @@ impl Api {
             config: NodeConfig::default(),
             shutdown: shutdown.clone(),
         };
-        let limits = Limits {
-            requests: 8,
-            client_requests: 0,
-            client_rate: 0,
-            bandwidth: 0,
-            is_logged: false,
-        };
-        let (node, limiter) = (Shared::default(), Limiter::new(limits, ListenerMeter::new("kubo")));
+        let (node, limiter) =
+            (Shared::default(), Limiter::new(Limits::concurrent(8), ListenerMeter::new("kubo")));
         let configured: ApiAddress = configured.parse().unwrap();
         let handler = handler(Arc::new(node.clone()), &configured, options, limiter);
         let any_port: ApiAddress = "127.0.0.1:0".parse().unwrap();

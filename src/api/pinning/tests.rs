@@ -53,9 +53,7 @@ impl Api {
             body_idle: PATIENCE,
             delegates,
         };
-        let limits =
-            Limits { requests, client_requests: 0, client_rate: 0, bandwidth: 0, is_logged: false };
-        let limiter = Limiter::new(limits, ListenerMeter::new("pinning"));
+        let limiter = Limiter::new(Limits::concurrent(requests), ListenerMeter::new("pinning"));
         let node = Arc::new(Fake::default());
         let handler = handler(Arc::<Fake>::clone(&node), options, limiter);
         Self { node, handler, authorization: token.authorization(), _directory: directory }

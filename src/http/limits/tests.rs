@@ -4,8 +4,7 @@ use axum::http::Request;
 
 use super::*;
 
-const NONE: Limits =
-    Limits { requests: 100, client_requests: 0, client_rate: 0, bandwidth: 0, is_logged: false };
+const NONE: Limits = Limits::concurrent(100);
 
 fn limiter(limits: Limits) -> Limiter {
     Limiter::new(limits, ListenerMeter::new("test"))
