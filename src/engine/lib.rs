@@ -33,24 +33,19 @@ use ipfs_kit_store::folder::Folder;
 use tokio_util::sync::CancellationToken;
 
 mod addresses;
-mod cluster_api;
-mod dashboard;
 mod entering;
 mod error;
 mod exposure;
 mod files;
 pub mod former_listener;
-mod front;
-mod gateway;
 pub mod history;
 pub mod init;
-mod interface;
 mod joining;
-mod kubo;
+mod listener;
 mod naming;
-mod own_listener;
+mod native_api;
+mod optional_apis;
 mod own_runtime;
-mod pinning;
 pub mod secrets;
 mod settings;
 mod swarm;
@@ -65,8 +60,8 @@ pub use files::{DiskMaker, IPFS_KEY_FILE, real_disk};
 
 use addresses::{check_listen, net_config};
 use error::{RecoverError, folder_error};
-use front::Front;
-use own_listener::OwnListener;
+use native_api::NativeApi;
+use optional_apis::OptionalApi;
 use settings::{node_settings, role_of, spec_of};
 use swarm::Swarm;
 
@@ -83,22 +78,22 @@ pub struct Running {
     /// The URL of its HTTP gateway, if it has one.
     pub gateway: Option<String>,
     shutdown: CancellationToken,
-    front: Rc<Front>,
+    native: Rc<NativeApi>,
     lock: Folder,
 }
 
 impl Running {
     /// Where its API listens.
     pub fn api(&self) -> Vec<ApiAddress> {
-        self.front.addresses()
+        self.native.addresses()
     }
 
     /// Ends when nobody has used the API of a leecher for that long. Others are there for the cluster too.
     pub fn unused_for(&self, time: Duration) -> impl Future<Output = ()> + use<> {
-        let (door, spec) = (self.front.door.clone(), self.node.parts().spec.clone());
+        let (gate, spec) = (self.native.gate.clone(), self.node.parts().spec.clone());
         async move {
             loop {
-                door.unused_for(time).await;
+                gate.unused_for(time).await;
                 if spec.read(|spec| spec.role == Role::Leecher) {
                     return;
                 }
@@ -120,7 +115,7 @@ impl Running {
     pub async fn go_over(mut self, newer: Newer) -> Result<(), EngineError> {
         let executor = Arc::clone(&self.node.parts().executor);
         self.node.stop().await;
-        self.front.leave().await;
+        self.native.stop().await;
         let disk = Arc::clone(self.lock.disk());
         // Behind whatever the run that has ended still had to write.
         let follow = move || node::history::follow(&disk, newer);
@@ -138,7 +133,7 @@ impl Running {
             tracing::warn!(%reason, "not all small files were written");
         }
         tracing::info!(?exit, "stopped");
-        self.front.leave().await;
+        self.native.stop().await;
     }
 }
 
@@ -158,9 +153,9 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     let tokens = Tokens::open(folder)?;
     let runtime = tokio::runtime::Handle::current();
     let executor = Arc::new(Threads::start(runtime.clone()).map_err(EngineError::Threads)?);
-    let front = Rc::new(Front::listen(settings, Arc::clone(&tokens)).await?);
+    let native = Rc::new(NativeApi::listen(settings, Arc::clone(&tokens)).await?);
     let shutdown = CancellationToken::new();
-    let (mut interfaces, gateway) = interfaces(settings, &front, tokens, &shutdown).await?;
+    let (mut interfaces, gateway) = interfaces(settings, &native, tokens, &shutdown).await?;
     let outside = outside(settings, &disk, &mut interfaces).await?;
 
     let mut membership = journal::load_membership(&*disk)?;
@@ -213,26 +208,20 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     log_machine_warnings(&world, role);
     let node = node::start(told, world).await?;
     let addrs = node.parts().spec.read(|spec| spec.addrs.clone());
-    Ok(Running { node, front, addrs, admission, entering, gateway, shutdown, lock })
+    Ok(Running { node, native, addrs, admission, entering, gateway, shutdown, lock })
 }
 
 /// The children that serve HTTP, in the order in which they start, and the gateway's URL.
 async fn interfaces(
     settings: &Settings,
-    front: &Rc<Front>,
+    native: &Rc<NativeApi>,
     tokens: Arc<Tokens>,
     shutdown: &CancellationToken,
 ) -> Result<(Vec<node::Interface>, Option<String>), EngineError> {
-    let gateway = gateway::listen(settings).await?;
-    let url = gateway.as_ref().map(OwnListener::url);
-    let kubo = kubo::listen(settings, Arc::clone(&tokens), shutdown.clone()).await?;
-    let mut listeners: Vec<OwnListener> = gateway.into_iter().chain(kubo).collect();
-    listeners.extend(cluster_api::listen(settings, Arc::clone(&tokens)).await?);
-    listeners.extend(pinning::listen(settings, Arc::clone(&tokens)).await?);
-    listeners.extend(dashboard::listen(settings, Arc::clone(&tokens)).await?);
-    let meters = listeners.iter().map(|listener| listener.meter.clone()).collect();
-    let api = interface::api_interface(settings, Rc::clone(front), tokens, meters);
-    Ok((listeners.into_iter().map(OwnListener::interface).chain([api]).collect(), url))
+    let apis = optional_apis::bind(settings, &tokens, shutdown).await?;
+    let url = apis.iter().find_map(OptionalApi::gateway_url);
+    let native = Rc::clone(native).interface(apis.iter().map(|api| api.meter.clone()).collect());
+    Ok((apis.into_iter().map(OptionalApi::interface).chain([native]).collect(), url))
 }
 
 /// The sources outside the cluster. The IPFS swarm also becomes the first of the interfaces.

@@ -29,12 +29,6 @@ impl IntoResponse for Refused {
     }
 }
 
-/// No API has such a path.
-pub fn no_route(request: &Request) -> Failure {
-    let message = format!("no such route: {} {}", request.method(), request.uri().path());
-    Failure::new(Code::UnknownOperation, message)
-}
-
 /// Answers for a path that takes other methods. The header `Allow` says which.
 pub async fn wrong_method(request: Request) -> Refused {
     let message = format!("{} does not allow {}", request.uri().path(), request.method());

@@ -68,43 +68,24 @@ const BOUNDS: Bounds =
 /// Answers the requests of a listener.
 pub type Handler = Arc<dyn Fn(Request) -> BoxFuture<'static, Response> + Send + Sync>;
 
-type Serving = BoxFuture<'static, ()>;
-
-/// Serves until `stop` is cancelled, then lets the requests in flight finish. Dropping the future ends them.
-pub fn serve(listener: Listener, router: Router, stop: CancellationToken) -> Serving {
-    serve_queued(CONNECTIONS_MAX, Transport::default(), listener, router, stop)
-}
-
-/// The same with `requests_max` requests at a time. A few more wait for their turn.
+/// Serves `requests_max` requests at a time and queues a few more. When `stop` is cancelled, it lets the requests in
+/// flight finish. Dropping the future ends them.
 // Boxed and never inlined: otherwise the whole server is compiled into the caller's crate, which is not optimized.
 #[inline(never)]
-pub fn serve_queued(
-    requests_max: usize,
-    transport: Transport,
-    listener: Listener,
-    router: Router,
-    stop: CancellationToken,
-) -> Serving {
-    let bounds = Bounds { connections_max: requests_max, ..BOUNDS };
-    Box::pin(serve_within(bounds, transport, listener, handler_of(router), stop.cancelled_owned()))
-}
-
-fn handler_of(router: Router) -> Handler {
-    let service = TowerToHyperService::new(router);
-    Arc::new(move |request| Box::pin(service.call(request).map(|Ok(response)| response)))
-}
-
-/// The same for an API that limits its requests to `requests_max` by itself. The spare connections let it refuse more.
-#[inline(never)]
-pub fn serve_limited(
+pub fn serve(
     requests_max: usize,
     transport: Transport,
     listener: Listener,
     handler: Handler,
     stop: CancellationToken,
-) -> Serving {
-    let bounds = Bounds { connections_max: requests_max + BOUNDS.spare, ..BOUNDS };
+) -> BoxFuture<'static, ()> {
+    let bounds = Bounds { connections_max: requests_max, ..BOUNDS };
     Box::pin(serve_within(bounds, transport, listener, handler, stop.cancelled_owned()))
+}
+
+pub fn handler_of(router: Router) -> Handler {
+    let service = TowerToHyperService::new(router);
+    Arc::new(move |request| Box::pin(service.call(request).map(|Ok(response)| response)))
 }
 
 async fn serve_within(

@@ -34,7 +34,7 @@ impl Anonymous {
     }
 }
 
-/// An extension of a request to an [`crate::Api`] that came with a named token: the handle that acts as its bearer.
+/// An extension of a request to the native API that came with a named token: the handle that acts as its bearer.
 #[derive(Clone)]
 pub struct Acting(pub Arc<dyn Node>);
 

@@ -1,20 +1,18 @@
-//! The server of all APIs, and what more than one of them needs. It knows none of them: [`Api`] says what it has to know.
+//! The server of all APIs, and what more than one of them needs. Each API gives [`serve`] a [`Handler`].
 
 // Output goes through the log or the CLI, which escape control characters.
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 mod access;
 pub mod answers;
-mod api;
-mod apis;
 pub mod asked;
 pub mod body;
 pub mod chunked;
 mod connections;
 pub mod cors;
 mod credentials;
-mod door;
 pub mod garbage;
+mod gate;
 mod held;
 pub mod leaving;
 pub mod limits;
@@ -23,6 +21,7 @@ mod listener_meter;
 mod meter;
 mod metrics;
 pub mod multipart;
+mod native;
 pub mod ndjson;
 pub mod origins;
 pub mod parts;
@@ -35,16 +34,13 @@ pub mod tar_source;
 pub mod tar_writer;
 mod tls;
 pub mod upload;
-mod watch;
 
 pub use access::{Purpose, Tokens};
-pub use api::{Access, Api, Context};
-pub use apis::Apis;
-pub use connections::{CONNECTIONS_MAX, Handler, Transport, serve, serve_limited, serve_queued};
+pub use connections::{CONNECTIONS_MAX, Handler, Transport, serve};
 pub use credentials::{Acting, Anonymous, Authenticator, token_of};
-pub use door::Door;
+pub use gate::Gate;
 pub use listener::{ACCEPT_PAUSE, BindError, Exposure, Listener};
 pub use listener_meter::ListenerMeter;
+pub use native::MetricsAccess;
 pub use socket::give_to;
 pub use tls::{Tls, TlsError};
-pub use watch::MetricsAccess;

@@ -1,11 +1,12 @@
 //! Counts the API's own requests.
 
-use std::sync::Arc;
 use std::time::Instant;
 
 use axum::extract::{MatchedPath, Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
+use ipfs_kit_client::wire;
+use ipfs_kit_model::ops;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -13,7 +14,6 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
-use super::api::Api;
 use super::listener_meter::{ListenerMeter, SECONDS};
 
 /// What is told apart. Both are bounded: routes by the router and the registry, statuses by HTTP.
@@ -30,21 +30,19 @@ pub struct Meter {
     in_flight: Gauge,
     seconds: Histogram,
     /// Those of the node's other listeners.
-    pub listeners: Vec<ListenerMeter>,
+    listeners: Vec<ListenerMeter>,
 }
 
-impl Default for Meter {
-    fn default() -> Self {
+impl Meter {
+    pub fn new(listeners: &[ListenerMeter]) -> Self {
         Self {
             requests: Family::default(),
             in_flight: Gauge::default(),
             seconds: Histogram::new(SECONDS),
-            listeners: Vec::new(),
+            listeners: listeners.to_vec(),
         }
     }
-}
 
-impl Meter {
     /// Adds its figures to what is shown.
     pub fn register(&self, registry: &mut Registry) {
         registry.register(
@@ -77,12 +75,8 @@ impl Drop for InFlight {
 
 /// Counts one request.
 #[expect(clippy::disallowed_methods, reason = "measures this process, which is never simulated")]
-pub async fn count(
-    State((meter, api)): State<(Meter, Arc<dyn Api>)>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let route = route_of(&*api, &request);
+pub async fn count(State(meter): State<Meter>, request: Request, next: Next) -> Response {
+    let route = route_of(&request);
     meter.in_flight.inc();
     let in_flight = InFlight(meter.in_flight.clone());
     let begun = Instant::now();
@@ -94,9 +88,13 @@ pub async fn count(
     response
 }
 
-/// What its API says, or the route's pattern; one word for what has no route. Never the path itself, which names
-/// content.
-fn route_of(api: &dyn Api, request: &Request) -> String {
+/// The route's pattern, or the path of a known operation. Never any other path, which could name content.
+fn route_of(request: &Request) -> String {
     let Some(pattern) = request.extensions().get::<MatchedPath>() else { return "none".into() };
-    api.counted_as(request.uri().path()).unwrap_or_else(|| pattern.as_str().to_owned())
+    let path = request.uri().path();
+    let name = path.strip_prefix(wire::PREFIX).and_then(|rest| rest.strip_prefix("/call/"));
+    match name.and_then(ops::find) {
+        Some(operation) => format!("{}/call/{}", wire::PREFIX, operation.name),
+        None => pattern.as_str().to_owned(),
+    }
 }

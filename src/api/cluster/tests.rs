@@ -7,7 +7,7 @@ use ipfs_kit_api_testkit::{FakeNode, PATIENCE, Shared, cid};
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
 use ipfs_kit_http::limits::{Limiter, Limits};
-use ipfs_kit_http::{Exposure, Listener, ListenerMeter, Tokens, Transport, serve_limited};
+use ipfs_kit_http::{Exposure, Listener, ListenerMeter, Tokens, Transport, serve};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -97,7 +97,7 @@ impl Api {
         let handler = handler(Arc::new(node.clone()), listener.address(), options, limiter);
         let address = listener.address().to_string();
         let transport = Transport { sends_trailers: true, ..Transport::default() };
-        tokio::spawn(serve_limited(8, transport, listener, handler, CancellationToken::new()));
+        tokio::spawn(serve(40, transport, listener, handler, CancellationToken::new()));
         Self { node: node.0, address, authorization, _directory: directory }
     }
 

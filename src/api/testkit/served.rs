@@ -5,11 +5,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_api_v1::V1;
 use ipfs_kit_api_v1::handover::Handovers;
+use ipfs_kit_api_v1::{V1, router};
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::folder::{self, ApiToken, TOKEN_FILE};
-use ipfs_kit_http::{self as http, Apis, Context, Door, Exposure, Listener, MetricsAccess, Tokens};
+use ipfs_kit_http::{
+    self as http, CONNECTIONS_MAX, Exposure, Gate, Listener, MetricsAccess, Tokens, Transport,
+};
+use ipfs_kit_interface::Node;
 use reqwest::{Client, ClientBuilder, Method, RequestBuilder, Response};
 use tempfile::TempDir;
 
@@ -30,11 +33,43 @@ pub struct Served {
     pub node: Arc<FakeNode>,
     pub folder: TempDir,
     pub address: ApiAddress,
+    pub(crate) gate: Gate,
+    tokens: Arc<Tokens>,
     /// What lasts as long as it is served.
     _guards: Box<dyn Any + Send>,
 }
 
 impl Served {
+    /// Listens behind a closed gate, as a node does before its tree starts.
+    pub(crate) async fn listen(
+        make_address: impl FnOnce(&Path) -> String,
+        access: MetricsAccess,
+    ) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let address = make_address(folder.path()).parse().unwrap();
+        let listener = Listener::bind(&address, Exposure::Local, None).await.unwrap();
+        let address = listener.address().clone();
+        ApiToken::create(&folder.path().join(TOKEN_FILE)).unwrap();
+        let tokens = Tokens::open(folder.path()).unwrap();
+        folder::write_address(folder.path(), &address).unwrap();
+        let gate = Gate::new(Arc::clone(&tokens), access);
+        let (transport, handler) = (Transport::default(), gate.handler(&[]));
+        tokio::spawn(http::serve(
+            CONNECTIONS_MAX,
+            transport,
+            listener,
+            handler,
+            Default::default(),
+        ));
+        Self { node: Shared::default().0, folder, address, gate, tokens, _guards: Box::new(()) }
+    }
+
+    pub(crate) fn attach(&self, body_idle: Duration, handovers: Arc<Handovers>) {
+        let node: Arc<dyn Node> = Arc::new(Shared(Arc::clone(&self.node)));
+        let api = V1::new(Arc::clone(&node), Arc::clone(&self.tokens), body_idle, handovers);
+        self.gate.attach(node, router(api), &[]);
+    }
+
     /// A request without a token.
     pub fn bare(&self, method: Method, path: &str) -> RequestBuilder {
         let client = http_client().build().unwrap();
@@ -63,24 +98,11 @@ pub async fn serve_with(
     access: MetricsAccess,
     patience: Duration,
 ) -> Served {
-    let folder = tempfile::tempdir().unwrap();
-    let address = make_address(folder.path()).parse().unwrap();
-    let listener = Listener::bind(&address, Exposure::Local, None).await.unwrap();
-    let address = listener.address().clone();
-    ApiToken::create(&folder.path().join(TOKEN_FILE)).unwrap();
-    let tokens = Tokens::open(folder.path()).unwrap();
-    folder::write_address(folder.path(), &address).unwrap();
-    let shared = Shared::default();
-    let node = Arc::clone(&shared.0);
-    let (handovers, listening) = Handovers::listen(folder.path());
-    let door = Door::new(Arc::clone(&tokens));
-    let context =
-        Context { node: Arc::new(shared), tokens, body_idle: patience, listeners: Vec::new() };
-    let apis = Apis::new(&context, access, vec![Arc::new(V1::new(context.clone(), handovers))]);
-    door.show(context.node, apis);
-    let open = door.open();
-    tokio::spawn(http::serve(listener, door.router(), Default::default()));
-    Served { node, folder, address, _guards: Box::new((listening, open)) }
+    let served = Served::listen(make_address, access).await;
+    let (handovers, listening) = Handovers::listen(served.folder.path());
+    served.attach(patience, handovers);
+    let open = served.gate.open();
+    Served { _guards: Box::new((listening, open)), ..served }
 }
 
 /// Serves a fake on a loopback port.

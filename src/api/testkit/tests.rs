@@ -1,106 +1,114 @@
-//! One more API is a folder and a line: the server serves it like the node's own, and has not changed for it.
+//! The native API responds at once: before the node is ready, while it is, and when it stops.
 
-use std::sync::Arc;
+use std::time::Duration;
 
-use ipfs_kit_api_v1::V1;
+use futures_util::FutureExt;
 use ipfs_kit_api_v1::handover::Handovers;
-use ipfs_kit_client::address::ApiAddress;
-use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
-use ipfs_kit_http::{Api, Apis, Context, Door, Exposure, Listener, MetricsAccess, Tokens, serve};
-use reqwest::Response;
+use ipfs_kit_model::health::{NodeHealth, Reason, ReasonCode};
+use reqwest::{Method, Response as Answered};
 use serde_json::{Value, json};
 
-use crate::{FakeNode, PATIENCE, Shared as Fake, a_master, http_client};
+use crate::{Item, MetricsAccess, PATIENCE, Served, a_master};
 
-mod door;
-mod shelf;
+impl Served {
+    async fn without_node() -> Self {
+        Self::listen(|_| "127.0.0.1:0".to_owned(), MetricsAccess::Token).await
+    }
 
-use shelf::Shelf;
+    async fn not_ready() -> Self {
+        let served = Self::without_node().await;
+        served.attach(PATIENCE, Handovers::none());
+        served
+    }
 
-/// A node whose server offers the made-up API besides those of the table.
-struct Place {
-    door: Door,
-    apis: Arc<Apis>,
-    handle: Arc<Fake>,
-    node: Arc<FakeNode>,
-    address: ApiAddress,
-    authorization: String,
+    async fn ask(&self, method: Method, path: &str) -> Answered {
+        let asked = self.request(method, path).send();
+        tokio::time::timeout(Duration::from_secs(60), asked).await.expect("nobody waits").unwrap()
+    }
+
+    async fn status(&self) -> (u16, Value) {
+        read(self.ask(Method::POST, "/api/v1/call/status").await).await
+    }
 }
 
-impl Place {
-    async fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let token = ApiToken::create(&folder.path().join(TOKEN_FILE)).unwrap();
-        let tokens = Tokens::open(folder.path()).unwrap();
-        let any_port = "127.0.0.1:0".parse().unwrap();
-        let listener = Listener::bind(&any_port, Exposure::Local, None).await.unwrap();
-        let address = listener.address().clone();
-        let door = Door::new(Arc::clone(&tokens));
-        tokio::spawn(serve(listener, door.router(), Default::default()));
-        let handle = Arc::new(Fake::default());
-        let context = Context {
-            node: Arc::clone(&handle) as _,
-            tokens,
-            body_idle: PATIENCE,
-            listeners: Vec::new(),
-        };
-        let v1 = V1::new(context.clone(), Handovers::none());
-        let apis: Vec<Arc<dyn Api>> = vec![Arc::new(Shelf::new(&context)), Arc::new(v1)];
-        let apis = Apis::new(&context, MetricsAccess::Token, apis);
-        let (node, authorization) = (Arc::clone(&handle.0), token.authorization());
-        Self { door, apis, handle, node, address, authorization }
-    }
+async fn read(answered: Answered) -> (u16, Value) {
+    let status = answered.status().as_u16();
+    (status, serde_json::from_slice(&answered.bytes().await.unwrap()).unwrap())
+}
 
-    async fn get(&self, path: &str, authorization: Option<&str>) -> Response {
-        let client = http_client().build().unwrap();
-        let mut request = client.get(format!("http://{}{path}", self.address));
-        if let Some(authorization) = authorization {
-            request = request.header("authorization", authorization);
-        }
-        request.send().await.unwrap()
-    }
-
-    async fn text(&self, path: &str, authorization: Option<&str>) -> (u16, String) {
-        let answer = self.get(path, authorization).await;
-        (answer.status().as_u16(), answer.text().await.unwrap())
-    }
+fn still_down() -> NodeHealth {
+    let reason = Reason {
+        code: ReasonCode::PartDown,
+        message: "/node/network/swarm is not running: backoff".into(),
+        hint: "wait".into(),
+    };
+    NodeHealth { live: true, ready: false, reasons: vec![reason] }
 }
 
 #[tokio::test]
-async fn a_further_api_is_served_beside_the_nodes_own() {
-    let place = Place::new().await;
-    place.door.show(Arc::clone(&place.handle) as _, Arc::clone(&place.apis));
-    let card = place.authorization.replace("Bearer", "Card");
-    let card = Some(card.as_str());
-    // Before the node is ready, it says so in its own words.
-    let down = json!({"live": true, "ready": false, "reasons": []});
-    place.node.answer("health", Ok(down));
-    let (status, text) = place.text("/shelf/books", card).await;
-    assert_eq!((status, text.lines().next()), (503, Some("sorry: E_NOT_READY")));
-    assert_eq!(place.text("/shelf/hours", None).await, (200, "always".into()));
-
-    let _open = place.door.open();
-    assert_eq!(place.text("/shelf/books", None).await, (401, "sorry: E_UNAUTHORISED\n".into()));
-    let refused = place.get("/shelf/books", Some(&place.authorization)).await;
-    assert_eq!(
-        (refused.status().as_u16(), &refused.headers()["www-authenticate"]),
-        (401, &"Card".parse().unwrap())
-    );
-    place.node.answer("status", Ok(json!({"name": "a"})));
-    assert_eq!(place.text("/shelf/books", card).await, (200, "{\"name\":\"a\"}".into()));
-    assert_eq!(place.text("/shelf/nothing", card).await, (404, String::new()));
-    let own = place.get("/api/v1/operations", Some(&place.authorization)).await;
-    assert!(own.json::<Value>().await.unwrap().is_array());
+async fn who_comes_before_there_is_a_node_hears_so_at_once() {
+    let served = Served::without_node().await;
+    let (status, answer) = served.status().await;
+    assert_eq!((status, &answer["code"]), (503, &json!("E_NOT_READY")));
+    assert_eq!(answer["retryable"], true);
+    let (status, answer) = read(served.ask(Method::GET, "/healthz").await).await;
+    assert_eq!((status, &answer["live"]), (200, &json!(true)));
+    let (status, answer) = read(served.ask(Method::GET, "/readyz").await).await;
+    assert_eq!((status, &answer["reasons"][0]["code"]), (503, &json!("starting")));
 }
 
 #[tokio::test]
-async fn its_requests_are_counted_with_all_others() {
-    let place = Place::new().await;
-    place.door.show(Arc::clone(&place.handle) as _, Arc::clone(&place.apis));
-    let figures = json!(a_master());
-    place.node.answer("metrics", Ok(figures));
-    place.text("/shelf/hours", None).await;
-    let (_, text) = place.text("/metrics", Some(&place.authorization)).await;
-    let line = "ipfs_kit_http_requests_total{route=\"/shelf/hours\",status=\"200\"} 1";
+async fn a_node_that_is_not_ready_says_how_it_is_and_nothing_else() {
+    let served = Served::not_ready().await;
+    for _ in 0..2 {
+        served.node.answer("health", Ok(json!(still_down())));
+    }
+    served.node.answer("actors", Ok(json!({"nodes": []})));
+    let (status, answer) = served.status().await;
+    assert_eq!((status, &answer["code"]), (503, &json!("E_NOT_READY")));
+    let message = answer["message"].as_str().unwrap();
+    assert!(message.contains("swarm is not running: backoff"), "{message}");
+    let (status, answer) = read(served.ask(Method::POST, "/api/v1/call/health").await).await;
+    assert_eq!((status, &answer["ready"]), (200, &json!(false)));
+    assert_eq!(served.ask(Method::POST, "/api/v1/call/actors").await.status(), 200);
+    let asked: Vec<String> =
+        served.node.calls.lock().unwrap().iter().map(|(name, _)| name.clone()).collect();
+    assert_eq!(asked, ["health", "health", "actors"], "nothing else has reached the node");
+}
+
+#[tokio::test]
+async fn closing_waits_for_the_answers_under_way_and_lets_nobody_in() {
+    let served = Served::not_ready().await;
+    served.node.answer("status", Ok(json!({"name": "a"})));
+    // More than the sockets' buffers take: the answer is over when the client has read it.
+    served.node.put("large", Item::File(vec![7; 32 << 20]));
+    let open = served.gate.open();
+    assert_eq!(served.status().await, (200, json!({"name": "a"})));
+    let download = served.ask(Method::GET, "/api/v1/cat/large").await;
+    let mut closing = Box::pin(open.close());
+    assert!(closing.as_mut().now_or_never().is_none(), "an answer is under way");
+    served.node.answer("health", Ok(json!(still_down())));
+    assert_eq!(served.status().await.0, 503);
+    assert!(closing.as_mut().now_or_never().is_none());
+    assert_eq!(download.bytes().await.unwrap().len(), 32 << 20);
+    tokio::time::timeout(Duration::from_secs(60), closing).await.expect("nobody is inside");
+}
+
+#[tokio::test]
+async fn an_api_that_breaks_off_leaves_the_gate_closed() {
+    let served = Served::not_ready().await;
+    drop(served.gate.open());
+    served.node.answer("health", Ok(json!(still_down())));
+    assert_eq!(served.status().await.0, 503);
+}
+
+#[tokio::test]
+async fn requests_are_authenticated_and_counted_before_the_node_is_ready() {
+    let served = Served::not_ready().await;
+    served.node.answer("metrics", Ok(json!(a_master())));
+    let refused = served.bare(Method::POST, "/api/v1/call/actors").send().await.unwrap();
+    assert_eq!(refused.headers()["www-authenticate"], "Bearer");
+    let text = served.get("/metrics").await.text().await.unwrap();
+    let line = r#"ipfs_kit_http_requests_total{route="/api/v1/call/actors",status="401"} 1"#;
     assert!(text.contains(line), "{text}");
 }

@@ -7,9 +7,9 @@ use axum::Router;
 use axum::extract::Request;
 use axum::routing::get;
 use ipfs_kit_client::wire;
-use ipfs_kit_http::Api;
-use ipfs_kit_http::answers::{Refused, no_route, wrong_method};
-use ipfs_kit_model::ops;
+use ipfs_kit_http::answers::{Refused, wrong_method};
+use ipfs_kit_interface::Failure;
+use ipfs_kit_model::error_code::Code;
 
 mod archive;
 mod calls;
@@ -29,44 +29,22 @@ mod tables;
 use routes::endpoints;
 pub use shared::V1;
 
-/// What it says of a node that is not ready: how it is, and what it does.
-const EARLY: [&str; 2] = ["/api/v1/call/health", "/api/v1/call/actors"];
-
-impl Api for V1 {
-    /// All paths: whoever asks for what there isn't hears what there is.
-    fn owns(&self, _: &str) -> bool {
-        true
-    }
-
-    fn routes(&self) -> Router {
-        let routes =
-            endpoints().into_iter().fold(Router::new(), |router, endpoint| endpoint.add_to(router));
-        let routes = routes.route(openapi::PATH, get(openapi::serve));
-        Router::new()
-            .nest(wire::PREFIX, routes)
-            .fallback(nothing_there)
-            .method_not_allowed_fallback(wrong_method)
-            .with_state(self.clone())
-    }
-
-    fn accepts_named_tokens(&self) -> bool {
-        true
-    }
-
-    fn is_early(&self, path: &str) -> bool {
-        EARLY.contains(&path)
-    }
-
-    /// A call of a known operation by its name.
-    fn counted_as(&self, path: &str) -> Option<String> {
-        let name = path.strip_prefix(wire::PREFIX)?.strip_prefix("/call/")?;
-        ops::find(name).map(|info| format!("{}/call/{}", wire::PREFIX, info.name))
-    }
+/// The routes to attach to a [`ipfs_kit_http::Gate`], which authenticates their requests.
+pub fn router(api: V1) -> Router {
+    let routes =
+        endpoints().into_iter().fold(Router::new(), |router, endpoint| endpoint.add_to(router));
+    let routes = routes.route(openapi::PATH, get(openapi::serve));
+    Router::new()
+        .nest(wire::PREFIX, routes)
+        .fallback(nothing_there)
+        .method_not_allowed_fallback(wrong_method)
+        .with_state(api)
 }
 
 async fn nothing_there(request: Request) -> Refused {
     let hint = format!("GET {}/operations lists the available operations", wire::PREFIX);
-    no_route(&request).hint(hint).into()
+    let message = format!("no such route: {} {}", request.method(), request.uri().path());
+    Failure::new(Code::UnknownOperation, message).hint(hint).into()
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use futures_util::{Stream, StreamExt};
 use ipfs_kit_client::wire::{self, ArchiveEnd};
-use ipfs_kit_http::{Acting, Context, Tokens};
+use ipfs_kit_http::{Acting, Tokens};
 use ipfs_kit_interface::shared::Shared;
 use ipfs_kit_interface::{Failure, Node};
 use ipfs_kit_model::cache::figures::ReadFigures;
@@ -48,8 +48,12 @@ impl FromRequestParts<V1> for V1 {
 
 impl V1 {
     /// Large files of clients on this machine are taken through `handovers`.
-    pub fn new(context: Context, handovers: Arc<Handovers>) -> Self {
-        let Context { node, tokens, body_idle, .. } = context;
+    pub fn new(
+        node: Arc<dyn Node>,
+        tokens: Arc<Tokens>,
+        body_idle: Duration,
+        handovers: Arc<Handovers>,
+    ) -> Self {
         let (failures, archives, reads) = (Arc::default(), Arc::default(), Arc::default());
         Self { node, tokens, body_idle, handovers, failures, archives, reads }
     }

@@ -13,7 +13,7 @@ fn text_of(figures: NodeMetrics) -> String {
         open_files: Some(502),
         files_max: None,
     };
-    render(figures, &Meter::default(), process).unwrap()
+    render(figures, &Meter::new(&[]), process).unwrap()
 }
 
 #[test]
