@@ -143,6 +143,7 @@ const BANNED: &[(&str, &[&str])] = &[
     ("actors/names/Cargo.toml", BANNED_IN_HANDLERS),
     ("actors/overview/Cargo.toml", BANNED_IN_HANDLERS),
     ("actors/remotes/Cargo.toml", BANNED_IN_HANDLERS),
+    ("tests/launcher/Cargo.toml", &["tokio", "ipfs-kit-"]),
     ("simulations/Cargo.toml", &["libp2p", "axum", "getrandom", "ipfs-kit-net"]),
 ];
 
