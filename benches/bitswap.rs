@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use ipfs_kit_launcher::{peak_bytes, resident_bytes};
 
 use crate::Scale;
 use crate::figure::{Figure, Goal};
@@ -114,7 +115,7 @@ impl Peers {
         let received = node.json(&["bitswap", "stat"])?["bytes_received"].as_u64().unwrap_or(0);
         let expected = case.content_bytes;
         ensure!(received >= expected, "it received {received} of {expected} bytes");
-        Ok(Fetch { seconds, peak_bytes: node.peak_bytes()? })
+        Ok(Fetch { seconds, peak_bytes: peak_bytes(node.pid())? })
     }
 
     fn kubo_fetches(&self, case: &Case, source: &str) -> Result<Fetch> {
@@ -123,7 +124,7 @@ impl Peers {
         kubo.repo.run(&["swarm", "connect", source])?;
         // Without a timeout, Kubo waits forever for a block that is not sent.
         let seconds = timed(|| kubo.repo.run(&["--timeout=15m", "pin", "add", &case.root]))?;
-        Ok(Fetch { seconds, peak_bytes: kubo.daemon.peak_bytes()? })
+        Ok(Fetch { seconds, peak_bytes: peak_bytes(kubo.daemon.pid())? })
     }
 
     /// The resident memory of two empty nodes that have the same peers.
@@ -139,7 +140,7 @@ impl Peers {
             other.run(&["swarm", "connect", &kubo.multiaddr])?;
         }
         std::thread::sleep(Duration::from_secs(scale.of(IDLE_SECONDS)));
-        let figure = memory("idle", own.resident_bytes()?, kubo.daemon.resident_bytes()?);
+        let figure = memory("idle", resident_bytes(own.pid())?, resident_bytes(kubo.daemon.pid())?);
 
         let own_peers = own.json(&["swarm", "peers"])?.as_array().map_or(0, Vec::len);
         let kubo_peers = kubo.repo.run(&["swarm", "peers"])?.lines().count();
@@ -150,7 +151,7 @@ impl Peers {
         Ok(figure)
     }
 
-    fn own(&self, directory: &Path) -> Result<Node<'_>> {
+    fn own(&self, directory: &Path) -> Result<Node> {
         self.program.node(directory, &["--listen", "127.0.0.1:0"])
     }
 }
@@ -170,19 +171,15 @@ impl KuboPeer {
     }
 }
 
-fn add_samples(node: &Node<'_>, place: &Path, scale: &Scale) -> Result<[Case; 2]> {
+fn add_samples(node: &Node, place: &Path, scale: &Scale) -> Result<[Case; 2]> {
     let (large, small) = (place.join("large"), place.join("small"));
     let (large_bytes, files) = (scale.of(LARGE_BYTES), scale.of(SMALL_FILES));
     sample::file(&large, 30, large_bytes)?;
     sample::tree(&small, 31, files, SMALL_BYTES)?;
-    let add = |path: &Path| -> Result<String> {
-        let path = path.to_str().context("the temporary directory's name is not UTF-8")?;
-        Ok(node.run(&["-q", "add", path])?.trim().to_owned())
-    };
     Ok([
         Case {
             name: "large",
-            root: add(&large)?,
+            root: node.add(&large, &[])?,
             content_bytes: large_bytes,
             amount: large_bytes as f64 / MB,
             unit: "MB/s",
@@ -190,7 +187,7 @@ fn add_samples(node: &Node<'_>, place: &Path, scale: &Scale) -> Result<[Case; 2]
         },
         Case {
             name: "small",
-            root: add(&small)?,
+            root: node.add(&small, &[])?,
             content_bytes: files * SMALL_BYTES,
             amount: files as f64,
             unit: "files/s",
@@ -199,7 +196,7 @@ fn add_samples(node: &Node<'_>, place: &Path, scale: &Scale) -> Result<[Case; 2]
     ])
 }
 
-fn multiaddr(node: &Node<'_>) -> Result<String> {
+fn multiaddr(node: &Node) -> Result<String> {
     let identity = node.json(&["id"])?;
     Ok(identity["addrs"][0].as_str().context("the node has no IPFS address")?.to_owned())
 }

@@ -6,8 +6,9 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use clap::value_parser;
+use ipfs_kit_launcher::stdout_of;
 
 use crate::Scale;
 use crate::figure::{Figure, Goal};
@@ -96,9 +97,7 @@ impl Options {
         if let Some(service) = service {
             command.arg("--service").arg(service);
         }
-        let output = command.output()?;
-        ensure!(output.status.success(), "the measurement ended with {}", output.status);
-        Ok(serde_json::from_slice(&output.stdout)?)
+        Ok(serde_json::from_str(&stdout_of(&mut command)?)?)
     }
 
     fn figures(&self, own: &[Measured], baseline: &[Measured]) -> Vec<Figure> {

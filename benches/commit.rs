@@ -7,13 +7,12 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
-use ipfs_kit_client::folder;
 
 use crate::Scale;
 use crate::figure::{Figure, Goal};
 use crate::limits;
 use crate::load::{Ask, Load};
-use crate::program::{Node, Program, leader_and_other, wait};
+use crate::program::{Node, Program, largest_bytes, leader_and_other, wait};
 
 /// Of every figure the best of so many runs: other work on the machine only ever takes away.
 const RUNS: u64 = 3;
@@ -23,28 +22,23 @@ pub const UNBOUNDED: u64 = 16_384;
 const MB: f64 = 1e6;
 
 /// Three masters, and the places of two workers.
-pub struct Cluster<'a> {
-    pub nodes: Vec<Node<'a>>,
+pub struct Cluster {
+    pub nodes: Vec<Node>,
 }
 
-impl<'a> Cluster<'a> {
-    pub fn start(program: &'a Program, place: &Path) -> Result<Self> {
+impl Cluster {
+    pub fn start(program: &Program, place: &Path) -> Result<Self> {
         let nodes = program.masters(place)?;
         for name in ["w1", "w2"] {
-            let token = nodes[0].run(&["-q", "cluster", "token", "create"])?;
-            let join = ["--name", name, "--listen", "127.0.0.1:0", "--join", token.trim()];
             // Switched off when dropped.
-            program.node(&place.join(name), &join)?;
+            program.worker(place, name, &nodes[0])?;
         }
         Ok(Self { nodes })
     }
 
     pub fn load(&self, ask: Ask, seed: u64, count: u64, outstanding: u64) -> Result<f64> {
         let (leader, _) = leader_and_other(&self.nodes)?;
-        let place = &self.nodes[leader].folder;
-        let address = folder::read_address(place)?.context("the node has no address")?.to_string();
-        let token = place.join(folder::TOKEN_FILE);
-        Load { address, token, ask, count, outstanding, seed, cids: None }.in_process()
+        Load::on(&self.nodes[leader], ask, seed, count, outstanding)?.in_process()
     }
 
     fn best(&self, ask: Ask, seed: u64, count: u64, outstanding: u64) -> Result<f64> {
@@ -137,15 +131,13 @@ pub fn restart(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let mut cluster = Cluster::start(&program, place.path())?;
     cluster.load(Ask::Add, 1, scale.of(BULK), UNBOUNDED)?;
     let nodes = &mut cluster.nodes;
-    let bytes = nodes.iter().map(Node::resident_bytes).collect::<Result<Vec<u64>>>()?;
-    let most = bytes.into_iter().max().unwrap_or_default();
+    let most = largest_bytes(nodes)?;
     let (leader, other) = leader_and_other(nodes)?;
     let index = nodes[leader].json(&["status"])?["view"]["index"].as_u64();
     let index = index.context("a leader has a log")?;
-    let folder = nodes[other].folder.clone();
-    nodes[other].kill()?;
+    nodes[other].process.kill()?;
     let begun = Instant::now();
-    nodes[other] = program.up(&folder)?;
+    nodes[other].restart()?;
     wait("it serves", || {
         // Listing waits for everything that was acknowledged before, and reads this master's own state.
         let listed = nodes[other].json(&["call", "pin.ls", r#"{"limit":1}"#]);

@@ -1,13 +1,12 @@
 //! Adding and reading back, by one node with its client.
 
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
 use crate::Scale;
 use crate::figure::{Figure, Goal};
-use crate::program::Program;
+use crate::program::{Program, text};
 use crate::{limits, sample};
 
 const LARGE_BYTES: u64 = 2 << 30;
@@ -27,7 +26,7 @@ pub fn large(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let write_limit = megabytes / limits::hash_and_write(&source, place.path())?.as_secs_f64();
     let node = program.node(&place.path().join("node"), &[])?;
     let begun = Instant::now();
-    let root = node.run(&["-q", "add", text(&source)])?;
+    let root = node.add(&source, &[])?;
     let import = per_s(begun);
 
     let read_limit = megabytes / limits::hash(&source)?.as_secs_f64();
@@ -35,7 +34,7 @@ pub fn large(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let disk_before = limits::hash_from_disk(&blocks)? / MB;
     let read_back = || {
         let begun = Instant::now();
-        program.run_unheard(&node.folder, &["cat", root.trim()])?;
+        node.run_unheard(&["cat", &root])?;
         anyhow::Ok(per_s(begun))
     };
     let from_disk = read_back()?;
@@ -80,7 +79,7 @@ pub fn small(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let limit = files as f64 / limits::walk_and_hash(&source)?.as_secs_f64();
     let node = program.node(&place.path().join("node"), &[])?;
     let begun = Instant::now();
-    node.run(&["-q", "add", text(&source)])?;
+    node.add(&source, &[])?;
     let value = files as f64 / begun.elapsed().as_secs_f64();
     let goals = vec![Goal::Ratio(0.25), Goal::AtLeast(25_000.0)];
     Ok(vec![Figure {
@@ -99,15 +98,15 @@ pub fn read_small(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let files = scale.of(SMALL_FILES);
     sample::folder(&source, 3, files, SMALL_BYTES)?;
     let node = program.node(&place.path().join("node"), &[])?;
-    let root = node.run(&["-q", "add", text(&source)])?;
-    let root = root.trim();
+    let root = node.add(&source, &[])?;
+    let root = root.as_str();
     let copy = place.path().join("copy");
     // What was added is in no cache yet, as the files of the limits are.
-    program.run_unheard(&node.folder, &["get", "--archive", root, "-o", "-"])?;
+    node.run_unheard(&["get", "--archive", root, "-o", "-"])?;
 
     let figure = |name: &str, limit: Duration, args: &[&str], least: f64| {
         let begun = Instant::now();
-        program.run_unheard(&node.folder, args)?;
+        node.run_unheard(args)?;
         let per_s = |took: Duration| files as f64 / took.as_secs_f64();
         anyhow::Ok(Figure {
             name: name.into(),
@@ -122,10 +121,6 @@ pub fn read_small(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     Ok(vec![
         figure("read_small_ls", limits::list(&source)?, &["ls", root], 0.2)?,
         figure("read_small_archive", limits::walk_and_hash(&source)?, &archive, 0.4)?,
-        figure("read_small_get", made, &["get", root, "-o", text(&copy)], 0.4)?,
+        figure("read_small_get", made, &["get", root, "-o", text(&copy)?], 0.4)?,
     ])
-}
-
-fn text(path: &Path) -> &str {
-    path.to_str().expect("temporary folders have names in UTF-8 here")
 }

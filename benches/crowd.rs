@@ -5,12 +5,13 @@ use std::thread::ScopedJoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use ipfs_kit_client::folder;
+use ipfs_kit_launcher::cpu_seconds;
 
 use crate::Scale;
+use crate::commit::UNBOUNDED;
 use crate::figure::{Figure, Goal, nearest_rank};
 use crate::load::{Ask, Load};
-use crate::program::{Node, Program, leader_and_other};
+use crate::program::{Node, Program, largest_bytes, leader_and_other};
 use crate::sample;
 
 const BULK: u64 = 100_000;
@@ -21,8 +22,6 @@ const SEARCHING: Duration = Duration::from_secs(60);
 const BLOCK_BYTES: u64 = 100;
 /// Of each pin.
 const COPIES: u64 = 2;
-/// What a client that does not wait has under way; the node takes in less.
-const UNBOUNDED: u64 = 16_384;
 /// Adds beside content that nobody has, which never is pinned.
 const ADDS: u64 = 200;
 const P99_MAX_MS: f64 = 300.0;
@@ -32,14 +31,14 @@ const SPEED_MIN: f64 = 0.9;
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 const PINNED_WITHIN: Duration = Duration::from_secs(600);
 
-struct Crowd<'a> {
-    nodes: Vec<Node<'a>>,
+struct Crowd {
+    nodes: Vec<Node>,
     leader: usize,
     place: PathBuf,
 }
 
-impl<'a> Crowd<'a> {
-    fn start(program: &'a Program, place: &Path) -> Result<Self> {
+impl Crowd {
+    fn start(program: &Program, place: &Path) -> Result<Self> {
         let nodes = program.cluster(place, (3, 3, 0))?;
         let (leader, _) = leader_and_other(&nodes)?;
         Ok(Self { nodes, leader, place: place.to_owned() })
@@ -52,10 +51,9 @@ impl<'a> Crowd<'a> {
             0 => sample::folder(&folder, seed, count, BLOCK_BYTES)?,
             each => sample::folders(&folder, seed, count * each, each, BLOCK_BYTES)?,
         }
-        let path = folder.to_str().context("the temporary folder has no name in UTF-8")?;
         // Not where the pins are asked for: that one would keep its own blocks until others have them.
-        let root = self.nodes[3].run(&["-q", "add", "--replicas", "1", path])?;
-        let listing = ["--output", "ndjson", "ls", "--names-only", root.trim()];
+        let root = self.nodes[3].add(&folder, &["--replicas", "1"])?;
+        let listing = ["--output", "ndjson", "ls", "--names-only", root.as_str()];
         let mut cids = String::new();
         for line in self.nodes[self.leader].run(&listing)?.lines() {
             let entry: serde_json::Value = serde_json::from_str(line)?;
@@ -68,11 +66,7 @@ impl<'a> Crowd<'a> {
     }
 
     fn load(&self, cids: Option<PathBuf>, count: u64) -> Result<Load> {
-        let folder = &self.nodes[self.leader].folder;
-        let address = folder::read_address(folder)?.context("the node has no address")?;
-        let token = folder.join(folder::TOKEN_FILE);
-        let (ask, address) = (Ask::Add, address.to_string());
-        Ok(Load { address, token, ask, count, outstanding: UNBOUNDED, seed: 7, cids })
+        Ok(Load { cids, ..Load::on(&self.nodes[self.leader], Ask::Add, 7, count, UNBOUNDED)? })
     }
 
     /// Outcomes of holders that the leader has heard: copies that were made or given up.
@@ -84,7 +78,7 @@ impl<'a> Crowd<'a> {
     }
 
     fn cpu_s(&self) -> Result<f64> {
-        self.nodes.iter().map(Node::cpu_s).sum()
+        self.nodes.iter().map(|node| anyhow::Ok(cpu_seconds(node.pid())?.own)).sum()
     }
 
     /// Pins a second from the first request until the last one has its copies; `meanwhile` runs again and again.
@@ -114,9 +108,8 @@ impl<'a> Crowd<'a> {
     fn add(&self, number: u64) -> Result<f64> {
         let file = self.place.join("file");
         sample::file(&file, 1_000 + number, 4096)?;
-        let path = file.to_str().context("the temporary folder has no name in UTF-8")?;
         let begun = Instant::now();
-        self.nodes[(self.leader + 1) % 3].run(&["-q", "add", "--replicas", "2", path])?;
+        self.nodes[(self.leader + 1) % 3].add(&file, &["--replicas", "2"])?;
         Ok(begun.elapsed().as_secs_f64() * 1e3)
     }
 }
@@ -182,9 +175,8 @@ pub fn memory_missing(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let count = scale.of(MISSING);
     crowd.load(None, count)?.in_process()?;
     std::thread::sleep(SEARCHING);
-    let figure = |(role, nodes): (&str, &[Node<'_>])| {
-        let bytes = nodes.iter().map(Node::resident_bytes).collect::<Result<Vec<u64>>>()?;
-        let value = bytes.into_iter().max().unwrap_or_default() as f64 / 1e6;
+    let figure = |(role, nodes): (&str, &[Node])| {
+        let value = largest_bytes(nodes)? as f64 / 1e6;
         let name = format!("memory_missing_{role}");
         Ok(Figure { name, value, unit: "MB", limit: None, goals: Vec::new() })
     };

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
+use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::Scale;
@@ -38,28 +39,7 @@ pub fn of_five(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let root = add(&nodes, place.path())?;
     let mut figures = Vec::new();
     for (what, loss, times, most_ms) in OF_FIVE {
-        let mut took_ms = Vec::new();
-        for round in 0..scale.of(times) {
-            let (leader, other) = leader_and_other(&nodes)?;
-            let name = format!("{what} {round}");
-            let begun = Instant::now();
-            match loss {
-                Loss::Kill => nodes[leader].kill()?,
-                Loss::Freeze => nodes[leader].signal("STOP")?,
-                Loss::Plan => drop(nodes[other].run(&["cluster", "leader", "transfer"])?),
-            }
-            nodes[other].run(&["pin", "add", &root, "--name", &name])?;
-            took_ms.push(begun.elapsed().as_secs_f64() * 1e3);
-            match loss {
-                Loss::Kill => {
-                    let folder = nodes[leader].folder.clone();
-                    nodes[leader] = program.up(&folder)?;
-                }
-                Loss::Freeze => nodes[leader].signal("CONT")?,
-                Loss::Plan => {}
-            }
-            wait("everybody is back", || all_agree(&nodes))?;
-        }
+        let mut took_ms = lose_leaders(&mut nodes, &root, what, loss, scale.of(times))?;
         took_ms.sort_by(f64::total_cmp);
         let figure = |of: &str, value, goals| Figure {
             name: format!("{what}_{of}"),
@@ -75,12 +55,41 @@ pub fn of_five(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
+/// The milliseconds from each loss to the next commit, which pins `root` under a name that begins with `what`.
+fn lose_leaders(
+    nodes: &mut [Node],
+    root: &str,
+    what: &str,
+    loss: Loss,
+    times: u64,
+) -> Result<Vec<f64>> {
+    let mut took_ms = Vec::new();
+    for round in 0..times {
+        let (leader, other) = leader_and_other(nodes)?;
+        let name = format!("{what} {round}");
+        let begun = Instant::now();
+        match loss {
+            Loss::Kill => nodes[leader].process.kill()?,
+            Loss::Freeze => nodes[leader].process.signal(Signal::STOP)?,
+            Loss::Plan => drop(nodes[other].run(&["cluster", "leader", "transfer"])?),
+        }
+        nodes[other].run(&["pin", "add", root, "--name", &name])?;
+        took_ms.push(begun.elapsed().as_secs_f64() * 1e3);
+        match loss {
+            Loss::Kill => nodes[leader].restart()?,
+            Loss::Freeze => nodes[leader].process.signal(Signal::CONT)?,
+            Loss::Plan => {}
+        }
+        wait("everybody is back", || all_agree(nodes))?;
+    }
+    Ok(took_ms)
+}
+
 /// Pins a file; its root.
-fn add(nodes: &[Node<'_>], place: &Path) -> Result<String> {
+fn add(nodes: &[Node], place: &Path) -> Result<String> {
     let file = place.join(PINNED);
     std::fs::write(&file, PINNED)?;
-    let path = file.to_str().context("the temporary folder has no name in UTF-8")?;
-    Ok(nodes[0].run(&["-q", "add", "--replicas", "1", path])?.trim().to_owned())
+    nodes[0].add(&file, &["--replicas", "1"])
 }
 
 /// Kills the leader, commits through another master, restarts, again and again.
@@ -88,18 +97,7 @@ pub fn failover(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let place = tempfile::tempdir()?;
     let mut nodes = program.masters(place.path())?;
     let root = add(&nodes, place.path())?;
-    let mut took_ms = Vec::new();
-    for round in 0..scale.of(KILLS) {
-        let (leader, other) = leader_and_other(&nodes)?;
-        let name = format!("round {round}");
-        let begun = Instant::now();
-        nodes[leader].kill()?;
-        nodes[other].run(&["pin", "add", &root, "--name", &name])?;
-        took_ms.push(begun.elapsed().as_secs_f64() * 1e3);
-        let folder = nodes[leader].folder.clone();
-        nodes[leader] = program.up(&folder)?;
-        wait("everybody is back", || all_agree(&nodes))?;
-    }
+    let mut took_ms = lose_leaders(&mut nodes, &root, "round", Loss::Kill, scale.of(KILLS))?;
     took_ms.sort_by(f64::total_cmp);
     let figure = |name: &str, value, most_ms| Figure {
         name: name.into(),
@@ -115,7 +113,7 @@ pub fn failover(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
 }
 
 /// Every master is alive for the others and as far in the log.
-fn all_agree(nodes: &[Node<'_>]) -> Result<bool> {
+fn all_agree(nodes: &[Node]) -> Result<bool> {
     let status: Result<Vec<Value>> = nodes.iter().map(|node| node.json(&["status"])).collect();
     let views: Vec<Value> = status?.into_iter().map(|status| status["view"].clone()).collect();
     Ok(views.iter().all(|view| {

@@ -12,6 +12,7 @@ use ipfs_kit_client::Client;
 use ipfs_kit_core::ops::{TaskItems, TaskItemsRequest, TaskRun, TaskWait, TaskWaitRequest};
 use ipfs_kit_core::task::row::TaskState;
 use ipfs_kit_core::task::spec::{Kind, Step, TaskSpec};
+use ipfs_kit_launcher::peak_bytes;
 
 use crate::Scale;
 use crate::figure::{Figure, Goal};
@@ -30,9 +31,9 @@ const TIMEOUT: Duration = Duration::from_secs(1_800);
 
 struct Cluster<'a> {
     /// Receives the submissions.
-    master: &'a Node<'a>,
+    master: &'a Node,
     /// Adds inputs and downloads results, so that neither counts towards the master's memory.
-    worker: &'a Node<'a>,
+    worker: &'a Node,
     /// The most pins that one fan-out has left behind.
     pins_max: usize,
 }
@@ -68,7 +69,7 @@ pub fn fan_out(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let changed = inputs.change_one_percent()? as f64;
     let rerun = cluster.analyze(&inputs)?;
     let large = cluster.analyze(&Inputs::generate("large", scale.of(LARGE_ITEMS))?)?;
-    let peak_mb = cluster.master.peak_bytes()? as f64 / 1e6;
+    let peak_mb = peak_bytes(cluster.master.pid())? as f64 / 1e6;
 
     let mut figures = vec![figure("analyze", first.rate(), "items/s", &[])];
     figures.extend(ray.map(|rate| compared("vs_ray", &first, rate, &[Goal::Ratio(2.0)])));
@@ -113,9 +114,8 @@ impl Cluster<'_> {
         inputs: &Inputs,
         verify: impl FnOnce(&Path) -> Result<()>,
     ) -> Result<Run> {
-        let (replicas, path) = (REPLICAS.to_string(), inputs.path().to_string_lossy());
-        let root = self.worker.run(&["-q", "add", "--replicas", &replicas, &path])?;
-        let mut spec = TaskSpec { each: vec![root.trim().to_owned()], ..TaskSpec::of(step) };
+        let root = self.worker.add(inputs.path(), &["--replicas", &REPLICAS.to_string()])?;
+        let mut spec = TaskSpec { each: vec![root], ..TaskSpec::of(step) };
         spec.results.replicas = Some(REPLICAS);
         let pins_before = self.pins()?;
         // Otherwise the nodes' syncs would also pay for the files that the benchmark wrote.

@@ -42,7 +42,7 @@ pub fn forward(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
 }
 
 /// With one client, and with many.
-fn both(node: &Node<'_>, what: What, name: &str, scale: &Scale, part: u64) -> Result<Vec<Figure>> {
+fn both(node: &Node, what: What, name: &str, scale: &Scale, part: u64) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     for (clients, count) in [(1, scale.of(ALONE) / part), (CLIENTS, scale.of(TOGETHER) / part)] {
         let begun = Instant::now();
@@ -63,7 +63,7 @@ fn both(node: &Node<'_>, what: What, name: &str, scale: &Scale, part: u64) -> Re
 }
 
 /// How long each answer took, shortest first.
-fn measure(node: &Node<'_>, what: What, clients: u64, each: u64) -> Result<Vec<f64>> {
+fn measure(node: &Node, what: What, clients: u64, each: u64) -> Result<Vec<f64>> {
     let address =
         folder::read_address(&node.folder)?.context("the node has no address")?.to_string();
     let token = std::fs::read_to_string(node.folder.join(folder::TOKEN_FILE))?;

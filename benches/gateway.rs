@@ -167,7 +167,7 @@ impl Workload {
 }
 
 /// Writes the content below `www`, and adds it.
-fn add_samples(node: &Node<'_>, www: &Path, stream_bytes: u64, files: u64) -> Result<Roots> {
+fn add_samples(node: &Node, www: &Path, stream_bytes: u64, files: u64) -> Result<Roots> {
     let [site, dag, many] = ["site", "dag", "many"].map(|name| www.join(name));
     write_site(&site)?;
     std::fs::create_dir(&dag)?;
@@ -183,24 +183,20 @@ fn write_site(site: &Path) -> Result<()> {
     sample::file(&site.join("assets/small"), 20, SMALL_BYTES)
 }
 
-fn add(node: &Node<'_>, path: &Path, replicas: usize) -> Result<String> {
-    let path = path.to_str().context("the temporary directory's name is not UTF-8")?;
-    Ok(node.run(&["-q", "add", "--replicas", &replicas.to_string(), path])?.trim().to_owned())
+fn add(node: &Node, path: &Path, replicas: usize) -> Result<String> {
+    node.add(path, &["--replicas", &replicas.to_string()])
 }
 
 fn with_gateway(program: &Program) -> Program {
     program.with("IPFS_KIT_GATEWAY_LISTEN", "127.0.0.1:0")
 }
 
-fn gateway_address(node: &Node<'_>) -> Result<String> {
+fn gateway_address(node: &Node) -> Result<String> {
     node.listener_address(folder::GATEWAY_ADDRESS_FILE)
 }
 
 /// A file through the native API.
-fn cat_url(node: &Node<'_>, path: &str) -> Result<Url> {
-    let address =
-        folder::read_address(&node.folder)?.context("the node has no address")?.to_string();
-    let token = std::fs::read_to_string(node.folder.join(folder::TOKEN_FILE))?;
-    let url = Url::new(&address, format!("{}/cat/{path}", wire::PREFIX));
-    Ok(url.with_header(format!("Authorization: Bearer {}", token.trim())))
+fn cat_url(node: &Node, path: &str) -> Result<Url> {
+    let url = Url::new(&node.api_address()?, format!("{}/cat/{path}", wire::PREFIX));
+    Ok(url.with_header(node.authorization()?))
 }

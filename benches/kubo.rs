@@ -4,9 +4,10 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
+use ipfs_kit_launcher::{free_address, stdout_of};
 
-use crate::program::free_address;
+use crate::program::write_to;
 use crate::server::{Server, install};
 
 /// An installed Kubo.
@@ -52,23 +53,13 @@ impl Repo {
 
     /// Runs a command and returns what it printed.
     pub fn run(&self, args: &[&str]) -> Result<String> {
-        let output = self.command(args).stdout(Stdio::piped()).output()?;
-        let errors = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "ipfs {}: {errors}", args.join(" "));
-        Ok(String::from_utf8(output.stdout)?)
+        Ok(stdout_of(self.command(args).stdout(Stdio::piped()))?)
     }
 
     /// Imports the CAR that `feed` writes, so that Kubo has the same blocks as the node it is compared with.
     pub fn import(&self, feed: impl FnOnce(&mut dyn Write) -> Result<u64>) -> Result<()> {
         let mut command = self.command(&["dag", "import", "--offline", "--pin-roots=false"]);
-        let mut child = command.stdin(Stdio::piped()).spawn()?;
-        let mut input = child.stdin.take().context("Kubo has no standard input")?;
-        let fed = feed(&mut input);
-        drop(input);
-        let status = child.wait()?;
-        fed?;
-        ensure!(status.success(), "ipfs dag import: {status}");
-        Ok(())
+        write_to(&mut command, feed).map(drop)
     }
 
     /// Starts the daemon. The server's address is that of `listener`, a setting such as `Addresses.API`.

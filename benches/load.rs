@@ -11,10 +11,12 @@ use anyhow::{Context, Result, bail, ensure};
 use cid::Cid;
 use cid::multihash::Multihash;
 use clap::Args;
-use ipfs_kit_client::wire;
+use ipfs_kit_client::{folder, wire};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use serde::{Deserialize, Serialize};
+
+use crate::program::Node;
 
 /// Codec of raw bytes, hash function SHA-256: 36 bytes of CID.
 const RAW: u64 = 0x55;
@@ -77,6 +79,12 @@ pub struct Took {
 }
 
 impl Load {
+    /// Requests to a node for CIDs that nobody has.
+    pub fn on(node: &Node, ask: Ask, seed: u64, count: u64, outstanding: u64) -> Result<Self> {
+        let (address, token) = (node.api_address()?, node.folder.join(folder::TOKEN_FILE));
+        Ok(Self { address, token, ask, count, outstanding, seed, cids: None })
+    }
+
     /// Runs it in another process; an error unless every request was answered without one.
     pub fn in_process(&self) -> Result<f64> {
         let text = |value: u64| value.to_string();

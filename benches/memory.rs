@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use ipfs_kit_launcher::{peak_bytes, resident_bytes};
 
 use crate::Scale;
 use crate::figure::{Figure, Goal};
-use crate::program::Program;
+use crate::program::{Program, largest_bytes, write_to};
 use crate::sample;
 
 /// How long they do nothing before they are looked at.
@@ -19,8 +20,9 @@ const ADDED_BYTES: u64 = 4 << 30;
 pub fn adding(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let place = tempfile::tempdir()?;
     let node = program.node(&place.path().join("node"), &[])?;
-    node.run_with(&["-q", "add", "-"], |input| sample::bytes(input, 5, scale.of(ADDED_BYTES)))?;
-    Ok(vec![figure("memory_adding", node.peak_bytes()?, 150.0)])
+    let mut add = node.command(&["-q", "add", "-"]);
+    write_to(&mut add, |input| sample::bytes(input, 5, scale.of(ADDED_BYTES)))?;
+    Ok(vec![figure("memory_adding", peak_bytes(node.pid())?, 150.0)])
 }
 
 fn figure(name: &str, bytes: u64, most: f64) -> Figure {
@@ -37,16 +39,11 @@ fn figure(name: &str, bytes: u64, most: f64) -> Figure {
 pub fn idle(program: &Program, _: &Scale) -> Result<Vec<Figure>> {
     let place = tempfile::tempdir()?;
     let masters = program.masters(place.path())?;
-    let token = masters[0].run(&["-q", "cluster", "token", "create"])?;
-    let worker = program.node(
-        &place.path().join("w1"),
-        &["--name", "w1", "--listen", "127.0.0.1:0", "--join", token.trim()],
-    )?;
+    let worker = program.worker(place.path(), "w1", &masters[0])?;
     std::thread::sleep(IDLE);
-    let most = masters.iter().map(|node| node.resident_bytes()).collect::<Result<Vec<u64>>>()?;
-    let master = most.into_iter().max().unwrap_or_default();
+    let master = largest_bytes(&masters)?;
     Ok(vec![
-        figure("memory_idle_worker", worker.resident_bytes()?, 40.0),
+        figure("memory_idle_worker", resident_bytes(worker.pid())?, 40.0),
         figure("memory_idle_master", master, 60.0),
     ])
 }

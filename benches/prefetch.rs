@@ -48,7 +48,7 @@ pub fn prefetch(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let place = tempfile::tempdir()?;
     let mut nodes = program.cluster(place.path(), (1, 0, 1))?;
     let content = add(&nodes[0], place.path(), scale)?;
-    nodes[1].kill()?;
+    nodes[1].process.kill()?;
     let plain = program.with("IPFS_KIT_CACHE_PREFETCH", "0B").with("IPFS_KIT_CACHE_DISK_MAX", "0B");
     let before = measure(&plain, &nodes[1].folder, &content, scale)?;
     let after = measure(program, &nodes[1].folder, &content, scale)?;
@@ -71,13 +71,11 @@ pub fn prefetch(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     ])
 }
 
-fn add(holder: &Node<'_>, place: &Path, scale: &Scale) -> Result<Content> {
+fn add(holder: &Node, place: &Path, scale: &Scale) -> Result<Content> {
     let file_mib = scale.of(FILE_MIB);
     sample::file(&place.join("file"), 5, file_mib * MIB)?;
     sample::folder(&place.join("folder"), 6, scale.of(FILES), 4096)?;
-    let add = |name| -> Result<String> {
-        Ok(holder.run(&["-q", "add", &place.join(name).to_string_lossy()])?.trim().to_owned())
-    };
+    let add = |name: &str| holder.add(&place.join(name), &[]);
     let (file, folder) = (add("file")?, add("folder")?);
     let listing = holder.json(&["ls", &folder])?;
     let listing = listing.as_array().context("a listing is an array")?.iter().take(FILES_READ);
@@ -92,7 +90,7 @@ fn measure(program: &Program, folder: &Path, content: &Content, scale: &Scale) -
         (0..ROUNDS).try_fold(f64::MAX, |best, _| -> Result<f64> {
             node.run(&["cache", "evict", "--all"])?;
             let begun = Instant::now();
-            program.run_unheard(folder, args)?;
+            node.run_unheard(args)?;
             Ok(best.min(begun.elapsed().as_secs_f64()))
         })
     };
@@ -113,7 +111,7 @@ fn measure(program: &Program, folder: &Path, content: &Content, scale: &Scale) -
 
 /// Reads pieces with an empty cache: the milliseconds that it waited for blocks, and the bytes prefetched in vain.
 fn read<'a>(
-    node: &Node<'_>,
+    node: &Node,
     pieces: impl Iterator<Item = (&'a String, ByteRange)>,
 ) -> Result<(f64, f64)> {
     node.run(&["cache", "evict", "--all"])?;

@@ -1,22 +1,21 @@
 //! The program under test: its binary, its nodes and its clusters, as processes.
 
 use std::io::Write;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use ipfs_kit_client::folder;
+use ipfs_kit_launcher::{
+    self as launcher, ANY_PORT, INIT, Process, UP, free_address, member_options, stdout_of,
+};
 use serde_json::Value;
 
 /// How long a node may take to answer after its start.
 const READY_WITHIN: Duration = Duration::from_secs(60);
 /// Between two looks at a condition.
 pub const LOOK: Duration = Duration::from_millis(20);
-const ANY_PORT: &str = "127.0.0.1:0";
-/// Below what Linux and others give to connections, above what services use.
-const STEADY_PORTS: Range<u32> = 20_000..32_000;
 
 /// The profile of what packages carry.
 const PACKAGED: &str = "dist";
@@ -31,42 +30,25 @@ pub struct Program {
 }
 
 /// A running node; killed when dropped.
-pub struct Node<'a> {
-    program: &'a Program,
+pub struct Node {
+    program: Program,
     pub folder: PathBuf,
-    child: Child,
-}
-
-/// Cargo as a shell would start it. `cargo run` leaves variables about this package behind; ring's build script watches them,
-/// and everything that depends on ring would be built again.
-fn cargo() -> Command {
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    for (name, _) in std::env::vars_os() {
-        let text = name.to_string_lossy();
-        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
-            cargo.env_remove(&name);
-        }
-    }
-    cargo
+    pub process: Process,
 }
 
 impl Program {
     /// The given binary, or the one that packages carry, built first if need be.
     pub fn new(binary: Option<PathBuf>) -> Result<Self> {
-        if let Some(binary) = binary {
-            ensure!(binary.is_file(), "{} is no file", binary.display());
-            return Ok(Self { binary, settings: Vec::new() });
-        }
-        let built = cargo()
-            .args(["build", "--profile", PACKAGED, "--quiet", "--package", "ipfs-kit"])
-            .status()
-            .context("cargo can't be run; --binary names a binary")?;
-        ensure!(built.success(), "the program can't be built");
-        let here = std::env::current_exe()?;
-        let target = here.parent().and_then(Path::parent).context("benches run in a target")?;
-        let binary = target.join(PACKAGED).join("ipfs-kit");
-        ensure!(binary.is_file(), "{} is not there; --binary names one", binary.display());
-        Ok(Self { binary, settings: Vec::new() })
+        let binary = match binary {
+            Some(binary) => binary,
+            None => {
+                launcher::build(&["--profile", PACKAGED, "--package", "ipfs-kit"])?;
+                let here = std::env::current_exe()?;
+                let target = here.ancestors().nth(2).context("benches run in a target")?;
+                target.join(PACKAGED).join("ipfs-kit")
+            }
+        };
+        Ok(Self { binary: launcher::existing(binary)?, settings: Vec::new() })
     }
 
     /// Cargo's profile of the binary, by the folder that it lies in.
@@ -88,65 +70,37 @@ impl Program {
     }
 
     fn command(&self, folder: &Path) -> Command {
-        let mut command = Command::new(&self.binary);
-        for (name, _) in std::env::vars_os() {
-            if name.to_string_lossy().starts_with("IPFS_KIT_") {
-                command.env_remove(name);
-            }
-        }
-        command.envs(self.settings.iter().copied());
-        command.arg("--folder").arg(folder).stdin(Stdio::null());
+        let mut command = launcher::command(&self.binary, folder);
+        command.envs(self.settings.iter().copied()).stdin(Stdio::null());
         command
     }
 
-    /// Runs a client command on a node's folder and returns what it printed.
-    pub fn run(&self, folder: &Path, args: &[&str]) -> Result<String> {
-        let output = self.command(folder).args(args).stderr(Stdio::piped()).output()?;
-        if !output.status.success() {
-            bail!("ipfs-kit {}: {}", args.join(" "), String::from_utf8_lossy(&output.stderr));
-        }
-        Ok(String::from_utf8(output.stdout)?)
-    }
-
-    /// [`Program::run`], its output thrown away as it comes.
-    pub fn run_unheard(&self, folder: &Path, args: &[&str]) -> Result<()> {
-        let status = self.command(folder).args(args).stdout(Stdio::null()).status()?;
-        ensure!(status.success(), "ipfs-kit {}: {status}", args.join(" "));
-        Ok(())
-    }
-
-    /// A value that a command prints as JSON.
-    pub fn json(&self, folder: &Path, args: &[&str]) -> Result<Value> {
-        let text = self.run(folder, &[&["--output", "json"], args].concat())?;
-        Ok(serde_json::from_str(&text)?)
-    }
-
     /// Makes a node and starts it.
-    pub fn node(&self, folder: &Path, init: &[&str]) -> Result<Node<'_>> {
-        self.run(folder, &[&["--api", ANY_PORT, "init"], init].concat())?;
+    pub fn node(&self, folder: &Path, init: &[&str]) -> Result<Node> {
+        stdout_of(self.command(folder).args(INIT).args(init))?;
         self.up(folder)
     }
 
     /// Starts a node that was made before, and waits until it answers.
-    pub fn up(&self, folder: &Path) -> Result<Node<'_>> {
-        let log = std::fs::File::create(folder.join("bench.log"))?;
-        let child = self.command(folder).arg("up").stdout(Stdio::null()).stderr(log).spawn()?;
-        let mut node = Node { program: self, folder: folder.to_path_buf(), child };
-        let until = Instant::now() + READY_WITHIN;
-        while let Err(error) = self.run(folder, &["status"]) {
-            if let Some(status) = node.child.try_wait()? {
-                bail!("the node of {} ended: {status}", folder.display());
-            }
-            if Instant::now() >= until {
-                return Err(error);
-            }
-            std::thread::sleep(LOOK);
-        }
+    pub fn up(&self, folder: &Path) -> Result<Node> {
+        let process = Process::spawn(self.command(folder).args(UP), folder.join("bench.log"))?;
+        let mut node = Node { program: self.clone(), folder: folder.to_path_buf(), process };
+        wait("the node answers", || match node.process.exit_status()? {
+            Some(_) => Ok(true),
+            None => node.run(&["status"]).map(|_| true),
+        })?;
+        node.process.check_running()?;
         Ok(node)
     }
 
+    /// A worker in a directory below `place` that joins the cluster of `master`.
+    pub fn worker(&self, place: &Path, name: &str, master: &Node) -> Result<Node> {
+        let token = master.line(&["cluster", "token", "create"])?;
+        self.node(&place.join(name), &["--name", name, "--listen", ANY_PORT, "--join", &token])
+    }
+
     /// Three masters in folders below `place`.
-    pub fn masters(&self, place: &Path) -> Result<Vec<Node<'_>>> {
+    pub fn masters(&self, place: &Path) -> Result<Vec<Node>> {
         self.cluster(place, (3, 0, 0))
     }
 
@@ -155,21 +109,17 @@ impl Program {
         &self,
         place: &Path,
         (masters, workers, leechers): (usize, usize, usize),
-    ) -> Result<Vec<Node<'_>>> {
-        let addr = free_address()?;
-        let fixed = ["--listen", &addr, "--advertise", &addr];
-        let first = [&["--role", "master", "--name", "m1"][..], &fixed].concat();
-        let mut nodes = vec![self.node(&place.join("m1"), &first)?];
-        let others = (1..masters).map(|at| ("master", format!("m{}", at + 1)));
-        let others = others.chain((0..workers).map(|at| ("worker", format!("w{}", at + 1))));
-        for (role, name) in
-            others.chain((0..leechers).map(|at| ("leecher", format!("l{}", at + 1))))
-        {
-            let token = nodes[0].run(&["-q", "cluster", "token", "create", "--role", role])?;
-            let addr = free_address()?;
-            let join = ["--name", &name, "--listen", &addr, "--advertise", &addr];
-            let join = [&join[..], &["--role", role, "--join", token.trim()]].concat();
-            nodes.push(self.node(&place.join(&name), &join)?);
+    ) -> Result<Vec<Node>> {
+        let mut nodes: Vec<Node> = Vec::new();
+        for (role, count) in [("master", masters), ("worker", workers), ("leecher", leechers)] {
+            for number in 1..=count {
+                let (name, address) = (format!("{}{number}", &role[..1]), free_address()?);
+                let create = ["cluster", "token", "create", "--role", role];
+                let token = nodes.first().map(|first| first.line(&create)).transpose()?;
+                let mut init = member_options(role, &address, token.as_deref());
+                init.extend(["--name", name.as_str()]);
+                nodes.push(self.node(&place.join(&name), &init)?);
+            }
         }
         wait("all are there, and the masters vote", || {
             let list = nodes[0].json(&["node", "ls"])?;
@@ -183,82 +133,64 @@ impl Program {
     }
 }
 
-impl Node<'_> {
-    /// Runs a client command.
-    pub fn run(&self, args: &[&str]) -> Result<String> {
-        self.program.run(&self.folder, args)
+impl Node {
+    /// A client command, not yet started.
+    pub fn command(&self, args: &[&str]) -> Command {
+        let mut command = self.program.command(&self.folder);
+        command.args(args);
+        command
     }
 
-    /// Runs a client command and gives it what `feed` writes.
-    pub fn run_with(
-        &self,
-        args: &[&str],
-        feed: impl FnOnce(&mut dyn Write) -> Result<()>,
-    ) -> Result<String> {
-        let mut command = self.program.command(&self.folder);
-        command.args(args).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn()?;
-        let mut input = child.stdin.take().context("the client has an input")?;
-        let fed = feed(&mut input);
-        drop(input);
-        let output = child.wait_with_output()?;
-        if !output.status.success() {
-            bail!("ipfs-kit {}: {}", args.join(" "), String::from_utf8_lossy(&output.stderr));
-        }
-        fed?;
-        Ok(String::from_utf8(output.stdout)?)
+    /// Runs a client command and returns what it printed.
+    pub fn run(&self, args: &[&str]) -> Result<String> {
+        Ok(stdout_of(&mut self.command(args))?)
+    }
+
+    /// [`Node::run`], its output thrown away as it comes.
+    pub fn run_unheard(&self, args: &[&str]) -> Result<()> {
+        stdout_of(self.command(args).stdout(Stdio::null()).stderr(Stdio::inherit()))?;
+        Ok(())
+    }
+
+    /// The one value that a command prints with `-q`.
+    fn line(&self, args: &[&str]) -> Result<String> {
+        Ok(self.run(&[&["-q"], args].concat())?.trim().to_owned())
+    }
+
+    /// Adds a file or directory, and returns its CID.
+    pub fn add(&self, path: &Path, options: &[&str]) -> Result<String> {
+        self.line(&[&["add", text(path)?], options].concat())
     }
 
     /// Runs a client command, copies its output to `out`, and returns the output's length in bytes.
     pub fn run_into(&self, args: &[&str], out: &mut dyn Write) -> Result<u64> {
-        let mut command = self.program.command(&self.folder);
-        let mut child = command.args(args).stdout(Stdio::piped()).spawn()?;
-        let mut output = child.stdout.take().context("the client has no output")?;
-        let copied = std::io::copy(&mut output, out);
-        drop(output);
-        let status = child.wait()?;
-        let copied_bytes = copied?;
-        ensure!(status.success(), "ipfs-kit {}: {status}", args.join(" "));
-        Ok(copied_bytes)
+        read_from(&mut self.command(args), |mut output| Ok(std::io::copy(&mut output, out)?))
     }
 
     /// A value that a command prints as JSON.
     pub fn json(&self, args: &[&str]) -> Result<Value> {
-        self.program.json(&self.folder, args)
+        Ok(serde_json::from_str(&self.run(&[&["--output", "json"], args].concat())?)?)
     }
 
-    /// Kills it where it is.
-    pub fn kill(&mut self) -> Result<()> {
-        self.child.kill()?;
-        self.child.wait()?;
+    /// Starts it again after it was killed.
+    pub fn restart(&mut self) -> Result<()> {
+        *self = self.program.up(&self.folder)?;
         Ok(())
-    }
-
-    /// Sends it a signal, by name.
-    pub fn signal(&self, name: &str) -> Result<()> {
-        let sent =
-            Command::new("kill").args(["-s", name, &self.child.id().to_string()]).status()?;
-        ensure!(sent.success(), "the node can't be sent {name}");
-        Ok(())
-    }
-
-    /// Its resident memory, in bytes.
-    pub fn resident_bytes(&self) -> Result<u64> {
-        status_bytes(self.pid(), "VmRSS:")
-    }
-
-    /// The most that its resident memory ever was, in bytes.
-    pub fn peak_bytes(&self) -> Result<u64> {
-        status_bytes(self.pid(), "VmHWM:")
-    }
-
-    /// Seconds for which its threads have run.
-    pub fn cpu_s(&self) -> Result<f64> {
-        Ok(cpu_seconds(self.pid())?.own)
     }
 
     pub fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.pid()
+    }
+
+    /// The `HOST:PORT` of its native API.
+    pub fn api_address(&self) -> Result<String> {
+        Ok(folder::read_address(&self.folder)?.context("the node has no address")?.to_string())
+    }
+
+    /// The header that authenticates a request to its native API.
+    pub fn authorization(&self) -> Result<String> {
+        let token = std::fs::read_to_string(self.folder.join(folder::TOKEN_FILE))?;
+        Ok(format!("Authorization: Bearer {}", token.trim()))
     }
 
     /// Waits until a listener has written its address to `file` in the data directory.
@@ -270,46 +202,6 @@ impl Node<'_> {
         })?;
         Ok(address)
     }
-}
-
-impl Drop for Node<'_> {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        if let Err(error) = self.kill() {
-            eprintln!("a node can't be killed: {error}");
-        }
-    }
-}
-
-/// User and system time of a process.
-pub struct CpuSeconds {
-    /// Of its threads.
-    pub own: f64,
-    /// Of the child processes that it has waited for.
-    pub children: f64,
-}
-
-/// The CPU time that a process has used so far.
-pub fn cpu_seconds(pid: u32) -> Result<CpuSeconds> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    // After the name, which may hold anything, the 12th to 15th fields count hundredths of a second.
-    let fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
-    let ticks: Vec<f64> = fields.skip(11).take(4).filter_map(|text| text.parse().ok()).collect();
-    let [user, system, children_user, children_system] = ticks[..] else {
-        bail!("the kernel does not report the CPU time of process {pid}");
-    };
-    Ok(CpuSeconds {
-        own: (user + system) / 100.0,
-        children: (children_user + children_system) / 100.0,
-    })
-}
-
-/// A memory field of a process, such as `VmRSS:`, in bytes.
-pub fn status_bytes(pid: u32, field: &str) -> Result<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix(field));
-    let kib = line.and_then(|line| line.trim().strip_suffix(" kB")?.parse::<u64>().ok());
-    Ok(kib.context("the kernel does not tell the resident memory")? * 1024)
 }
 
 /// Waits until something holds.
@@ -327,7 +219,7 @@ pub fn wait(what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
 }
 
 /// The master that leads, and another one.
-pub fn leader_and_other(nodes: &[Node<'_>]) -> Result<(usize, usize)> {
+pub fn leader_and_other(nodes: &[Node]) -> Result<(usize, usize)> {
     let mut found = None;
     wait("a leader is known", || {
         for (at, node) in nodes.iter().enumerate() {
@@ -342,15 +234,39 @@ pub fn leader_and_other(nodes: &[Node<'_>]) -> Result<(usize, usize)> {
     Ok((leader, (leader + 1) % nodes.len()))
 }
 
-/// An address that nobody listens on, and that stays free while its node is down: the kernel gives its port to
-/// no connection.
-pub fn free_address() -> Result<String> {
-    static TAKEN: AtomicU32 = AtomicU32::new(0);
-    let start = std::process::id().wrapping_mul(97);
-    let tried = std::iter::repeat_with(|| {
-        let at = start.wrapping_add(TAKEN.fetch_add(1, Ordering::Relaxed));
-        format!("127.0.0.1:{}", STEADY_PORTS.start + at % STEADY_PORTS.len() as u32)
-    });
-    let bind = |address: &String| std::net::TcpListener::bind(address).is_ok();
-    tried.take(STEADY_PORTS.len()).find(bind).context("no free port")
+/// The resident memory of the node that has the most.
+pub fn largest_bytes(nodes: &[Node]) -> Result<u64> {
+    nodes.iter().try_fold(0, |most, node| Ok(launcher::resident_bytes(node.pid())?.max(most)))
+}
+
+/// Runs a command that must succeed, with what `feed` writes as its input.
+pub fn write_to<T>(
+    command: &mut Command,
+    feed: impl FnOnce(&mut dyn Write) -> Result<T>,
+) -> Result<T> {
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
+    let fed = feed(&mut child.stdin.take().context("the command has no input")?);
+    finish(command, child, fed)
+}
+
+/// Runs a command that must succeed. Its output is closed when `read` returns, so it also exits if that fails.
+pub fn read_from<T>(
+    command: &mut Command,
+    read: impl FnOnce(ChildStdout) -> Result<T>,
+) -> Result<T> {
+    let mut child = command.stdout(Stdio::piped()).spawn()?;
+    let result = read(child.stdout.take().context("the command has no output")?);
+    finish(command, child, result)
+}
+
+fn finish<T>(command: &Command, mut child: Child, result: Result<T>) -> Result<T> {
+    let status = child.wait()?;
+    let value = result?;
+    ensure!(status.success(), "{command:?}: {status}");
+    Ok(value)
+}
+
+/// A path as an argument.
+pub fn text(path: &Path) -> Result<&str> {
+    path.to_str().context("the temporary directory's name is not UTF-8")
 }

@@ -87,11 +87,10 @@ fn measure(program: &Program, shape: Shape, adds: u64) -> Result<Measured> {
     Ok(Measured { sorted_ms, repaired })
 }
 
-fn add(node: &Node<'_>, place: &Path, number: u64) -> Result<f64> {
+fn add(node: &Node, place: &Path, number: u64) -> Result<f64> {
     let file = place.join("file");
     sample::file(&file, number, FILE_BYTES)?;
-    let path = file.to_str().context("the temporary folder has no name in UTF-8")?;
     let begun = Instant::now();
-    node.run(&["-q", "add", path])?;
+    node.add(&file, &[])?;
     Ok(begun.elapsed().as_secs_f64() * 1e3)
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use ipfs_kit_client::{Client, folder};
+use ipfs_kit_client::Client;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{
     CidRequest, PinStatus, TaskItems, TaskItemsRequest, TaskLs, TaskLsRequest, TaskRun, TaskWait,
@@ -17,6 +17,7 @@ use ipfs_kit_core::task::row::TaskState;
 use ipfs_kit_core::task::spec::{Kind, Step, TaskSpec};
 use ipfs_kit_executor::{INPUTS, Job, Pool};
 
+use crate::commit::UNBOUNDED;
 use crate::figure::{Figure, Goal, nearest_rank};
 use crate::load::{Ask, Load};
 use crate::program::{Node, Program, leader_and_other};
@@ -59,9 +60,10 @@ pub fn tasks(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
         let begun = Instant::now();
         bulk(&client, scale.of(BATCHES)).await?;
         let rate = (scale.of(BATCHES) * BATCH) as f64 / begun.elapsed().as_secs_f64();
-        let limit = Some(commits(leader, scale.of(BATCHES) * BATCH)?);
+        let limit =
+            Load::on(leader, Ask::Add, 7, scale.of(BATCHES) * BATCH, UNBOUNDED)?.in_process()?;
         Ok(vec![
-            Figure { limit, ..figure("tasks", rate, "/s", Goal::AtLeast(10_000.0)) },
+            Figure { limit: Some(limit), ..figure("tasks", rate, "/s", Goal::AtLeast(10_000.0)) },
             figure("tasks_spread", spread * 100.0, "%", Goal::AtMost(10.0)),
             figure("tasks_start_p50", start, "ms", Goal::AtMost(20.0)),
             figure("tasks_child_p50", child, "ms", Goal::AtMost(5.0)),
@@ -69,13 +71,6 @@ pub fn tasks(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
             figure("tasks_spilled_over", elsewhere, "%", Goal::AtLeast(25.0)),
         ])
     })
-}
-
-fn commits(leader: &Node, count: u64) -> Result<f64> {
-    let address = folder::read_address(&leader.folder)?.context("the node has no address")?;
-    let (address, token) = (address.to_string(), leader.folder.join(folder::TOKEN_FILE));
-    Load { address, token, ask: Ask::Add, count, outstanding: 16_384, seed: 7, cids: None }
-        .in_process()
 }
 
 /// Waits until a task has got so far.
@@ -141,15 +136,15 @@ async fn start_ms(client: &Client, count: u64) -> Result<f64> {
 
 /// Percent of the items that run on their only holder while it has room for all, and of those that run elsewhere when
 /// it has not.
-async fn locality(client: &Client, leader: &Node<'_>, place: &Path) -> Result<(f64, f64)> {
+async fn locality(client: &Client, leader: &Node, place: &Path) -> Result<(f64, f64)> {
     let files = place.join("files");
     sample::folder(&files, 1, SINGLES, 4096)?;
-    let root = leader.run(&["-q", "add", "--replicas", "1", &files.to_string_lossy()])?;
-    let pin = client.run::<PinStatus>(&CidRequest { cid: root.trim().parse()? }).await?;
+    let root = leader.add(&files, &["--replicas", "1"])?;
+    let pin = client.run::<PinStatus>(&CidRequest { cid: root.parse()? }).await?;
     let holder = pin.replicas.first().context("nobody holds the inputs")?.node;
     let near = async |cpu_millis| -> Result<f64> {
         let mut spec = TaskSpec::of(Step::of(Kind::Retrieve, &[]));
-        (spec.each, spec.schedule.cpu_millis) = (vec![root.trim().to_owned()], Some(cpu_millis));
+        (spec.each, spec.schedule.cpu_millis) = (vec![root.clone()], Some(cpu_millis));
         let id = client.run::<TaskRun>(&spec).await?.id;
         reach(client, id, TaskState::Succeeded).await?;
         let counts = by_worker(client, [id].into_iter()).await?;

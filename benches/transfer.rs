@@ -1,6 +1,5 @@
 //! A DAG from one node to another: two processes, verified and durable at the receiver.
 
-use std::path::Path;
 use std::time::Instant;
 
 use anyhow::Result;
@@ -26,14 +25,12 @@ pub fn dag_transfer(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     // The first node is alone while it adds, so that it and nobody else holds them.
     let init = ["--role", "master", "--name", "m1", "--listen", "127.0.0.1:0"];
     let first = program.node(&place.path().join("m1"), &init)?;
-    let large_root = add(&first, &large)?;
+    let large_root = first.add(&large, &["--replicas", "1"])?;
     // Both nodes are on one disk here, which takes what it gives to the other.
     let segments = first.folder.join("blocks");
     let disk_before = limits::copy_on_disk(&segments, place.path())? / MB;
-    let small_root = add(&first, &small)?;
-    let token = first.run(&["-q", "cluster", "token", "create"])?;
-    let join = ["--name", "w1", "--listen", "127.0.0.1:0", "--join", token.trim()];
-    let second = program.node(&place.path().join("w1"), &join)?;
+    let small_root = first.add(&small, &["--replicas", "1"])?;
+    let second = program.worker(place.path(), "w1", &first)?;
     wait("both are alive", || {
         let list = first.json(&["node", "ls"])?;
         let alive = |list: &Vec<_>| list.iter().filter(|node| is_alive(node)).count() == 2;
@@ -75,13 +72,8 @@ fn is_alive(node: &serde_json::Value) -> bool {
     node["liveness"] == "alive"
 }
 
-fn add(node: &Node<'_>, path: &Path) -> Result<String> {
-    let path = path.to_str().expect("temporary folders have names in UTF-8 here");
-    Ok(node.run(&["-q", "add", "--replicas", "1", path])?.trim().to_owned())
-}
-
 /// How long a second copy takes, from the wish to the holder's word that it is durable; in seconds.
-fn copy(node: &Node<'_>, root: &str) -> Result<f64> {
+fn copy(node: &Node, root: &str) -> Result<f64> {
     let begun = Instant::now();
     node.run(&["pin", "add", root, "--replicas", "2", "--wait"])?;
     Ok(begun.elapsed().as_secs_f64())

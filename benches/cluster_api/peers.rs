@@ -3,12 +3,13 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
+use ipfs_kit_launcher::{free_address, stdout_of};
 use serde_json::{Value, json};
 
 use super::client::Client;
 use super::stub;
-use crate::program::{free_address, wait};
+use crate::program::wait;
 use crate::server::Server;
 
 pub(super) const PEERS: usize = 3;
@@ -18,8 +19,7 @@ pub(super) fn start(service: &Path, place: &Path) -> Result<Vec<Server>> {
     let (mut peers, mut earlier) = (Vec::<Server>::new(), Vec::<String>::new());
     for number in 1..=PEERS {
         let directory = place.join(format!("peer{number}"));
-        let init = command(service, &directory).args(["init", "--consensus", "raft"]).output()?;
-        ensure!(init.status.success(), "init: {}", String::from_utf8_lossy(&init.stderr));
+        stdout_of(command(service, &directory).args(["init", "--consensus", "raft"]))?;
         let api = free_address()?;
         let own = configure(&directory, &api, &earlier)?;
         let mut daemon = command(service, &directory);

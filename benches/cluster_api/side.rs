@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, ensure};
 use cid::Cid;
 use cid::multihash::Multihash;
+use ipfs_kit_launcher::{cpu_seconds, peak_bytes};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use serde::{Deserialize, Serialize};
@@ -16,7 +17,7 @@ use serde_json::Value;
 use super::client::{Client, Response};
 use super::peers::{self, PEERS};
 use crate::figure::nearest_rank;
-use crate::program::{Node, Program, cpu_seconds, leader_and_other, status_bytes};
+use crate::program::{Node, Program, leader_and_other};
 use crate::server::Server;
 
 const RAW: u64 = 0x55;
@@ -186,8 +187,7 @@ fn pin_one(client: &mut Client, path: &str) -> Result<u64> {
 
 /// Waits until the peers have finished what they do after a response, such as pinning on their Kubo nodes.
 fn wait_until_idle(pids: &[u32]) -> Result<()> {
-    let used =
-        || -> Result<f64> { pids.iter().map(|pid| cpu_seconds(*pid).map(|it| it.own)).sum() };
+    let used = || pids.iter().map(|pid| anyhow::Ok(cpu_seconds(*pid)?.own)).sum::<Result<f64>>();
     let begun = Instant::now();
     loop {
         let before = used()?;
@@ -206,7 +206,7 @@ fn status_with_peaks(address: &str, pids: &[u32]) -> Result<(Response, Vec<u64>)
         std::fs::write(format!("/proc/{pid}/clear_refs"), "5").context("resetting VmHWM")?;
     }
     let status = Client::connect(address)?.send("GET", "/pins")?.successful()?;
-    let peaks = pids.iter().map(|pid| status_bytes(*pid, "VmHWM:")).collect::<Result<_>>()?;
+    let peaks = pids.iter().map(|pid| peak_bytes(*pid)).collect::<Result<_, _>>()?;
     Ok((status, peaks))
 }
 

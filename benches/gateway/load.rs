@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use ipfs_kit_client::folder::GATEWAY_ADDRESS_FILE;
+use ipfs_kit_launcher::peak_bytes;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::http::{Url, read_head};
@@ -73,7 +74,7 @@ fn slow_readers(program: &Program, scale: &Scale, place: &Path) -> Result<u64> {
         }
         std::thread::sleep(ROUND.saturating_sub(begun.elapsed()));
     }
-    node.peak_bytes()
+    Ok(peak_bytes(node.pid())?)
 }
 
 /// The slowest `status` of the saturated leader, and by how much the Raft term grew.
@@ -106,6 +107,6 @@ fn saturated(program: &Program, scale: &Scale, place: &Path, wrk: &Wrk) -> Resul
     ])
 }
 
-fn term(node: &Node<'_>) -> Result<u64> {
+fn term(node: &Node) -> Result<u64> {
     node.json(&["cluster", "leader", "show"])?["term"].as_u64().context("the leader has no term")
 }

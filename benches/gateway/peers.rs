@@ -4,10 +4,11 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use ipfs_kit_launcher::free_address;
 
 use super::http::Url;
 use crate::kubo::Kubo;
-use crate::program::free_address;
+use crate::program::text;
 use crate::server::Server;
 
 const NGINX_CONFIG: &str = include_str!("nginx.conf");
@@ -22,8 +23,7 @@ pub fn nginx(directory: &Path, root: &Path) -> Result<Option<Server>> {
         return Ok(None);
     };
     let address = free_address()?;
-    let root = root.to_str().context("the temporary directory's name is not UTF-8")?;
-    let config = NGINX_CONFIG.replace("@ADDRESS@", &address).replace("@ROOT@", root);
+    let config = NGINX_CONFIG.replace("@ADDRESS@", &address).replace("@ROOT@", text(root)?);
     std::fs::create_dir(directory)?;
     std::fs::write(directory.join("nginx.conf"), config)?;
     let mut command = Command::new(binary);

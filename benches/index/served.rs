@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use ipfs_kit_client::Client;
 use ipfs_kit_core::ops::{CidRequest, IndexFind, IndexShow, TableQuery};
+use ipfs_kit_launcher::resident_bytes;
 
 use super::{RECORDS, ROUNDS, figure, median_s, seconds};
 use crate::Scale;
@@ -18,7 +19,7 @@ pub fn served(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let cluster = Cluster::start(&program, place.path())?;
     cluster.load(Ask::Add, 1, count, UNBOUNDED)?;
     let leader = &cluster.nodes[leader_and_other(&cluster.nodes)?.0];
-    let before = leader.resident_bytes()? as f64;
+    let before = resident_bytes(leader.pid())? as f64;
     let flush_s = seconds(|| leader.run(&["index", "flush"]).map(drop))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (client, mut found) = (Client::of_folder(&leader.folder)?, Vec::new());
@@ -37,9 +38,9 @@ pub fn served(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
             .block_on(client.run::<IndexShow>(&CidRequest { cid: found.remove(0) }))
             .map(drop)?)
     })?;
-    let added = (leader.resident_bytes()? as f64 - before) / count as f64;
+    let added = (resident_bytes(leader.pid())? as f64 - before) / count as f64;
     let export = ["index", "export", "--format", "arrow"];
-    let export_s = seconds(|| program.run_unheard(&leader.folder, &export))?;
+    let export_s = seconds(|| leader.run_unheard(&export))?;
     Ok(vec![
         figure("served_flush", count as f64 / flush_s, "/s", None, None),
         figure("served_page_p50", page_s * 1e3, "ms", None, Some(Goal::AtMost(10.0))),

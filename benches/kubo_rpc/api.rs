@@ -3,13 +3,13 @@
 use std::fs::File;
 use std::io::Read;
 use std::path::PathBuf;
-use std::process::Stdio;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, Result, anyhow, ensure};
 
 use crate::gateway::http::Url;
 use crate::kubo::Repo;
+use crate::program::read_from;
 
 const BOUNDARY: &str = "ipfs-kit-bench-4f1c9a7e52d03b68";
 /// Files in one `ipfs cat`. A server opens all of them before it sends the first.
@@ -89,15 +89,8 @@ impl Api {
     fn read_batch(&self, files: &[Stored]) -> Result<()> {
         let flag = self.flag();
         let mut command = self.client.command(&[flag.as_str(), "cat", "--progress=false"]);
-        command.args(files.iter().map(|file| &file.path)).stdout(Stdio::piped());
-        let mut child = command.spawn()?;
-        let output = child.stdout.take().context("ipfs has no standard output")?;
-        // This closes the pipe, so the command also ends after a mismatch.
-        let compared = compare(output, files);
-        let status = child.wait()?;
-        compared?;
-        ensure!(status.success(), "ipfs cat: {status}");
-        Ok(())
+        command.args(files.iter().map(|file| &file.path));
+        read_from(&mut command, |output| compare(output, files))
     }
 
     /// Sends every request once. Each client sends its next request when the last has been answered.

@@ -4,9 +4,9 @@ use std::fmt;
 use std::time::Instant;
 
 use anyhow::Result;
+use ipfs_kit_launcher::cpu_seconds;
 
 use super::Metric;
-use crate::program::cpu_seconds;
 
 /// What one side needed for a case.
 #[derive(Clone, Copy)]

@@ -4,12 +4,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use ipfs_kit_launcher::stdout_of;
 
 use super::api::{Api, Stored, WriteRequest};
 use super::cost::{Comparison, Cost, measure};
 use super::{Case, Metric, Options};
 use crate::kubo::Kubo;
-use crate::program::{Node, Program, wait};
+use crate::program::{Node, Program, text, wait};
 use crate::sample::{self, FOLDER_FILES};
 
 const ADDRESS_FILE: &str = "kubo.addr";
@@ -37,7 +38,7 @@ struct Servers {
     kubo: Api,
 }
 
-impl<'a> Round<'a> {
+impl Round<'_> {
     /// Runs the selected cases, and those that they depend on.
     pub fn run(
         program: &Program,
@@ -143,13 +144,13 @@ impl<'a> Round<'a> {
         let metric = Metric { case, name: "import", amount, unit: "MB/s", goal: Some(0.5) };
         let import = || node.run(&["import", "kubo", text(repository)?]).map(drop);
         let copy_and_sync = || -> Result<()> {
-            run(Command::new("cp").arg("-r").arg(repository).arg(&copy))?;
+            stdout_of(Command::new("cp").arg("-r").arg(repository).arg(&copy))?;
             rustix::fs::sync();
             Ok(())
         };
         self.in_turn(metric, || measure(Some(api.pid), import), || measure(None, copy_and_sync))?;
 
-        run(Command::new("diff").arg("-rq").arg(repository).arg(&copy))?;
+        stdout_of(Command::new("diff").arg("-rq").arg(repository).arg(&copy))?;
         same("pins", (api.pins()?.join(" "), pins.join(" ")))?;
         same("MFS roots", (api.files_root()?, root.to_owned()))?;
         api.read_back(&self.stored)
@@ -199,9 +200,8 @@ impl<'a> Round<'a> {
         (self.directory.join(name), (self.number << 8) + case as u64)
     }
 
-    fn start_node(&self, name: &str) -> Result<(Node<'a>, Api)> {
-        let program: &'a Program = self.program;
-        let node = program.node(&self.directory.join(name), &[])?;
+    fn start_node(&self, name: &str) -> Result<(Node, Api)> {
+        let node = self.program.node(&self.directory.join(name), &[])?;
         let api = self.api(node.listener_address(ADDRESS_FILE)?, node.pid());
         Ok((node, api))
     }
@@ -237,15 +237,4 @@ fn size_bytes(directory: &Path) -> Result<u64> {
         total += if metadata.is_dir() { size_bytes(&entry.path())? } else { metadata.len() };
     }
     Ok(total)
-}
-
-fn run(command: &mut Command) -> Result<()> {
-    let output = command.output().with_context(|| format!("{command:?}"))?;
-    let printed = [output.stdout, output.stderr].concat();
-    ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&printed));
-    Ok(())
-}
-
-fn text(path: &Path) -> Result<&str> {
-    path.to_str().context("the temporary directory's name is not UTF-8")
 }
