@@ -1,7 +1,7 @@
 //! The ipfs-cluster REST API compared with ipfs-cluster in Raft mode: three peers each, the same client and routes.
 //!
-//! This file has the options and the report. [`side`] runs the workload against one cluster, [`client`] sends the
-//! requests, [`peers`] starts ipfs-cluster, and [`stub`] stands in for its Kubo nodes.
+//! This file has the options and the report. [`side`] runs the workload against one cluster, [`peers`] starts
+//! ipfs-cluster, and [`stub`] stands in for its Kubo nodes.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -15,7 +15,6 @@ use crate::figure::{Figure, Goal};
 use crate::program::Program;
 use crate::server::install;
 
-mod client;
 mod peers;
 pub mod side;
 mod stub;

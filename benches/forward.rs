@@ -1,17 +1,18 @@
 //! How long somebody waits for what another member decides: one HTTP request for each pin, and for each small file.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::io::Write;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use ipfs_kit_client::{folder, wire};
+use ipfs_kit_client::wire;
 
 use crate::Scale;
 use crate::commit;
 use crate::figure::{Figure, nearest_rank};
+use crate::http::{Client, SMALL_BUFFER_BYTES};
 use crate::load::{Ask, Requests};
 use crate::program::{Node, Program, leader_and_other};
+use crate::threads::concurrently;
 
 /// Requests of one client, and of all of the others together.
 const ALONE: u64 = 2_000;
@@ -64,13 +65,16 @@ fn both(node: &Node, what: What, name: &str, scale: &Scale, part: u64) -> Result
 
 /// How long each answer took, shortest first.
 fn measure(node: &Node, what: What, clients: u64, each: u64) -> Result<Vec<f64>> {
-    let address =
-        folder::read_address(&node.folder)?.context("the node has no address")?.to_string();
-    let token = std::fs::read_to_string(node.folder.join(folder::TOKEN_FILE))?;
+    let (target, kind) = match what {
+        What::Pin => (format!("POST {}/call/pin.add", wire::PREFIX), "application/json"),
+        What::Add => (format!("PUT {}/add", wire::PREFIX), wire::OCTETS),
+    };
+    let address = node.api_address()?;
+    let headers = format!("{}\r\nContent-Type: {kind}\r\n", node.authorization()?);
     let run = |client: u64| -> Result<Vec<f64>> {
         // Not the seeds of another run: what is pinned already is pinned at once.
         let seed = clients * 1_000 + client;
-        let mut client = Client::new(&address, token.trim())?;
+        let mut client = Client::connect(&address, ANSWER_WITHIN, SMALL_BUFFER_BYTES)?;
         let mut pins = Requests::new(Ask::Add, seed);
         let mut took_ms = Vec::new();
         for number in 0..each {
@@ -80,88 +84,14 @@ fn measure(node: &Node, what: What, clients: u64, each: u64) -> Result<Vec<f64>>
                 What::Add => write!(body, "file {number} of client {seed}")?,
             }
             let begun = Instant::now();
-            client.send(what, &body)?;
+            let response = client.call(&target, &headers, &body)?.successful()?;
+            let answer = String::from_utf8(response.body)?;
+            ensure!(!answer.contains(r#""event":"failed""#), "{answer}");
             took_ms.push(begun.elapsed().as_secs_f64() * 1e3);
         }
         Ok(took_ms)
     };
-    let all: Result<Vec<Vec<f64>>> = std::thread::scope(|scope| {
-        let run = &run;
-        let running: Vec<_> = (0..clients).map(|client| scope.spawn(move || run(client))).collect();
-        let ended = running.into_iter().map(std::thread::ScopedJoinHandle::join);
-        ended.map(|ended| ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
-    });
-    let mut sorted_ms = all?.concat();
+    let mut sorted_ms = concurrently(0..clients, run)?.concat();
     sorted_ms.sort_by(f64::total_cmp);
     Ok(sorted_ms)
-}
-
-/// One connection, which stays open.
-struct Client {
-    input: BufReader<TcpStream>,
-    head: String,
-}
-
-impl Client {
-    fn new(address: &str, token: &str) -> Result<Self> {
-        let stream = TcpStream::connect(address)?;
-        stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(ANSWER_WITHIN))?;
-        let head = format!("Host: {address}\r\nAuthorization: Bearer {token}\r\n");
-        Ok(Self { input: BufReader::new(stream), head })
-    }
-
-    fn send(&mut self, what: What, body: &[u8]) -> Result<()> {
-        let (method, path, kind) = match what {
-            What::Pin => ("POST", "call/pin.add", "application/json"),
-            What::Add => ("PUT", "add", wire::OCTETS),
-        };
-        let (prefix, head, len) = (wire::PREFIX, &self.head, body.len());
-        let mut request = format!(
-            "{method} {prefix}/{path} HTTP/1.1\r\n{head}Content-Type: {kind}\r\nContent-Length: {len}\r\n\r\n"
-        )
-        .into_bytes();
-        request.extend_from_slice(body);
-        self.input.get_mut().write_all(&request)?;
-        let answer = self.answer()?;
-        ensure!(!answer.contains(r#""event":"failed""#), "{answer}");
-        Ok(())
-    }
-
-    /// The whole body of an answer with status 200.
-    fn answer(&mut self) -> Result<String> {
-        let status = self.line()?;
-        let (mut len, mut is_chunked) = (0, false);
-        loop {
-            let line = self.line()?.to_ascii_lowercase();
-            match line.split_once(": ") {
-                Some(("content-length", value)) => len = value.parse()?,
-                Some(("transfer-encoding", "chunked")) => is_chunked = true,
-                Some(_) => {}
-                None => break,
-            }
-        }
-        let mut body = self.exactly(len)?;
-        while is_chunked {
-            let len = usize::from_str_radix(&self.line()?, 16)?;
-            body.extend(self.exactly(len)?);
-            ensure!(self.line()?.is_empty(), "a chunk has another length than it says");
-            is_chunked = len > 0;
-        }
-        let body = String::from_utf8(body)?;
-        ensure!(status.starts_with("HTTP/1.1 200"), "{status}: {body}");
-        Ok(body)
-    }
-
-    fn exactly(&mut self, len: usize) -> Result<Vec<u8>> {
-        let mut bytes = vec![0; len];
-        self.input.read_exact(&mut bytes)?;
-        Ok(bytes)
-    }
-
-    fn line(&mut self) -> Result<String> {
-        let mut line = String::new();
-        ensure!(self.input.read_line(&mut line)? > 0, "the node closed the connection");
-        Ok(line.trim_end().to_owned())
-    }
 }

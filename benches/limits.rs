@@ -12,6 +12,8 @@ use anyhow::{Context, Result};
 use ipfs_kit_content::hash::sha2_256;
 use rustix::fs::{FallocateFlags, Mode, OFlags};
 
+use crate::threads::concurrently;
+
 pub mod replicated;
 pub mod tls;
 
@@ -37,32 +39,29 @@ fn over_pieces(
     let len = rustix::fs::fstat(file)?.st_size.cast_unsigned();
     let next = AtomicU64::new(0);
     let begun = Instant::now();
-    std::thread::scope(|scope| {
-        let work = || -> Result<()> {
-            let mut memory = vec![0; PIECE_BYTES + ALIGN_BYTES];
-            let shift = memory.as_ptr().align_offset(ALIGN_BYTES);
-            let piece = &mut memory[shift..shift + PIECE_BYTES];
-            loop {
-                let offset = next.fetch_add(PIECE_BYTES as u64, Ordering::Relaxed);
-                if offset >= len {
-                    return Ok(());
-                }
-                let want = (len - offset).min(PIECE_BYTES as u64) as usize;
-                let mut read = 0;
-                while read < want {
-                    // The end of a file that is read past the page cache need not be aligned.
-                    let room = &mut piece[read..want.next_multiple_of(ALIGN_BYTES)];
-                    let count = rustix::io::pread(file, room, offset + read as u64)?;
-                    anyhow::ensure!(count > 0, "a file became shorter while it was read");
-                    read += count;
-                }
-                job(offset, &mut piece[..want])?;
+    let work = || -> Result<()> {
+        let mut memory = vec![0; PIECE_BYTES + ALIGN_BYTES];
+        let shift = memory.as_ptr().align_offset(ALIGN_BYTES);
+        let piece = &mut memory[shift..shift + PIECE_BYTES];
+        loop {
+            let offset = next.fetch_add(PIECE_BYTES as u64, Ordering::Relaxed);
+            if offset >= len {
+                return Ok(());
             }
-        };
-        // Two for each core, so that one hashes while another waits for the disk.
-        let workers: Vec<_> = (0..2 * threads()).map(|_| scope.spawn(work)).collect();
-        workers.into_iter().try_for_each(|worker| worker.join().expect("no worker panics"))
-    })?;
+            let want = (len - offset).min(PIECE_BYTES as u64) as usize;
+            let mut read = 0;
+            while read < want {
+                // The end of a file that is read past the page cache need not be aligned.
+                let room = &mut piece[read..want.next_multiple_of(ALIGN_BYTES)];
+                let count = rustix::io::pread(file, room, offset + read as u64)?;
+                anyhow::ensure!(count > 0, "a file became shorter while it was read");
+                read += count;
+            }
+            job(offset, &mut piece[..want])?;
+        }
+    };
+    // Two for each core, so that one hashes while another waits for the disk.
+    concurrently(0..2 * threads(), |_| work())?;
     Ok(begun.elapsed())
 }
 
@@ -173,17 +172,13 @@ pub fn walk_and_hash(root: &Path) -> Result<Duration> {
         }
     }
     let share = files.len().div_ceil(threads()).max(1);
-    std::thread::scope(|scope| {
-        let work = |files: &[PathBuf]| -> Result<()> {
-            for file in files {
-                std::hint::black_box(sha2_256(&std::fs::read(file)?));
-            }
-            Ok(())
-        };
-        let workers: Vec<_> =
-            files.chunks(share).map(|files| scope.spawn(move || work(files))).collect();
-        workers.into_iter().try_for_each(|worker| worker.join().expect("no worker panics"))
-    })?;
+    let work = |files: &[PathBuf]| -> Result<()> {
+        for file in files {
+            std::hint::black_box(sha2_256(&std::fs::read(file)?));
+        }
+        Ok(())
+    };
+    concurrently(files.chunks(share), work)?;
     Ok(begun.elapsed())
 }
 

@@ -1,13 +1,12 @@
 //! A load generator, as a process of its own: requests on one pipelined stream of the HTTP API. It writes them by hand, so
 //! that it is not the client whose speed is measured.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use cid::Cid;
 use cid::multihash::Multihash;
 use clap::Args;
@@ -16,6 +15,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use serde::{Deserialize, Serialize};
 
+use crate::http::Client;
 use crate::program::Node;
 
 /// Codec of raw bytes, hash function SHA-256: 36 bytes of CID.
@@ -107,22 +107,16 @@ impl Load {
     /// Runs it here.
     pub fn run(&self) -> Result<Took> {
         let token = std::fs::read_to_string(&self.token)?;
-        let mut stream = TcpStream::connect(&self.address)?;
-        stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(ANSWER_WITHIN))?;
-        let path = self.ask.path();
-        let (address, token) = (&self.address, token.trim());
-        write!(
-            stream,
-            "POST {path} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {token}\r\n\
-             Transfer-Encoding: chunked\r\n\r\n"
-        )?;
-        let mut answers = Chunks::new(stream.try_clone()?)?;
+        let mut client = Client::connect(&self.address, ANSWER_WITHIN, 1 << 20)?;
+        let headers =
+            format!("Authorization: Bearer {}\r\nTransfer-Encoding: chunked\r\n", token.trim());
+        client.send(&format!("POST {}", self.ask.path()), &headers, &[])?;
+        client.head(200)?;
         let cids = self.cids.as_ref().map(std::fs::read_to_string).transpose()?;
         let listed = cids.iter().flat_map(|cids| cids.lines()).map(Cid::try_from);
         let mut requests = Requests::new(self.ask, self.seed).of(listed.collect::<Result<_, _>>()?);
         let (mut sent, mut answered, mut failed) = (0, 0, 0);
-        let mut text = Vec::new();
+        let mut text: Vec<u8> = Vec::new();
         let begun = Instant::now();
         while answered < self.count {
             text.clear();
@@ -134,14 +128,20 @@ impl Load {
                 let mut chunk = format!("{:x}\r\n", text.len()).into_bytes();
                 chunk.extend_from_slice(&text);
                 chunk.extend_from_slice(b"\r\n");
-                stream.write_all(&chunk)?;
+                client.stream.get_mut().write_all(&chunk)?;
             }
-            let (lines, errors) = answers.next_lines()?;
-            answered += lines;
-            failed += errors;
+            text.clear();
+            ensure!(client.copy_chunk(&mut text)? > 0, "the answer ends early");
+            for line in text.split_inclusive(|byte| *byte == b'\n') {
+                answered += 1;
+                if line.starts_with(br#"{"error""#) {
+                    eprintln!("{}", String::from_utf8_lossy(line).trim());
+                    failed += 1;
+                }
+            }
         }
         let seconds = begun.elapsed().as_secs_f64();
-        stream.write_all(b"0\r\n\r\n")?;
+        client.stream.get_mut().write_all(b"0\r\n\r\n")?;
         Ok(Took { seconds, failed })
     }
 }
@@ -185,48 +185,5 @@ impl Requests {
             Ask::Status => writeln!(out, r#"{{"cid":"{cid}"}}"#)?,
         }
         Ok(())
-    }
-}
-
-/// The body of a chunked answer.
-struct Chunks {
-    input: BufReader<TcpStream>,
-    chunk: Vec<u8>,
-}
-
-impl Chunks {
-    /// Reads the head of the answer when the first lines are wanted.
-    fn new(stream: TcpStream) -> Result<Self> {
-        let mut input = BufReader::with_capacity(1 << 20, stream);
-        let mut line = String::new();
-        input.read_line(&mut line)?;
-        ensure!(line.starts_with("HTTP/1.1 200"), "the node answers {}", line.trim());
-        while line != "\r\n" {
-            line.clear();
-            ensure!(input.read_line(&mut line)? > 0, "the answer ends in its head");
-        }
-        Ok(Self { input, chunk: Vec::new() })
-    }
-
-    /// The lines that came, at least one, and how many of them are errors.
-    fn next_lines(&mut self) -> Result<(u64, u64)> {
-        let mut head = String::new();
-        self.input.read_line(&mut head)?;
-        let len = usize::from_str_radix(head.trim(), 16).context("no length of a chunk")?;
-        if len == 0 {
-            bail!("the answer ends early");
-        }
-        self.chunk.resize(len + 2, 0);
-        self.input.read_exact(&mut self.chunk)?;
-        let lines = self.chunk[..len].split_inclusive(|byte| *byte == b'\n');
-        let mut count = (0, 0);
-        for line in lines {
-            count.0 += 1;
-            if line.starts_with(br#"{"error""#) {
-                eprintln!("{}", String::from_utf8_lossy(line).trim());
-                count.1 += 1;
-            }
-        }
-        Ok(count)
     }
 }

@@ -26,6 +26,7 @@ mod fan_out;
 mod figure;
 mod forward;
 mod gateway;
+mod http;
 mod index;
 mod kubo;
 mod kubo_rpc;
@@ -41,6 +42,7 @@ mod server;
 mod smallest;
 mod supervision;
 mod tasks;
+mod threads;
 mod transfer;
 
 use figure::Figure;

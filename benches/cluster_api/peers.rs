@@ -2,17 +2,24 @@
 
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use ipfs_kit_launcher::{free_address, stdout_of};
 use serde_json::{Value, json};
 
-use super::client::Client;
 use super::stub;
+use crate::http::Client;
 use crate::program::wait;
 use crate::server::Server;
 
 pub(super) const PEERS: usize = 3;
+
+/// Connects to the REST API of either side.
+pub(super) fn connect(address: &str) -> Result<Client> {
+    // ipfs-cluster sends nothing until it has collected the status of all pins.
+    Client::connect(address, Duration::from_secs(600), 64 << 10)
+}
 
 /// Starts the peers, whose addresses are those of their REST APIs. The first has elected itself before the others join.
 pub(super) fn start(service: &Path, place: &Path) -> Result<Vec<Server>> {
@@ -76,7 +83,7 @@ fn configure(directory: &Path, api: &str, others: &[String]) -> Result<String> {
 
 /// The number of peers that this one lists without an error.
 fn healthy(peer: &Server) -> Result<usize> {
-    let response = Client::connect(&peer.address)?.send("GET", "/peers")?.successful()?;
+    let response = connect(&peer.address)?.call("GET /peers", "", &[])?.successful()?;
     let mut count = 0;
     for line in std::str::from_utf8(&response.body)?.lines() {
         let listed: Value = serde_json::from_str(line)?;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use cid::Cid;
 use cid::multihash::Multihash;
 use ipfs_kit_launcher::{cpu_seconds, peak_bytes};
@@ -14,11 +14,12 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::client::{Client, Response};
 use super::peers::{self, PEERS};
 use crate::figure::nearest_rank;
+use crate::http::{Client, Response};
 use crate::program::{Node, Program, leader_and_other};
 use crate::server::Server;
+use crate::threads::concurrently;
 
 const RAW: u64 = 0x55;
 const IDENTITY: u64 = 0;
@@ -154,18 +155,9 @@ fn pin_all(address: &str, paths: &[String], range: Range<u64>, clients: u64) -> 
             took_ms.push(begun.elapsed().as_secs_f64() * 1e3);
         }
     };
-    let clients = (0..clients).map(|_| Client::connect(address)).collect::<Result<Vec<_>>>()?;
+    let clients = (0..clients).map(|_| peers::connect(address)).collect::<Result<Vec<_>>>()?;
     let begun = Instant::now();
-    let took_ms = std::thread::scope(|scope| -> Result<Vec<f64>> {
-        let (send, mut threads, mut took_ms) = (&send, Vec::new(), Vec::new());
-        for client in clients {
-            threads.push(scope.spawn(move || send(client)));
-        }
-        for thread in threads {
-            took_ms.extend(thread.join().map_err(|_| anyhow!("a client's thread panicked"))??);
-        }
-        Ok(took_ms)
-    })?;
+    let took_ms = concurrently(clients, send)?.concat();
     let per_second = took_ms.len() as f64 / begun.elapsed().as_secs_f64();
     let retries = retries.load(Ordering::Relaxed);
     Ok(Pinning { per_second, p99_ms: percentile(took_ms, 99), retries })
@@ -175,7 +167,7 @@ fn pin_all(address: &str, paths: &[String], range: Range<u64>, clients: u64) -> 
 fn pin_one(client: &mut Client, path: &str) -> Result<u64> {
     let (begun, mut retries) = (Instant::now(), 0);
     loop {
-        let response = client.send("POST", path)?;
+        let response = client.call(&format!("POST {path}"), "Content-Length: 0\r\n", &[])?;
         let may_retry = response.status == 429 || response.status >= 500;
         if !may_retry || begun.elapsed() >= RETRY_WITHIN {
             return response.successful().map(|_| retries);
@@ -205,7 +197,7 @@ fn status_with_peaks(address: &str, pids: &[u32]) -> Result<(Response, Vec<u64>)
         // Resets `VmHWM` to the current resident size.
         std::fs::write(format!("/proc/{pid}/clear_refs"), "5").context("resetting VmHWM")?;
     }
-    let status = Client::connect(address)?.send("GET", "/pins")?.successful()?;
+    let status = peers::connect(address)?.call("GET /pins", "", &[])?.successful()?;
     let peaks = pids.iter().map(|pid| peak_bytes(*pid)).collect::<Result<_, _>>()?;
     Ok((status, peaks))
 }

@@ -1,11 +1,12 @@
-//! A minimal HTTP client. It sends one request on each connection.
+//! Requests that each have a connection of their own.
 
 use std::fmt;
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+
+use crate::http::{Client, SMALL_BUFFER_BYTES};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 const BUFFER_BYTES: usize = 256 << 10;
@@ -30,45 +31,24 @@ impl Url {
         Self { header: Some(header), ..self }
     }
 
-    /// Connects and sends a GET request.
-    pub fn request(&self) -> Result<TcpStream> {
-        self.send("GET", &[])
-    }
-
-    fn send(&self, method: &str, body: &[u8]) -> Result<TcpStream> {
-        let mut stream = TcpStream::connect(&self.address)?;
-        stream.set_read_timeout(Some(READ_TIMEOUT))?;
+    /// Connects and sends a request.
+    pub fn send(&self, method: &str, body: &[u8], buffer_bytes: usize) -> Result<Client> {
+        let mut client = Client::connect(&self.address, READ_TIMEOUT, buffer_bytes)?;
         let header = self.header.as_ref().map(|header| format!("{header}\r\n")).unwrap_or_default();
-        let length = match body.len() {
-            0 => String::new(),
-            len_bytes => format!("Content-Length: {len_bytes}\r\n"),
-        };
-        let head = format!(
-            "{method} {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{header}{length}\r\n",
-            self.path, self.address
-        );
-        // One write, so that the body does not wait for the acknowledgement of the head.
-        stream.write_all(&[head.as_bytes(), body].concat())?;
-        Ok(stream)
+        let headers = format!("Connection: close\r\n{header}");
+        client.send(&format!("{method} {}", self.path), &headers, body)?;
+        Ok(client)
     }
 
     /// Copies the body of a 200 response, and returns its length in bytes.
     pub fn copy_to(&self, out: &mut dyn Write) -> Result<u64> {
-        self.receive(BufReader::with_capacity(BUFFER_BYTES, self.request()?), out)
+        receive(self.send("GET", &[], BUFFER_BYTES)?, out).with_context(|| self.to_string())
     }
 
     /// Sends a POST request, and discards the body of its 200 response.
     pub fn post(&self, body: &[u8]) -> Result<()> {
-        self.receive(BufReader::new(self.send("POST", body)?), &mut io::sink())?;
-        Ok(())
-    }
-
-    fn receive(&self, mut response: BufReader<TcpStream>, out: &mut dyn Write) -> Result<u64> {
-        let copied = match read_head(&mut response, "200").with_context(|| self.to_string())? {
-            Framing::Chunked => copy_chunks(&mut response, out),
-            Framing::UntilClosed => Ok(io::copy(&mut response, out)?),
-        };
-        copied.with_context(|| self.to_string())
+        let client = self.send("POST", body, SMALL_BUFFER_BYTES)?;
+        receive(client, &mut io::sink()).map(drop).with_context(|| self.to_string())
     }
 
     /// Discards a body of at least `len_bytes`, and returns the rate in bytes per second.
@@ -86,37 +66,13 @@ impl fmt::Display for Url {
     }
 }
 
-/// How a body ends.
-pub enum Framing {
-    Chunked,
-    UntilClosed,
-}
-
-/// Reads up to the body of a response, which must have this status.
-pub fn read_head(response: &mut impl BufRead, status: &str) -> Result<Framing> {
-    let (mut line, mut framing) = (String::new(), Framing::UntilClosed);
-    response.read_line(&mut line)?;
-    ensure!(line.split(' ').nth(1) == Some(status), "expected {status}, got {:?}", line.trim());
-    while line != "\r\n" {
-        line.clear();
-        ensure!(response.read_line(&mut line)? > 0, "the response ends in its headers");
-        if line.trim().eq_ignore_ascii_case("transfer-encoding: chunked") {
-            framing = Framing::Chunked;
-        }
+fn receive(mut client: Client, out: &mut dyn Write) -> Result<u64> {
+    if !client.head(200)?.is_chunked {
+        return Ok(io::copy(&mut client.stream, out)?);
     }
-    Ok(framing)
-}
-
-fn copy_chunks(body: &mut impl BufRead, out: &mut dyn Write) -> Result<u64> {
     let mut copied_bytes = 0;
-    loop {
-        let mut line = String::new();
-        body.read_line(&mut line)?;
-        let len_bytes = u64::from_str_radix(line.trim(), 16).context("the body broke off")?;
-        if len_bytes == 0 {
-            return Ok(copied_bytes);
-        }
-        copied_bytes += io::copy(&mut body.take(len_bytes), out)?;
-        body.read_line(&mut line)?;
+    while let len_bytes @ 1.. = client.copy_chunk(out)? {
+        copied_bytes += len_bytes;
     }
+    Ok(copied_bytes)
 }

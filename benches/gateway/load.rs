@@ -1,6 +1,6 @@
 //! What load on the gateway costs a node: memory with slow readers, and responsiveness when saturated.
 
-use std::io::{BufReader, Read};
+use std::io::Read;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -9,11 +9,12 @@ use ipfs_kit_client::folder::GATEWAY_ADDRESS_FILE;
 use ipfs_kit_launcher::peak_bytes;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::http::{Url, read_head};
+use super::http::Url;
 use super::wrk::Wrk;
 use super::{MB, SMALL_BYTES, add, gateway_address, with_gateway, write_site};
 use crate::Scale;
 use crate::figure::{Figure, Goal};
+use crate::http::SMALL_BUFFER_BYTES;
 use crate::program::{LOOK, Node, Program, leader_and_other};
 use crate::sample;
 
@@ -61,16 +62,16 @@ fn slow_readers(program: &Program, scale: &Scale, place: &Path) -> Result<u64> {
     let mut readers = Vec::new();
     for number in 0..READERS {
         let range = format!("Range: bytes={}-", spread_bytes * number / READERS);
-        readers.push(BufReader::new(url.clone().with_header(range).request()?));
+        readers.push(url.clone().with_header(range).send("GET", &[], SMALL_BUFFER_BYTES)?);
     }
     for reader in &mut readers {
-        read_head(reader, "206").context("a slow reader got no content")?;
+        reader.head(206).context("a slow reader got no content")?;
     }
     let mut piece = vec![0; READ_BYTES];
     for _ in 0..scale.of(ROUNDS) {
         let begun = Instant::now();
         for reader in &mut readers {
-            reader.read_exact(&mut piece).context("a slow reader's response broke off")?;
+            reader.stream.read_exact(&mut piece).context("a slow reader's response broke off")?;
         }
         std::thread::sleep(ROUND.saturating_sub(begun.elapsed()));
     }

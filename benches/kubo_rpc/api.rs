@@ -5,11 +5,12 @@ use std::io::Read;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 
 use crate::gateway::http::Url;
 use crate::kubo::Repo;
 use crate::program::read_from;
+use crate::threads::concurrently;
 
 const BOUNDARY: &str = "ipfs-kit-bench-4f1c9a7e52d03b68";
 /// Files in one `ipfs cat`. A server opens all of them before it sends the first.
@@ -104,16 +105,7 @@ impl Api {
             }
             Ok(())
         };
-        std::thread::scope(|scope| -> Result<()> {
-            let mut threads = Vec::new();
-            for _ in 0..clients {
-                threads.push(scope.spawn(client));
-            }
-            for thread in threads {
-                thread.join().map_err(|_| anyhow!("a client's thread panicked"))??;
-            }
-            Ok(())
-        })
+        concurrently(0..clients, |_| client()).map(drop)
     }
 }
 
