@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use ipfs_kit_launcher::{peak_bytes, resident_bytes};
 
 use crate::Scale;
-use crate::figure::{Figure, Goal};
+use crate::figure::{Figure, Goal, MB};
 use crate::kubo::{Kubo, Repo};
 use crate::program::{Node, Program, wait};
 use crate::sample;
@@ -25,7 +25,6 @@ const IDLE_SECONDS: u64 = 30;
 const SERVE_GOAL: f64 = 1.2;
 /// The greatest ratio to Kubo's memory.
 const MEMORY_GOAL: f64 = 0.5;
-const MB: f64 = 1e6;
 
 /// Content to fetch.
 struct Case {
@@ -90,12 +89,14 @@ impl Peers {
             let baseline = self.kubo_fetches(case, &kubo.multiaddr).context("Kubo from Kubo")?;
             let fetched = self.own_fetches(case, &kubo.multiaddr).context("ipfs-kit from Kubo")?;
             let served = self.kubo_fetches(case, &own_multiaddr).context("Kubo from ipfs-kit")?;
-            let rate = |direction: &str, fetch: &Fetch, goal: f64| Figure {
-                name: format!("bitswap_{direction}_{}", case.name),
-                value: case.amount / fetch.seconds,
-                unit: case.unit,
-                limit: Some(case.amount / baseline.seconds),
-                goals: vec![Goal::Ratio(goal)],
+            let rate = |direction: &str, fetch: &Fetch, goal: f64| {
+                Figure::new(
+                    format!("bitswap_{direction}_{}", case.name),
+                    case.amount / fetch.seconds,
+                    case.unit,
+                )
+                .limit(case.amount / baseline.seconds)
+                .goal(Goal::Ratio(goal))
             };
             figures.extend([
                 rate("fetch", &fetched, case.fetch_goal),
@@ -211,11 +212,7 @@ fn timed(command: impl FnOnce() -> Result<String>) -> Result<f64> {
 }
 
 fn memory(name: &str, own_bytes: u64, kubo_bytes: u64) -> Figure {
-    Figure {
-        name: format!("bitswap_memory_{name}"),
-        value: own_bytes as f64 / MB,
-        unit: "MB",
-        limit: Some(kubo_bytes as f64 / MB),
-        goals: vec![Goal::RatioAtMost(MEMORY_GOAL)],
-    }
+    Figure::new(format!("bitswap_memory_{name}"), own_bytes as f64 / MB, "MB")
+        .limit(kubo_bytes as f64 / MB)
+        .goal(Goal::RatioAtMost(MEMORY_GOAL))
 }

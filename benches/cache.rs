@@ -30,13 +30,11 @@ pub fn cache(_: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let mut figures = rates(scale)?;
     for (name, trace) in traces::all() {
         let percent = |hits: u64| 100.0 * hits as f64 / trace.len() as f64;
-        figures.push(Figure {
-            name: format!("cache_hits_{name}"),
-            value: percent(hits(&trace)?),
-            unit: "%",
-            limit: Some(percent(hits_of_moka(&trace))),
-            goals: vec![Goal::Ratio(0.98)],
-        });
+        figures.push(
+            Figure::new(format!("cache_hits_{name}"), percent(hits(&trace)?), "%")
+                .limit(percent(hits_of_moka(&trace)))
+                .goal(Goal::Ratio(0.98)),
+        );
     }
     Ok(figures)
 }
@@ -64,17 +62,10 @@ fn rates(scale: &Scale) -> Result<Vec<Figure>> {
     let gets = |threads| gets(&tier, &cids, threads, scale.of(GETS));
     let (one, two) =
         (0..ROUNDS).fold((0.0, 0.0), |(one, two), _| (gets(1).max(one), gets(2).max(two)));
-    let rate = |name: &str, value, limit, goal| Figure {
-        name: name.into(),
-        value,
-        unit: "blocks/s",
-        limit,
-        goals: vec![goal],
-    };
     Ok(vec![
-        rate("cache_put", puts, None, Goal::AtLeast(300_000.0)),
-        rate("cache_get", one, None, Goal::AtLeast(1_000_000.0)),
-        rate("cache_get_two_threads", two, Some(one), Goal::Ratio(1.7)),
+        Figure::new("cache_put", puts, "blocks/s").goal(Goal::AtLeast(300_000.0)),
+        Figure::new("cache_get", one, "blocks/s").goal(Goal::AtLeast(1_000_000.0)),
+        Figure::new("cache_get_two_threads", two, "blocks/s").limit(one).goal(Goal::Ratio(1.7)),
     ])
 }
 

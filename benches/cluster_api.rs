@@ -11,7 +11,7 @@ use clap::value_parser;
 use ipfs_kit_launcher::stdout_of;
 
 use crate::Scale;
-use crate::figure::{Figure, Goal};
+use crate::figure::{Figure, Goal, MB};
 use crate::program::Program;
 use crate::server::install;
 
@@ -25,7 +25,6 @@ use side::Measured;
 const ROUNDS: u64 = 2;
 const PINS: u64 = 100_000;
 const CLIENTS: u64 = 256;
-const MB: f64 = 1e6;
 
 /// What to measure. `--percent` scales the number of pins.
 #[derive(Clone, clap::Args)]
@@ -102,13 +101,7 @@ impl Options {
     fn figures(&self, own: &[Measured], baseline: &[Measured]) -> Vec<Figure> {
         let figure = |name: &str, unit, goal: Option<Goal>, field: fn(&Measured) -> f64| {
             let mean = |all: &[Measured]| all.iter().map(field).sum::<f64>() / all.len() as f64;
-            Figure {
-                name: format!("cluster_{name}"),
-                value: mean(own),
-                unit,
-                limit: Some(mean(baseline)),
-                goals: goal.into_iter().collect(),
-            }
+            Figure::new(format!("cluster_{name}"), mean(own), unit).limit(mean(baseline)).goal(goal)
         };
         let many = format!("pin_{}", self.clients);
         vec![

@@ -9,7 +9,7 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 
 use crate::Scale;
-use crate::figure::{Figure, Goal};
+use crate::figure::{Figure, Goal, MB};
 use crate::limits;
 use crate::load::{Ask, Load};
 use crate::program::{Node, Program, largest_bytes, leader_and_other, wait};
@@ -19,7 +19,6 @@ const RUNS: u64 = 3;
 const BULK: u64 = 1_000_000;
 /// What a client that does not wait has under way; the node takes in less.
 pub const UNBOUNDED: u64 = 16_384;
-const MB: f64 = 1e6;
 
 /// Three masters, and the places of two workers.
 pub struct Cluster {
@@ -56,10 +55,6 @@ pub fn patient(program: &Program) -> Program {
     program.with("IPFS_KIT_CLUSTER_REPAIR_GRACE", "1h")
 }
 
-fn rate(name: &str, value: f64, least: f64) -> Figure {
-    Figure { name: name.into(), value, unit: "/s", limit: None, goals: vec![Goal::AtLeast(least)] }
-}
-
 /// Pins per second with 1, 64 and 1,024 of them outstanding, and a million at once.
 pub fn commit(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let place = tempfile::tempdir()?;
@@ -76,27 +71,18 @@ pub fn commit(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
             bare = 1.0 / limits::replicated::commit_p50(place.path())?.as_secs_f64();
         }
     }
-    let mut figures = vec![Figure {
-        name: "commit_1".into(),
-        value: one.0,
-        unit: "/s",
-        limit: Some(one.1),
-        goals: vec![Goal::Ratio(0.4)],
-    }];
+    let mut figures =
+        vec![Figure::new("commit_1", one.0, "/s").limit(one.1).goal(Goal::Ratio(0.4))];
     // The three masters share the disk and the cores, which the limit above leaves out: what is left to gain.
-    figures.push(Figure {
-        name: "commit_1_replicated".into(),
-        value: one.0,
-        unit: "/s",
-        limit: Some(bare),
-        goals: Vec::new(),
-    });
+    figures.push(Figure::new("commit_1_replicated", one.0, "/s").limit(bare));
     let some = cluster.best(Ask::Add, 200, scale.of(50_000), 64)?;
-    figures.push(Figure { goals: Vec::new(), ..rate("commit_64", some, 0.0) });
+    figures.push(Figure::new("commit_64", some, "/s"));
     let many = cluster.best(Ask::Add, 300, scale.of(200_000), 1024)?;
-    figures.push(rate("commit_1024", many, 20_000.0));
+    figures.push(Figure::new("commit_1024", many, "/s").goal(Goal::AtLeast(20_000.0)));
     drop(cluster);
-    figures.push(rate("commit_bulk", bulk(&program, scale)?, 100_000.0));
+    figures.push(
+        Figure::new("commit_bulk", bulk(&program, scale)?, "/s").goal(Goal::AtLeast(100_000.0)),
+    );
     Ok(figures)
 }
 
@@ -120,8 +106,8 @@ pub fn read_index(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     cluster.load(Ask::Add, 1, count, UNBOUNDED)?;
     let one = cluster.best(Ask::Status, 1, scale.of(5_000), 1)?;
     let many = cluster.best(Ask::Status, 1, count, 1024)?;
-    let one = Figure { goals: Vec::new(), ..rate("read_index_1", one, 0.0) };
-    Ok(vec![one, rate("read_index", many, 50_000.0)])
+    let one = Figure::new("read_index_1", one, "/s");
+    Ok(vec![one, Figure::new("read_index", many, "/s").goal(Goal::AtLeast(50_000.0))])
 }
 
 /// The memory of a master with a million pins, and how long it takes to serve again after a kill.
@@ -145,15 +131,8 @@ pub fn restart(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
         Ok(listed.is_ok() && status["view"]["index"].as_u64() >= Some(index))
     })?;
     let seconds = begun.elapsed().as_secs_f64();
-    let figure = |name: &str, value, unit, most| Figure {
-        name: name.into(),
-        value,
-        unit,
-        limit: None,
-        goals: vec![Goal::AtMost(most)],
-    };
     Ok(vec![
-        figure("memory_million_pins", most as f64 / MB, "MB", 400.0),
-        figure("restart", seconds, "s", 10.0),
+        Figure::new("memory_million_pins", most as f64 / MB, "MB").goal(Goal::AtMost(400.0)),
+        Figure::new("restart", seconds, "s").goal(Goal::AtMost(10.0)),
     ])
 }

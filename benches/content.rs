@@ -5,14 +5,13 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 
 use crate::Scale;
-use crate::figure::{Figure, Goal};
+use crate::figure::{Figure, Goal, MB};
 use crate::program::{Program, text};
 use crate::{limits, sample};
 
 const LARGE_BYTES: u64 = 2 << 30;
 const SMALL_FILES: u64 = 50_000;
 const SMALL_BYTES: u64 = 4096;
-const MB: f64 = 1e6;
 
 /// One large file in and out.
 pub fn large(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
@@ -45,28 +44,10 @@ pub fn large(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     read_back()?;
     let read = read_back()?;
     Ok(vec![
-        Figure {
-            name: "import_large".into(),
-            value: import,
-            unit: "MB/s",
-            limit: Some(write_limit),
-            goals: vec![Goal::Ratio(0.5)],
-        },
-        Figure {
-            name: "read_back".into(),
-            value: read,
-            unit: "MB/s",
-            limit: Some(read_limit),
-            goals: vec![Goal::Ratio(0.5)],
-        },
+        Figure::new("import_large", import, "MB/s").limit(write_limit).goal(Goal::Ratio(0.5)),
+        Figure::new("read_back", read, "MB/s").limit(read_limit).goal(Goal::Ratio(0.5)),
         // For the first time: the bytes were written past the page cache, and so they come from the disk.
-        Figure {
-            name: "read_back_disk".into(),
-            value: from_disk,
-            unit: "MB/s",
-            limit: Some(disk_limit),
-            goals: vec![Goal::Ratio(0.5)],
-        },
+        Figure::new("read_back_disk", from_disk, "MB/s").limit(disk_limit).goal(Goal::Ratio(0.5)),
     ])
 }
 
@@ -81,14 +62,8 @@ pub fn small(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let begun = Instant::now();
     node.add(&source, &[])?;
     let value = files as f64 / begun.elapsed().as_secs_f64();
-    let goals = vec![Goal::Ratio(0.25), Goal::AtLeast(25_000.0)];
-    Ok(vec![Figure {
-        name: "import_small".into(),
-        value,
-        unit: "files/s",
-        limit: Some(limit),
-        goals,
-    }])
+    let figure = Figure::new("import_small", value, "files/s").limit(limit);
+    Ok(vec![figure.goal(Goal::Ratio(0.25)).goal(Goal::AtLeast(25_000.0))])
 }
 
 /// Many small files out again.
@@ -108,13 +83,11 @@ pub fn read_small(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
         let begun = Instant::now();
         node.run_unheard(args)?;
         let per_s = |took: Duration| files as f64 / took.as_secs_f64();
-        anyhow::Ok(Figure {
-            name: name.into(),
-            value: per_s(begun.elapsed()),
-            unit: "files/s",
-            limit: Some(per_s(limit)),
-            goals: vec![Goal::Ratio(least)],
-        })
+        anyhow::Ok(
+            Figure::new(name, per_s(begun.elapsed()), "files/s")
+                .limit(per_s(limit))
+                .goal(Goal::Ratio(least)),
+        )
     };
     let made = limits::make_files(&source, &place.path().join("made"), SMALL_BYTES)?;
     let archive = ["get", "--archive", root, "-o", "-"];

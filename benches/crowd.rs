@@ -121,16 +121,11 @@ fn ended(streaming: ScopedJoinHandle<'_, Result<f64>>) -> Result<f64> {
     }
 }
 
-fn waits(name: &str, mut adds_ms: Vec<f64>) -> Vec<Figure> {
-    adds_ms.sort_by(f64::total_cmp);
-    let figure = |percent, goals| Figure {
-        name: format!("crowd_{name}_p{percent}"),
-        value: nearest_rank(&adds_ms, percent),
-        unit: "ms",
-        limit: None,
-        goals,
+fn waits(name: &str, adds_ms: Vec<f64>) -> Vec<Figure> {
+    let figure = |percent: usize| {
+        Figure::new(format!("crowd_{name}_p{percent}"), nearest_rank(&adds_ms, percent), "ms")
     };
-    vec![figure(50, Vec::new()), figure(99, vec![Goal::AtMost(P99_MAX_MS)])]
+    vec![figure(50), figure(99).goal(Goal::AtMost(P99_MAX_MS))]
 }
 
 /// Pins of one block each that one member has, two copies each.
@@ -142,16 +137,9 @@ pub fn pin_to_pinned(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let before_s = crowd.cpu_s()?;
     let rate = crowd.keep(roots, count, || Ok(0))?;
     let cpu_us = (crowd.cpu_s()? - before_s) * 1e6 / count as f64;
-    let figure = |name: &str, value, unit, goal| Figure {
-        name: name.into(),
-        value,
-        unit,
-        limit: None,
-        goals: vec![goal],
-    };
     Ok(vec![
-        figure("pin_to_pinned", rate, "/s", Goal::AtLeast(8_000.0)),
-        figure("pin_to_pinned_cpu", cpu_us, "us", Goal::AtMost(200.0)),
+        Figure::new("pin_to_pinned", rate, "/s").goal(Goal::AtLeast(8_000.0)),
+        Figure::new("pin_to_pinned_cpu", cpu_us, "us").goal(Goal::AtMost(200.0)),
     ])
 }
 
@@ -163,7 +151,7 @@ pub fn dags_to_pinned(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
         let count = scale.of(BULK / blocks);
         let value = crowd.keep(crowd.roots(blocks, count, blocks)?, count, || Ok(0))?;
         let name = format!("dags_to_pinned_{blocks}");
-        Ok(Figure { name, value, unit: "/s", limit: None, goals: Vec::new() })
+        Ok(Figure::new(name, value, "/s"))
     };
     [10, 1_000].into_iter().map(figure).collect()
 }
@@ -178,7 +166,7 @@ pub fn memory_missing(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let figure = |(role, nodes): (&str, &[Node])| {
         let value = largest_bytes(nodes)? as f64 / 1e6;
         let name = format!("memory_missing_{role}");
-        Ok(Figure { name, value, unit: "MB", limit: None, goals: Vec::new() })
+        Ok(Figure::new(name, value, "MB"))
     };
     ["master", "worker"].into_iter().zip(crowd.nodes.chunks(3)).map(figure).collect()
 }
@@ -195,13 +183,7 @@ pub fn crowd(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
         Ok(1)
     })?;
     let mut figures = waits("here", adds_ms);
-    figures.push(Figure {
-        name: "crowd_bulk".into(),
-        value: beside,
-        unit: "/s",
-        limit: Some(alone),
-        goals: vec![Goal::Ratio(SPEED_MIN)],
-    });
+    figures.push(Figure::new("crowd_bulk", beside, "/s").limit(alone).goal(Goal::Ratio(SPEED_MIN)));
     crowd.load(None, count)?.in_process()?;
     let adds_ms = (0..scale.of(ADDS)).map(|number| crowd.add(1_000_000 + number));
     figures.extend(waits("nowhere", adds_ms.collect::<Result<_>>()?));

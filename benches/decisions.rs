@@ -69,13 +69,7 @@ pub fn heartbeats(_: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let value = (rounds * WORKERS) as f64 / begun.elapsed().as_secs_f64();
     ensure!(welcome == rounds * WORKERS, "only {welcome} heartbeats were welcome");
     ensure!(detector.away().is_empty(), "a worker that was heard is away");
-    Ok(vec![Figure {
-        name: "heartbeats".into(),
-        value,
-        unit: "/s",
-        limit: None,
-        goals: vec![Goal::AtLeast(50_000.0)],
-    }])
+    Ok(vec![Figure::new("heartbeats", value, "/s").goal(Goal::AtLeast(50_000.0))])
 }
 
 /// A thousand members, one of five masters lost: who takes its place.

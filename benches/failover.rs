@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Instant;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -39,18 +39,10 @@ pub fn of_five(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let root = add(&nodes, place.path())?;
     let mut figures = Vec::new();
     for (what, loss, times, most_ms) in OF_FIVE {
-        let mut took_ms = lose_leaders(&mut nodes, &root, what, loss, scale.of(times))?;
-        took_ms.sort_by(f64::total_cmp);
-        let figure = |of: &str, value, goals| Figure {
-            name: format!("{what}_{of}"),
-            value,
-            unit: "ms",
-            limit: None,
-            goals,
-        };
-        let worst_ms = took_ms.last().copied().context("it was done at least once")?;
-        figures.push(figure("p50", nearest_rank(&took_ms, 50), vec![Goal::AtMost(most_ms)]));
-        figures.push(figure("worst", worst_ms, Vec::new()));
+        let took_ms = lose_leaders(&mut nodes, &root, what, loss, scale.of(times))?;
+        let [p50, worst] = [50, 100].map(|percent| nearest_rank(&took_ms, percent));
+        figures.push(Figure::new(format!("{what}_p50"), p50, "ms").goal(Goal::AtMost(most_ms)));
+        figures.push(Figure::new(format!("{what}_worst"), worst, "ms"));
     }
     Ok(figures)
 }
@@ -97,18 +89,10 @@ pub fn failover(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let place = tempfile::tempdir()?;
     let mut nodes = program.masters(place.path())?;
     let root = add(&nodes, place.path())?;
-    let mut took_ms = lose_leaders(&mut nodes, &root, "round", Loss::Kill, scale.of(KILLS))?;
-    took_ms.sort_by(f64::total_cmp);
-    let figure = |name: &str, value, most_ms| Figure {
-        name: name.into(),
-        value,
-        unit: "ms",
-        limit: None,
-        goals: vec![Goal::AtMost(most_ms)],
-    };
+    let took_ms = lose_leaders(&mut nodes, &root, "round", Loss::Kill, scale.of(KILLS))?;
     Ok(vec![
-        figure("failover_p50", nearest_rank(&took_ms, 50), 800.0),
-        figure("failover_p99", nearest_rank(&took_ms, 99), 2000.0),
+        Figure::new("failover_p50", nearest_rank(&took_ms, 50), "ms").goal(Goal::AtMost(800.0)),
+        Figure::new("failover_p99", nearest_rank(&took_ms, 99), "ms").goal(Goal::AtMost(2000.0)),
     ])
 }
 

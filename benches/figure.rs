@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+/// Bytes in a megabyte.
+pub const MB: f64 = 1e6;
+
 /// What a figure must reach.
 #[derive(Clone, Copy, Debug)]
 pub enum Goal {
@@ -31,6 +34,21 @@ pub struct Figure {
 }
 
 impl Figure {
+    /// One without a limit or a goal.
+    pub fn new(name: impl Into<String>, value: f64, unit: &'static str) -> Self {
+        Self { name: name.into(), value, unit, limit: None, goals: Vec::new() }
+    }
+
+    pub fn limit(self, limit: impl Into<Option<f64>>) -> Self {
+        Self { limit: limit.into(), ..self }
+    }
+
+    /// Adds a goal to those that it has.
+    pub fn goal(mut self, goal: impl Into<Option<Goal>>) -> Self {
+        self.goals.extend(goal.into());
+        self
+    }
+
     /// The figure as part of its limit.
     pub fn ratio(&self) -> Option<f64> {
         self.limit.map(|limit| self.value / limit)
@@ -82,8 +100,10 @@ impl fmt::Display for Figure {
     }
 }
 
-/// The value at a percentile of sorted values, by nearest rank.
-pub fn nearest_rank(sorted: &[f64], percent: usize) -> f64 {
+/// The value at a percentile, by nearest rank.
+pub fn nearest_rank(values: &[f64], percent: usize) -> f64 {
+    let mut sorted = values.to_vec();
+    sorted.sort_by(f64::total_cmp);
     let rank = (sorted.len() * percent).div_ceil(100).max(1);
     sorted[rank - 1]
 }

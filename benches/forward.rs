@@ -47,23 +47,18 @@ fn both(node: &Node, what: What, name: &str, scale: &Scale, part: u64) -> Result
     let mut figures = Vec::new();
     for (clients, count) in [(1, scale.of(ALONE) / part), (CLIENTS, scale.of(TOGETHER) / part)] {
         let begun = Instant::now();
-        let sorted_ms = measure(node, what, clients, (count / clients).max(1))?;
-        let rate = sorted_ms.len() as f64 / begun.elapsed().as_secs_f64();
-        let figure = |of, value, unit| Figure {
-            name: format!("forward_{name}_{clients}{of}"),
-            value,
-            unit,
-            limit: None,
-            goals: Vec::new(),
-        };
+        let took_ms = measure(node, what, clients, (count / clients).max(1))?;
+        let rate = took_ms.len() as f64 / begun.elapsed().as_secs_f64();
+        let figure =
+            |of, value, unit| Figure::new(format!("forward_{name}_{clients}{of}"), value, unit);
         figures.push(figure("", rate, "/s"));
-        figures.push(figure("_p50", nearest_rank(&sorted_ms, 50), "ms"));
-        figures.push(figure("_p99", nearest_rank(&sorted_ms, 99), "ms"));
+        figures.push(figure("_p50", nearest_rank(&took_ms, 50), "ms"));
+        figures.push(figure("_p99", nearest_rank(&took_ms, 99), "ms"));
     }
     Ok(figures)
 }
 
-/// How long each answer took, shortest first.
+/// How long each answer took, in milliseconds.
 fn measure(node: &Node, what: What, clients: u64, each: u64) -> Result<Vec<f64>> {
     let (target, kind) = match what {
         What::Pin => (format!("POST {}/call/pin.add", wire::PREFIX), "application/json"),
@@ -91,7 +86,5 @@ fn measure(node: &Node, what: What, clients: u64, each: u64) -> Result<Vec<f64>>
         }
         Ok(took_ms)
     };
-    let mut sorted_ms = concurrently(0..clients, run)?.concat();
-    sorted_ms.sort_by(f64::total_cmp);
-    Ok(sorted_ms)
+    Ok(concurrently(0..clients, run)?.concat())
 }

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use ipfs_kit_client::{folder, wire};
 
 use crate::Scale;
-use crate::figure::{Figure, Goal};
+use crate::figure::{Figure, Goal, MB};
 use crate::program::{Node, Program};
 use crate::sample;
 
@@ -26,7 +26,6 @@ const FILES: u64 = 20_000;
 const FILES_MIN: u64 = 6_000;
 const FILE_BYTES: u64 = 4096;
 const RUN_SECONDS: u64 = 4;
-const MB: f64 = 1e6;
 
 /// What is requested, and the least ratios to nginx and Kubo.
 struct Case {
@@ -111,13 +110,11 @@ impl Case {
             let result = self.workload.measure(wrk, seconds, url);
             result.with_context(|| format!("{} from {server}", self.name))
         };
-        let own = Figure {
-            name: format!("gateway_{}", self.name),
-            value: measure("ipfs-kit", ours)?,
-            unit: self.workload.unit(),
-            limit: None,
-            goals: Vec::new(),
-        };
+        let own = Figure::new(
+            format!("gateway_{}", self.name),
+            measure("ipfs-kit", ours)?,
+            self.workload.unit(),
+        );
         let mut figures = Vec::new();
         for ((peer, url), goal) in ["nginx", "kubo"].into_iter().zip(peers).zip(self.goals) {
             let Some(url) = url else { continue };

@@ -36,7 +36,7 @@ fn figure(
     limit: Option<f64>,
     goal: Option<Goal>,
 ) -> Figure {
-    Figure { name: format!("index_{name}"), value, unit, limit, goals: goal.into_iter().collect() }
+    Figure::new(format!("index_{name}"), value, unit).limit(limit).goal(goal)
 }
 
 fn seconds(work: impl FnOnce() -> Result<()>) -> Result<f64> {
@@ -45,9 +45,7 @@ fn seconds(work: impl FnOnce() -> Result<()>) -> Result<f64> {
 }
 
 fn median_s(mut work: impl FnMut(u64) -> Result<()>) -> Result<f64> {
-    let mut took: Vec<f64> =
-        (0..ROUNDS).map(|round| seconds(|| work(round))).collect::<Result<_>>()?;
-    took.sort_by(f64::total_cmp);
+    let took: Vec<f64> = (0..ROUNDS).map(|round| seconds(|| work(round))).collect::<Result<_>>()?;
     Ok(nearest_rank(&took, 50))
 }
 

@@ -146,13 +146,9 @@ fn figures(rounds: &[Comparison]) -> Vec<Figure> {
     };
     let (own_seconds, baseline_seconds) = means(|cost| cost.seconds);
     vec![
-        Figure {
-            name: format!("rpc_{}", metric.name),
-            value: metric.amount / own_seconds,
-            unit: metric.unit,
-            limit: Some(metric.amount / baseline_seconds),
-            goals: metric.goal.map(Goal::Ratio).into_iter().collect(),
-        },
+        Figure::new(format!("rpc_{}", metric.name), metric.amount / own_seconds, metric.unit)
+            .limit(metric.amount / baseline_seconds)
+            .goal(metric.goal.map(Goal::Ratio)),
         time("time", (own_seconds, baseline_seconds)),
         time("server_cpu", means(|cost| cost.server_cpu_seconds)),
         time("client_cpu", means(|cost| cost.client_cpu_seconds)),

@@ -6,13 +6,12 @@ use anyhow::Result;
 use ipfs_kit_launcher::{peak_bytes, resident_bytes};
 
 use crate::Scale;
-use crate::figure::{Figure, Goal};
+use crate::figure::{Figure, Goal, MB};
 use crate::program::{Program, largest_bytes, write_to};
 use crate::sample;
 
 /// How long they do nothing before they are looked at.
 const IDLE: Duration = Duration::from_secs(30);
-const MB: f64 = 1e6;
 
 const ADDED_BYTES: u64 = 4 << 30;
 
@@ -26,13 +25,7 @@ pub fn adding(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
 }
 
 fn figure(name: &str, bytes: u64, most: f64) -> Figure {
-    Figure {
-        name: name.into(),
-        value: bytes as f64 / MB,
-        unit: "MB",
-        limit: None,
-        goals: vec![Goal::AtMost(most)],
-    }
+    Figure::new(name, bytes as f64 / MB, "MB").goal(Goal::AtMost(most))
 }
 
 /// An idle master and an idle worker.

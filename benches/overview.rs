@@ -5,19 +5,20 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use ipfs_kit_core::access::Visibility;
-use ipfs_kit_core::command::{Command, Entry, Op, Outcome, RequestId};
-use ipfs_kit_core::id::{Cid, ClusterId, Incarnation, NodeId, TokenId};
+use ipfs_kit_core::command::Op;
+use ipfs_kit_core::id::{Cid, ClusterId, NodeId, TokenId};
 use ipfs_kit_core::member::{MemberSpec, Role};
 use ipfs_kit_core::ops::LeaderReadings;
 use ipfs_kit_core::overview::{Contact, Facts, POINT_MS, Recorder};
 use ipfs_kit_core::pin::{ContentKind, PinSpec, ReplicaReport, ReplicaState};
 use ipfs_kit_core::proto::Usage;
-use ipfs_kit_core::state::{ClusterState, Standing};
+use ipfs_kit_core::state::ClusterState;
 
 use crate::Scale;
 use crate::decisions::spec;
 use crate::figure::{Figure, Goal, nearest_rank};
 use crate::program::Program;
+use crate::scheduling::apply;
 
 const LEADER: NodeId = NodeId(1);
 const WORKERS: u64 = 100;
@@ -52,7 +53,6 @@ fn measure(name: &str, state: &ClusterState, pins: u64, away: u64) -> Result<Fig
         let counted = overview.pins.context("the overview has no pins")?.by_status.total();
         ensure!(counted == pins, "{counted} of {pins} pins were counted");
     }
-    times.sort_by(f64::total_cmp);
     let (value, goals) = (nearest_rank(&times, 99), vec![Goal::AtMost(50.0)]);
     Ok(Figure { name: name.into(), value, unit: "ms", limit: None, goals })
 }
@@ -94,14 +94,4 @@ fn cluster(pins: u64) -> Result<ClusterState> {
         }
     }
     Ok(state)
-}
-
-fn apply(state: &mut ClusterState, op: Op) -> Result<()> {
-    let index = state.index() + 1;
-    let request = RequestId { node: LEADER, incarnation: Incarnation(1), seq: index };
-    let entry = Entry { stamped_ms: 0, commands: vec![Command { request, op }] };
-    for (_, outcome) in state.apply(index, &entry, Standing::Normal).outcomes {
-        ensure!(!matches!(outcome, Outcome::Refused(_)), "entry {index}: {outcome:?}");
-    }
-    Ok(())
 }

@@ -52,12 +52,8 @@ pub fn prefetch(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let plain = program.with("IPFS_KIT_CACHE_PREFETCH", "0B").with("IPFS_KIT_CACHE_DISK_MAX", "0B");
     let before = measure(&plain, &nodes[1].folder, &content, scale)?;
     let after = measure(program, &nodes[1].folder, &content, scale)?;
-    let beside = |name: &str, unit, of: fn(&Outcome) -> f64, goal| Figure {
-        name: name.into(),
-        value: of(&after),
-        unit,
-        limit: Some(of(&before)),
-        goals: vec![goal],
+    let beside = |name: &str, unit, of: fn(&Outcome) -> f64, goal: Goal| {
+        Figure::new(name, of(&after), unit).limit(of(&before)).goal(goal)
     };
     Ok(vec![
         beside("prefetch_file_stall", "ms", |it| it.file_stall_ms, Goal::RatioAtMost(0.5)),

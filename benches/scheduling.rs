@@ -24,7 +24,8 @@ const WORKERS: u64 = 1_000;
 /// Submissions of a thousand tasks, in ten namespaces.
 const BATCHES: u64 = 100;
 
-fn apply(state: &mut ClusterState, op: Op) -> Result<()> {
+/// Applies an operation as the next entry, and fails if it is refused.
+pub fn apply(state: &mut ClusterState, op: Op) -> Result<()> {
     let index = state.index() + 1;
     let request = RequestId { node: LEADER, incarnation: Incarnation(1), seq: index };
     let entry = Entry { stamped_ms: 0, commands: vec![Command { request, op }] };

@@ -25,7 +25,7 @@ const LARGE: Shape = (3, 3, 0);
 const SMALLEST: [Shape; 4] = [(1, 1, 0), (1, 1, 1), (2, 1, 0), (3, 0, 0)];
 
 struct Measured {
-    sorted_ms: Vec<f64>,
+    adds_ms: Vec<f64>,
     /// What only a repetition brought.
     repaired: u64,
 }
@@ -48,20 +48,15 @@ pub fn smallest(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
 fn figures(shape: &str, measured: &Measured, large: Option<&Measured>) -> Vec<Figure> {
     let figure = |percent, goals: &[Goal]| Figure {
         name: format!("add_{shape}_p{percent}"),
-        value: nearest_rank(&measured.sorted_ms, percent),
+        value: nearest_rank(&measured.adds_ms, percent),
         unit: "ms",
-        limit: large.map(|large| nearest_rank(&large.sorted_ms, percent)),
+        limit: large.map(|large| nearest_rank(&large.adds_ms, percent)),
         goals: goals.to_vec(),
     };
     let mut of_p99 = vec![Goal::AtMost(P99_MAX_MS)];
     of_p99.extend(large.map(|_| Goal::RatioAtMost(RATIO_MAX)));
-    let repaired = Figure {
-        name: format!("add_{shape}_repaired"),
-        value: measured.repaired as f64,
-        unit: "times",
-        limit: None,
-        goals: vec![Goal::AtMost(0.0)],
-    };
+    let repaired = Figure::new(format!("add_{shape}_repaired"), measured.repaired as f64, "times")
+        .goal(Goal::AtMost(0.0));
     vec![figure(50, &[]), figure(99, &of_p99), repaired]
 }
 
@@ -69,14 +64,13 @@ fn measure(program: &Program, shape: Shape, adds: u64) -> Result<Measured> {
     let place = tempfile::tempdir()?;
     let nodes = program.cluster(place.path(), shape)?;
     let user = nodes.last().context("a cluster has members")?;
-    let mut sorted_ms = Vec::new();
+    let mut adds_ms = Vec::new();
     for number in 0..BEFORE + adds {
         let took_ms = add(user, place.path(), number)?;
         if number >= BEFORE {
-            sorted_ms.push(took_ms);
+            adds_ms.push(took_ms);
         }
     }
-    sorted_ms.sort_by(f64::total_cmp);
     let mut repaired = 0;
     for node in &nodes {
         let figures = node.json(&["call", "metrics"])?;
@@ -84,7 +78,7 @@ fn measure(program: &Program, shape: Shape, adds: u64) -> Result<Measured> {
         let counts = by_repetition.context("a member says what was repaired")?.values();
         repaired += counts.filter_map(serde_json::Value::as_u64).sum::<u64>();
     }
-    Ok(Measured { sorted_ms, repaired })
+    Ok(Measured { adds_ms, repaired })
 }
 
 fn add(node: &Node, place: &Path, number: u64) -> Result<f64> {

@@ -80,13 +80,7 @@ pub fn supervision(_: &Program, scale: &Scale) -> Result<Vec<Figure>> {
         root.stop().await;
         Ok::<_, anyhow::Error>((value, limit))
     })?;
-    Ok(vec![Figure {
-        name: "supervision".into(),
-        value,
-        unit: "/s",
-        limit: Some(limit),
-        goals: vec![Goal::Ratio(0.7)],
-    }])
+    Ok(vec![Figure::new("supervision", value, "/s").limit(limit).goal(Goal::Ratio(0.7))])
 }
 
 async fn rate<F, T, E>(asks: u64, ask: impl Fn() -> F) -> Result<f64>

@@ -34,10 +34,6 @@ const SINGLES: u64 = 100;
 const REST: Duration = Duration::from_millis(60);
 const DONE_WITHIN: Duration = Duration::from_secs(300);
 
-fn figure(name: &str, value: f64, unit: &'static str, goal: Goal) -> Figure {
-    Figure { name: name.into(), value, unit, limit: None, goals: vec![goal] }
-}
-
 fn noop() -> TaskSpec {
     TaskSpec::of(Step::of(Kind::Noop, &[]))
 }
@@ -63,12 +59,12 @@ pub fn tasks(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
         let limit =
             Load::on(leader, Ask::Add, 7, scale.of(BATCHES) * BATCH, UNBOUNDED)?.in_process()?;
         Ok(vec![
-            Figure { limit: Some(limit), ..figure("tasks", rate, "/s", Goal::AtLeast(10_000.0)) },
-            figure("tasks_spread", spread * 100.0, "%", Goal::AtMost(10.0)),
-            figure("tasks_start_p50", start, "ms", Goal::AtMost(20.0)),
-            figure("tasks_child_p50", child, "ms", Goal::AtMost(5.0)),
-            figure("tasks_near_data", near, "%", Goal::AtLeast(95.0)),
-            figure("tasks_spilled_over", elsewhere, "%", Goal::AtLeast(25.0)),
+            Figure::new("tasks", rate, "/s").goal(Goal::AtLeast(10_000.0)).limit(limit),
+            Figure::new("tasks_spread", spread * 100.0, "%").goal(Goal::AtMost(10.0)),
+            Figure::new("tasks_start_p50", start, "ms").goal(Goal::AtMost(20.0)),
+            Figure::new("tasks_child_p50", child, "ms").goal(Goal::AtMost(5.0)),
+            Figure::new("tasks_near_data", near, "%").goal(Goal::AtLeast(95.0)),
+            Figure::new("tasks_spilled_over", elsewhere, "%").goal(Goal::AtLeast(25.0)),
         ])
     })
 }
@@ -117,11 +113,6 @@ async fn by_worker(
     Ok(counts)
 }
 
-fn median(mut times_ms: Vec<f64>) -> f64 {
-    times_ms.sort_by(f64::total_cmp);
-    nearest_rank(&times_ms, 50)
-}
-
 /// From before the submission until its user has heard that it runs.
 async fn start_ms(client: &Client, count: u64) -> Result<f64> {
     let mut times_ms = Vec::new();
@@ -131,7 +122,7 @@ async fn start_ms(client: &Client, count: u64) -> Result<f64> {
         times_ms.push(begun.elapsed().as_secs_f64() * 1e3);
         tokio::time::sleep(REST).await;
     }
-    Ok(median(times_ms))
+    Ok(nearest_rank(&times_ms, 50))
 }
 
 /// Percent of the items that run on their only holder while it has room for all, and of those that run elsewhere when
@@ -168,5 +159,5 @@ fn child_ms(program: &Program, place: &Path, count: u64) -> Result<f64> {
         pool.run(&job, &|| false, &mut |_| {})?;
         Ok(begun.elapsed().as_secs_f64() * 1e3)
     };
-    Ok(median((0..count).map(timed).collect::<Result<_>>()?))
+    Ok(nearest_rank(&(0..count).map(timed).collect::<Result<Vec<f64>>>()?, 50))
 }

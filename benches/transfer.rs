@@ -5,7 +5,7 @@ use std::time::Instant;
 use anyhow::Result;
 
 use crate::Scale;
-use crate::figure::{Figure, Goal};
+use crate::figure::{Figure, Goal, MB};
 use crate::limits::{self, tls};
 use crate::program::{Node, Program, wait};
 use crate::sample;
@@ -13,7 +13,6 @@ use crate::sample;
 const LARGE_BYTES: u64 = 1 << 30;
 const SMALL_BLOCKS: u64 = 50_000;
 const SMALL_BYTES: u64 = 4096;
-const MB: f64 = 1e6;
 
 /// A large file, and many small blocks.
 pub fn dag_transfer(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
@@ -44,27 +43,11 @@ pub fn dag_transfer(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let small_value = blocks as f64 / copy(&first, &small_root)?;
     drop(second);
     Ok(vec![
-        Figure {
-            name: "dag_transfer_large".into(),
-            value: large_value,
-            unit: "MB/s",
-            limit: Some(limit),
-            goals: vec![Goal::Ratio(0.25)],
-        },
-        Figure {
-            name: "dag_transfer_disk".into(),
-            value: large_value,
-            unit: "MB/s",
-            limit: Some(disk_limit),
-            goals: vec![Goal::Ratio(0.5)],
-        },
-        Figure {
-            name: "dag_transfer_small".into(),
-            value: small_value,
-            unit: "blocks/s",
-            limit: None,
-            goals: vec![Goal::AtLeast(20_000.0)],
-        },
+        Figure::new("dag_transfer_large", large_value, "MB/s").limit(limit).goal(Goal::Ratio(0.25)),
+        Figure::new("dag_transfer_disk", large_value, "MB/s")
+            .limit(disk_limit)
+            .goal(Goal::Ratio(0.5)),
+        Figure::new("dag_transfer_small", small_value, "blocks/s").goal(Goal::AtLeast(20_000.0)),
     ])
 }
 

@@ -116,16 +116,11 @@ impl Side {
         Ok(Measured {
             one,
             many,
-            first_line_ms: percentile(first_lines_s, 50) * 1e3,
-            status_per_second: total as f64 / percentile(totals_s, 50),
+            first_line_ms: nearest_rank(&first_lines_s, 50) * 1e3,
+            status_per_second: total as f64 / nearest_rank(&totals_s, 50),
             peak_bytes,
         })
     }
-}
-
-fn percentile(mut values: Vec<f64>, percent: usize) -> f64 {
-    values.sort_by(f64::total_cmp);
-    nearest_rank(&values, percent)
 }
 
 /// The CIDs contain their content, so that every peer completes a pin without a transfer. They are as long as usual ones.
@@ -160,7 +155,7 @@ fn pin_all(address: &str, paths: &[String], range: Range<u64>, clients: u64) -> 
     let took_ms = concurrently(clients, send)?.concat();
     let per_second = took_ms.len() as f64 / begun.elapsed().as_secs_f64();
     let retries = retries.load(Ordering::Relaxed);
-    Ok(Pinning { per_second, p99_ms: percentile(took_ms, 99), retries })
+    Ok(Pinning { per_second, p99_ms: nearest_rank(&took_ms, 99), retries })
 }
 
 /// Returns the number of retries. An overloaded cluster may refuse requests while it elects a new leader.

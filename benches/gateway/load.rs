@@ -11,9 +11,9 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::http::Url;
 use super::wrk::Wrk;
-use super::{MB, SMALL_BYTES, add, gateway_address, with_gateway, write_site};
+use super::{SMALL_BYTES, add, gateway_address, with_gateway, write_site};
 use crate::Scale;
-use crate::figure::{Figure, Goal};
+use crate::figure::{Figure, Goal, MB};
 use crate::http::SMALL_BUFFER_BYTES;
 use crate::program::{LOOK, Node, Program, leader_and_other};
 use crate::sample;
@@ -42,7 +42,7 @@ pub fn load(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
 }
 
 fn at_most(name: &str, value: f64, unit: &'static str, most: f64) -> Figure {
-    Figure { name: name.into(), value, unit, limit: None, goals: vec![Goal::AtMost(most)] }
+    Figure::new(name, value, unit).goal(Goal::AtMost(most))
 }
 
 /// The node's peak resident memory, in bytes.

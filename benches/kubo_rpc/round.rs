@@ -9,6 +9,7 @@ use ipfs_kit_launcher::stdout_of;
 use super::api::{Api, Stored, WriteRequest};
 use super::cost::{Comparison, Cost, measure};
 use super::{Case, Metric, Options};
+use crate::figure::MB;
 use crate::kubo::Kubo;
 use crate::program::{Node, Program, text, wait};
 use crate::sample::{self, FOLDER_FILES};
@@ -17,7 +18,6 @@ const ADDRESS_FILE: &str = "kubo.addr";
 const SMALL_BYTES: u64 = 4096;
 /// At most this many small files of a case are read back. Equal CIDs cover the content of the others.
 const READ_BACK_FILES: u64 = 64;
-const MB: f64 = 1e6;
 
 /// The state of a round.
 pub(super) struct Round<'a> {
