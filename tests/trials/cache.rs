@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use ipfs_kit_actors::content::tiers::FOLDER;
-use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, Timing};
+use ipfs_kit_cli::local_cluster::{LocalCluster, Timing};
 use ipfs_kit_cli::task::watch::patiently;
 use ipfs_kit_client::Client;
 use ipfs_kit_core::cache::figures::Tier;
@@ -21,8 +21,7 @@ use ipfs_kit_core::ops::{
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::ending::end;
-use crate::kill_loop::plain;
+use crate::cluster::{File, plain, start, up, with_cluster};
 use crate::program::{self, Build};
 use crate::read::read_file;
 use crate::rng::Rng;
@@ -53,15 +52,11 @@ pub struct Plan {
     binary: Option<PathBuf>,
 }
 
-type File = (Cid, Vec<u8>);
-
 /// Says whether everything held.
 pub async fn run(plan: Plan) -> Result<bool> {
     let program = program::find(Build::Plain, plan.binary.clone())?;
-    let mut cluster = LocalCluster::of(program, Addresses::Fixed).map_err(plain)?;
-    let outcome = rounds(&plan, &mut cluster).await;
-    end(&mut cluster, outcome.is_ok()).await;
-    outcome.map(|()| true)
+    with_cluster(program, async |cluster| rounds(&plan, cluster).await).await?;
+    Ok(true)
 }
 
 async fn rounds(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
@@ -84,8 +79,7 @@ async fn rounds(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
             disk.hits
         );
         ensure!(evictions > 0 && disk.hits > 0, "the disk tier was not put to the test");
-        cluster.spawn(READER).map_err(plain)?;
-        cluster.wait_ready(READER).await.map_err(plain)?;
+        up(cluster, READER).await?;
     }
     // Now nothing but the reader's own store can serve them.
     cluster.kill(HOLDER).await.map_err(plain)?;
@@ -103,8 +97,7 @@ async fn rounds(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
 async fn prepare(cluster: &mut LocalCluster, rng: &mut Rng) -> Result<Vec<File>> {
     cluster.set("cache.max", "8MiB");
     cluster.set("cache.disk_max", &format!("{MAX_BYTES}B"));
-    let mut say = |line: String| println!("{line}");
-    cluster.start(&[("holder", Role::Master)], Timing::Relaxed, &mut say).await.map_err(plain)?;
+    start(cluster, &[("holder", Role::Master)], Timing::Relaxed).await?;
     let (client, path) = (cluster.client(HOLDER).map_err(plain)?, cluster.path().join("input"));
     let mut files = Vec::new();
     for number in 0..FILES {
@@ -115,7 +108,7 @@ async fn prepare(cluster: &mut LocalCluster, rng: &mut Rng) -> Result<Vec<File>>
         let added = client.call("add", &request).await?;
         files.push((added["root"].as_str().context("an add has a root")?.parse()?, bytes));
     }
-    cluster.start(&[("reader", Role::Worker)], Timing::Relaxed, &mut say).await.map_err(plain)?;
+    start(cluster, &[("reader", Role::Worker)], Timing::Relaxed).await?;
     Ok(files)
 }
 

@@ -4,20 +4,19 @@
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
-use ipfs_kit_cli::error::CliError;
 use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
-use ipfs_kit_cli::output::Format;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use crate::ending::end;
+use crate::cluster::{end, plain, start};
 use crate::index;
 use crate::kill::Kill;
-use crate::ledger::{Known, Ledger};
+use crate::ledger::Known;
+use crate::program::{self, Build};
 use crate::rest::{LOOK, rest};
 use crate::rng::Rng;
 use crate::users::{User, World};
@@ -38,22 +37,33 @@ const FORGETS: &str = "POWER_LOSS_FORGETS_SYNCS_OF";
 const KEEPS: usize = 12;
 
 /// What a run does.
-#[derive(Clone, Debug)]
+#[derive(clap::Args)]
 pub struct Plan {
-    /// The program.
-    pub program: PathBuf,
-    /// How many rounds.
-    pub rounds: u64,
-    /// What is drawn follows from it; when exactly a kill hits does not.
-    pub seed: u64,
-    /// Users at work at once.
-    pub users: u64,
-    /// The folder whose syncs are left out.
-    pub without_syncs_of: Option<String>,
-    /// Whether to end without waiting for what lost requests left behind.
-    pub brief: bool,
-    /// Whether the index is written meanwhile.
-    pub index: bool,
+    /// How many rounds
+    #[arg(long, default_value_t = 200)]
+    rounds: u64,
+    /// What is drawn follows from it
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// Users at work at once
+    #[arg(long, default_value_t = 4)]
+    users: u64,
+    /// A kill loses what was not synced, as a power loss does; otherwise the kernel keeps it
+    #[arg(long)]
+    power_loss: bool,
+    /// Leaves out every sync below this folder of a node, such as raft or blocks: then something must
+    /// be lost
+    #[arg(long, value_name = "FOLDER", requires = "power_loss")]
+    without_syncs_of: Option<String>,
+    /// Ends without the last rest, in which what lost requests left behind has to go (two minutes)
+    #[arg(long)]
+    brief: bool,
+    /// Has the index flushed, compacted and rebuilt all the time, and compares it with the pins too
+    #[arg(long)]
+    index: bool,
+    /// Tries this binary instead of building one
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
 }
 
 /// A cluster under trial.
@@ -69,8 +79,11 @@ struct Trial {
 
 /// Runs all rounds; says whether nothing was lost.
 pub async fn run(plan: Plan) -> Result<bool> {
+    let build = if plan.power_loss { Build::PowerLoss } else { Build::Plain };
+    let program = program::find(build, plan.binary.clone())?;
+    println!("{}, {} rounds of {}", program.display(), plan.rounds, build.describe());
     let begun = Instant::now();
-    let mut trial = Trial::begin(plan).await?;
+    let mut trial = Trial::begin(plan, program).await?;
     let mut round = 0;
     let outcome = loop {
         if round == trial.plan.rounds {
@@ -91,9 +104,8 @@ pub async fn run(plan: Plan) -> Result<bool> {
 }
 
 impl Trial {
-    async fn begin(plan: Plan) -> Result<Self> {
-        let mut cluster =
-            LocalCluster::of(plan.program.clone(), Addresses::Fixed).map_err(plain)?;
+    async fn begin(plan: Plan, program: PathBuf) -> Result<Self> {
+        let mut cluster = LocalCluster::of(program, Addresses::Fixed).map_err(plain)?;
         // Half a second without a leader is enough on one machine, and a memory cache would hide losses.
         cluster.set("raft.tick", "25ms");
         cluster.set("cache.max", "0");
@@ -103,21 +115,11 @@ impl Trial {
         // Without its blocks those of the stores are counted exactly.
         cluster.set("index.flush", if plan.index { "1s" } else { "0s" });
         println!("seed {}, folders in {}", plan.seed, cluster.path().display());
-        let mut say = |line: String| println!("{line}");
-        let started = cluster.start(&SHAPE, Timing::Brisk, &mut say).await;
-        if let Err(error) = started {
+        if let Err(error) = start(&mut cluster, &SHAPE, Timing::Brisk).await {
             let kept = cluster.keep();
-            return Err(plain(error).context(format!("the folders are kept in {}", kept.display())));
+            return Err(error.context(format!("the folders are kept in {}", kept.display())));
         }
-        let folders = cluster.nodes().iter().map(|node| node.folder().to_owned()).collect();
-        let world = World {
-            seed: plan.seed,
-            folders: Arc::new(folders),
-            ledger: Arc::new(Ledger::default()),
-            over: Arc::new(AtomicBool::new(false)),
-            has_claims: Arc::new(AtomicBool::new(true)),
-            keeps: KEEPS,
-        };
+        let world = World::new(&cluster, plan.seed, Arc::default(), KEEPS);
         let users = (0..plan.users).map(|number| User::new(&world, number, plan.users)).collect();
         let rng = Rng::new(plan.seed, "kills");
         Ok(Self { plan, cluster, world, users, rng, kills: 0, bytes: 0 })
@@ -153,7 +155,7 @@ impl Trial {
                 for user in &mut self.users {
                     user.end_abandoned().await;
                 }
-                rest(&self.cluster, REST_WITHIN).await.map_err(|missing| anyhow!(missing))?
+                rest(&self.cluster, REST_WITHIN).await?
             }
         };
         let rested = resting.elapsed();
@@ -204,8 +206,7 @@ impl Trial {
     async fn last_rest(&mut self) -> Result<()> {
         let until = Instant::now() + SETTLED_WITHIN;
         loop {
-            let pins =
-                rest(&self.cluster, REST_WITHIN).await.map_err(|missing| anyhow!(missing))?;
+            let pins = rest(&self.cluster, REST_WITHIN).await?;
             let seen =
                 verify(&self.cluster, &self.world.ledger, &pins, usize::MAX, &mut self.rng).await;
             let seen = seen.map_err(plain)?;
@@ -260,9 +261,4 @@ impl Trial {
 fn describe(seen: &Seen) -> String {
     let Seen { files, bytes, blocks, leases } = seen;
     format!("{files} files, {:.1} MB read; {blocks} blocks, {leases} leases", *bytes as f64 / 1e6)
-}
-
-/// An error of the command line as one line.
-pub fn plain(error: impl Into<CliError>) -> anyhow::Error {
-    anyhow!("{}", error.into().render(Format::Table).trim().replace('\n', " "))
 }

@@ -5,16 +5,17 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, Timing};
+use ipfs_kit_cli::local_cluster::{LocalCluster, Timing};
 use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::{Error, Unsent};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{Ack, AddOptions};
+use ipfs_kit_launcher::{cpu_seconds, resident_bytes};
 use tokio::time::Instant;
 
+use crate::cluster::{plain, with_cluster};
 use crate::content::write_small;
-use crate::ending::end;
-use crate::kill_loop::plain;
+use crate::program::{self, Build};
 use crate::read::read_file;
 
 const MASTERS: usize = 3;
@@ -29,12 +30,14 @@ const GROWTH_MAX: f64 = 1.1;
 const MOST: [f64; 6] = [3_500.0, 2.5, 15.0, 40.0, 28.0, 50.0];
 
 /// What a run does.
-#[derive(Clone, Debug)]
+#[derive(clap::Args)]
 pub struct Plan {
-    /// The program.
-    pub program: PathBuf,
-    /// Members of each cluster, ever more.
-    pub sizes: Vec<usize>,
+    /// How many members each cluster has
+    #[arg(long, value_delimiter = ',', default_value = "7,20,50,100")]
+    sizes: Vec<usize>,
+    /// Tries this binary instead of building one
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
 }
 
 /// What each column of the table shows.
@@ -48,16 +51,15 @@ pub async fn run(plan: Plan) -> Result<bool> {
         plan.sizes.is_sorted_by(|one, next| one < next),
         "each cluster grows out of the one before: name smaller ones first"
     );
-    let mut cluster = LocalCluster::of(plan.program, Addresses::Fixed).map_err(plain)?;
-    let rows = table(&mut cluster, plan.sizes).await;
-    end(&mut cluster, rows.is_ok()).await;
-    Ok(judge(&rows?))
+    let program = program::find(Build::Plain, plan.binary.clone())?;
+    let rows = with_cluster(program, async |cluster| table(cluster, &plan.sizes).await).await?;
+    Ok(judge(&rows))
 }
 
-async fn table(cluster: &mut LocalCluster, sizes: Vec<usize>) -> Result<Vec<[f64; 6]>> {
+async fn table(cluster: &mut LocalCluster, sizes: &[usize]) -> Result<Vec<[f64; 6]>> {
     println!("{:>8}{}", "members", COLUMNS.map(|column| format!("{column:>13}")).concat());
     let mut rows: Vec<[f64; 6]> = Vec::new();
-    for size in sizes {
+    for &size in sizes {
         grow(cluster, size).await?;
         tokio::time::sleep(SETTLE).await;
         let row = measure(cluster).await?;
@@ -94,15 +96,7 @@ async fn grow(cluster: &mut LocalCluster, size: usize) -> Result<()> {
 
 /// What the processes have used so far: of each, in milliseconds.
 fn processor_ms(processes: &[u32]) -> Result<Vec<f64>> {
-    const TICK_MS: f64 = 10.0;
-    let used = |process: &u32| {
-        let row = fs::read_to_string(format!("/proc/{process}/stat"))?;
-        // The name, in parentheses, may contain anything.
-        let (_, fields) = row.rsplit_once(')').context("the row has no name")?;
-        let ticks = fields.split_whitespace().skip(11).take(2).map(str::parse::<f64>);
-        Ok(ticks.sum::<Result<f64, _>>()? * TICK_MS)
-    };
-    processes.iter().map(used).collect()
+    processes.iter().map(|process| Ok(cpu_seconds(*process)?.own * 1e3)).collect()
 }
 
 /// Bytes that came in over the loopback interface.
@@ -143,7 +137,7 @@ async fn measure(cluster: &LocalCluster) -> Result<[f64; 6]> {
         // The leader has more to do than any other master.
         masters.iter().copied().fold(0.0, f64::max),
         of_workers(sockets)?,
-        of_workers(|process| crate::samples::resident_bytes(process).context("a node has ended"))?
+        of_workers(|process| Ok(resident_bytes(process).context("a node has ended")? as f64))?
             / 1e6,
         first_fetch_ms(cluster).await?,
     ])

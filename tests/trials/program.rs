@@ -1,9 +1,9 @@
 //! The program under trial.
 
 use std::path::PathBuf;
-use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
+use ipfs_kit_launcher::{self as launcher, existing};
 
 /// Which build of the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,40 +27,15 @@ impl Build {
 /// The given binary, or the build, made first if need be with the profile of this very program.
 pub fn find(build: Build, given: Option<PathBuf>) -> Result<PathBuf> {
     if let Some(binary) = given {
-        ensure!(binary.is_file(), "{} is no file", binary.display());
-        return Ok(binary.canonicalize()?);
+        return Ok(existing(binary)?);
     }
     let here = std::env::current_exe()?;
     let is_release = here.parent().is_some_and(|folder| folder.ends_with("release"));
-    let name = match build {
-        Build::Plain => "ipfs-kit",
-        Build::PowerLoss => "ipfs-kit-power-loss",
+    let profile = if is_release { "release" } else { "dev" };
+    let (package, name) = match build {
+        Build::Plain => ("ipfs-kit", "ipfs-kit"),
+        Build::PowerLoss => (env!("CARGO_PKG_NAME"), "ipfs-kit-power-loss"),
     };
-    let package = match build {
-        Build::Plain => "ipfs-kit",
-        Build::PowerLoss => env!("CARGO_PKG_NAME"),
-    };
-    let mut command = cargo();
-    command.args(["build", "--quiet", "--package", package, "--bin", name]);
-    if is_release {
-        command.arg("--release");
-    }
-    let built = command.status().context("cargo can't be run; --binary names a binary")?;
-    ensure!(built.success(), "the program can't be built");
-    let binary = here.with_file_name(name);
-    ensure!(binary.is_file(), "{} is not there; --binary names one", binary.display());
-    Ok(binary)
-}
-
-/// Cargo as a shell would start it. `cargo run` leaves variables about this package behind; ring's build script watches them,
-/// and everything that depends on ring would be built again.
-fn cargo() -> Command {
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    for (name, _) in std::env::vars_os() {
-        let text = name.to_string_lossy();
-        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
-            cargo.env_remove(&name);
-        }
-    }
-    cargo
+    launcher::build(&["--package", package, "--bin", name, "--profile", profile])?;
+    Ok(existing(here.with_file_name(name))?)
 }

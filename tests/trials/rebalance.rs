@@ -3,27 +3,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
+use ipfs_kit_cli::local_cluster::{LocalCluster, SHAPE, Timing};
 use ipfs_kit_cli::task::watch::patiently;
 use ipfs_kit_client::Client;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
-    Ack, AddOptions, ClusterConfigSet, ClusterRebalancePlan, ClusterRebalanceStart,
-    ClusterRebalanceStatus, ConfigSetRequest, Nothing, PinInfo, StoreGc,
+    ClusterConfigSet, ClusterRebalancePlan, ClusterRebalanceStart, ClusterRebalanceStatus,
+    ConfigSetRequest, Nothing, PinInfo, StoreGc,
 };
 use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_core::rebalance::rows::{RebalanceRun, RebalanceState};
 use tokio::time::{Instant, sleep};
 
-use crate::ending::end;
+use crate::cluster::{AT_ONCE, File, command_on, fill, plain, start, up, with_cluster};
 use crate::kill::Kill;
-use crate::kill_loop::plain;
 use crate::program::{self, Build};
 use crate::read::read_file;
 use crate::rest::{all_pins, rest};
@@ -31,8 +29,6 @@ use crate::rng::Rng;
 
 const REPLICAS: usize = 2;
 const FILE_BYTES_MAX: u64 = 32 << 10;
-/// Adds and reads in progress.
-const AT_ONCE: usize = 16;
 /// The bandwidth is set so that the moves take this long.
 const RUN_SECONDS: u64 = 20;
 /// Between two looks at the run and at all pins.
@@ -56,25 +52,20 @@ pub struct Plan {
     binary: Option<PathBuf>,
 }
 
-type File = (Cid, Vec<u8>);
-
 /// Says whether everything held.
 pub async fn run(plan: Plan) -> Result<bool> {
     let program = program::find(Build::Plain, plan.binary.clone())?;
-    let mut cluster = LocalCluster::of(program, Addresses::Fixed).map_err(plain)?;
-    let outcome = trial(&plan, &mut cluster).await;
-    end(&mut cluster, outcome.is_ok()).await;
-    outcome.map(|()| true)
+    with_cluster(program, async |cluster| trial(&plan, cluster).await).await?;
+    Ok(true)
 }
 
 async fn trial(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
     let mut rng = Rng::new(plan.seed, "rebalance");
-    let mut say = |line: String| println!("{line}");
-    cluster.start(&SHAPE, Timing::Relaxed, &mut say).await.map_err(plain)?;
+    start(cluster, &SHAPE, Timing::Relaxed).await?;
     let master = cluster.any_master().map_err(plain)?;
-    let files = fill(&master, plan.pins, &mut rng).await?;
-    cluster.start(&[("worker-4", Role::Worker)], Timing::Relaxed, &mut say).await.map_err(plain)?;
-    rest(cluster, WITHIN).await.map_err(|missing| anyhow!(missing))?;
+    let files = fill(&master, plan.pins, 64..=FILE_BYTES_MAX, &mut rng).await?;
+    start(cluster, &[("worker-4", Role::Worker)], Timing::Relaxed).await?;
+    rest(cluster, WITHIN).await?;
 
     command(cluster, &["cluster", "rebalance", "plan"])?;
     let planned = master.run::<ClusterRebalancePlan>(&Nothing {}).await?.total;
@@ -94,9 +85,8 @@ async fn trial(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
     ensure!((run.number, run.state) == (1, RebalanceState::Finished), "it ended as {run:?}");
     ensure!(run.moved_bytes * 10 <= planned.bytes * 13, "{run:?} moved more than {planned:?}");
 
-    cluster.spawn(leader).map_err(plain)?;
-    cluster.wait_ready(leader).await.map_err(plain)?;
-    let pins = rest(cluster, WITHIN).await.map_err(|missing| anyhow!(missing))?;
+    up(cluster, leader).await?;
+    let pins = rest(cluster, WITHIN).await?;
     check_shares(&pins, &files)?;
     command(cluster, &["cluster", "rebalance", "status"])?;
     let (root, _) = files.first().context("there are no pins")?;
@@ -106,25 +96,9 @@ async fn trial(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
 
 /// Runs a command on the first master, and lets it print.
 fn command(cluster: &LocalCluster, words: &[&str]) -> Result<()> {
-    let mut command = Command::new(cluster.program());
-    command.args(words).arg("--folder").arg(cluster.nodes()[0].folder());
-    ensure!(command.status()?.success(), "{} failed", words.join(" "));
+    let status = command_on(cluster, 0).args(words).status()?;
+    ensure!(status.success(), "{} failed", words.join(" "));
     Ok(())
-}
-
-async fn fill(client: &Client, count: u64, rng: &mut Rng) -> Result<Vec<File>> {
-    let options = &AddOptions { ack: Ack::Replicated, ..AddOptions::default() };
-    let contents = (0..count).map(|_| {
-        let len_bytes = rng.within(64..=FILE_BYTES_MAX);
-        rng.bytes(len_bytes)
-    });
-    let adds = stream::iter(contents).map(|bytes| async move {
-        let added = client.add_bytes(options, bytes.clone()).await.map_err(plain)?;
-        anyhow::Ok((added.root, bytes))
-    });
-    let files: Vec<File> = adds.buffer_unordered(AT_ONCE).try_collect().await?;
-    println!("{} files are pinned", files.len());
-    Ok(files)
 }
 
 /// Returns the run once it has ended or `is_far_enough`. Meanwhile every pin must keep its complete replicas.

@@ -5,18 +5,17 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, ensure};
-use futures_util::{StreamExt, TryStreamExt, stream};
-use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, Timing};
+use anyhow::{Context, Result, ensure};
+use ipfs_kit_cli::local_cluster::{LocalCluster, Timing};
 use ipfs_kit_client::Client;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{Ack, AddOptions, ClusterConfigSet, ConfigSetRequest, PinInfo};
+use ipfs_kit_core::ops::{ClusterConfigSet, ConfigSetRequest, PinInfo};
 use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_launcher::stdout_of;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use crate::ending::end;
-use crate::kill_loop::plain;
+use crate::cluster::{command_on, fill, plain, start, up, with_cluster};
 use crate::program::{self, Build};
 use crate::rest::{all_pins, rest};
 use crate::rng::Rng;
@@ -31,8 +30,6 @@ const REPLICAS: usize = 2;
 /// Enough that the real placement and the plan's, which has other CIDs, differ by only a few percent.
 const PINS: u64 = 800;
 const FILE_BYTES_MEAN: u64 = 256 << 10;
-/// Adds in progress.
-const AT_ONCE: usize = 16;
 /// The limit is set so that the transfers take about this long.
 const TRANSFER_SECONDS: u64 = 40;
 const REPAIR_MAX: &str = "IPFS_KIT_TRANSFER_REPAIR_MAX";
@@ -60,10 +57,8 @@ pub struct Plan {
 pub async fn run(plan: Plan) -> Result<bool> {
     ensure!(plan.sim.is_file(), "{} is not a file", plan.sim.display());
     let program = program::find(Build::Plain, plan.binary.clone())?;
-    let mut cluster = LocalCluster::of(program, Addresses::Fixed).map_err(plain)?;
-    let outcome = trial(&plan, &mut cluster).await;
-    end(&mut cluster, outcome.is_ok()).await;
-    outcome.map(|()| true)
+    with_cluster(program, async |cluster| trial(&plan, cluster).await).await?;
+    Ok(true)
 }
 
 async fn trial(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
@@ -71,23 +66,22 @@ async fn trial(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
     cluster.set("cluster.lease", "4s");
     // The index would add pins of its own.
     cluster.set("index.flush", "0s");
-    let mut say = |line: String| println!("{line}");
-    cluster.start(&SHAPE, Timing::Relaxed, &mut say).await.map_err(plain)?;
+    start(cluster, &SHAPE, Timing::Relaxed).await?;
     let master = cluster.any_master().map_err(plain)?;
-    fill(&master, &mut Rng::new(plan.seed, "repair-plan")).await?;
-    rest(cluster, WITHIN).await.map_err(|missing| anyhow!(missing))?;
+    let sizes = FILE_BYTES_MEAN / 2..=FILE_BYTES_MEAN * 3 / 2;
+    fill(&master, PINS, sizes, &mut Rng::new(plan.seed, "repair-plan")).await?;
+    rest(cluster, WITHIN).await?;
 
     // Each surviving worker lacks a third of the pins. The limit comes only now, because it slows second replicas too.
     let repair_max = format!("{}B", PINS * FILE_BYTES_MEAN / 3 / TRANSFER_SECONDS);
     cluster.set_variable(REPAIR_MAX, &repair_max);
     for worker in 1..SHAPE.len() {
         cluster.stop(worker).await;
-        cluster.spawn(worker).map_err(plain)?;
-        cluster.wait_ready(worker).await.map_err(plain)?;
+        up(cluster, worker).await?;
     }
     let is_up = cluster.reach("no member is away", |list| list.items.iter().all(|it| !it.away));
     is_up.await.map_err(plain)?;
-    rest(cluster, WITHIN).await.map_err(|missing| anyhow!(missing))?;
+    rest(cluster, WITHIN).await?;
     let values = [("members.repair_grace".to_owned(), "2s".to_owned())].into();
     master.run::<ClusterConfigSet>(&ConfigSetRequest { values, base: None }).await?;
 
@@ -106,25 +100,11 @@ async fn trial(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
     Ok(())
 }
 
-async fn fill(client: &Client, rng: &mut Rng) -> Result<()> {
-    let options = &AddOptions { ack: Ack::Replicated, ..AddOptions::default() };
-    let contents = (0..PINS).map(|_| {
-        let len_bytes = rng.within(FILE_BYTES_MEAN / 2..=FILE_BYTES_MEAN * 3 / 2);
-        rng.bytes(len_bytes)
-    });
-    let adds = stream::iter(contents).map(|bytes| async move {
-        client.add_bytes(options, bytes).await.map(drop).map_err(plain)
-    });
-    adds.buffer_unordered(AT_ONCE).try_collect::<()>().await?;
-    println!("{PINS} files are pinned");
-    Ok(())
-}
-
 /// The member whose loss the plan answers for by default, and the seconds until it is repaired.
 fn planned_loss(cluster: &LocalCluster, sim: &Path, repair_max: &str) -> Result<(String, f64)> {
     // It runs with a worker's configuration, from which it takes the limit.
-    let mut describe = Command::new(cluster.program());
-    describe.args(["cluster", "describe", "--folder"]).arg(cluster.nodes()[1].folder());
+    let mut describe = command_on(cluster, 1);
+    describe.args(["cluster", "describe"]);
     let description = stdout_of(describe.env(REPAIR_MAX, repair_max))?;
     print!("{description}");
     let file = cluster.path().join("description.yaml");
@@ -136,13 +116,6 @@ fn planned_loss(cluster: &LocalCluster, sim: &Path, repair_max: &str) -> Result<
     let found = loss["name"].as_str().zip(loss["time_ms"].as_f64());
     let (name, time_ms) = found.with_context(|| format!("the plan has no repair: {answers}"))?;
     Ok((name.to_owned(), time_ms / 1_000.0))
-}
-
-fn stdout_of(command: &mut Command) -> Result<String> {
-    let output = command.output().with_context(|| format!("{command:?} can't be run"))?;
-    let errors = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{command:?} failed: {errors}");
-    Ok(String::from_utf8(output.stdout)?)
 }
 
 async fn wait_for_repair(client: &Client, lost: &str) -> Result<()> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use anyhow::{Result, ensure};
 use ipfs_kit_cli::error::CliError;
 use ipfs_kit_cli::local_cluster::LocalCluster;
 use ipfs_kit_client::{Client, Error};
@@ -15,7 +16,7 @@ pub const LOOK: Duration = Duration::from_millis(50);
 const SHOWN: usize = 3;
 
 /// Waits for rest and returns all pins; an error says what was missing at the end.
-pub async fn rest(cluster: &LocalCluster, within: Duration) -> Result<Vec<PinInfo>, String> {
+pub async fn rest(cluster: &LocalCluster, within: Duration) -> Result<Vec<PinInfo>> {
     let until = Instant::now() + within;
     loop {
         let missing = match look(cluster).await {
@@ -23,9 +24,7 @@ pub async fn rest(cluster: &LocalCluster, within: Duration) -> Result<Vec<PinInf
             Ok(Err(missing)) => missing,
             Err(error) => error.summary(),
         };
-        if Instant::now() >= until {
-            return Err(format!("no rest within {} s: {missing}", within.as_secs()));
-        }
+        ensure!(Instant::now() < until, "no rest within {} s: {missing}", within.as_secs());
         tokio::time::sleep(LOOK).await;
     }
 }

@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
@@ -16,12 +16,12 @@ use serde_json::Value;
 use tokio::process::Command;
 use tokio::time::Instant;
 
-use crate::ending::end;
-use crate::kill_loop::plain;
+use crate::cluster::{command_on, end, plain, start, up, with_ledger};
 use crate::ledger::Ledger;
+use crate::program::{self, Build};
 use crate::rest::{LOOK, rest};
 use crate::rng::Rng;
-use crate::users::{User, World};
+use crate::users::World;
 use crate::verify::verify;
 
 const SHAPE: [(&str, Role); 11] = [
@@ -48,51 +48,33 @@ const REST_WITHIN: Duration = Duration::from_secs(180);
 const KEEPS: usize = 12;
 
 /// What a run does.
-#[derive(Clone, Debug)]
+#[derive(clap::Args)]
 pub struct Plan {
-    /// The program to try.
-    pub program: PathBuf,
-    /// Masters that are lost one after the other.
-    pub rounds: u64,
-    /// What is drawn follows from it.
-    pub seed: u64,
-    /// Users at work at once.
-    pub users: u64,
+    /// Masters that are lost one after the other
+    #[arg(long, default_value_t = 3)]
+    rounds: u64,
+    /// What is drawn follows from it
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// Users at work at once
+    #[arg(long, default_value_t = 3)]
+    users: u64,
+    /// Tries this binary instead of building one
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
 }
 
 /// Runs all of it; says whether nothing was lost.
 pub async fn run(plan: Plan) -> Result<bool> {
-    let mut cluster = LocalCluster::of(plan.program.clone(), Addresses::Fixed).map_err(plain)?;
-    println!("seed {}, folders in {}", plan.seed, cluster.path().display());
-    let ledger = Arc::new(Ledger::default());
-    let outcome = story(&plan, &mut cluster, &ledger).await;
-    if let Err(error) = &outcome {
-        ledger.lose(format!("{error:#}"));
-    }
-    let (losses, answered, unanswered) = {
-        let ledger = ledger.open();
-        (ledger.losses.clone(), ledger.answered, ledger.unanswered)
-    };
-    for loss in &losses {
-        println!("LOST: {loss}");
-    }
-    println!("{answered} requests answered, {unanswered} not, {} losses", losses.len());
-    end(&mut cluster, losses.is_empty()).await;
-    Ok(losses.is_empty())
+    let program = program::find(Build::Plain, plan.binary.clone())?;
+    with_ledger(program, plan.seed, async |cluster, ledger| story(&plan, cluster, ledger).await)
+        .await
 }
 
 async fn story(plan: &Plan, cluster: &mut LocalCluster, ledger: &Arc<Ledger>) -> Result<()> {
-    cluster.start(&SHAPE, Timing::Brisk, &mut |line| println!("{line}")).await.map_err(plain)?;
-    let world = World {
-        seed: plan.seed,
-        folders: Arc::new(cluster.nodes().iter().map(|node| node.folder().to_owned()).collect()),
-        ledger: Arc::clone(ledger),
-        over: Arc::new(AtomicBool::new(false)),
-        has_claims: Arc::new(AtomicBool::new(true)),
-        keeps: KEEPS,
-    };
-    let users = (0..plan.users).map(|number| User::new(&world, number, plan.users));
-    let at_work: Vec<_> = users.map(|user| tokio::spawn(user.live())).collect();
+    start(cluster, &SHAPE, Timing::Brisk).await?;
+    let world = World::new(cluster, plan.seed, Arc::clone(ledger), KEEPS);
+    let at_work = world.spawn_users(plan.users);
     let changed = change_all(plan, cluster).await;
     world.over.store(true, Ordering::Relaxed);
     // Before the users are awaited: they wait for nodes that may never come back.
@@ -101,7 +83,7 @@ async fn story(plan: &Plan, cluster: &mut LocalCluster, ledger: &Arc<Ledger>) ->
         user.await.context("a user stopped")??.end_abandoned().await;
     }
     check(plan, cluster, ledger, "after all changes").await?;
-    restore(plan, cluster).await?;
+    restore(cluster).await?;
     recover(cluster).await?;
     check(plan, cluster, ledger, "after most masters were lost").await
 }
@@ -199,12 +181,13 @@ async fn check(plan: &Plan, cluster: &LocalCluster, ledger: &Ledger, when: &str)
 }
 
 /// A backup brings every pin into three fresh masters.
-async fn restore(plan: &Plan, cluster: &LocalCluster) -> Result<()> {
+async fn restore(cluster: &LocalCluster) -> Result<()> {
     let file = cluster.path().join("backup");
     let path = file.to_str().context("the temporary folder has no name in UTF-8")?;
     say(cluster, &["cluster", "backup", path]).await?;
     let pins = ask(cluster, &["pin", "ls"]).await?.as_array().map_or(0, Vec::len);
-    let mut fresh = LocalCluster::of(plan.program.clone(), Addresses::Any).map_err(plain)?;
+    let mut fresh =
+        LocalCluster::of(cluster.program().to_owned(), Addresses::Any).map_err(plain)?;
     let outcome = begin_from_backup(&mut fresh, path, pins).await;
     end(&mut fresh, outcome.is_ok()).await;
     outcome
@@ -213,8 +196,7 @@ async fn restore(plan: &Plan, cluster: &LocalCluster) -> Result<()> {
 async fn begin_from_backup(fresh: &mut LocalCluster, path: &str, pins: usize) -> Result<()> {
     fresh.add("master-1", Role::Master).map_err(plain)?;
     command(fresh, 0, &["--yes", "cluster", "restore", path]).await?;
-    fresh.spawn(0).map_err(plain)?;
-    fresh.wait_ready(0).await.map_err(plain)?;
+    up(fresh, 0).await?;
     let others = [("master-2", Role::Master), ("master-3", Role::Master)];
     fresh.start(&others, Timing::Brisk, &mut |_| {}).await.map_err(plain)?;
     let restored = run_json(fresh, 2, &["pin", "ls"]).await?.as_array().map_or(0, Vec::len);
@@ -248,8 +230,7 @@ async fn recover(cluster: &mut LocalCluster) -> Result<()> {
     cluster.stop(*left).await;
     let said = command(cluster, *left, &["--yes", "cluster", "recover"]).await?;
     println!("{}", said.trim());
-    cluster.spawn(*left).map_err(plain)?;
-    cluster.wait_ready(*left).await.map_err(plain)?;
+    up(cluster, *left).await?;
     for node in numbers.into_iter().filter(|node| own != node.0) {
         say(cluster, &["--yes", "node", "rm", &node.to_string()]).await?;
     }
@@ -304,9 +285,7 @@ async fn run_json(cluster: &LocalCluster, at: usize, args: &[&str]) -> Result<Va
 
 /// Runs a command on a node's folder, as its user does.
 async fn command(cluster: &LocalCluster, at: usize, args: &[&str]) -> Result<String> {
-    let folder = cluster.nodes()[at].folder();
-    let ended = Command::new(cluster.program()).arg("--folder").arg(folder).args(args).output();
-    let ended = ended.await?;
+    let ended = Command::from(command_on(cluster, at)).args(args).output().await?;
     let (out, err) = (String::from_utf8(ended.stdout)?, String::from_utf8_lossy(&ended.stderr));
     ensure!(ended.status.success(), "ipfs-kit {}: {err}", args.join(" "));
     Ok(if args.contains(&"json") { out } else { format!("{err}{out}") })

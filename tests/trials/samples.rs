@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ipfs_kit_cli::local_cluster::LocalCluster;
 use ipfs_kit_core::ops::{Actors, Nothing};
+use ipfs_kit_launcher::resident_bytes;
 use ipfs_kit_supervision::Snapshot;
 
 /// How much more the last third may take than the second, and less: its share in percent.
@@ -49,7 +50,8 @@ impl Samples {
                 let node = &cluster.nodes()[node];
                 (node.role.as_str(), node.process())
             };
-            if let Some(value) = process.filter(|_| warm[node]).and_then(resident_bytes) {
+            if let Some(Ok(bytes)) = process.filter(|_| warm[node]).map(resident_bytes) {
+                let value = bytes as f64;
                 self.resident.entry(role.to_owned()).or_default().push(Sample { at, value });
             }
             let Some(tree) = actors(cluster, node).await else {
@@ -69,14 +71,6 @@ impl Samples {
 async fn actors(cluster: &LocalCluster, at: usize) -> Option<Snapshot> {
     let answer = cluster.client(at).ok()?.run::<Actors>(&Nothing {}).await.ok()?;
     serde_json::from_value(answer).ok()
-}
-
-/// Memory of a process, while it runs.
-pub fn resident_bytes(process: u32) -> Option<f64> {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kib: f64 = line.trim().strip_suffix(" kB")?.parse().ok()?;
-    Some(kib * 1024.0)
 }
 
 /// The means of the second and the last third of a run; `None` where one has no sample.

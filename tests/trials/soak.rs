@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
 use ipfs_kit_client::pipe::BlockingWriter;
@@ -14,14 +14,14 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{Ack, AddOptions, PinAdd, PinAddRequest, PinRm, PinRmRequest};
 use tokio::time::Instant;
 
+use crate::cluster::{end, plain, start, up};
 use crate::content::{Content, write_small};
-use crate::ending::end;
-use crate::kill_loop::plain;
 use crate::ledger::{Ending, Known, Ledger};
+use crate::program::{self, Build};
 use crate::rest::rest;
 use crate::rng::Rng;
 use crate::samples::{Samples, thirds};
-use crate::users::{User, World};
+use crate::users::World;
 use crate::verify::verify;
 
 /// Between two looks at all processes.
@@ -42,23 +42,30 @@ const REST_WITHIN: Duration = Duration::from_secs(900);
 const READ_MAX: usize = 2_000;
 
 /// What a run does.
-#[derive(Clone, Debug)]
+#[derive(clap::Args)]
 pub struct Plan {
-    /// The program.
-    pub program: PathBuf,
-    /// For how long, from when all pins are there.
-    pub length: Duration,
-    /// Pins from the beginning.
-    pub pins: u64,
-    /// What is drawn follows from it.
-    pub seed: u64,
-    /// Users at work at once.
-    pub users: u64,
+    /// For how long
+    #[arg(long, default_value_t = 30)]
+    minutes: u64,
+    /// Pins that are there from the beginning
+    #[arg(long, default_value_t = 200_000)]
+    pins: u64,
+    /// What is drawn follows from it
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// Users at work at once
+    #[arg(long, default_value_t = 4)]
+    users: u64,
+    /// Tries this binary instead of building one
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
 }
 
 /// Runs all of it; says whether everything held.
 pub async fn run(plan: Plan) -> Result<bool> {
-    let mut cluster = LocalCluster::of(plan.program.clone(), Addresses::Fixed).map_err(plain)?;
+    let program = program::find(Build::Plain, plan.binary.clone())?;
+    println!("{}, {} minutes with {} pins", program.display(), plan.minutes, plan.pins);
+    let mut cluster = LocalCluster::of(program, Addresses::Fixed).map_err(plain)?;
     println!("seed {}, folders in {}", plan.seed, cluster.path().display());
     let outcome = soak(&plan, &mut cluster).await;
     let held = match outcome {
@@ -77,20 +84,11 @@ async fn soak(plan: &Plan, cluster: &mut LocalCluster) -> Result<bool> {
     for key in ["cache.max", "cache.disk_max", "cache.prefetch"] {
         cluster.set(key, CACHE);
     }
-    cluster.start(&SHAPE, Timing::Relaxed, &mut |line| println!("{line}")).await.map_err(plain)?;
+    start(cluster, &SHAPE, Timing::Relaxed).await?;
     let ledger = Arc::new(Ledger::default());
     fill(plan, cluster, &ledger).await?;
-    let folders = cluster.nodes().iter().map(|node| node.folder().to_owned()).collect();
-    let world = World {
-        seed: plan.seed,
-        folders: Arc::new(folders),
-        ledger: Arc::clone(&ledger),
-        over: Arc::new(AtomicBool::new(false)),
-        has_claims: Arc::new(AtomicBool::new(true)),
-        keeps: KEEPS,
-    };
-    let users = (0..plan.users).map(|number| User::new(&world, number, plan.users));
-    let users: Vec<_> = users.map(|user| tokio::spawn(user.live())).collect();
+    let world = World::new(cluster, plan.seed, Arc::clone(&ledger), KEEPS);
+    let users = world.spawn_users(plan.users);
     let mut samples = Samples::default();
     let watched = watch(plan, cluster, &mut samples).await;
     world.over.store(true, Ordering::Relaxed);
@@ -99,7 +97,7 @@ async fn soak(plan: &Plan, cluster: &mut LocalCluster) -> Result<bool> {
     for user in users {
         user.await.context("a user stopped")??;
     }
-    let pins = rest(cluster, REST_WITHIN).await.map_err(|missing| anyhow!(missing))?;
+    let pins = rest(cluster, REST_WITHIN).await?;
     let mut rng = Rng::new(plan.seed, "reading");
     let seen = verify(cluster, &ledger, &pins, READ_MAX, &mut rng).await.map_err(plain)?;
     let ledger = ledger.open();
@@ -113,7 +111,7 @@ async fn soak(plan: &Plan, cluster: &mut LocalCluster) -> Result<bool> {
     for loss in &ledger.losses {
         println!("LOST: {loss}");
     }
-    Ok(report(&samples, plan.length) && ledger.losses.is_empty())
+    Ok(report(&samples, Duration::from_secs(plan.minutes * 60)) && ledger.losses.is_empty())
 }
 
 /// All pins of the beginning: their content comes in as one tree, whose files are then pinned one by one
@@ -153,7 +151,7 @@ async fn fill(plan: &Plan, cluster: &LocalCluster, ledger: &Ledger) -> Result<()
     println!("{count} pins are committed ({} s)", begun.elapsed().as_secs());
     let root: Cid = tree.root;
     client.run::<PinRm>(&PinRmRequest::of(root)).await.map_err(plain)?;
-    rest(cluster, REST_WITHIN).await.map_err(|missing| anyhow!(missing))?;
+    rest(cluster, REST_WITHIN).await?;
     println!("every pin has its copies ({} s)", begun.elapsed().as_secs());
     Ok(())
 }
@@ -165,15 +163,14 @@ async fn watch(plan: &Plan, cluster: &mut LocalCluster, samples: &mut Samples) -
     let mut started = vec![begun; cluster.nodes().len()];
     let (mut next_kill, mut kills) = (begun + KILL / 2, 0);
     let mut next_sample = begun;
-    while begun.elapsed() < plan.length {
+    while begun.elapsed() < Duration::from_secs(plan.minutes * 60) {
         tokio::time::sleep_until(next_sample.min(next_kill)).await;
         let now = Instant::now();
         if now >= next_kill {
             let all: Vec<usize> = cluster.running().collect();
             let victim = *rng.pick(&all).context("no node runs")?;
             cluster.kill(victim).await.map_err(plain)?;
-            cluster.spawn(victim).map_err(plain)?;
-            cluster.wait_ready(victim).await.map_err(plain)?;
+            up(cluster, victim).await?;
             started[victim] = Instant::now();
             kills += 1;
             let took = now.elapsed().as_millis();

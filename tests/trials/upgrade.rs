@@ -5,22 +5,22 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, Timing};
+use ipfs_kit_cli::local_cluster::{LocalCluster, Timing};
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{ClusterPrograms, Nothing, ProgramList};
 use tokio::time::Instant;
 
-use crate::ending::end;
-use crate::kill_loop::plain;
+use crate::cluster::{plain, start, up, with_ledger};
 use crate::ledger::Ledger;
+use crate::program::{self, Build};
 use crate::rest::{LOOK, rest};
 use crate::rng::Rng;
-use crate::users::{User, World};
+use crate::users::World;
 use crate::verify::verify;
 
 const SHAPE: [(&str, Role); 5] = [
@@ -42,53 +42,43 @@ const RAISED_WITHIN: Duration = Duration::from_secs(30);
 const KEEPS: usize = 12;
 
 /// What a run does.
-#[derive(Clone, Debug)]
+#[derive(clap::Args)]
 pub struct Plan {
-    /// The program that the cluster begins with.
-    pub before: PathBuf,
-    /// The program that it ends with.
-    pub after: PathBuf,
-    /// What is drawn follows from it.
-    pub seed: u64,
-    /// Users at work at once.
-    pub users: u64,
+    /// The program that it begins with
+    #[arg(long, value_name = "FILE")]
+    before: PathBuf,
+    /// What is drawn follows from it
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// Users at work at once
+    #[arg(long, default_value_t = 4)]
+    users: u64,
+    /// Upgrades to this binary instead of building one
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
 }
 
 /// Runs all of it; says whether nothing was lost.
-pub async fn run(plan: Plan) -> Result<bool> {
-    let mut cluster = LocalCluster::of(plan.before.clone(), Addresses::Fixed).map_err(plain)?;
-    println!("seed {}, folders in {}", plan.seed, cluster.path().display());
-    let ledger = Arc::new(Ledger::default());
-    let outcome = upgrade(&plan, &mut cluster, &ledger).await;
-    if let Err(error) = &outcome {
-        ledger.lose(format!("{error:#}"));
-    }
-    let (losses, answered, unanswered) = {
-        let ledger = ledger.open();
-        (ledger.losses.clone(), ledger.answered, ledger.unanswered)
-    };
-    for loss in &losses {
-        println!("LOST: {loss}");
-    }
-    println!("{answered} requests answered, {unanswered} not, {} losses", losses.len());
-    end(&mut cluster, losses.is_empty()).await;
-    Ok(losses.is_empty())
+pub async fn run(mut plan: Plan) -> Result<bool> {
+    plan.before = program::find(Build::Plain, Some(plan.before))?;
+    let after = program::find(Build::Plain, plan.binary.clone())?;
+    with_ledger(plan.before.clone(), plan.seed, async |cluster, ledger| {
+        upgrade(&plan, &after, cluster, ledger).await
+    })
+    .await
 }
 
-async fn upgrade(plan: &Plan, cluster: &mut LocalCluster, ledger: &Arc<Ledger>) -> Result<()> {
-    let mut say = |line: String| println!("{line}");
-    cluster.start(&SHAPE, Timing::Brisk, &mut say).await.map_err(plain)?;
-    let world = World {
-        seed: plan.seed,
-        folders: Arc::new(cluster.nodes().iter().map(|node| node.folder().to_owned()).collect()),
-        ledger: Arc::clone(ledger),
-        over: Arc::new(AtomicBool::new(false)),
-        has_claims: Arc::new(AtomicBool::new(false)),
-        keeps: KEEPS,
-    };
-    let users = (0..plan.users).map(|number| User::new(&world, number, plan.users));
-    let at_work: Vec<_> = users.map(|user| tokio::spawn(user.live())).collect();
-    let restarted = restart_all(plan, cluster).await;
+async fn upgrade(
+    plan: &Plan,
+    after: &Path,
+    cluster: &mut LocalCluster,
+    ledger: &Arc<Ledger>,
+) -> Result<()> {
+    start(cluster, &SHAPE, Timing::Brisk).await?;
+    let world = World::new(cluster, plan.seed, Arc::clone(ledger), KEEPS);
+    world.has_claims.store(false, Ordering::Relaxed);
+    let at_work = world.spawn_users(plan.users);
+    let restarted = restart_all(plan, after, cluster).await;
     let programs =
         if restarted.is_ok() { raised(cluster).await } else { Err(anyhow!("not all run")) };
     world.has_claims.store(true, Ordering::Relaxed);
@@ -101,7 +91,7 @@ async fn upgrade(plan: &Plan, cluster: &mut LocalCluster, ledger: &Arc<Ledger>) 
     }
     let programs = programs?;
     println!("level {}: {}", programs.level, describe(&programs));
-    let pins = rest(cluster, REST_WITHIN).await.map_err(|missing| anyhow!(missing))?;
+    let pins = rest(cluster, REST_WITHIN).await?;
     let mut rng = Rng::new(plan.seed, "reads");
     let seen = verify(cluster, ledger, &pins, usize::MAX, &mut rng).await.map_err(plain)?;
     println!("{} pins, {} files read back", pins.len(), seen.files);
@@ -109,17 +99,17 @@ async fn upgrade(plan: &Plan, cluster: &mut LocalCluster, ledger: &Arc<Ledger>) 
 }
 
 /// Restarts every node with the next program, in an order that is drawn; one of them goes back once.
-async fn restart_all(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
+async fn restart_all(plan: &Plan, after: &Path, cluster: &mut LocalCluster) -> Result<()> {
     let mut rng = Rng::new(plan.seed, "restarts");
     let order = rng.some((0..SHAPE.len()).collect(), SHAPE.len());
     let (first, last) = (order[0], order[order.len() - 1]);
     // Two programs may know the same level.
     let rises = programs(cluster).await.is_none_or(|programs| programs.level < Level::KNOWN);
     for at in order {
-        restart(cluster, at, &plan.after).await?;
+        restart(cluster, at, after).await?;
         if at == first {
             restart(cluster, at, &plan.before).await?;
-            restart(cluster, at, &plan.after).await?;
+            restart(cluster, at, after).await?;
         }
         if rises
             && at != last
@@ -139,8 +129,7 @@ async fn restart(cluster: &mut LocalCluster, at: usize, program: &Path) -> Resul
     tokio::time::sleep(BETWEEN).await;
     cluster.stop(at).await;
     cluster.set_program(program.to_path_buf());
-    cluster.spawn(at).map_err(plain)?;
-    cluster.wait_ready(at).await.map_err(plain)?;
+    up(cluster, at).await?;
     println!("{} runs {}", SHAPE[at].0, program.display());
     Ok(())
 }

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Result;
+use ipfs_kit_cli::local_cluster::LocalCluster;
 use ipfs_kit_client::pipe::BlockingWriter;
 use ipfs_kit_client::{Client, Error, Unsent};
 use ipfs_kit_core::error_code::Code;
@@ -15,6 +16,7 @@ use ipfs_kit_core::ops::{
     Ack, AddOptions, Added, CidRequest, Nothing, PinAdd, PinAddRequest, PinInfo, PinRm,
     PinRmRequest, PinStatus, PutOptions, StoreGc,
 };
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::content::Content;
@@ -53,6 +55,20 @@ pub struct World {
     pub has_claims: Arc<AtomicBool>,
     /// Pins that a user keeps, about.
     pub keeps: usize,
+}
+
+impl World {
+    /// For users of the nodes that the cluster has now, all of which support claims.
+    pub fn new(cluster: &LocalCluster, seed: u64, ledger: Arc<Ledger>, keeps: usize) -> Self {
+        let folders = cluster.nodes().iter().map(|node| node.folder().to_owned()).collect();
+        let (over, has_claims) = (Arc::default(), Arc::new(AtomicBool::new(true)));
+        Self { seed, folders: Arc::new(folders), ledger, over, has_claims, keeps }
+    }
+
+    /// Starts users, who work until `over` is set.
+    pub fn spawn_users(&self, count: u64) -> Vec<JoinHandle<Result<User>>> {
+        (0..count).map(|number| tokio::spawn(User::new(self, number, count).live())).collect()
+    }
 }
 
 /// One user.

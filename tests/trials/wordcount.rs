@@ -7,7 +7,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use ipfs_kit_cli::local_cluster::{Addresses, LocalCluster, SHAPE, Timing};
+use ipfs_kit_cli::local_cluster::{LocalCluster, SHAPE, Timing};
 use ipfs_kit_cli::task::watch::{failure, patiently};
 use ipfs_kit_client::Client;
 use ipfs_kit_core::ops::{
@@ -15,12 +15,12 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::task::TaskId;
 use ipfs_kit_core::task::spec::{Kind, Step, TaskSpec};
+use ipfs_kit_launcher::without_settings;
 use serde_json::json;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 
-use crate::ending::end;
-use crate::kill_loop::plain;
+use crate::cluster::{plain, start, up, with_cluster};
 use crate::rng::Rng;
 
 /// The time limit of each stage of a count.
@@ -66,15 +66,13 @@ enum Method<'a> {
 pub async fn run(plan: Plan) -> Result<bool> {
     let runtime = plan.binary.canonicalize().context("--binary")?.with_file_name("ipfs-kit-wasm");
     ensure!(plan.module.is_none() || runtime.is_file(), "{} is missing", runtime.display());
-    let mut cluster = LocalCluster::of(plan.binary.clone(), Addresses::Fixed).map_err(plain)?;
-    let outcome = count_all(&plan, &mut cluster).await;
-    end(&mut cluster, outcome.is_ok()).await;
-    outcome.map(|()| true)
+    with_cluster(plan.binary.clone(), async |cluster| count_all(&plan, cluster).await).await?;
+    Ok(true)
 }
 
 async fn count_all(plan: &Plan, cluster: &mut LocalCluster) -> Result<()> {
     allow_programs(plan, cluster).await?;
-    cluster.start(&SHAPE, Timing::Brisk, &mut |line| println!("{line}")).await.map_err(plain)?;
+    start(cluster, &SHAPE, Timing::Brisk).await?;
     let submitter = cluster.find("worker-3").context("no third worker")?;
     if let Some(native) = &plan.native {
         let name = native.file_name().context("the program has no name")?.to_string_lossy();
@@ -156,8 +154,7 @@ async fn count(
     let seconds = begun.elapsed().as_secs_f64();
     println!("{name}: all {} counts are exact after {seconds:.1} s", expected.lines().count());
     for at in [leader, worker] {
-        cluster.spawn(at).map_err(plain)?;
-        cluster.wait_ready(at).await.map_err(plain)?;
+        up(cluster, at).await?;
     }
     Ok(())
 }
@@ -182,12 +179,7 @@ async fn kill(
 
 /// Uses isolated mode, so that only the installed package can be imported.
 fn spawn_python(python: &Path, script: &str, args: &[&str]) -> Result<Child> {
-    let mut command = Command::new(python);
-    for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("IPFS_KIT_") {
-            command.env_remove(name);
-        }
-    }
+    let mut command = Command::from(without_settings(python));
     command.args(["-I", "-c", script]).args(args).stdin(Stdio::null()).stdout(Stdio::piped());
     command.kill_on_drop(true).spawn().with_context(|| format!("can't run {}", python.display()))
 }
