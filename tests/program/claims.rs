@@ -1,5 +1,6 @@
 //! Several want the same bytes kept: nobody's change or end takes anything away from another.
 
+use ipfs_kit_launcher::member_options;
 use serde_json::Value;
 
 use super::harness::{Node, Place, free_address, http_post, kit};
@@ -157,10 +158,6 @@ async fn a_claim_has_its_copies_where_it_wants_them() {
     assert!(east.says(&["pin", "status", &cid]).await.contains("far (cluster, 1 in n3)"));
 }
 
-fn join<'a>(token: &'a str, addr: &'a str) -> [&'a str; 8] {
-    ["--role", "leecher", "--join", token, "--listen", addr, "--advertise", addr]
-}
-
 #[tokio::test]
 async fn one_token_lets_several_nodes_in() {
     let place = Place::new();
@@ -169,10 +166,11 @@ async fn one_token_lets_several_nodes_in() {
     let token = format!("@{}", place.file("token", token).display());
     for name in ["l1", "l2"] {
         let addr = free_address();
-        drop(place.node(name, &join(&token, &addr)).await);
+        drop(place.node(name, &member_options("leecher", &addr, Some(&token))).await);
     }
     let (third, addr) = (place.path("l3"), free_address());
-    assert!(kit(&third, &["init"], &join(&token, &addr)).await.status.success());
+    let made = kit(&third, &["init"], &member_options("leecher", &addr, Some(&token))).await;
+    assert!(made.status.success());
     kit(&third, &["up"], &[]).await.refused(5, "E_TOKEN", &["used up"]);
     let tokens = master.json(&["cluster", "token", "ls"]).await;
     assert_eq!((&tokens[0]["used"], &tokens[0]["uses"]), (&2.into(), &2.into()), "{tokens}");

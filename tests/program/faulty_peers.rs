@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_launcher::member_options;
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
 use self::mock::{Fault, Mock};
-use super::harness::{Node, PATIENCE, Place, free_address, kit};
+use super::harness::{Node, PATIENCE, Place, free_address};
 
 mod mock;
 
@@ -22,25 +23,16 @@ const MASTERS: [&str; 3] = ["m1", "m2", "m3"];
 const FLOOD_DROPPED_WANTS: u64 = 25_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-async fn start(place: &Place, name: &str, options: &[&str]) -> Node {
-    let folder = place.path(name);
-    let made = kit(&folder, &["--api", "127.0.0.1:0", "init", "--name", name], options).await;
-    assert!(made.status.success(), "{made:?}");
-    Node::up(&folder, &SETTINGS).await
-}
-
 async fn cluster(place: &Place) -> Vec<Node> {
     let mut masters: Vec<Node> = Vec::new();
     for name in MASTERS {
-        let addr = free_address();
-        let mut options = vec!["--role", "master", "--listen", &addr, "--advertise", &addr];
-        let join;
-        if let Some(first) = masters.first() {
-            let token = first.token(&["--role", "master"]).await;
-            join = format!("@{}", place.file(&format!("{name}.token"), token).display());
-            options.extend(["--join", join.as_str()]);
-        }
-        masters.push(start(place, name, &options).await);
+        let join = match masters.first() {
+            Some(first) => Some(first.token(&["--role", "master"]).await),
+            None => None,
+        };
+        let address = free_address();
+        let init = member_options("master", &address, join.as_deref());
+        masters.push(place.node_with(name, &init, &SETTINGS).await);
     }
     let all_vote = |list: &Value| {
         list.as_array().into_iter().flatten().filter(|node| node["raft"] == "voter").count() == 3
@@ -82,8 +74,11 @@ async fn faults_are_noticed(masters: &[Node], wrong: &[Mock]) {
 #[tokio::test]
 async fn faulty_peers_stall_no_transfer_and_cause_no_election() {
     let place = Place::new();
-    let (masters, source, reader) =
-        tokio::join!(cluster(&place), start(&place, "source", &[]), start(&place, "reader", &[]));
+    let (masters, source, reader) = tokio::join!(
+        cluster(&place),
+        place.node_with("source", &[], &SETTINGS),
+        place.node_with("reader", &[], &SETTINGS)
+    );
     let content: String = (0..400_000).map(|number| format!("{number:07}\n")).collect();
     let cid = source.says(&["-q", "add", place.file("f", &content).to_str().unwrap()]).await;
     let cid = cid.trim();

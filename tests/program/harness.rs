@@ -1,15 +1,15 @@
 //! Commands and nodes as processes.
 
 use std::ffi::OsString;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Output, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use ipfs_kit_launcher::{self as launcher, INIT, Process, UP, member_options};
+use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
-use tokio::process::{Child, Command};
+use tokio::process::Command;
 use tokio::time::{Instant, timeout};
 
 /// The binary under test.
@@ -25,10 +25,6 @@ pub const WITHOUT_IPV6: (&str, &str) = ("WITHOUT_IPV6", "1");
 /// Default settings of nodes, so that tests do not depend on what the machine lacks.
 const ANY_MACHINE: [(&str, &str); 2] =
     [("IPFS_KIT_STORAGE_ALLOW_VOLATILE", "true"), ("IPFS_KIT_TASKS_SANDBOX", "optional")];
-/// Lets the kernel choose.
-const ANY_PORT: &str = "127.0.0.1:0";
-/// Below what Linux and others give to connections, above what services use.
-const STEADY_PORTS: Range<u32> = 20_000..32_000;
 
 /// A test's own folder, gone at its end.
 pub struct Place(TempDir);
@@ -76,16 +72,20 @@ impl Place {
 
     /// Makes a node of the folder `name` and runs it.
     pub async fn node(&self, name: &str, init: &[&str]) -> Node {
+        self.node_with(name, init, &[]).await
+    }
+
+    /// [`Place::node`] with settings from its first start.
+    pub async fn node_with(&self, name: &str, init: &[&str], settings: &[(&str, &str)]) -> Node {
         let folder = self.path(name);
-        let made = kit(&folder, &["--api", ANY_PORT, "init", "--name", name], init).await;
+        let made = kit(&folder, &INIT, &[&["--name", name], init].concat()).await;
         assert!(made.status.success(), "{made:?}");
-        Node::up(&folder, &[]).await
+        Node::up(&folder, settings).await
     }
 
     /// The first master of a new cluster. A machine has an address that stays, so this one has too.
     pub async fn master(&self, name: &str) -> Node {
-        let addr = free_address();
-        self.node(name, &["--role", "master", "--listen", &addr, "--advertise", &addr]).await
+        self.node(name, &member_options("master", &free_address(), None)).await
     }
 
     /// A member that joins with a new token.
@@ -109,23 +109,13 @@ impl Place {
         let (token, addr) = (master.token(&["--role", role]).await, free_address());
         let token = self.file(&format!("{name}.token"), token);
         let token = format!("@{}", token.display());
-        let listen = ["--listen", &addr, "--advertise", &addr];
-        let join = ["--role", role, "--join", &token];
-        self.node(name, &[&join, &listen[..], options].concat()).await
+        self.node(name, &[&member_options(role, &addr, Some(&token))[..], options].concat()).await
     }
 }
 
-/// An address that nobody listens on, and that stays free while its node is down: the kernel gives its port to
-/// no connection and to nobody who asks for any port. No other call in this process gets it.
+/// See [`launcher::free_address`].
 pub fn free_address() -> String {
-    static TAKEN: AtomicU32 = AtomicU32::new(0);
-    let start = std::process::id().wrapping_mul(97);
-    let tried = std::iter::repeat_with(|| {
-        let at = start.wrapping_add(TAKEN.fetch_add(1, Ordering::Relaxed));
-        format!("127.0.0.1:{}", STEADY_PORTS.start + at % STEADY_PORTS.len() as u32)
-    });
-    let bind = |address: &String| std::net::TcpListener::bind(address).is_ok();
-    tried.take(STEADY_PORTS.len()).find(bind).expect("a free port")
+    launcher::free_address().unwrap()
 }
 
 /// Runs a command on a folder to its end.
@@ -200,14 +190,9 @@ fn wrapped(command: &Command, starter: &[&str]) -> Command {
 
 /// The binary without anything that this machine's user has set.
 fn command(folder: &Path) -> Command {
-    let mut command = Command::new(KIT);
-    for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("IPFS_KIT_") {
-            command.env_remove(name);
-        }
-    }
+    let mut command = Command::from(launcher::command(Path::new(KIT), folder));
     let home = folder.parent().unwrap();
-    command.env("HOME", home).current_dir(home).arg("--folder").arg(folder).kill_on_drop(true);
+    command.env("HOME", home).current_dir(home).kill_on_drop(true);
     command
 }
 
@@ -234,30 +219,41 @@ impl Ended {
 /// A node that runs; killed when dropped, and by the kernel if this process dies.
 pub struct Node {
     pub folder: PathBuf,
-    child: Child,
+    process: Process,
 }
 
 impl Node {
+    fn spawn(folder: &Path, settings: &[(&str, &str)]) -> Self {
+        let mut command = command(folder);
+        command.args(UP).envs(ANY_MACHINE).envs(settings.iter().copied());
+        if let Some((_, kib)) = settings.iter().find(|(name, _)| *name == FILES_KIB_MAX) {
+            // The shell becomes the node; a file that grows too large is an error and no signal.
+            let limited = format!("trap '' XFSZ; ulimit -f {kib}; exec \"$0\" \"$@\"");
+            command = wrapped(&command, &["bash", "-c", &limited]);
+        }
+        if settings.contains(&WITHOUT_IPV6) {
+            // Unshare and the shell become the node.
+            let alone = "ip link set lo up; echo 1 > /proc/sys/net/ipv6/conf/all/disable_ipv6; exec \"$0\" \"$@\"";
+            command = wrapped(&command, &["unshare", "--net", "bash", "-c", alone]);
+        }
+        let process = Process::spawn(command.as_std_mut(), folder.with_extension("log")).unwrap();
+        Self { folder: folder.to_owned(), process }
+    }
+
     /// Runs the node of a folder and waits until it answers.
     pub async fn up(folder: &Path, settings: &[(&str, &str)]) -> Self {
-        let mut node = Self { folder: folder.to_owned(), child: start(folder, settings) };
-        let answers = async |node: &mut Self| {
-            if let Some(status) = node.child.try_wait().unwrap() {
-                panic!("the node ended with {status}: {}", node.log());
-            }
+        let mut node = Self::spawn(folder, settings);
+        let answers = async || {
+            node.process.check_running().unwrap_or_else(|error| panic!("{error}"));
             node.run(&["status"]).await.status.success()
         };
-        let end = Instant::now() + PATIENCE;
-        while !answers(&mut node).await {
-            assert!(Instant::now() < end, "the node does not answer: {}", node.log());
-            tokio::time::sleep(LOOK).await;
-        }
+        assert!(eventually(answers).await, "the node does not answer: {}", node.log());
         node
     }
 
     /// What it has written to standard output and standard error.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(log_of(&self.folder)).unwrap()
+        self.process.log().unwrap()
     }
 
     /// Runs a command on the node to its end.
@@ -274,15 +270,13 @@ impl Node {
 
     /// As [`Node::says`], as JSON.
     pub async fn json(&self, args: &[&str]) -> Value {
-        let args: Vec<&str> =
-            ["--output", "json"].into_iter().chain(args.iter().copied()).collect();
+        let args = [&["--output", "json"], args].concat();
         serde_json::from_str(&self.says(&args).await).unwrap()
     }
 
     /// Runs a command until it is as wanted, since clusters take a moment to agree.
     pub async fn until(&self, args: &[&str], wanted: impl Fn(&Value) -> bool) -> Value {
-        let args: Vec<&str> =
-            ["--output", "json"].into_iter().chain(args.iter().copied()).collect();
+        let args = [&["--output", "json"], args].concat();
         let end = Instant::now() + PATIENCE;
         loop {
             let ended = self.run(&args).await;
@@ -319,7 +313,7 @@ impl Node {
 
     /// Ends it where it is.
     pub async fn kill(mut self) {
-        self.child.kill().await.unwrap();
+        self.process.kill().unwrap();
     }
 
     /// The same; its folder, for what comes after.
@@ -331,7 +325,7 @@ impl Node {
 
     /// Its process.
     pub fn pid(&self) -> u32 {
-        self.child.id().expect("it has not been waited for")
+        self.process.pid()
     }
 
     /// Asks it to stop in order; it ends with success.
@@ -350,53 +344,29 @@ impl Node {
 
     /// Asks it to stop in order.
     pub fn terminate(&self) {
-        let pid = self.child.id().and_then(|id| rustix::process::Pid::from_raw(id as i32));
-        rustix::process::kill_process(pid.unwrap(), rustix::process::Signal::TERM).unwrap();
+        self.process.signal(Signal::TERM).unwrap();
     }
 
     /// Waits for its end: how it ended, and all that it wrote.
     pub async fn ended(mut self) -> (ExitStatus, String) {
-        let status = timeout(PATIENCE, self.child.wait()).await;
-        (status.unwrap_or_else(|_| panic!("it runs on: {}", self.log())).unwrap(), self.log())
+        let has_exited = eventually(async || self.process.exit_status().unwrap().is_some()).await;
+        assert!(has_exited, "it runs on: {}", self.log());
+        (self.process.exit_status().unwrap().unwrap(), self.log())
     }
 
     /// Waits until it has written something.
     pub async fn has_written(&self, part: &str) {
-        let end = Instant::now() + PATIENCE;
-        while !self.log().contains(part) {
-            assert!(Instant::now() < end, "{part:?} is not in {}", self.log());
-            tokio::time::sleep(LOOK).await;
-        }
+        let is_written = eventually(async || self.log().contains(part)).await;
+        assert!(is_written, "{part:?} is not in {}", self.log());
     }
 }
 
 /// Runs `up`, which is expected to end by itself.
 pub async fn up_ends(folder: &Path, settings: &[(&str, &str)]) -> Ended {
-    let mut child = start(folder, settings);
-    let status = timeout(PATIENCE, child.wait()).await;
-    let log = std::fs::read_to_string(log_of(folder)).unwrap();
-    let status = status.unwrap_or_else(|_| panic!("it runs on: {log}")).unwrap();
+    let (status, log) = Node::spawn(folder, settings).ended().await;
     // The log comes before the error.
     let error = log.find("error: ").map_or("", |at| &log[at..]);
     Ended { status, stdout: log.clone(), stderr: error.to_owned() }
-}
-
-fn start(folder: &Path, settings: &[(&str, &str)]) -> Child {
-    let log = std::fs::File::create(log_of(folder)).unwrap();
-    let mut command = command(folder);
-    command.args(["up", "--with-parent"]).envs(ANY_MACHINE).envs(settings.iter().copied());
-    if let Some((_, kib)) = settings.iter().find(|(name, _)| *name == FILES_KIB_MAX) {
-        // The shell becomes the node; a file that grows too large is an error and no signal.
-        let limited = format!("trap '' XFSZ; ulimit -f {kib}; exec \"$0\" \"$@\"");
-        command = wrapped(&command, &["bash", "-c", &limited]);
-    }
-    if settings.contains(&WITHOUT_IPV6) {
-        // Unshare and the shell become the node.
-        let alone = "ip link set lo up; echo 1 > /proc/sys/net/ipv6/conf/all/disable_ipv6; exec \"$0\" \"$@\"";
-        command = wrapped(&command, &["unshare", "--net", "bash", "-c", alone]);
-    }
-    command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);
-    command.spawn().unwrap()
 }
 
 /// Whether this process may run nodes [`WITHOUT_IPV6`]; that takes a user who may make a network of their own.
@@ -406,6 +376,12 @@ pub async fn may_go_without_ipv6() -> bool {
     try_it.status().await.is_ok_and(|status| status.success())
 }
 
-fn log_of(folder: &Path) -> PathBuf {
-    folder.with_extension("log")
+/// Polls a condition, and returns whether it held within [`PATIENCE`].
+pub async fn eventually(mut holds: impl AsyncFnMut() -> bool) -> bool {
+    let polling = async {
+        while !holds().await {
+            tokio::time::sleep(LOOK).await;
+        }
+    };
+    timeout(PATIENCE, polling).await.is_ok()
 }

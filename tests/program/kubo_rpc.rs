@@ -3,7 +3,7 @@
 use ipfs_kit_api_testkit::http_client;
 use serde_json::{Value, json};
 
-use super::harness::{Node, PATIENCE, Place};
+use super::harness::{Node, PATIENCE, Place, eventually};
 
 mod uploads;
 
@@ -215,12 +215,8 @@ async fn garbage_collection_names_the_blocks_that_leave_the_listing() {
 
 /// Repeats a command until its first line is as wanted.
 async fn until(node: &Node, command: &str, is_wanted: impl Fn(&Value) -> bool) {
-    let polling = async {
-        while !lines(node, command, &[]).await.first().is_some_and(&is_wanted) {
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("{command}"));
+    let holds = async || lines(node, command, &[]).await.first().is_some_and(&is_wanted);
+    assert!(eventually(holds).await, "{command}");
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use ipfs_kit_launcher::{INIT, member_options};
 use serde_json::Value;
 
 use super::harness::{Node, Place, free_address, kit, spawn_kit, up_ends};
@@ -17,9 +18,8 @@ async fn add(node: &Node, place: &Place, name: &str, options: &[&str]) -> String
 /// Makes a folder the first master of a new cluster.
 async fn found(folder: &Path) {
     let addr = free_address();
-    let init =
-        ["--api", "127.0.0.1:0", "init", "--role", "master", "--name", "new", "--listen", &addr];
-    let made = kit(folder, &init, &["--advertise", &addr]).await;
+    let init = [&["--name", "new"], &member_options("master", &addr, None)[..]].concat();
+    let made = kit(folder, &INIT, &init).await;
     assert!(made.status.success(), "{made:?}");
 }
 

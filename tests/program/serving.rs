@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
-use super::harness::{Node, PATIENCE, Place, free_address, http_get, kit, up_ends};
+use super::harness::{Node, PATIENCE, Place, eventually, free_address, http_get, kit, up_ends};
 
 const LISTEN: (&str, &str) = ("IPFS_KIT_GATEWAY_LISTEN", "127.0.0.1:0");
 
@@ -53,11 +53,8 @@ async fn get(node: &Node, target: &str) -> Response {
 }
 
 async fn until_status(node: &Node, target: &str, status: u16) {
-    let end = Instant::now() + PATIENCE;
-    while get(node, target).await.status != status {
-        assert!(Instant::now() < end, "{target} never gets {status}: {}", node.log());
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    let has_status = async || get(node, target).await.status == status;
+    assert!(eventually(has_status).await, "{target} never gets {status}: {}", node.log());
 }
 
 async fn add(node: &Node, place: &Place, content: &[u8], options: &[&str]) -> String {

@@ -10,9 +10,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixListener;
 use tokio::process::Child;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
-use super::harness::{PATIENCE, Place, spawn_kit};
+use super::harness::{PATIENCE, Place, eventually, spawn_kit};
 
 const CID: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
 
@@ -68,11 +68,7 @@ fn names(folder: &Path) -> Vec<String> {
 
 /// Waits until a command has begun to write something into a folder.
 async fn begun(folder: &Path) {
-    let end = Instant::now() + PATIENCE;
-    while names(folder).is_empty() {
-        assert!(Instant::now() < end, "it does not begin");
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    assert!(eventually(async || !names(folder).is_empty()).await, "it does not begin");
 }
 
 async fn exit_code(mut child: Child) -> Option<i32> {
@@ -110,11 +106,8 @@ async fn every_output_is_cleaned_up_whichever_signal_ends_the_command() {
         assert_eq!(names(&out), [".dest.ipfs-kit-partial"]);
         let left = stamp(&out);
         let again = start();
-        let end = Instant::now() + PATIENCE;
-        while stamp(&out).is_none_or(|now| Some(now) == left) {
-            assert!(Instant::now() < end, "{verb:?}: it is not replaced");
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
+        let is_replaced = async || stamp(&out).is_some_and(|now| Some(now) != left);
+        assert!(eventually(is_replaced).await, "{verb:?}: it is not replaced");
         send(&again, Signal::TERM);
         assert_eq!(exit_code(again).await, Some(143));
         assert_eq!(names(&out), Vec::<String>::new(), "{verb:?}");
@@ -162,12 +155,5 @@ async fn commands_that_wait_for_others_end_as_well() {
 /// Waits until a process has a handler for a signal.
 async fn listens(child: &Child, signal: Signal) {
     let status = format!("/proc/{}/status", child.id().unwrap());
-    let end = Instant::now() + PATIENCE;
-    loop {
-        if has(mask(&status, "SigCgt:"), signal) {
-            return;
-        }
-        assert!(Instant::now() < end, "it does not listen");
-        tokio::time::sleep(std::time::Duration::from_millis(5)).await;
-    }
+    assert!(eventually(async || has(mask(&status, "SigCgt:"), signal)).await, "it does not listen");
 }

@@ -24,9 +24,7 @@ async fn add_tar(node: &Node, paths: impl Iterator<Item = String>) -> String {
 }
 
 fn peak_mib(node: &Node) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", node.pid())).unwrap();
-    let kib = status.split("VmHWM:").nth(1).unwrap().split_whitespace().next().unwrap();
-    kib.parse::<u64>().unwrap() >> 10
+    ipfs_kit_launcher::peak_bytes(node.pid()).unwrap() >> 20
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::client::{Api, Case, Client};
-use crate::harness::{Node, Place, free_address, kit};
+use crate::harness::{Node, Place, free_address};
 
 /// The raw block `hello world`, which the registry's examples name too.
 pub const CID: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
@@ -30,10 +30,7 @@ const LISTENERS: [(&str, &str); 4] = [
 
 /// Creates and runs a node. Without options for `init` it is standalone.
 pub async fn start(place: &Place, name: &str, init: &[&str], settings: Settings<'_>) -> Node {
-    let folder = place.path(name);
-    let made = kit(&folder, &["--api", ANY_PORT, "init", "--name", name], init).await;
-    assert!(made.status.success(), "{made:?}");
-    Node::up(&folder, &[&LISTENERS[..], settings].concat()).await
+    place.node_with(name, init, &[&LISTENERS[..], settings].concat()).await
 }
 
 /// A master, and a worker that forwards to it.
