@@ -2,20 +2,10 @@
 
 use serde_json::Value;
 
-use super::harness::{Node, Place};
-
-const NETWORK: [(&str, &str); 3] = [
-    ("IPFS_KIT_IPFS_NETWORK", "local"),
-    ("IPFS_KIT_IPFS_LISTEN", "/ip4/127.0.0.1/tcp/0"),
-    ("IPFS_KIT_IPFS_LOOPBACK_DHT", "true"),
-];
+use super::harness::{NETWORK, Node, Place, ipfs_address};
 
 async fn on_network(node: Node, settings: &[(&str, &str)]) -> Node {
     Node::up(&node.stopped().await, &[&NETWORK[..], settings].concat()).await
-}
-
-async fn address(node: &Node) -> String {
-    node.json(&["id"]).await["addrs"][0].as_str().unwrap().to_owned()
 }
 
 async fn add(place: &Place, node: &Node, content: &str, options: &[&str]) -> String {
@@ -54,7 +44,7 @@ async fn a_standalone_node_announces_what_is_marked_and_catches_up_after_a_kill(
     let folder = node.folder_after_kill().await;
 
     let other = on_network(place.node("other", &[]).await, &[]).await;
-    let peering = address(&other).await;
+    let peering = ipfs_address(&other).await;
     let peered = [&NETWORK[..], &[("IPFS_KIT_IPFS_PEERING", &*peering)]].concat();
     let node = Node::up(&folder, &peered).await;
     has_announced(&node, 1).await;
@@ -74,7 +64,7 @@ async fn a_holder_announces_a_root_once_any_claim_on_it_is_public() {
     let place = Place::new();
     let other = on_network(place.node("other", &[]).await, &[]).await;
     let master = place.master("m").await;
-    let peering = [("IPFS_KIT_IPFS_PEERING", &*address(&other).await)];
+    let peering = [("IPFS_KIT_IPFS_PEERING", &*ipfs_address(&other).await)];
     let worker = on_network(place.worker("w", &master).await, &peering).await;
     let private = add(&place, &master, "private", &["--replicas", "2"]).await;
     let public = add(&place, &master, "public", &["--replicas", "2", "--public"]).await;
@@ -102,7 +92,7 @@ async fn one_holder_downloads_from_the_origin_and_its_progress_is_shown() {
     let invalid = ["pin", "add", &cid, "--meta", "ipfs-kit.origins=/ip4/127.0.0.1"];
     master.run(&invalid).await.refused(2, "E_USAGE", &["/p2p/PEER_ID"]);
     master
-        .says(&["pin", "add", &cid, "--replicas", "3", "--origin", &address(&source).await])
+        .says(&["pin", "add", &cid, "--replicas", "3", "--origin", &ipfs_address(&source).await])
         .await;
 
     let is_under_way = |pin: &Value| {

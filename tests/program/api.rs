@@ -8,18 +8,12 @@ use std::sync::{Arc, Mutex};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 
-use super::harness::{Ended, KIT, Node, PATIENCE, Place, http_get, kit, kit_through};
+use super::harness::{
+    Ended, KIT, Node, PATIENCE, Place, http_get, is_root, kit, kit_through, read,
+};
 
 /// Who has no rights here; root may take the place of anybody.
 const NOBODY: &str = "65534";
-
-fn read(node: &Node, name: &str) -> String {
-    std::fs::read_to_string(node.folder.join(name)).unwrap().trim().to_owned()
-}
-
-fn is_root() -> bool {
-    rustix::process::geteuid().is_root()
-}
 
 /// Takes a node's port and writes down what comes.
 async fn thief(address: &str) -> Arc<Mutex<Vec<u8>>> {

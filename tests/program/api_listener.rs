@@ -5,13 +5,9 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::harness::{Node, PATIENCE, Place, up_ends};
+use super::harness::{Node, PATIENCE, Place, read, up_ends};
 
 const ORIGIN: &str = "https://app.example";
-
-fn read(node: &Node, name: &str) -> String {
-    std::fs::read_to_string(node.folder.join(name)).unwrap().trim().to_owned()
-}
 
 async fn send(node: &Node, line: &str, headers: &str) -> TcpStream {
     let mut stream = TcpStream::connect(read(node, "api.addr")).await.unwrap();

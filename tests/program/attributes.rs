@@ -5,9 +5,10 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::harness::{Node, Place};
+use super::harness::{Place, add, http, read};
 
 /// Path, mode, and time as `touch` takes it.
 type Described = (&'static str, u32, &'static str);
@@ -56,11 +57,6 @@ fn seen(root: &Path) -> Vec<(u32, i64, i64)> {
         (about.mode() & 0o7777, about.mtime(), about.mtime_nsec())
     };
     paths.map(stat).collect()
-}
-
-async fn add(node: &Node, path: &Path, options: &[&str]) -> String {
-    let args = [&["-q", "add"], options, &[path.to_str().unwrap()]].concat();
-    node.says(&args).await.trim().to_owned()
 }
 
 #[tokio::test]
@@ -129,13 +125,10 @@ async fn an_archive_of_another_program_is_taken_by_its_word() {
     let tar = "find . -depth | tar --format=posix --no-recursion -cf - -T -";
     let archive = Command::new("sh").args(["-c", tar]).current_dir(&root).output().unwrap();
     assert!(archive.status.success(), "{archive:?}");
-    let read = |name: &str| fs::read_to_string(node.folder.join(name)).unwrap();
-    let url = format!("http://{}/api/v1/add", read("api.addr").trim());
-    let client = ipfs_kit_api_testkit::http_client().build().unwrap();
-    let request = client
-        .put(format!("{url}?preserve_mode=true&preserve_mtime=true"))
+    let path = "/api/v1/add?preserve_mode=true&preserve_mtime=true";
+    let request = http(&node, "api", Method::PUT, path)
         .header("content-type", "application/x-tar")
-        .bearer_auth(read("api.token").trim())
+        .bearer_auth(read(&node, "api.token"))
         .body(archive.stdout);
     let answer = request.send().await.unwrap().text().await.unwrap();
     let last: Value = serde_json::from_str(answer.lines().last().unwrap()).unwrap();

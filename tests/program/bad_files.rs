@@ -17,10 +17,6 @@ const EMPTY: &str = "bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku
 /// Larger than any disk of a test, and no byte of it is stored.
 const SPARSE_BYTES: u64 = 100_000_000_000;
 
-async fn alone(place: &Place) -> Node {
-    place.node("n", &[]).await
-}
-
 fn sparse(path: &Path, len_bytes: u64) {
     std::fs::File::create(path).unwrap().set_len(len_bytes).unwrap();
 }
@@ -72,7 +68,7 @@ async fn left_nothing(node: &Node) {
 #[tokio::test]
 async fn a_file_that_shrinks_while_it_is_added_is_named() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let path = place.path("growing");
     sparse(&path, SPARSE_BYTES);
     let add = adding(&node, &path).await;
@@ -85,7 +81,7 @@ async fn a_file_that_shrinks_while_it_is_added_is_named() {
 #[tokio::test]
 async fn a_file_that_vanishes_while_its_folder_is_added_is_named() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let folder = place.path("data");
     std::fs::create_dir(&folder).unwrap();
     sparse(&folder.join("first"), 2 << 30);
@@ -100,7 +96,7 @@ async fn a_file_that_vanishes_while_its_folder_is_added_is_named() {
 #[tokio::test]
 async fn names_that_are_not_utf8_are_refused_and_a_single_file_needs_none() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let folder = place.path("data");
     std::fs::create_dir(&folder).unwrap();
     let odd = folder.join(OsStr::from_bytes(b"caf\xe9"));
@@ -119,7 +115,7 @@ async fn names_that_are_not_utf8_are_refused_and_a_single_file_needs_none() {
 #[tokio::test]
 async fn what_has_no_content_is_refused_by_hand_and_skipped_in_a_folder() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let folder = place.path("data");
     std::fs::create_dir(&folder).unwrap();
     std::fs::write(folder.join("file"), "x").unwrap();
@@ -142,7 +138,7 @@ async fn what_has_no_content_is_refused_by_hand_and_skipped_in_a_folder() {
 #[tokio::test]
 async fn loops_of_links_end() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let folder = place.path("data");
     std::fs::create_dir(&folder).unwrap();
     symlink("loop", folder.join("loop")).unwrap();
@@ -170,7 +166,7 @@ async fn loops_of_links_end() {
 async fn a_folder_of_very_many_entries_is_listed_whole() {
     const ENTRIES: usize = 20_000;
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let folder = place.path("data");
     std::fs::create_dir(&folder).unwrap();
     for number in 0..ENTRIES {
@@ -211,7 +207,7 @@ fn long_path(top: &Path, len_bytes: usize) -> PathBuf {
 #[tokio::test]
 async fn a_path_of_4_kib_is_added_read_and_given_back() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     // Longer than the name of the folder in which `get` makes what then gets its own name.
     let top = place.path(&"a-long-name-".repeat(8));
     std::fs::create_dir(&top).unwrap();
@@ -240,7 +236,7 @@ async fn a_path_of_4_kib_is_added_read_and_given_back() {
 #[tokio::test]
 async fn empty_files_and_folders_are_content_too() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let file = place.file("file", "");
     let cid = node.says(&["-q", "add", file.to_str().unwrap()]).await;
     assert_eq!(cid.trim(), EMPTY);
@@ -263,7 +259,7 @@ async fn empty_files_and_folders_are_content_too() {
 #[tokio::test]
 async fn a_huge_sparse_file_is_cancelled_cleanly() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let path = place.path("huge");
     sparse(&path, SPARSE_BYTES);
     let add = adding(&node, &path).await;
@@ -281,7 +277,7 @@ async fn a_huge_sparse_file_is_cancelled_cleanly() {
 #[tokio::test]
 async fn an_add_is_interrupted_although_its_node_stands_still() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let path = place.path("huge");
     sparse(&path, SPARSE_BYTES);
     let add = adding(&node, &path).await;
@@ -296,7 +292,7 @@ async fn an_add_is_interrupted_although_its_node_stands_still() {
 #[tokio::test]
 async fn standard_input_that_never_comes_does_not_outlast_the_timeout() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let mut add = spawn_kit(&node.folder, &["--output", "json", "--timeout", "1s", "add", "-"]);
     add.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut add = add.spawn().unwrap();

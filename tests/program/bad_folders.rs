@@ -1,11 +1,10 @@
 //! Nodes' folders that are not as they should be: the rows of `docs/reference/bad-input.md` about what lies there.
 
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::harness::{Node, Place, kit, kit_through, up_ends};
+use super::harness::{Node, Place, kit, kit_through, set_mode, up_ends};
 
 /// Root may write anywhere, unless it goes without the right to.
 const MORTAL: [&str; 2] = ["setpriv", "--bounding-set=-dac_override,-dac_read_search,-fowner"];
@@ -14,10 +13,6 @@ async fn stopped(place: &Place) -> PathBuf {
     let node = place.node("n", &[]).await;
     node.works("before").await;
     node.stopped().await
-}
-
-fn set_mode(path: &Path, mode: u32) {
-    std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
 }
 
 /// Everything in a folder but its lock, which names the last process that had it.

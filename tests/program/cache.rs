@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::harness::{Node, Place, http_get};
+use super::harness::{Node, Place, add, http_get};
 
 const MIB: usize = 1 << 20;
 const STATS: &[&str] = &["cache", "stats"];
@@ -12,15 +12,11 @@ fn text(blocks: usize) -> String {
     (0..blocks).map(|n| format!("{n:07}\n").repeat(MIB / 8)).collect()
 }
 
-async fn add(node: &Node, path: &std::path::Path) -> String {
-    node.says(&["-q", "add", "--replicas", "1", path.to_str().unwrap()]).await.trim().to_owned()
-}
-
 /// A master that holds a file, a leecher, and the file's CID.
 async fn pair(place: &Place, content: &str) -> (Node, Node, String) {
     let master = place.master("m").await;
     let leecher = place.member("l", &master, "leecher").await;
-    let cid = add(&master, &place.file("file", content)).await;
+    let cid = add(&master, &place.file("file", content), &["--replicas", "1"]).await;
     (master, leecher, cid)
 }
 
@@ -76,7 +72,7 @@ async fn content_is_warmed_moved_and_evicted() {
         assert_eq!(leecher.json(&[&["cache"], args].concat()).await["blocks"], blocks, "{args:?}");
         assert_eq!(held(&leecher).await, after, "{args:?}");
     }
-    let large = add(&master, &place.file("large", text(5))).await;
+    let large = add(&master, &place.file("large", text(5)), &["--replicas", "1"]).await;
     let to_memory = ["cache", "move", &large, "--to", "memory"];
     leecher.run(&to_memory).await.refused(3, "E_NOT_FOUND", &["ipfs-kit cache warm"]);
     leecher.says(&["cache", "warm", &large]).await;
@@ -89,7 +85,7 @@ async fn content_is_warmed_moved_and_evicted() {
 async fn what_is_pinned_after_it_was_cached_does_not_depend_on_the_cache() {
     let (place, content) = (Place::new(), text(2));
     let master = place.master("m").await;
-    let cid = add(&master, &place.file("file", &content)).await;
+    let cid = add(&master, &place.file("file", &content), &["--replicas", "1"]).await;
     let worker = place.worker("w", &master).await;
     worker.until(&["cache", "warm", &cid], |_| true).await;
     master.says(&["pin", "add", &cid, "--replicas", "2", "--wait"]).await;
@@ -115,7 +111,7 @@ async fn the_next_range_of_a_file_is_there_before_it_is_asked_for() {
 async fn a_node_alone_caches_nothing_of_its_own() {
     let place = Place::new();
     let node = place.node("n", &[]).await;
-    let cid = add(&node, &place.file("file", "mine")).await;
+    let cid = add(&node, &place.file("file", "mine"), &["--replicas", "1"]).await;
     assert_eq!(node.json(&["cache", "warm", &cid]).await["blocks"], 0);
     assert_eq!(node.json(&["cache", "evict", "--all"]).await["blocks"], 0);
     assert_eq!(touched(&node, &[&cid], "mine").await, [1, 0, 0, 0, 0]);

@@ -7,9 +7,9 @@ use ipfs_kit_content::cid::{Cid, Codec, Version, sha2_256_cid};
 use ipfs_kit_content::ipld::{Ipld, encode};
 use serde_json::Value;
 
-use super::harness::{Ended, Node, Place, kit_through};
+use super::harness::{Ended, Node, Place, kit_through, text};
 
-type Blocks = Vec<(Cid, Vec<u8>)>;
+pub type Blocks = Vec<(Cid, Vec<u8>)>;
 
 fn block(codec: Codec, bytes: Vec<u8>) -> (Cid, Vec<u8>) {
     (sha2_256_cid(Version::V1, codec, &bytes), bytes)
@@ -26,17 +26,13 @@ fn mixed_dag() -> Blocks {
     [root, json].into_iter().chain(leaves).collect()
 }
 
-fn write_car(roots: &[Cid], blocks: &Blocks) -> Vec<u8> {
+pub fn write_car(roots: &[Cid], blocks: &Blocks) -> Vec<u8> {
     let mut bytes = car::header(roots).unwrap();
     for (cid, block) in blocks {
         bytes.extend(car::section_head(cid, block.len()));
         bytes.extend_from_slice(block);
     }
     bytes
-}
-
-fn text(path: &Path) -> &str {
-    path.to_str().unwrap()
 }
 
 /// Runs a command with files as its standard input and output.

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::harness::{Node, Place};
+use super::harness::{Node, Place, collect_garbage};
 use super::tasks::{SETTINGS, cluster, output, run, submit};
 
 mod links;
@@ -27,11 +27,6 @@ async fn items(node: &Node, task: &str) -> Vec<Value> {
 async fn task_pins(node: &Node) -> usize {
     let all = node.json(&["pin", "ls"]).await;
     all.as_array().unwrap().iter().filter(|pin| pin["system"] == true).count()
-}
-
-/// Until no import is in the way.
-async fn collect_garbage(node: &Node) {
-    node.until(&["store", "gc"], |report| report["held_up"] == false).await;
 }
 
 #[tokio::test]

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_launcher::member_options;
-use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
 use self::mock::{Fault, Mock};
-use super::harness::{Node, PATIENCE, Place, free_address};
+use super::harness::{Node, PATIENCE, Place, free_address, ipfs_address, voters};
 
 mod mock;
 
@@ -34,15 +33,8 @@ async fn cluster(place: &Place) -> Vec<Node> {
         let init = member_options("master", &address, join.as_deref());
         masters.push(place.node_with(name, &init, &SETTINGS).await);
     }
-    let all_vote = |list: &Value| {
-        list.as_array().into_iter().flatten().filter(|node| node["raft"] == "voter").count() == 3
-    };
-    masters[0].until(&["node", "ls"], all_vote).await;
+    masters[0].until(&["node", "ls"], |list| voters(list) == 3).await;
     masters
-}
-
-async fn address(node: &Node) -> String {
-    node.json(&["id"]).await["addrs"][0].as_str().unwrap().to_owned()
 }
 
 async fn counter(node: &Node, name: &str) -> u64 {
@@ -89,10 +81,10 @@ async fn faulty_peers_stall_no_transfer_and_cause_no_election() {
     assert!(before["term"].is_u64(), "{before}");
     let leader = &masters[MASTERS.iter().position(|name| before["name"] == *name).unwrap()];
 
-    let flood = Mock::connect(&address(leader).await, Fault::Flood(block)).await;
+    let flood = Mock::connect(&ipfs_address(leader).await, Fault::Flood(block)).await;
     let (mut wrong, mut silent) = (Vec::new(), Vec::new());
     for master in &masters {
-        let address = address(master).await;
+        let address = ipfs_address(master).await;
         wrong.push(Mock::connect(&address, Fault::WrongBlocks).await);
         silent.push(Mock::connect(&address, Fault::Silent).await);
     }
@@ -102,7 +94,7 @@ async fn faulty_peers_stall_no_transfer_and_cause_no_election() {
     // The source connects only after the faulty peers were asked, or it could deliver everything first.
     let connect_source = async {
         faults_are_noticed(&masters, &wrong).await;
-        let address = address(&source).await;
+        let address = ipfs_address(&source).await;
         for master in &masters {
             master.says(&["swarm", "connect", &address]).await;
         }
@@ -111,7 +103,7 @@ async fn faulty_peers_stall_no_transfer_and_cause_no_election() {
     tokio::join!(leader.says(&pin), connect_source);
 
     // The reader knows only the leader, which serves nothing but its own replica.
-    reader.says(&["swarm", "connect", &address(leader).await]).await;
+    reader.says(&["swarm", "connect", &ipfs_address(leader).await]).await;
     assert!(reader.says(&["cat", cid]).await == content);
     let dropped = counter(leader, "dropped_wants").await.max(FLOOD_DROPPED_WANTS);
     wait_for("more of the flood", async || counter(leader, "dropped_wants").await > dropped).await;

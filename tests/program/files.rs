@@ -4,16 +4,12 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::harness::{Node, PATIENCE, Place, free_address};
+use super::harness::{Node, PATIENCE, Place, collect_garbage, free_address, line};
 
 /// The empty directory, as Kubo has it.
 const EMPTY: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
 /// The raw block `missing`, which no node has.
 const MISSING: &str = "bafkreih7uy2yhx5gobvypuuexbvq22j2cypeqqfk2lc46225e7b3syq7pu";
-
-async fn line(node: &Node, args: &[&str]) -> String {
-    node.says(&[&["-q"][..], args].concat()).await.trim().to_owned()
-}
 
 async fn write(place: &Place, node: &Node, path: &str, content: &str) {
     let local = place.file(&path.replace('/', "_"), content);
@@ -24,11 +20,6 @@ async fn names(node: &Node, path: &str) -> Vec<String> {
     let entries = node.json(&["files", "ls", path]).await;
     let name = |entry: &Value| entry["name"].as_str().unwrap().to_owned();
     entries.as_array().unwrap().iter().map(name).collect()
-}
-
-/// Runs garbage collection once no import keeps it from starting.
-async fn collect(node: &Node) {
-    node.until(&["store", "gc"], |report| report["held_up"] == false).await;
 }
 
 /// Adds a directory with the one file `a`; returns both CIDs.
@@ -55,7 +46,7 @@ async fn a_standalone_node_keeps_its_files_through_garbage_collection_and_a_kill
     node.run(&["files", "read", "/docs/b"]).await.refused(3, "E_NOT_FOUND", &["/docs/b"]);
     let missing = format!("/ipfs/{MISSING}");
     node.run(&["files", "cp", &missing, "/m"]).await.refused(3, "E_NOT_FOUND", &[MISSING]);
-    collect(&node).await;
+    collect_garbage(&node).await;
 
     let node = Node::up(&node.folder_after_kill().await, &[]).await;
     assert_eq!(names(&node, "/").await, ["c", "docs"]);
@@ -92,7 +83,7 @@ async fn members_share_one_namespace_and_a_joining_node_brings_its_files() {
         paths.iter().enumerate().map(|(at, path)| write(&place, nodes[at % 2], path, path));
     join_all(writes).await;
     for node in nodes {
-        collect(node).await;
+        collect_garbage(node).await;
         assert_eq!(names(node, "/shared").await, all);
         assert_eq!(node.says(&["files", "read", "/shared/3"]).await, "/shared/3");
     }
@@ -113,7 +104,7 @@ async fn a_direct_pin_on_a_standalone_node_keeps_only_its_root() {
     node.run(&["pin", "add", "--direct", &root]).await.refused(8, "E_CONFLICT", &["recursively"]);
     node.says(&["pin", "rm", &root]).await;
     assert_eq!(node.json(&["pin", "add", "--direct", &root]).await["direct"], true);
-    collect(&node).await;
+    collect_garbage(&node).await;
     node.run(&["block", "stat", &file]).await.refused(3, "E_NOT_FOUND", &[]);
     assert_eq!(node.json(&["pin", "status", &root]).await["status"], "pinned");
     node.says(&["store", "verify"]).await;
@@ -126,7 +117,7 @@ async fn a_recursive_claim_wins_over_a_direct_one() {
     let (root, file) = add_directory(&place, &master).await;
     let pin = master.json(&["pin", "add", "--direct", "--name=top", &root]).await;
     assert!(pin["direct"].is_null() && pin["claims"][1]["direct"] == true, "{pin}");
-    collect(&master).await;
+    collect_garbage(&master).await;
     assert_eq!(master.says(&["cat", &file]).await, "below");
 
     master.says(&["pin", "rm", "--name=all", &root]).await;
@@ -134,11 +125,11 @@ async fn a_recursive_claim_wins_over_a_direct_one() {
     let end = Instant::now() + PATIENCE;
     while master.run(&["block", "stat", &file]).await.status.success() {
         assert!(Instant::now() < end, "{file} is still stored");
-        collect(&master).await;
+        collect_garbage(&master).await;
     }
 
     master.says(&["add", "--name=all", place.path("dir").to_str().unwrap()]).await;
-    collect(&master).await;
+    collect_garbage(&master).await;
     assert_eq!(master.says(&["cat", &file]).await, "below");
 }
 

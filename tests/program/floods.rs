@@ -1,16 +1,13 @@
 //! Clients and strangers that mean no good: the rows of `docs/reference/bad-input.md` about what comes over sockets.
 
+use reqwest::Method;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::harness::{Node, PATIENCE, Place, http_get};
+use super::harness::{Node, PATIENCE, Place, http_get, http_send, read};
 
 /// Connections of one flood.
 const FLOOD: usize = 10_000;
-
-fn read(node: &Node, name: &str) -> String {
-    std::fs::read_to_string(node.folder.join(name)).unwrap().trim().to_owned()
-}
 
 /// Says something to the API over a connection of its own; what it answers until it closes.
 async fn say(node: &Node, bytes: &[u8]) -> String {
@@ -88,11 +85,7 @@ async fn malformed_http_is_answered_or_cut_off() {
 }
 
 async fn post(node: &Node, path: &str, body: &[u8]) -> (u16, String) {
-    let url = format!("http://{}{path}", read(node, "api.addr"));
-    let client = ipfs_kit_api_testkit::http_client().build().unwrap();
-    let request = client.post(url).bearer_auth(read(node, "api.token")).body(body.to_vec());
-    let response = request.send().await.unwrap();
-    (response.status().as_u16(), response.text().await.unwrap())
+    http_send(node, Method::POST, path, body).await
 }
 
 /// Two ways to say where a body ends are one too many: who passes the request on may have believed the other.

@@ -3,14 +3,10 @@
 use serde_json::{Value, json};
 
 use super::alerts::{until_cleared, until_reported, watched_pair};
-use super::harness::{Node, Place};
+use super::harness::{Node, Place, line};
 
 /// The raw block `missing`, which no node has.
 const MISSING: &str = "bafkreih7uy2yhx5gobvypuuexbvq22j2cypeqqfk2lc46225e7b3syq7pu";
-
-async fn line(node: &Node, args: &[&str]) -> String {
-    node.says(&[&["-q"][..], args].concat()).await.trim().to_owned()
-}
 
 /// A directory that the user has pinned: its CID, and that of its only file `a`, which has no pin of its own.
 async fn version(place: &Place, node: &Node, content: &str) -> (String, String) {

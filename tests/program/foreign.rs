@@ -5,7 +5,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
-use ipfs_kit_content::car::{self, CarReader};
+use ipfs_kit_content::car::CarReader;
 use ipfs_kit_content::cid::{
     Cid, Codec, Hash, Multihash, Version, hashed_cid, identity_data, sha2_256_cid,
 };
@@ -13,22 +13,12 @@ use ipfs_kit_content::dag_pb::{self, PbLink};
 use ipfs_kit_content::name;
 use ipfs_kit_content::unixfs::{Data, DataType};
 
+use super::dag::{Blocks, write_car};
 use super::harness::{Node, Place};
 
 /// A folder with `small.txt` of 100 bytes and `tiny` of 30, both inside their links, and `other.txt`, as
 /// `ipfs add --inline --inline-limit=100` makes it.
 const INLINED_BY_KUBO: &[u8] = include_bytes!("foreign/inlined-by-kubo.car");
-
-type Blocks = Vec<(Cid, Vec<u8>)>;
-
-fn write_car(root: Cid, blocks: &Blocks) -> Vec<u8> {
-    let mut bytes = car::header(&[root]).unwrap();
-    for (cid, block) in blocks {
-        bytes.extend(car::section_head(cid, block.len()));
-        bytes.extend_from_slice(block);
-    }
-    bytes
-}
 
 /// A folder block of entries by name.
 fn folder(entries: &[(&[u8], Cid)]) -> (Cid, Vec<u8>) {
@@ -50,7 +40,7 @@ fn md5() -> Cid {
 }
 
 async fn import(node: &Node, place: &Place, root: Cid, blocks: &Blocks) -> String {
-    let file = place.file("in.car", write_car(root, blocks));
+    let file = place.file("in.car", write_car(&[root], blocks));
     let rows = node.json(&["dag", "import", file.to_str().unwrap()]).await;
     assert_eq!(rows[0]["pinned"], true, "{rows}");
     root.to_string()
@@ -192,7 +182,7 @@ async fn a_link_that_nobody_can_follow_hides_nothing_beside_it_and_is_never_pinn
         [(b"a", good.0), (b"b", md5()), (b"c", foreign), (b"d", good.0), (b"e", broken.0)];
     let top = folder(&entries);
     let root = top.0.to_string();
-    let file = place.file("in.car", write_car(top.0, &vec![top, good, broken]));
+    let file = place.file("in.car", write_car(&[top.0], &vec![top, good, broken]));
     let file = file.to_str().unwrap();
     node.run(&["dag", "import", file]).await.refused(2, "E_HASH", &["0xd5", "blake2b"]);
     assert_eq!(node.json(&["pin", "ls"]).await.as_array().unwrap().len(), 0);
@@ -220,7 +210,7 @@ async fn what_can_never_be_verified_or_followed_is_refused_at_once() {
     let alone = place.node("n", &[]).await;
     let master = place.master("m").await;
     let (unknown, md5_block) =
-        (md5().to_string(), place.file("md5.car", write_car(md5(), &vec![(md5(), vec![1])])));
+        (md5().to_string(), place.file("md5.car", write_car(&[md5()], &vec![(md5(), vec![1])])));
     let content = place.file("content", "some bytes");
     let content = content.to_str().unwrap();
     let git = Cid::new_v1(0x78, *raw(Hash::Sha2_256, b"a tree of Git").0.hash()).to_string();

@@ -8,7 +8,7 @@ use std::path::Path;
 use ipfs_kit_content::cid::Cid;
 
 use crate::alerts::{until_reported, watched_pair};
-use crate::harness::{Node, Place};
+use crate::harness::{Node, Place, add, text};
 
 /// What a record begins with, and where its parts are.
 const MAGIC: &[u8] = b"rBLK";
@@ -52,14 +52,6 @@ fn forge(folder: &Path, cid: &str) {
 
 fn large() -> String {
     (0..LARGE_LINES).map(|line| format!("{line}\n")).collect()
-}
-
-fn text(path: &Path) -> &str {
-    path.to_str().unwrap()
-}
-
-async fn add(node: &Node, path: &Path, more: &[&str]) -> String {
-    node.says(&[&["-q", "add", text(path)], more].concat()).await.trim().to_owned()
 }
 
 /// What leads to a forged block fails, and leaves nothing behind that looks like the content.

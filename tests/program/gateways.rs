@@ -16,7 +16,7 @@ use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use super::cache::touched;
-use super::harness::{Node, PATIENCE, Place, free_address};
+use super::harness::{Node, PATIENCE, Place, free_address, text};
 
 /// How a gateway treats those who ask.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -125,10 +125,6 @@ async fn tree(place: &Place) -> (std::path::PathBuf, String, Vec<u8>) {
     origin.says(&["dag", "export", &root, "-o", text(&car)]).await;
     origin.stop().await;
     (folder, root, std::fs::read(car).unwrap())
-}
-
-fn text(path: &Path) -> &str {
-    path.to_str().unwrap()
 }
 
 /// A node alone that asks these gateways.

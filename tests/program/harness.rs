@@ -1,11 +1,13 @@
 //! Commands and nodes as processes.
 
 use std::ffi::OsString;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Output, Stdio};
 use std::time::Duration;
 
 use ipfs_kit_launcher::{self as launcher, INIT, Process, UP, member_options};
+use reqwest::{Method, RequestBuilder};
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -22,6 +24,12 @@ const LOOK: Duration = Duration::from_millis(20);
 pub const FILES_KIB_MAX: &str = "FILES_KIB_MAX";
 /// Among a node's settings: it runs where IPv6 is switched off, and nothing but the loopback is there.
 pub const WITHOUT_IPV6: (&str, &str) = ("WITHOUT_IPV6", "1");
+/// Settings for an IPFS network on loopback, with a DHT.
+pub const NETWORK: [(&str, &str); 3] = [
+    ("IPFS_KIT_IPFS_NETWORK", "local"),
+    ("IPFS_KIT_IPFS_LISTEN", "/ip4/127.0.0.1/tcp/0"),
+    ("IPFS_KIT_IPFS_LOOPBACK_DHT", "true"),
+];
 /// Default settings of nodes, so that tests do not depend on what the machine lacks.
 const ANY_MACHINE: [(&str, &str); 2] =
     [("IPFS_KIT_STORAGE_ALLOW_VOLATILE", "true"), ("IPFS_KIT_TASKS_SANDBOX", "optional")];
@@ -59,8 +67,7 @@ impl Place {
 
     /// Lets other users through to what is in here.
     pub fn open_to_all(&self) {
-        let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-        std::fs::set_permissions(self.0.path(), mode).unwrap();
+        set_mode(self.0.path(), 0o755);
     }
 
     /// A file with some content.
@@ -125,25 +132,35 @@ pub async fn kit(folder: &Path, args: &[&str], more: &[&str]) -> Ended {
     to_its_end(command).await
 }
 
-/// What any HTTP client gets from a node's API: status and text.
-pub async fn http_get(node: &Node, path: &str, token: Option<&str>) -> (u16, String) {
-    let address = std::fs::read_to_string(node.folder.join("api.addr")).unwrap();
-    let client = ipfs_kit_api_testkit::http_client().build().unwrap();
-    let mut request = client.get(format!("http://{}{path}", address.trim()));
-    if let Some(token) = token {
-        request = request.bearer_auth(token);
-    }
+/// A request without credentials to a listener of a node, such as `api` or `kubo`.
+pub fn http(node: &Node, listener: &str, method: Method, path: &str) -> RequestBuilder {
+    let url = format!("http://{}{path}", read(node, &format!("{listener}.addr")));
+    ipfs_kit_api_testkit::http_client().build().unwrap().request(method, url)
+}
+
+pub async fn status_and_text(request: RequestBuilder) -> (u16, String) {
     let response = request.send().await.unwrap();
     (response.status().as_u16(), response.text().await.unwrap())
 }
 
+/// Sends a body to the native API with the node's own token.
+pub async fn http_send(node: &Node, method: Method, path: &str, body: &[u8]) -> (u16, String) {
+    let request = http(node, "api", method, path).bearer_auth(read(node, "api.token"));
+    status_and_text(request.body(body.to_vec())).await
+}
+
+/// What any HTTP client gets from a node's API: status and text.
+pub async fn http_get(node: &Node, path: &str, token: Option<&str>) -> (u16, String) {
+    let mut request = http(node, "api", Method::GET, path);
+    if let Some(token) = token {
+        request = request.bearer_auth(token);
+    }
+    status_and_text(request).await
+}
+
 /// What a node's API answers to a body from whoever has the token.
 pub async fn http_post(node: &Node, path: &str, body: &str) -> String {
-    let read = |name| std::fs::read_to_string(node.folder.join(name)).unwrap().trim().to_owned();
-    let client = ipfs_kit_api_testkit::http_client().build().unwrap();
-    let request = client.post(format!("http://{}{path}", read("api.addr")));
-    let response = request.bearer_auth(read("api.token")).body(body.to_owned()).send().await;
-    response.unwrap().text().await.unwrap()
+    http_send(node, Method::POST, path, body.as_bytes()).await.1
 }
 
 /// As [`kit`], started by another program that takes a command line.
@@ -293,9 +310,7 @@ impl Node {
     /// A new token for a worker.
     pub async fn token(&self, args: &[&str]) -> String {
         // Right after the start nobody leads yet.
-        let create = ["-q", "cluster", "token", "create"];
-        let args: Vec<&str> = create.iter().chain(args).copied().collect();
-        self.says(&args).await.trim().to_owned()
+        line(self, &[&["cluster", "token", "create"], args].concat()).await
     }
 
     /// It takes content and gives it back: whatever went before has left no damage.
@@ -384,4 +399,51 @@ pub async fn eventually(mut holds: impl AsyncFnMut() -> bool) -> bool {
         }
     };
     timeout(PATIENCE, polling).await.is_ok()
+}
+
+/// A file in a node's data directory, trimmed.
+pub fn read(node: &Node, name: &str) -> String {
+    std::fs::read_to_string(node.folder.join(name)).unwrap().trim().to_owned()
+}
+
+/// The one value that a command prints with `-q`.
+pub async fn line(node: &Node, args: &[&str]) -> String {
+    node.says(&[&["-q"][..], args].concat()).await.trim().to_owned()
+}
+
+/// Adds a file or directory, and returns its CID.
+pub async fn add(node: &Node, path: &Path, options: &[&str]) -> String {
+    line(node, &[&["add"], options, &[text(path)]].concat()).await
+}
+
+/// The multiaddr at which IPFS peers reach a node.
+pub async fn ipfs_address(node: &Node) -> String {
+    node.json(&["id"]).await["addrs"][0].as_str().unwrap().to_owned()
+}
+
+/// Runs garbage collection once no import keeps it from starting.
+pub async fn collect_garbage(node: &Node) {
+    node.until(&["store", "gc"], |report| report["held_up"] == false).await;
+}
+
+/// The number of Raft voters in the output of `node ls`.
+pub fn voters(list: &Value) -> usize {
+    list.as_array().into_iter().flatten().filter(|node| node["raft"] == "voter").count()
+}
+
+/// A path as an argument.
+pub fn text(path: &Path) -> &str {
+    path.to_str().unwrap()
+}
+
+pub fn is_root() -> bool {
+    rustix::process::geteuid().is_root()
+}
+
+pub fn set_mode(path: &Path, mode: u32) {
+    std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
+}
+
+pub fn mode_of(path: &Path) -> u32 {
+    std::fs::metadata(path).unwrap().permissions().mode() & 0o777
 }

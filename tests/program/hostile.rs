@@ -11,15 +11,11 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixListener;
 use tokio::process::{Child, Command};
 
-use super::harness::{Node, Place, kit};
+use super::harness::{Place, is_root, kit};
 
 /// Nobody's user and group.
 const STRANGER: u32 = 65534;
 const SECRET: &str = "for its owner only";
-
-async fn alone(place: &Place) -> Node {
-    place.node("n", &[]).await
-}
 
 /// A folder of somebody else, if this process may give it to them; else they are this user.
 fn strangers_folder(place: &Place, name: &str) -> PathBuf {
@@ -30,10 +26,6 @@ fn strangers_folder(place: &Place, name: &str) -> PathBuf {
         chown(&folder, Some(STRANGER), Some(STRANGER)).unwrap();
     }
     folder
-}
-
-fn is_root() -> bool {
-    rustix::process::geteuid().is_root()
 }
 
 /// Somebody else who runs a script in a folder for as long as this is kept.
@@ -74,7 +66,7 @@ async fn what_is_swapped_in_while_a_folder_is_added_is_never_published() {
     const FILES: usize = 50;
     const ROUNDS: usize = 25;
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let folder = |path: &Path, text: &str, mode| {
         std::fs::create_dir_all(path).unwrap();
         for number in 0..FILES {
@@ -110,7 +102,7 @@ async fn what_is_swapped_in_while_a_folder_is_added_is_never_published() {
 #[tokio::test]
 async fn what_is_made_in_a_folder_of_somebody_else_lands_there_or_nowhere() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let tree = place.path("tree");
     std::fs::create_dir(&tree).unwrap();
     for number in 0..300 {
@@ -160,7 +152,7 @@ async fn what_is_made_in_a_folder_of_somebody_else_lands_there_or_nowhere() {
 #[tokio::test]
 async fn no_output_goes_through_a_link_that_was_planted() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let file = place.file("file", "x");
     let cid = node.says(&["-q", "add", file.to_str().unwrap()]).await.trim().to_owned();
     let theirs = strangers_folder(&place, "theirs");
@@ -195,7 +187,7 @@ async fn a_link_of_somebody_else_leads_to_nothing_of_ones_own() {
         return crate::skip::report("needs root");
     }
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let theirs = strangers_folder(&place, "theirs");
     let own = place.path("own");
     std::fs::create_dir(&own).unwrap();
@@ -330,7 +322,7 @@ fn steers(c: char) -> bool {
 async fn names_steer_no_terminal_and_forge_no_line() {
     let name = "x\u{1b}[31m\u{9b}2J\u{7f}\u{202e}\u{2066}\nerror: forged";
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let tree = place.path("tree");
     std::fs::create_dir_all(tree.join(name)).unwrap();
     let _socket = std::os::unix::net::UnixListener::bind(tree.join(name).join(name)).unwrap();

@@ -1,9 +1,9 @@
 //! The Kubo RPC API of real nodes. The expected CIDs are those that Kubo gives.
 
-use ipfs_kit_api_testkit::http_client;
+use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::harness::{Node, PATIENCE, Place, eventually};
+use super::harness::{Node, PATIENCE, Place, eventually, http, read, status_and_text};
 
 mod uploads;
 
@@ -19,9 +19,8 @@ const EMPTY_DIRECTORY: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
 
 /// Runs a command with these files, of which one without content is a directory. Returns the status and the body.
 async fn call(node: &Node, command: &str, files: &[(&str, Option<&str>)]) -> (u16, String) {
-    let address = std::fs::read_to_string(node.folder.join("kubo.addr")).unwrap();
-    let client = http_client().timeout(PATIENCE).build().unwrap();
-    let mut request = client.post(format!("http://{}/api/v0/{command}", address.trim()));
+    let path = format!("/api/v0/{command}");
+    let mut request = http(node, "kubo", Method::POST, &path).timeout(PATIENCE);
     if !files.is_empty() {
         let mut body = String::new();
         for (name, content) in files {
@@ -36,8 +35,7 @@ async fn call(node: &Node, command: &str, files: &[(&str, Option<&str>)]) -> (u1
             .header("content-type", "multipart/form-data; boundary=b")
             .body(body + "--b--\r\n");
     }
-    let response = request.send().await.unwrap();
-    (response.status().as_u16(), response.text().await.unwrap())
+    status_and_text(request).await
 }
 
 async fn lines(node: &Node, command: &str, files: &[(&str, Option<&str>)]) -> Vec<Value> {
@@ -175,9 +173,8 @@ async fn a_peer_answers_pings_until_it_is_shut_down() {
     assert_eq!(error(&b, &format!("ping?arg={id}")).await, "error: can't ping self");
 
     assert!(error(&b, "shutdown").await.as_str().unwrap().contains("lacks the admin scope"));
-    let read = |name| std::fs::read_to_string(b.folder.join(name)).unwrap().trim().to_owned();
-    let shutdown = format!("http://{}/api/v0/shutdown", read("kubo.addr"));
-    let request = http_client().build().unwrap().post(shutdown).bearer_auth(read("api.token"));
+    let request =
+        http(&b, "kubo", Method::POST, "/api/v0/shutdown").bearer_auth(read(&b, "api.token"));
     assert_eq!(request.send().await.unwrap().status(), 200);
     let (status, log) = b.ended().await;
     assert!(status.success(), "{status}: {log}");

@@ -2,11 +2,7 @@
 
 use serde_json::Value;
 
-use super::harness::{Node, Place};
-
-fn voters(list: &Value) -> usize {
-    list.as_array().into_iter().flatten().filter(|node| node["raft"] == "voter").count()
-}
+use super::harness::{Node, Place, voters};
 
 /// Three masters that all vote.
 pub async fn masters(place: &Place) -> [Node; 3] {

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 
-use super::harness::{Node, Place, spawn_kit};
+use super::harness::{Place, add, spawn_kit};
 
 /// Names that make a folder of this many entries a HAMT.
 const NAME_LEN: usize = 230;
@@ -44,11 +44,6 @@ fn expected() -> BTreeMap<String, (Value, Value)> {
         ("short", "file", json!(10)),
     ];
     expected.map(|(name, kind, size)| (name.to_owned(), (kind.into(), size))).into()
-}
-
-async fn add(node: &Node, path: &std::path::Path, options: &[&str]) -> String {
-    let args = [&["-q", "add"], options, &[path.to_str().unwrap()]].concat();
-    node.says(&args).await.trim().to_owned()
 }
 
 #[tokio::test]

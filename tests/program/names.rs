@@ -1,23 +1,13 @@
 //! IPNS keys and names without other programs. `tests/peers/swarm.sh` tests against Kubo.
 
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
 
 use serde_json::Value;
 
-use super::harness::{Node, Place, up_ends};
+use super::harness::{NETWORK, Node, Place, line, mode_of, up_ends};
 
 const EMPTY: &str = "/ipfs/bafkqaaa";
 const UNKNOWN: &str = "k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8";
-const NETWORK: [(&str, &str); 3] = [
-    ("IPFS_KIT_IPFS_NETWORK", "local"),
-    ("IPFS_KIT_IPFS_LISTEN", "/ip4/127.0.0.1/tcp/0"),
-    ("IPFS_KIT_IPFS_LOOPBACK_DHT", "true"),
-];
-
-async fn line(node: &Node, args: &[&str]) -> String {
-    node.says(&[&["-q"][..], args].concat()).await.trim().to_owned()
-}
 
 async fn publish(node: &Node, path: &str) -> Value {
     node.json(&["name", "publish", "--key", "site", path]).await
@@ -31,10 +21,6 @@ async fn peer(place: &Place, name: &str) -> Node {
     Node::up(&place.node(name, &[]).await.stopped().await, &NETWORK).await
 }
 
-fn mode(path: &Path) -> u32 {
-    std::fs::metadata(path).unwrap().permissions().mode() & 0o777
-}
-
 #[tokio::test]
 async fn keys_are_private_and_survive_export_and_import_in_both_formats() {
     let place = Place::new();
@@ -44,13 +30,13 @@ async fn keys_are_private_and_survive_export_and_import_in_both_formats() {
         let file = place.path(format);
         let export = ["key", "export", "site", "--format", format, "-o", file.to_str().unwrap()];
         node.says(&export).await;
-        assert_eq!(mode(&file), 0o600);
+        assert_eq!(mode_of(&file), 0o600);
         node.run(&export).await.refused(8, "E_DESTINATION", &[]);
         node.says(&["key", "rm", "site", "--yes"]).await;
         assert_eq!(line(&node, &["key", "import", "site", file.to_str().unwrap()]).await, name);
     }
     let stored = node.folder.join("keys/site.key");
-    assert_eq!(mode(&stored), 0o600);
+    assert_eq!(mode_of(&stored), 0o600);
     let folder = node.stopped().await;
     std::fs::set_permissions(&stored, std::fs::Permissions::from_mode(0o644)).unwrap();
     assert!(up_ends(&folder, &[]).await.stderr.contains("E_EXPOSED"));

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use super::harness::{Node, Place, up_ends};
+use super::harness::{Node, Place, up_ends, voters};
+use super::leadership::masters;
 
 const WHY: &str = "this node was removed from its cluster";
 
@@ -42,10 +43,7 @@ async fn a_removed_node_ends_whether_it_was_running_or_not() {
 #[tokio::test]
 async fn a_master_that_was_removed_while_it_was_down_ends_at_its_next_start() {
     let place = Place::new();
-    let first = place.master("m1").await;
-    let second = place.member("m2", &first, "master").await;
-    let third = place.member("m3", &first, "master").await;
-    first.until(&["node", "ls"], |list| voters(list) == 3).await;
+    let [first, second, third] = masters(&place).await;
     let folder = third.stopped().await;
     first.says(&["node", "rm", "m3", "--yes"]).await;
     up_ends(&folder, &[]).await.refused(8, "E_IDENTITY", &[WHY]);
@@ -63,9 +61,4 @@ async fn a_node_that_leaves_ends_once_it_is_taken_out() {
     assert_eq!(status.code(), Some(8), "{log}");
     assert!(log.contains(WHY), "{log}");
     master.until(&["node", "ls"], |list| list.as_array().is_some_and(|l| l.len() == 1)).await;
-}
-
-fn voters(list: &serde_json::Value) -> usize {
-    let nodes = list.as_array().into_iter().flatten();
-    nodes.filter(|node| node["raft"] == "voter").count()
 }

@@ -1,24 +1,15 @@
 //! A node under a service manager: what it says, how it stops, and which failures are not worth a
 //! restart.
 
-use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::harness::{Node, PATIENCE, Place, kit, up_ends};
+use super::harness::{Node, PATIENCE, Place, kit, mode_of, read, set_mode, up_ends};
 
 const ANY_PORT: &str = "127.0.0.1:0";
-
-fn mode_of(path: &Path) -> u32 {
-    std::fs::metadata(path).unwrap().permissions().mode() & 0o777
-}
-
-fn set_mode(path: &Path, mode: u32) {
-    std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
-}
 
 #[tokio::test]
 async fn the_service_manager_hears_of_readiness_life_and_the_end() {
@@ -173,11 +164,10 @@ fn upload(token: &str) -> (Vec<u8>, Vec<u8>) {
 
 /// An upload that the node has begun to answer, and what is still to be sent of it.
 async fn half_an_upload(node: &Node) -> (TcpStream, Vec<u8>) {
-    let read = |name: &str| std::fs::read_to_string(node.folder.join(name)).unwrap();
-    let (token, address) = (read("api.token"), read("api.addr"));
-    let (head, mut body) = upload(token.trim());
+    let (token, address) = (read(node, "api.token"), read(node, "api.addr"));
+    let (head, mut body) = upload(&token);
     let rest = body.split_off(700);
-    let mut connection = TcpStream::connect(address.trim()).await.unwrap();
+    let mut connection = TcpStream::connect(address).await.unwrap();
     connection.write_all(&head).await.unwrap();
     connection.write_all(&body).await.unwrap();
     // The answer begins when the node has taken the request in.

@@ -6,7 +6,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::harness::{Node, PATIENCE, Place, eventually, free_address, http_get, kit, up_ends};
+use super::harness::{
+    NETWORK, Node, PATIENCE, Place, eventually, free_address, http_get, kit, up_ends,
+};
 
 const LISTEN: (&str, &str) = ("IPFS_KIT_GATEWAY_LISTEN", "127.0.0.1:0");
 
@@ -352,18 +354,13 @@ async fn a_node_does_not_start_with_a_gateway_that_cannot_work() {
 #[tokio::test]
 async fn a_name_is_looked_up_in_the_dht_only_with_fetch() {
     let place = Place::new();
-    let network = [
-        ("IPFS_KIT_IPFS_NETWORK", "local"),
-        ("IPFS_KIT_IPFS_LISTEN", "/ip4/127.0.0.1/tcp/0"),
-        ("IPFS_KIT_IPFS_LOOPBACK_DHT", "true"),
-    ];
-    let publisher = Node::up(&place.node("a", &[]).await.stopped().await, &network).await;
+    let publisher = Node::up(&place.node("a", &[]).await.stopped().await, &NETWORK).await;
     let id = publisher.json(&["id"]).await;
     let peering = ("IPFS_KIT_IPFS_PEERING", id["addrs"][0].as_str().unwrap());
     let mut node = place.node("b", &[]).await;
     for (fetch, status) in [("false", 500), ("true", 200)] {
         let settings = [peering, ("IPFS_KIT_GATEWAY_FETCH", fetch)];
-        node = with_gateway(node, &[&network[..], &settings[..]].concat()).await;
+        node = with_gateway(node, &[&NETWORK[..], &settings[..]].concat()).await;
         node.until(&["id"], |id| id["lan_dht_peers"] == 1).await;
         let name = publisher.run(&["-q", "name", "publish", "bafkqaaa"]).await.stdout;
         assert_eq!(get(&node, &format!("/ipns/{}", name.trim())).await.status, status);

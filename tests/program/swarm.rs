@@ -1,6 +1,6 @@
 //! The IPFS network without other programs: what is off, and bad input. `tests/peers/swarm.sh` tests against Kubo.
 
-use super::harness::{Node, Place, up_ends};
+use super::harness::{Node, Place, ipfs_address, up_ends};
 
 const ABSENT: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
 const PEER: &str = "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA";
@@ -10,10 +10,6 @@ const LOCAL: [(&str, &str); 2] =
 async fn peer(place: &Place, name: &str, settings: &[(&str, &str)]) -> Node {
     let folder = place.node(name, &[]).await.stopped().await;
     Node::up(&folder, &[&LOCAL[..], settings].concat()).await
-}
-
-async fn address(node: &Node) -> String {
-    node.json(&["id"]).await["addrs"][0].as_str().unwrap().to_owned()
 }
 
 #[tokio::test]
@@ -56,7 +52,7 @@ async fn a_pin_from_a_peer_and_the_identity_outlast_a_kill() {
     let source = peer(&place, "a", &[]).await;
     let content: String = (0..300_000).map(|number| format!("{number:07}\n")).collect();
     let cid = source.says(&["-q", "add", place.file("f", &content).to_str().unwrap()]).await;
-    let node = peer(&place, "b", &[("IPFS_KIT_IPFS_PEERING", &address(&source).await)]).await;
+    let node = peer(&place, "b", &[("IPFS_KIT_IPFS_PEERING", &ipfs_address(&source).await)]).await;
     node.says(&["pin", "add", cid.trim()]).await;
     let id = node.says(&["-q", "id"]).await;
     source.stop().await;
@@ -73,7 +69,7 @@ async fn a_swarm_key_is_the_same_however_an_editor_has_saved_it() {
     let plain = place.file("plain.key", key);
     let first = peer(&place, "a", &[("IPFS_KIT_IPFS_SWARM_KEY", plain.to_str().unwrap())]).await;
     let second = peer(&place, "b", &[("IPFS_KIT_IPFS_SWARM_KEY", edited.to_str().unwrap())]).await;
-    second.says(&["swarm", "connect", &address(&first).await]).await;
+    second.says(&["swarm", "connect", &ipfs_address(&first).await]).await;
     assert_eq!(second.json(&["id"]).await["peers"], 1);
 }
 
@@ -81,7 +77,7 @@ async fn a_swarm_key_is_the_same_however_an_editor_has_saved_it() {
 async fn a_node_does_not_start_with_a_swarm_that_cannot_work() {
     let place = Place::new();
     let running = peer(&place, "a", &[]).await;
-    let taken = address(&running).await;
+    let taken = ipfs_address(&running).await;
     let key = place.file("swarm.key", "/key/swarm/psk/1.0.0/\n/base16/\nsecret\n");
     let folder = place.node("b", &[]).await.stopped().await;
     let cases = [

@@ -11,14 +11,10 @@ use super::harness::{Node, Place, free_address, http_post, kit, kit_through, up_
 const NOBODYS: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
 const ANY_PORT: (&str, &str) = ("IPFS_KIT_LISTEN", "127.0.0.1:0");
 
-async fn alone(place: &Place) -> Node {
-    place.node("n", &[]).await
-}
-
 #[tokio::test]
 async fn a_missing_path_is_named() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let missing = node.run(&["add", "no/such/thing"]).await;
     missing.refused(3, "E_PATH", &["no such file or directory: no/such/thing"]);
     // One of several: all or nothing.
@@ -34,7 +30,7 @@ async fn a_missing_path_is_named() {
 #[tokio::test]
 async fn a_file_that_cannot_be_read_ends_the_add_and_nothing_is_kept() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let decayed = "/proc/self/mem";
     let alone = node.run(&["add", decayed]).await;
     let parts = ["cannot read /proc/self/mem", "nothing was added"];
@@ -52,7 +48,7 @@ async fn a_file_that_cannot_be_read_ends_the_add_and_nothing_is_kept() {
 #[tokio::test]
 async fn a_file_of_somebody_else_is_named() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let folder = place.path("data");
     std::fs::create_dir(&folder).unwrap();
     std::fs::write(folder.join("mine"), "x").unwrap();
@@ -102,7 +98,7 @@ async fn a_port_in_use_is_named_and_the_node_starts_on_another() {
 #[tokio::test]
 async fn what_carries_bytes_can_be_called_and_is_refused_where_there_is_no_room_for_them() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let note = place.file("note", "some bytes");
     let call = async |name, request: Value| node.json(&["call", name, &request.to_string()]).await;
     let root = call("add", json!({ "path": note, "name": "n" })).await["root"].clone();
@@ -228,7 +224,7 @@ async fn a_token_whose_address_leads_to_another_cluster_is_refused() {
 #[tokio::test]
 async fn a_config_with_wrong_keys_is_refused_with_every_line() {
     let place = Place::new();
-    let node = alone(&place).await;
+    let node = place.node("n", &[]).await;
     let folder = node.folder.clone();
     let file = folder.join("config.yaml");
     let good = std::fs::read_to_string(&file).unwrap();
@@ -262,7 +258,7 @@ async fn a_cid_that_nobody_has_is_not_found() {
     let place = Place::new();
     let master = place.master("m").await;
     let worker = place.worker("w", &master).await;
-    let lonely = alone(&place).await;
+    let lonely = place.node("n", &[]).await;
     let dest = place.path("dest");
     let one = "the one other member that was asked does not have it";
     for (node, asked) in

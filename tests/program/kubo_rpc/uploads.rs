@@ -3,6 +3,7 @@
 use ipfs_kit_client::tarball::{END, EntryKind, entry_header, padding};
 
 use super::*;
+use crate::harness::http_send;
 
 async fn start(place: &Place, settings: &[(&str, &str)]) -> Node {
     Node::up(&place.node("a", &[]).await.stopped().await, settings).await
@@ -17,10 +18,7 @@ async fn add_tar(node: &Node, paths: impl Iterator<Item = String>) -> String {
         tar.extend([b"x", padding(1)].concat());
     }
     tar.extend(END);
-    let read = |name| std::fs::read_to_string(node.folder.join(name)).unwrap().trim().to_owned();
-    let url = format!("http://{}/api/v1/add", read("api.addr"));
-    let request = http_client().build().unwrap().put(url).bearer_auth(read("api.token"));
-    request.body(tar).send().await.unwrap().text().await.unwrap()
+    http_send(node, Method::PUT, "/api/v1/add", &tar).await.1
 }
 
 fn peak_mib(node: &Node) -> u64 {
