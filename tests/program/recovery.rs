@@ -138,15 +138,9 @@ async fn one_master_goes_on_and_the_workers_follow_with_what_they_hold() {
     master.until(&["pin", "status", &new], is_whole).await;
 
     // Two of the three come back, and would be a majority.
-    let mut both = Vec::new();
-    for folder in [&first, &second] {
-        both.push(tokio::spawn({
-            let folder = folder.clone();
-            async move { up_ends(&folder, &[]).await }
-        }));
-    }
-    for ended in both {
-        ended.await.unwrap().refused(8, "E_CONFLICT", &["newer epoch", "cluster rejoin"]);
+    let (one, other) = tokio::join!(up_ends(&first, &[]), up_ends(&second, &[]));
+    for ended in [one, other] {
+        ended.refused(8, "E_CONFLICT", &["newer epoch", "cluster rejoin"]);
     }
     let rejoined = kit(&second, &["cluster", "rejoin", "--yes"], &[]).await;
     assert!(rejoined.status.success(), "{rejoined:?}");
