@@ -30,6 +30,7 @@ mod alarm;
 mod apply;
 mod handle;
 mod housekeeping;
+mod local;
 mod log_view;
 mod look;
 mod recovery;
@@ -40,6 +41,7 @@ mod snapshots;
 mod timekeeping;
 
 pub use handle::{ConsensusHandle, Input, ProposeError, RaftStatus, StatePart, Unfed, Writing};
+pub use local::{CommitError, LocalLog};
 pub use look::{Seen, newest_entries};
 pub use recovery::{begin, found};
 pub use recovery_error::RecoveryError;

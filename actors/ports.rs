@@ -87,7 +87,13 @@ pub trait Dns: Send + Sync {
 pub trait Entrance: Send + Sync {
     /// Has the node admitted; soon afterwards its tree is started anew, as a member's. Where this fails or is cut off,
     /// the node is alone as before.
-    fn join(&self, token: JoinToken, role: Role) -> BoxFuture<'static, Result<NodeId, Failure>>;
+    /// `pause` is dropped only if the node stays standalone, even if nobody waits.
+    fn join(
+        &self,
+        token: JoinToken,
+        role: Role,
+        pause: Arc<()>,
+    ) -> BoxFuture<'static, Result<NodeId, Failure>>;
 }
 
 /// The wall clock: only leaders' stamps and people see it.

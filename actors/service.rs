@@ -72,9 +72,9 @@ impl<S: Service> ServiceRef<S> {
         self.actor.ask_within(Request(request.boxed()), REQUEST_DEADLINE).await
     }
 
-    /// A child that the node can do without, and that restarts alone. `consensus` is `None` on a standalone node.
-    pub fn spec(&self, consensus: Option<&ConsensusHandle>) -> ChildSpec {
-        let (this, consensus) = (self.clone(), consensus.cloned());
+    /// A child that the node can do without, and that restarts alone.
+    pub fn spec(&self, consensus: &ConsensusHandle) -> ChildSpec {
+        let (this, consensus) = (self.clone(), consensus.clone());
         let child = ChildSpec::actor(S::NAME, &self.actor, move |ctx| {
             let service = Arc::new((this.create)());
             this.current.write(|current| *current = Arc::clone(&service));

@@ -1,7 +1,6 @@
 //! Reading the audit log.
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::accounts::activity::Activity;
 use ipfs_kit_core::accounts::log;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{self, AuditList, Handles, Nothing};
@@ -17,11 +16,7 @@ impl Handles<ops::AuditLs, Caller> for Users {
         let mut items = read_records(&self.ctx, log::entries).await?.map_err(|error| {
             failure(Code::Corrupt, format!("an entry of the audit log cannot be decoded: {error}"))
         })?;
-        let mut add = |activity: &Activity| items.extend(activity.entries());
-        match self.ctx.consensus() {
-            Some(consensus) => consensus.state.read(|state| add(state.activity())),
-            None => self.ctx.own_activity.read(add),
-        }
+        self.ctx.consensus().state.read(|state| items.extend(state.activity().entries()));
         items.sort_by_key(|entry| entry.at_ms);
         Ok(AuditList { items })
     }

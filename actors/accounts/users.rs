@@ -5,11 +5,10 @@ use std::time::Duration;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::service::Service;
 use ipfs_kit_core::access::Secret;
-use ipfs_kit_core::accounts::{self, Accounts, ApiToken, NotAdded, QuotaUsage, User, standalone};
-use ipfs_kit_core::claim::{Owner, UserId};
+use ipfs_kit_core::accounts::{self, Accounts, ApiToken, NotAdded, QuotaUsage, User};
+use ipfs_kit_core::claim::UserId;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::files;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{
     self, ApiTokenCreateRequest, ApiTokenCreated, ApiTokenInfo, ApiTokenList, ApiTokenRequest,
@@ -17,12 +16,10 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::rights::Right;
+use ipfs_kit_handlers::joining::reserve_own_users;
 use ipfs_kit_handlers::quotas::measure_for;
-use ipfs_kit_handlers::records::{read_records, write_own_records, write_records};
+use ipfs_kit_handlers::records::{read_records, write_records};
 use ipfs_kit_handlers::tasks::check_level;
-use ipfs_kit_handlers::user_claims::{
-    own_files, remove_user_claims, reserve_own_users, standalone_usage, user_claims,
-};
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Users;
@@ -58,20 +55,14 @@ fn token_info(accounts: Accounts<'_>, token: ApiToken) -> ApiTokenInfo {
 
 /// In a cluster, only a master's clients manage users. The `admin` scope was checked with the operation.
 pub(crate) fn check_administrator(ctx: &Context, caller: Caller) -> Result<(), Failure> {
-    match ctx.cluster {
-        Some(_) => ctx.check_right(Right::ManageUsers, caller),
-        None => Ok(()),
-    }
+    ctx.check_right(Right::ManageUsers, caller)
 }
 
 async fn check_may_change_accounts(ctx: &Context, caller: Caller) -> Result<(), Failure> {
     check_administrator(ctx, caller)?;
     // Before a new user can take the number of one that this node had when it created the cluster.
     reserve_own_users(ctx).await?;
-    match ctx.cluster {
-        Some(_) => check_level(ctx, Feature::Users, "named users and tokens").await,
-        None => Ok(()),
-    }
+    check_level(ctx, Feature::Users, "named users and tokens").await
 }
 
 async fn read_accounts<R>(
@@ -81,47 +72,31 @@ async fn read_accounts<R>(
     read_records(ctx, |records| look(Accounts(records))).await
 }
 
-fn usage_of(ctx: &Context, user: UserId) -> Result<QuotaUsage, Failure> {
-    match ctx.consensus() {
-        Some(consensus) => Ok(consensus.state.read(|state| state.quota_usage(user))),
-        None => standalone_usage(ctx, user),
-    }
+fn usage_of(ctx: &Context, user: UserId) -> QuotaUsage {
+    ctx.consensus().state.read(|state| state.quota_usage(user))
 }
 
 fn user_info(ctx: &Context, user: User) -> Result<UserInfo, Failure> {
     let User { id, name, quota, created_ms } = user;
-    Ok(UserInfo { id, name, created_ms, quota, usage: usage_of(ctx, id)? })
+    Ok(UserInfo { id, name, created_ms, quota, usage: usage_of(ctx, id) })
 }
 
-fn has_files(ctx: &Context, user: UserId) -> Result<bool, Failure> {
-    match ctx.consensus() {
-        Some(consensus) => Ok(consensus.state.read(|state| state.files_root(user).is_some())),
-        None => Ok(own_files(ctx, Owner::User(user))?.root().is_some()),
-    }
+fn has_files(ctx: &Context, user: UserId) -> bool {
+    ctx.consensus().state.read(|state| state.files_root(user).is_some())
 }
 
 /// The tokens go first and the user's row last, so that an interrupted removal can be repeated.
 async fn remove_user(ctx: &Context, user: UserId, caller: Caller) -> Result<(), Failure> {
-    if ctx.cluster.is_some() {
-        while read_accounts(ctx, |accounts| accounts.user(user).is_some()).await? {
-            ctx.submit_to_see(Op::RemoveUser { user }, caller.anew()).await?;
-        }
-        return Ok(());
+    while read_accounts(ctx, |accounts| accounts.user(user).is_some()).await? {
+        ctx.submit_to_see(Op::RemoveUser { user }, caller.anew()).await?;
     }
-    let _exclusive = ctx.accounts_lock.lock().await;
-    let tokens = ctx.known_accounts(|accounts| accounts.revoke_tokens_of(user));
-    write_own_records(ctx, TableId::ACCOUNTS, tokens).await?;
-    let claims = user_claims(ctx, &standalone::prefix(user, None))?;
-    remove_user_claims(ctx, &claims).await?;
-    let files = accounts::remove(files::key(Owner::User(user)));
-    write_own_records(ctx, TableId::FILES, vec![files]).await?;
-    write_own_records(ctx, TableId::ACCOUNTS, vec![accounts::remove_user(user)]).await
+    Ok(())
 }
 
 impl Handles<ops::UserAdd, Caller> for Users {
     async fn handle(&self, request: UserRequest, caller: Caller) -> Result<UserInfo, Failure> {
         check_may_change_accounts(&self.ctx, caller).await?;
-        let _exclusive = self.ctx.accounts_lock.lock().await;
+        let _exclusive = self.lock.lock().await;
         let now_ms = self.ctx.clock.wall_ms();
         let added =
             read_accounts(&self.ctx, |it| it.add_user(request.name, request.quota, now_ms)).await;
@@ -134,7 +109,7 @@ impl Handles<ops::UserAdd, Caller> for Users {
 impl Handles<ops::UserQuota, Caller> for Users {
     async fn handle(&self, request: UserRequest, caller: Caller) -> Result<UserInfo, Failure> {
         check_may_change_accounts(&self.ctx, caller).await?;
-        let _exclusive = self.ctx.accounts_lock.lock().await;
+        let _exclusive = self.lock.lock().await;
         let change = |accounts: Accounts<'_>| {
             let user = User { quota: request.quota, ..user_named(accounts, &request.name)? };
             Ok::<_, Failure>((accounts.change_user(&user), user))
@@ -152,7 +127,7 @@ impl Handles<ops::UserRm, Caller> for Users {
         let user =
             read_accounts(&self.ctx, |accounts| user_named(accounts, &request.name)).await??;
         let info = user_info(&self.ctx, user)?;
-        if !request.purge && (info.usage.pins > 0 || has_files(&self.ctx, info.id)?) {
+        if !request.purge && (info.usage.pins > 0 || has_files(&self.ctx, info.id)) {
             let message = format!("the user {} still has pins or mutable files", info.name);
             return Err(failure(Code::Conflict, message)
                 .hint("nothing was changed; use the purge option to remove them with the user"));
@@ -212,7 +187,7 @@ impl Handles<ops::ApiTokenStore, Caller> for Users {
             .map_err(|_| failure(Code::Usage, "the hash must be 64 hexadecimal digits".into()))?;
         let created_ms = self.ctx.clock.wall_ms();
         let expires_ms = expires_in_ms.map(|ttl_ms| created_ms.saturating_add(ttl_ms));
-        let _exclusive = self.ctx.accounts_lock.lock().await;
+        let _exclusive = self.lock.lock().await;
         let plan = |accounts: Accounts<'_>| {
             // A request that is repeated after a change of leader may have taken effect already.
             if let Some(same) = accounts.token(accounts::token_id(&hash)) {

@@ -15,7 +15,6 @@ use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{self, EventsFollowRequest, EventsRequest, Handles, Opens, Operation};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::authentication::authorise_client;
-use ipfs_kit_handlers::refusals::no_cluster;
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -38,7 +37,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 impl Handles<ops::EventsLs, Caller> for Alerts {
     async fn handle(&self, request: EventsRequest, caller: Caller) -> Result<EventPage, Failure> {
-        let consensus = self.ctx.consensus().ok_or_else(no_cluster)?;
+        let consensus = self.ctx.consensus();
         let kinds = EventKind::parse_list(&request.kinds)
             .map_err(|error| failure(Code::Usage, error.to_string()))?;
         let (after, visibility) = (request.after, caller.principal.visibility());
@@ -152,7 +151,7 @@ impl Opens<ops::EventsFollow, Io, Caller> for Alerts {
         request: EventsFollowRequest,
         caller: Caller,
     ) -> Result<Items<EventPage>, Failure> {
-        let cluster = self.ctx.cluster.clone().ok_or_else(no_cluster)?;
+        let cluster = self.ctx.cluster.clone();
         check_version(&cluster)?;
         let EventsFollowRequest { after, kinds, last } = request;
         let limit = Some(if after.is_some() { limits::PAGE_MAX } else { last });

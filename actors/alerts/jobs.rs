@@ -12,7 +12,7 @@ impl Service for Alerts {
     const NAME: &'static str = "alerts";
 
     async fn run(&self, runner: &Runner) {
-        let Some(cluster) = &self.ctx.cluster else { return };
+        let cluster = &self.ctx.cluster;
         // Concurrently, so that a slow webhook delays neither the alerts nor another webhook.
         join3(
             report_vitals(self, runner, cluster),

@@ -48,7 +48,7 @@ fn notable_vitals(service: &Alerts, cluster: &Cluster) -> Option<Vitals> {
     let gc_error = service.ctx.blocks.gc_failure().filter(|_| is_supported);
     let gc_error = gc_error.map(|it| it[..it.floor_char_boundary(GC_ERROR_BYTES_MAX)].to_owned());
     let vitals = Vitals { damaged_blocks, restarts, component, gc_error };
-    let is_watched = service.ctx.role.read(|role| *role) != Role::Leecher;
+    let is_watched = service.ctx.standing(service.ctx.local_caller()).ok()?.1 != Role::Leecher;
     (is_watched && vitals.is_notable(&config)).then_some(vitals)
 }
 

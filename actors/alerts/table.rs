@@ -15,7 +15,6 @@ use ipfs_kit_core::ops::{self, AlertHistory, AlertList, Handles, Nothing, Silenc
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_handlers::members::find_member;
 use ipfs_kit_handlers::records::write_records;
-use ipfs_kit_handlers::refusals::no_cluster;
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::Instant;
 
@@ -63,7 +62,7 @@ pub(crate) fn lost_quorum(ctx: &Context, cluster: &Cluster) -> Option<Alert> {
 
 /// The active alerts, without asking any other member.
 pub fn alert_list(service: &Alerts) -> Result<AlertList, Failure> {
-    let cluster = service.ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+    let cluster = &service.ctx.cluster;
     let lost = lost_quorum(&service.ctx, cluster);
     if lost.is_none() {
         check_version(cluster)?;
@@ -85,7 +84,7 @@ pub fn background_warnings(service: &Alerts) -> Vec<String> {
         Finding::Holds { cause, hint } => Some((cause, hint)),
         Finding::Unknown => None,
     });
-    let node = service.ctx.cluster.as_ref().map(|cluster| cluster.node);
+    let node = Some(service.ctx.cluster.node);
     let alerts = alert_list(service).into_iter().flat_map(|list| list.items).filter(|it| {
         it.kind == AlertKind::NameExpiring || (it.kind == AlertKind::GcFailing && it.node != node)
     });
@@ -104,7 +103,7 @@ pub fn alert_counts(service: &Alerts) -> BTreeMap<String, u64> {
 fn silence_key(ctx: &Context, request: &SilenceRequest) -> Result<AlertKey, Failure> {
     let usage = |message: String| Err(failure(Code::Usage, message));
     let kind = request.kind;
-    if ctx.view().is_some_and(|view| !view.read(|view| kind.exists_at(view.level()))) {
+    if !ctx.view().read(|view| kind.exists_at(view.level())) {
         return Err(failure(Code::Conflict, format!("not all members support {kind} yet"))
             .hint("upgrade them; `cluster.programs` shows their versions"));
     }
@@ -131,7 +130,7 @@ impl Handles<ops::AlertsLs, Caller> for Alerts {
 
 impl Handles<ops::AlertsHistory, Caller> for Alerts {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<AlertHistory, Failure> {
-        check_version(self.ctx.cluster.as_ref().ok_or_else(no_cluster)?)?;
+        check_version(&self.ctx.cluster)?;
         let table = alert_table(self)?;
         Ok(AlertHistory { items: table.cleared.values().rev().cloned().collect() })
     }
@@ -139,7 +138,7 @@ impl Handles<ops::AlertsHistory, Caller> for Alerts {
 
 impl Handles<ops::AlertsSilence, Caller> for Alerts {
     async fn handle(&self, request: SilenceRequest, caller: Caller) -> Result<AlertList, Failure> {
-        check_version(self.ctx.cluster.as_ref().ok_or_else(no_cluster)?)?;
+        check_version(&self.ctx.cluster)?;
         let key = silence_key(&self.ctx, &request)?;
         let _exclusive = self.silencing.lock().await;
         let (table, now_ms) = (alert_table(self)?, self.ctx.now_committed_ms());

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use ipfs_kit_consensus::{self as raft, LogView};
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::Entry;
-use ipfs_kit_core::limits;
 use ipfs_kit_core::state::{ClusterState, Standing};
 use ipfs_kit_store::checkpoint::Checkpoints;
 use ipfs_kit_store::raft_log::RaftLog;
@@ -35,10 +34,11 @@ pub struct Replayed {
 pub fn replay(
     log: &Arc<RaftLog>,
     checkpoints: &Checkpoints,
+    prepare: fn(ClusterState) -> ClusterState,
 ) -> Result<Option<Replayed>, RecoveryError> {
     let Some(checkpoint) = checkpoints.load_newest()?.checkpoint else { return Ok(None) };
     let manifest = checkpoint.manifest();
-    let mut state = load(&checkpoint)?;
+    let mut state = prepare(load(&checkpoint)?);
     let (hard, view) = (log.hard_state(), StoredLog(Arc::clone(log)));
     let replayed = |state, term: u64| {
         let committed = hard.commit.max(manifest.applied_index);
@@ -74,7 +74,7 @@ fn apply(state: &mut ClusterState, entry: raft::LogEntry) -> Result<(), Recovery
             (raft::MembershipEntry::decode(data)?.context, Standing::MembershipChange)
         }
     };
-    let entry: Entry = codec::open(Kind::Entry, &data, limits::ENTRY_BYTES_MAX)
+    let entry: Entry = codec::open(Kind::Entry, &data, READ_BYTES as usize)
         .map_err(|source| RecoveryError::Entry { index, source })?;
     state.apply(index, &entry, standing);
     Ok(())

@@ -9,6 +9,7 @@
 //! [`Whole`] is the proof that this was done, and nothing enters the records of what is held without one.
 
 use std::collections::BTreeMap;
+use std::sync::Weak;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ipfs_kit_content::cid::{Cid, Codec};
@@ -17,6 +18,7 @@ use ipfs_kit_core::id;
 use ipfs_kit_store::blocks::{BlockStore, GetError, PutError};
 
 use crate::content::leases::Flight;
+use crate::shared::Shared;
 
 /// Blocks that a look names at once.
 const WALK_BATCH: usize = 512;
@@ -29,6 +31,7 @@ pub struct Guards {
     blocks: BlockStore,
     /// In the form that takes less.
     roots: Arc<Mutex<BTreeMap<id::Cid, usize>>>,
+    proofs: Shared<BTreeMap<id::Cid, Vec<Weak<Guard>>>>,
 }
 
 /// Keeps what is below a root from collections that begin while it lives.
@@ -69,7 +72,7 @@ impl Guards {
     /// No guards over these blocks so far.
     #[must_use]
     pub fn new(blocks: BlockStore) -> Self {
-        Self { blocks, roots: Arc::default() }
+        Self { blocks, roots: Arc::default(), proofs: Shared::default() }
     }
 
     /// Guards a root.
@@ -84,6 +87,13 @@ impl Guards {
     #[must_use]
     pub fn roots(&self) -> Vec<Cid> {
         self.table().keys().map(id::Cid::to_cid).collect()
+    }
+
+    /// A proof that somebody holds now.
+    pub fn proof(&self, root: Cid) -> Option<Whole> {
+        let guard =
+            self.proofs.read(|all| all.get(&root.into())?.iter().find_map(Weak::upgrade))?;
+        Some(Whole { guard })
     }
 
     fn table(&self) -> MutexGuard<'_, BTreeMap<id::Cid, usize>> {
@@ -166,7 +176,13 @@ impl Guard {
 
     /// For whoever has looked at every block by way of [`BlockStore::keep`], and synced.
     pub fn whole(self) -> Whole {
-        Whole { guard: Arc::new(self) }
+        let guard = Arc::new(self);
+        guard.guards.proofs.write(|all| {
+            let proofs = all.entry(guard.root.into()).or_default();
+            proofs.retain(|proof| proof.strong_count() > 0);
+            proofs.push(Arc::downgrade(&guard));
+        });
+        Whole { guard }
     }
 }
 
@@ -186,6 +202,7 @@ impl Drop for Guard {
             *count -= 1;
             if *count == 0 {
                 roots.remove(&root);
+                self.guards.proofs.write(|all| all.remove(&root));
             }
         }
     }

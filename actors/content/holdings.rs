@@ -9,12 +9,13 @@ mod changes;
 mod direct;
 mod records;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use ipfs_kit_core::claim::Claim;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::replicas::pin_tracker::Held;
 use ipfs_kit_store::disk::Disk;
@@ -24,6 +25,7 @@ use tokio::sync::oneshot;
 use crate::content::guard::Whole;
 use crate::ports::{Executor, WorkLane};
 use crate::shared::Shared;
+use crate::shared::SharedState;
 pub use changes::Changes;
 use records::{Entry, Table};
 pub use records::{Label, NEVER, WITH_THE_FILES};
@@ -60,6 +62,8 @@ pub struct Holdings {
     pub changes: Changes,
     /// Kept roots that were found incomplete, each with a block that was missing. Listings cannot afford to search.
     pub incomplete: Shared<BTreeMap<Cid, Cid>>,
+    /// The state of a standalone node, whose replicas need no second record. A member has what it has yet to hand over.
+    pub local: SharedState,
 }
 
 struct Inner {
@@ -113,8 +117,8 @@ impl Holdings {
         identity: [u8; 16],
     ) -> Result<Self, WalError> {
         let inner = Arc::new(Mutex::new(Inner::open(bounds, disk, identity)?));
-        let (waiting, failure, changes, incomplete) = Default::default();
-        Ok(Self { executor, inner, waiting, failure, changes, incomplete })
+        let (waiting, failure, changes, incomplete, local) = Default::default();
+        Ok(Self { executor, inner, waiting, failure, changes, incomplete, local })
     }
 
     /// Marks every assignment in a stopped node's folder as one of an earlier history; durable on return.
@@ -153,11 +157,6 @@ impl Holdings {
         })
     }
 
-    /// The number of pins of this node's own user.
-    pub fn own_count(&self) -> impl Future<Output = Result<usize, String>> + use<> {
-        self.look(Table::own_count)
-    }
-
     /// Whether this node's own user has pinned anything.
     pub fn has_own(&self) -> bool {
         lock(&self.inner).table.own().next().is_some()
@@ -174,9 +173,18 @@ impl Holdings {
         &self,
         roots: Vec<Cid>,
     ) -> impl Future<Output = Result<Vec<(Cid, Option<Label>)>, String>> + use<> {
+        let label =
+            |it: Claim| Label { name: it.name, metadata: it.metadata, created_ms: it.created_ms };
+        let local: Vec<_> = self.local.read(|state| {
+            let held = roots.iter().filter(|root| {
+                state.pins().get(root).is_some_and(|pin| pin.read().pinned_on().next().is_some())
+            });
+            held.filter_map(|root| Some((root.clone(), Some(label(state.operator_claim(root)?)))))
+                .collect()
+        });
         self.look(move |table| {
             let held = roots.into_iter().filter(|root| table.granted(root).is_some());
-            held.map(|root| (root.clone(), table.label(&root))).collect()
+            held.map(|root| (root.clone(), table.label(&root))).chain(local).collect()
         })
     }
 
@@ -190,9 +198,34 @@ impl Holdings {
         async move { told.await.map_err(|_| stopping()) }
     }
 
-    /// Everything held now, for the collector.
+    /// Everything held now, except a standalone node's mutable files.
     pub fn roots(&self) -> Vec<Cid> {
-        lock(&self.inner).table.roots().cloned().collect()
+        let roots = self.scopes().into_iter().map(|(root, _)| root);
+        self.local.read(|state| {
+            roots
+                .filter(|root| !state.pins().contains_key(root) || !state.is_internal(root))
+                .collect()
+        })
+    }
+
+    /// All own pins, without waiting for pending writes.
+    pub(crate) fn all_own(&self) -> Vec<(Cid, Label)> {
+        lock(&self.inner).table.own().map(|(root, label)| (root.clone(), label)).collect()
+    }
+
+    /// Removes the own pins that [`Holdings::local`] has taken over; durable on return.
+    pub(crate) fn remove_migrated(&self) -> Result<(), WalError> {
+        let own = self
+            .all_own()
+            .into_iter()
+            .filter(|(root, _)| self.local.read(|state| state.pins().contains_key(root)));
+        let removals: Vec<Entry> = own.map(|(root, _)| Entry::Disowned(root)).collect();
+        let mut inner = lock(&self.inner);
+        for batch in removals.chunks(BATCH_ENTRIES) {
+            append(&mut inner.wal, batch.iter())?;
+            batch.iter().for_each(|entry| inner.table.apply(entry.clone()));
+        }
+        if removals.is_empty() { Ok(()) } else { inner.rewrite() }
     }
 
     /// Why nothing can be written down until the records are opened again; `None` in health.
@@ -212,6 +245,7 @@ impl Holdings {
     }
 
     /// Writes down that this node's own user has pinned a root; durable when the future is done.
+    #[cfg(test)]
     pub fn hold_own(
         &self,
         label: Label,

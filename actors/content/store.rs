@@ -43,9 +43,6 @@ const POSTPONED_MAX: u32 = 30;
 /// Leases whose roots are asked after together.
 const JUDGED_AT_ONCE: usize = 256;
 
-/// Reads the roots that a standalone node's tables refer to: mutable files, and the claims of named users.
-pub type FilesRoot = Arc<dyn Fn() -> Result<Vec<Cid>, String> + Send + Sync>;
-
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
 pub struct Deps {
@@ -53,10 +50,8 @@ pub struct Deps {
     pub blocks: BlockStore,
     /// Records of what is held.
     pub holdings: Holdings,
-    /// The mutable files that this node wrote while it was standalone.
-    pub own_files: FilesRoot,
-    /// What this node is asked to hold; `None` without a cluster.
-    pub view: Option<SharedView>,
+    /// What this node is asked to hold.
+    pub view: SharedView,
     /// Imports under way.
     pub flights: Flights,
     /// What is about to be held.
@@ -70,7 +65,7 @@ pub struct Deps {
     /// What is used; shown to users and in heartbeats.
     pub usage: Shared<Usage>,
     /// The raft log, whose health is watched here as well.
-    pub log: Option<Arc<RaftLog>>,
+    pub log: Arc<RaftLog>,
     /// Ends the node, since nobody knows what is durable: told what failed.
     pub disk_failed: Arc<dyn Fn(String) + Send + Sync>,
     /// Hears of held roots below which something is missing.
@@ -235,7 +230,7 @@ impl StoreActor {
         }
         let Deps { blocks, holdings, log, disk_failed, .. } = &self.deps;
         let failure = blocks.failure().or_else(|| holdings.failure()).map(str::to_owned);
-        if let Some(cause) = failure.or_else(|| log.as_ref()?.failure()) {
+        if let Some(cause) = failure.or_else(|| log.failure()) {
             disk_failed(cause);
         }
     }

@@ -16,7 +16,7 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_handlers::adding::options::{cid_version, hash_function};
 use ipfs_kit_handlers::deny::check_not_denied;
-use ipfs_kit_handlers::own_pins::{fetch_whole, inspect_dag};
+use ipfs_kit_handlers::fetching::{fetch_whole, inspect_dag};
 use ipfs_kit_handlers::refs::resolve_cid;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
@@ -55,7 +55,7 @@ pub(crate) async fn link_content(
 ) -> Result<FilesChanged, Failure> {
     check_not_denied(&service.ctx, &cid)?;
     let guard = service.ctx.guards.guard(cid.to_cid());
-    if service.ctx.cluster.is_none() {
+    if service.ctx.standalone.is_some() {
         fetch_whole(&service.ctx, &cid, &BTreeMap::new()).await?;
     } else if matches!(inspect_dag(&service.ctx, &cid).await?, Look::Absent(_)) {
         let request = CidRequest { cid: cid.clone() };

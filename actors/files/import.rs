@@ -4,13 +4,13 @@
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_content::mfs::{PutOptions, Tree};
 use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::files;
+use ipfs_kit_core::files::{self, Namespace};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::FilesHead;
-use ipfs_kit_core::records::{TableId, Write};
-use ipfs_kit_handlers::records::write_own_records;
-use ipfs_kit_handlers::user_claims::{own_accounts, own_files};
+use ipfs_kit_core::records::{Record, TableId, Write};
+use ipfs_kit_handlers::joining::{commit_former, former_accounts, former_rows};
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Files;
@@ -27,9 +27,9 @@ const NAMES_MAX: u32 = 100;
 /// Links this node's own roots into its new namespace, and then forgets them. It can be repeated after any failure.
 pub async fn bring_files(service: &Files) -> Result<(), Failure> {
     // A user who is still here may yet become one of the cluster, and keep its files.
-    let users = own_accounts(&service.ctx, |own| own.users());
+    let users = former_accounts(&service.ctx, |own| own.users());
     let waiting: Vec<String> = users.iter().map(|user| files::key(Owner::User(user.id))).collect();
-    for key in service.ctx.records.keys(TableId::FILES) {
+    for Record { key, .. } in former_rows(&service.ctx, TableId::FILES) {
         if !waiting.contains(&key) {
             bring_namespace(service, key).await?;
         }
@@ -41,11 +41,16 @@ pub async fn bring_files(service: &Files) -> Result<(), Failure> {
 /// while this node leads, because `caller` has no token that another member could verify.
 pub async fn pass_on_files(ctx: &Context, caller: Caller) -> Result<(), Failure> {
     let head = files_head(ctx, caller).await?;
-    let Some(root) = own_files(ctx, head.owner)?.root().cloned() else { return Ok(()) };
+    let Some(root) = former_files(ctx, &files::key(head.owner))?.root().cloned() else {
+        return Ok(());
+    };
     let is_moved = match head.namespace.root() {
         Some(current) => *current == root,
         None => {
-            let own = FilesHead { namespace: own_files(ctx, head.owner)?, ..head.clone() };
+            let own = FilesHead {
+                namespace: former_files(ctx, &files::key(head.owner))?,
+                ..head.clone()
+            };
             let snapshot = snapshot(ctx, own).await?;
             let built = build_root(ctx, &snapshot, Vec::new()).await?;
             commit_replicated(ctx, &head, &built, caller).await?
@@ -55,21 +60,36 @@ pub async fn pass_on_files(ctx: &Context, caller: Caller) -> Result<(), Failure>
         // The user has other files by now, so these go to `/imported`.
         return Ok(());
     }
-    let removal = Write { key: files::key(head.owner), value: None, expected: None };
-    write_own_records(ctx, TableId::FILES, vec![removal]).await
+    forget(ctx, files::key(head.owner)).await
+}
+
+fn former_files(ctx: &Context, key: &str) -> Result<Namespace, Failure> {
+    let read = ctx.former_state(|state| files::read_namespace(state.records(), key)).transpose();
+    read.map(Option::unwrap_or_default).map_err(|error| {
+        failure(Code::Corrupt, format!("the root of the mutable files cannot be decoded: {error}"))
+    })
+}
+
+async fn forget(ctx: &Context, key: String) -> Result<(), Failure> {
+    commit_former(
+        ctx,
+        vec![Op::WriteRecords {
+            table: TableId::FILES,
+            writes: vec![Write { key, value: None, expected: None }],
+        }],
+    )
+    .await
 }
 
 async fn bring_namespace(service: &Files, key: String) -> Result<(), Failure> {
-    let namespace = service.ctx.records.files(&key);
-    let namespace = namespace.map_err(|reason| failure(Code::Corrupt, reason))?;
+    let namespace = former_files(&service.ctx, &key)?;
     let Some(root) = namespace.root().cloned() else { return Ok(()) };
     let workspace = workspace(&service.ctx, Vec::new());
     let stat = workspace.run(root.to_cid(), |root, local| Tree::stat_cid(*root, local)).await?;
     if stat.1?.links > 0 {
         link_imported(service, root, &key).await?;
     }
-    let removal = Write { key, value: None, expected: None };
-    write_own_records(&service.ctx, TableId::FILES, vec![removal]).await
+    forget(&service.ctx, key).await
 }
 
 async fn link_imported(service: &Files, root: Cid, key: &str) -> Result<(), Failure> {

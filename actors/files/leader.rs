@@ -20,12 +20,10 @@ use ipfs_kit_core::pin::{ContentKind, PinSpec, ReplicaState, SharedPin, direct};
 use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::{index, query};
-use ipfs_kit_handlers::pins::{
-    PassedOver, check_leecher_limits, passed_over, place_beside, wanted,
-};
+use ipfs_kit_handlers::pin_spec::wanted;
+use ipfs_kit_handlers::pins::{PassedOver, check_leecher_limits, passed_over, place_beside};
 use ipfs_kit_handlers::quotas::{limiting_leecher, measure_for, measure_for_caller};
-use ipfs_kit_handlers::refusals::{no_cluster, not_pinned};
-use ipfs_kit_handlers::user_claims::own_files;
+use ipfs_kit_handlers::refusals::not_pinned;
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::Instant;
 
@@ -36,9 +34,6 @@ const TURN_POLL: Duration = Duration::from_secs(1);
 
 pub(crate) async fn files_head(ctx: &Context, caller: Caller) -> Result<FilesHead, Failure> {
     let owner = ctx.owner(caller)?;
-    if ctx.cluster.is_none() {
-        return Ok(FilesHead { owner, namespace: own_files(ctx, owner)?, holders: Vec::new() });
-    }
     ctx.linearizable(|state| head_of(state, owner)).await?
 }
 
@@ -139,17 +134,8 @@ impl Handles<ops::FilesHeadShow, Caller> for Files {
 
 impl Handles<ops::FilesHistory, Caller> for Files {
     async fn handle(&self, _: Nothing, caller: Caller) -> Result<FilesRevisions, Failure> {
-        if self.ctx.cluster.is_some() {
-            let owner = self.ctx.owner(caller)?;
-            return self.ctx.linearizable(|state| history_of(state, owner)).await?;
-        }
-        let (namespace, mut items) = (own_files(&self.ctx, self.ctx.owner(caller)?)?, Vec::new());
-        for revision in &namespace.revisions {
-            let pinned = self.ctx.holdings.first_complete(vec![revision.root.clone()]).await;
-            let is_pinned = pinned.map_err(|reason| failure(Code::Busy, reason))?.is_some();
-            items.push(listed(revision, is_pinned || namespace.root() == Some(&revision.root)));
-        }
-        Ok(FilesRevisions { items })
+        let owner = self.ctx.owner(caller)?;
+        self.ctx.linearizable(|state| history_of(state, owner)).await?
     }
 }
 
@@ -183,7 +169,7 @@ impl Handles<ops::FilesRelease, Caller> for Files {
 
 impl Handles<ops::FilesStage, Caller> for Files {
     async fn handle(&self, request: FilesStageRequest, caller: Caller) -> Result<PinInfo, Failure> {
-        let cluster = self.ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.ctx.cluster;
         let (owner, root) = (request.owner, request.root.clone());
         check_files_owner(&self.ctx, owner, caller)?;
         cluster.right_of_way.note_waiter();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::content::guard::Guard;
+use ipfs_kit_actors::content::guard::Whole;
 use ipfs_kit_content::mfs::Tree;
 use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
@@ -12,7 +12,6 @@ use ipfs_kit_core::files::{STAGED_MS, staged_claim};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, FilesStageRequest};
 use ipfs_kit_handlers::adding::{Awaited, wait_for_true_copies};
-use ipfs_kit_handlers::refusals::no_cluster;
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::sync::mpsc;
 
@@ -24,7 +23,8 @@ const RENEW_EVERY: Duration = Duration::from_millis(STAGED_MS / 3);
 
 /// A root whose new blocks are in this node's store.
 pub(crate) struct Built {
-    pub(crate) root: Guard,
+    /// Only a standalone node relies on the proof, and it has all that the new blocks link to.
+    pub(crate) root: Whole,
     dag_size_bytes: u64,
     /// The result of each edit, in order.
     pub(crate) results: Vec<Result<(), Failure>>,
@@ -48,7 +48,7 @@ pub(crate) async fn build_root(
     }
     let flushed = workspace.run(tree, |tree, local| Tree::stat_cid(tree.flush(local)?, local));
     let stat = flushed.await?.1?;
-    let root = ctx.guards.guard(stat.cid);
+    let root = ctx.guards.guard(stat.cid).whole();
     Ok(Built { root, dag_size_bytes: stat.dag_size_bytes, results })
 }
 
@@ -59,7 +59,7 @@ pub(crate) async fn replicate_root(
     built: &Built,
     caller: Caller,
 ) -> Result<(), Failure> {
-    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+    let cluster = &ctx.cluster;
     let root = Cid::from(built.root.root());
     let news = cluster.pin_news.wait_for(&root);
     let claim =
@@ -82,9 +82,6 @@ pub(crate) async fn replicate_ahead(
     edit: Arc<Edit>,
     caller: Caller,
 ) -> Result<(), Failure> {
-    if ctx.cluster.is_none() {
-        return Ok(());
-    }
     let snapshot = latest_files(ctx, caller).await?;
     let mut built = build_root(ctx, &snapshot, vec![edit]).await?;
     built.results.pop().unwrap_or(Ok(()))?;

@@ -66,16 +66,8 @@ impl Handles<ops::FilesReset, Caller> for Files {
 
 async fn remains_of(ctx: &Context, root: &Cid, force: bool) -> Result<Remains, Failure> {
     let request = CidRequest { cid: root.clone() };
-    let part_if = |has_part| if has_part { Remains::Part } else { Remains::Nothing };
-    if ctx.cluster.is_none() {
-        return match ctx.ask::<ops::DagStat>(request).await {
-            Err(error) if error.code == Code::NotFound || error.code == Code::Corrupt => {
-                Ok(part_if(ctx.blocks.has(root.to_cid())))
-            }
-            result => result.map(|_| Remains::All),
-        };
-    }
     let pin = ctx.ask::<ops::PinStatus>(request).await?;
+
     let has_copy = |state| pin.remotes.iter().any(|copy| copy.state == state);
     if pin.replicas.iter().any(|it| it.state == ReplicaState::Pinned && it.liveness.is_some())
         || has_copy(RemoteCopyState::Stored)
@@ -86,7 +78,7 @@ async fn remains_of(ctx: &Context, root: &Cid, force: bool) -> Result<Remains, F
         return Ok(Remains::Part);
     }
     let is_awaited = |view: &View| view.restored().is_some_and(|it| !it.awaited.is_empty());
-    if ctx.view().is_some_and(|view| view.read(is_awaited)) {
+    if ctx.view().read(is_awaited) {
         return Err(failure(
             Code::Unavailable,
             "former workers that have not rejoined may have the files".into(),
@@ -103,15 +95,11 @@ async fn remains_of(ctx: &Context, root: &Cid, force: bool) -> Result<Remains, F
 /// The roots of a namespace that are kept for remotes, oldest first.
 fn copied_roots(ctx: &Context, owner: Owner) -> Vec<Marker> {
     let (mut markers, key) = (Vec::new(), files::key(owner));
-    if let Some(view) = ctx.view() {
-        view.read(|view| {
-            for remote in rows::in_records(view.records()) {
-                markers.extend(
-                    Progress::read(view.records(), &remote.prefix, &key).markers().cloned(),
-                );
-            }
-        });
-    }
+    ctx.view().read(|view| {
+        for remote in rows::in_records(view.records()) {
+            markers.extend(Progress::read(view.records(), &remote.prefix, &key).markers().cloned());
+        }
+    });
     markers.sort();
     markers
 }

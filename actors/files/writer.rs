@@ -5,20 +5,13 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::guard::Guard;
-use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::service::{Runner, Service};
 use ipfs_kit_core::access::Credential;
-use ipfs_kit_core::accounts::activity::Change;
-use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::files::{self, Verdict};
+use ipfs_kit_core::files::Verdict;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, FilesChanged, FilesCommitRequest, FilesHead, Nothing};
-use ipfs_kit_core::records::TableId;
 use ipfs_kit_handlers::authentication::authenticate;
-use ipfs_kit_handlers::records::write_own_records;
-use ipfs_kit_handlers::refusals::stopping;
-use ipfs_kit_handlers::user_claims::{check_standalone_files, note_change};
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -26,7 +19,7 @@ use tokio::time::Instant;
 use crate::Files;
 use crate::edit::{Edit, Queued, files_caller};
 use crate::replicate::{Built, build_root, replicate_root};
-use crate::tree::{snapshot, store_failure};
+use crate::tree::snapshot;
 
 /// Edits in one commit.
 const BATCH_MAX: usize = 256;
@@ -117,7 +110,9 @@ async fn commit_batch(
                 *next = Some(queued);
             }
         }
-        let Some(head) = take_turn(ctx, caller).await? else { continue };
+        let Some(head) = ctx.ask_for::<ops::FilesTurn>(Nothing {}, caller).await?.head else {
+            continue;
+        };
         batch.retain(|queued| !queued.reply.is_closed());
         let edits = batch.iter().map(|queued| Arc::clone(&queued.edit)).collect();
         match attempt_commit(ctx, head, edits, caller).await {
@@ -133,17 +128,8 @@ async fn commit_batch(
         .hint("nothing was changed; try again"))
 }
 
-async fn take_turn(ctx: &Context, caller: Caller) -> Result<Option<FilesHead>, Failure> {
-    if ctx.cluster.is_none() {
-        return ctx.ask_for::<ops::FilesHeadShow>(Nothing {}, caller).await.map(Some);
-    }
-    Ok(ctx.ask_for::<ops::FilesTurn>(Nothing {}, caller).await?.head)
-}
-
 async fn end_turn(ctx: &Context) {
-    if ctx.cluster.is_some()
-        && let Err(reason) = ctx.ask::<ops::FilesRelease>(Nothing {}).await
-    {
+    if let Err(reason) = ctx.ask::<ops::FilesRelease>(Nothing {}).await {
         tracing::debug!(?reason, "the turn to commit mutable files will time out");
     }
 }
@@ -162,27 +148,10 @@ async fn attempt_commit(
         end_turn(ctx).await;
         return Ok(Some((FilesChanged { root, revision }, built.results)));
     }
-    if ctx.cluster.is_none() {
-        commit_standalone(ctx, &snapshot.head, root.clone()).await?;
-        note_change(ctx, caller, Change::committed(&root));
-    } else if !commit_replicated(ctx, &snapshot.head, &built, caller).await? {
+    if !commit_replicated(ctx, &snapshot.head, &built, caller).await? {
         return Ok(None);
     }
     Ok(Some((FilesChanged { root, revision: revision + 1 }, built.results)))
-}
-
-async fn commit_standalone(ctx: &Context, head: &FilesHead, root: Cid) -> Result<(), Failure> {
-    // So that a user is not removed, and gets no further pin, between the check and the write.
-    let _exclusive = match head.owner {
-        Owner::User(_) => Some(ctx.accounts_lock.lock().await),
-        _ => None,
-    };
-    check_standalone_files(ctx, head.owner, &root).await?;
-    let blocks = ctx.blocks.clone();
-    let synced = work(&*ctx.executor, WorkLane::Bulk, move || blocks.sync()).await;
-    synced.map_err(|_| stopping())?.map_err(|error| store_failure(&error))?;
-    let namespace = head.namespace.with(root, ctx.clock.wall_ms(), 0);
-    write_own_records(ctx, TableId::FILES, vec![namespace.write(files::key(head.owner))]).await
 }
 
 /// Whether the root was committed; `false` if it never can be.
@@ -206,7 +175,7 @@ pub(crate) async fn commit_replicated(
     let Err(error) = ctx.ask_for::<ops::FilesCommit>(request, caller).await else {
         return Ok(true);
     };
-    if error.code == Code::Quota || error.code == Code::Usage {
+    if [Code::Quota, Code::Usage, Code::Full].into_iter().any(|code| error.code == code) {
         // The revision is compared first, so this is not the answer to a repetition.
         return Err(error);
     }

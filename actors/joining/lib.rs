@@ -1,5 +1,6 @@
 //! Gives the cluster the pins, files, users and names that a member had before it joined.
 
+mod former;
 mod pins;
 mod request;
 mod users;

@@ -2,37 +2,34 @@
 //! committed a pin, and its copies are made from here, its root is held as before. The same goes for what it held in
 //! an earlier history of the cluster and the present one does not ask of it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::holdings::{Label, NEVER};
 use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_actors::node::local_state::has_to_offer;
 use ipfs_kit_actors::service::{Runner, Service};
 use ipfs_kit_core::claim::{Owner, Source, joining};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
     self, CidRequest, Line, PinClaimsRequest, PinInfo, PinsAddRequest, PinsStatusRequest,
 };
 use ipfs_kit_core::pin::direct;
-use ipfs_kit_core::records::{Record, TableId, Write};
+use ipfs_kit_core::records::TableId;
 use ipfs_kit_files::import::bring_files;
 use ipfs_kit_handlers::deny::bring_rules;
 use ipfs_kit_handlers::here::keep_present;
-use ipfs_kit_handlers::own_pins::{disown, own_pins_behind};
-use ipfs_kit_handlers::records::write_own_records;
+use ipfs_kit_handlers::joining::{former_accounts, former_rows, remove_former_rows};
 use ipfs_kit_handlers::{Context, failure};
 use ipfs_kit_names::follows::bring_follows;
 use ipfs_kit_names::records::bring_names;
 
 use crate::Joining;
+use crate::former::{MOVED_AT_ONCE, claims_after, label_of, release};
 use crate::request::request_of;
 use crate::users::bring_users;
-
-/// Pins that are brought together.
-const BROUGHT_AT_ONCE: usize = 256;
 
 /// Until what the cluster did not take is offered again: members may come, and leaders.
 const AGAIN_AFTER: Duration = Duration::from_secs(10);
@@ -44,9 +41,7 @@ impl Service for Joining {
     const NAME: &'static str = "own-pins";
 
     async fn run(&self, runner: &Runner) {
-        if let Some(cluster) = &self.ctx.cluster {
-            bring_own_pins(self, runner, cluster).await;
-        }
+        bring_own_pins(self, runner, &self.ctx.cluster).await;
     }
 }
 
@@ -57,7 +52,12 @@ async fn bring_own_pins(service: &Joining, runner: &Runner, cluster: &Cluster) {
         let offered = bring_once(service, cluster).await;
         status.record(matches!(offered, Ok(None)));
         match offered {
-            Ok(None) if !service.ctx.holdings.has_to_offer() => return,
+            Ok(None)
+                if !service.ctx.holdings.has_to_offer()
+                    && service.ctx.former_state(has_to_offer) != Some(true) =>
+            {
+                return;
+            }
             Ok(None) => {
                 tokio::time::sleep(FORMER_POLL).await;
                 continue;
@@ -76,28 +76,59 @@ async fn bring_own_pins(service: &Joining, runner: &Runner, cluster: &Cluster) {
 
 /// Offers every own pin once; the last refusal, if any was refused.
 async fn bring_once(service: &Joining, cluster: &Cluster) -> Result<Option<Failure>, Failure> {
-    let mut refused = bring_users(&service.ctx, cluster).await.err();
-    let mut after = None;
+    let (ctx, mut after) = (&*service.ctx, None);
+    let mut refused = bring_users(ctx, cluster).await.err();
     loop {
-        let own = own_pins_behind(&service.ctx, after, BROUGHT_AT_ONCE).await?;
-        let Some((last, _)) = own.last() else {
-            let files = bring_files(&service.files.current()).await.err();
-            return Ok(bring_records(&service.ctx).await.err().or(files).or(refused));
-        };
+        let own = ctx
+            .holdings
+            .own(after, String::new(), MOVED_AT_ONCE)
+            .await
+            .map_err(|reason| failure(Code::Busy, reason))?;
+        let Some((last, _)) = own.last() else { break };
         after = Some(last.clone());
-        let own: BTreeMap<Cid, Label> = own.into_iter().collect();
-        // Whatever becomes of the pins, and whoever has asked for them first: the blocks stay until there are copies.
-        let roots = own
-            .iter()
-            .map(|(cid, label)| (cid.clone(), direct::is_direct(&label.metadata)))
-            .collect();
-        keep_present(&service.ctx, roots).await?;
-        for (cid, taken) in offer(&service.ctx, cluster, own).await? {
+        let own = own.into_iter().map(|(root, label)| (root, (label, None))).collect();
+        for (cid, taken) in offer(ctx, cluster, own).await? {
             match taken {
-                Ok(()) => disown(&service.ctx, &cid).await?,
+                Ok(()) => ctx
+                    .holdings
+                    .disown(&cid)
+                    .await
+                    .map_err(|reason| failure(Code::Store, reason))?,
                 Err(failure) => refused = Some(failure),
             }
         }
+    }
+    let claims = bring_claims(ctx, cluster).await.err();
+    let files = bring_files(&service.files.current()).await.err();
+    if former_rows(ctx, TableId::FILES).is_empty() {
+        release(ctx, claims_after(ctx, None, |owner| owner == Owner::Files)).await?;
+    }
+    Ok(bring_records(ctx).await.err().or(files).or(claims).or(refused))
+}
+
+/// Offers one claim on each root. Those of users who are gone become the cluster's too.
+async fn bring_claims(ctx: &Context, cluster: &Cluster) -> Result<(), Failure> {
+    let waiting: BTreeSet<Owner> = former_accounts(ctx, |own| own.users())
+        .iter()
+        .map(|it| Owner::User(it.id))
+        .chain([Owner::Files])
+        .collect();
+    let (mut after, mut result) = (None, Ok(()));
+    loop {
+        let mut claims = BTreeMap::from_iter(claims_after(ctx, after.as_ref(), |owner| {
+            !waiting.contains(&owner)
+        }));
+        let Some(last) = claims.keys().next_back() else { return result };
+        after = Some(last.clone());
+        let (own, mut taken) = (
+            claims.iter().map(|(root, claim)| (root.clone(), label_of(ctx, claim))).collect(),
+            Vec::new(),
+        );
+        for (root, answer) in offer(ctx, cluster, own).await? {
+            taken.extend(claims.remove_entry(&root).filter(|_| answer.is_ok()));
+            result = result.and(answer);
+        }
+        release(ctx, taken).await?;
     }
 }
 
@@ -105,8 +136,16 @@ async fn bring_once(service: &Joining, cluster: &Cluster) -> Result<Option<Failu
 async fn offer(
     ctx: &Context,
     cluster: &Cluster,
-    own: BTreeMap<Cid, Label>,
+    own: BTreeMap<Cid, (Label, Option<u64>)>,
 ) -> Result<Vec<(Cid, Result<(), Failure>)>, Failure> {
+    // Whatever becomes of the pins, and whoever has asked for them first: the blocks stay until there are replicas.
+    keep_present(
+        ctx,
+        own.iter()
+            .map(|(cid, (label, _))| (cid.clone(), direct::is_direct(&label.metadata)))
+            .collect(),
+    )
+    .await?;
     let pins = own.keys().map(|cid| CidRequest { cid: cid.clone() }).collect();
     let known = ctx.ask::<ops::PinsStatus>(PinsStatusRequest { pins }).await?;
     let (Some(first), Some(last)) = (own.keys().next(), own.keys().next_back()) else {
@@ -118,7 +157,7 @@ async fn offer(
     for ((cid, label), line) in own.into_iter().zip(known.items) {
         let until_ms = expiries.get(&cid).copied().unwrap_or(NEVER);
         match line {
-            Line::Done(pin) if is_accounted_for(&pin, &label, until_ms) => {
+            Line::Done(pin) if is_accounted_for(&pin, &label.0, until_ms) => {
                 answers.push((cid, Ok(())))
             }
             Line::Done(_) => {
@@ -166,18 +205,18 @@ fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64) -> bool {
 
 /// Offers the cluster what this node had as a standalone node. What it refuses stays in force here.
 async fn bring_records(ctx: &Context) -> Result<(), Failure> {
-    for table in [TableId::DENY, TableId::NAMES, TableId::FOLLOWS] {
-        let mut own: Vec<Record> = ctx.records.read(|it| it.after(table, "").cloned().collect());
-        own.sort_by_key(|record| record.revision);
-        for some in own.chunks(limits::DENY_RULES_MAX) {
-            match table {
-                TableId::DENY => bring_rules(ctx, some).await?,
-                TableId::FOLLOWS => bring_follows(ctx, some).await?,
-                _ => bring_names(ctx, some).await?,
-            }
-            let removal = |it: &Record| Write { key: it.key.clone(), value: None, expected: None };
-            write_own_records(ctx, table, some.iter().map(removal).collect()).await?;
-        }
+    bring_rules(ctx).await?;
+    remove_former_rows(
+        ctx,
+        &[TableId::DENY, TableId::DENY_HASHES].map(|table| former_rows(ctx, table)).concat(),
+    )
+    .await?;
+    for some in former_rows(ctx, TableId::NAMES).chunks(MOVED_AT_ONCE) {
+        bring_names(ctx, some).await?;
+        remove_former_rows(ctx, some).await?;
     }
+    let follows = former_rows(ctx, TableId::FOLLOWS);
+    bring_follows(ctx, &follows).await?;
+    remove_former_rows(ctx, &follows).await?;
     Ok(())
 }

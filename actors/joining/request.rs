@@ -16,7 +16,7 @@ pub(crate) async fn request_of(
     ctx: &Context,
     cluster: &Cluster,
     cid: Cid,
-    mut label: Label,
+    (mut label, expires_in_ms): (Label, Option<u64>),
 ) -> PinAddRequest {
     // Older versions stored invalid depths and took them for the default. The cluster would refuse the pin for ever.
     label.metadata.retain(|key, value| key != DEPTH_KEY || is_depth(value));
@@ -42,6 +42,7 @@ pub(crate) async fn request_of(
     PinAddRequest {
         source: label.source(),
         name: label.name,
+        expires_in_ms,
         direct: direct::is_direct(&label.metadata),
         metadata: direct::marked(label.metadata, false),
         size_bytes: stat.as_ref().and_then(|info| info.size_bytes),

@@ -3,28 +3,28 @@
 //!
 //! Each row is removed here after the cluster has it, so every step can be repeated.
 
+use std::collections::BTreeSet;
+
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::content::holdings::Label;
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_core::access::Principal;
-use ipfs_kit_core::accounts::standalone::{UserClaim, prefix};
 use ipfs_kit_core::accounts::{self, Accounts, ApiToken, Quota, User};
-use ipfs_kit_core::claim::UserId;
+use ipfs_kit_core::claim::{Claim, Owner, UserId};
+use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::TokenId;
+use ipfs_kit_core::id::{Cid, TokenId};
 use ipfs_kit_core::ops::{Line, PinsAddRequest};
-use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::records::{TableId, Write};
 use ipfs_kit_files::import::pass_on_files;
 use ipfs_kit_handlers::here::keep_present;
-use ipfs_kit_handlers::many_pins::pins_add;
-use ipfs_kit_handlers::own_pins::hold;
-use ipfs_kit_handlers::records::{read_records, write_own_records};
-use ipfs_kit_handlers::user_claims::{
-    MOVED_AT_ONCE, commit_rows, own_accounts, remove_user_claims, reserve_own_users, user_claims,
+use ipfs_kit_handlers::joining::{
+    commit_former, former_accounts, former_rows, remove_former_rows, reserve_own_users,
 };
-use ipfs_kit_handlers::{Caller, Context, failure};
+use ipfs_kit_handlers::many_pins::pins_add;
+use ipfs_kit_handlers::records::{read_records, write_records};
+use ipfs_kit_handlers::{Caller, Context};
 
+use crate::former::{MOVED_AT_ONCE, label_of, release};
 use crate::request::request_of;
 
 /// Moves this node's users, tokens and claims into its cluster, or only the claims.
@@ -33,7 +33,7 @@ pub(crate) async fn bring_users(ctx: &Context, cluster: &Cluster) -> Result<(), 
         pass_on_tokens(ctx, None).await?;
         pass_on_audit_log(ctx).await?;
         let mut passed_on = Ok(());
-        for user in own_accounts(ctx, |own| own.users()) {
+        for user in former_accounts(ctx, |own| own.users()) {
             passed_on = passed_on.and(pass_on_user(ctx, cluster, user).await);
         }
         passed_on?;
@@ -42,7 +42,7 @@ pub(crate) async fn bring_users(ctx: &Context, cluster: &Cluster) -> Result<(), 
 }
 
 async fn pass_on_tokens(ctx: &Context, user: Option<UserId>) -> Result<(), Failure> {
-    let mut tokens: Vec<ApiToken> = own_accounts(ctx, |own| own.tokens());
+    let mut tokens: Vec<ApiToken> = former_accounts(ctx, |own| own.tokens());
     tokens.retain(|token| token.user == user);
     if tokens.is_empty() {
         return Ok(());
@@ -50,22 +50,19 @@ async fn pass_on_tokens(ctx: &Context, user: Option<UserId>) -> Result<(), Failu
     let added: Vec<Write> = tokens.iter().map(accounts::put_token).collect();
     let removed: Vec<Write> = tokens.iter().map(accounts::revoke).collect();
     commit_rows(ctx, TableId::ACCOUNTS, added).await?;
-    write_own_records(ctx, TableId::ACCOUNTS, removed).await
+    commit_former(ctx, vec![Op::WriteRecords { table: TableId::ACCOUNTS, writes: removed }]).await
 }
 
 async fn pass_on_audit_log(ctx: &Context) -> Result<(), Failure> {
-    let writes: Vec<Write> = ctx.records.read(|records| {
-        let rows = records.after(TableId::AUDIT, "");
-        // The dash sorts them before the cluster's own entries.
-        rows.map(|row| Write {
-            key: format!("-{}", row.key),
-            value: Some(row.value.clone()),
-            expected: None,
-        })
-        .collect()
+    let rows = former_rows(ctx, TableId::AUDIT);
+    // The dash sorts them before the cluster's own entries.
+    let writes = rows.iter().map(|row| Write {
+        key: format!("-{}", row.key),
+        value: Some(row.value.clone()),
+        expected: None,
     });
-    commit_rows(ctx, TableId::AUDIT, writes).await?;
-    clear_own_table(ctx, TableId::AUDIT).await
+    commit_rows(ctx, TableId::AUDIT, writes.collect()).await?;
+    remove_former_rows(ctx, &rows).await
 }
 
 /// The quota and the tokens come last: what the user has already must not be refused, or changed meanwhile.
@@ -77,27 +74,41 @@ async fn pass_on_user(ctx: &Context, cluster: &Cluster, user: User) -> Result<()
     }
     let principal = Principal::Token { id: TokenId([0; 8]), user: Some(id), scopes: 0 };
     let caller = Caller { principal, ..ctx.local_caller() };
-    let claims = user_claims(ctx, &prefix(id, None))?;
+    let claims = ctx.former_state(|state| {
+        let roots: BTreeSet<Cid> = state.roots_of(Owner::User(id)).collect();
+        let claims = roots
+            .into_iter()
+            .flat_map(|root| state.claims(&root).into_iter().map(move |it| (root.clone(), it)));
+        claims.filter(|(_, claim)| claim.owner == Owner::User(id)).collect::<Vec<_>>()
+    });
+    let mut claims = claims.unwrap_or_default();
+    claims.sort_by_key(|(_, claim)| claim.id);
     for some in claims.chunks(MOVED_AT_ONCE) {
         pass_on_claims(ctx, cluster, some, caller).await?;
     }
     pass_on_files(ctx, caller).await?;
     commit_rows(ctx, TableId::ACCOUNTS, vec![accounts::put_user(&user)]).await?;
     pass_on_tokens(ctx, Some(id)).await?;
-    write_own_records(ctx, TableId::ACCOUNTS, vec![accounts::remove_user(id)]).await
+    commit_former(
+        ctx,
+        vec![Op::WriteRecords {
+            table: TableId::ACCOUNTS,
+            writes: vec![accounts::remove_user(id)],
+        }],
+    )
+    .await
 }
 
 async fn pass_on_claims(
     ctx: &Context,
     cluster: &Cluster,
-    claims: &[UserClaim],
+    claims: &[(Cid, Claim)],
     caller: Caller,
 ) -> Result<(), Failure> {
     let (mut roots, mut pins) = (Vec::new(), Vec::new());
-    for claim in claims {
-        let UserClaim { cid, name, metadata, created_ms, .. } = claim.clone();
-        roots.push((cid.clone(), direct::is_direct(&metadata)));
-        pins.push(request_of(ctx, cluster, cid, Label { name, metadata, created_ms }).await);
+    for (cid, claim) in claims {
+        roots.push((cid.clone(), claim.is_direct()));
+        pins.push(request_of(ctx, cluster, cid.clone(), label_of(ctx, claim)).await);
     }
     // The blocks stay until there are replicas.
     keep_present(ctx, roots).await?;
@@ -112,20 +123,13 @@ async fn pass_on_claims(
             Line::Failed { error } => result = Err(error),
         }
     }
-    remove_user_claims(ctx, &taken).await?;
+    release(ctx, taken).await?;
     result
 }
 
-/// Makes the users' claims this node's own pins, which the cluster then takes over, and forgets the users.
+/// Forgets the users, so that the cluster takes over their claims.
 async fn dissolve_own_users(ctx: &Context) -> Result<(), Failure> {
-    for claim in user_claims(ctx, "")? {
-        let guard = ctx.guards.guard(claim.cid.to_cid());
-        let recursive = ctx.holdings.first_complete(vec![claim.cid.clone()]).await;
-        if recursive.map_err(|reason| failure(Code::Busy, reason))?.is_none() {
-            hold(ctx, guard.whole(), claim.name, claim.metadata).await?;
-        }
-    }
-    let (users, tokens) = own_accounts(ctx, |own| (own.users().len(), own.tokens().len()));
+    let (users, tokens) = former_accounts(ctx, |own| (own.users().len(), own.tokens().len()));
     if users + tokens > 0 {
         tracing::warn!(
             users,
@@ -134,13 +138,16 @@ async fn dissolve_own_users(ctx: &Context) -> Result<(), Failure> {
              cluster's, and their files move to /imported"
         );
     }
-    for table in [TableId::USER_CLAIMS, TableId::ACCOUNTS, TableId::AUDIT] {
-        clear_own_table(ctx, table).await?;
-    }
-    Ok(())
+    remove_former_rows(
+        ctx,
+        &[TableId::ACCOUNTS, TableId::AUDIT].map(|table| former_rows(ctx, table)).concat(),
+    )
+    .await
 }
 
-async fn clear_own_table(ctx: &Context, table: TableId) -> Result<(), Failure> {
-    let rows: Vec<Write> = ctx.records.keys(table).into_iter().map(accounts::remove).collect();
-    if rows.is_empty() { Ok(()) } else { write_own_records(ctx, table, rows).await }
+async fn commit_rows(ctx: &Context, table: TableId, writes: Vec<Write>) -> Result<(), Failure> {
+    for some in writes.chunks(MOVED_AT_ONCE) {
+        write_records(ctx, table, some.to_vec(), ctx.local_caller()).await?;
+    }
+    Ok(())
 }

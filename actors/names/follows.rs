@@ -5,7 +5,7 @@
 
 mod driver;
 mod resolve;
-mod standalone;
+
 pub(crate) mod state;
 mod steps;
 
@@ -32,7 +32,6 @@ use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Follows;
 use crate::follows::resolve::root_of_path;
-use crate::follows::standalone::own_pin_name;
 use crate::follows::steps::{
     advance_follow, check_followed_pin, claim_version, fetch_version, replication,
 };
@@ -70,7 +69,7 @@ fn requested(mut request: PinFollowRequest, caller: Caller) -> Result<(String, F
     let path = canonical(&request.path)?;
     request.path.clone_from(&path);
     check_texts(&request.name, &request.metadata).map_err(|refusal| refusal_failure(&refusal))?;
-    let follow = Follow::new(request, caller.member);
+    let follow = Follow::new(request, Some(caller.member));
     if !EVERY_MS.contains(&follow.every_ms) {
         return Err(failure(
             Code::Usage,
@@ -141,7 +140,7 @@ async fn record_follow(
             revision
         }
     };
-    let pending = replication(&service.ctx, follow, follow.versions.pending()).await?;
+    let pending = replication(&service.ctx, follow, follow.versions.pending());
     follow.versions.resolved(cid, pending);
     save_follow(service, path, follow, revision, caller).await
 }
@@ -152,7 +151,14 @@ pub async fn bring_follows(ctx: &Context, own: &[Record]) -> Result<(), Failure>
         let follow = Follow::decode(value).map_err(row_failure)?;
         for cid in follow.versions.roots() {
             // A claim that arrived after the cluster had moved on would never be released.
-            if own_pin_name(ctx, &cid).await? == Some(follow.claim_name()) {
+            let label =
+                ctx.holdings.label(&cid).await.map_err(|reason| failure(Code::Busy, reason))?;
+            let claims = ctx.former_state(|state| state.claims(&cid)).into_iter().flatten();
+            if claims
+                .map(|it| it.name)
+                .chain(label.map(|it| it.name))
+                .any(|name| name == follow.claim_name())
+            {
                 let message = format!("the cluster has not taken over the pins of {key} yet");
                 return Err(failure(Code::Busy, message));
             }
@@ -191,10 +197,10 @@ impl Handles<ops::PinFollowStart, Caller> for Follows {
         follow.record = record;
         // Before the row is written, so that a pin that is refused leaves no follow behind.
         check_followed_pin(&self.ctx, follow.pin(cid.clone()))?;
-        let whole = fetch_version(&self.ctx, &follow, &cid).await?;
+        let _proof = fetch_version(&self.ctx, &follow, &cid).await?;
         let lock = self.follow_lock.lock().await;
         record_follow(self, &path, &mut follow, cid.clone(), caller).await?;
-        claim_version(&self.ctx, follow.pin(cid.clone()), whole).await.map_err(|error| {
+        claim_version(&self.ctx, follow.pin(cid.clone())).await.map_err(|error| {
             error.hint("the path is followed, and the pin is retried; `pin.follows` shows it")
         })?;
         drop(lock);
@@ -213,7 +219,7 @@ impl Handles<ops::PinFollowImport, Caller> for Follows {
             return Err(failure(Code::TooLarge, format!("the row of {path} is too large")));
         }
         let mut follow = Follow::decode(request.row.as_bytes()).map_err(row_failure)?;
-        follow.resolver = caller.member;
+        follow.resolver = Some(caller.member);
         follow.every_ms = follow.every_ms.clamp(*EVERY_MS.start(), *EVERY_MS.end());
         let _lock = self.follow_lock.lock().await;
         // The cluster's own follow of the path stays as it is.
@@ -250,7 +256,7 @@ impl Handles<ops::PinUnfollow, Caller> for Follows {
             failure(Code::NotFound, format!("{path} is not followed"))
                 .hint("`pin.follows` lists what is followed")
         })?;
-        let pending = replication(&self.ctx, &follow, follow.versions.pending()).await?;
+        let pending = replication(&self.ctx, &follow, follow.versions.pending());
         follow.versions.end(request.keep, pending);
         save_follow(self, &path, &follow, revision, caller).await?;
         drop(lock);

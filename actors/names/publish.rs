@@ -159,7 +159,7 @@ async fn distribute(
 ) -> Distributed {
     let (key, encoded) = (name.to_string(), &published.encoded);
     let mut done = Distributed::default();
-    let is_leecher = ctx.cluster.is_some() && ctx.role.read(|role| *role == Role::Leecher);
+    let is_leecher = ctx.standing(ctx.local_caller()).is_ok_and(|(_, role)| role == Role::Leecher);
     if visible_name(ctx, &key).as_ref() == Some(encoded) {
         done.stored = true;
     } else if !is_leecher {

@@ -50,8 +50,9 @@ pub(crate) fn name_info(ctx: &Context, name: &str, encoded: &[u8]) -> Result<Nam
 /// The stored record as this node has it, without asking a master.
 pub(crate) fn visible_name(ctx: &Context, name: &str) -> Option<Bytes> {
     let find = |records: Records<'_>| records.get(TableId::NAMES, name).map(|it| it.value.clone());
-    let of_cluster = ctx.view().and_then(|view| view.read(|view| find(view.records())));
-    of_cluster.or_else(|| ctx.records.read(find))
+    ctx.view()
+        .read(|view| find(view.records()))
+        .or_else(|| ctx.former_state(|it| find(it.records()))?)
 }
 
 async fn stored_name(ctx: &Context, name: &str) -> Result<Option<Record>, Failure> {

@@ -82,7 +82,7 @@ pub fn read_state(
         return Ok(None);
     }
     let (log, checkpoints, _) = open_raft(disk, identity_of(key), membership.epoch)?;
-    Ok(consensus::replay(&log, &checkpoints)?)
+    Ok(consensus::replay(&log, &checkpoints, |state| state)?)
 }
 
 /// Makes `state` the beginning of the history that `membership` names, with this node as its only voter.
@@ -147,7 +147,7 @@ pub fn enter(
 }
 
 /// Removes all files below a folder, which need not exist.
-fn clear(disk: &dyn Disk, dir: &str) -> Result<(), DiskError> {
+pub(super) fn clear(disk: &dyn Disk, dir: &str) -> Result<(), DiskError> {
     let listed = match disk.list(dir) {
         Err(error) if error.is_not_found() => return Ok(()),
         listed => listed?,

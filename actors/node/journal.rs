@@ -123,11 +123,6 @@ impl Journal {
             }),
         );
     }
-
-    /// See [`load_view`].
-    pub fn load_view(&self) -> Option<View> {
-        load_view(&*self.disk)
-    }
 }
 
 fn write_view(disk: &dyn Disk, mut view: View, saved_hashes: &mut u64) -> Result<(), DiskError> {

@@ -5,50 +5,48 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_core::cluster::failure;
+use ipfs_kit_core::id::{ClusterId, NodeId};
 use ipfs_kit_core::replicas::pin_tracker;
 use ipfs_kit_core::role::Taken;
 use ipfs_kit_core::role::probe::Samples;
 use tokio::time::Instant;
 
-use crate::cluster::coordination;
 use crate::cluster::guide::Guide;
-use crate::cluster::monitoring;
 use crate::cluster::outlook::Outlook;
 use crate::cluster::probing::Probing;
 use crate::cluster::request_ids::RequestIds;
 use crate::cluster::rpc::Rpc;
 use crate::cluster::state_sync::{self, Inbox};
-use crate::consensus::{self, ConsensusHandle};
+use crate::cluster::{coordination, monitoring};
 use crate::content::members::Members;
 use crate::content::pace::Pace;
 use crate::content::transfer::Transfer;
-use crate::index;
 use crate::node::ended::{End, Ended};
+use crate::node::history::identity_of;
 use crate::node::listeners::{listeners, on_applied, on_leadership, own_word};
+use crate::node::no_peers::NoPeers;
 use crate::node::parts::Cluster;
 use crate::node::refs::Refs;
 use crate::node::service::NodeService;
 use crate::node::settings::{Membership, NodeSettings};
-use crate::node::stores::{Stores, no_state};
+use crate::node::stores::Stores;
 use crate::node::world::World;
 use crate::pins::auditor::{self, Auditor};
-use crate::pins::cluster_ctl;
-use crate::pins::follow;
 use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
 use crate::pins::right_of_way::RightOfWay;
+use crate::pins::{cluster_ctl, follow};
 use crate::planted::PlantedBugs;
-use crate::ports::{Network, Peers};
-use crate::shared::{Shared, SharedView};
+use crate::shared::Shared;
 use crate::supervision::Signal;
 use crate::tasks::full_store::FullStore;
 use crate::tasks::{runner, scheduler};
+use crate::{consensus, index};
 
 /// Everything of a node that belongs to a cluster.
 pub(super) struct ClusterPart {
     pub cluster: Cluster,
     pub rpc: Rpc,
-    pub network: Arc<dyn Network>,
     pub coordination: coordination::Deps,
     pub state_sync: state_sync::Deps,
     pub monitoring: monitoring::Deps,
@@ -62,17 +60,15 @@ pub(super) struct ClusterPart {
 
 impl ClusterPart {
     #[expect(
-        clippy::too_many_arguments,
         clippy::too_many_lines,
         reason = "the one place where everything that a member consists of meets"
     )]
     pub(super) fn new(
         settings: &NodeSettings,
-        membership: &Membership,
+
         world: &World,
         stores: &Stores,
-        view: &SharedView,
-        (network, peers): (Arc<dyn Network>, Arc<dyn Peers>),
+
         refs: &Refs,
         (spec, usage): (
             &Shared<ipfs_kit_core::member::MemberSpec>,
@@ -81,9 +77,19 @@ impl ClusterPart {
         end: End,
         bugs: &PlantedBugs,
     ) -> Self {
-        let node = membership.node;
+        let membership = settings.membership.clone().unwrap_or(Membership {
+            cluster: ClusterId(identity_of(&settings.spec.key)),
+            epoch: 1,
+            node: NodeId::FIRST,
+            founder: true,
+            members: Vec::new(),
+        });
+        let no_peers =
+            || Arc::new(NoPeers(stores.blocks.clone(), Arc::clone(&world.executor))) as _;
+        let peers = world.network.as_ref().map_or_else(no_peers, |(_, peers)| Arc::clone(peers));
+        let (node, view) = (membership.node, &stores.view);
         let rpc = Rpc::new(Arc::clone(&peers), Arc::clone(&world.executor));
-        let handle = ConsensusHandle::new(no_state());
+        let handle = stores.consensus.clone();
         let guide = Guide::new(node, rpc.clone(), view.clone(), handle.clone());
         let requests = RequestIds::new(node, settings.incarnation);
         let arrivals = Shared::new(Default::default());
@@ -107,7 +113,7 @@ impl ClusterPart {
         let outcomes = Outcomes::new(handle.clone(), refs.coordination.clone(), auditor.clone());
         rpc.hear_oneself(own_word(&outcomes, refs.task_gossip(node)));
         let timing = settings.timing;
-        let (log, checkpoints) = stores.log.clone().expect("a member has a raft log");
+        let (log, checkpoints) = stores.log.clone();
         let outlook = Outlook {
             node,
             view: view.clone(),
@@ -282,7 +288,6 @@ impl ClusterPart {
         Self {
             cluster,
             rpc,
-            network,
             coordination,
             state_sync,
             monitoring,

@@ -13,6 +13,7 @@ use ipfs_kit_core::rebalance::driver::Progress as RebalanceProgress;
 use ipfs_kit_core::replicas::pin_tracker;
 use ipfs_kit_core::replicas::replication::Status as PlannerStatus;
 use ipfs_kit_core::role::probe::{Probe, Runs};
+use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_store::blocks::BlockStore;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::raft_log::RaftLog;
@@ -21,11 +22,10 @@ use tokio::time::Instant;
 use crate::cluster::coordination::Coordination;
 use crate::cluster::guide::Guide;
 use crate::cluster::monitoring::HeardOf;
-use crate::cluster::outlook::Outlook;
-use crate::cluster::outlook::Session;
+use crate::cluster::outlook::{Outlook, Session};
 use crate::cluster::request_ids::RequestIds;
 use crate::cluster::rpc::Rpc;
-use crate::consensus::ConsensusHandle;
+use crate::consensus::{ConsensusHandle, LocalLog};
 use crate::content::cache::CacheActor;
 use crate::content::guard::Guards;
 use crate::content::holdings::Holdings;
@@ -37,8 +37,6 @@ use crate::content::tiers::Tiers;
 use crate::index::IndexActor;
 use crate::index::shards::Shards;
 use crate::naming::Naming;
-use crate::node::own_records::OwnRecords;
-use crate::node::own_remotes::OwnRemotes;
 use crate::pins::auditor::Auditor;
 use crate::pins::follow::FollowActor;
 use crate::pins::outcomes::Outcomes;
@@ -55,8 +53,8 @@ use crate::tasks::scheduler::SchedulerActor;
 
 /// What operations reach of a node.
 pub struct Parts {
-    /// This node's place in its cluster.
-    pub cluster: Option<Cluster>,
+    /// A standalone node is the leader and only member of its own, and runs none of the actors that it refers to.
+    pub cluster: Cluster,
     /// The role whose actors run now.
     pub role: Shared<Role>,
     pub disk: Arc<dyn Disk>,
@@ -72,10 +70,10 @@ pub struct Parts {
     pub scrub: Shared<Progress>,
     /// Records of what is held.
     pub holdings: Holdings,
-    /// The key-value tables of a standalone node. A member has only what the cluster has not taken over yet.
-    pub records: OwnRecords,
-    /// The remotes of a standalone node; a member does not use them.
-    pub own_remotes: OwnRemotes,
+    /// Where a standalone node commits.
+    pub standalone: Option<Arc<LocalLog>>,
+    /// The same on a member whose cluster has not taken over all of it.
+    pub former: Option<Arc<LocalLog>>,
     /// Clients for the remotes, with this node's credentials.
     pub remote_clients: Arc<dyn RemoteClients>,
     /// Imports under way.
@@ -190,20 +188,23 @@ pub struct Cluster {
 }
 
 impl Parts {
-    /// Consensus' handle; in a cluster only.
-    pub fn consensus(&self) -> Option<&ConsensusHandle> {
-        self.cluster.as_ref().map(|cluster| &cluster.consensus)
+    pub fn consensus(&self) -> &ConsensusHandle {
+        &self.cluster.consensus
     }
 
-    /// This node's view; in a cluster only.
-    pub fn view(&self) -> Option<&SharedView> {
-        self.cluster.as_ref().map(|cluster| &cluster.view)
+    pub fn view(&self) -> &SharedView {
+        &self.cluster.view
+    }
+
+    /// Looks at the state of [`Parts::former`].
+    pub fn former_state<R>(&self, look: impl FnOnce(&ClusterState) -> R) -> Option<R> {
+        self.former.as_ref().map(|log| log.handle.state.read(look))
     }
 
     /// Cluster time on a master, in milliseconds: what a TTL is added to. Elsewhere, the wall clock.
     pub fn now_committed_ms(&self) -> u64 {
         let wall_ms = self.clock.wall_ms();
-        let master = self.cluster.as_ref().filter(|it| it.consensus.status.read(|now| now.running));
+        let master = Some(&self.cluster).filter(|it| it.consensus.status.read(|now| now.running));
         master.map_or(wall_ms, |cluster| cluster.consensus.time(cluster.node, wall_ms).now_ms)
     }
 }

@@ -25,7 +25,7 @@ use crate::node::registry::registry_of;
 use crate::node::roles::{self, RoleDeps};
 use crate::node::router::Router;
 use crate::node::service::NodeService;
-use crate::ports::{Inbound, apart};
+use crate::ports::{Inbound, Network, apart};
 use crate::shared::Shared;
 use crate::supervision::{ActorRef, ChildSpec, Fault, Strategy, SupervisorRef, SupervisorSpec};
 
@@ -36,9 +36,14 @@ const CONSENSUS: &str = "consensus";
 
 impl ClusterPart {
     /// The network: its driver, and the router that takes what comes in. They fall together.
-    pub(super) fn network_spec(&self, service: &Arc<dyn NodeService>, refs: &Refs) -> ChildSpec {
+    pub(super) fn network_spec(
+        &self,
+        network: &Arc<dyn Network>,
+        service: &Arc<dyn NodeService>,
+        refs: &Refs,
+    ) -> ChildSpec {
         let inbox: Rc<RefCell<Option<tokio::sync::mpsc::Receiver<Inbound>>>> = Rc::default();
-        let (network, peers) = (Arc::clone(&self.network), Arc::clone(self.rpc.peers()));
+        let (network, peers) = (Arc::clone(network), Arc::clone(self.rpc.peers()));
         let (view, node, slot) = (self.cluster.view.clone(), self.cluster.node, Rc::clone(&inbox));
         let (spec, consensus) = (self.monitoring.spec.clone(), self.cluster.consensus.clone());
         // Nobody said where this node is reached: where it listens, known once it does.

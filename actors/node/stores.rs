@@ -5,28 +5,28 @@ use std::sync::Arc;
 use ipfs_kit_content::hash;
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::cluster::sync::scope_of;
+use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::PeerKey;
+use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::role::probe::Runs;
 use ipfs_kit_core::role::{self, Taken};
-use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_core::setting::Setting;
 use ipfs_kit_store::blocks::{BlockStore, BlockStoreOptions};
 use ipfs_kit_store::checkpoint::Checkpoints;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::files::FileError;
 use ipfs_kit_store::raft_log::RaftLog;
 
-use crate::consensus::{self};
+use crate::consensus::{self, ConsensusHandle, LocalLog};
 use crate::content::guard::Guards;
 use crate::content::holdings::Holdings;
 use crate::node::history::{identity_of, open_raft};
 use crate::node::journal::{self, Journal};
-use crate::node::membership;
-use crate::node::own_records::OwnRecords;
-use crate::node::own_remotes::OwnRemotes;
 use crate::node::settings::{Membership, NodeSettings};
 use crate::node::world::{StartError, World};
-use crate::shared::{Shared, SharedState};
+use crate::node::{local_state, membership};
+use crate::shared::{Shared, SharedView};
 
 /// The stores of a node's folder.
 pub(super) struct Stores {
@@ -34,11 +34,12 @@ pub(super) struct Stores {
     pub blocks: BlockStore,
     pub guards: Guards,
     pub holdings: Holdings,
-    pub records: OwnRecords,
-    pub remotes: OwnRemotes,
-    pub log: Option<(Arc<RaftLog>, Arc<Checkpoints>)>,
+    /// On a standalone node, and on a member that has yet to hand over what it had as one.
+    pub local: Option<Arc<LocalLog>>,
+    pub log: (Arc<RaftLog>, Arc<Checkpoints>),
+    pub consensus: ConsensusHandle,
     pub journal: Journal,
-    pub view: Option<View>,
+    pub view: SharedView,
     /// The role that the node took on last, if it ever changed.
     pub taken: Option<Taken>,
     /// Of a member of a cluster: how its runs have begun.
@@ -51,30 +52,51 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
     let blocks = open_blocks(settings, disk, identity)?;
     let guards = Guards::new(blocks.clone());
     let holdings = Holdings::open(Arc::clone(disk), Arc::clone(&world.executor), identity)?;
-    let records = OwnRecords::open(Arc::clone(disk), Arc::clone(&world.executor));
-    let records = records.map_err(StartError::Records)?;
-    let remotes = OwnRemotes::open(Arc::clone(disk), Arc::clone(&world.executor));
-    let remotes = remotes.map_err(StartError::Remotes)?;
-    let journal = Journal::new(Arc::clone(disk), Arc::clone(&world.executor));
-    let (log, view, taken, runs) = (None, None, None, Runs::default());
-    let disk = Arc::clone(disk);
-    let mut stores = Stores {
-        disk,
+    let (key, membership) = (settings.spec.key, settings.membership.as_ref());
+    let local =
+        local_state::open(disk, key, &holdings, membership.is_some(), world.clock.wall_ms())?;
+    let (clock, executor) = (Arc::clone(&world.clock), Arc::clone(&world.executor));
+    let journal = Journal::new(Arc::clone(disk), Arc::clone(&executor));
+    let local = local
+        .map(|log| Arc::new(LocalLog::new(log, (&blocks, &guards, &holdings), clock, executor)));
+    let (log, consensus, view, taken, runs) = match (membership, &local) {
+        (Some(membership), _) => {
+            let log = open_raft_log(membership, settings, world)?;
+            let (view, taken) = open_view(&**disk, membership, settings)?;
+            (
+                log,
+                ConsensusHandle::new(Shared::default()),
+                Shared::new(view),
+                taken,
+                journal::begin_run(&**disk, world.clock.wall_ms()),
+            )
+        }
+        (None, Some(local)) => {
+            // Refused if the state has this version already. After a failure, the next start tries again.
+            let _ = local.commit_now(vec![Op::Set { setting: Setting::Level(Level::KNOWN) }]);
+            (
+                (Arc::clone(&local.log), Arc::clone(&local.checkpoints)),
+                local.handle.clone(),
+                local.view.clone(),
+                None,
+                Runs::default(),
+            )
+        }
+        (None, None) => return Err(StartError::LocalState("it has none".into())),
+    };
+    Ok(Stores {
+        disk: Arc::clone(disk),
         blocks,
         guards,
         holdings,
-        records,
-        remotes,
+        local,
         log,
+        consensus,
         journal,
         view,
         taken,
         runs,
-    };
-    if let Some(membership) = &settings.membership {
-        open_cluster_stores(&mut stores, membership, settings, world)?;
-    }
-    Ok(stores)
+    })
 }
 
 fn open_blocks(
@@ -122,13 +144,11 @@ fn open_and_report(
     Ok(blocks)
 }
 
-/// Adds what only a member has.
-fn open_cluster_stores(
-    stores: &mut Stores,
+fn open_raft_log(
     membership: &Membership,
     settings: &NodeSettings,
     world: &World,
-) -> Result<(), StartError> {
+) -> Result<(Arc<RaftLog>, Arc<Checkpoints>), StartError> {
     let (disk, identity) = (&world.disk, identity_of(&settings.spec.key));
     let epoch = membership.epoch;
     let (log, checkpoints, damaged) = open_raft(disk, identity, epoch)?;
@@ -153,11 +173,19 @@ fn open_cluster_stores(
     if !was_used && (membership.founder || !is_empty) {
         journal::save_raft_used(&**disk, epoch).map_err(FileError::from)?;
     }
-    let taken = journal::load_role(&**disk)?;
+    Ok((log, Arc::new(checkpoints)))
+}
+
+fn open_view(
+    disk: &dyn Disk,
+    membership: &Membership,
+    settings: &NodeSettings,
+) -> Result<(View, Option<Taken>), StartError> {
+    let (taken, epoch) = (journal::load_role(disk)?, membership.epoch);
     let scope = scope_of(membership.node, taken.map_or(settings.spec.role, |taken| taken.role));
     // A view that has lost trust in itself has no epoch, and still knows the members.
     let is_of_use = |view: &View| view.scope() == scope && [0, epoch].contains(&view.epoch());
-    let known = stores.journal.load_view().filter(is_of_use);
+    let known = journal::load_view(disk).filter(is_of_use);
     let view = match known {
         Some(view) if knows(&view, membership) => view,
         // What is remembered of the masters is newer than the view: a snapshot will replace it.
@@ -167,10 +195,7 @@ fn open_cluster_stores(
         }
         None => View::seed(scope, membership.members.iter().cloned()),
     };
-    stores.log = Some((log, Arc::new(checkpoints)));
-    (stores.view, stores.taken) = (Some(view), taken);
-    stores.runs = journal::begin_run(&**disk, world.clock.wall_ms());
-    Ok(())
+    Ok((view, taken))
 }
 
 /// Whether a view has every remembered master as one, and where it was remembered.
@@ -182,16 +207,10 @@ fn knows(view: &View, membership: &Membership) -> bool {
     })
 }
 
-/// An empty state for a node without consensus.
-pub(super) fn no_state() -> SharedState {
-    Shared::new(ClusterState::default())
-}
-
 /// The role that a node's tree starts with: the newest one that it knows to be committed.
 pub(super) fn first_role(settings: &NodeSettings, stores: &Stores) -> Role {
-    let known = settings.membership.as_ref().zip(stores.view.as_ref());
-    let committed = known.and_then(|(membership, view)| {
-        role::first_role(membership.node, stores.taken.as_ref(), view)
+    let committed = settings.membership.as_ref().and_then(|it| {
+        stores.view.read(|view| role::first_role(it.node, stores.taken.as_ref(), view))
     });
     committed.unwrap_or(settings.spec.role)
 }

@@ -63,25 +63,18 @@ pub(super) fn wire(
     let cache_deps = open_cache(settings, &world, &stores, &refs);
     let tiers = Arc::clone(&cache_deps.tiers);
     let role = Shared::new(first_role(settings, &stores));
-    let view = stores.view.clone().map(Shared::new);
-    let mut part = match (&settings.membership, &view, &world.network) {
-        (Some(membership), Some(view), Some((network, peers))) => Some(ClusterPart::new(
-            settings,
-            membership,
-            &world,
-            &stores,
-            view,
-            (Arc::clone(network), Arc::clone(peers)),
-            &refs,
-            (&spec, &usage),
-            Arc::clone(&end),
-            &bugs,
-        )),
-        (Some(_), _, None) => return Err(StartError::NoNetwork),
-        _ => None,
-    };
+    let part = ClusterPart::new(
+        settings,
+        &world,
+        &stores,
+        &refs,
+        (&spec, &usage),
+        Arc::clone(&end),
+        &bugs,
+    );
+    let (cluster, part) = (part.cluster.clone(), settings.membership.as_ref().map(|_| part));
     let parts = Parts {
-        cluster: part.as_ref().map(|part| part.cluster.clone()),
+        cluster,
         role: role.clone(),
         disk: Arc::clone(&world.disk),
         announce: world.announce,
@@ -91,8 +84,8 @@ pub(super) fn wire(
         gc_grace_ms: settings.timing.gc_grace_ms,
         scrub: scrub.shown.clone(),
         holdings: stores.holdings.clone(),
-        records: stores.records.clone(),
-        own_remotes: stores.remotes.clone(),
+        standalone: stores.local.clone().filter(|_| part.is_none()),
+        former: stores.local.clone().filter(|_| part.is_some()),
         remote_clients: Arc::clone(&world.remote_clients),
         flights: flights.clone(),
         guards: guards.clone(),
@@ -134,8 +127,7 @@ pub(super) fn wire(
     let store_deps = store::Deps {
         blocks: stores.blocks.clone(),
         holdings: stores.holdings.clone(),
-        own_files: stores.records.files_root(),
-        view: view.clone(),
+        view: stores.view.clone(),
         flights,
         guards,
         executor: Arc::clone(&world.executor),
@@ -143,7 +135,7 @@ pub(super) fn wire(
         scrub,
         usage,
         judge_lease: judge_lease.clone(),
-        log: stores.log.as_ref().map(|(log, _)| Arc::clone(log)),
+        log: Arc::clone(&stores.log.0),
         disk_failed: Arc::new(move |cause| end(Ended::DiskFailed { cause })),
         damaged: on_damaged(&refs),
         bugs,
@@ -163,8 +155,9 @@ pub(super) fn wire(
         .child(ChildSpec::actor("store", &refs.store, move |_| {
             StoreActor::new(store_deps.clone())
         }));
-    if let Some(part) = &mut part {
-        root = root.child(part.network_spec(&service, &refs));
+    if let Some(part) = &part {
+        let (network, _) = world.network.as_ref().ok_or(StartError::NoNetwork)?;
+        root = root.child(part.network_spec(network, &service, &refs));
     }
     root = root.child(
         ChildSpec::actor("ipfs", &refs.ipfs, move |_| IpfsActor::new(ipfs_deps.clone()))

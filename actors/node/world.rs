@@ -93,6 +93,8 @@ pub enum StartError {
     /// The remotes of a standalone node can't be read.
     #[error("this node's remotes can't be read")]
     Remotes(#[source] JournalError),
+    #[error("this node's pins and tables can't be read: {0}")]
+    LocalState(String),
     /// The first state can't be written.
     #[error("the cluster's initial state can't be written")]
     Found(#[from] RecoveryError),

@@ -21,7 +21,6 @@ use ipfs_kit_core::ops::{self, Handles, Nothing, PinSummary};
 use ipfs_kit_core::pin::{Pin, SharedPin};
 use ipfs_kit_core::query;
 use ipfs_kit_handlers::health::judge_health;
-use ipfs_kit_handlers::refusals::no_cluster;
 use ipfs_kit_handlers::{Caller, failure};
 use ipfs_kit_supervision::{NodeView, Snapshot, State};
 use tokio::time::Instant;
@@ -51,7 +50,7 @@ async fn copies(service: &Monitor, cluster: &Cluster) -> CopyTally {
 
 impl Handles<ops::PinSummarize, Caller> for Monitor {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<PinSummary, Failure> {
-        let cluster = self.ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.ctx.cluster;
         all_pins(cluster)
             .ok_or_else(|| failure(Code::NotReady, "this master has no state yet".into()))
     }
@@ -67,14 +66,11 @@ impl Handles<ops::Metrics, Caller> for Monitor {
         let stat = stat.map_err(|error| failure(Code::Unavailable, error.to_string()))?;
         let stat = stat.map_err(|error| failure(Code::Store, error.to_string()))?;
         let scrub = scrub::figures(parts.scrub.read(|progress| *progress), &parts.blocks);
-        let cluster = match &parts.cluster {
-            Some(cluster) => Some(figures(
-                cluster,
-                copies(self, cluster).await,
-                alert_counts(&self.alerts.current()),
-            )),
-            None => None,
-        };
+        let cluster = Some(figures(
+            &parts.cluster,
+            copies(self, &parts.cluster).await,
+            alert_counts(&self.alerts.current()),
+        ));
         Ok(NodeMetrics {
             version: env!("CARGO_PKG_VERSION").into(),
             role: self.ctx.role.read(|role| *role),

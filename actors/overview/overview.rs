@@ -1,6 +1,7 @@
 //! The overview. Each master builds it from its own counters and the leader's readings, and records its own history,
 //! so that both outlive a change of leader. Other members ask a master, and remember its last answer.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
@@ -14,10 +15,10 @@ use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{self, Handles, LeaderReadings, Nothing, Overview};
 use ipfs_kit_core::overview::{Contact, Facts, add_alerts, last_known};
 use ipfs_kit_core::proto::Usage;
+use ipfs_kit_core::query;
 use ipfs_kit_core::rebalance::report;
 use ipfs_kit_handlers::reach::ask_member;
-use ipfs_kit_handlers::refusals::{no_cluster, not_leader};
-use ipfs_kit_handlers::user_claims::listing::standalone_pin_summary;
+use ipfs_kit_handlers::refusals::not_leader;
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::{Instant, timeout};
 
@@ -72,12 +73,11 @@ fn has_overview(cluster: &Cluster) -> bool {
     cluster.view.read(|view| view.level().has(Feature::Overview))
 }
 
-/// Whether this node is standalone, or a master whose state has reached its own membership.
+/// Whether this node is a master whose state has reached its own membership.
 fn counts_pins(ctx: &Context) -> bool {
-    ctx.cluster.as_ref().is_none_or(|cluster| {
-        cluster.consensus.status.read(|status| status.running)
-            && cluster.consensus.state.read(|state| state.members().contains_key(&cluster.node))
-    })
+    let cluster = &ctx.cluster;
+    cluster.consensus.status.read(|status| status.running)
+        && cluster.consensus.state.read(|state| state.members().contains_key(&cluster.node))
 }
 
 /// The facts about all pins. They are recorded, unless the last ones are recent enough.
@@ -85,10 +85,8 @@ async fn sample(service: &Monitor, memory: &mut Memory) -> Result<Facts, Failure
     if let Some((_, facts)) = memory.sample.as_ref().filter(|it| it.0.elapsed() < REUSED_FOR) {
         return Ok(facts.clone());
     }
-    if let Some(cluster) = &service.ctx.cluster
-        && let Ok(Some(readings)) =
-            timeout(READINGS_WITHIN, ask_leader(&service.ctx, cluster)).await
-    {
+    let cluster = &service.ctx.cluster;
+    if let Ok(Some(readings)) = timeout(READINGS_WITHIN, ask_leader(&service.ctx, cluster)).await {
         cluster.consensus.state.read(|state| {
             memory.keep_readings(readings, |node| state.members().contains_key(node));
         });
@@ -120,14 +118,18 @@ async fn overview_facts(
     visibility: Visibility,
 ) -> Result<Facts, Failure> {
     let parts = &service.ctx.parts;
-    if let Some(cluster) = &parts.cluster {
+    let cluster = &parts.cluster;
+    if parts.standalone.is_none() {
         let contact = contact(cluster, memory.read_at);
         let state = &cluster.consensus.state;
         return Ok(
             state.read(|state| Facts::of_master(state, contact, &memory.readings, visibility))
         );
     }
-    let pins = standalone_pin_summary(&service.ctx, visibility).await?;
+    let pins = service
+        .ctx
+        .linearizable(|state| query::pin_summary(state, &BTreeSet::new(), visibility))
+        .await?;
     let (usage, fetching) = (parts.usage.read(|usage| *usage), parts.outside.fetches.running());
     let mut facts = parts.spec.read(|spec| Facts::of_standalone(spec, usage, pins, fetching));
     facts.disk_trouble = parts.blocks.trouble().is_some();
@@ -217,11 +219,9 @@ async fn leader_readings(cluster: &Cluster, now_ms: u64) -> Result<LeaderReading
 
 impl Handles<ops::ClusterOverview, Caller> for Monitor {
     async fn handle(&self, _: Nothing, caller: Caller) -> Result<Overview, Failure> {
-        let mut overview = match &self.ctx.cluster {
-            Some(cluster) if !counts_pins(&self.ctx) => {
-                overview_from_master(self, cluster, caller).await?
-            }
-            _ => overview_here(self, caller.principal.visibility()).await?,
+        let mut overview = match counts_pins(&self.ctx) {
+            true => overview_here(self, caller.principal.visibility()).await?,
+            false => overview_from_master(self, &self.ctx.cluster, caller).await?,
         };
         // From this node's own copy, so they need no master. On a failure they stay unknown; `alerts.ls` says why.
         if let Ok(alerts) = alert_list(&self.alerts.current()) {
@@ -242,7 +242,7 @@ impl Handles<ops::OverviewOfMaster, Caller> for Monitor {
 
 impl Handles<ops::OverviewReadings, Caller> for Monitor {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<LeaderReadings, Failure> {
-        let cluster = self.ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.ctx.cluster;
         leader_readings(cluster, self.ctx.now_committed_ms()).await
     }
 }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_alerts::table::background_warnings;
-use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::cluster::restored::{NEXT_WAIT_MS, Restored};
 use ipfs_kit_core::cluster::time::Jump;
 use ipfs_kit_core::error_code::Code;
@@ -17,7 +16,6 @@ use ipfs_kit_core::replicas::audit::Distrusted;
 use ipfs_kit_handlers::machine::machine_warnings;
 use ipfs_kit_handlers::roles::role_notes;
 use ipfs_kit_handlers::swarm::swarm_status;
-use ipfs_kit_handlers::user_claims::listing::standalone_pin_summary;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Monitor;
@@ -28,8 +26,8 @@ const NAMED_MAX: usize = 8;
 /// How long `status` waits for a master's count of the pins.
 const SUMMARY_WITHIN: Duration = Duration::from_secs(2);
 
-fn status(ctx: &Context) -> Option<ClusterStatus> {
-    let cluster = ctx.cluster.as_ref()?;
+fn status(ctx: &Context) -> ClusterStatus {
+    let cluster = &ctx.cluster;
     let is_master = cluster.consensus.status.read(|status| status.running);
     let led = cluster.outlook.check_quorum().is_ok();
     let (leader, term) = (cluster.guide.leader(), cluster.guide.term());
@@ -37,7 +35,7 @@ fn status(ctx: &Context) -> Option<ClusterStatus> {
     let arrivals = cluster.arrivals.read(|arrivals| *arrivals);
     let outcomes = cluster.outcomes.arrivals();
     let all_pins = cluster.consensus.state.read(|state| state.user_pin_count());
-    Some(cluster.view.read(|view| {
+    cluster.view.read(|view| {
         let members = view.members().values();
         let lost = members.clone().filter(|m| m.liveness == Liveness::Lost).count();
         let is_away = |m: &&Member| m.liveness != Liveness::Lost && away.contains(&m.id);
@@ -56,18 +54,12 @@ fn status(ctx: &Context) -> Option<ClusterStatus> {
             outcomes_by_gossip: outcomes.by_gossip,
             outcomes_by_heartbeat: outcomes.by_heartbeat,
         }
-    }))
+    })
 }
 
 /// The pins by state, and what to say about them first.
 async fn pin_summary(ctx: &Context) -> (Option<PinSummary>, Vec<String>) {
-    let Some(cluster) = &ctx.cluster else {
-        let counting = standalone_pin_summary(ctx, Visibility::All);
-        return match tokio::time::timeout(SUMMARY_WITHIN, counting).await {
-            Ok(Ok(pins)) => (Some(pins), pins.warnings()),
-            _ => (None, vec!["the states of the pins are unknown: the store is busy".into()]),
-        };
-    };
+    let cluster = &ctx.cluster;
     let is_master = cluster.consensus.status.read(|status| status.running);
     // A lost quorum has a warning of its own.
     let may_ask = cluster.outlook.check_quorum().is_ok()
@@ -84,20 +76,24 @@ async fn pin_summary(ctx: &Context) -> (Option<PinSummary>, Vec<String>) {
 /// What this member still has of its time as a standalone node.
 fn not_taken_over(ctx: &Context) -> Vec<String> {
     let mut warnings = Vec::new();
-    if !ctx.records.keys(TableId::ACCOUNTS).is_empty() {
+    let has = |table| ctx.former_state(|state| state.records().head(table).bytes) > Some(0);
+    if has(TableId::ACCOUNTS) {
         let warning = "the users and tokens from before this node was in a cluster have not been moved yet; \
              their content is kept locally, see the log for the reason";
         warnings.push(warning.into());
-    } else if !ctx.records.keys(TableId::FILES).is_empty() {
+    } else if has(TableId::FILES) {
         let warning = "the mutable files from before this node joined are not in /imported yet; they are \
              kept locally, see the log for the reason";
         warnings.push(warning.into());
-    } else if !ctx.records.is_empty() {
+    } else if [TableId::DENY, TableId::DENY_HASHES, TableId::NAMES, TableId::FOLLOWS]
+        .into_iter()
+        .any(has)
+    {
         let warning = "denylist rules or names from before this node joined apply to this node only, until it \
              is a worker or a master";
         warnings.push(warning.into());
     }
-    if ctx.holdings.has_own() {
+    if ctx.holdings.has_own() || ctx.former_state(|state| state.user_pin_count()) > Some(0) {
         let warning = "some pins made before this node joined are not yet cluster pins; they \
              are kept locally, see the log for the reason";
         warnings.push(warning.into());
@@ -116,17 +112,7 @@ fn node_warnings(ctx: &Context) -> Vec<String> {
     if ctx.usage.read(|it| it.max_bytes > 0 && it.max_bytes <= it.used_bytes.max(1)) {
         warnings.push("the store has no free space; unpin something, free disk space, or change storage.max or storage.reserve".into());
     }
-    let Some(cluster) = ctx.cluster.as_ref() else {
-        // In a cluster another copy takes the place of a damaged one.
-        let damaged = ctx.blocks.damaged().len();
-        if damaged > 0 {
-            warnings.push(format!(
-                "corrupt blocks: {damaged}; `store.gc` lists the incomplete \
-                 pins, and adding their files again repairs them"
-            ));
-        }
-        return warnings;
-    };
+    let cluster = &ctx.cluster;
     if let Err(why) = cluster.outlook.check_quorum() {
         warnings.push(format!("the cluster can't accept changes: {why}"));
     }
@@ -227,18 +213,17 @@ impl Handles<ops::Status, Caller> for Monitor {
         let ipfs = swarm_status(&self.ctx, &mut warnings).await;
         let parts = &self.ctx.parts;
         let spec = parts.spec.read(Clone::clone);
-        let cluster = parts.cluster.as_ref();
         Ok(NodeStatus {
             version: env!("CARGO_PKG_VERSION").into(),
             name: spec.name,
             peer: spec.key.to_string(),
             role: self.ctx.role.read(|role| *role),
-            node: cluster.map(|cluster| cluster.node),
-            cluster: cluster.map(|cluster| cluster.id),
+            node: Some(parts.cluster.node),
+            cluster: Some(parts.cluster.id),
             addrs: spec.addrs,
             uptime_ms: parts.started.elapsed().as_millis() as u64,
             usage: parts.usage.read(|usage| *usage),
-            view: status(&self.ctx),
+            view: Some(status(&self.ctx)),
             pins,
             warnings,
             notes: role_notes(&self.ctx),

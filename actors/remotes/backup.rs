@@ -12,10 +12,7 @@ use crate::Remotes;
 use crate::catalogs::{Stopped, commit_step, on_bulk_lane, read_back, read_catalog, remote_client};
 
 pub(crate) async fn back_up_if_due(service: &Remotes, remote: &Remote) -> Result<(), Stopped> {
-    let (Some(consensus), now_ms) = (service.ctx.consensus(), service.ctx.now_committed_ms())
-    else {
-        return Ok(());
-    };
+    let (consensus, now_ms) = (service.ctx.consensus(), service.ctx.now_committed_ms());
     let is_due = consensus.state.read(|state| {
         let catalog = state.remotes().with_prefix(&remote.prefix);
         catalog.is_ok_and(|catalog| upkeep::needs_backup(catalog, state.fingerprint(), now_ms))

@@ -16,7 +16,6 @@ use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::ranges::RANGE_BYTES_MAX;
 use ipfs_kit_core::remote::{self, Remote, RemoteError, RemoteFault};
 use ipfs_kit_core::rights::Right;
-use ipfs_kit_handlers::records::write_failure;
 use ipfs_kit_handlers::refusals::stopping;
 use ipfs_kit_handlers::remote_claims::no_remote;
 use ipfs_kit_handlers::{Caller, Context, failure};
@@ -57,12 +56,9 @@ impl Stopped {
     }
 }
 
-/// On a master or a standalone node: looks at the catalogs as they are applied here.
+/// On a master: looks at the catalogs as they are applied here.
 pub(crate) fn read_catalogs<R>(ctx: &Context, look: impl FnOnce(&Catalogs) -> R) -> R {
-    match ctx.consensus() {
-        Some(consensus) => consensus.state.read(|state| look(state.remotes())),
-        None => ctx.own_remotes.read(look),
-    }
+    ctx.consensus().state.read(|state| look(state.remotes()))
 }
 
 /// The same for one remote; `None` once it is removed.
@@ -79,10 +75,7 @@ pub(crate) async fn current_catalogs<R>(
     ctx: &Context,
     look: impl FnOnce(&Catalogs) -> R,
 ) -> Result<R, Failure> {
-    match ctx.cluster {
-        Some(_) => ctx.linearizable(|state| look(state.remotes())).await,
-        None => Ok(ctx.own_remotes.read(look)),
-    }
+    ctx.linearizable(|state| look(state.remotes())).await
 }
 
 pub(crate) async fn remote_named(ctx: &Context, name: &str) -> Result<Remote, Failure> {
@@ -92,10 +85,7 @@ pub(crate) async fn remote_named(ctx: &Context, name: &str) -> Result<Remote, Fa
 
 /// On any node: the remotes that it has heard of.
 pub(crate) fn known_remotes(ctx: &Context) -> Vec<Remote> {
-    match ctx.view() {
-        Some(view) => view.read(|view| remote::rows::in_records(view.records()).collect()),
-        None => ctx.own_remotes.read(|all| all.all().map(|it| it.remote().clone()).collect()),
-    }
+    ctx.view().read(|view| remote::rows::in_records(view.records()).collect())
 }
 
 pub(crate) async fn commit_remote(
@@ -103,13 +93,7 @@ pub(crate) async fn commit_remote(
     op: RemoteOp,
     caller: Caller,
 ) -> Result<(), Failure> {
-    if ctx.cluster.is_some() {
-        return ctx.submit_to_see(Op::Remote(Box::new(op)), caller).await;
-    }
-    let now_ms = ctx.clock.wall_ms();
-    let change =
-        move |catalogs: &mut Catalogs| catalogs.judge(&op).map(|()| catalogs.apply(&op, now_ms));
-    ctx.own_remotes.change(change).await.map_err(write_failure)
+    ctx.submit_to_see(Op::Remote(Box::new(op)), caller).await
 }
 
 pub(crate) async fn commit_step(
@@ -149,10 +133,7 @@ pub(crate) fn random_bytes(ctx: &Context) -> [u8; 8] {
 
 /// In a cluster, only a master's clients may. The `admin` scope was checked with the operation.
 pub(crate) fn check_may_manage_remotes(ctx: &Context, caller: Caller) -> Result<(), Failure> {
-    match ctx.cluster {
-        Some(_) => ctx.check_right(Right::ManageRemotes, caller),
-        None => Ok(()),
-    }
+    ctx.check_right(Right::ManageRemotes, caller)
 }
 
 pub(crate) async fn mark_packs(
@@ -191,7 +172,6 @@ pub(crate) fn bad_cursor() -> Failure {
         .hint("pass the `next` of the previous page")
 }
 
-/// The log index that this node has applied; 0 on a standalone node.
 pub(crate) fn applied_index(ctx: &Context) -> u64 {
-    ctx.consensus().map_or(0, |consensus| consensus.state.read(|state| state.index()))
+    ctx.consensus().state.read(|state| state.index())
 }

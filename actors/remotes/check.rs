@@ -27,7 +27,7 @@ async fn probe(ctx: &Context, remote: &Remote) -> RemoteProbeResult {
     };
     let checked = tokio::time::timeout(PROBE_WITHIN, checked).await.map_err(late).flatten();
     RemoteProbeResult {
-        node: ctx.cluster.as_ref().map(|cluster| cluster.node),
+        node: Some(ctx.cluster.node),
         name: ctx.spec.read(|spec| spec.name.clone()),
         error: checked.err(),
         unreachable: None,
@@ -61,16 +61,14 @@ impl Handles<ops::RemoteProbe, Caller> for Remotes {
 impl Handles<ops::RemoteCheck, Caller> for Remotes {
     async fn handle(&self, request: RemoteRequest, _: Caller) -> Result<RemoteChecked, Failure> {
         let remote = ask_for_remote(&self.ctx, &request.name).await?;
-        let (mut others, mut needs_credentials) = (Vec::new(), true);
-        if let Some(cluster) = &self.ctx.cluster {
-            let masters: Vec<(NodeId, String)> = cluster.view.read(|view| {
-                let masters = view.members().values().filter(|it| it.spec.role == Role::Master);
-                masters.map(|master| (master.id, master.spec.name.clone())).collect()
-            });
-            needs_credentials = masters.iter().any(|(node, _)| *node == cluster.node);
-            for master in masters.into_iter().filter(|(node, _)| *node != cluster.node) {
-                others.push(probe_from(cluster, master, &request));
-            }
+        let (mut others, cluster) = (Vec::new(), &self.ctx.cluster);
+        let masters: Vec<(NodeId, String)> = cluster.view.read(|view| {
+            let masters = view.members().values().filter(|it| it.spec.role == Role::Master);
+            masters.map(|master| (master.id, master.spec.name.clone())).collect()
+        });
+        let needs_credentials = masters.iter().any(|(node, _)| *node == cluster.node);
+        for master in masters.into_iter().filter(|(node, _)| *node != cluster.node) {
+            others.push(probe_from(cluster, master, &request));
         }
         let own = async {
             let has_none = matches!(self.ctx.remote_clients.open(&remote).await, Ok(None));

@@ -10,7 +10,6 @@ use crate::Remotes;
 use crate::catalogs::{Stopped, commit_step, read_catalog};
 use crate::packer::PackedPin;
 use crate::release::verify_packs;
-use crate::standalone::own_pins_changed;
 
 /// A rewritten copy releases its former packs, so the older packs that replace them are read in full.
 pub(crate) async fn verify_replacements(
@@ -63,7 +62,6 @@ pub(crate) async fn store_copies(
                 );
             }
         }
-        own_pins_changed(service);
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Drives the remotes on the leader or a standalone node. Remotes, and the activities on each, run
+//! Drives the remotes on the leader. Remotes, and the activities on each, run
 //! concurrently and back off separately, so a failing one delays no other.
 
 use std::time::Duration;
@@ -16,7 +16,6 @@ use crate::locate::load_stalled_indexes;
 use crate::memory::{Activity, RETRY_FIRST};
 use crate::reads::track_reads;
 use crate::release::release_due;
-use crate::standalone::note_own_pins;
 use crate::upkeep::{follow_up, keep_up};
 use crate::upload::upload_due;
 
@@ -47,7 +46,6 @@ async fn drive_remote(service: &Remotes, runner: &Runner, name: &str) {
     };
     let is_current = async {
         while driven_remotes(&service.ctx).contains(&remote) {
-            note_own_pins(service).await;
             tokio::time::sleep(POLL).await;
         }
     };
@@ -89,9 +87,6 @@ async fn repeat(
                 if memory.errors.write(|all| all.insert(activity, error.clone())).is_none() {
                     tracing::warn!(remote = %remote.name, ?activity, %error, "a remote has failed; retrying");
                 }
-            }
-            Err(Stopped::Node(error)) if service.ctx.cluster.is_none() => {
-                tracing::warn!(remote = %remote.name, reason = %error.message, "a remote's catalog was not updated");
             }
             Err(Stopped::Node(error)) => {
                 tracing::debug!(remote = %remote.name, reason = %error.message, "a remote's catalog was not updated");

@@ -68,8 +68,8 @@ pub(crate) async fn cover_files(
     remote: &Remote,
     caller: Caller,
 ) -> Result<(), Failure> {
-    let level = ctx.consensus().map(|it| it.state.read(|state| state.level()));
-    if remote.kind == RemoteKind::S3 && level.is_some_and(|it| it.has(Feature::RemoteFiles)) {
+    let level = ctx.consensus().state.read(|state| state.level());
+    if remote.kind == RemoteKind::S3 && level.has(Feature::RemoteFiles) {
         commit_remote(ctx, RemoteOp::Files(remote.prefix.clone(), FilesStep::Cover), caller)
             .await?;
     }
@@ -86,7 +86,7 @@ pub(crate) async fn commit_files(
 
 /// One round.
 pub(crate) async fn copy_files(service: &Remotes, remote: &Remote) -> Result<(), Stopped> {
-    let Some(consensus) = service.ctx.consensus() else { return Ok(()) };
+    let consensus = service.ctx.consensus();
     let memory = service.of(remote);
     memory.files_begun.write(|all| all.retain(|_, at| at.elapsed() < COPY_EVERY));
     let (steps, has_first) = consensus.state.read(|state| {
@@ -150,7 +150,7 @@ async fn take_files_step(
 
 /// Has the current roots copied now, and waits a few seconds for that.
 pub(crate) async fn flush_files(service: &Remotes, remote: &Remote) {
-    let (Some(consensus), began) = (service.ctx.consensus(), Instant::now()) else { return };
+    let (consensus, began) = (service.ctx.consensus(), Instant::now());
     while began.elapsed() < PAGE_TIME && !consensus.state.read(|it| it.has_current_files(remote)) {
         service.of(remote).files_begun.write(|all| all.clear());
         tokio::time::sleep(POLL).await;

@@ -21,7 +21,7 @@ pub mod reads;
 mod reconcile;
 mod register;
 pub mod release;
-pub mod standalone;
+
 mod upkeep;
 mod upload;
 mod verify;

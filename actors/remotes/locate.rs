@@ -81,7 +81,7 @@ impl Handles<ops::RemoteLocate, Caller> for Remotes {
         if locations.blocks.first().is_some_and(Vec::is_empty) {
             loaded.into_iter().collect::<Result<(), Failure>>()?;
             // A master that no leader feeds may not know the pack.
-            if self.ctx.cluster.as_ref().is_some_and(|cluster| !cluster.guide.follows()) {
+            if !self.ctx.cluster.guide.follows() {
                 return Err(failure(
                     Code::Unavailable,
                     "this master has no contact with a leader".into(),

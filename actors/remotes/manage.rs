@@ -15,7 +15,6 @@ use ipfs_kit_core::remote::catalog::{Catalog, STEP_ITEMS_MAX};
 use ipfs_kit_core::remote::op::RemoteOp;
 use ipfs_kit_core::remote::{self, Remote, RemoteKind, RemotePolicy};
 use ipfs_kit_handlers::records::read_records;
-use ipfs_kit_handlers::refusals::needs_cluster;
 use ipfs_kit_handlers::tasks::check_level;
 use ipfs_kit_handlers::{Caller, failure};
 use tokio::time::Instant;
@@ -29,7 +28,6 @@ use crate::catalogs::{
 use crate::files::{cover_files, flush_files};
 use crate::reconcile::check_no_unknown_packs;
 use crate::release::{check_no_only_copy, detach_command};
-use crate::standalone::{note_own_pins, own_pins_changed};
 
 const FAILING_PINS_SHOWN: usize = 20;
 
@@ -40,18 +38,8 @@ async fn define_remote(
     caller: Caller,
 ) -> Result<(), Failure> {
     remote.check().map_err(|rule| failure(Code::Usage, rule.to_owned()))?;
-    let policy = remote.policy;
-    if service.ctx.cluster.is_some() {
-        check_level(&service.ctx, Feature::Remotes, "remotes").await?;
-    } else if policy.archive_after_ms.or(policy.backup_every_ms).is_some() {
-        let hint = "omit that option, or make this node the first master of a cluster";
-        return Err(needs_cluster(
-            "a standalone node neither archives pins nor has a state to back up",
-        )
-        .hint(hint));
-    }
+    check_level(&service.ctx, Feature::Remotes, "remotes").await?;
     commit_remote(&service.ctx, op, caller).await?;
-    own_pins_changed(service);
     service.added.notify_one();
     Ok(())
 }
@@ -62,8 +50,7 @@ impl Handles<ops::RemoteAdd, Caller> for Remotes {
         let RemoteAddRequest { name, url, kind, service_did, options } = request;
         let is_chosen = options.is_default == Some(true);
         let kind = kind.unwrap_or(RemoteKind::S3);
-        let mut policy = RemotePolicy::of(kind);
-        policy.backup_every_ms = policy.backup_every_ms.filter(|_| self.ctx.cluster.is_some());
+        let policy = RemotePolicy::of(kind);
         let prefix = remote::prefix(&name, random_bytes(&self.ctx));
         let (endpoint, region) = (None, None);
         let remote = options.applied_to(Remote {
@@ -133,13 +120,8 @@ impl Handles<ops::RemoteForget, Caller> for Remotes {
             return Err(failure(Code::Conflict, message)
                 .hint("follow it again without this remote, or run `pin.unfollow`"));
         }
-        // The pins of a standalone node keep the name, which then means nothing.
-        let is_standalone = self.ctx.cluster.is_none();
         let page = |catalog: &Catalog| -> BTreeSet<Cid> {
-            match is_standalone {
-                true => catalog.copies().keys().cloned().collect(),
-                false => catalog.roots().take(STEP_ITEMS_MAX).cloned().collect(),
-            }
+            catalog.roots().take(STEP_ITEMS_MAX).cloned().collect()
         };
         let until = Instant::now() + PAGE_TIME;
         while let Some(roots) =
@@ -180,7 +162,6 @@ impl Handles<ops::RemoteLs, Caller> for Remotes {
 
 impl Handles<ops::RemoteStatus, Caller> for Remotes {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<RemoteUsageList, Failure> {
-        note_own_pins(self).await;
         let mut items: Vec<_> =
             current_catalogs(&self.ctx, |all| all.all().map(Catalog::usage).collect()).await?;
         for item in &mut items {

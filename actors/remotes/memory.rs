@@ -32,8 +32,6 @@ pub struct Remotes {
     pub(crate) added: Notify,
     /// Wakes the loading of indexes when a reader has timed out.
     pub(crate) stalled: Arc<Notify>,
-    /// Whether a standalone node's pins are as its catalogs last saw them.
-    pub(crate) knows_own_pins: AtomicBool,
     /// Whether a remote archives unread pins.
     pub(crate) notes_reads: AtomicBool,
     /// The roots that were read since the last report.
@@ -50,7 +48,6 @@ impl Remotes {
             by_prefix: by_prefix.clone(),
             added: Notify::new(),
             stalled: Arc::clone(&stalled),
-            knows_own_pins: AtomicBool::new(false),
             notes_reads: AtomicBool::new(false),
             reads: reads.clone(),
         })

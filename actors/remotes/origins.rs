@@ -28,14 +28,11 @@ pub(crate) async fn origins(
     root: &Cid,
     known: &mut Addresses,
 ) -> Result<Vec<String>, String> {
-    let holders: Vec<Option<NodeId>> = match &ctx.cluster {
-        None => vec![None],
-        Some(cluster) => cluster.consensus.state.read(|state| {
-            let pin = state.pins().get(root).map(|pin| pin.read());
-            let holders = pin.iter().flat_map(|pin| pin.pinned_on());
-            holders.map(|node| Some(node).filter(|node| *node != cluster.node)).collect()
-        }),
-    };
+    let holders: Vec<Option<NodeId>> = ctx.consensus().state.read(|state| {
+        let pin = state.pins().get(root).map(|pin| pin.read());
+        let holders = pin.iter().flat_map(|pin| pin.pinned_on());
+        holders.map(|node| Some(node).filter(|node| *node != ctx.cluster.node)).collect()
+    });
     if holders.is_empty() {
         return Err("it has no replica from which the service could fetch it".to_owned());
     }
@@ -59,10 +56,11 @@ pub(crate) async fn origins(
 }
 
 async fn addresses_of(ctx: &Context, node: Option<NodeId>) -> Vec<String> {
-    let swarm = match ctx.cluster.as_ref().zip(node) {
-        Some((cluster, node)) => cluster
+    let swarm = match node {
+        Some(node) => ctx
+            .cluster
             .rpc
-            .run::<ops::RemoteOrigins>(&cluster.view, node, &Nothing {}, ANSWER_WITHIN)
+            .run::<ops::RemoteOrigins>(ctx.view(), node, &Nothing {}, ANSWER_WITHIN)
             .await
             .ok(),
         None => ctx.ask::<ops::Id>(Nothing {}).await.ok(),

@@ -182,9 +182,10 @@ impl<'a> Packer<'a> {
     /// It neither fills the cache nor asks the IPFS network.
     fn blocks_of(&self, root: &Cid) -> Blocks {
         let parts = &self.service.ctx.parts;
-        let holders = parts.consensus().and_then(|consensus| {
-            consensus.state.read(|state| Some(state.pins().get(root)?.read().pinned_on().collect()))
-        });
+        let holders = parts
+            .consensus()
+            .state
+            .read(|state| Some(state.pins().get(root)?.read().pinned_on().collect()));
         let sources: Vec<NodeId> = holders.unwrap_or_default();
         let (ipfs, tiers) = (parts.ipfs.clone(), parts.tiers.clone());
         Blocks { ipfs, sources, tiers, purpose: Purpose::Warm, farthest: Tier::Members }

@@ -142,10 +142,7 @@ async fn read_range(
 ) -> Result<Bytes, Failure> {
     let BlockLocation { offset, len, .. } = range;
     match read_directly(ctx, pack, offset, len).await {
-        Err(error)
-            if ctx.cluster.is_some()
-                && matches!(error.fault, RemoteFault::Credentials | RemoteFault::Permission) =>
-        {
+        Err(error) if matches!(error.fault, RemoteFault::Credentials | RemoteFault::Permission) => {
             let request =
                 RemoteRangeRequest { name: pack.remote.clone(), pack: pack.id, offset, len };
             Ok(ctx.ask::<ops::RemoteRange>(request).await?.bytes)

@@ -41,10 +41,6 @@ pub fn note_read(service: &Remotes, root: &BlockCid) {
 }
 
 pub(crate) async fn track_reads(service: &Remotes, runner: &Runner) {
-    // A standalone node does not archive.
-    if service.ctx.cluster.is_none() {
-        return;
-    }
     let interval = || {
         let after_ms =
             known_remotes(&service.ctx).iter().filter_map(|it| it.policy.archive_after_ms).min()?;

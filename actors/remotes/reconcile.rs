@@ -177,7 +177,7 @@ async fn adopt_files(
     markers: Vec<Marker>,
     page: &mut RemoteReconciled,
 ) -> Result<(), Failure> {
-    let Some(consensus) = service.ctx.consensus() else { return Ok(()) };
+    let consensus = service.ctx.consensus();
     for marker in markers {
         let may_adopt = consensus.state.read(|state| state.may_adopt_files(&marker))
             && match content_stat(&service.ctx, ops::PathRequest { path: marker.root.to_string() })
@@ -281,7 +281,7 @@ async fn pin_adopted(
     remote: &Remote,
     mut roots: BTreeSet<Cid>,
 ) -> Result<u64, Failure> {
-    let Some(consensus) = service.ctx.consensus() else { return Ok(0) };
+    let consensus = service.ctx.consensus();
     consensus.state.read(|state| {
         roots.retain(|root| {
             claim::remote_deadlines(&state.claims(root)).get(&remote.name) != Some(&u64::MAX)

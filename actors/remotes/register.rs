@@ -119,8 +119,8 @@ async fn renew(
     client: &dyn RemoteClient,
     root: Cid,
 ) -> Result<(), Stopped> {
-    let level = service.ctx.consensus().map(|it| it.state.read(|state| state.level()));
-    if level.is_none_or(|level| level.has(Feature::CheckedCopies)) {
+    let level = service.ctx.consensus().state.read(|state| state.level());
+    if level.has(Feature::CheckedCopies) {
         return Ok(commit_step(&service.ctx, remote, CatalogStep::Lose(vec![root])).await?);
     }
     // Earlier cluster versions cannot make a stored copy pending.

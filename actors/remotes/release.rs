@@ -95,7 +95,7 @@ fn check_dispensable<'a>(
 
 /// Refuses a remote's removal before its first page, if the catalogs show that a later one would fail.
 pub(crate) fn check_no_only_copy(ctx: &Context, remote: &Remote) -> Result<(), Failure> {
-    let Some(consensus) = ctx.consensus() else { return Ok(()) };
+    let consensus = ctx.consensus();
     let away = ctx.away();
     consensus.state.read(|state| {
         let roots = state.remotes().get(&remote.name).into_iter().flat_map(|it| it.copies().keys());
@@ -113,7 +113,7 @@ pub(crate) async fn release_due(
     remote: &Remote,
     class: SizeClass,
 ) -> Result<(), Stopped> {
-    let Some(consensus) = service.ctx.consensus() else { return Ok(()) };
+    let consensus = service.ctx.consensus();
     let (roots, mut list) = consensus.state.read(|state| next_round(state, remote, class));
     let Some((_, packs)) = list.0.remove(&remote.name) else { return Ok(()) };
     verify_packs(service, remote, &packs, None).await?;
@@ -166,7 +166,7 @@ async fn check_in_request(
 /// The members that are away, or fail an audit of one of their replicas of these roots.
 async fn doubtful_holders(ctx: &Context, roots: &[Cid]) -> BTreeSet<NodeId> {
     let mut away = ctx.away();
-    let Some(cluster) = &ctx.cluster else { return away };
+    let cluster = &ctx.cluster;
     let mut samples = BTreeMap::new();
     cluster.consensus.state.read(|state| {
         for pin in roots.iter().filter_map(|root| Some(state.pins().get(root)?.read())) {
@@ -190,9 +190,7 @@ pub(crate) async fn detach_command(
     until: Instant,
 ) -> Result<RemoteOp, Failure> {
     let prefix = remote.prefix.clone();
-    let Some(consensus) = service.ctx.consensus() else {
-        return Ok(RemoteOp::Detach(prefix, roots));
-    };
+    let consensus = service.ctx.consensus();
     let (mut list, away) = (Checklist::default(), doubtful_holders(&service.ctx, &roots).await);
     let (count, level) = consensus.state.read(|state| {
         let fits = |(at, root): &(usize, &Cid)| {
@@ -215,7 +213,7 @@ pub(crate) async fn detach_command(
 /// Before [`Feature::CheckedCopies`], `apply` archives a claim at once if the catalog has a copy. This brings the
 /// catalog up to date first.
 pub async fn check_before_archiving(service: &Remotes, root: &Cid) -> Result<(), Failure> {
-    let Some(consensus) = service.ctx.consensus() else { return Ok(()) };
+    let consensus = service.ctx.consensus();
     let mut list = Checklist::default();
     consensus.state.read(|state| {
         let is_trusted = !state.level().has(Feature::CheckedCopies);

@@ -70,10 +70,10 @@ async fn delete_packs(service: &Remotes, remote: &Remote) -> Result<(), Stopped>
 }
 
 async fn archive_unread(ctx: &Context, remote: &Remote) -> Result<(), Stopped> {
-    let consensus = ctx.consensus().filter(|_| remote.policy.archive_after_ms.is_some());
-    let (Some(consensus), now_ms) = (consensus, ctx.now_committed_ms()) else {
+    if remote.policy.archive_after_ms.is_none() {
         return Ok(());
-    };
+    }
+    let (consensus, now_ms) = (ctx.consensus(), ctx.now_committed_ms());
     let mut after: Option<Cid> = None;
     loop {
         // In pages, so that commits do not wait for the whole scan.

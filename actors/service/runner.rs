@@ -23,11 +23,11 @@ pub fn backoff(failures: u32, first: Duration, max: Duration) -> Duration {
 
 pub struct Runner {
     jobs: Jobs,
-    consensus: Option<ConsensusHandle>,
+    consensus: ConsensusHandle,
 }
 
 impl Runner {
-    pub(super) fn new(jobs: Jobs, consensus: Option<ConsensusHandle>) -> Self {
+    pub(super) fn new(jobs: Jobs, consensus: ConsensusHandle) -> Self {
         Self { jobs, consensus }
     }
 
@@ -61,7 +61,7 @@ impl Runner {
     ) {
         let (mut driven, mut running) = (BTreeSet::new(), FuturesUnordered::new());
         loop {
-            if self.consensus.as_ref().is_none_or(ConsensusHandle::leading) {
+            if self.consensus.leading() {
                 for key in keys().into_iter().filter(|key| driven.insert(key.clone())) {
                     running.push(drive(key.clone()).map(|()| key));
                 }
@@ -76,12 +76,10 @@ impl Runner {
     }
 
     async fn next_scan(&self) {
-        match &self.consensus {
-            None => std::future::pending().await,
-            Some(it) if it.status.read(|status| status.leading) => {
-                tokio::time::sleep(RESCAN_EVERY).await
-            }
-            Some(consensus) => consensus.until_elected().await,
+        if self.consensus.status.read(|status| status.leading) {
+            tokio::time::sleep(RESCAN_EVERY).await
+        } else {
+            self.consensus.until_elected().await
         }
     }
 }

@@ -188,7 +188,7 @@ impl Handle {
         let holdings = parts.holdings.clone();
         Self(Rc::new(Parts {
             api: running.api(),
-            cluster: parts.cluster.clone(),
+            cluster: Some(parts.cluster.clone()),
             blocks: parts.blocks.clone(),
             held: Box::new(move || holdings.roots()),
             tree: running.tree().clone(),

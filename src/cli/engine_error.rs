@@ -57,8 +57,7 @@ pub fn engine_error(error: &EngineError) -> CliError {
                     .into(),
             ),
         ),
-        EngineError::Member { .. }
-        | EngineError::OtherRole { .. }
+        EngineError::Member { .. } | EngineError::Archived { .. } | EngineError::OtherRole { .. }
         | EngineError::NoCluster { .. } => (Code::Conflict, Some(place_hint(error))),
         EngineError::Join(_) => (
             Code::Unreachable,
@@ -119,7 +118,8 @@ fn refused_hint(code: &AnyCode) -> Option<String> {
 /// What to do about a node that has another place, or none, than it is asked to have.
 fn place_hint(error: &EngineError) -> String {
     match error {
-        EngineError::Member { .. } => {
+        EngineError::Archived { .. } => "start the node, and run ipfs-kit pin restore for each archived pin first".into(),
+EngineError::Member { .. } => {
             "a node cannot switch clusters: create another node with ipfs-kit --folder NEW init --join -, or \
              have this one leave first (ipfs-kit node leave) and recreate it"
                 .into()
@@ -186,7 +186,8 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
                     .into(),
             ),
         ),
-        StartError::Remotes(_) => (
+        StartError::LocalState(_) => (Code::Corrupt, Some("no block was deleted; restore the data directory from a copy".into())),
+StartError::Remotes(_) => (
             Code::Corrupt,
             Some("restore the file named remotes in the data directory, or delete it and add the remotes again".into()),
         ),

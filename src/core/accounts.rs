@@ -1,8 +1,7 @@
-//! Named users, their quotas, and API tokens: rows of one key-value table, in a cluster or on a standalone node.
+//! Named users, their quotas, and API tokens: rows of one key-value table.
 //!
 //! Values are JSON, so that later versions can add fields. A row that cannot be decoded grants nothing. [`log`] is the
-//! record of administrative changes, [`activity`] that of other changes, and [`standalone`] has the claims of users on a
-//! node without a cluster.
+//! record of administrative changes, and [`activity`] that of other changes.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +16,7 @@ use crate::records::{Records, TableId, Write};
 
 pub mod activity;
 pub mod log;
-pub mod standalone;
+
 #[cfg(test)]
 mod tests;
 

@@ -45,10 +45,20 @@ pub(crate) struct Key<'a> {
     /// `None` at cluster versions that do not record sources.
     pub(crate) source: Option<Source>,
     pub(crate) name: &'a str,
+    /// It stands for the one claim on a root that [`is_shared`], whatever its name and source.
+    pub(crate) is_shared: bool,
+}
+
+/// On a standalone node, callers without a named user share one claim on each root.
+pub fn is_shared(owner: Owner, source: Source) -> bool {
+    owner == Owner::Cluster && source != Source::Follow
 }
 
 impl Key<'_> {
     pub(crate) fn is(&self, claim: &Claim) -> bool {
+        if self.is_shared {
+            return is_shared(claim.owner, claim.source);
+        }
         claim.owner == self.owner
             && claim.name == self.name
             && self.source.is_none_or(|source| source == claim.source)

@@ -29,7 +29,7 @@ pub use health::{namespace_roots, pin_summary};
 /// Items in a page when the caller does not say.
 const PAGE_DEFAULT: usize = 100;
 /// Pins looked at for one page; a page may therefore be short, or empty, and still have a next one.
-const SCAN_MAX: usize = 20_000;
+pub const SCAN_MAX: usize = 20_000;
 
 /// A pin's copies in one word, and how many are durable on members that are there. `away` are members who are silent
 /// and do not count as lost yet.

@@ -39,6 +39,7 @@ mod remote_files;
 mod remotes;
 mod restored;
 mod settings;
+mod standalone;
 mod tasks;
 #[cfg(test)]
 mod tests;
@@ -59,6 +60,7 @@ pub use judge::{check_constraint, check_pin, check_spec, check_texts};
 pub use persist::{LoadError, Loader};
 pub use pins::{Pins, Slot};
 pub use remote_files::RestoredFiles;
+pub use standalone::Legacy;
 pub use versions::{Listed, Stamp, Tail};
 
 /// A join token as the masters know it.
@@ -99,6 +101,8 @@ pub(crate) struct Window {
 #[derive(Clone, Debug, Default)]
 pub struct ClusterState {
     pub(crate) cluster: Option<ClusterId>,
+    /// Not saved, so that the backup of a standalone node is that of a cluster. See [`ClusterState::into_standalone`].
+    pub(crate) is_standalone: bool,
     pub(crate) epoch: u64,
     pub(crate) index: u64,
     pub(crate) clock_ms: u64,

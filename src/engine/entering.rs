@@ -23,6 +23,7 @@ use super::joining;
 struct Asked {
     token: JoinToken,
     role: Role,
+    pause: Arc<()>,
     reply: oneshot::Sender<Result<NodeId, Failure>>,
 }
 
@@ -30,9 +31,14 @@ struct Asked {
 struct Bell(mpsc::Sender<Asked>);
 
 impl Entrance for Bell {
-    fn join(&self, token: JoinToken, role: Role) -> BoxFuture<'static, Result<NodeId, Failure>> {
+    fn join(
+        &self,
+        token: JoinToken,
+        role: Role,
+        pause: Arc<()>,
+    ) -> BoxFuture<'static, Result<NodeId, Failure>> {
         let (reply, answer) = oneshot::channel();
-        let rung = self.0.try_send(Asked { token, role, reply });
+        let rung = self.0.try_send(Asked { token, role, pause, reply });
         async move {
             rung.map_err(|_| {
                 Failure::new(Code::Busy, "this node is already joining a cluster")
@@ -79,13 +85,13 @@ impl Entering {
     /// Ends when the node is a member, and has only to be started anew. Who is refused hears why in the words of
     /// `describe`, and may ask again.
     pub async fn admitted(mut self, describe: impl Fn(&EngineError) -> Failure) {
-        while let Some(Asked { token, role, reply }) = self.asked.recv().await {
+        while let Some(Asked { token, role, pause, reply }) = self.asked.recv().await {
             let joined = self.join(&token, role).await;
             let is_member = joined.is_ok();
             // Whoever asked may be gone; the node is what it is.
             let _ = reply.send(joined.map_err(|error| describe(&error)));
             if is_member {
-                return;
+                return std::mem::forget(pause);
             }
         }
         std::future::pending().await

@@ -23,6 +23,8 @@ use super::exposure::Exposure;
 /// Why a node could not be made or started. What is stored is intact.
 #[derive(Debug, thiserror::Error)]
 pub enum EngineError {
+    #[error("{root} is only on a remote, which would not move into the cluster")]
+    Archived { root: String },
     /// The folder can't be used.
     #[error("the data directory {} can't be used", path.display())]
     Folder {

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ipfs_kit_actors::node::journal::{self, MEMBERSHIP_FILE};
+use ipfs_kit_actors::node::local_state;
 use ipfs_kit_actors::node::membership;
 use ipfs_kit_actors::node::settings::Membership;
 use ipfs_kit_actors::ports::{Clock, Entropy};
@@ -102,6 +103,9 @@ pub fn enter(
     refuse_member()?;
     secrets::refuse_exposed(path)?;
     let key = PeerKey(read_key(&path.join(KEY_FILE))?.peer_key().into());
+    if let Some(root) = local_state::read(&disk, &key)?.and_then(|state| state.first_archived()) {
+        return Err(EngineError::Archived { root: root.to_string() });
+    }
     let founded = match place {
         Place::Found => Some(found(settings, key)?),
         Place::Alone | Place::Join(_) => None,

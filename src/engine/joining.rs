@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_actors::node::journal::Journal;
+use ipfs_kit_actors::node::journal;
 use ipfs_kit_actors::node::membership::{self, Admission};
 use ipfs_kit_actors::node::settings::Membership;
-use ipfs_kit_actors::ports::{Executor, Network, NetworkError, Peers};
+use ipfs_kit_actors::ports::{Network, NetworkError, Peers};
 use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_adapters::rival;
@@ -30,13 +30,11 @@ const JOIN_WITHIN: Duration = Duration::from_secs(30);
 pub(super) async fn refuse_rival(
     settings: &Settings,
     disk: &Arc<dyn Disk>,
-    executor: &Arc<Threads>,
     membership: Option<&Membership>,
     key: PeerKey,
 ) -> Result<(), EngineError> {
     let Some(membership) = membership else { return Ok(()) };
-    let executor = Arc::clone(executor) as Arc<dyn Executor>;
-    let view = Journal::new(Arc::clone(disk), executor).load_view();
+    let view = journal::load_view(&**disk);
     let known = view.iter().flat_map(|view| view.members().values()).chain(&membership.members);
     let own = known.filter(|member| member.id == membership.node);
     let mut addrs: BTreeSet<String> = own.flat_map(|member| member.spec.addrs.clone()).collect();

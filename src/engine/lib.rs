@@ -165,7 +165,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     let mut network = None;
     if let Some(cluster) = cluster {
         check_listen(&settings.listen).await?;
-        joining::refuse_rival(settings, &disk, &executor, membership.as_ref(), key).await?;
+        joining::refuse_rival(settings, &disk, membership.as_ref(), key).await?;
         let config = net_config(settings, keypair, incarnation, cluster);
         network =
             Some(Arc::new(Libp2pNetwork::new(config, runtime.clone(), executor.apart_runtime())));

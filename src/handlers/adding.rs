@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
 use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_actors::content::ipfs::{Import, Imported};
 use ipfs_kit_actors::content::leases::{Flight, LeaseVerdict, grace_deadline, lease_import};
 use ipfs_kit_actors::pins::pin_news::Waiting;
@@ -20,6 +21,7 @@ use ipfs_kit_core::ops::{
     PinsStatusRequest,
 };
 use ipfs_kit_core::pin::ReplicaState;
+use ipfs_kit_core::state::check_texts;
 use ipfs_kit_store::blocks::LeaseId;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -29,10 +31,10 @@ use crate::claims::put_claim;
 use crate::deny::check_not_denied;
 use crate::pins::pin_change;
 use crate::proofs::{Shown, holders_show};
-use crate::refusals::{DISK_FAILED, busy, check_own, check_reserved, lease_failure};
-use crate::remote_claims::{check_remotes_of_add, own_remote_marks, wait_until_archived};
+use crate::refusals::{DISK_FAILED, busy, check_reserved, lease_failure};
+use crate::remote_claims::{check_remotes_of_add, wait_until_archived};
 use crate::replica_progress::{Estimate, report_transfer};
-use crate::user_claims::{hold_for, standalone_dropped};
+use crate::standalone::check_placement;
 use crate::{Caller, Context, failure};
 
 /// An import has no deadline of its own; whoever waits for it decides.
@@ -76,17 +78,14 @@ pub(crate) async fn import(
 ) -> Result<(Imported, Flight), Failure> {
     check_unpinned(options)?;
     let (plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
-    if ctx.cluster.is_none() {
-        let copies = options.replicas_max.or(options.replicas_min);
-        let ends = options.expires_in_ms.is_some();
-        check_own(&options.name, &options.metadata, copies, ends, &options.constraint)?;
-    }
+    check_placement(ctx, options.replicas_max.or(options.replicas_min), &options.constraint)?;
     if !options.only_hash && options.pin != Some(false) {
         // Before anything is read and stored for nothing.
         check_reserved(&options.metadata)?;
         ctx.check_quorum()?;
-        let replicas = options.replicas_max.or(options.replicas_min);
-        check_remotes_of_add(ctx, &options.metadata, replicas).await?;
+        check_texts(&options.name, &options.metadata)
+            .map_err(|refusal| refusal_failure(&refusal))?;
+        check_remotes_of_add(ctx, &options.metadata).await?;
     }
     let flight = ctx.flights.begin();
     let import = Import { source, plan, events: events.clone() };
@@ -126,38 +125,20 @@ pub(crate) async fn keep_imported(
 /// stay, and the store's shell looks after the leases.
 pub(crate) async fn keep(
     ctx: &Context,
-    mut wishes: Vec<PinAddRequest>,
+    wishes: Vec<PinAddRequest>,
     ack: Ack,
     flight: Flight,
     events: &mpsc::Sender<AddEvent>,
     caller: Caller,
 ) -> Result<Vec<Kept>, Failure> {
-    let mut leases = Vec::new();
-    if ctx.cluster.is_none() {
-        for wish in &mut wishes {
-            check_not_denied(ctx, &wish.cid)?;
-            let (metadata, replicas) =
-                (std::mem::take(&mut wish.metadata), wish.replicas_max.or(wish.replicas_min));
-            wish.metadata = own_remote_marks(ctx, metadata, false, true, replicas)?;
-        }
+    if ctx.standalone.is_some() {
+        return keep_standalone(ctx, wishes, ack, flight, events, caller).await;
     }
+    let mut leases = Vec::new();
     for wish in &wishes {
         leases.push(lease(ctx, &wish.cid).await?);
     }
-    let Some(cluster) = ctx.cluster.clone() else {
-        let mut kept = Vec::new();
-        for wish in wishes {
-            // Whoever gave the wish has put or looked at every block during the flight.
-            let guard = ctx.guards.guard(wish.cid.to_cid());
-            let dropped = standalone_dropped(ctx, &wish, caller).await?;
-            hold_for(ctx, guard.imported(&flight), wish, caller).await?;
-            kept.push(Kept { copies: 1, needed: 1, dropped, ..Kept::default() });
-        }
-        for lease in leases {
-            release(ctx, lease).await;
-        }
-        return Ok(kept);
-    };
+    let cluster = &ctx.cluster;
     let mut pins = Vec::new();
     for wish in wishes {
         // Before the first copies can be there.
@@ -186,6 +167,35 @@ pub(crate) async fn keep(
             (one.copies, one.unverified, one.needed) = (0, 0, 0);
         }
         kept.push(one);
+    }
+    Ok(kept)
+}
+
+/// A claim is committed together with its replica, so it needs no lease.
+async fn keep_standalone(
+    ctx: &Context,
+    pins: Vec<PinAddRequest>,
+    ack: Ack,
+    flight: Flight,
+    events: &mpsc::Sender<AddEvent>,
+    caller: Caller,
+) -> Result<Vec<Kept>, Failure> {
+    pins.iter().try_for_each(|pin| check_not_denied(ctx, &pin.cid))?;
+    let _proofs: Vec<_> =
+        pins.iter().map(|pin| ctx.guards.guard(pin.cid.to_cid()).imported(&flight)).collect();
+    drop(flight);
+    let mut kept = Vec::new();
+    for request in pins {
+        let is_archived =
+            ack == Ack::Replicated && request.replicas_max.or(request.replicas_min) == Some(0);
+        let (name, copies) = (request.name.clone(), u16::from(!is_archived));
+        let pin =
+            put_claim(ctx, PinAddRequest { origin: Some(ctx.cluster.node), ..request }, caller)
+                .await?;
+        kept.push(Kept { copies, needed: copies, dropped: pin.dropped.clone(), ..Kept::default() });
+        if is_archived {
+            wait_until_archived(ctx, pin, (Owner::Cluster, &name), events).await?;
+        }
     }
     Ok(kept)
 }
@@ -239,11 +249,9 @@ pub async fn judge(ctx: &Context, roots: Vec<Cid>) -> Vec<LeaseVerdict> {
 
 async fn judge_lease(ctx: &Context, line: Line<PinInfo>) -> LeaseVerdict {
     match line {
-        // A standalone node has a pin only once it holds it.
         Line::Done(pin)
-            if ctx.cluster.is_none()
-                || (pin.durable_copies() >= pin.replicas_min
-                    && holders_show(ctx, &pin).await == Shown::All) =>
+            if pin.durable_copies() >= pin.replicas_min
+                && holders_show(ctx, &pin).await == Shown::All =>
         {
             // The replicas of a direct pin lack the children, for which a recursive claim may still be committed.
             if pin.direct { LeaseVerdict::NoPin } else { LeaseVerdict::Done }

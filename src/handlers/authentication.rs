@@ -23,7 +23,7 @@ pub fn authenticate(ctx: &Context, caller: Caller) -> Result<Caller, Failure> {
 }
 
 fn not_accepted(ctx: &Context, invalid: Invalid) -> Failure {
-    let is_behind = ctx.view().is_some_and(|view| view.read(|view| view.index()) == 0);
+    let is_behind = ctx.view().read(|view| view.index()) == 0;
     if is_behind && invalid == Invalid::Unknown {
         let message = "this node has not received the cluster's tokens since it started";
         return failure(Code::NotReady, message.into()).hint("try again in a moment");

@@ -13,8 +13,8 @@ use crate::failure;
 pub struct Caller {
     /// The id of the one command that decides; asked for again, it takes effect once. `None`: a new one.
     pub request: Option<RequestId>,
-    /// The member whose user it is; none: there is no cluster.
-    pub member: Option<NodeId>,
+    /// The member whose user it is.
+    pub member: NodeId,
     /// Another member's user: that member asks again whoever leads then.
     pub is_elsewhere: bool,
     /// What it has presented, which goes with an operation that is forwarded; `None` for the operator.

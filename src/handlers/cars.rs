@@ -26,8 +26,9 @@ use crate::adding::{grace_ends_ms, keep};
 use crate::completeness::walk_until_missing;
 use crate::content::size::kind_and_size;
 use crate::content::{blocks_of, read_failure};
-use crate::own_pins::inspect_dag;
-use crate::refusals::{DISK_FAILED, DISK_FULL, check_own, stopping, walk_failure};
+use crate::fetching::inspect_dag;
+use crate::refusals::{DISK_FAILED, DISK_FULL, stopping, walk_failure};
+use crate::standalone::check_placement;
 use crate::{Caller, Context, failure};
 
 /// Blocks that an export asks for at once.
@@ -62,11 +63,7 @@ pub async fn import_car(
     events: mpsc::Sender<AddEvent>,
     caller: Caller,
 ) -> Result<CarImported, Failure> {
-    if ctx.cluster.is_none() {
-        let copies = options.replicas_max.or(options.replicas_min);
-        let ends = options.expires_in_ms.is_some();
-        check_own(&options.name, &options.metadata, copies, ends, &options.constraint)?;
-    }
+    check_placement(ctx, options.replicas_max.or(options.replicas_min), &options.constraint)?;
     // No collection begins until the roots are leased.
     let flight = ctx.flights.begin();
     let (blocks, told) = (ctx.blocks.clone(), events.clone());

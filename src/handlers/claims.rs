@@ -11,15 +11,13 @@ use ipfs_kit_core::ops::{
     self, CidRequest, ClaimList, ClaimLsRequest, Handles, OwnClaim, PinAddRequest,
     PinClaimsRequest, PinInfo, PinSetRequest, PinStatusKind, PinUpdateRequest, PinWaitRequest,
 };
+use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
-use ipfs_kit_core::pin::{ReplicaState, direct};
 use ipfs_kit_core::{limits, query};
 
 use crate::claims::untyped::untyped_claims;
 use crate::here::protect_local_content;
-use crate::own_pins::fetch_whole;
 use crate::pins::{pin_status, pin_wait};
-use crate::user_claims::listing::standalone_claims;
 use crate::{Caller, Context, failure};
 
 /// Attempts of `pin.recover`, which competes with the leader's own repairs.
@@ -31,11 +29,6 @@ impl Handles<ops::PinClaims, Caller> for Context {
         request: PinClaimsRequest,
         caller: Caller,
     ) -> Result<ClaimList, Failure> {
-        if self.cluster.is_none() {
-            let mut claims = standalone_claims(self, Some(&request.cid), caller).await?;
-            claims.retain(|own| own.claim.name.starts_with(&request.prefix));
-            return Ok(query::claim_list(claims.into_iter(), limits::PAGE_MAX));
-        }
         let (owner, away) = (self.owner(caller)?, self.away());
         self.linearizable(|state| query::claims_on(state, &away, owner, &request)).await
     }
@@ -47,10 +40,6 @@ impl Handles<ops::ClaimLs, Caller> for Context {
             let message = format!("a listing can name at most {} roots", limits::PAGE_MAX);
             return Err(failure(Code::TooLarge, message).hint("send several requests"));
         }
-        if self.cluster.is_none() {
-            let claims = standalone_claims(self, None, caller).await?;
-            return Ok(query::newest_matching(claims.into_iter(), &request));
-        }
         let (owner, away) = (self.owner(caller)?, self.away());
         self.linearizable(|state| query::claims_by_time(state, &away, owner, &request)).await
     }
@@ -59,11 +48,6 @@ impl Handles<ops::ClaimLs, Caller> for Context {
 impl Handles<ops::PinRecover, Caller> for Context {
     async fn handle(&self, request: CidRequest, caller: Caller) -> Result<PinInfo, Failure> {
         let mut pin = pin_status(self, request.clone(), caller).await?;
-        if self.cluster.is_none() {
-            let root: Cid = direct::scope(&pin.cid, pin.direct).into();
-            fetch_whole(self, &root, &pin.metadata).await?;
-            return pin_status(self, request, caller).await;
-        }
         for attempt in 1..=RECOVER_ATTEMPTS {
             let failed = failed_holders(&pin);
             if failed.is_empty() {
@@ -114,8 +98,7 @@ impl Handles<ops::PinUpdate, Caller> for Context {
         }
         protect_local_content(self, Box::new(new.clone())).await?;
         let pin = put_claim(self, new.clone(), caller).await?;
-        // On a standalone node, callers without a named user have one pin for a root, whatever its name.
-        let has_one = new.source.is_one_per_root() || pin.claims.is_empty();
+        let has_one = new.source.is_one_per_root();
         if !unpin || from == new.cid && (has_one || new.name == old.claim.name) {
             return Ok(pin);
         }
@@ -135,10 +118,6 @@ impl Handles<ops::PinSet, Caller> for Context {
             let message = "expires_in_ms and no_expire are mutually exclusive".into();
             return Err(failure(Code::Usage, message).hint("give one of them"));
         }
-        let _exclusive = match self.cluster {
-            Some(_) => None,
-            None => Some(self.claims_lock.lock().await),
-        };
         let read =
             || claim_to_update(self, &request.cid, request.name.clone(), Source::Native, caller);
         let mut old = read().await?;
@@ -149,15 +128,14 @@ impl Handles<ops::PinSet, Caller> for Context {
                 failure(Code::Conflict, message).hint("make a claim of your own with `pin.add`")
             );
         }
-        if self.cluster.is_some() && untyped_claims(self, caller).is_some() {
+        if untyped_claims(self, caller).is_some() {
             return Err(failure(Code::Conflict, "not all members support `pin.set` yet".into())
                 .hint("upgrade the other members first; `cluster.programs` shows their versions"));
         }
         loop {
             let expected = old.options();
             let replaces = Some(old.predecessor(Some(expected.clone())));
-            let new =
-                PinAddRequest { replaces, ..request.applied_to(&old, self.cluster.is_some()) };
+            let new = PinAddRequest { replaces, ..request.applied_to(&old) };
             match self.ask_for::<ops::PinAdd>(new, caller).await {
                 Err(error) if error.code == Code::Conflict => {
                     old = read().await?;

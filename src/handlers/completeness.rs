@@ -14,7 +14,7 @@ const LEAVES: LeafMemory = LeafMemory::First(1_000_000);
 
 /// The first missing or corrupt block at or below `root`. The search ends without a finding once it has read
 /// `read_bytes_max`; raw leaves are looked up in the index and cost no read. It blocks the thread.
-pub(crate) fn first_missing(
+pub fn first_missing(
     blocks: &BlockStore,
     root: Cid,
     read_bytes_max: u64,

@@ -1,7 +1,7 @@
 //! Reading and adding content.
 
 mod listing;
-pub(crate) mod size;
+pub mod size;
 pub(crate) mod walk;
 mod warm;
 
@@ -177,9 +177,6 @@ pub(crate) async fn sources(ctx: &Context, root: Cid) -> Vec<NodeId> {
 /// Members with a durable copy of a root, as the masters know them. Nothing is known of a CID that
 /// is no root; then the members are asked for the block itself.
 async fn holders(ctx: &Context, root: Cid) -> Vec<NodeId> {
-    if ctx.cluster.is_none() {
-        return Vec::new();
-    }
     let asked = ctx.ask::<ops::PinStatus>(CidRequest { cid: root });
     match tokio::time::timeout(HOLDERS_WITHIN, asked).await {
         Ok(Ok(pin)) => holders_of(&pin),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::{
-    Coordination, ReadBarrier, Submit, SubmitError, no_quorum, no_quorum_now, refusal_failure,
+    ReadBarrier, Submit, SubmitError, no_quorum, no_quorum_now, refusal_failure,
 };
 use ipfs_kit_actors::consensus::ProposeError;
 use ipfs_kit_actors::node::Parts;
@@ -17,23 +17,22 @@ use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::Cid as BlockCid;
 use ipfs_kit_core::access::Principal;
 use ipfs_kit_core::accounts::Accounts;
-use ipfs_kit_core::accounts::activity::Activity;
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::cluster::follow::View;
-use ipfs_kit_core::command::{Author, Command, Op, Outcome};
+use ipfs_kit_core::command::{Author, Command, Measured, Op, Outcome};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{Announcing, Erased, Operation, undeclared};
+use ipfs_kit_core::ops::{self, Announcing, CidRequest, Erased, Operation, undeclared};
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::rights::{self, Right};
 use ipfs_kit_core::state::ClusterState;
-use ipfs_kit_supervision::ActorRef;
 use tokio::sync::{Mutex, OnceCell, RwLock};
 use tokio::time::Instant;
 
 use crate::denylist::Built;
-use crate::refusals::{WITHIN, busy, no_cluster, not_leader, stopping};
+use crate::refusals::{WITHIN, busy, commit_failure, not_leader, stopping};
 use crate::{Caller, failure};
 
 /// How long coordination may take: a little longer than it tries, so that its own word is heard.
@@ -61,9 +60,6 @@ pub trait Services: Send + Sync {
     /// Keeps a pin that is being read from being archived.
     fn note_read(&self, root: &BlockCid);
 
-    /// Has a standalone node's remotes compared with its pins.
-    fn own_pins_changed(&self);
-
     /// Fails if a pin is about to rely on a remote copy that is damaged.
     fn check_before_archiving<'a>(&'a self, root: &'a Cid) -> BoxFuture<'a, Result<(), Failure>>;
 
@@ -79,12 +75,6 @@ pub struct Context {
     /// Read from computing an expiry until its commit, and written to confirm a clock jump. An expiry that was computed
     /// before the confirmation and committed after it would be early by the whole jump.
     pub time_base: RwLock<()>,
-    /// Read while a user changes an own pin, and written while a follow checks whose it is and changes it.
-    pub own_labels: RwLock<()>,
-    /// Held from reading users, tokens, or a standalone node's claims and audit log, until they are changed.
-    pub accounts_lock: Mutex<()>,
-    /// What named tokens have changed on a standalone node since it started.
-    pub own_activity: Shared<Activity>,
     /// Members that content was read from a moment ago.
     pub recent: Shared<Option<(Instant, Vec<NodeId>)>>,
     /// Whether the leader may remove this member without asking for its leases again.
@@ -114,9 +104,6 @@ impl Context {
             parts,
             services,
             time_base: RwLock::default(),
-            own_labels: RwLock::default(),
-            accounts_lock: Mutex::default(),
-            own_activity: Shared::default(),
             recent: Shared::default(),
             is_leaving: Shared::default(),
             dialled: Shared::default(),
@@ -127,16 +114,12 @@ impl Context {
         }
     }
 
-    pub(crate) fn services(&self) -> Result<Arc<dyn Services>, Failure> {
+    pub fn services(&self) -> Result<Arc<dyn Services>, Failure> {
         self.services.upgrade().ok_or_else(stopping)
     }
 
     pub(crate) fn note_read(&self, root: &BlockCid) {
         self.services.upgrade().inspect(|it| it.note_read(root));
-    }
-
-    pub(crate) fn own_pins_changed(&self) {
-        self.services.upgrade().inspect(|it| it.own_pins_changed());
     }
 
     /// Runs an operation for this node itself, here or where it belongs.
@@ -154,9 +137,8 @@ impl Context {
         response.downcast().map(|response| *response).map_err(|_| undeclared(O::NAME))
     }
 
-    /// Whether this node leads, or is standalone.
     pub fn is_leader(&self) -> bool {
-        self.consensus().is_none_or(|consensus| consensus.leading())
+        self.consensus().leading()
     }
 
     /// This node, for commands that must fail once it no longer leads. The next leader decides from its own state.
@@ -168,14 +150,22 @@ impl Context {
     /// its own users; other members ask the next leader themselves, so that nothing that they have given up here
     /// takes effect when they have long been answered elsewhere.
     pub async fn submit(&self, op: Op, caller: Caller) -> Result<Outcome, Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
-        let op = match self.author(caller) {
+        let cluster = &self.cluster;
+        let attributed = |op: Op| match self.author(caller) {
             Some(author) => op.attributed_to(author),
             None => op,
         };
+        if let Some(local) = &self.standalone {
+            let (op, measure) = Box::pin(self.measured(op)).await?;
+            return local
+                .commit([attributed(op)].into_iter().chain(measure).collect())
+                .await
+                .map_err(commit_failure);
+        }
+        let op = attributed(op);
         let begun = Instant::now();
         let request = caller.request.unwrap_or_else(|| cluster.requests.next());
-        let member = caller.member.unwrap_or(cluster.node);
+        let member = caller.member;
         while cluster.consensus.leading() && begun.elapsed() < WITHIN {
             let command = Command { request, op: op.clone() };
             let proposed = cluster.consensus.propose(member, vec![command]);
@@ -207,23 +197,43 @@ impl Context {
         asked.map_err(|error| busy(&error))?.map_err(|error: SubmitError| no_quorum(&error))
     }
 
+    /// A user's claims with their measured sizes, and the command that records these. The content must be stored here.
+    async fn measured(&self, mut op: Op) -> Result<(Op, Option<Op>), Failure> {
+        let Op::Upsert(Owner::User(_), upserts) = &mut op else { return Ok((op, None)) };
+        let mut sizes = Vec::new();
+        for upsert in upserts {
+            let spec = &mut upsert.claim.placed.spec;
+            let (cid, is_direct) = (spec.cid.clone(), direct::is_direct(&spec.metadata));
+            let size_bytes = self
+                .ask::<ops::DagStat>(CidRequest { cid: direct::scope(&cid, is_direct).into() })
+                .await?
+                .size_bytes;
+            spec.size_bytes = Some(size_bytes);
+            sizes.push(Measured { cid, is_direct, size_bytes });
+        }
+        Ok((op, Some(Op::Measure { sizes })))
+    }
+
     /// Waits until this master's state covers everything acknowledged before, then looks at it.
     pub async fn linearizable<R>(
         &self,
         look: impl FnOnce(&ClusterState) -> R,
     ) -> Result<R, Failure> {
-        let consensus = self.consensus().ok_or_else(no_cluster)?;
+        let consensus = self.consensus();
         if consensus.stands_still() {
             return Err(not_leader());
         }
-        if self.bugs.has(Bug::ReadIndex) {
+        if self.standalone.is_some() || self.bugs.has(Bug::ReadIndex) {
             return Ok(consensus.state.read(look));
         }
         if consensus.leading() {
             consensus.read_index().await.map_err(|_| not_leader())?;
         } else {
-            let asked =
-                self.coordination()?.ask_within(ReadBarrier { within: WITHIN }, ASK_WITHIN).await;
+            let asked = self
+                .cluster
+                .coordination
+                .ask_within(ReadBarrier { within: WITHIN }, ASK_WITHIN)
+                .await;
             asked.map_err(|error| busy(&error))?.map_err(|error| match error {
                 SubmitError::NoQuorum(why) => no_quorum_now(&why),
                 // Another master may know more.
@@ -236,7 +246,7 @@ impl Context {
     /// Commits one command, and waits until this master's state has it. What is seen there then shows at least what
     /// the command did, so that no majority has to confirm it.
     pub async fn submit_to_see(&self, op: Op, caller: Caller) -> Result<(), Failure> {
-        let consensus = self.consensus().ok_or_else(no_cluster)?;
+        let consensus = self.consensus();
         let outcome = self.submit(op, caller).await?;
         let Some(index) = outcome.index() else { return Ok(()) };
         // At once, unless the leadership has moved meanwhile. Then whoever leads knows what became of the command.
@@ -250,14 +260,12 @@ impl Context {
     pub(crate) fn author(&self, caller: Caller) -> Option<Author> {
         // Without a credential, it is this node that acts for a user.
         let (user, token) = caller.credential.map(|_| self.names_of(caller))?;
-        Some(Author { node: caller.member, user, token: token? })
+        Some(Author { node: Some(caller.member), user, token: token? })
     }
 
     /// Looks at the newest users and tokens that this node has, without asking any other.
     pub fn known_accounts<R>(&self, look: impl FnOnce(Accounts<'_>) -> R) -> R {
-        let Some(cluster) = &self.cluster else {
-            return self.records.read(|records| look(Accounts(records)));
-        };
+        let cluster = &self.cluster;
         let (consensus, seen) = (&cluster.consensus, cluster.view.read(|view| view.index()));
         // A master's view lags behind its state during a bulk, and the state of a new master behind its view.
         let is_master = consensus.status.read(|status| status.running);
@@ -279,10 +287,9 @@ impl Context {
 
     /// This node itself, or its operator.
     pub fn local_caller(&self) -> Caller {
-        let member = self.cluster.as_ref().map(|cluster| cluster.node);
         Caller {
             request: None,
-            member,
+            member: self.cluster.node,
             is_elsewhere: false,
             credential: None,
             principal: Principal::Operator,
@@ -291,8 +298,8 @@ impl Context {
 
     /// The caller's node, and the role that the cluster has given it, whatever it says of itself.
     pub fn standing(&self, caller: Caller) -> Result<(NodeId, Role), Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
-        let node = caller.member.unwrap_or(cluster.node);
+        let cluster = &self.cluster;
+        let node = caller.member;
         let role_of = |view: &View| view.members().get(&node).map(|member| member.spec.role);
         let role = cluster
             .view
@@ -315,7 +322,6 @@ impl Context {
     pub fn owner(&self, caller: Caller) -> Result<Owner, Failure> {
         match caller.principal.user() {
             Some(user) => Ok(Owner::User(user)),
-            None if self.cluster.is_none() => Ok(Owner::Cluster),
             None => self.standing(caller).map(|(node, role)| rights::owner(node, role)),
         }
     }
@@ -331,21 +337,16 @@ impl Context {
 
     /// Members that are not heard of now.
     pub fn away(&self) -> BTreeSet<NodeId> {
-        self.cluster.as_ref().map(|cluster| cluster.outlook.away()).unwrap_or_default()
+        self.cluster.outlook.away()
     }
 
     /// Fails at once where nothing can be decided now.
     pub fn check_quorum(&self) -> Result<(), Failure> {
-        let Some(cluster) = &self.cluster else { return Ok(()) };
+        let cluster = &self.cluster;
         cluster.outlook.check_quorum().map_err(|why| no_quorum_now(&why))
     }
 
     pub fn level(&self) -> Level {
-        let cluster = self.cluster.as_ref();
-        cluster.map_or(Level::FIRST, |cluster| cluster.view.read(View::level))
-    }
-
-    pub fn coordination(&self) -> Result<ActorRef<Coordination>, Failure> {
-        self.cluster.as_ref().map(|cluster| cluster.coordination.clone()).ok_or_else(no_cluster)
+        self.view().read(View::level)
     }
 }

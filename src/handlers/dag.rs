@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 use crate::adding::{grace_ends_ms, keep, lease};
 use crate::cars::put_failure;
 use crate::content::{blocks_of, read_failure};
-use crate::own_pins::inspect_dag;
+use crate::fetching::inspect_dag;
 use crate::paths::{immutable_path, split_path};
 use crate::refusals::{stopping, walk_failure};
 use crate::{Caller, Context, failure};

@@ -1,6 +1,5 @@
 //! The denylist: changing it, listing it, and keeping it ready for matching.
 
-use std::iter;
 use std::sync::Arc;
 
 use ipfs_kit_actors::api::Failure;
@@ -16,7 +15,7 @@ use ipfs_kit_core::ops::{
     KeyPageRequest, Nothing,
 };
 use ipfs_kit_core::records::deny::{self, DenyOp, StoredRule};
-use ipfs_kit_core::records::{Record, Records, TableId, Write};
+use ipfs_kit_core::records::{Records, TableId, Write};
 use ipfs_kit_core::state::ClusterState;
 
 use crate::denylist::{Built, Stored, build};
@@ -56,11 +55,11 @@ fn changed(rules: &[Rule]) -> DenyChanged {
 
 /// See [`ipfs_kit_actors::api::Reader::denylist`].
 pub fn denylist(ctx: &Context) -> Result<Arc<Denylist>, Failure> {
-    let revision = |records: Records<'_>| records.head(TableId::DENY).revision;
+    let revision =
+        |it: Records<'_>| it.head(TableId::DENY).revision + it.head(TableId::DENY_HASHES).revision;
     let view = ctx.view();
     // Revisions of different epochs are not comparable, but a node restarts when its epoch changes.
-    let of_cluster =
-        view.map_or(Some(0), |it| it.read(|it| (it.index() > 0).then(|| revision(it.records()))));
+    let of_cluster = view.read(|it| (it.index() > 0).then(|| revision(it.records())));
     let built = ctx.denylist.read(Clone::clone);
     let Some(of_cluster) = of_cluster else {
         // A view that is being replaced has no index, and the rules that it had are still the best known.
@@ -69,14 +68,15 @@ pub fn denylist(ctx: &Context) -> Result<Arc<Denylist>, Failure> {
                 .hint("try again in a moment")
         });
     };
-    let revisions = (of_cluster, ctx.records.read(revision));
+    let revisions = (of_cluster, ctx.former_state(|it| revision(it.records())).unwrap_or(0));
     if let Some(built) = built.filter(|built| built.revisions == revisions) {
         return Ok(built.list);
     }
     // The cluster's rules override those that this node had before it joined.
     let sources = || {
-        iter::once(ctx.records.read(Stored::read))
-            .chain(view.map(|it| it.read(|it| Stored::read(it.records()))))
+        ctx.former_state(|it| Stored::read(it.records()))
+            .into_iter()
+            .chain([view.read(|it| Stored::read(it.records()))])
     };
     Ok(ctx.denylist.write(|built| {
         built.take_if(|built| built.revisions != revisions);
@@ -92,7 +92,7 @@ pub fn check_not_denied(ctx: &Context, cid: &Cid) -> Result<(), Failure> {
             .iter()
             .all(|table| state.records().head(*table).bytes == 0)
     };
-    let is_empty = ctx.consensus().is_some_and(|consensus| consensus.state.read(is_empty));
+    let is_empty = ctx.consensus().state.read(is_empty);
     if !is_empty && denylist(ctx)?.denies(&cid.to_cid()) {
         return Err(failure(Code::Denied, format!("{cid} is on the denylist"))
             .hint("`deny.ls` shows the rules, and `deny.rm` removes one"));
@@ -100,12 +100,24 @@ pub fn check_not_denied(ctx: &Context, cid: &Cid) -> Result<(), Failure> {
     Ok(())
 }
 
-pub async fn bring_rules(ctx: &Context, own: &[Record]) -> Result<(), Failure> {
-    ctx.ask::<ops::DenyAdd>(DenyRequest {
-        rules: own.iter().map(|row| StoredRule::from(row).text()).collect(),
-    })
-    .await
-    .map(drop)
+/// Adds the rules that this node had before it joined, in their order.
+pub async fn bring_rules(ctx: &Context) -> Result<(), Failure> {
+    let mut rules =
+        ctx.former_state(|it| deny::list(it.records(), "", usize::MAX)).unwrap_or_default();
+    rules.sort_by_key(|rule| rule.order);
+    let (rules, mut upload): (Vec<String>, _) =
+        (rules.iter().map(StoredRule::text).collect(), None);
+    if !ctx.level().has(Feature::TableBudgets) {
+        for some in rules.chunks(limits::DENY_RULES_MAX) {
+            ctx.ask::<ops::DenyAdd>(DenyRequest { rules: some.to_vec() }).await?;
+        }
+        return Ok(());
+    }
+    for rules in DenyStageRequest::parts(rules.into_iter()) {
+        upload = Some(ctx.ask::<ops::DenyStage>(DenyStageRequest { rules, upload }).await?);
+    }
+    let Some(upload) = upload else { return Ok(()) };
+    ctx.ask::<ops::DenyImport>(upload).await.map(drop)
 }
 
 impl Handles<ops::DenyAdd, Caller> for Context {

@@ -15,7 +15,6 @@ use ipfs_kit_core::setting::config::Key;
 use ipfs_kit_core::state::ClusterState;
 use tokio::time::Instant;
 
-use crate::refusals::no_cluster;
 use crate::{Caller, Context, failure};
 
 /// How long counting may take, which leaves time to forward the response.
@@ -77,7 +76,7 @@ fn described(member: &Member, capacity_bytes: Option<u64>) -> DescribedMember {
 
 impl Handles<ops::ClusterDescribe, Caller> for Context {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<ClusterDescription, Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.cluster;
         let until = Instant::now() + COUNT_WITHIN;
         let look = |state: &ClusterState| {
             let members = state.members().values().filter(|it| it.spec.role != Role::Leecher);

@@ -20,7 +20,7 @@ pub fn judge_health(ctx: &Context, tree: &Snapshot) -> NodeHealth {
 }
 
 fn cluster_facts(ctx: &Context) -> Option<ClusterFacts> {
-    let cluster = ctx.cluster.as_ref()?;
+    let cluster = ctx.standalone.is_none().then_some(&ctx.cluster)?;
     let session = cluster.session.read(|session| *session);
     let index = cluster.view.read(|view| view.index());
     let is_master = ctx.role.read(|role| *role) == Role::Master;

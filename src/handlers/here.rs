@@ -74,7 +74,7 @@ async fn check_links(ctx: &Context, root: Cid) -> Result<(), Failure> {
 /// Leases what is here of some roots, like an import; the store's shell ends the leases. Waits for room
 /// where very many pins wait for their copies. Each root comes with whether its pin is direct.
 pub async fn keep_present(ctx: &Context, mut roots: Vec<(id::Cid, bool)>) -> Result<(), Failure> {
-    if ctx.cluster.is_none() {
+    if ctx.standalone.is_some() {
         // Without a cluster a pin is acknowledged when its root is written down, under a guard.
         return Ok(());
     }

@@ -37,14 +37,14 @@ async fn table_page(
     request: TablePageRequest,
     caller: Caller,
 ) -> Result<TablePage, Failure> {
-    let is_alone = ctx.cluster.is_none();
+    let is_alone = ctx.standalone.is_some();
     if request.table == Table::Content && (request.query.local || is_alone) {
         let query = Query::new(&request.query).map_err(index_failure)?;
         if !is_alone {
             // A holder does not know whose the claims on its pins are.
             caller.check_scope(Scope::Admin, "search this node's part of the index")?;
         }
-        let own = own_part(ctx, caller).await?;
+        let own = own_part(ctx, is_alone.then_some(caller)).await?;
         return index_work(ctx, move || query.page(&[own])).await;
     }
     if is_alone {
@@ -107,7 +107,7 @@ impl Handles<ops::IndexPageOf, Caller> for Context {
             // A user is shown no tasks but its own, whichever member received them.
             let sees_all = has_right || matches!(visibility, Visibility::Only(_));
             let specs_of = (!sees_all).then_some(node);
-            let state = self.consensus().ok_or_else(no_cluster)?.state.clone();
+            let state = self.consensus().state.clone();
             self.linearizable(|_| ()).await?;
             let page = move || {
                 query.page(state.read(|state| {
@@ -126,7 +126,7 @@ impl Handles<ops::IndexPageOf, Caller> for Context {
         }
         let shards: Vec<_> = loaded.into_iter().map(|loaded| loaded.current).collect();
         // After the shards, so that it knows the owner of every record in them.
-        let state = &self.consensus().ok_or_else(no_cluster)?.state;
+        let state = &self.consensus().state;
         let query = state.read(|state| restricted(query, state, visibility));
         index_work(self, move || query.page(&shards)).await
     }

@@ -1,23 +1,32 @@
-//! A node that was alone joins a cluster while it runs.
+//! A standalone node joins a cluster, and hands over what it had.
+
+use std::sync::Arc;
 
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::accounts::{self, Accounts};
 use ipfs_kit_core::cluster::token::JoinToken;
+use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{self, Handles, Joined, NodeJoinRequest};
+use ipfs_kit_core::records::{Record, TableId, Write};
+use ipfs_kit_core::state::ClusterState;
 
-use crate::user_claims::own_accounts;
+use crate::records::{read_records, write_records};
+use crate::refusals::commit_failure;
 use crate::{Caller, Context, failure};
 
 impl Handles<ops::NodeJoin, Caller> for Context {
     async fn handle(&self, request: NodeJoinRequest, _: Caller) -> Result<Joined, Failure> {
-        if let Some(cluster) = &self.cluster {
+        let Some(local) = &self.standalone else {
+            let cluster = &self.cluster;
             let message =
                 format!("this node is already {} of cluster {}", cluster.node, cluster.id);
             return Err(failure(Code::Conflict, message).hint(
                 "a node can't change clusters; create another node to join a second cluster",
             ));
-        }
-        let tokens = own_accounts(self, |own| own.tokens().len());
+        };
+        let tokens = self.known_accounts(|own| own.tokens().len());
         if tokens > 0 {
             let message = format!(
                 "this node's named tokens ({tokens}) would stop working, and the pins and files of its users \
@@ -43,7 +52,60 @@ impl Handles<ops::NodeJoin, Caller> for Context {
             failure(Code::NotRunning, "this node can't join a cluster while it is running".into())
         })?;
         let cluster = token.cluster;
-        let node = entrance.join(token, role).await?;
+        let pause = Arc::clone(&local.remotes_pause);
+        // Behind a release of replicas that began before the pause.
+        local.commit(Vec::new()).await.map_err(commit_failure)?;
+        if let Some(root) = local.handle.state.read(ClusterState::first_archived) {
+            return Err(failure(
+                Code::Conflict,
+                format!("{root} is only on a remote, which would not move into the cluster"),
+            )
+            .hint("nothing was changed; run `pin.restore` for each archived pin first"));
+        }
+        let node = entrance.join(token, role, pause).await?;
         Ok(Joined { node, cluster, role })
     }
+}
+
+/// Changes what this member has left of its standalone state.
+pub async fn commit_former(ctx: &Context, ops: Vec<Op>) -> Result<(), Failure> {
+    let Some(log) = ctx.former.as_ref().filter(|_| !ops.is_empty()) else { return Ok(()) };
+    log.commit(ops).await.map(drop).map_err(commit_failure)
+}
+
+pub fn former_rows(ctx: &Context, table: TableId) -> Vec<Record> {
+    ctx.former_state(|state| state.records().after(table, "").cloned().collect())
+        .unwrap_or_default()
+}
+
+pub async fn remove_former_rows(ctx: &Context, rows: &[Record]) -> Result<(), Failure> {
+    let removal = |row: &Record| Op::WriteRecords {
+        table: row.table,
+        writes: vec![accounts::remove(row.key.clone())],
+    };
+    commit_former(ctx, rows.iter().map(removal).collect()).await
+}
+
+pub fn former_accounts<R: Default>(ctx: &Context, look: impl FnOnce(Accounts<'_>) -> R) -> R {
+    ctx.former_state(|state| look(Accounts(state.records()))).unwrap_or_default()
+}
+
+/// Reserves the numbers of this node's users in the cluster that it has created; whether that inherits them.
+pub async fn reserve_own_users(ctx: &Context) -> Result<bool, Failure> {
+    if ctx.cluster.node != NodeId::FIRST
+        || former_accounts(ctx, |own| own.0.head(TableId::ACCOUNTS).bytes) == 0
+    {
+        return Ok(false);
+    }
+    if read_records(ctx, |records| Accounts(records).is_unused()).await? {
+        // Of two concurrent reservations, the second is refused.
+        let writes = former_accounts(ctx, |own| own.reserve_in_new_cluster())
+            .into_iter()
+            .map(|it| Write { expected: Some(0), ..it });
+        match write_records(ctx, TableId::ACCOUNTS, writes.collect(), ctx.local_caller()).await {
+            Err(error) if error.code == Code::Conflict => {}
+            written => written?,
+        }
+    }
+    read_records(ctx, |records| Accounts(records).is_inherited()).await
 }

@@ -11,13 +11,11 @@ use ipfs_kit_core::setting::{LeecherLimits, Setting};
 use ipfs_kit_core::state::ClusterState;
 
 use crate::members::find_named;
-use crate::refusals::no_cluster;
-use crate::settings::by;
 use crate::{Caller, Context, failure};
 
 /// Fails while members run programs that know no claims.
 fn check_claims(ctx: &Context) -> Result<(), Failure> {
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     if consensus.state.read(ClusterState::level).has(Feature::Claims) {
         return Ok(());
     }
@@ -39,10 +37,10 @@ impl Handles<ops::ClusterLimitsSet, Caller> for Context {
         caller: Caller,
     ) -> Result<LeecherLimits, Failure> {
         check_claims(self)?;
-        let consensus = self.consensus().ok_or_else(no_cluster)?;
+        let consensus = self.consensus();
         let is_configured = consensus.state.read(|state| state.config().is_some());
         let op = match is_configured {
-            true => Op::Configure { by: by(self, caller)?, edit: Edit::of_leechers(limits) },
+            true => Op::Configure { by: caller.member, edit: Edit::of_leechers(limits) },
             false => Op::Set { setting: Setting::Leechers(limits) },
         };
         self.submit(op, caller).await?;
@@ -60,7 +58,7 @@ impl Handles<ops::PinAdopt, Caller> for Context {
         };
         let adopt = || self.submit(Op::Adopt { node }, caller.anew());
         let mut index = adopt().await?.index().unwrap_or_default();
-        let consensus = self.consensus().ok_or_else(no_cluster)?;
+        let consensus = self.consensus();
         while consensus.state.read(|state| state.has_claims(node)) {
             index = adopt().await?.index().unwrap_or(index);
         }

@@ -14,7 +14,7 @@ pub fn machine_warnings(ctx: &Context) -> Vec<String> {
     let has_workers = |view: &View| view.members().values().any(|m| m.spec.role == Role::Worker);
     let runs_jobs = match role {
         Role::Worker => true,
-        Role::Master => ctx.view().is_some_and(|view| !view.read(has_workers)),
+        Role::Master => !ctx.view().read(has_workers),
         Role::Leecher => false,
     };
     let jobs = &ctx.jobs;

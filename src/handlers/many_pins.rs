@@ -19,9 +19,7 @@ use ipfs_kit_core::{codec, limits, query};
 use crate::deny::check_not_denied;
 use crate::pins::{passed_over, pin_command, plan_upsert};
 use crate::quotas::{limiting_leecher, measure_for_caller};
-use crate::refusals::{NOT_LEADER, no_cluster, not_leader, not_pinned};
-use crate::user_claims::listing::standalone_pin_status;
-use crate::user_claims::standalone_pin_add;
+use crate::refusals::{NOT_LEADER, not_leader, not_pinned};
 use crate::{Caller, Context, failure};
 
 /// Pins that are placed before others may write the state again.
@@ -42,11 +40,9 @@ pub async fn pins_add(
     caller: Caller,
 ) -> Result<PinsAdded, Failure> {
     check_count(PinsAdd::NAME, request.pins.len())?;
-    let Some(consensus) = ctx.consensus() else {
-        return Ok(own_pins_add(ctx, request, caller).await);
-    };
-    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
-    let member = caller.member.unwrap_or(cluster.node);
+    let consensus = ctx.consensus();
+    let cluster = &ctx.cluster;
+    let member = caller.member;
     measure_for_caller(ctx, caller).await;
     let (leecher, owner) = (limiting_leecher(ctx, caller)?, ctx.owner(caller)?);
     let _place = cluster.right_of_way.queue(member, request.pins.len()).await;
@@ -132,19 +128,9 @@ async fn submit_claims(
     claims: Vec<Upsert>,
     caller: Caller,
 ) -> Result<Outcome, Failure> {
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     let op = pin_command(consensus.state.read(ClusterState::level), ctx.owner(caller)?, claims);
     ctx.submit(op, caller).await
-}
-
-/// Without a cluster there is nothing to commit: each root is fetched and held in its turn.
-async fn own_pins_add(ctx: &Context, request: PinsAddRequest, caller: Caller) -> PinsAdded {
-    let mut items = Vec::with_capacity(request.pins.len());
-    for pin in request.pins {
-        let added = standalone_pin_add(ctx, pin, caller).await;
-        items.push(added.map(|info| PinCommitted { cid: info.cid, index: 0 }).into());
-    }
-    Each { items }
 }
 
 async fn pins_status(
@@ -153,13 +139,6 @@ async fn pins_status(
     caller: Caller,
 ) -> Result<PinsInfo, Failure> {
     check_count(PinsStatus::NAME, request.pins.len())?;
-    if ctx.cluster.is_none() {
-        let mut items = Vec::with_capacity(request.pins.len());
-        for pin in request.pins {
-            items.push(standalone_pin_status(ctx, pin, caller).await.into());
-        }
-        return Ok(Each { items });
-    }
     let (away, visibility) = (ctx.away(), caller.principal.visibility());
     let look = |state: &ClusterState| {
         let mut left_bytes = ANSWER_BYTES;
@@ -228,7 +207,7 @@ fn gather(commands: &mut Vec<Gathered>, at: usize, claim: Upsert) {
     }
 }
 
-fn check_count(name: &str, count: usize) -> Result<(), Failure> {
+pub fn check_count(name: &str, count: usize) -> Result<(), Failure> {
     if count <= limits::PIN_MANY_MAX {
         return Ok(());
     }

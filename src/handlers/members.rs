@@ -19,7 +19,7 @@ use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::state::ClusterState;
 
 use crate::members::leaving::{check_may_leave, name_warnings};
-use crate::refusals::{no_cluster, not_leader};
+use crate::refusals::not_leader;
 use crate::{Caller, Context, failure};
 
 /// How long a master may take to leave Raft before its removal is given up.
@@ -27,13 +27,13 @@ const LEAVE_RAFT_WITHIN: Duration = Duration::from_secs(10);
 
 /// A member with what only this leader knows of it.
 pub(crate) fn node_info(ctx: &Context, node: NodeId) -> Option<NodeInfo> {
-    let consensus = ctx.consensus()?;
+    let consensus = ctx.consensus();
     let pins = |state: &ClusterState| Some(state.holding_count(node) as u64);
     let mut info = consensus.state.read(|state| {
         state.members().get(&node).map(|member| query::node_info(member, pins(state)))
     })?;
     info.leader = consensus.leader() == Some(node);
-    let cluster = ctx.cluster.as_ref()?;
+    let cluster = &ctx.cluster;
     info.away = cluster.outlook.away.read(|away| away.contains(&node));
     let heard = cluster.heard.read(|heard| heard.get(&node).cloned());
     if let Some(heard) = heard {
@@ -62,14 +62,14 @@ pub(crate) fn find_member_for(
     caller: Caller,
 ) -> Result<NodeId, Failure> {
     match (text, caller.member) {
-        ("", Some(member)) => Ok(member),
+        ("", member) => Ok(member),
         _ => find_member(ctx, text),
     }
 }
 
 /// A member by number, name or peer id.
 pub fn find_member(ctx: &Context, text: &str) -> Result<NodeId, Failure> {
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     let found = consensus
         .state
         .read(|state| query::find_member(state.members(), text).map(|member| member.id));
@@ -84,16 +84,15 @@ pub fn find_member(ctx: &Context, text: &str) -> Result<NodeId, Failure> {
 
 /// What a member runs, as far as this leader has heard.
 fn program_of(ctx: &Context, member: &Member) -> MemberProgram {
-    let heard = ctx.cluster.as_ref().and_then(|cluster| {
-        cluster.heard.read(|heard| heard.get(&member.id).and_then(|of| of.program.clone()))
-    });
+    let heard =
+        ctx.cluster.heard.read(|heard| heard.get(&member.id).and_then(|of| of.program.clone()));
     let (version, level) = heard.map(|program| (program.version, program.level)).unzip();
     MemberProgram { node: member.id, name: member.spec.name.clone(), version, level }
 }
 
 /// When this master knows the member no more.
 fn removed(ctx: &Context, node: NodeId) -> Option<NodeRemoved> {
-    let state = &ctx.consensus()?.state;
+    let state = &ctx.consensus().state;
     state.read(|state| {
         let is_gone = !state.members().contains_key(&node);
         is_gone.then(|| NodeRemoved { node, index: state.index(), warnings: Vec::new() })
@@ -101,13 +100,13 @@ fn removed(ctx: &Context, node: NodeId) -> Option<NodeRemoved> {
 }
 
 pub(crate) fn is_in_raft(ctx: &Context, node: NodeId) -> Result<bool, Failure> {
-    let state = &ctx.consensus().ok_or_else(no_cluster)?.state;
+    let state = &ctx.consensus().state;
     let standing = state.read(|state| state.members().get(&node).map(|member| member.raft));
     Ok(standing.is_some_and(|standing| standing != RaftStanding::None))
 }
 
 fn check_last_master(ctx: &Context, node: NodeId) -> Result<(), Failure> {
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     let others = consensus.state.read(|state| {
         let stays = |m: &&ipfs_kit_core::member::Member| {
             m.id != node && m.raft == RaftStanding::Voter && m.liveness == Liveness::Alive
@@ -124,7 +123,7 @@ fn check_last_master(ctx: &Context, node: NodeId) -> Result<(), Failure> {
 /// Waits until the membership reconciler has taken a voter out of Raft that it was told to; it
 /// transfers the leadership first if that one has it.
 pub(crate) async fn out_of_raft(ctx: &Context, node: NodeId) -> Result<(), Failure> {
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     let is_out = || match is_in_raft(ctx, node) {
         Ok(false) => Some(Ok(())),
         Ok(true) => (!consensus.leading()).then(|| Err(not_leader())),
@@ -141,7 +140,7 @@ pub(crate) async fn out_of_raft(ctx: &Context, node: NodeId) -> Result<(), Failu
 
 impl Handles<ops::ClusterPrograms, Caller> for Context {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<ProgramList, Failure> {
-        let state = &self.consensus().ok_or_else(no_cluster)?.state;
+        let state = &self.consensus().state;
         let (level, members) = state.read(|state| {
             (state.level(), state.members().values().cloned().collect::<Vec<Member>>())
         });
@@ -177,7 +176,7 @@ impl Handles<ops::NodeRm, Caller> for Context {
 impl Handles<ops::NodeLeave, Caller> for Context {
     async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<NodeInfo, Failure> {
         let node = find_member_for(self, &request.node, caller)?;
-        if caller.member != Some(node) {
+        if caller.member != node {
             self.check_right(Right::LetOthersLeave, caller)?;
         }
         let mut warnings = name_warnings(self, node).await;
@@ -211,7 +210,7 @@ impl Handles<ops::NodeLs, Caller> for Context {
 impl Handles<ops::NodeKnown, Caller> for Context {
     /// Also where nothing can be decided, and on members that keep no pins but their own.
     async fn handle(&self, _: Nothing, _: Caller) -> Result<NodeList, Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.cluster;
         let away = cluster.outlook.away();
         let members: Vec<Member> =
             cluster.view.read(|view| view.members().values().cloned().collect());

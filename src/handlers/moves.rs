@@ -16,7 +16,6 @@ use ipfs_kit_core::state::ClusterState;
 
 use crate::members::leaving::ask_drain_blocker;
 use crate::members::{find_member_for, find_named, gone, is_in_raft, node_info, out_of_raft};
-use crate::refusals::no_cluster;
 use crate::settings::role_change;
 use crate::{Caller, Context, failure};
 
@@ -24,7 +23,7 @@ use crate::{Caller, Context, failure};
 const LOOK_PINS: usize = 4096;
 
 fn forecast_moves(ctx: &Context, node: NodeId, to: Role) -> Result<RoleForecast, Failure> {
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     let (away, leader) = (ctx.away(), consensus.leader());
     consensus.state.read(|state| {
         let member = state.members().get(&node).ok_or_else(|| gone(node))?;
@@ -35,7 +34,7 @@ fn forecast_moves(ctx: &Context, node: NodeId, to: Role) -> Result<RoleForecast,
 /// Whom a word means, where a user may cordon that member.
 fn find_to_cordon(ctx: &Context, text: &str, caller: Caller) -> Result<NodeId, Failure> {
     let node = find_member_for(ctx, text, caller)?;
-    if caller.member != Some(node) {
+    if caller.member != node {
         ctx.check_right(Right::CordonOthers, caller)?;
     }
     Ok(node)
@@ -48,7 +47,7 @@ async fn cordon(
     caller: Caller,
 ) -> Result<NodeInfo, Failure> {
     let node = find_to_cordon(ctx, &request.node, caller)?;
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     if !consensus.state.read(ClusterState::level).has(Feature::Cordons) {
         let message = "not all members support cordoning yet".to_owned();
         return Err(failure(Code::Conflict, message)
@@ -81,7 +80,7 @@ impl Handles<ops::NodeRole, Caller> for Context {
     async fn handle(&self, request: NodeRoleRequest, caller: Caller) -> Result<NodeInfo, Failure> {
         let node = find_named(self, &request.node)?;
         forecast_moves(self, node, request.role)?;
-        let consensus = self.consensus().ok_or_else(no_cluster)?;
+        let consensus = self.consensus();
         let steps_down = is_in_raft(self, node)? && request.role != Role::Master;
         // Not drained, as one that leaves: that moves what it holds, and ends its membership. It is kept
         // out of Raft until the role is committed, or Raft would take it back.
@@ -117,7 +116,7 @@ impl Handles<ops::NodeMoving, Caller> for Context {
     async fn handle(&self, request: NodeRequest, caller: Caller) -> Result<Moving, Failure> {
         let node = find_member_for(self, &request.node, caller)?;
         self.linearizable(|_| ()).await?;
-        let consensus = self.consensus().ok_or_else(no_cluster)?;
+        let consensus = self.consensus();
         let (mut moving, mut after) = (Moving::of(node), None);
         loop {
             after = consensus

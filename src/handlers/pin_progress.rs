@@ -9,7 +9,6 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, CidRequest, Handles, HolderFetch, ProgressList, ReplicaProgress};
 use ipfs_kit_core::pin::ReplicaState;
 
-use crate::pins::pin_status;
 use crate::reach::ask_member;
 use crate::{Caller, Context, failure};
 
@@ -34,17 +33,7 @@ impl Handles<ops::PinFetching, Caller> for Context {
 
 impl Handles<ops::PinProgress, Caller> for Context {
     async fn handle(&self, request: CidRequest, caller: Caller) -> Result<ProgressList, Failure> {
-        let Some(cluster) = &self.cluster else {
-            let fetch = fetch_here(self, &request.cid).await?;
-            if fetch.source.is_some() {
-                return Ok(ProgressList {
-                    items: vec![ReplicaProgress { node: None, fetch: Some(fetch) }],
-                });
-            }
-            return pin_status(self, request, caller)
-                .await
-                .map(|_| ProgressList { items: Vec::new() });
-        };
+        let cluster = &self.cluster;
         let pin = self.ask_for::<ops::PinStatus>(request.clone(), caller).await?;
         let (request, mut asked) = (&request, Vec::new());
         for replica in pin.replicas.iter().filter(|it| it.state == ReplicaState::Assigned) {

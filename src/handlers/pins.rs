@@ -26,22 +26,21 @@ use ipfs_kit_core::ops::{
     PinLsRequest, PinPage, PinRemoved, PinRmRequest, PinStatusKind, PinWaitRequest,
 };
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
-use ipfs_kit_core::pin::{PinSpec, ReplicaState, direct};
+use ipfs_kit_core::pin::{PinSpec, ReplicaState};
 use ipfs_kit_core::query;
 use ipfs_kit_core::replicas::pin_tracker::Desire;
-use ipfs_kit_core::replicas::placement::{Fleet, Wish, capacity};
+use ipfs_kit_core::replicas::placement::{Fleet, Wish};
 use ipfs_kit_core::rights::Right;
-use ipfs_kit_core::setting::config::Config;
-use ipfs_kit_core::state::{ClusterState, check_constraint, check_pin};
+use ipfs_kit_core::state::ClusterState;
 use tokio::time::Instant;
 
 use crate::deny::check_not_denied;
+use crate::pin_spec::wanted;
 use crate::quotas::{limiting_leecher, measure_for_caller};
 use crate::reach::ask_member;
-use crate::refusals::{check_pinnable, check_reserved, no_cluster, not_pinned};
+use crate::refusals::not_pinned;
 use crate::remote_claims::{check_before_pinning, with_remotes};
-use crate::user_claims::listing::{standalone_pin_ls, standalone_pin_status};
-use crate::user_claims::{standalone_pin_add, standalone_pin_rm};
+use crate::standalone::fetch_claimed;
 use crate::{Caller, Context, failure};
 
 /// How long a new public claim waits for a holder to hear of it.
@@ -70,53 +69,6 @@ impl PassedOver {
     }
 }
 
-/// What a request asks of a cluster in this state, within its bounds.
-pub fn wanted(
-    ctx: &Context,
-    request: PinAddRequest,
-    state: &ClusterState,
-    now_ms: u64,
-) -> Result<(PinSpec, Constraint), Failure> {
-    check_pinnable(&request.cid)?;
-    check_reserved(&request.metadata)?;
-    if request.direct && !state.level().has(Feature::DirectPins) {
-        return Err(failure(Code::Conflict, "not all members support direct pins yet".into())
-            .hint("upgrade the other members first; `cluster.programs` shows their versions"));
-    }
-    let constraint = request.constraint;
-    // Nobody asked for a number: a cluster that is still small does what it can, and says so.
-    let may_lower = request.replicas_min.is_none() && request.replicas_max.is_none();
-    let defaults = state.config().map_or(ctx.replicas, Config::replicas);
-    let max = request.replicas_max.or(request.replicas_min).unwrap_or(defaults.1);
-    let min = request.replicas_min.unwrap_or(defaults.0.min(max));
-    let min = if may_lower { min.min(capacity(state.members(), &constraint).max(1)) } else { min };
-    let ends_ms = request.expires_in_ms.map(|life_ms| now_ms.saturating_add(life_ms));
-    // A time by the caller's clock. If cluster time is ahead of the clocks, confirming them moves it back.
-    let behind_ms = state.time().ahead_ms().min(0).unsigned_abs();
-    let fixed_ms = request.expires_ms.map(|end_ms| end_ms.saturating_add(behind_ms));
-    let spec = PinSpec {
-        cid: request.cid,
-        name: request.name,
-        metadata: direct::marked(request.metadata, request.direct),
-        replicas_min: min,
-        replicas_max: max,
-        expires_ms: ends_ms.or(fixed_ms),
-        size_bytes: request.size_bytes,
-        kind: request.kind,
-        origin: request.origin,
-    };
-    if fixed_ms.is_some_and(|end_ms| end_ms <= now_ms) {
-        let message = format!("the requested expiry of {} is in the past", spec.cid);
-        return Err(
-            failure(Code::Usage, message).hint("omit expires_ms, or set a TTL with expires_in_ms")
-        );
-    }
-    check_pin(&spec, &[])
-        .and_then(|()| check_constraint(&constraint))
-        .map_err(|refusal| refusal_failure(&refusal))?;
-    Ok((spec, constraint))
-}
-
 /// Checks a request to pin, and chooses its holders.
 pub fn plan_upsert(
     ctx: &Context,
@@ -140,12 +92,10 @@ pub fn plan_upsert(
 /// Members whose word does not suffice, as this leader knows them.
 fn distrusted(ctx: &Context) -> BTreeSet<NodeId> {
     let now_ms = ctx.clock.wall_ms();
-    ctx.cluster.as_ref().map_or_else(BTreeSet::new, |cluster| {
-        cluster
-            .auditor
-            .audits
-            .read(|audits| audits.distrusted(now_ms).map(|distrusted| distrusted.node).collect())
-    })
+    ctx.cluster
+        .auditor
+        .audits
+        .read(|audits| audits.distrusted(now_ms).map(|distrusted| distrusted.node).collect())
 }
 
 /// Members that get new copies only where the others are too few.
@@ -158,9 +108,6 @@ pub async fn pin_status(
     request: CidRequest,
     caller: Caller,
 ) -> Result<PinInfo, Failure> {
-    if ctx.cluster.is_none() {
-        return standalone_pin_status(ctx, request, caller).await;
-    }
     let away = ctx.away();
     let pin = ctx
         .linearizable(|state| pin_of(state, &away, &request.cid, caller.principal.visibility()))
@@ -174,22 +121,16 @@ pub(crate) async fn pin_wait(
     request: PinWaitRequest,
     caller: Caller,
 ) -> Result<PinInfo, Failure> {
-    let news = pin_news(ctx, &request.cid);
+    let news = ctx.cluster.pin_news.wait_for(&request.cid);
     let begun = Instant::now();
     let look = || ctx.ask_for::<ops::PinStatus>(CidRequest { cid: request.cid.clone() }, caller);
     let mut pin = look().await?;
-    let Some(news) = news else { return Ok(pin) };
     while request.knows(&pin) && begun.elapsed() < request.within() {
         pin_change(ctx, &request, begun, &news, pin).await?;
         // This node may have heard only now of what was over before the request.
         pin = look().await?;
     }
     Ok(pin)
-}
-
-/// Hears of a pin from now on; `None` without a cluster.
-fn pin_news(ctx: &Context, cid: &Cid) -> Option<Waiting> {
-    ctx.cluster.as_ref().map(|cluster| cluster.pin_news.wait_for(cid))
 }
 
 /// [`pin_wait`] since `begun`, for whoever knows the pin already: it is looked at when there are news.
@@ -229,7 +170,7 @@ pub(crate) async fn pin_change(
 
 /// The pin where this is a master that has what was committed up to a log index: then it is news, whoever leads.
 fn pin_here(ctx: &Context, cid: &Cid, index: u64) -> Option<PinInfo> {
-    let consensus = ctx.consensus()?;
+    let consensus = ctx.consensus();
     let away = ctx.away();
     consensus.state.read(|state| {
         (state.index() >= index).then(|| pin_of(state, &away, cid, Visibility::All)).flatten()
@@ -238,7 +179,7 @@ fn pin_here(ctx: &Context, cid: &Cid, index: u64) -> Option<PinInfo> {
 
 /// Ends when this master's state has a copy more. During a bulk its view, and so the news, lags far behind that.
 async fn more_copies_here(ctx: &Context, known: &PinInfo) -> PinInfo {
-    let Some(consensus) = ctx.consensus() else { return std::future::pending().await };
+    let consensus = ctx.consensus();
     // A state from before a copy failed has one more, too.
     let has_failed =
         known.replicas.iter().any(|it| matches!(it.state, ReplicaState::Failed { .. }));
@@ -249,7 +190,7 @@ async fn more_copies_here(ctx: &Context, known: &PinInfo) -> PinInfo {
 
 /// Tells holders that have no copy yet that a user of this node waits for it, each of them once.
 async fn hurry(ctx: &Context, pin: &PinInfo, told: &mut BTreeSet<NodeId>) {
-    let Some(cluster) = &ctx.cluster else { return };
+    let cluster = &ctx.cluster;
     let waited_for = pin.replicas.iter().filter(|replica| {
         let is_there = replica.liveness == Some(Liveness::Alive) && !replica.away;
         is_there && replica.state == ReplicaState::Assigned && !told.contains(&replica.node)
@@ -295,8 +236,8 @@ async fn hurry_here(
 
 impl Handles<ops::PinHurry, Caller> for Context {
     async fn handle(&self, request: CidRequest, caller: Caller) -> Result<Nothing, Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
-        let by = caller.member.unwrap_or(cluster.node);
+        let cluster = &self.cluster;
+        let by = caller.member;
         hurry_here(self, cluster, &request.cid, by).await?;
         Ok(Nothing {})
     }
@@ -305,9 +246,9 @@ impl Handles<ops::PinHurry, Caller> for Context {
 impl Handles<ops::PinAssigned, Caller> for Context {
     /// What is applied here: a member that asks too early is told by the change itself.
     async fn handle(&self, request: CidRequest, caller: Caller) -> Result<Assignment, Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.cluster;
         cluster.right_of_way.note_waiter();
-        let member = caller.member.unwrap_or(cluster.node);
+        let member = caller.member;
         let desire = cluster.consensus.state.read(|state| {
             state.pins().get(&request.cid).and_then(|pin| Desire::of(&pin.read(), member))
         });
@@ -351,7 +292,7 @@ impl Handles<ops::PinStatus, Caller> for Context {
 impl Handles<ops::PinKnown, Caller> for Context {
     /// What this master last knew, also where nothing can be decided.
     async fn handle(&self, request: PinKnownRequest, caller: Caller) -> Result<PinPage, Failure> {
-        let consensus = self.consensus().ok_or_else(no_cluster)?;
+        let consensus = self.consensus();
         let (away, visibility) = (self.away(), caller.principal.visibility());
         Ok(consensus.state.read(|state| match &request.cid {
             None => query::visible_page(state, &away, &request.page, visibility),
@@ -365,9 +306,6 @@ impl Handles<ops::PinKnown, Caller> for Context {
 
 impl Handles<ops::PinLs, Caller> for Context {
     async fn handle(&self, request: PinLsRequest, caller: Caller) -> Result<PinPage, Failure> {
-        if self.cluster.is_none() {
-            return standalone_pin_ls(self, request, caller).await;
-        }
         let away = self.away();
         self.linearizable(|state| {
             query::visible_page(state, &away, &request, caller.principal.visibility())
@@ -384,9 +322,7 @@ impl Handles<ops::PinRm, Caller> for Context {
                 failure(Code::Usage, message).hint("omit it to remove only your own claims")
             );
         }
-        let Some(consensus) = self.consensus() else {
-            return standalone_pin_rm(self, request, caller).await;
-        };
+        let consensus = self.consensus();
         let level = consensus.state.read(ClusterState::level);
         let is_filtered = request.needs_filter() || request.id.is_some() && request.name.is_some();
         let filter = (is_filtered && level.has(Feature::TypedClaims)).then(|| request.filter());
@@ -433,17 +369,15 @@ impl Handles<ops::PinRm, Caller> for Context {
 
 impl Handles<ops::PinAdd, Caller> for Context {
     async fn handle(&self, request: PinAddRequest, caller: Caller) -> Result<PinInfo, Failure> {
-        let Some(consensus) = self.consensus() else {
-            return standalone_pin_add(self, request, caller).await;
-        };
-        if let Some(cluster) = &self.cluster
-            && request.origin.is_some()
-        {
+        let consensus = self.consensus();
+        if request.origin.is_some() {
             // It is an add, whose user waits.
-            cluster.right_of_way.note_waiter();
+            self.cluster.right_of_way.note_waiter();
         }
         let cid = request.cid.clone();
         check_not_denied(self, &cid)?;
+        let owner = self.owner(caller)?;
+        let _proof = fetch_claimed(self, &request, owner).await?;
         measure_for_caller(self, caller).await;
         check_before_pinning(self, &request).await?;
         let leecher = limiting_leecher(self, caller)?;
@@ -451,7 +385,6 @@ impl Handles<ops::PinAdd, Caller> for Context {
         let (now_ms, avoid) = (self.now_committed_ms(), passed_over(self));
         let is_marked_later = request.metadata.contains_key(PUBLIC_KEY)
             && consensus.state.read(|state| state.pins().contains_key(&cid));
-        let owner = self.owner(caller)?;
         let (op, dropped) = consensus.state.read(|state| {
             let mut fleet = Fleet::of(state);
             if self.bugs.has(Bug::Zones) {
@@ -569,7 +502,7 @@ pub fn place_beside(
 /// On the leader: tells the holders of a root that its claims have changed. One that misses it finds out within an
 /// hour.
 async fn tell_holders(ctx: &Context, pin: &PinInfo) {
-    let Some(cluster) = &ctx.cluster else { return };
+    let cluster = &ctx.cluster;
     ctx.holdings.changes.mark(&pin.cid);
     let request = CidRequest { cid: pin.cid.clone() };
     let mut calls = Vec::new();

@@ -18,7 +18,6 @@ use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::replicas::audit::Finding;
 use ipfs_kit_store::blocks::BlockStore;
 
-use crate::refusals::no_cluster;
 use crate::{Caller, Context, failure};
 
 /// How long a holder may take to show what it has.
@@ -49,7 +48,7 @@ pub enum Shown {
 
 /// Has the holders of a pin whose content is here show that they have it.
 pub(crate) async fn holders_show(ctx: &Context, pin: &PinInfo) -> Shown {
-    let Some(cluster) = &ctx.cluster else { return Shown::All };
+    let cluster = &ctx.cluster;
     let pinned = pin.replicas.iter().filter(|replica| replica.state == ReplicaState::Pinned);
     let holders: Vec<NodeId> =
         pinned.map(|replica| replica.node).filter(|node| *node != cluster.node).collect();
@@ -105,7 +104,7 @@ async fn ask_for_proof(
     node: NodeId,
     questions: &Questions,
 ) -> Option<Vec<Option<[u8; 32]>>> {
-    let cluster = ctx.cluster.as_ref()?;
+    let cluster = &ctx.cluster;
     let cids = questions.paths.iter().filter_map(|path| path.last()).map(Cid::from).collect();
     let request = Request::Prove { nonce: questions.nonce, cids };
     match cluster.rpc.call(node, &request, PROOF_WITHIN).await {
@@ -125,14 +124,14 @@ impl Handles<ops::PinCheck, Caller> for Context {
         request: PinCheckRequest,
         caller: Caller,
     ) -> Result<CopyChecked, Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.cluster;
         let PinCheckRequest { cid, node, path } = request;
         if path.len() > PATH_MAX {
             return Err(failure(Code::Usage, format!("a path has at most {PATH_MAX} blocks")));
         }
         let unknown = CopyChecked { cid: cid.clone(), node, whole: None, lacks: None };
         let Some(granted) = cluster.auditor.reported(node, &cid) else { return Ok(unknown) };
-        let Some(_place) = cluster.auditor.place_for(caller.member) else {
+        let Some(_place) = cluster.auditor.place_for(Some(caller.member)) else {
             return Err(failure(Code::Busy, "other replicas are being audited".into())
                 .hint("try again in a moment"));
         };

@@ -73,7 +73,7 @@ pub async fn measure_for_caller(ctx: &Context, caller: Caller) {
 /// On the leader: records the sizes of a user's complete pins and of a `staged` root of the user's files, if the
 /// user's quota needs them.
 pub async fn measure_for(ctx: &Context, user: UserId, staged: Option<&Cid>) {
-    let Some(cluster) = &ctx.cluster else { return };
+    let cluster = &ctx.cluster;
     let (away, until) = (ctx.away(), Instant::now() + MEASURE_WITHIN);
     let surveys = cluster.consensus.state.read(|state| surveys(state, &away, user, staged));
     for some in surveys.chunks(MEASURED_AT_ONCE) {

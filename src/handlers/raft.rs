@@ -20,7 +20,7 @@ use ipfs_kit_core::ops::{
 };
 
 use crate::members::find_member;
-use crate::refusals::{no_cluster, not_leader, stopping};
+use crate::refusals::{not_leader, stopping};
 use crate::{Caller, Context, failure};
 
 /// How long a planned transfer may take: several elections.
@@ -38,27 +38,23 @@ const ENTRIES_BYTES: u64 = 4 << 20;
 /// Commands of an entry that are shown.
 const COMMANDS_SHOWN: usize = 5;
 
-fn master(ctx: &Context) -> Result<&ConsensusHandle, Failure> {
-    ctx.consensus().ok_or_else(no_cluster)
-}
-
 fn name_of(ctx: &Context, node: NodeId) -> Result<String, Failure> {
     let name = |consensus: &ConsensusHandle| {
         consensus.state.read(|state| state.members().get(&node).map(|m| m.spec.name.clone()))
     };
-    Ok(name(master(ctx)?).unwrap_or_default())
+    Ok(name(ctx.consensus()).unwrap_or_default())
 }
 
 fn leader_info(ctx: &Context) -> Result<LeaderInfo, Failure> {
     let (leader, term) =
-        master(ctx)?.status.read(|status: &RaftStatus| (status.leader, status.term));
+        ctx.consensus().status.read(|status: &RaftStatus| (status.leader, status.term));
     let node = leader.ok_or_else(not_leader)?;
     Ok(LeaderInfo { node, name: name_of(ctx, node)?, term })
 }
 
 /// The other voter that has most of the log and answers.
 async fn successor(ctx: &Context) -> Result<NodeId, Failure> {
-    let seen = master(ctx)?.look().await.map_err(|_| not_leader())?;
+    let seen = ctx.consensus().look().await.map_err(|_| not_leader())?;
     let status = seen.status;
     let ticks = (TRANSFER_WITHIN.as_millis() / seen.tick.as_millis().max(1)) as u64;
     let heard = status.heard_within(ticks);
@@ -85,7 +81,7 @@ impl Handles<ops::LeaderTransfer, Caller> for Context {
         request: LeaderTransferRequest,
         _: Caller,
     ) -> Result<LeaderInfo, Failure> {
-        let consensus = master(self)?;
+        let consensus = self.consensus();
         let (voters, term, own) = consensus
             .status
             .read(|status: &RaftStatus| (status.voters.clone(), status.term, status.leader));
@@ -130,7 +126,7 @@ impl Handles<ops::LeaderTransfer, Caller> for Context {
 
 impl Handles<ops::RaftPeersShow, Caller> for Context {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<RaftPeers, Failure> {
-        let seen = master(self)?.look().await.map_err(|_| not_leader())?;
+        let seen = self.consensus().look().await.map_err(|_| not_leader())?;
         let status = &seen.status;
         if !status.is_leader() {
             return Err(not_leader());
@@ -168,7 +164,7 @@ impl Handles<ops::RaftPeersShow, Caller> for Context {
 
 impl Handles<ops::RaftLog, Caller> for Context {
     async fn handle(&self, request: RaftLogRequest, _: Caller) -> Result<RaftLogPage, Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.cluster;
         let limit = u64::from(request.limit.unwrap_or(ENTRIES)).clamp(1, limits::PAGE_MAX as u64);
         let log = Arc::clone(&cluster.log);
         let read = move || newest_entries(&log, limit, ENTRIES_BYTES);
@@ -183,7 +179,7 @@ impl Handles<ops::RaftLog, Caller> for Context {
 
 impl Handles<ops::RaftSnapshotTake, Caller> for Context {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<RaftSnapshot, Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.cluster;
         let written = cluster.consensus.checkpoint().await;
         let written = written.map_err(|error: ProposeError| {
             failure(Code::Busy, format!("no checkpoint was written: {error}"))

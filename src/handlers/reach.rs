@@ -16,7 +16,6 @@ use ipfs_kit_core::ops::{
 };
 use tokio::time::Instant;
 
-use crate::refusals::no_cluster;
 use crate::{Caller, Context, failure};
 
 /// Members looked at together.
@@ -83,7 +82,7 @@ async fn reach(ctx: &Context, cluster: &Cluster, member: Member) -> Reach {
 
 impl Handles<ops::NodeReach, Caller> for Context {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<ReachList, Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.cluster;
         let mut others: Vec<Member> = cluster.view.read(|view| {
             let others = view.members().values().filter(|member| member.id != cluster.node);
             others.cloned().collect()
@@ -99,10 +98,11 @@ impl Handles<ops::NodeReach, Caller> for Context {
 
 impl Handles<ops::NodeProbe, Caller> for Context {
     async fn handle(&self, request: ProbeRequest, caller: Caller) -> Result<ProbeAnswer, Failure> {
-        if let Some(from) = caller.member.filter(|_| caller.is_elsewhere) {
+        if caller.is_elsewhere {
+            let from = caller.member;
             may_have_dialled(self, from, request.node)?;
         }
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.cluster;
         let member = cluster.view.read(|view| view.members().get(&request.node).cloned());
         let Some(member) = member else {
             let message = format!("node {} is not a member, according to this node", request.node);

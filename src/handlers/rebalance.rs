@@ -17,14 +17,14 @@ use ipfs_kit_core::replicas::explain::explain;
 use ipfs_kit_core::state::ClusterState;
 use tokio::time::Instant;
 
-use crate::refusals::{no_cluster, not_pinned};
+use crate::refusals::not_pinned;
 use crate::{Caller, Context, failure};
 
 /// How long a plan may take, which leaves time to forward the response.
 const PLAN_WITHIN: Duration = Duration::from_secs(12);
 
 fn rebalance_status(ctx: &Context, caller: Caller) -> Result<RebalanceStatus, Failure> {
-    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+    let cluster = &ctx.cluster;
     let progress = cluster.rebalancing.read(|progress| *progress);
     let (now_ms, visibility) = (ctx.now_committed_ms(), caller.principal.visibility());
     Ok(cluster.consensus.state.read(|state| report::status(state, progress, now_ms, visibility)))
@@ -35,7 +35,7 @@ async fn control_rebalancing(
     step: RebalanceStep,
     caller: Caller,
 ) -> Result<RebalanceStatus, Failure> {
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     if !consensus.state.read(ClusterState::level).has(Feature::Rebalancing) {
         let message = "not all members support rebalancing yet".to_owned();
         return Err(failure(Code::Conflict, message)
@@ -47,7 +47,7 @@ async fn control_rebalancing(
 
 impl Handles<ops::ClusterRebalancePlan, Caller> for Context {
     async fn handle(&self, _: Nothing, caller: Caller) -> Result<RebalancePlan, Failure> {
-        let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
+        let cluster = &self.cluster;
         let until = Instant::now() + PLAN_WITHIN;
         // A dry run remembers its moves, so concurrent ones would add up in memory.
         let _exclusive = self.rebalance_plan_lock.lock().await;

@@ -1,42 +1,23 @@
-//! The key-value tables, in a cluster or on a standalone node.
+//! The key-value tables.
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::cluster::coordination::refusal_failure;
-use ipfs_kit_actors::node::own_records::WriteError;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::records::{Record, Records, TableId, Write};
 
-use crate::refusals::stopping;
 use crate::{Caller, Context, failure};
 
 /// Bytes of values on one page of a list.
 pub(crate) const PAGE_BYTES_MAX: usize = 1 << 20;
 
-pub fn write_failure(error: WriteError) -> Failure {
-    match error {
-        WriteError::Refused(refusal) => refusal_failure(&refusal),
-        WriteError::Disk(error) if error.is_full() => {
-            failure(Code::Full, error.to_string()).hint("nothing was changed; free some disk space")
-        }
-        WriteError::Disk(error) => {
-            failure(Code::Store, error.to_string()).hint("nothing was changed")
-        }
-        WriteError::Stopping(_) => stopping(),
-    }
-}
-
-/// On a master or a standalone node: looks at the tables with everything that was acknowledged.
+/// On a master: looks at the tables with everything that was acknowledged.
 pub async fn read_records<R>(
     ctx: &Context,
     look: impl FnOnce(Records<'_>) -> R,
 ) -> Result<R, Failure> {
-    match ctx.cluster {
-        Some(_) => ctx.linearizable(|state| look(state.records())).await,
-        None => Ok(ctx.records.read(look)),
-    }
+    ctx.linearizable(|state| look(state.records())).await
 }
 
 /// The rows behind a key, and the key to continue from.
@@ -65,9 +46,6 @@ pub async fn write_records(
     writes: Vec<Write>,
     caller: Caller,
 ) -> Result<(), Failure> {
-    if ctx.cluster.is_none() {
-        return write_own_records(ctx, table, writes).await;
-    }
     commit_tables(ctx, Op::WriteRecords { table, writes }, caller).await
 }
 
@@ -80,16 +58,4 @@ pub(crate) async fn commit_tables(ctx: &Context, op: Op, caller: Caller) -> Resu
         .hint("run it on a worker or a master; `node.ls` shows them"));
     }
     ctx.submit_to_see(op, caller).await
-}
-
-pub async fn write_own_records(
-    ctx: &Context,
-    table: TableId,
-    writes: Vec<Write>,
-) -> Result<(), Failure> {
-    let written = ctx.records.write(table, writes).await;
-    if table == TableId::USER_CLAIMS {
-        ctx.own_pins_changed();
-    }
-    written.map_err(write_failure)
 }

@@ -6,16 +6,16 @@ use std::time::Duration;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::cluster::coordination::{SubmitError, no_quorum, refusal_failure};
+use ipfs_kit_actors::consensus::CommitError;
+use ipfs_kit_actors::content::fetched::is_full;
 use ipfs_kit_content::hash::KNOWN;
 use ipfs_kit_content::links::{LinksError, check_followable};
 use ipfs_kit_content::walk::WalkError;
-use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::index::{DEPTH_KEY, is_depth};
 use ipfs_kit_core::pin::{direct, network};
-use ipfs_kit_core::state::check_texts;
 use ipfs_kit_store::blocks::LeaseError;
 use ipfs_kit_supervision::AskError;
 
@@ -24,29 +24,6 @@ pub const WITHIN: Duration = Duration::from_secs(20);
 
 /// Said by an operation that found out on the way that this node does not lead any more.
 pub const NOT_LEADER: Code = Code::NotLeader;
-
-/// What only a cluster can promise is refused, not left out, and so is what it would refuse.
-pub fn check_own(
-    name: &str,
-    metadata: &BTreeMap<String, String>,
-    copies: Option<u16>,
-    ends: bool,
-    constraint: &Constraint,
-) -> Result<(), Failure> {
-    if let Some(copies) = copies.filter(|copies| *copies > 1) {
-        let message = format!("{copies} replicas need a cluster; this node can hold one");
-        return Err(failure(Code::TooFewHolders, message)
-            .hint(format!("request one replica, or {}", Step::Join)));
-    }
-    if !constraint.is_anywhere() {
-        return Err(needs_cluster("a standalone node does not support placement constraints"));
-    }
-    if ends {
-        return Err(needs_cluster("a standalone node does not support pin expiry"));
-    }
-    check_texts(name, metadata).map_err(|refusal| refusal_failure(&refusal))?;
-    check_reserved(metadata)
-}
 
 /// Refuses values of the reserved keys that would silently be ignored.
 pub(crate) fn check_reserved(metadata: &BTreeMap<String, String>) -> Result<(), Failure> {
@@ -93,11 +70,6 @@ fn links_failure(error: &LinksError, message: String) -> Failure {
 const FOLLOWED_CODECS: &str = "the blocks it links to could not be pinned; links are followed in dag-pb, dag-cbor, \
      dag-json and dag-jose, and raw, cbor and json have none";
 
-pub fn needs_cluster(message: &str) -> Failure {
-    failure(Code::NotRunning, message.into())
-        .hint(format!("pin without that option, or {}", Step::Join))
-}
-
 /// What to do when the store is full.
 pub(crate) const DISK_FULL: &str = "unpin something, free disk space, or change storage.max or storage.reserve; nothing was pinned";
 
@@ -109,6 +81,21 @@ pub(crate) fn lease_failure(error: &LeaseError) -> Failure {
     let (code, hint) =
         if error.is_full() { (Code::Full, DISK_FULL) } else { (Code::Store, DISK_FAILED) };
     failure(code, format!("the root can't be leased: {error}")).hint(hint)
+}
+
+pub fn commit_failure(error: CommitError) -> Failure {
+    let is_full = match &error {
+        CommitError::Refused(refusal) => return refusal_failure(refusal),
+        CommitError::Stopping(_) => return stopping(),
+        CommitError::Blocks(error) => is_full(error),
+        CommitError::Log(error) => error.is_full(),
+    };
+    let (code, hint) = if is_full {
+        (Code::Full, "nothing was changed; free some disk space")
+    } else {
+        (Code::Store, "check the disk, and see the node's log")
+    };
+    failure(code, with_causes(&error)).hint(hint)
 }
 
 pub fn stopping() -> Failure {

@@ -6,15 +6,13 @@ use std::time::Duration;
 use ipfs_kit_actors::api::{AddEvent, Failure};
 use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, CidRequest, Nothing, PinAddRequest, PinInfo, RemoteCopyInfo};
+use ipfs_kit_core::ops::{self, CidRequest, Nothing, PinAddRequest, PinInfo};
 use ipfs_kit_core::remote::catalogs::Catalogs;
 use ipfs_kit_core::remote::{Remote, marks};
 use ipfs_kit_core::state::ClusterState;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::refusals::needs_cluster;
 use crate::{Context, failure};
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -83,9 +81,13 @@ pub(crate) fn with_remotes(
         )
         .hint("run it on a worker or a master; `node.ls` shows them"));
     }
-    resolve_remotes(catalogs, metadata, !request.direct && !request.source.is_task())?;
+    let is_new = request.replaces.as_ref().is_none_or(|old| old.expected.is_none());
+    let declines = !request.direct && marks::remotes(metadata).eq([marks::NO_REMOTE]);
+    resolve_remotes(catalogs, metadata, is_new && !request.direct && !request.source.is_task())?;
     check_not_direct(metadata, request.direct)?;
     if !is_zero && !marks::is_archived(metadata) {
+        // A standalone node keeps the refusal, for the default remote of a cluster that it joins.
+        marks::toggle(metadata, marks::NO_REMOTE, declines && state.is_standalone());
         return Ok(request);
     }
     let has_packs = |name| catalogs.get(name).is_some_and(|it| it.remote().kind.has_packs());
@@ -123,24 +125,9 @@ pub(crate) fn with_remotes(
 pub(crate) async fn check_remotes_of_add(
     ctx: &Context,
     metadata: &Metadata,
-    replicas: Option<u16>,
 ) -> Result<(), Failure> {
     for name in marks::requested(metadata) {
         ask_for_remote(ctx, name).await?;
-    }
-    check_no_standalone_archive(ctx, metadata, replicas)
-}
-
-fn check_no_standalone_archive(
-    ctx: &Context,
-    metadata: &Metadata,
-    replicas: Option<u16>,
-) -> Result<(), Failure> {
-    let has_remote = marks::requested(metadata).next().is_some();
-    if ctx.cluster.is_none()
-        && (marks::is_archived(metadata) || (has_remote && replicas == Some(0)))
-    {
-        return Err(needs_cluster("a standalone node cannot archive pins"));
     }
     Ok(())
 }
@@ -224,33 +211,4 @@ pub(crate) async fn check_before_pinning(
         ctx.services()?.check_before_archiving(&request.cid).await?;
     }
     Ok(())
-}
-
-/// The metadata of a new pin, with the default remotes. A refusal of them is kept for a cluster that the node joins.
-pub(crate) fn own_remote_marks(
-    ctx: &Context,
-    mut metadata: Metadata,
-    is_direct: bool,
-    takes_default: bool,
-    replicas: Option<u16>,
-) -> Result<Metadata, Failure> {
-    let declines = !is_direct && marks::remotes(&metadata).eq([marks::NO_REMOTE]);
-    ctx.own_remotes.read(|all| resolve_remotes(all, &mut metadata, takes_default && !is_direct))?;
-    check_not_direct(&metadata, is_direct)?;
-    check_no_standalone_archive(ctx, &metadata, replicas)?;
-    marks::toggle(&mut metadata, marks::NO_REMOTE, declines);
-    Ok(metadata)
-}
-
-/// The copies of an own pin on the remotes that still exist.
-pub(crate) fn own_remote_copies(
-    ctx: &Context,
-    root: &Cid,
-    metadata: &Metadata,
-) -> Vec<RemoteCopyInfo> {
-    ctx.own_remotes.read(|all| {
-        let mut copies = all.copies_of(root, metadata);
-        copies.retain(|copy| all.get(&copy.remote).is_some());
-        copies
-    })
 }

@@ -64,7 +64,7 @@ pub(crate) async fn report_transfer(
     estimate: &mut Estimate,
     events: &mpsc::Sender<AddEvent>,
 ) -> Infallible {
-    let me = ctx.cluster.as_ref().map(|cluster| cluster.node);
+    let me = Some(ctx.cluster.node);
     let is_holder = pin.replicas.iter().any(|replica| Some(replica.node) == me);
     let remote = needed.saturating_sub(u16::from(is_holder));
     let size_bytes = pin.size_bytes.unwrap_or(0);
@@ -99,7 +99,7 @@ pub(crate) async fn report_transfer(
 
 /// The share of `size_bytes` that corresponds to the sampled blocks a holder has; 0 if it does not answer.
 async fn fetched_bytes(ctx: &Context, replica: &ReplicaInfo, cids: &[Cid], size_bytes: u64) -> u64 {
-    let Some(cluster) = &ctx.cluster else { return 0 };
+    let cluster = &ctx.cluster;
     match replica.state {
         ReplicaState::Pinned => return size_bytes,
         ReplicaState::Failed { .. } => return 0,

@@ -8,26 +8,24 @@ use ipfs_kit_core::member::Member;
 use ipfs_kit_core::ops::{
     self, Handles, NodeSketch, RoleAdvice, RoleFit, RoleInfo, RoleList, RolePlan, RoleShowRequest,
 };
-use ipfs_kit_core::role::advice;
 use ipfs_kit_core::role::floors::Floors;
-use ipfs_kit_core::role::policy;
 use ipfs_kit_core::role::probe::Probe;
+use ipfs_kit_core::role::{advice, policy};
 use ipfs_kit_core::setting::config::Key;
 
 use crate::members::find_named;
-use crate::refusals::no_cluster;
 use crate::{Caller, Context};
 
 /// What roles need at least.
 fn floors(ctx: &Context) -> Floors {
     let consensus = ctx.consensus();
-    let config = consensus.and_then(|c| c.state.read(|state| state.config().map(Floors::of)));
+    let config = consensus.state.read(|state| state.config().map(Floors::of));
     config.unwrap_or_default()
 }
 
 /// What this node knows of a member: its own measurements, and on the leader those of all.
 fn probe_of(ctx: &Context, node: NodeId) -> Option<Probe> {
-    let cluster = ctx.cluster.as_ref()?;
+    let cluster = &ctx.cluster;
     if cluster.node == node {
         let level = cluster.view.read(|view| view.level());
         return cluster.measured.read(Clone::clone).map(|probe| probe.at(level));
@@ -37,7 +35,7 @@ fn probe_of(ctx: &Context, node: NodeId) -> Option<Probe> {
 
 /// Members that are below the floor of the role that they have, as far as this node knows.
 fn weak_members(ctx: &Context) -> Vec<String> {
-    let Some(cluster) = &ctx.cluster else { return Vec::new() };
+    let cluster = &ctx.cluster;
     let floors = floors(ctx);
     let members: Vec<_> = cluster
         .view
@@ -51,7 +49,7 @@ fn weak_members(ctx: &Context) -> Vec<String> {
 
 /// What people could do about roles; only the leader knows all of it.
 pub fn role_notes(ctx: &Context) -> Vec<String> {
-    let leads = ctx.consensus().is_some_and(|consensus| consensus.leading());
+    let leads = ctx.consensus().leading();
     let plan = leads.then(|| role_plan(ctx)).flatten();
     plan.map_or_else(|| weak_members(ctx), |plan| plan.advice)
 }
@@ -72,7 +70,7 @@ impl Handles<ops::RoleShow, Caller> for Context {
 
 impl Handles<ops::RoleAdvised, Caller> for Context {
     async fn handle(&self, newcomer: NodeSketch, _: Caller) -> Result<RoleAdvice, Failure> {
-        let consensus = self.consensus().ok_or_else(no_cluster)?;
+        let consensus = self.consensus();
         let (floors, probe) = (floors(self), newcomer.probe());
         let (role, reason) = consensus.state.read(|state| {
             let wanted = state.config().and_then(|config| config.get(Key::MastersWanted));
@@ -84,7 +82,7 @@ impl Handles<ops::RoleAdvised, Caller> for Context {
 
 /// What the cluster will do about roles by itself, as this leader sees it.
 pub(crate) fn role_plan(ctx: &Context) -> Option<RolePlan> {
-    let cluster = ctx.cluster.as_ref()?;
+    let cluster = &ctx.cluster;
     let now_ms = cluster.consensus.time(cluster.node, ctx.clock.wall_ms()).stamp_ms;
     let interval = cluster.outlook.interval;
     let mut plan =

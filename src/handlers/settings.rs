@@ -18,12 +18,6 @@ use crate::refusals::no_cluster;
 use crate::roles::role_plan;
 use crate::{Caller, Context, failure};
 
-/// The member whose user asks.
-pub(crate) fn by(ctx: &Context, caller: Caller) -> Result<NodeId, Failure> {
-    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
-    Ok(caller.member.unwrap_or(cluster.node))
-}
-
 /// A change of a role that a user asks for, remembered as soon as every member knows how.
 pub(crate) fn role_change(
     ctx: &Context,
@@ -31,16 +25,16 @@ pub(crate) fn role_change(
     role: Role,
     caller: Caller,
 ) -> Result<Op, Failure> {
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     if !consensus.state.read(ClusterState::level).has(Feature::Config) {
         return Ok(Op::SetRole { node, role });
     }
-    let why = Why::Asked { by: by(ctx, caller)? };
+    let why = Why::Asked { by: caller.member };
     Ok(Op::Decide { decision: Decision { node, role, why, candidates: Vec::new() } })
 }
 
 async fn configure(ctx: &Context, edit: Edit, caller: Caller) -> Result<ConfigInfo, Failure> {
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     if !consensus.state.read(|state| state.config().is_some()) {
         let message = "the cluster has no configuration yet".to_owned();
         return Err(failure(Code::Conflict, message).hint(
@@ -48,7 +42,7 @@ async fn configure(ctx: &Context, edit: Edit, caller: Caller) -> Result<ConfigIn
              their versions",
         ));
     }
-    let op = Op::Configure { by: by(ctx, caller)?, edit };
+    let op = Op::Configure { by: caller.member, edit };
     let is_its_own = |code| code == Code::Usage || code == Code::Conflict;
     ctx.submit_to_see(op, caller).await.map_err(|failure| {
         match is_its_own(failure.code.clone()) {

@@ -23,8 +23,7 @@ use ipfs_kit_core::ops::{
     TaskInfo, TaskItemsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted,
     TaskWaitRequest, TasksSubmitRequest,
 };
-use ipfs_kit_core::query::tasks::item_info;
-use ipfs_kit_core::query::tasks::task_info;
+use ipfs_kit_core::query::tasks::{item_info, task_info};
 use ipfs_kit_core::rights::Right;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::task::batch::BatchedSubmission;
@@ -34,7 +33,7 @@ use ipfs_kit_core::task::table::{Entry, Tasks};
 use ipfs_kit_core::task::{TaskId, TaskRefusal};
 
 use crate::adding::options::plan;
-use crate::refusals::{busy, no_cluster, not_leader};
+use crate::refusals::{busy, not_leader};
 use crate::tasks::reuse::reusable;
 use crate::{Caller, Context, failure};
 
@@ -91,7 +90,7 @@ async fn show_task(ctx: &Context, id: TaskId, caller: Caller) -> Result<TaskInfo
 async fn check_own_task(ctx: &Context, id: TaskId, caller: Caller) -> Result<(), Failure> {
     let whose = |entry: &Entry| (entry.task.by, task_owner(&entry.needs.namespace));
     let (by, owner) = find_task(ctx, id, caller, whose).await?;
-    if caller.member == Some(by) || caller.principal.user().map(Owner::User) == Some(owner) {
+    if caller.member == by || caller.principal.user().map(Owner::User) == Some(owner) {
         Ok(())
     } else {
         ctx.check_right(Right::ManageAllTasks, caller)
@@ -104,7 +103,7 @@ async fn until_tasks(ctx: &Context, within_ms: u64, is_so: impl Fn(&Tasks) -> bo
 }
 
 async fn until_state(ctx: &Context, within_ms: u64, is_so: impl Fn(&ClusterState) -> bool) {
-    let Some(consensus) = ctx.consensus() else { return };
+    let consensus = ctx.consensus();
     let leader = consensus.leader();
     let look = || (consensus.state.read(&is_so) || consensus.leader() != leader).then_some(());
     tokio::select! {
@@ -118,7 +117,7 @@ async fn until_state(ctx: &Context, within_ms: u64, is_so: impl Fn(&ClusterState
 pub async fn check_level(ctx: &Context, feature: Feature, what: &str) -> Result<(), Failure> {
     let has_it = |state: &ClusterState| state.level().has(feature);
     until_state(ctx, WAIT_MS_MAX / 2, has_it).await;
-    if ctx.consensus().is_some_and(|consensus| consensus.state.read(has_it)) {
+    if ctx.consensus().state.read(has_it) {
         return Ok(());
     }
     Err(failure(Code::Conflict, format!("not all members support {what} yet"))
@@ -172,7 +171,7 @@ async fn submission(
 }
 
 async fn change_tasks(ctx: &Context, op: TaskOp, caller: Caller) -> Result<Outcome, Failure> {
-    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+    let cluster = &ctx.cluster;
     let outcome = ctx.submit(Op::Task(op), caller).await?;
     if let Err(reason) = cluster.scheduler.tell(TasksChanged) {
         tracing::debug!(%reason, "the scheduler finds the change by itself");
@@ -192,7 +191,7 @@ async fn manage_task(
 }
 
 async fn survey(ctx: &Context) -> Result<Tenure, Failure> {
-    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+    let cluster = &ctx.cluster;
     check_level(ctx, Feature::Tasks, "tasks").await?;
     cluster.scheduler.ask(Survey).await.map_err(|error| busy(&error))?.ok_or_else(not_leader)
 }

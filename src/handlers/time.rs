@@ -7,7 +7,6 @@ use ipfs_kit_core::command::Op;
 use ipfs_kit_core::ops::{self, Handles, Nothing, TimeConfirmRequest, TimeInfo};
 use tokio::time::Instant;
 
-use crate::refusals::no_cluster;
 use crate::{Caller, Context};
 
 /// How long a new leader may take to learn the masters' clocks, and how often to look.
@@ -17,7 +16,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// What a token's TTL is added to. Unlike a pin's, its expiry must not err late.
 pub(crate) async fn token_time_ms(ctx: &Context) -> Result<u64, Failure> {
-    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+    let cluster = &ctx.cluster;
     let begun = Instant::now();
     loop {
         let time = cluster.consensus.time(cluster.node, ctx.clock.wall_ms());
@@ -35,8 +34,10 @@ async fn time_info(ctx: &Context) -> Result<TimeInfo, Failure> {
     let jump = ctx.linearizable(|state| state.time().jump).await?;
     let (now_ms, ahead_ms) = (ctx.now_committed_ms(), jump.map_or(0, |it| it.ahead_ms));
     let clocks_ms = now_ms.saturating_add_signed(ahead_ms);
-    let consensus = ctx.consensus().filter(|_| ahead_ms > 0);
-    let expiring = consensus.map_or(0, |it| it.state.read(|state| state.expiring_by(clocks_ms)));
+    let expiring = ctx
+        .consensus()
+        .state
+        .read(|state| if ahead_ms > 0 { state.expiring_by(clocks_ms) } else { 0 });
     Ok(TimeInfo { now_ms, clocks_ms, ahead_ms, since_ms: jump.map(|it| it.since_ms), expiring })
 }
 

@@ -48,7 +48,7 @@ impl Handles<ops::TokenCreate, Caller> for Context {
         caller: Caller,
     ) -> Result<TokenCreated, Failure> {
         self.check_right(Right::Admit(request.role), caller)?;
-        let consensus = self.consensus().ok_or_else(no_cluster)?;
+        let consensus = self.consensus();
         // What this leader says of itself now; the registry may not have it yet.
         let own = self.spec.read(Clone::clone);
         let (cluster, epoch, level, mut masters) = consensus.state.read(|state| {

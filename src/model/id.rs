@@ -20,6 +20,11 @@ use crate::limits::CID_DIGEST_LEN_BYTES_MAX;
 #[serde(transparent)]
 pub struct NodeId(pub u64);
 
+impl NodeId {
+    /// The member that created its cluster, and a standalone node in its own state.
+    pub const FIRST: Self = Self(1);
+}
+
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "n{}", self.0)

@@ -22,6 +22,7 @@ use ipfs_kit_joining::Joining;
 use ipfs_kit_names::{Announcer, Follows, Names};
 use ipfs_kit_overview::Monitor;
 use ipfs_kit_remotes::Remotes;
+use ipfs_kit_standalone::Standalone;
 
 struct Operations {
     ctx: Arc<Context>,
@@ -33,6 +34,7 @@ struct Operations {
     monitor: ServiceRef<Monitor>,
     names: ServiceRef<Names>,
     remotes: ServiceRef<Remotes>,
+    standalone: Option<ServiceRef<Standalone>>,
     users: ServiceRef<Users>,
 }
 
@@ -48,6 +50,7 @@ pub fn over(parts: Parts) -> Arc<dyn NodeService> {
             joining: Joining::service(ctx.clone(), files.clone()),
             monitor: Monitor::service(ctx.clone(), alerts.clone()),
             names: Names::service(ctx.clone()),
+            standalone: Standalone::service(ctx.clone()),
             users: Users::service(ctx.clone()),
             alerts,
             files,

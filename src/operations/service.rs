@@ -30,7 +30,7 @@ use ipfs_kit_handlers::jobs::do_job;
 use ipfs_kit_handlers::{Caller, Services};
 use ipfs_kit_remotes::reads::note_read;
 use ipfs_kit_remotes::release::check_before_archiving;
-use ipfs_kit_remotes::standalone::own_pins_changed;
+use ipfs_kit_standalone::requests;
 use ipfs_kit_supervision::ChildSpec;
 
 use crate::audit::handle_and_audit;
@@ -59,9 +59,13 @@ impl Dispatcher for Operations {
     fn is_running(&self, component: Component) -> bool {
         match component {
             Component::Node | Component::Ipfs => true,
-            Component::Cluster => self.ctx.cluster.is_some(),
+            Component::Cluster => self.standalone.is_none(),
             Component::Index => self.ctx.index.path().is_some(),
         }
+    }
+
+    fn offers(&self, name: &str) -> bool {
+        self.standalone.is_some() && requests::OFFERED.contains(&name)
     }
 
     async fn run(
@@ -70,6 +74,9 @@ impl Dispatcher for Operations {
         request: Erased,
         caller: Caller,
     ) -> Result<Erased, Failure> {
+        if self.standalone.is_some() {
+            return Box::pin(requests::run(&self.ctx, route.name, request, caller)).await;
+        }
         let may_lease = is_pinning(&request) && self.ctx.check_not_leaving().is_ok();
         let request = protect_local_content(&self.ctx, request).await?;
         let response = match untyped_claims(&self.ctx, caller) {
@@ -148,7 +155,9 @@ impl NodeService for Operations {
             self.names.spec(consensus),
             self.follows.spec(consensus),
         ];
-        if consensus.is_some() && (ctx.holdings.has_to_offer() || !ctx.records.is_empty()) {
+        if let Some(standalone) = &self.standalone {
+            all.extend([standalone.spec(consensus), self.alerts()]);
+        } else if ctx.holdings.has_to_offer() || ctx.former.is_some() {
             all.push(self.joining.spec(consensus));
         }
         if ctx.announce != Announce::None {
@@ -173,10 +182,6 @@ impl Services for Operations {
 
     fn note_read(&self, root: &BlockCid) {
         note_read(&self.remotes.current(), root);
-    }
-
-    fn own_pins_changed(&self) {
-        own_pins_changed(&self.remotes.current());
     }
 
     fn check_before_archiving<'a>(&'a self, root: &'a Cid) -> BoxFuture<'a, Result<(), Failure>> {

@@ -17,7 +17,7 @@ use ipfs_kit_core::ops::{self, Dispatcher, Erased, OpInfo, Operation, Packing, R
 use ipfs_kit_core::proto::{Forwarded, Request, Response};
 use ipfs_kit_handlers::authentication::authorise_forwarded;
 use ipfs_kit_handlers::context::{ASK_WITHIN, LEADER_PAUSE};
-use ipfs_kit_handlers::refusals::{NOT_LEADER, WITHIN, busy, no_cluster, nobody_leads};
+use ipfs_kit_handlers::refusals::{NOT_LEADER, WITHIN, busy, nobody_leads};
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::Instant;
 
@@ -39,7 +39,9 @@ pub(crate) async fn route_request(
     request: Erased,
     caller: Caller,
 ) -> Result<Erased, Failure> {
-    let info = operations.admit(route.name)?;
+    // The handlers of a standalone node use operations that its clients cannot.
+    let internal = operations.standalone.as_ref().and_then(|_| ops::find(route.name));
+    let info = internal.map_or_else(|| operations.admit(route.name), Ok)?;
     if route.name == ops::DenyStage::NAME
         && !lacks_view(&operations.ctx)
         && !operations.ctx.level().has(Feature::TableBudgets)
@@ -105,12 +107,12 @@ fn packing(ctx: &Context) -> Packing {
 /// Whether this member has yet to learn the cluster version.
 fn lacks_view(ctx: &Context) -> bool {
     let is_seed = |view: &View| view.index() == 0 && view.level() == Level::FIRST;
-    ctx.cluster.as_ref().is_some_and(|cluster| cluster.view.read(is_seed))
+    ctx.cluster.view.read(is_seed)
 }
 
 /// The caller with a new request ID, which all attempts of one request share.
 fn with_request_id(ctx: &Context, caller: Caller) -> Caller {
-    let request = ctx.cluster.as_ref().map(|cluster| cluster.requests.next());
+    let request = Some(ctx.cluster.requests.next());
     Caller { request, ..caller }
 }
 
@@ -126,9 +128,10 @@ pub(crate) async fn run_forwarded(
     let is_here = ops::find(&forwarded.name).is_none_or(|info| {
         info.site != Site::Leader || runs_here(&operations.ctx, info) || from != owner
     });
-    let leader = operations.ctx.consensus().and_then(|consensus| consensus.leader());
-    match (&operations.ctx.cluster, leader) {
-        (Some(cluster), Some(leader))
+    let leader = operations.ctx.consensus().leader();
+    let cluster = &operations.ctx.cluster;
+    match leader {
+        Some(leader)
             if !is_here
                 && leader != cluster.node
                 && leader != from
@@ -159,12 +162,12 @@ pub(crate) async fn serve(
     credential: Option<Credential>,
 ) -> Response {
     let caller =
-        Caller { request, member: Some(from), is_elsewhere: true, ..operations.ctx.local_caller() };
+        Caller { request, member: from, is_elsewhere: true, ..operations.ctx.local_caller() };
     let Some(info) = ops::find(name) else {
         return Response::Refused { reason: format!("there is no operation {name:?}") };
     };
     if !runs_here(&operations.ctx, info) {
-        let leader = operations.ctx.consensus().and_then(|consensus| consensus.leader());
+        let leader = operations.ctx.consensus().leader();
         return Response::NotLeader { leader };
     }
     let served = async {
@@ -178,7 +181,7 @@ pub(crate) async fn serve(
     };
     match served.await {
         Err(failure) if failure.code == NOT_LEADER => {
-            let leader = operations.ctx.consensus().and_then(|consensus| consensus.leader());
+            let leader = operations.ctx.consensus().leader();
             Response::NotLeader { leader }
         }
         result => Response::operation(result, operations.ctx.level()),
@@ -189,15 +192,10 @@ fn runs_here(ctx: &Context, info: &OpInfo) -> bool {
     let consensus = ctx.consensus();
     match info.site {
         Site::Local | Site::Any => true,
-        // Whatever gets here without a cluster needs none.
-        Site::Master | Site::AnyMaster | Site::Leader if ctx.cluster.is_none() => true,
-        Site::AnyMaster => consensus.is_some_and(|c| c.status.read(|status| status.running)),
+        Site::AnyMaster => consensus.status.read(|status| status.running),
         // One that no leader feeds shows the past.
-        Site::Master => {
-            let follows = ctx.cluster.as_ref().is_some_and(|c| c.guide.follows());
-            consensus.is_some_and(|c| c.is_moving()) && follows
-        }
-        Site::Leader => consensus.is_some_and(|c| c.leading()),
+        Site::Master => consensus.is_moving() && ctx.cluster.guide.follows(),
+        Site::Leader => consensus.leading(),
     }
 }
 
@@ -210,7 +208,7 @@ async fn pass_on(
     within: Duration,
 ) -> Result<Passed, Failure> {
     let forward = Forward {
-        request: caller.request.ok_or_else(no_cluster)?,
+        request: caller.request.unwrap_or_else(|| ctx.cluster.requests.next()),
         site: info.site,
         name: info.name.into(),
         asked,
@@ -222,7 +220,7 @@ async fn pass_on(
             .filter(|it| *it != Credential::Anonymous || ctx.level().has(Feature::Users)),
     };
     let patience = within + (ASK_WITHIN - WITHIN);
-    let passed_on = ctx.coordination()?.ask_within(forward, patience).await;
+    let passed_on = ctx.cluster.coordination.ask_within(forward, patience).await;
     Ok(match passed_on.map_err(|error| busy(&error))? {
         Ok(answer) => Passed::Answer(Ok(answer)),
         Err(ForwardError::Nowhere(reason)) => Passed::Nowhere(nobody_leads(reason)),

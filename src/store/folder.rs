@@ -8,8 +8,8 @@ use std::sync::Arc;
 use crate::disk::{Disk, DiskError, DiskErrorKind, DiskLock};
 use crate::files::{FileError, TEMPORARY, read_bounded, write_atomic};
 
-/// The format this program writes. A folder of an older one that is read is migrated by its opener.
-pub const FOLDER_VERSION: u32 = 2;
+/// The newest format. Only a directory with a standalone node's log has it, so that members can be rolled back.
+pub const FOLDER_VERSION: u32 = 3;
 /// The oldest format this program reads. In format 1 pins were encoded otherwise; no release wrote it.
 const OLDEST_VERSION: u32 = 2;
 
@@ -101,7 +101,7 @@ impl NewFolder {
         let lock = lock(&*disk)?;
         // Again, because another process may have made a node between the check and the lock.
         check_free(&*disk)?;
-        let line = format!("{VERSION_PREFIX}{FOLDER_VERSION}\n");
+        let line = format!("{VERSION_PREFIX}{OLDEST_VERSION}\n");
         write_atomic(&*disk, UNFINISHED_FILE, line.as_bytes())?;
         Ok(Self { disk, lock })
     }
@@ -117,7 +117,7 @@ impl NewFolder {
         disk.sync_dir("")?;
         disk.rename(UNFINISHED_FILE, VERSION_FILE)?;
         disk.sync_dir("")?;
-        Ok(Folder { disk, version: FOLDER_VERSION, _lock: lock })
+        Ok(Folder { disk, version: OLDEST_VERSION, _lock: lock })
     }
 }
 
@@ -149,6 +149,14 @@ impl Folder {
     }
 }
 
+/// Makes earlier releases refuse the directory; durable on return.
+///
+/// # Errors
+/// The disk's.
+pub fn raise_version(disk: &dyn Disk) -> Result<(), DiskError> {
+    write_atomic(disk, VERSION_FILE, format!("{VERSION_PREFIX}{FOLDER_VERSION}\n").as_bytes())
+}
+
 fn lock(disk: &dyn Disk) -> Result<Box<dyn DiskLock>, FolderError> {
     disk.lock(LOCK_FILE).map_err(|error| match error.kind {
         DiskErrorKind::Locked => FolderError::Locked { holder: error.source.to_string() },
@@ -175,7 +183,10 @@ fn check_free(disk: &dyn Disk) -> Result<(), FolderError> {
 }
 
 /// The version found, or `None` where there is no node; refuses those that are not read.
-fn version_of(disk: &dyn Disk) -> Result<Option<u32>, FolderError> {
+///
+/// # Errors
+/// See [`FolderError`].
+pub fn version_of(disk: &dyn Disk) -> Result<Option<u32>, FolderError> {
     let bytes = match read_bounded(disk, VERSION_FILE, MAX_VERSION_BYTES) {
         Ok(Some(bytes)) => bytes,
         Ok(None) => return Ok(None),

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::harness::{Node, Place};
+use crate::harness::{add, collect_garbage};
 
 async fn pins(node: &Node) -> Vec<String> {
     let list = node.json(&["pin", "ls"]).await;
@@ -63,8 +64,8 @@ async fn what_only_a_cluster_can_promise_is_refused() {
     let file = file.to_str().unwrap();
     let add = node.run(&["add", "--replicas", "2", file]).await;
     add.refused(1, "E_TOO_FEW_HOLDERS", &["2 replicas need a cluster", "init --join"]);
-    let add = node.run(&["add", "--expire", "1h", file]).await;
-    add.refused(6, "E_NOT_RUNNING", &["does not support pin expiry"]);
+    let add = node.run(&["add", "--zone", "a", file]).await;
+    add.refused(6, "E_NOT_RUNNING", &["does not support placement constraints"]);
     assert!(pins(&node).await.is_empty());
     let cid = node.says(&["-q", "add", "--replicas", "1", file]).await.trim().to_owned();
     // Also what it could do in part.
@@ -200,4 +201,28 @@ async fn an_archive_is_one_that_tar_unpacks() {
             bytes
         });
     }
+}
+
+#[tokio::test]
+async fn a_pin_expires_and_keeps_its_expiry_in_a_cluster() {
+    let place = Place::new();
+    let (node, master) =
+        (place.node("n", &["--listen", "127.0.0.1:0"]).await, place.master("m").await);
+    let kept = add(&node, &place.file("kept", "kept"), &["--name", "kept", "--expire", "1h"]).await;
+    node.run(&["pin", "add", &kept, "--expire", "1s"]).await.refused(
+        8,
+        "E_CONFLICT",
+        &["for longer"],
+    );
+    add(&node, &place.file("brief", "brief"), &["--expire", "2s"]).await;
+    let node = Node::up(&node.folder_after_kill().await, &[]).await;
+    let left = node.until(&["pin", "ls"], |pins| pins[1].is_null()).await;
+    collect_garbage(&node).await;
+    assert_eq!(node.json(&["store", "stat"]).await["blocks"], 1);
+    node.says(&["alerts", "ls"]).await;
+
+    node.says(&["node", "join", &master.token(&["--role", "worker"]).await]).await;
+    let moved = master.until(&["pin", "ls"], |pins| pins[0]["cid"] == kept).await;
+    assert!(moved[0]["expires_ms"].as_u64().unwrap() >= left[0]["expires_ms"].as_u64().unwrap());
+    assert_eq!(master.says(&["cat", &kept]).await, "kept");
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use ipfs_kit_content::deny::Pattern;
+use ipfs_kit_content::hash::sha2_256;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -365,4 +367,27 @@ async fn a_name_is_looked_up_in_the_dht_only_with_fetch() {
         let name = publisher.run(&["-q", "name", "publish", "bafkqaaa"]).await.stdout;
         assert_eq!(get(&node, &format!("/ipns/{}", name.trim())).await.status, status);
     }
+}
+
+#[tokio::test]
+async fn a_denylist_beyond_one_response_reaches_members_and_leaves_other_tables_alone() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let leecher = with_gateway(place.member("l", &master, "leecher").await, &[]).await;
+    let cid = add(&master, &place, b"unwanted", &["--replicas", "1"]).await;
+    let target = format!("/ipfs/{cid}");
+    until_status(&leecher, &target, 200).await;
+    let rule = Pattern::Legacy(sha2_256(format!("{cid}/").as_bytes())).to_string();
+    let rules: Vec<_> = (0..430_000).map(|n| format!("//{n:064x}")).chain([rule.clone()]).collect();
+    master.says(&["deny", "import", place.file("list", rules.join("\n")).to_str().unwrap()]).await;
+    until_status(&leecher, &target, 410).await;
+    master.says(&["user", "add", "alice"]).await;
+    assert!(eventually(async || leecher.folder.join("view.denylist").exists()).await);
+
+    let folder = master.folder_after_kill().await;
+    let leecher = with_gateway(leecher, &[]).await;
+    assert_eq!(get(&leecher, &target).await.status, 410);
+    let master = Node::up(&folder, &[]).await;
+    master.says(&["deny", "rm", &rule]).await;
+    until_status(&leecher, &target, 200).await;
 }

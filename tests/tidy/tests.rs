@@ -140,6 +140,7 @@ const BANNED: &[(&str, &[&str])] = &[
     ("actors/alerts/Cargo.toml", BANNED_IN_HANDLERS),
     ("actors/files/Cargo.toml", BANNED_IN_HANDLERS),
     ("actors/joining/Cargo.toml", BANNED_IN_HANDLERS),
+    ("actors/standalone/Cargo.toml", BANNED_IN_HANDLERS),
     ("actors/names/Cargo.toml", BANNED_IN_HANDLERS),
     ("actors/overview/Cargo.toml", BANNED_IN_HANDLERS),
     ("actors/remotes/Cargo.toml", BANNED_IN_HANDLERS),

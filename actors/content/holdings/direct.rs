@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::pin::direct::is_direct;
 use ipfs_kit_core::replicas::pin_tracker::Held;
 
 use super::records::{Entry, Table};
@@ -36,7 +37,15 @@ impl Holdings {
 
     /// Everything held now, each with whether only its root block is.
     pub fn scopes(&self) -> Vec<(Cid, bool)> {
+        let local: Vec<_> =
+            self.local.read(|state| state.holdings(NodeId::FIRST).cloned().collect());
+        let local = local.iter().map(|pin| (pin.cid(), is_direct(&pin.read().spec.metadata)));
         let inner = lock(&self.inner);
-        inner.table.roots().map(|root| (root.clone(), inner.table.is_direct(root))).collect()
+        inner
+            .table
+            .roots()
+            .map(|root| (root.clone(), inner.table.is_direct(root)))
+            .chain(local)
+            .collect()
     }
 }

@@ -86,8 +86,6 @@ pub(super) enum Entry {
 pub(super) struct Table {
     /// With the assignment that each is held for.
     held: BTreeMap<Cid, u64>,
-    /// How many of them are own pins.
-    own_count: usize,
     /// Of own pins that have one.
     labels: BTreeMap<Cid, Label>,
     /// Those of which only the root block is held.
@@ -259,12 +257,10 @@ impl Table {
         } else {
             self.direct.remove(&cid);
         }
-        let before = match entry.leaves(None) {
+        match entry.leaves(None) {
             Some(granted) => self.held.insert(cid.clone(), granted),
             None => self.held.remove(&cid),
         };
-        self.own_count += usize::from(entry.leaves(None) == Some(OWN));
-        self.own_count -= usize::from(before == Some(OWN));
         if let Entry::Own(_, label) = entry
             && label != Label::default()
         {
@@ -283,10 +279,6 @@ impl Table {
     /// A crash can leave an expiry without the assignment that was to follow it.
     pub fn drop_unheld_expiries(&mut self) {
         self.expiries.retain(|cid, _| self.held.contains_key(cid));
-    }
-
-    pub fn own_count(&self) -> usize {
-        self.own_count
     }
 
     pub fn granted(&self, cid: &Cid) -> Option<u64> {

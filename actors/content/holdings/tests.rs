@@ -13,7 +13,7 @@ const TRIALS: Trials = Trials { steps: 14, seeds: 3 };
 const TIGHT: Bounds = Bounds { segment_bytes: 16 * 1024, slack_records: 4 };
 
 /// Does every job at once.
-struct Inline;
+pub(crate) struct Inline;
 
 impl Executor for Inline {
     fn run(&self, _: WorkLane, job: Box<dyn FnOnce() + Send>) {
@@ -22,7 +22,7 @@ impl Executor for Inline {
 }
 
 /// These tests look at the records alone; what is below the roots is nobody's business here.
-fn whole(root: &Cid) -> Whole {
+pub(crate) fn whole(root: &Cid) -> Whole {
     let disk = Arc::new(SimDisk::new(1));
     let blocks =
         BlockStore::open(disk, "blocks", BlockStoreOptions::new([7; 16], matches)).unwrap().0;
@@ -40,14 +40,14 @@ struct Roots {
     before: Assigned,
 }
 
-fn cid(n: u64) -> Cid {
+pub(crate) fn cid(n: u64) -> Cid {
     let mut bytes = vec![1, 0x55, 0x12, 32];
     bytes.extend([n as u8; 32]);
     Cid::from_bytes(&bytes).unwrap()
 }
 
 /// With [`Inline`] every answer is there at once.
-fn now<T>(answer: impl Future<Output = T>) -> T {
+pub(crate) fn now<T>(answer: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(answer)
 }

@@ -87,30 +87,27 @@ pub(super) struct Marked {
 /// Everything that is kept with all below it: what is about to be held, what was just added, what is held,
 /// what is to be held. What may pass from one to another is asked for in that direction, so that nothing is
 /// missed on its way.
-fn roots(deps: &Deps) -> Result<Vec<id::Cid>, String> {
+fn roots(deps: &Deps) -> Vec<id::Cid> {
     // A sorted list of the compact form takes a quarter of the memory of a set of parsed CIDs.
     let mut roots: Vec<id::Cid> = deps.guards.roots().into_iter().map(id::Cid::from).collect();
     if !deps.bugs.has(Bug::GcLeases) {
         roots.extend(deps.blocks.leases().iter().filter_map(leased_import).map(id::Cid::from));
     }
-    roots.extend((deps.own_files)()?.into_iter().map(id::Cid::from));
     roots.extend(deps.holdings.scopes().iter().map(|(root, is_direct)| scope(root, *is_direct)));
     roots.sort_unstable();
     let sorted = roots.len();
-    if let Some(view) = &deps.view {
-        view.read(|view| {
-            for (root, pin) in view.pins() {
-                let is_direct = !root.is_raw() && direct::is_direct(&pin.read().spec.metadata);
-                let root = scope(root, is_direct);
-                if roots[..sorted].binary_search(&root).is_err() {
-                    roots.push(root);
-                }
+    deps.view.read(|view| {
+        for (root, pin) in view.pins() {
+            let is_direct = !root.is_raw() && direct::is_direct(&pin.read().spec.metadata);
+            let root = scope(root, is_direct);
+            if roots[..sorted].binary_search(&root).is_err() {
+                roots.push(root);
             }
-        });
-    }
+        }
+    });
     roots.sort_unstable();
     roots.dedup();
-    Ok(roots)
+    roots
 }
 
 fn scope(root: &id::Cid, is_direct: bool) -> id::Cid {
@@ -141,7 +138,7 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
         Some(Ok(begun)) => begun,
     };
     let stat = deps.blocks.stat().map_err(|error| error.to_string())?;
-    let roots = roots(deps)?;
+    let roots = roots(deps);
     let mut hasher = DefaultHasher::new();
     roots.iter().for_each(|root| root.as_bytes().hash(&mut hasher));
     deadlines.hash(&mut hasher);
@@ -165,10 +162,10 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
             let held = found.ok().map(|at| &held[at].0);
             damaged.extend(held.map(id::Cid::to_cid));
             // A member reports its replica to the cluster instead.
-            if deps.view.is_none()
-                && (held.is_some() || (deps.own_files)()?.contains(&root.to_cid()))
+            if let Some(held) = held
+                .filter(|root| deps.holdings.local.read(|state| state.pins().contains_key(root)))
             {
-                note_incomplete(deps, &session, held.unwrap_or(&root), root.to_cid())
+                note_incomplete(deps, &session, held, root.to_cid())
                     .map_err(|error| error.to_string())?;
             }
         }
@@ -361,7 +358,7 @@ pub(super) fn remove(deps: &Deps, cid: Cid) -> Result<(), CollectError> {
         }
         Ok(())
     };
-    check(roots(deps).map_err(CollectError::Failed)?)?;
+    check(roots(deps))?;
     while !session.new_roots().is_empty() {
         check(deps.blocks.leases().iter().filter_map(leased_import).map(id::Cid::from).collect())?;
     }

@@ -156,7 +156,7 @@ impl<'a> Roots<'a> {
                 None => cids.push(root),
             }
         }
-        if !cids.is_empty() && ctx.cluster.is_some() {
+        if !cids.is_empty() {
             let request = AnnouncedRequest { cids, announce };
             wanted.extend(ctx.ask::<ops::PinAnnounced>(request).await?.cids);
         }

@@ -81,7 +81,7 @@ fn pin_error_of(ctx: &Context, follow: &Follow, error: Option<&Failure>) -> Opti
     if let Some(error) = error {
         return Some(error_text(&error.message));
     }
-    let (cid, consensus) = (follow.versions.pending()?, ctx.consensus()?);
+    let (cid, consensus) = (follow.versions.pending()?, ctx.consensus());
     // The first failure stays while holders retry, because each change would be a Raft entry.
     follow.pin_error.clone().or_else(|| {
         consensus.state.read(|state| {
@@ -171,7 +171,7 @@ async fn record_resolution(
     let resolved = resolved.and_then(|(cid, record)| follow.take_record(record).map(|()| cid));
     follow.resolve_error = resolved.as_ref().err().map(|message| error_text(message));
     if let Ok(cid) = &resolved {
-        let pending = replication(&service.ctx, &old, old.versions.pending()).await?;
+        let pending = replication(&service.ctx, &old, old.versions.pending());
         follow.versions.resolved(cid.clone(), pending);
     }
     if follow.versions != old.versions {

@@ -11,7 +11,7 @@ use ipfs_kit_core::ops::{
     self, FollowResolveRequest, FollowResolved, Handles, NameResolveRequest, NameResolved,
     PathRequest, RecordUsed,
 };
-use ipfs_kit_core::records::{Records, TableId};
+use ipfs_kit_core::records::TableId;
 use ipfs_kit_handlers::content::content_stat;
 use ipfs_kit_handlers::deny::denylist;
 use ipfs_kit_handlers::reach::ask_member;
@@ -36,11 +36,7 @@ pub(crate) type Target = (Cid, Option<RecordUsed>);
 
 /// The revision of the stored IPNS records that this node resolves names with.
 pub(crate) fn names_revision(ctx: &Context) -> u64 {
-    let revision = |records: Records<'_>| records.head(TableId::NAMES).revision;
-    match ctx.view() {
-        Some(view) => view.read(|view| revision(view.records())),
-        None => ctx.records.read(revision),
-    }
+    ctx.view().read(|view| view.records().head(TableId::NAMES).revision)
 }
 
 /// Resolves an IPNS path on this node.
@@ -106,7 +102,7 @@ pub(crate) async fn resolve_followed(
 
 /// The preferred member, this one, and then the others. Leechers do not decide what the cluster pins.
 fn resolvers(ctx: &Context, preferred: Option<NodeId>) -> Vec<NodeId> {
-    let Some(cluster) = &ctx.cluster else { return Vec::new() };
+    let cluster = &ctx.cluster;
     let away = ctx.away();
     let mut members: Vec<NodeId> = cluster.view.read(|view| {
         let members = view.members().values();
@@ -123,7 +119,7 @@ async fn resolve_on(
     member: Option<NodeId>,
     request: &FollowResolveRequest,
 ) -> Result<Option<Target>, String> {
-    if let (Some(cluster), Some(node)) = (&ctx.cluster, member)
+    if let (cluster, Some(node)) = (&ctx.cluster, member)
         && node != cluster.node
     {
         let asked =

@@ -13,24 +13,19 @@ use ipfs_kit_core::records::{Records, TableId};
 use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_handlers::deny::check_not_denied;
 use ipfs_kit_handlers::here::protect_root;
-use ipfs_kit_handlers::own_pins::fetch_whole;
 use ipfs_kit_handlers::pins::{passed_over, plan_upsert};
-use ipfs_kit_handlers::refusals::{check_own, check_pinnable};
+use ipfs_kit_handlers::standalone::fetch_claimed;
 use ipfs_kit_handlers::{Caller, Context};
 
 use crate::Follows;
-use crate::follows::standalone::{hold_unless_pinned, keep_own, recursive_pin_name, release_own};
 use crate::follows::{save_follow, stored_follow};
 
 /// How often rows and claims are read while there are follows. These reads are local.
 pub(crate) const POLL: Duration = Duration::from_secs(1);
 
-/// The tables as this master or standalone node has applied them, without asking a quorum.
+/// The tables as this master has applied them, without asking a quorum.
 pub(crate) fn applied_records<R>(ctx: &Context, look: impl FnOnce(Records<'_>) -> R) -> R {
-    match ctx.consensus() {
-        Some(consensus) => consensus.state.read(|state| look(state.records())),
-        None => ctx.records.read(look),
-    }
+    ctx.consensus().state.read(|state| look(state.records()))
 }
 
 /// `None` also for a row that this binary can't read, which it must not act on.
@@ -39,29 +34,17 @@ pub(crate) fn applied_follow(ctx: &Context, path: &str) -> Option<Follow> {
     Follow::decode(&row.value).ok()
 }
 
-/// The state of one of a follow's versions. On a standalone node, any recursive pin of the root counts.
-pub(crate) async fn replication(
-    ctx: &Context,
-    follow: &Follow,
-    cid: Option<&Cid>,
-) -> Result<Replication, Failure> {
-    let Some(cid) = cid else { return Ok(Replication::Absent) };
-    if let Some(consensus) = ctx.consensus() {
-        let name = follow.claim_name();
-        return Ok(consensus.state.read(|state| Replication::of(state, cid, &name)));
-    }
-    let is_pinned = recursive_pin_name(ctx, cid).await?.is_some();
-    Ok(if is_pinned { Replication::Complete } else { Replication::Absent })
+/// The state of one of a follow's versions.
+pub(crate) fn replication(ctx: &Context, follow: &Follow, cid: Option<&Cid>) -> Replication {
+    cid.map_or(Replication::Absent, |cid| {
+        ctx.consensus().state.read(|state| Replication::of(state, cid, &follow.claim_name()))
+    })
 }
 
 /// Refuses what `pin.add` would refuse.
 pub(crate) fn check_followed_pin(ctx: &Context, pin: PinAddRequest) -> Result<(), Failure> {
     check_not_denied(ctx, &pin.cid)?;
-    let Some(consensus) = ctx.consensus() else {
-        let replicas = pin.replicas_max.or(pin.replicas_min);
-        check_own(&pin.name, &pin.metadata, replicas, false, &pin.constraint)?;
-        return check_pinnable(&pin.cid);
-    };
+    let consensus = ctx.consensus();
     let (now_ms, avoid) = (ctx.now_committed_ms(), passed_over(ctx));
     consensus.state.read(|state| {
         let fleet = Fleet::of(state);
@@ -75,33 +58,17 @@ pub(crate) async fn fetch_version(
     follow: &Follow,
     cid: &Cid,
 ) -> Result<Option<Whole>, Failure> {
-    if ctx.cluster.is_some() {
-        return Ok(None);
-    }
-    check_not_denied(ctx, cid)?;
-    check_pinnable(cid)?;
-    fetch_whole(ctx, cid, &follow.pin(cid.clone()).metadata).await.map(Some)
+    fetch_claimed(ctx, &follow.pin(cid.clone()), Owner::Cluster).await
 }
 
-/// Pins with the result of [`fetch_version`].
-pub(crate) async fn claim_version(
-    ctx: &Context,
-    pin: PinAddRequest,
-    whole: Option<Whole>,
-) -> Result<(), Failure> {
-    if let Some(whole) = whole {
-        return hold_unless_pinned(ctx, pin, whole).await;
-    }
+pub(crate) async fn claim_version(ctx: &Context, pin: PinAddRequest) -> Result<(), Failure> {
     protect_root(ctx, pin.cid.to_cid()).await?;
     let caller = ctx.leader_caller();
     <Context as Handles<ops::PinAdd, Caller>>::handle(ctx, pin, caller).await.map(drop)
 }
 
 async fn release_version(ctx: &Context, follow: &Follow, cid: &Cid) -> Result<(), Failure> {
-    if ctx.cluster.is_none() {
-        return release_own(ctx, follow, cid).await;
-    }
-    if replication(ctx, follow, Some(cid)).await? == Replication::Absent {
+    if replication(ctx, follow, Some(cid)) == Replication::Absent {
         return Ok(());
     }
     let request = PinRmRequest {
@@ -113,17 +80,17 @@ async fn release_version(ctx: &Context, follow: &Follow, cid: &Cid) -> Result<()
     <Context as Handles<ops::PinRm, Caller>>::handle(ctx, request, caller).await.map(drop)
 }
 
-async fn steps_of(ctx: &Context, follow: &Follow) -> Result<Vec<Step>, Failure> {
-    let current = replication(ctx, follow, follow.versions.current()).await?;
-    let pending = replication(ctx, follow, follow.versions.pending()).await?;
-    Ok(follow.versions.steps(current, pending))
+fn steps_of(ctx: &Context, follow: &Follow) -> Vec<Step> {
+    let current = replication(ctx, follow, follow.versions.current());
+    let pending = replication(ctx, follow, follow.versions.pending());
+    follow.versions.steps(current, pending)
 }
 
 /// Takes steps until none is left, or until all that are left have failed.
 pub(crate) async fn advance_follow(service: &Follows, path: &str) -> Result<(), Failure> {
     'next: while let Some(follow) = applied_follow(&service.ctx, path) {
         let mut failed = None;
-        for step in steps_of(&service.ctx, &follow).await? {
+        for step in steps_of(&service.ctx, &follow) {
             // Boxed, so that an idle follow does not carry a large future.
             match Box::pin(take_step(service, path, &follow, &step)).await {
                 Ok(()) => continue 'next,
@@ -142,7 +109,7 @@ async fn take_step(
     known: &Follow,
     step: &Step,
 ) -> Result<(), Failure> {
-    let whole = match step {
+    let _proof = match step {
         Step::Release(_) => None,
         // Also before a promotion, because a pin that was already here may have lost blocks.
         Step::Pin(cid) | Step::Promote(cid) | Step::Keep(cid) => tokio::select! {
@@ -153,18 +120,19 @@ async fn take_step(
     };
     let _lock = service.follow_lock.lock().await;
     let Some((old, revision)) = stored_follow(&service.ctx, path).await? else { return Ok(()) };
-    if !steps_of(&service.ctx, &old).await?.contains(step) {
+    if !steps_of(&service.ctx, &old).contains(step) {
         return Ok(());
     }
     match step {
-        Step::Pin(cid) => claim_version(&service.ctx, old.pin(cid.clone()), whole).await?,
+        Step::Pin(cid) => claim_version(&service.ctx, old.pin(cid.clone())).await?,
         Step::Promote(cid) => tracing::info!(%path, %cid, "a followed path has a new version"),
         Step::Release(cid) => release_version(&service.ctx, &old, cid).await?,
         Step::Keep(cid) => {
             let pin = PinAddRequest { name: old.kept_name(), ..old.pin(cid.clone()) };
-            match whole {
-                Some(whole) => keep_own(&service.ctx, pin, whole).await?,
-                None => claim_version(&service.ctx, pin, None).await?,
+            // A user's pin of a standalone node stays as it is, if it keeps as much.
+            let shared = service.ctx.consensus().state.read(|state| state.shared_claim(cid));
+            if shared.is_none_or(|it| it.is_direct() || it.expires_ms.is_some()) {
+                claim_version(&service.ctx, pin).await?;
             }
         }
     }

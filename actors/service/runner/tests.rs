@@ -11,8 +11,11 @@ const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
 async fn a_job_backs_off_and_is_shown_as_failing_until_it_succeeds() {
-    let (runner, began, mut seen) =
-        (Runner::new(Jobs::default(), None), Instant::now(), Vec::new());
+    let (runner, began, mut seen) = (
+        Runner::new(Jobs::default(), ConsensusHandle::new(Default::default())),
+        Instant::now(),
+        Vec::new(),
+    );
     let pause = |failures| backoff(failures, SECOND, 3 * SECOND);
     let job = runner.repeat("job", pause, async |failures| {
         seen.push((began.elapsed().as_secs(), runner.jobs.view()["job"].failing));
@@ -26,7 +29,7 @@ async fn a_job_backs_off_and_is_shown_as_failing_until_it_succeeds() {
 #[tokio::test(start_paused = true)]
 async fn a_follower_drives_nothing_until_it_is_elected_and_then_each_key_once() {
     let consensus = ConsensusHandle::new(Default::default());
-    let runner = Runner::new(Jobs::default(), Some(consensus.clone()));
+    let runner = Runner::new(Jobs::default(), consensus.clone());
     let (began, added, driven) = (Instant::now(), Notify::new(), RefCell::new(Vec::new()));
     let driving = runner.drive_each(
         &added,

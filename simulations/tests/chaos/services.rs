@@ -124,3 +124,58 @@ fn a_followed_name_outlives_panics_a_new_leader_and_an_outage_of_the_dht() {
         finish(stage, WORKER, &roots).await
     });
 }
+
+#[test]
+fn an_import_is_whole_and_audited_wherever_its_leader_crashes() {
+    play_scene(66, async |stage| {
+        let root = begin(stage).await?;
+        let (mut before, mut unconfirmed) = (0, 0);
+        for commits in 1..=3 {
+            let mut upload = None;
+            for rule in [format!("//{commits:064x}"), format!("/ipns/{commits}.example")] {
+                upload = ask::<ops::DenyStage>(
+                    stage,
+                    ops::DenyStageRequest { rules: vec![rule], upload },
+                )
+                .await
+                .ok();
+            }
+            let (upload, (host, leader)) =
+                (upload.unwrap(), stage.cluster.borrow().leader().unwrap());
+            let (cluster, index) =
+                (stage.cluster.clone(), || leader.state(|state| state.index()).unwrap());
+            let last = index() + commits;
+            let crash = async {
+                while index() < last {
+                    tokio::time::sleep(std::time::Duration::from_micros(100)).await;
+                }
+                cluster.borrow_mut().crash(host, Outage::Process);
+            };
+            let import = async {
+                drop(leader.operate::<ops::DenyImport>(upload.clone()).await);
+                std::future::pending().await
+            };
+            stage
+                .during(async {
+                    tokio::select! { biased; () = crash => (), () = import => () }
+                })
+                .await?;
+            stage.pass(10_000).await?;
+            stage.cluster.borrow_mut().start(host);
+            stage.pass(10_000).await?;
+            let rules = ask::<ops::DenyLs>(stage, Default::default()).await.unwrap().items.len();
+            let (_, leader) = stage.cluster.borrow().leader().unwrap();
+            let log =
+                stage.during(leader.operate::<ops::AuditLs>(ops::Nothing {})).await?.unwrap().items;
+            let entry = log.iter().find(|entry| entry.request.contains(&upload.id));
+            assert!(
+                rules == before || (rules == before + 2 && entry.is_some()),
+                "after {commits} commits"
+            );
+            unconfirmed += usize::from(entry.is_some_and(|it| it.unconfirmed));
+            before = rules;
+        }
+        assert!(before > 0 && unconfirmed > 0);
+        finish(stage, WORKER, &[root]).await
+    });
+}

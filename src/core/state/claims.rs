@@ -15,7 +15,9 @@ use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
-use crate::pin::{Pin, PinSpec, Replicas, SharedPin, direct, network};
+use crate::pin::{
+    ContentKind, Pin, PinSpec, Replica, ReplicaState, Replicas, SharedPin, direct, network,
+};
 
 /// Who claims a root, where it is not the cluster alone.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -276,6 +278,47 @@ impl ClusterState {
             let known = root.pin.spec.clone();
             self.settle(root, left, &known, &[], out);
         }
+    }
+
+    /// Adds a claim with its id and creation time, and a complete replica on the only member.
+    pub(super) fn import_claim(&mut self, cid: &Cid, claim: Claim, size_bytes: Option<u64>) {
+        let mut claims = self.open(cid).map(|(_, claims)| claims).unwrap_or_default();
+        if claims.len() > 1 {
+            claims.iter().for_each(|claim| self.claims.unindex(cid, claim));
+        }
+        self.claims.last = self.claims.last.max(claim.id);
+        let (created_ms, is_direct) =
+            (claims.first().unwrap_or(&claim).created_ms, claim.is_direct());
+        claims.push(claim);
+        let known = PinSpec {
+            cid: cid.clone(),
+            name: String::new(),
+            metadata: BTreeMap::new(),
+            replicas_min: 1,
+            replicas_max: 1,
+            expires_ms: None,
+            size_bytes: size_bytes.filter(|_| !is_direct),
+            kind: ContentKind::Unknown,
+            origin: None,
+        };
+        let mut spec = claim::union(cid, &claims, &known);
+        network::merge_origins(&mut spec.metadata, &claims);
+        claim::merge_remotes(&mut spec.metadata, &claims);
+        let measured = size_bytes.filter(|_| is_direct == direct::is_direct(&spec.metadata));
+        let mut replicas = Replicas::default();
+        replicas
+            .insert(NodeId::FIRST, Replica { granted: self.index, state: ReplicaState::Pinned });
+        self.put_pin(
+            cid,
+            Some(Pin { spec, created_ms, revision: self.index, replicas }),
+            &mut Vec::new(),
+        );
+        let Some(slot) = self.pins.slot(cid) else { return };
+        self.claims.sizes.extend(measured.map(|size| (slot, size)));
+        if claims.len() > 1 {
+            claims.iter().for_each(|claim| self.claims.index(cid, claim));
+        }
+        self.claims.put(slot, claims);
     }
 
     /// Changes each claim on a root, but not its owner.

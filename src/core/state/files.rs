@@ -151,7 +151,10 @@ impl ClusterState {
                 }
             });
         }
-        for root in old.retained().filter(|root| new.retained().all(|kept| kept != *root)) {
+        let kept = if self.is_standalone { 1 } else { usize::MAX };
+        for root in
+            old.retained().filter(|root| new.retained().take(kept).all(|kept| kept != *root))
+        {
             self.end_claims(root, |claim| is_named(claim, name), out);
         }
     }

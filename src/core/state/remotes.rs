@@ -57,7 +57,7 @@ fn facts<'a>(state: &ClusterState, pin: &'a Pin) -> PinFacts<'a> {
 }
 
 /// The row by which members that are no masters know a remote.
-fn row(name: &str, remote: Option<&Remote>) -> [Write; 1] {
+pub(super) fn row(name: &str, remote: Option<&Remote>) -> [Write; 1] {
     let value = remote.and_then(|remote| serde_json::to_vec(remote).ok()).map(Into::into);
     [Write { key: name.to_owned(), value, expected: None }]
 }
@@ -103,7 +103,7 @@ impl ClusterState {
 
     /// The remotes of a new claim must exist.
     pub(super) fn check_remotes(&self, metadata: &BTreeMap<String, String>) -> Result<(), Refusal> {
-        match marks::remotes(metadata).find(|name| self.remotes.get(name).is_none()) {
+        match marks::requested(metadata).find(|name| self.remotes.get(name).is_none()) {
             Some(name) if self.level().has(Feature::Remotes) => {
                 Err(conflict(format!("there is no remote named {name:?}")))
             }
@@ -315,8 +315,12 @@ impl ClusterState {
         is_meant: impl Fn(&Claim) -> bool,
         out: &mut Vec<Change>,
     ) {
+        let is_standalone = self.is_standalone;
         self.edit_claims(root, out, |claim| {
             if may_archive(claim) && is_meant(claim) {
+                if is_standalone {
+                    marks::toggle(&mut claim.metadata, marks::NO_REMOTE, false);
+                }
                 marks::toggle(&mut claim.metadata, name, true);
                 marks::archive(&mut claim.metadata, (claim.replicas_min, claim.replicas_max));
             }

@@ -39,7 +39,9 @@ impl ClusterState {
         let is_in_flight = self.time().shift.as_ref().is_some_and(|shift| {
             self.clock_ms == shift.landed_ms() && stamped_ms.abs_diff(shift.until_ms) < IN_FLIGHT_MS
         });
-        if !is_in_flight {
+        if self.is_standalone {
+            self.clock_ms = stamped_ms;
+        } else if !is_in_flight {
             self.clock_ms = self.clock_ms.max(stamped_ms);
         }
     }

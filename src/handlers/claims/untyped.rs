@@ -1,4 +1,4 @@
-//! Renaming, replacing and removing by source where no single command does it: on a standalone node, and in a cluster
+//! Renaming, replacing and removing by source where no single command does it: in a cluster
 //! whose version has no typed claims. The node that received the request takes the steps, since the leader may be older.
 //!
 //! A claim is removed only by its id and after its successor was seen, so concurrent requests always leave one.
@@ -45,7 +45,7 @@ impl Untyped<'_> {
     /// `pin.add`.
     pub async fn add(&self, mut request: PinAddRequest) -> Result<PinInfo, Failure> {
         let is_batch = Source::implied(&request.name, true) == Source::TaskBatch;
-        if is_batch && !request.source.is_task() && self.ctx.cluster.is_some() {
+        if is_batch && !request.source.is_task() {
             let message = format!("older members would unpin {:?} with that task", request.name);
             return Err(failure(Code::Conflict, message)
                 .hint("use another name until all members are upgraded"));
@@ -79,7 +79,7 @@ impl Untyped<'_> {
     }
 
     /// Leaves the claim that the request has made, or that of a concurrent request.
-    pub async fn remove_earlier_names(&self, request: &PinAddRequest) -> Result<(), Failure> {
+    async fn remove_earlier_names(&self, request: &PinAddRequest) -> Result<(), Failure> {
         let covers = |new: &OwnClaim, old: &OwnClaim| old.claim.direct || !new.claim.direct;
         let is_made = |own: &OwnClaim| own.claim.name == request.name;
         let mut claims = self.siblings(request).await?;

@@ -20,7 +20,7 @@ const READ_BYTES_MAX: u64 = 4 << 30;
 
 /// What a root that is here is, and the bytes of its files, where known. What is no file and no folder can be
 /// kept as well.
-pub(crate) async fn kind_and_size(ctx: &Context, root: &Cid) -> (ContentKind, Option<u64>) {
+pub async fn kind_and_size(ctx: &Context, root: &Cid) -> (ContentKind, Option<u64>) {
     let (blocks, root) = (ctx.blocks.clone(), root.to_cid());
     let job = move || {
         let counting = Counting { blocks, read_bytes: 0.into() };

@@ -25,9 +25,10 @@ use tokio::time::Instant;
 
 use crate::adding::{import, lease};
 use crate::index::loading::{REBUILD, index_work, load, read_shard};
-use crate::pins::{passed_over, place, wanted};
+use crate::pin_spec::wanted;
+use crate::pins::{passed_over, place};
 use crate::reach::ask_member;
-use crate::refusals::{NOT_LEADER, busy, no_cluster, not_leader, stopping};
+use crate::refusals::{NOT_LEADER, busy, not_leader, stopping};
 use crate::small_files::{Folder, unwatched};
 use crate::tasks::check_level;
 use crate::{Caller, Context};
@@ -44,7 +45,7 @@ pub(crate) async fn shard_step(
     shard: ShardId,
     work: ShardWork,
 ) -> Result<ShardInfo, Failure> {
-    let consensus = ctx.consensus().ok_or_else(no_cluster)?;
+    let consensus = ctx.consensus();
     check_level(ctx, Feature::Index, "the index's segments").await?;
     let _alone = ctx.shards.compactor.lock().await;
     if !consensus.leading() {
@@ -73,7 +74,7 @@ async fn write_shard(
     from: Head,
     work: ShardWork,
 ) -> Result<ShardInfo, Failure> {
-    let state = &ctx.consensus().ok_or_else(no_cluster)?.state;
+    let state = &ctx.consensus().state;
     let is_lost = state.read(|state| state.lacks_segments(shard));
     let stored = match work {
         ShardWork::Rebuild => Shard::default(),
@@ -119,7 +120,7 @@ async fn segments_to_extend(
 
 /// Asks one holder after the other. What none of them describes in time stays pending.
 async fn have_described(ctx: &Context, mut flush: Flush) -> Result<Flush, Failure> {
-    let view = ctx.view().ok_or_else(no_cluster)?;
+    let view = ctx.view();
     let (mut holders, mut flush) = index_work(ctx, move || Ok((flush.questions()?, flush))).await?;
     let (away, begun) = (ctx.away(), Instant::now());
     let is_present =
@@ -158,7 +159,7 @@ async fn ask_holder(
     questions: Vec<Question>,
 ) -> Result<Descriptions, String> {
     let request = DescribeRequest { questions };
-    match ctx.cluster.as_ref().filter(|cluster| cluster.node != node) {
+    match Some(&ctx.cluster).filter(|cluster| cluster.node != node) {
         Some(cluster) => {
             ask_member::<ops::IndexDescribe>(cluster, node, &request, ANSWER_WITHIN).await
         }
@@ -189,7 +190,7 @@ async fn swap(
     }
     let (root, version) = (manifest.as_ref().map(|it| it.placed.spec.cid.clone()), new.version);
     // Never passed on to another leader, who has a compactor of its own.
-    let fenced = Caller { member: None, is_elsewhere: true, ..ctx.local_caller() };
+    let fenced = ctx.leader_caller();
     ctx.submit(Op::Swap(Box::new(Swap { shard, from, manifest, version, pending })), fenced)
         .await?;
     Ok(Head { manifest: root, version, pending })
@@ -197,7 +198,7 @@ async fn swap(
 
 /// Holders are chosen by the shard's name and not by its content, so they have its older segments already.
 fn place_shard(ctx: &Context, shard: ShardId) -> Result<PlacedClaim, Failure> {
-    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+    let cluster = &ctx.cluster;
     let name = format!("index shard {}", shard.number());
     let key = format!("{name} of {}", cluster.id);
     let by_name = PinAddRequest::of(cid_v1_raw(key.as_bytes()).into());

@@ -14,7 +14,7 @@ use ipfs_kit_core::state::{Listed, Tail};
 use ipfs_kit_index::{Error, File, Manifest, Segment, Shard};
 use tokio::time::Instant;
 
-use crate::refusals::{no_cluster, stopping};
+use crate::refusals::stopping;
 use crate::small_files::read_small;
 use crate::{Caller, Context, failure};
 
@@ -43,7 +43,7 @@ pub(crate) async fn index_work<T: Send + 'static>(
 
 /// A shard with all that is applied here, unless it says that its segments are unreadable.
 pub(crate) async fn current(ctx: &Context, shard: ShardId) -> Result<Loaded, Failure> {
-    let state = &ctx.consensus().ok_or_else(no_cluster)?.state;
+    let state = &ctx.consensus().state;
     let mut place = ctx.shards.lock(shard).await;
     loop {
         let head = state.read(|state| state.shard_head(shard).clone());
@@ -106,11 +106,9 @@ pub(crate) async fn read_shard(
 }
 
 /// Records of the pins that this node is to hold, each under the one name that it knows.
-pub(crate) async fn own_part(ctx: &Context, caller: Caller) -> Result<Shard, Failure> {
-    let mut pins: Vec<SharedPin> = Vec::new();
-    if let Some(view) = ctx.view() {
-        view.read(|view| pins.extend(view.pins().values().cloned()));
-    } else {
+pub(crate) async fn own_part(ctx: &Context, listing_for: Option<Caller>) -> Result<Shard, Failure> {
+    let mut pins: Vec<SharedPin> = ctx.view().read(|view| view.pins().values().cloned().collect());
+    if let Some(caller) = listing_for {
         let mut request = PinLsRequest { limit: Some(limits::PAGE_MAX), ..Default::default() };
         loop {
             let page = ctx.ask_for::<ops::PinLs>(request.clone(), caller).await?;

@@ -6,6 +6,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::leases::leased_pin;
 use ipfs_kit_actors::naming::keystore::SELF;
 use ipfs_kit_actors::node::Cluster;
+use ipfs_kit_core::accounts::Accounts;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::level::Feature;
@@ -16,8 +17,6 @@ use ipfs_kit_core::replicas::drain::{LeaveBlocker, drain_blocker, leave_blocker}
 use ipfs_kit_core::rights::Right;
 
 use crate::reach::ask_member;
-use crate::refusals::no_cluster;
-use crate::user_claims::own_accounts;
 use crate::{Caller, Context, failure};
 
 const KEYS_WITHIN: Duration = Duration::from_secs(2);
@@ -40,8 +39,9 @@ impl Handles<ops::NodeUnassigned, Caller> for Context {
 /// Content passes from users to own pins and then to leases, so it is looked for in that order.
 fn unassigned(ctx: &Context, is_final: bool) -> Unassigned {
     let parts = &ctx.parts;
-    let has_own_content = own_accounts(ctx, |own| !own.users().is_empty())
-        || !parts.records.keys(TableId::FILES).is_empty()
+    let has_own_content = ctx.former_state(|state| {
+        !state.pins().is_empty() || !Accounts(state.records()).users().is_empty()
+    }) == Some(true)
         || parts.holdings.has_to_offer();
     ctx.is_leaving.write(|it| *it |= is_final && !has_own_content);
     let leased = parts.blocks.leases().iter().filter_map(leased_pin).map(Cid::from).collect();
@@ -58,7 +58,7 @@ async fn unassigned_of(ctx: &Context, cluster: &Cluster, node: NodeId) -> Option
 
 /// Why a member without assignments cannot be stopped yet.
 pub(crate) async fn ask_drain_blocker(ctx: &Context, node: NodeId) -> Option<LeaveBlocker> {
-    let cluster = ctx.cluster.as_ref()?;
+    let cluster = &ctx.cluster;
     let (kept, state) = (unassigned_of(ctx, cluster, node).await, &cluster.consensus.state);
     let away = ctx.away();
     state.read(|state| drain_blocker(state, node, kept, &away))
@@ -69,7 +69,7 @@ pub(crate) async fn check_may_leave(
     ctx: &Context,
     node: NodeId,
 ) -> Result<Option<String>, Failure> {
-    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+    let cluster = &ctx.cluster;
     let kept = unassigned_of(ctx, cluster, node).await;
     let is_silent = kept.is_none();
     match cluster.consensus.state.read(|state| leave_blocker(state, node, kept)) {
@@ -90,7 +90,7 @@ pub(crate) async fn check_may_leave(
 
 /// A warning for each stored name that a member renews, or one that it could not be asked.
 pub(crate) async fn name_warnings(ctx: &Context, node: NodeId) -> Vec<String> {
-    let Some(cluster) = &ctx.cluster else { return Vec::new() };
+    let cluster = &ctx.cluster;
     let (may_renew, can_ask) = cluster.consensus.state.read(|state| {
         let stores = state.members().get(&node).is_some_and(|it| it.spec.role != Role::Leecher);
         let has_names = state.records().after(TableId::NAMES, "").next().is_some();

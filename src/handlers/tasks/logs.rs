@@ -15,7 +15,7 @@ use ipfs_kit_core::task::table::Entry;
 use ipfs_kit_core::task::{ItemId, LeaseId};
 
 use crate::content::open_file;
-use crate::refusals::{busy, no_cluster};
+use crate::refusals::busy;
 use crate::small_files::bytes_of;
 use crate::tasks::{check_own_task, find_task, until_tasks};
 use crate::{Caller, Context, failure};
@@ -106,7 +106,7 @@ async fn live_log(
     lease: LeaseId,
     offset: u64,
 ) -> Result<Option<Bytes>, Failure> {
-    let cluster = ctx.cluster.as_ref().ok_or_else(no_cluster)?;
+    let cluster = &ctx.cluster;
     let answer = if node == cluster.node {
         cluster.runner.ask(ServeLog { lease, offset }).await.map_err(|error| busy(&error))?
     } else {

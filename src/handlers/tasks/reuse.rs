@@ -22,7 +22,7 @@ pub(crate) async fn reusable(
     spec: &TaskSpec,
     manifest: &Cid,
 ) -> Option<Vec<ReusedRange>> {
-    let candidates = ctx.consensus()?.state.read(|state| candidates(state, spec));
+    let candidates = ctx.consensus().state.read(|state| candidates(state, spec));
     if candidates.is_empty() {
         return None;
     }

@@ -192,14 +192,10 @@ pub struct PinSetRequest {
 
 impl PinSetRequest {
     /// The request that gives a claim these changes.
-    pub fn applied_to(&self, own: &OwnClaim, is_member: bool) -> PinAddRequest {
+    pub fn applied_to(&self, own: &OwnClaim) -> PinAddRequest {
         let (mut new, old) = (own.request(), &own.claim);
         new.metadata.retain(|key, _| !self.unset.contains(key));
         new.metadata.extend(self.metadata.clone());
-        // Otherwise it would get the default remote. A standalone node would store the refusal.
-        if is_member {
-            new.metadata.entry(marks::REMOTE_KEY.into()).or_insert_with(|| marks::NO_REMOTE.into());
-        }
         if let Some(max) =
             self.replicas_max.or(self.replicas_min.map(|it| it.max(old.replicas_max)))
         {

@@ -23,7 +23,7 @@ impl TableId {
     pub const ACCOUNTS: Self = Self(5);
     /// The audit log.
     pub const AUDIT: Self = Self(6);
-    /// The claims of named users on a standalone node.
+    /// The claims of named users on a standalone node with data directory 2.
     pub const USER_CLAIMS: Self = Self(7);
     /// Alerts, silences and the progress of webhooks.
     pub const ALERTS: Self = Self(10);

@@ -16,6 +16,8 @@ fn a_new_folder_can_be_opened_again() {
     assert!(matches!(Folder::open(disk.clone()), Err(FolderError::Missing)));
     drop(new.finish().unwrap());
     assert!(matches!(NewFolder::begin(disk.clone()), Err(FolderError::Exists)));
+    assert_eq!(version_of(&*disk).unwrap(), Some(OLDEST_VERSION));
+    raise_version(&*disk).unwrap();
     assert_eq!(Folder::open(disk).unwrap().version(), FOLDER_VERSION);
 }
 

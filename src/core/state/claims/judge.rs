@@ -30,6 +30,7 @@ impl ClusterState {
         check_pin(&placed.spec, &placed.holders)?;
         self.check_origin(&placed.spec)?;
         self.check_direct(key, &placed.spec)?;
+        self.check_shared(key, &placed.spec)?;
         self.check_remotes(&placed.spec.metadata)?;
         if let Owner::Node(node) = owner {
             self.check_limits(node, &placed.spec)?;
@@ -71,7 +72,7 @@ impl ClusterState {
         if direct::is_direct(&spec.metadata)
             && self.with_claims(&spec.cid, |claims| claims.iter().any(is_recursive))
         {
-            let remedy = match key.source.is_some_and(Source::is_one_per_root) {
+            let remedy = match key.is_shared || key.source.is_some_and(Source::is_one_per_root) {
                 true => "; unpin it first",
                 false => " with this name; remove that claim first, or use another name",
             };

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::claim::options::{Options, Predecessor};
-use crate::claim::{Claim, ClaimId, Key, Owner, REPLACED_PREFIX, REPLACED_TTL_MS, Source};
+use crate::claim::{self, Claim, ClaimId, Key, Owner, REPLACED_PREFIX, REPLACED_TTL_MS, Source};
 use crate::cluster::delta::Change;
 use crate::command::{Outcome, Placed, PlacedClaim, Refusal, Upsert};
 use crate::id::{Cid, NodeId};
@@ -19,7 +19,12 @@ mod tests;
 
 impl ClusterState {
     pub(in crate::state) fn key<'a>(&self, owner: Owner, source: Source, name: &'a str) -> Key<'a> {
-        Key { owner, source: self.level().has(Feature::TypedClaims).then_some(source), name }
+        Key {
+            owner,
+            source: self.level().has(Feature::TypedClaims).then_some(source),
+            name,
+            is_shared: self.is_standalone && claim::is_shared(owner, source),
+        }
     }
 
     /// The key of a claim whose command has no field for the source.

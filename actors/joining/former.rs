@@ -1,0 +1,47 @@
+//! The claims that this member has left of its standalone state.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::holdings::Label;
+use ipfs_kit_core::claim::{Claim, Owner, Which};
+use ipfs_kit_core::command::Op;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_handlers::Context;
+use ipfs_kit_handlers::joining::commit_former;
+
+/// Pins or rows that are moved together.
+pub(crate) const MOVED_AT_ONCE: usize = 256;
+
+/// The next roots that have a claim that `is_meant`, each with the oldest such claim.
+pub(crate) fn claims_after(
+    ctx: &Context,
+    after: Option<&Cid>,
+    is_meant: impl Fn(Owner) -> bool,
+) -> Vec<(Cid, Claim)> {
+    let page = ctx.former_state(|state| {
+        let first = |root: Cid| {
+            state.claims(&root).into_iter().find(|it| is_meant(it.owner)).map(|claim| (root, claim))
+        };
+        state.pins_after(after).filter_map(|pin| first(pin.cid())).take(MOVED_AT_ONCE).collect()
+    });
+    page.unwrap_or_default()
+}
+
+/// Its label, and its remaining time in milliseconds. That is counted from the last commit, so it errs long.
+pub(crate) fn label_of(ctx: &Context, claim: &Claim) -> (Label, Option<u64>) {
+    let Claim { name, metadata, created_ms, expires_ms, .. } = claim.clone();
+    let now_ms = ctx.former_state(ClusterState::clock_ms).unwrap_or(0);
+    (
+        Label { name, metadata, created_ms },
+        expires_ms.map(|at_ms| at_ms.saturating_sub(now_ms).max(1)),
+    )
+}
+
+pub(crate) async fn release(ctx: &Context, claims: Vec<(Cid, Claim)>) -> Result<(), Failure> {
+    let release = |(cid, claim): (Cid, Claim)| Op::Release {
+        cid,
+        owner: claim.owner,
+        which: Which::Numbered(claim.id),
+    };
+    commit_former(ctx, claims.into_iter().map(release).collect()).await
+}

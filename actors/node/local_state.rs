@@ -1,0 +1,190 @@
+//! The state of a standalone node on disk: creating it, from the stores of data directory 2 if there are any, and
+//! opening it.
+//!
+//! The state counts from the moment that the directory has format 3. Until then the old stores are untouched, an earlier
+//! release can use them, and the next start begins again.
+
+use std::sync::Arc;
+
+use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
+use ipfs_kit_core::id::{ClusterId, Incarnation, NodeId, PeerKey};
+use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
+use ipfs_kit_core::records::{Records, TableId};
+use ipfs_kit_core::setting::config::{Edit, Key};
+use ipfs_kit_core::state::{ClusterState, Legacy, Standing};
+use ipfs_kit_store::checkpoint::Checkpoints;
+use ipfs_kit_store::disk::Disk;
+use ipfs_kit_store::files::FileError;
+use ipfs_kit_store::folder::{raise_version, version_of};
+use ipfs_kit_store::raft_log::{RaftLog, RaftLogOptions};
+use ipfs_kit_store::wal::WalOptions;
+
+use super::history::{clear, identity_of};
+use super::world::StartError;
+use super::{journal, membership};
+use crate::causes::with_causes;
+use crate::consensus;
+use crate::content::holdings::Holdings;
+
+#[cfg(test)]
+mod tests;
+
+const DIR: &str = "state";
+const RECORDS_FILE: &str = "records";
+const REMOTES_FILE: &str = "remotes";
+const LEGACY_BYTES_MAX: u64 = 192 << 20;
+
+type Log = (Arc<RaftLog>, Checkpoints);
+
+/// Whether a former standalone node has anything left for its cluster.
+pub fn has_to_offer(state: &ClusterState) -> bool {
+    let tables = [
+        TableId::DENY,
+        TableId::DENY_HASHES,
+        TableId::NAMES,
+        TableId::FOLLOWS,
+        TableId::FILES,
+        TableId::ACCOUNTS,
+        TableId::AUDIT,
+    ];
+    !state.pins().is_empty()
+        || tables.into_iter().any(|table| state.records().head(table).bytes > 0)
+}
+
+/// The state of a stopped node; `None` if it has none.
+pub fn read(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<Option<ClusterState>, StartError> {
+    exists(&**disk)?.then(|| replay(&open_log(disk, key)?)).transpose()
+}
+
+/// Loads the state into `holdings`. A member has a log only while it [has something to offer](has_to_offer).
+pub(super) fn open(
+    disk: &Arc<dyn Disk>,
+    key: PeerKey,
+    holdings: &Holdings,
+    is_member: bool,
+    now_ms: u64,
+) -> Result<Option<Log>, StartError> {
+    if !exists(&**disk)? {
+        let legacy = read_legacy(&**disk, holdings, is_member)?;
+        if is_member && Records(&legacy.records).bytes() == 0 {
+            return Ok(None);
+        }
+        create(disk, key, legacy, now_ms)?;
+    }
+    let log = open_log(disk, &key)?;
+    let state = replay(&log)?;
+    remove_legacy_files(&**disk)?;
+    if is_member && !has_to_offer(&state) {
+        return Ok(None);
+    }
+    holdings.local.write(|local| *local = state);
+    if !is_member {
+        holdings.remove_migrated()?;
+    }
+    Ok(Some(log))
+}
+
+fn exists(disk: &dyn Disk) -> Result<bool, StartError> {
+    let version = version_of(disk).map_err(|error| StartError::LocalState(error.to_string()))?;
+    Ok(version >= Some(3))
+}
+
+fn open_log(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<Log, StartError> {
+    let wal = WalOptions {
+        identity: identity_of(key),
+        segment_bytes: 1 << 20,
+        max_batch_bytes: 16 << 20,
+    };
+    let log = RaftLog::open(
+        Arc::clone(disk),
+        &format!("{DIR}/log"),
+        RaftLogOptions { wal, cache_bytes: 0 },
+    )?;
+    if let Some(cut) = log.cut() {
+        tracing::warn!(?cut, "the last change was interrupted, or it is corrupt");
+    }
+    let (checkpoints, damaged) =
+        Checkpoints::open(Arc::clone(disk), &format!("{DIR}/checkpoints"))?;
+    for damaged in damaged {
+        tracing::error!(name = %damaged.name, reason = %damaged.error, "a checkpoint is unreadable");
+    }
+    Ok((Arc::new(log), checkpoints))
+}
+
+/// A part of the state must not pass for all of it, because garbage collection would delete the rest.
+fn replay((log, checkpoints): &Log) -> Result<ClusterState, StartError> {
+    let replayed = consensus::replay(log, checkpoints, ClusterState::into_standalone);
+    let state =
+        replayed.map_err(|error| StartError::LocalState(with_causes(&error)))?.map(|it| it.state);
+    state
+        .filter(|state| state.index() == log.last_index())
+        .ok_or_else(|| StartError::LocalState("files in state/ are missing or corrupt".into()))
+}
+
+fn read_legacy(
+    disk: &dyn Disk,
+    holdings: &Holdings,
+    is_member: bool,
+) -> Result<Legacy, StartError> {
+    let records = journal::load(disk, RECORDS_FILE, *b"IKKV", LEGACY_BYTES_MAX)
+        .map_err(StartError::Records)?;
+    let mut legacy =
+        Legacy { pins: Vec::new(), records: records.unwrap_or_default(), remotes: Vec::new() };
+    // A member offers its own pins from where they are, and has no use for its former remotes.
+    if !is_member {
+        legacy.pins.extend(
+            holdings
+                .all_own()
+                .into_iter()
+                .map(|(root, it)| (root, it.name, it.metadata, it.created_ms)),
+        );
+        legacy.remotes = journal::load(disk, REMOTES_FILE, *b"IKRC", LEGACY_BYTES_MAX)
+            .map_err(StartError::Remotes)?
+            .unwrap_or_default();
+    }
+    Ok(legacy)
+}
+
+fn create(
+    disk: &Arc<dyn Disk>,
+    key: PeerKey,
+    legacy: Legacy,
+    now_ms: u64,
+) -> Result<(), StartError> {
+    let spec = MemberSpec {
+        key,
+        name: "standalone".into(),
+        role: Role::Master,
+        addrs: Vec::new(),
+        zone: String::new(),
+        weight: 1,
+        hold: HoldPolicy::Auto,
+    };
+    let (node, incarnation) = (NodeId::FIRST, Incarnation(1));
+    let (mut state, _) =
+        membership::found(ClusterId(identity_of(&key)), &spec, incarnation, now_ms)
+            .map_err(StartError::Spec)?;
+    let op = Op::Configure {
+        by: node,
+        edit: Edit::Begin([(Key::ReplicasMin, Some(1)), (Key::ReplicasMax, Some(1))].into()),
+    };
+    let commands = vec![Command { request: RequestId { node, incarnation, seq: 1 }, op }];
+    state.apply(state.index(), &Entry { stamped_ms: now_ms, commands }, Standing::Normal);
+    state.import(legacy).map_err(StartError::LocalState)?;
+    clear(&**disk, DIR).map_err(FileError::from)?;
+    let (log, checkpoints) = open_log(disk, &key)?;
+    consensus::found(&log, &checkpoints, &state, node)?;
+    // An earlier release would find no pins, and delete every block.
+    raise_version(&**disk).map_err(FileError::from)?;
+    Ok(())
+}
+
+fn remove_legacy_files(disk: &dyn Disk) -> Result<(), FileError> {
+    for name in [RECORDS_FILE, REMOTES_FILE] {
+        match disk.remove(name) {
+            Err(error) if error.is_not_found() => {}
+            removed => removed.and_then(|()| disk.sync_dir(""))?,
+        }
+    }
+    Ok(())
+}

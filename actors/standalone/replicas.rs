@@ -1,0 +1,193 @@
+//! Keeps the committed state of each replica true, and fetches those that are missing.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::consensus::LocalLog;
+use ipfs_kit_actors::content::guard::Look;
+use ipfs_kit_actors::ports::{WorkLane, work};
+use ipfs_kit_actors::service::{Runner, backoff};
+use ipfs_kit_core::command::Op;
+use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::limits;
+use ipfs_kit_core::pin::{Pin, ReplicaReport, ReplicaState, SharedPin, direct};
+use ipfs_kit_handlers::completeness::first_missing;
+use ipfs_kit_handlers::fetching::{fetch_whole, inspect_dag};
+use ipfs_kit_handlers::refusals::stopping;
+use ipfs_kit_handlers::{Context, failure};
+use tokio::time::Instant;
+
+const NODE: NodeId = NodeId::FIRST;
+/// Bytes that a search for a missing block reads. With raw leaves this covers about a terabyte of files.
+const SEARCH_BYTES_MAX: u64 = 64 << 20;
+const FETCHED_AT_ONCE: usize = 8;
+const POLL: Duration = Duration::from_millis(500);
+const RETRY_FIRST: Duration = Duration::from_mins(1);
+const RETRY_MAX: Duration = Duration::from_hours(1);
+
+fn pin_of(ctx: &Context, root: &Cid) -> Option<Pin> {
+    ctx.consensus().state.read(|state| state.pins().get(root).map(SharedPin::read))
+}
+
+fn scope(pin: &Pin) -> Cid {
+    direct::scope(&pin.spec.cid, direct::is_direct(&pin.spec.metadata)).into()
+}
+
+fn has_failed(pin: &Pin) -> bool {
+    pin.replicas.get(&NODE).is_some_and(|it| matches!(it.state, ReplicaState::Failed { .. }))
+}
+
+/// `None` if it would change nothing.
+fn report(pin: &Pin, state: ReplicaState) -> Option<ReplicaReport> {
+    let granted = pin.replicas.get(&NODE).filter(|it| it.state != state)?.granted;
+    Some(ReplicaReport { cid: pin.spec.cid.clone(), granted, state })
+}
+
+async fn commit(ctx: &Context, reports: &[ReplicaReport]) -> Result<(), Failure> {
+    for items in reports.chunks(limits::REPORTS_MAX) {
+        ctx.submit(Op::Report { node: NODE, items: items.to_vec() }, ctx.local_caller()).await?;
+    }
+    Ok(())
+}
+
+/// Searches a replica for a missing block, and notes if its committed state may be wrong.
+pub(crate) async fn search(ctx: &Context, root: &Cid) -> Result<(), Failure> {
+    let Some(pin) = pin_of(ctx, root).filter(|pin| pin.replicas.contains_key(&NODE)) else {
+        return Ok(());
+    };
+    let (blocks, scope) = (ctx.blocks.clone(), scope(&pin).to_cid());
+    let searched = work(&*ctx.executor, WorkLane::Bulk, move || {
+        first_missing(&blocks, scope, SEARCH_BYTES_MAX)
+    })
+    .await;
+    let missing = searched
+        .map_err(|_| stopping())?
+        .map_err(|error| failure(Code::Store, error.to_string()))?;
+    ctx.holdings.incomplete.write(|known| match missing {
+        Some(block) => drop(known.insert(root.clone(), block.into())),
+        // A block that is stored has the whole replica checked.
+        None if has_failed(&pin) => _ = known.entry(root.clone()).or_insert_with(|| root.clone()),
+        None => {}
+    });
+    Ok(())
+}
+
+/// Notes the pins of a listing that lack even their root block.
+pub(crate) fn check_roots(ctx: &Context, after: Option<&Cid>, count: usize) {
+    let missing: Vec<Cid> = ctx.consensus().state.read(|state| {
+        state
+            .pins_after(after)
+            .take(count)
+            .map(SharedPin::cid)
+            .filter(|root| !ctx.blocks.has(root.to_cid()))
+            .collect()
+    });
+    ctx.holdings
+        .incomplete
+        .write(|known| known.extend(missing.into_iter().map(|root| (root.clone(), root))));
+}
+
+/// Fails the replicas in which a block was found missing, and completes those whose blocks are back.
+pub(crate) async fn commit_findings(ctx: &Context) -> Result<(), Failure> {
+    let (known, mut reports, mut proofs) = (&ctx.holdings.incomplete, Vec::new(), Vec::new());
+    for (root, block) in known.read(Clone::clone) {
+        let is_missing = !ctx.blocks.has(block.to_cid());
+        let pin = pin_of(ctx, &root)
+            .filter(|pin| has_failed(pin) || (is_missing && pin.pinned_on().next().is_some()));
+        match pin {
+            None => drop(known.write(|known| known.remove(&root))),
+            Some(pin) if is_missing && has_failed(&pin) => {}
+            // The finding may be about an earlier pin of this root.
+            Some(pin) => match inspect_dag(ctx, &scope(&pin)).await? {
+                Look::Absent(block) => {
+                    known.write(|known| known.insert(root, block.into()));
+                    reports.extend(report(
+                        &pin,
+                        ReplicaState::failed("a block is missing or corrupt"),
+                    ));
+                }
+                Look::Whole(proof) => {
+                    known.write(|known| known.remove(&root));
+                    reports.extend(report(&pin, ReplicaState::Pinned));
+                    proofs.push(proof);
+                }
+            },
+        }
+    }
+    commit(ctx, &reports).await
+}
+
+/// Fetches what a replica lacks, from remotes, gateways and the IPFS network.
+pub(crate) async fn fetch(ctx: &Context, root: &Cid) -> Result<(), Failure> {
+    let wanted = || pin_of(ctx, root).filter(|pin| pin.spec.replicas_max > 0);
+    if let Some(Pin { revision, .. }) = wanted().filter(|pin| !pin.replicas.contains_key(&NODE)) {
+        ctx.submit(
+            Op::Reassign { cid: root.clone(), revision, add: vec![NODE], remove: Vec::new() },
+            ctx.local_caller(),
+        )
+        .await?;
+    }
+    let Some(pin) = wanted() else { return Ok(()) };
+    let fetched = fetch_whole(ctx, &scope(&pin), &pin.spec.metadata).await;
+    let state = fetched
+        .as_ref()
+        .map_or_else(|error| ReplicaState::failed(&error.message), |_| ReplicaState::Pinned);
+    commit(ctx, report(&pin, state).as_slice()).await?;
+    fetched.map(drop)
+}
+
+/// Fetches restored pins at once, and retries failed ones.
+pub(crate) async fn restore(ctx: &Context, log: &LocalLog, runner: &Runner) {
+    log.unfinished.write(|roots| {
+        log.handle.state.read(|state| {
+            roots.extend(
+                state
+                    .pins_after(None)
+                    .filter(|pin| LocalLog::lacks_replica(pin))
+                    .map(SharedPin::cid),
+            )
+        });
+    });
+    let mut attempts: BTreeMap<Cid, (u32, Instant)> = BTreeMap::new();
+    let next = |failures| {
+        (
+            failures,
+            Instant::now()
+                + if failures == 0 {
+                    Duration::ZERO
+                } else {
+                    backoff(failures, RETRY_FIRST, RETRY_MAX)
+                },
+        )
+    };
+    let fetch_due = async |_| loop {
+        let roots = log.unfinished.read(Clone::clone);
+        attempts.retain(|root, _| roots.contains(root));
+        for root in roots {
+            attempts.entry(root).or_insert_with_key(|root| {
+                next(pin_of(ctx, root).is_some_and(|pin| has_failed(&pin)).into())
+            });
+        }
+        let mut due: Vec<_> = attempts
+            .iter()
+            .filter(|(_, it)| it.1 <= Instant::now())
+            .map(|(root, it)| (it.0, root.clone()))
+            .collect();
+        if due.is_empty() {
+            return attempts.is_empty();
+        }
+        due.sort();
+        due.truncate(FETCHED_AT_ONCE);
+        let fetched = join_all(due.iter().map(|(_, root)| fetch(ctx, root))).await;
+        for ((failures, root), result) in due.into_iter().zip(fetched) {
+            if let (Err(error), 0) = (result, failures) {
+                tracing::warn!(%root, reason = error.message, "a pin was not restored; retrying");
+            }
+            attempts.insert(root, next(failures + 1));
+        }
+    };
+    runner.repeat("restore", |_| POLL, fetch_due).await;
+}

@@ -1,0 +1,82 @@
+//! The form of a standalone node's responses: no member numbers, log indexes or holders, and the claim of callers
+//! without a named user shown as the pin itself.
+
+use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::access::Visibility;
+use ipfs_kit_core::claim::{ClaimId, Owner};
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::metrics::NodeMetrics;
+use ipfs_kit_core::ops::{self, Erased, PinInfo};
+use ipfs_kit_core::pin::direct;
+use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_handlers::Context;
+use ipfs_kit_handlers::content::size::kind_and_size;
+use ipfs_kit_handlers::refusals::not_pinned;
+
+/// Fails for a root that only mutable files keep.
+fn pin(state: &ClusterState, pin: &mut PinInfo, visibility: Visibility) -> Result<(), Failure> {
+    pin.revision = 0;
+    pin.replicas.clear();
+    pin.remotes.retain(|copy| state.remotes().get(&copy.remote).is_some());
+    if let Some(claim) = state.operator_claim(&pin.cid).filter(|_| visibility.shows(Owner::Cluster))
+    {
+        (pin.direct, pin.created_ms, pin.expires_ms) =
+            (claim.is_direct(), claim.created_ms, claim.expires_ms);
+        (pin.name, pin.metadata) = (claim.name, direct::marked(claim.metadata, false));
+        (pin.claims, pin.claim_count) = (Vec::new(), 1);
+        return Ok(());
+    }
+    pin.claims.retain(|claim| claim.owner != Owner::Files);
+    pin.claims.iter_mut().for_each(|claim| claim.source = None);
+    pin.claim_count = user_claims(state, &pin.cid, visibility);
+    pin.direct = pin.claims.iter().all(|claim| claim.direct);
+    if pin.claim_count == 0 { Err(not_pinned(&pin.cid)) } else { Ok(()) }
+}
+
+fn user_claims(state: &ClusterState, root: &Cid, visibility: Visibility) -> u64 {
+    state
+        .claims(root)
+        .iter()
+        .filter(|it| matches!(it.owner, Owner::User(_)) && visibility.shows(it.owner))
+        .count() as u64
+}
+
+pub(crate) async fn convert(
+    ctx: &Context,
+    mut response: Erased,
+    visibility: Visibility,
+) -> Result<Erased, Failure> {
+    let state = &ctx.consensus().state;
+    if let Some(info) = response.downcast_mut::<PinInfo>() {
+        state.read(|state| pin(state, info, visibility))?;
+        if info.replicas_live > 0 {
+            let (kind, size_bytes) = kind_and_size(ctx, &info.cid).await;
+            (info.kind, info.size_bytes) = (kind, size_bytes.or(info.size_bytes));
+        }
+    } else if let Some(ops::PinPage { items, .. }) = response.downcast_mut() {
+        state.read(|state| items.retain_mut(|info| pin(state, info, visibility).is_ok()));
+    } else if let Some(ops::PinRemoved { cid, index, claims_left }) = response.downcast_mut() {
+        (*index, *claims_left) = (0, state.read(|state| user_claims(state, cid, visibility)));
+    } else if let Some(ops::ClaimList { items, .. }) = response.downcast_mut() {
+        for ops::OwnClaim { claim, holders, .. } in items {
+            (claim.source, *holders) = (None, Vec::new());
+            if claim.owner == Owner::Cluster {
+                claim.id = ClaimId::FIRST;
+            }
+        }
+    } else if let Some(ops::AuditList { items }) = response.downcast_mut() {
+        items.iter_mut().for_each(|entry| entry.node = None);
+    } else if let Some(ops::RemoteChecked { items, .. }) = response.downcast_mut() {
+        items.iter_mut().for_each(|probe| probe.node = None);
+    } else if let Some(NodeMetrics { cluster, .. }) = response.downcast_mut() {
+        *cluster = None;
+    } else if let Some(ops::NodeStatus { node, cluster, view, notes, warnings, .. }) =
+        response.downcast_mut()
+    {
+        (*node, *cluster, *view, *notes) = (None, None, None, Vec::new());
+        if let damaged @ 1.. = ctx.blocks.damaged().len() {
+            warnings.push(format!("corrupt blocks: {damaged}; `store.gc` lists the incomplete pins, and adding their files again repairs them"));
+        }
+    }
+    Ok(response)
+}
