@@ -355,6 +355,12 @@ impl Cluster {
     }
 
     /// Newer than every run before, whatever the machine's wall clock says.
+    /// Starts a machine that has joined no cluster.
+    pub fn start_standalone(&mut self, host: HostId) {
+        let incarnation = self.next_incarnation(host);
+        self.launch(host, incarnation);
+    }
+
     fn next_incarnation(&mut self, host: HostId) -> Incarnation {
         let wall_ms = self.world.host(host).clock.wall_ms();
         let machine = &mut self.machines[host.0];
@@ -405,7 +411,7 @@ impl Cluster {
             remote_clients: self.world.remote.clients(host),
             naming: Naming::default(),
             entrance: None,
-            network: Some((place.network(), place.peers())),
+            network: settings.membership.as_ref().map(|_| (place.network(), place.peers())),
             clock: place.clock(),
             executor: place.executor(),
             machine: place.machine(),

@@ -131,6 +131,11 @@ impl Holdings {
         inner.rewrite()
     }
 
+    /// The number of roots in a stopped node's directory.
+    pub(crate) fn count(disk: Arc<dyn Disk>, identity: [u8; 16]) -> Result<usize, WalError> {
+        Ok(Inner::open(BOUNDS, disk, identity)?.table.roots().count())
+    }
+
     /// Whether there are own pins, or roots of an earlier history that may become some.
     pub fn has_to_offer(&self) -> bool {
         lock(&self.inner).table.has_to_offer()

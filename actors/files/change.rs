@@ -1,6 +1,5 @@
 //! The unary operations that change a namespace.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ipfs_kit_actors::api::Failure;
@@ -8,15 +7,16 @@ use ipfs_kit_actors::content::guard::Look;
 use ipfs_kit_content::cid::CidFormat;
 use ipfs_kit_content::mfs::{MfsPath, MkdirOptions, PutOptions, RemoveOptions, Replace};
 use ipfs_kit_content::unixfs::Mtime;
+use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
     self, CidRequest, FilesChanged, FilesChcidRequest, FilesChmodRequest, FilesCpRequest,
-    FilesMkdirRequest, FilesMvRequest, FilesRmRequest, FilesTouchRequest, Handles,
+    FilesMkdirRequest, FilesMvRequest, FilesRmRequest, FilesTouchRequest, Handles, PinAddRequest,
 };
 use ipfs_kit_handlers::adding::options::{cid_version, hash_function};
 use ipfs_kit_handlers::deny::check_not_denied;
-use ipfs_kit_handlers::fetching::{fetch_whole, inspect_dag};
+use ipfs_kit_handlers::fetching::inspect_dag;
 use ipfs_kit_handlers::refs::resolve_cid;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
@@ -55,9 +55,12 @@ pub(crate) async fn link_content(
 ) -> Result<FilesChanged, Failure> {
     check_not_denied(&service.ctx, &cid)?;
     let guard = service.ctx.guards.guard(cid.to_cid());
-    if service.ctx.standalone.is_some() {
-        fetch_whole(&service.ctx, &cid, &BTreeMap::new()).await?;
-    } else if matches!(inspect_dag(&service.ctx, &cid).await?, Look::Absent(_)) {
+    let fetched = service
+        .ctx
+        .holders
+        .fetch(&service.ctx, &PinAddRequest::of(cid.clone()), Owner::Files)
+        .await?;
+    if fetched.is_none() && matches!(inspect_dag(&service.ctx, &cid).await?, Look::Absent(_)) {
         let request = CidRequest { cid: cid.clone() };
         let pin = service.ctx.ask::<ops::PinStatus>(request.clone()).await;
         if !pin.is_ok_and(|pin| !pin.direct && pin.replicas_live > 0) {

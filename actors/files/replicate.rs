@@ -82,6 +82,9 @@ pub(crate) async fn replicate_ahead(
     edit: Arc<Edit>,
     caller: Caller,
 ) -> Result<(), Failure> {
+    if ctx.view().read(|view| view.members().len()) == 1 {
+        return Ok(());
+    }
     let snapshot = latest_files(ctx, caller).await?;
     let mut built = build_root(ctx, &snapshot, vec![edit]).await?;
     built.results.pop().unwrap_or(Ok(()))?;

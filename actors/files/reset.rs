@@ -9,7 +9,8 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    self, CidRequest, FilesChanged, FilesResetRequest, Handles, Nothing, RemoteCopyState,
+    self, CidRequest, FilesChanged, FilesResetRequest, Handles, Nothing, PinAddRequest,
+    RemoteCopyState,
 };
 use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_core::remote::files::Progress;
@@ -48,6 +49,10 @@ impl Handles<ops::FilesReset, Caller> for Files {
             match remains_of(&self.ctx, root, request.force).await? {
                 Remains::All if root == lost => return Err(not_lost()),
                 Remains::All => {
+                    self.ctx
+                        .holders
+                        .fetch(&self.ctx, &PinAddRequest::of(root.clone()), Owner::Files)
+                        .await?;
                     newest = Some(Box::new(root.to_cid()));
                     break;
                 }

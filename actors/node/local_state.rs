@@ -10,13 +10,15 @@ use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
 use ipfs_kit_core::id::{ClusterId, Incarnation, NodeId, PeerKey};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
 use ipfs_kit_core::records::{Records, TableId};
+use ipfs_kit_core::setting::Setting;
 use ipfs_kit_core::setting::config::{Edit, Key};
 use ipfs_kit_core::state::{ClusterState, Legacy, Standing};
+use ipfs_kit_core::table::Rows;
 use ipfs_kit_store::checkpoint::Checkpoints;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::files::FileError;
 use ipfs_kit_store::folder::{raise_version, version_of};
-use ipfs_kit_store::raft_log::{RaftLog, RaftLogOptions};
+use ipfs_kit_store::raft_log::{Position, RaftLog, RaftLogOptions};
 use ipfs_kit_store::wal::WalOptions;
 
 use super::history::{clear, identity_of};
@@ -54,6 +56,34 @@ pub fn has_to_offer(state: &ClusterState) -> bool {
 /// The state of a stopped node; `None` if it has none.
 pub fn read(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<Option<ClusterState>, StartError> {
     exists(&**disk)?.then(|| replay(&open_log(disk, key)?)).transpose()
+}
+
+/// Replaces the state of a stopped node if it has no pins, or if its directory was removed. Returns the number of pins
+/// that prevent it.
+pub fn restore(
+    disk: &Arc<dyn Disk>,
+    key: PeerKey,
+    state: &ClusterState,
+) -> Result<usize, StartError> {
+    let is_removed = || {
+        disk.list(&format!("{DIR}/checkpoints"))
+            .map_or_else(|error| error.is_not_found(), |it| it.is_empty())
+    };
+    let pins = if !exists(&**disk)? {
+        let records: Rows<Setting> =
+            journal::load(&**disk, RECORDS_FILE, *b"IKKV", LEGACY_BYTES_MAX)
+                .map_err(StartError::Records)?
+                .unwrap_or_default();
+        records.len() + Holdings::count(Arc::clone(disk), identity_of(&key))?
+    } else if is_removed() {
+        0
+    } else {
+        replay(&open_log(disk, &key)?)?.pins().len()
+    };
+    if pins == 0 {
+        write(disk, key, state)?;
+    }
+    Ok(pins)
 }
 
 /// Loads the state into `holdings`. A member has a log only while it [has something to offer](has_to_offer).
@@ -171,9 +201,19 @@ fn create(
     let commands = vec![Command { request: RequestId { node, incarnation, seq: 1 }, op }];
     state.apply(state.index(), &Entry { stamped_ms: now_ms, commands }, Standing::Normal);
     state.import(legacy).map_err(StartError::LocalState)?;
+    write(disk, key, &state).map_err(|error| StartError::NoLocalState(Box::new(error)))
+}
+
+fn write(disk: &Arc<dyn Disk>, key: PeerKey, state: &ClusterState) -> Result<(), StartError> {
     clear(&**disk, DIR).map_err(FileError::from)?;
     let (log, checkpoints) = open_log(disk, &key)?;
-    consensus::found(&log, &checkpoints, &state, node)?;
+    consensus::begin(
+        &log,
+        &checkpoints,
+        state,
+        NodeId::FIRST,
+        Position { index: state.index(), term: ipfs_kit_consensus::BOOTSTRAP_TERM },
+    )?;
     // An earlier release would find no pins, and delete every block.
     raise_version(&**disk).map_err(FileError::from)?;
     Ok(())

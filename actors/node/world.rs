@@ -95,6 +95,8 @@ pub enum StartError {
     Remotes(#[source] JournalError),
     #[error("this node's pins and tables can't be read: {0}")]
     LocalState(String),
+    #[error("this node's state can't be created")]
+    NoLocalState(#[source] Box<StartError>),
     /// The first state can't be written.
     #[error("the cluster's initial state can't be written")]
     Found(#[from] RecoveryError),

@@ -18,6 +18,7 @@ use ipfs_kit_core::remote::catalog::{CatalogStep, PackFiles, PackState};
 use ipfs_kit_core::remote::objects::{Marker, PACKS, PackId, RemoteObject};
 use ipfs_kit_core::remote::op::FilesStep;
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, RemoteKind, marks};
+use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::content::content_stat;
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::time::Instant;
@@ -289,8 +290,8 @@ async fn pin_adopted(
     });
     service.of(remote).adopted.write(|adopted| adopted.extend(roots.iter().cloned()));
     let request = |cid: Cid| {
-        let claims = consensus.state.read(|state| state.claims(&cid));
-        let mut request = adopted(cid, claims);
+        let mut request = consensus.state.read(|state| adopted(cid, state));
+        marks::toggle(&mut request.metadata, marks::NO_REMOTE, false);
         marks::toggle(&mut request.metadata, &remote.name, true);
         request
     };
@@ -309,8 +310,10 @@ async fn pin_adopted(
     Ok(pinned)
 }
 
-/// A permanent, recursive claim on a root. It is archived, unless a member has recovered the root already.
-fn adopted(cid: Cid, claims: Vec<Claim>) -> PinAddRequest {
+/// A permanent, recursive claim on a root. It is archived, unless it takes the place of a claim: one that a member
+/// has recovered, or the shared one of a standalone node.
+fn adopted(cid: Cid, state: &ClusterState) -> PinAddRequest {
+    let (claims, shared) = (state.claims(&cid), state.shared_claim(&cid));
     let new = PinAddRequest {
         name: RECOVERED.to_owned(),
         source: Source::Recovered,
@@ -318,8 +321,10 @@ fn adopted(cid: Cid, claims: Vec<Claim>) -> PinAddRequest {
     };
     let is_same =
         |it: &Claim| it.owner == Owner::Cluster && it.source == new.source && it.name == new.name;
-    match claims.into_iter().find(is_same) {
+    match shared.or_else(|| claims.into_iter().find(is_same)) {
         Some(old) => PinAddRequest {
+            name: old.name,
+            source: old.source,
             replicas_min: Some(old.replicas_min),
             replicas_max: Some(old.replicas_max),
             metadata: direct::marked(old.metadata, false),

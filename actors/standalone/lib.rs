@@ -1,6 +1,8 @@
 //! What is particular to a standalone node above its log. Its requests run the cluster's handlers: `requests` and
-//! `responses` keep the form that its clients know, and `replicas` does the work of the planner and the holder.
+//! `responses` keep the form that its clients know, and `holder` and `replicas` do the work of the planner and the holder.
 
+mod holder;
+mod join;
 mod replicas;
 pub mod requests;
 mod responses;
@@ -18,6 +20,8 @@ use ipfs_kit_core::member::Role;
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_handlers::Context;
 use tokio::time::Instant;
+
+pub use holder::ThisNode;
 
 const TICK: Duration = Duration::from_secs(1);
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::consensus::LocalLog;
 use ipfs_kit_actors::content::guard::Look;
@@ -180,9 +180,12 @@ pub(crate) async fn restore(ctx: &Context, log: &LocalLog, runner: &Runner) {
             return attempts.is_empty();
         }
         due.sort();
-        due.truncate(FETCHED_AT_ONCE);
-        let fetched = join_all(due.iter().map(|(_, root)| fetch(ctx, root))).await;
-        for ((failures, root), result) in due.into_iter().zip(fetched) {
+        // Few retries at a time, so that they do not delay a new pin for long.
+        due.truncate(due.partition_point(|it| it.0 == 0).max(FETCHED_AT_ONCE));
+        let mut fetches = stream::iter(due)
+            .map(async |it| (fetch(ctx, &it.1).await, it))
+            .buffer_unordered(FETCHED_AT_ONCE);
+        while let Some((result, (failures, root))) = fetches.next().await {
             if let (Err(error), 0) = (result, failures) {
                 tracing::warn!(%root, reason = error.message, "a pin was not restored; retrying");
             }

@@ -6,6 +6,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::claim::{ClaimId, Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     self, CidRequest, Erased, Operation, PinCommitted, PinRmRequest, PinStatusKind,
 };
@@ -15,10 +16,11 @@ use ipfs_kit_handlers::many_pins::check_count;
 use ipfs_kit_handlers::refusals::{no_cluster, not_pinned};
 use ipfs_kit_handlers::{Caller, Context, failure};
 
-use crate::{replicas, responses};
+use crate::join::join;
+use crate::{Standalone, replicas, responses};
 
 /// The operations of a cluster's masters that a standalone node offers too.
-pub const OFFERED: [&str; 14] = [
+const OFFERED: [&str; 14] = [
     ops::AlertsHistory::NAME,
     ops::AlertsLs::NAME,
     ops::AlertsSilence::NAME,
@@ -41,9 +43,18 @@ fn typed<T: 'static>(value: Erased, name: &str) -> Result<T, Failure> {
     value.downcast().map(|value| *value).map_err(|_| ops::undeclared(name))
 }
 
+/// Refuses what a leecher may not do and what needs a cluster, unless it is in `OFFERED`.
+pub fn admit(name: &str) -> Result<&'static ops::OpInfo, Failure> {
+    let is_offered = OFFERED.contains(&name);
+    let is_running =
+        |component| is_offered || matches!(component, ops::Component::Node | ops::Component::Ipfs);
+    ops::admit(ops::find, name, if is_offered { Role::Master } else { Role::Leecher }, is_running)
+        .map_err(|it| ops::not_admitted(&it))
+}
+
 /// Runs an operation that was admitted.
 pub async fn run(
-    ctx: &Context,
+    Standalone { ctx, log }: &Standalone,
     name: &'static str,
     request: Erased,
     caller: Caller,
@@ -55,6 +66,8 @@ pub async fn run(
         )
     };
     Ok(match name {
+        ops::Health::NAME => Box::new(responses::health(ctx)),
+        ops::NodeJoin::NAME => Box::new(join(ctx, log, typed(request, name)?).await?),
         ops::PinsAdd::NAME => {
             let (ops::PinsAddRequest { pins }, mut items) = (typed(request, name)?, Vec::new());
             check_count(name, pins.len())?;
@@ -118,7 +131,6 @@ async fn forward(
     };
     if let Some(root) = &searched {
         replicas::search(ctx, root).await?;
-        replicas::commit_findings(ctx).await?;
     } else if let Some(ops::PinLsRequest { after, limit, status, name, .. }) =
         request.downcast_mut()
     {
@@ -132,17 +144,23 @@ async fn forward(
                 limit.saturating_add(limits::PAGE_MAX)
             },
         );
-        replicas::commit_findings(ctx).await?;
     } else if let Some(removal) = request.downcast_mut::<PinRmRequest>() {
         ctx.linearizable(|state| select_claim(state, removal, caller)).await??;
     } else if let Some(ops::ConfigSetRequest { values, .. }) = request.downcast_mut()
         && values.keys().any(|key| !key.starts_with("alerts."))
     {
         return Err(no_cluster());
-    } else if matches!(name, ops::Status::NAME | ops::ClusterOverview::NAME)
-        && let Err(error) = replicas::commit_findings(ctx).await
+    }
+    if matches!(
+        name,
+        ops::PinStatus::NAME
+            | ops::PinLs::NAME
+            | ops::FilesReset::NAME
+            | ops::Status::NAME
+            | ops::ClusterOverview::NAME
+    ) && let Err(error) = replicas::commit_findings(ctx).await
     {
-        // These must answer while the disk fails, and report that themselves.
+        // These must answer while the disk fails.
         tracing::debug!(reason = error.message, "incomplete pins were not recorded");
     }
     let response = ctx.services()?.route(name, request, caller).await?;

@@ -4,6 +4,7 @@
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::claim::{ClaimId, Owner};
+use ipfs_kit_core::health::{NodeHealth, judge};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::metrics::NodeMetrics;
 use ipfs_kit_core::ops::{self, Erased, PinInfo};
@@ -11,10 +12,21 @@ use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::Context;
 use ipfs_kit_handlers::content::size::kind_and_size;
+use ipfs_kit_handlers::health::local_facts;
 use ipfs_kit_handlers::refusals::not_pinned;
 
 /// Fails for a root that only mutable files keep.
-fn pin(state: &ClusterState, pin: &mut PinInfo, visibility: Visibility) -> Result<(), Failure> {
+fn pin(
+    ctx: &Context,
+    state: &ClusterState,
+    pin: &mut PinInfo,
+    visibility: Visibility,
+) -> Result<(), Failure> {
+    let missing = ctx.holdings.incomplete.read(|known| known.get(&pin.cid).cloned());
+    if pin.replicas_live > 0 && missing.is_some_and(|block| !ctx.blocks.has(block.to_cid())) {
+        // The disk has not taken the report.
+        (pin.status, pin.replicas_live, pin.unavailable) = (ops::PinStatusKind::Failed, 0, true);
+    }
     pin.revision = 0;
     pin.replicas.clear();
     pin.remotes.retain(|copy| state.remotes().get(&copy.remote).is_some());
@@ -28,17 +40,21 @@ fn pin(state: &ClusterState, pin: &mut PinInfo, visibility: Visibility) -> Resul
     }
     pin.claims.retain(|claim| claim.owner != Owner::Files);
     pin.claims.iter_mut().for_each(|claim| claim.source = None);
-    pin.claim_count = user_claims(state, &pin.cid, visibility);
+    pin.claim_count = claim_count(state, &pin.cid, visibility);
     pin.direct = pin.claims.iter().all(|claim| claim.direct);
     if pin.claim_count == 0 { Err(not_pinned(&pin.cid)) } else { Ok(()) }
 }
 
-fn user_claims(state: &ClusterState, root: &Cid, visibility: Visibility) -> u64 {
+fn claim_count(state: &ClusterState, root: &Cid, visibility: Visibility) -> u64 {
     state
         .claims(root)
         .iter()
-        .filter(|it| matches!(it.owner, Owner::User(_)) && visibility.shows(it.owner))
+        .filter(|it| it.owner != Owner::Files && visibility.shows(it.owner))
         .count() as u64
+}
+
+pub(crate) fn health(ctx: &Context) -> NodeHealth {
+    judge(&local_facts(ctx, &ctx.tree.snapshot()))
 }
 
 pub(crate) async fn convert(
@@ -48,15 +64,15 @@ pub(crate) async fn convert(
 ) -> Result<Erased, Failure> {
     let state = &ctx.consensus().state;
     if let Some(info) = response.downcast_mut::<PinInfo>() {
-        state.read(|state| pin(state, info, visibility))?;
+        state.read(|state| pin(ctx, state, info, visibility))?;
         if info.replicas_live > 0 {
             let (kind, size_bytes) = kind_and_size(ctx, &info.cid).await;
             (info.kind, info.size_bytes) = (kind, size_bytes.or(info.size_bytes));
         }
     } else if let Some(ops::PinPage { items, .. }) = response.downcast_mut() {
-        state.read(|state| items.retain_mut(|info| pin(state, info, visibility).is_ok()));
+        state.read(|state| items.retain_mut(|info| pin(ctx, state, info, visibility).is_ok()));
     } else if let Some(ops::PinRemoved { cid, index, claims_left }) = response.downcast_mut() {
-        (*index, *claims_left) = (0, state.read(|state| user_claims(state, cid, visibility)));
+        (*index, *claims_left) = (0, state.read(|state| claim_count(state, cid, visibility)));
     } else if let Some(ops::ClaimList { items, .. }) = response.downcast_mut() {
         for ops::OwnClaim { claim, holders, .. } in items {
             (claim.source, *holders) = (None, Vec::new());
@@ -68,8 +84,8 @@ pub(crate) async fn convert(
         items.iter_mut().for_each(|entry| entry.node = None);
     } else if let Some(ops::RemoteChecked { items, .. }) = response.downcast_mut() {
         items.iter_mut().for_each(|probe| probe.node = None);
-    } else if let Some(NodeMetrics { cluster, .. }) = response.downcast_mut() {
-        *cluster = None;
+    } else if let Some(NodeMetrics { cluster, ready, .. }) = response.downcast_mut() {
+        (*cluster, *ready) = (None, health(ctx).ready);
     } else if let Some(ops::NodeStatus { node, cluster, view, notes, warnings, .. }) =
         response.downcast_mut()
     {

@@ -188,7 +188,7 @@ impl Handle {
         let holdings = parts.holdings.clone();
         Self(Rc::new(Parts {
             api: running.api(),
-            cluster: Some(parts.cluster.clone()),
+            cluster: parts.standalone.is_none().then(|| parts.cluster.clone()),
             blocks: parts.blocks.clone(),
             held: Box::new(move || holdings.roots()),
             tree: running.tree().clone(),

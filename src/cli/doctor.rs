@@ -78,7 +78,7 @@ pub async fn run<W: Write>(globals: &Globals, out: &mut Output<W>) -> Result<Don
                 tokio::time::timeout(STATUS_WITHIN, client.run::<ops::RemoteLs>(&Nothing {})).await;
             // A lost quorum has a finding of its own.
             if let Ok(Ok(remotes)) = remotes {
-                findings.extend(judge::remotes(&remotes, status.cluster.is_some()));
+                findings.extend(judge::remotes(&remotes));
             }
             if status.cluster.is_some() {
                 findings.extend(look_at_members(client).await);

@@ -119,7 +119,7 @@ fn refused_hint(code: &AnyCode) -> Option<String> {
 fn place_hint(error: &EngineError) -> String {
     match error {
         EngineError::Archived { .. } => "start the node, and run ipfs-kit pin restore for each archived pin first".into(),
-EngineError::Member { .. } => {
+        EngineError::Member { .. } => {
             "a node cannot switch clusters: create another node with ipfs-kit --folder NEW init --join -, or \
              have this one leave first (ipfs-kit node leave) and recreate it"
                 .into()
@@ -186,8 +186,23 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
                     .into(),
             ),
         ),
-        StartError::LocalState(_) => (Code::Corrupt, Some("no block was deleted; restore the data directory from a copy".into())),
-StartError::Remotes(_) => (
+        StartError::LocalState(_) => (
+            Code::Corrupt,
+            Some(
+                "no block was deleted; restore the data directory from a copy, or move state/ out of it and run \
+                 ipfs-kit cluster restore with a backup"
+                    .into(),
+            ),
+        ),
+        StartError::NoLocalState(_) => (
+            Code::Store,
+            Some(
+                "it needs 2 MB of free disk space, and 1 MB for every 5,000 pins; until it succeeds, an earlier \
+                 release can still use the data directory"
+                    .into(),
+            ),
+        ),
+        StartError::Remotes(_) => (
             Code::Corrupt,
             Some("restore the file named remotes in the data directory, or delete it and add the remotes again".into()),
         ),

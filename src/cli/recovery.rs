@@ -138,13 +138,18 @@ fn tell<W: Write>(
     Ok(())
 }
 
+const AFTER_CLUSTER: &str = "ipfs-kit cluster token create --uses N\n\
+    then: on each surviving worker, stop the node and run ipfs-kit cluster rejoin --join TOKEN";
+const AFTER_STANDALONE: &str = "pin again what was added since the backup, before garbage collection deletes its blocks; \
+    storage.gc_interval delays that";
+
 async fn restore<W: Write>(
     globals: &Globals,
     output: &mut Output<W>,
     settings: &Settings,
     args: &RestoreArgs,
 ) -> VerbResult {
-    let (state, origin) = match (&args.file, &args.remote) {
+    let (mut state, origin) = match (&args.file, &args.remote) {
         (Some(file), _) => (read(file)?, None),
         (None, Some(url)) => {
             let Backup { remote, url, bytes, hint } = download_backup(settings, url, args).await?;
@@ -153,7 +158,11 @@ async fn restore<W: Write>(
         (None, None) => return Err(CliError::new(Code::Usage, "no backup is given").into()),
     };
     let (pins, at_ms) = (state.pins().len(), state.clock_ms());
-    let left = history::restore(settings, state).map_err(|error| engine_error(&error))?;
+    let restored = history::restore_standalone(settings, &mut state).and_then(|left| match left {
+        Some(left) => Ok((left, AFTER_STANDALONE)),
+        None => history::restore(settings, state).map(|left| (left, AFTER_CLUSTER)),
+    });
+    let (left, next) = restored.map_err(|error| engine_error(&error))?;
     let folder = settings.folder.display();
     let mut prose = format!(
         "{} has {pins} pins, with all their claims, and the settings, as of {} (UTC)\n",
@@ -161,10 +170,7 @@ async fn restore<W: Write>(
         display_time(at_ms)
     );
     prose.push_str(&not_restored(&left, origin.as_ref().map(|(remote, _)| remote.as_str())));
-    prose.push_str(&format!(
-        "next: ipfs-kit --folder {folder} up, then ipfs-kit cluster token create --uses N\n\
-         then: on each surviving worker, stop the node and run ipfs-kit cluster rejoin --join TOKEN\n"
-    ));
+    prose.push_str(&format!("next: ipfs-kit --folder {folder} up, then {next}\n"));
     let mut result = to_value(&left)?;
     if let Some(result) = result.as_object_mut() {
         result.insert("pins".into(), json!(pins));

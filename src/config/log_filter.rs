@@ -30,12 +30,13 @@ const CRATES: [&str; 15] = [
     "supervision",
 ];
 /// The crates that `operations` selects. Each can be named by itself too.
-const OPERATIONS: [&str; 9] = [
+const OPERATIONS: [&str; 10] = [
     "accounts",
     "alerts",
     "files",
     "handlers",
     "joining",
+    "standalone",
     "names",
     "operations",
     "overview",

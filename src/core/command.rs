@@ -11,7 +11,7 @@ use crate::index::{Head, ShardId};
 use crate::member::{Cordon, Liveness, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport};
 use crate::rebalance::rows::RebalanceStep;
-use crate::records::deny::DenyOp;
+
 use crate::remote::op::RemoteOp;
 use crate::role::decision::Decision;
 use crate::setting::record::{TableId, Write};
@@ -20,9 +20,11 @@ use crate::task::messages::TaskOp;
 use crate::task::{TaskId, TaskRefusal};
 
 mod attributed;
+mod deny;
 mod words;
 
 pub use attributed::{Author, ClientOp};
+pub use deny::DenyOp;
 
 /// One log entry: commands in order, and the leader's clock.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use ipfs_kit_actors::consensus::Replayed;
-use ipfs_kit_actors::node::history;
 use ipfs_kit_actors::node::journal::{self, JournalError};
 pub use ipfs_kit_actors::node::settings::Membership;
 use ipfs_kit_actors::node::settings::Newer;
+use ipfs_kit_actors::node::{history, local_state};
 use ipfs_kit_actors::ports::Clock;
 use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_adapters::executor::Threads;
@@ -25,6 +25,7 @@ use super::error::{EngineError, folder_error};
 use super::files::{KEY_FILE, next_incarnation, open_disk, read_key, real_disk, remove_join_token};
 use super::settings::{role_of, spec_of};
 use super::{joining, secrets};
+use crate::files::read_join_token;
 
 /// Raft's term in which a cluster from a backup begins.
 const FIRST_TERM: u64 = 1;
@@ -114,6 +115,28 @@ impl Remains {
         history::begin(&place.disk, &place.key, &state, term + 1, &membership)
             .map_err(RecoverError::from)?;
         Ok(epoch)
+    }
+}
+
+/// Gives a standalone node the backup of one; durable on return. `None` if either is of a cluster.
+pub fn restore_standalone(
+    settings: &Settings,
+    state: &mut ClusterState,
+) -> Result<Option<LeftBehind>, EngineError> {
+    let path = &settings.folder;
+    let disk = open_disk(path, real_disk)?;
+    let _lock = Folder::open(Arc::clone(&disk)).map_err(|source| folder_error(path, source))?;
+    if state.level() > Level::KNOWN
+        || journal::load_membership(&*disk)?.is_some()
+        || read_join_token(path)?.is_some()
+    {
+        return Ok(None);
+    }
+    let Some(left) = state.restore_standalone(SystemClock.wall_ms()) else { return Ok(None) };
+    let key = PeerKey(read_key(&path.join(KEY_FILE))?.peer_key().into());
+    match local_state::restore(&disk, key, state)? {
+        0 => Ok(Some(left)),
+        pins => Err(RecoverError::InUse { members: 1, pins }.into()),
     }
 }
 

@@ -28,13 +28,12 @@ use tokio::time::Instant;
 
 use crate::adding::options::{check_unpinned, plan, wrapped};
 use crate::claims::put_claim;
-use crate::deny::check_not_denied;
+use crate::import_pins::{ImportPins, Kept};
 use crate::pins::pin_change;
 use crate::proofs::{Shown, holders_show};
 use crate::refusals::{DISK_FAILED, busy, check_reserved, lease_failure};
 use crate::remote_claims::{check_remotes_of_add, wait_until_archived};
 use crate::replica_progress::{Estimate, report_transfer};
-use crate::standalone::check_placement;
 use crate::{Caller, Context, failure};
 
 /// An import has no deadline of its own; whoever waits for it decides.
@@ -78,7 +77,8 @@ pub(crate) async fn import(
 ) -> Result<(Imported, Flight), Failure> {
     check_unpinned(options)?;
     let (plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
-    check_placement(ctx, options.replicas_max.or(options.replicas_min), &options.constraint)?;
+    ctx.holders
+        .check_placement(options.replicas_max.or(options.replicas_min), &options.constraint)?;
     if !options.only_hash && options.pin != Some(false) {
         // Before anything is read and stored for nothing.
         check_reserved(&options.metadata)?;
@@ -115,7 +115,10 @@ pub(crate) async fn keep_imported(
         constraint: options.constraint.clone(),
         ..PinAddRequest::of(imported.root.clone())
     };
-    let kept = keep(ctx, vec![wish], options.ack, flight, events, caller).await?;
+    let kept = ctx
+        .holders
+        .keep(ctx, ImportPins { pins: vec![wish], ack: options.ack, flight, events, caller })
+        .await?;
     let kept = kept.first().cloned().unwrap_or_default();
     Ok(added(imported, &kept))
 }
@@ -125,15 +128,8 @@ pub(crate) async fn keep_imported(
 /// stay, and the store's shell looks after the leases.
 pub(crate) async fn keep(
     ctx: &Context,
-    wishes: Vec<PinAddRequest>,
-    ack: Ack,
-    flight: Flight,
-    events: &mpsc::Sender<AddEvent>,
-    caller: Caller,
+    ImportPins { pins: wishes, ack, flight, events, caller }: ImportPins<'_>,
 ) -> Result<Vec<Kept>, Failure> {
-    if ctx.standalone.is_some() {
-        return keep_standalone(ctx, wishes, ack, flight, events, caller).await;
-    }
     let mut leases = Vec::new();
     for wish in &wishes {
         leases.push(lease(ctx, &wish.cid).await?);
@@ -167,35 +163,6 @@ pub(crate) async fn keep(
             (one.copies, one.unverified, one.needed) = (0, 0, 0);
         }
         kept.push(one);
-    }
-    Ok(kept)
-}
-
-/// A claim is committed together with its replica, so it needs no lease.
-async fn keep_standalone(
-    ctx: &Context,
-    pins: Vec<PinAddRequest>,
-    ack: Ack,
-    flight: Flight,
-    events: &mpsc::Sender<AddEvent>,
-    caller: Caller,
-) -> Result<Vec<Kept>, Failure> {
-    pins.iter().try_for_each(|pin| check_not_denied(ctx, &pin.cid))?;
-    let _proofs: Vec<_> =
-        pins.iter().map(|pin| ctx.guards.guard(pin.cid.to_cid()).imported(&flight)).collect();
-    drop(flight);
-    let mut kept = Vec::new();
-    for request in pins {
-        let is_archived =
-            ack == Ack::Replicated && request.replicas_max.or(request.replicas_min) == Some(0);
-        let (name, copies) = (request.name.clone(), u16::from(!is_archived));
-        let pin =
-            put_claim(ctx, PinAddRequest { origin: Some(ctx.cluster.node), ..request }, caller)
-                .await?;
-        kept.push(Kept { copies, needed: copies, dropped: pin.dropped.clone(), ..Kept::default() });
-        if is_archived {
-            wait_until_archived(ctx, pin, (Owner::Cluster, &name), events).await?;
-        }
     }
     Ok(kept)
 }
@@ -360,22 +327,6 @@ impl Awaited {
             None => (pin.durable_copies(), pin.replicas_min, pin.status),
         }
     }
-}
-
-/// A root that is pinned.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Kept {
-    pub(crate) copies: u16,
-    /// How many of `copies` are on holders that did not prove possession.
-    pub(crate) unverified: u16,
-    /// The claim's minimum number of replicas.
-    pub(crate) needed: u16,
-    /// `None` without a cluster.
-    pub(crate) index: Option<u64>,
-    /// Claims of others on the same root.
-    pub(crate) claims_beside: u64,
-    /// See [`PinInfo::dropped`].
-    pub(crate) dropped: Vec<String>,
 }
 
 fn added(imported: &Imported, kept: &Kept) -> Added {

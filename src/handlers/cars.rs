@@ -22,13 +22,13 @@ use ipfs_kit_core::ops::PinAddRequest;
 use ipfs_kit_store::blocks::{BlockStore, Key, PutError, VerifiedBlock};
 use tokio::sync::mpsc;
 
-use crate::adding::{grace_ends_ms, keep};
+use crate::adding::grace_ends_ms;
 use crate::completeness::walk_until_missing;
 use crate::content::size::kind_and_size;
 use crate::content::{blocks_of, read_failure};
 use crate::fetching::inspect_dag;
+use crate::import_pins::ImportPins;
 use crate::refusals::{DISK_FAILED, DISK_FULL, stopping, walk_failure};
-use crate::standalone::check_placement;
 use crate::{Caller, Context, failure};
 
 /// Blocks that an export asks for at once.
@@ -63,7 +63,8 @@ pub async fn import_car(
     events: mpsc::Sender<AddEvent>,
     caller: Caller,
 ) -> Result<CarImported, Failure> {
-    check_placement(ctx, options.replicas_max.or(options.replicas_min), &options.constraint)?;
+    ctx.holders
+        .check_placement(options.replicas_max.or(options.replicas_min), &options.constraint)?;
     // No collection begins until the roots are leased.
     let flight = ctx.flights.begin();
     let (blocks, told) = (ctx.blocks.clone(), events.clone());
@@ -83,7 +84,10 @@ pub async fn import_car(
     let distinct: BTreeSet<Cid> = taken.roots.iter().cloned().collect();
     let wishes = wishes(ctx, distinct, &options).await?;
     let roots: Vec<Cid> = wishes.iter().map(|wish| wish.cid.clone()).collect();
-    let kept = keep(ctx, wishes, options.ack, flight, &events, caller).await?;
+    let kept = ctx
+        .holders
+        .keep(ctx, ImportPins { pins: wishes, ack: options.ack, flight, events: &events, caller })
+        .await?;
     let kept: BTreeMap<Cid, _> = roots.into_iter().zip(kept).collect();
     for root in &mut imported.roots {
         if let Some(kept) = kept.get(&root.cid) {

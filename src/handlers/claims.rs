@@ -183,7 +183,11 @@ async fn claim_to_update(
     let request = PinClaimsRequest { cid: cid.clone(), prefix: name.clone().unwrap_or_default() };
     let mut claims = ctx.ask_for::<ops::PinClaims>(request, caller).await?.items;
     claims.retain(|own| name.as_ref().is_none_or(|name| *name == own.claim.name));
-    if name.is_some() {
+    let shared = ctx.consensus().state.read(|state| state.shared_claim(cid));
+    if let Some(shared) = shared.filter(|_| name.is_none()) {
+        // It hides the claims of follows.
+        claims.retain(|own| own.claim.owner != shared.owner || own.claim.id == shared.id);
+    } else if name.is_some() {
         claims.sort_by_key(|own| own.claim.source() != preferred);
         claims.truncate(1);
     }

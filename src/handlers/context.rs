@@ -11,6 +11,7 @@ use ipfs_kit_actors::cluster::coordination::{
     ReadBarrier, Submit, SubmitError, no_quorum, no_quorum_now, refusal_failure,
 };
 use ipfs_kit_actors::consensus::ProposeError;
+use ipfs_kit_actors::content::guard::Whole;
 use ipfs_kit_actors::node::Parts;
 use ipfs_kit_actors::planted::Bug;
 use ipfs_kit_actors::shared::Shared;
@@ -20,11 +21,14 @@ use ipfs_kit_core::accounts::Accounts;
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::command::{Author, Command, Measured, Op, Outcome};
+use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{self, Announcing, CidRequest, Erased, Operation, undeclared};
+use ipfs_kit_core::ops::{
+    self, Announcing, CidRequest, Erased, Operation, PinAddRequest, undeclared,
+};
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::rights::{self, Right};
 use ipfs_kit_core::state::ClusterState;
@@ -32,6 +36,7 @@ use tokio::sync::{Mutex, OnceCell, RwLock};
 use tokio::time::Instant;
 
 use crate::denylist::Built;
+use crate::import_pins::{ImportPins, Kept};
 use crate::refusals::{WITHIN, busy, commit_failure, not_leader, stopping};
 use crate::{Caller, failure};
 
@@ -67,9 +72,36 @@ pub trait Services: Send + Sync {
     fn announcing(&self) -> Option<Announcing>;
 }
 
+pub type Pending<'a, T> = BoxFuture<'a, Result<T, Failure>>;
+
+/// Who stores the content of a claim: members after its commit, or a standalone node before it.
+pub trait Holders: Sync {
+    /// Refuses what can never be placed, before any content is read.
+    fn check_placement(
+        &self,
+        replicas: Option<u16>,
+        constraint: &Constraint,
+    ) -> Result<(), Failure>;
+
+    /// The content, if it must be stored before the commit. The proof must be kept until then.
+    fn fetch<'a>(
+        &self,
+        ctx: &'a Context,
+        request: &'a PinAddRequest,
+        owner: Owner,
+    ) -> Pending<'a, Option<Whole>>;
+
+    /// Keeps this node's blocks below some roots until the holders have them. `true` marks a direct pin.
+    fn lease<'a>(&self, ctx: &'a Context, roots: Vec<(Cid, bool)>) -> Pending<'a, ()>;
+
+    /// Commits the pins of an import, and waits for their replicas.
+    fn keep<'a>(&self, ctx: &'a Context, import: ImportPins<'a>) -> Pending<'a, Vec<Kept>>;
+}
+
 /// A node as its handlers and services see it. It dereferences to the handles of its actors and stores.
 pub struct Context {
     pub parts: Parts,
+    pub holders: &'static dyn Holders,
     /// Weak, because the services hold the context.
     services: Weak<dyn Services>,
     /// Read from computing an expiry until its commit, and written to confirm a clock jump. An expiry that was computed
@@ -99,9 +131,10 @@ impl Deref for Context {
 }
 
 impl Context {
-    pub fn new(parts: Parts, services: Weak<dyn Services>) -> Self {
+    pub fn new(parts: Parts, holders: &'static dyn Holders, services: Weak<dyn Services>) -> Self {
         Self {
             parts,
+            holders,
             services,
             time_base: RwLock::default(),
             recent: Shared::default(),

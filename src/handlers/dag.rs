@@ -19,10 +19,11 @@ use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles};
 use ipfs_kit_store::blocks::VerifiedBlock;
 use tokio::sync::mpsc;
 
-use crate::adding::{grace_ends_ms, keep, lease};
+use crate::adding::{grace_ends_ms, lease};
 use crate::cars::put_failure;
 use crate::content::{blocks_of, read_failure};
 use crate::fetching::inspect_dag;
+use crate::import_pins::ImportPins;
 use crate::paths::{immutable_path, split_path};
 use crate::refusals::{stopping, walk_failure};
 use crate::{Caller, Context, failure};
@@ -95,7 +96,18 @@ pub async fn put(
         }
         let wish = ops::PinAddRequest::of(cid.into());
         let (events, _nobody_listens) = mpsc::channel(1);
-        keep(ctx, vec![wish], Ack::Replicated, flight, &events, caller).await?;
+        ctx.holders
+            .keep(
+                ctx,
+                ImportPins {
+                    pins: vec![wish],
+                    ack: Ack::Replicated,
+                    flight,
+                    events: &events,
+                    caller,
+                },
+            )
+            .await?;
     } else if options.lease {
         lease(ctx, &cid.into()).await?;
     }

@@ -10,17 +10,21 @@ use ipfs_kit_supervision::{NodeView, Snapshot, State};
 use crate::{Caller, Context};
 
 pub fn judge_health(ctx: &Context, tree: &Snapshot) -> NodeHealth {
-    judge(&Facts {
+    judge(&Facts { cluster: Some(cluster_facts(ctx)), ..local_facts(ctx, tree) })
+}
+
+pub fn local_facts(ctx: &Context, tree: &Snapshot) -> Facts {
+    Facts {
         live: tree.health().live,
         down: down(tree),
         busy: busy(tree),
         disk_trouble: ctx.blocks.trouble().is_some(),
-        cluster: cluster_facts(ctx),
-    })
+        cluster: None,
+    }
 }
 
-fn cluster_facts(ctx: &Context) -> Option<ClusterFacts> {
-    let cluster = ctx.standalone.is_none().then_some(&ctx.cluster)?;
+fn cluster_facts(ctx: &Context) -> ClusterFacts {
+    let cluster = &ctx.cluster;
     let session = cluster.session.read(|session| *session);
     let index = cluster.view.read(|view| view.index());
     let is_master = ctx.role.read(|role| *role) == Role::Master;
@@ -41,12 +45,12 @@ fn cluster_facts(ctx: &Context) -> Option<ClusterFacts> {
             disk_full: writing.is_some_and(|writing| writing.disk_full),
         })
     });
-    Some(ClusterFacts {
+    ClusterFacts {
         session_ms_ago: session.map(|session| session.at.elapsed().as_millis() as u64),
         lease_ms: cluster.lease.as_millis() as u64,
         behind: session.map_or(0, |session| session.index.saturating_sub(index)),
         raft,
-    })
+    }
 }
 
 impl Handles<ops::Health, Caller> for Context {

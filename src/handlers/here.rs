@@ -37,10 +37,10 @@ pub async fn protect_local_content(ctx: &Context, request: Erased) -> Result<Era
     let kept_by = |pin: &PinAddRequest| (pin.cid.clone(), pin.direct);
     if let Some((root, is_direct)) = request.downcast_ref::<PinAddRequest>().map(kept_by) {
         check_links(ctx, direct::scope(&root, is_direct)).await?;
-        keep_present(ctx, vec![(root, is_direct)]).await?;
+        ctx.holders.lease(ctx, vec![(root, is_direct)]).await?;
     } else if let Some(PinsAddRequest { pins }) = request.downcast_ref() {
         let roots = pins.iter().map(kept_by).collect();
-        keep_present(ctx, roots).await?;
+        ctx.holders.lease(ctx, roots).await?;
     }
     Ok(request)
 }
@@ -48,7 +48,7 @@ pub async fn protect_local_content(ctx: &Context, request: Erased) -> Result<Era
 /// The same for the root of one pin.
 pub async fn protect_root(ctx: &Context, root: Cid) -> Result<(), Failure> {
     check_links(ctx, root).await?;
-    keep_present(ctx, vec![(root.into(), false)]).await
+    ctx.holders.lease(ctx, vec![(root.into(), false)]).await
 }
 
 /// Refuses a root whose block is here and links to what could never be kept. What lies deeper its holders
@@ -74,10 +74,6 @@ async fn check_links(ctx: &Context, root: Cid) -> Result<(), Failure> {
 /// Leases what is here of some roots, like an import; the store's shell ends the leases. Waits for room
 /// where very many pins wait for their copies. Each root comes with whether its pin is direct.
 pub async fn keep_present(ctx: &Context, mut roots: Vec<(id::Cid, bool)>) -> Result<(), Failure> {
-    if ctx.standalone.is_some() {
-        // Without a cluster a pin is acknowledged when its root is written down, under a guard.
-        return Ok(());
-    }
     let blocks = &ctx.blocks;
     roots.retain(|(root, _)| identity_data(&root.to_cid()).is_none());
     roots.retain(|(root, _)| blocks.has(root.to_cid()));

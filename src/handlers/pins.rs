@@ -40,7 +40,6 @@ use crate::quotas::{limiting_leecher, measure_for_caller};
 use crate::reach::ask_member;
 use crate::refusals::not_pinned;
 use crate::remote_claims::{check_before_pinning, with_remotes};
-use crate::standalone::fetch_claimed;
 use crate::{Caller, Context, failure};
 
 /// How long a new public claim waits for a holder to hear of it.
@@ -377,7 +376,7 @@ impl Handles<ops::PinAdd, Caller> for Context {
         let cid = request.cid.clone();
         check_not_denied(self, &cid)?;
         let owner = self.owner(caller)?;
-        let _proof = fetch_claimed(self, &request, owner).await?;
+        let _proof = self.holders.fetch(self, &request, owner).await?;
         measure_for_caller(self, caller).await;
         check_before_pinning(self, &request).await?;
         let leecher = limiting_leecher(self, caller)?;
@@ -395,7 +394,12 @@ impl Handles<ops::PinAdd, Caller> for Context {
             let dropped = state.dropped_by(owner, &upsert);
             Ok::<_, Failure>((pin_command(state.level(), owner, vec![upsert]), dropped))
         })?;
-        self.submit_to_see(op, caller).await?;
+        self.submit_to_see(op, caller).await.map_err(|error| match error.hint {
+            None if error.code == Code::Conflict => {
+                error.hint("`pin.status` shows the pin, and `pin.rm` removes it")
+            }
+            _ => error,
+        })?;
         let away = self.away();
         let pin =
             consensus.state.read(|state| pin_of(state, &away, &cid, caller.principal.visibility()));

@@ -60,7 +60,7 @@ pub(crate) fn check_not_direct(metadata: &Metadata, is_direct: bool) -> Result<(
 }
 
 /// A request to pin as it is committed. One for 0 replicas gets one replica, and is marked as archived.
-pub(crate) fn with_remotes(
+pub fn with_remotes(
     state: &ClusterState,
     mut request: PinAddRequest,
     owner: Owner,
@@ -133,7 +133,7 @@ pub(crate) async fn check_remotes_of_add(
 }
 
 /// Waits until a claim that asked for 0 replicas has a verified copy.
-pub(crate) async fn wait_until_archived(
+pub async fn wait_until_archived(
     ctx: &Context,
     mut pin: PinInfo,
     (owner, name): (Owner, &str),

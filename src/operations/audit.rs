@@ -21,6 +21,9 @@ use crate::Operations;
 /// How long a response waits for the confirmation. The change may have cost this node the leadership.
 const RECORD_WITHIN: Duration = Duration::from_secs(3);
 
+/// So many of the smallest entries are larger than any one.
+const DISPLACED: usize = 8;
+
 /// Runs a handler, and records it if the operation is audited.
 pub(crate) async fn handle_and_audit(
     operations: &Operations,
@@ -83,19 +86,27 @@ async fn record(
     if is_first {
         // With a margin, so that a request that is then refused displaces no entry.
         match ctx.submit_to_see(put(&entry, 2 * log::ENTRIES_MAX)?, ctx.leader_caller()).await {
-            // Below cluster version 14 all tables fill up together, and this is what makes room for its entry.
-            Err(error) if error.code == Code::Usage && entry.operation == ops::DenyRm::NAME => {}
+            // Below cluster version 14 all tables fill up together. The oldest entries then make room.
+            Err(error) if error.code == Code::Usage => {
+                let count = state.read(|state| state.records().after(TableId::AUDIT, "").count());
+                ctx.submit_to_see(
+                    put(&entry, count.saturating_sub(DISPLACED))?,
+                    ctx.leader_caller(),
+                )
+                .await?;
+            }
             begun => begun?,
         }
     }
     let before = state.read(ClusterState::index);
     let result = change.await;
+    // Reconciling deletes packs without a command.
+    let may_have_acted =
+        state.read(ClusterState::index) > before || entry.operation == ops::RemoteReconcile::NAME;
     entry.unconfirmed = false;
     let ending = match &result {
         Ok(_) => put(&entry, log::ENTRIES_MAX)?,
-        Err(error)
-            if is_first && has_changed_nothing(error, state.read(ClusterState::index) > before) =>
-        {
+        Err(error) if is_first && has_changed_nothing(error, may_have_acted) => {
             write(vec![accounts::remove(key.clone())])
         }
         Err(_) => return result,
@@ -111,8 +122,8 @@ async fn record(
 }
 
 /// Handlers validate a request before their first command. Other failures may follow a command, or leave one pending.
-fn has_changed_nothing(error: &Failure, has_log_moved: bool) -> bool {
+fn has_changed_nothing(error: &Failure, may_have_acted: bool) -> bool {
     let is_any = |codes: [Code; 3]| codes.into_iter().any(|code| error.code == code);
     is_any([Code::Usage, Code::NotPermitted, Code::NotFound])
-        || !(has_log_moved || is_any([Code::Timeout, Code::NoQuorum, Code::NotLeader]))
+        || !(may_have_acted || is_any([Code::Timeout, Code::NoQuorum, Code::NotLeader]))
 }

@@ -18,11 +18,14 @@ use ipfs_kit_actors::service::ServiceRef;
 use ipfs_kit_alerts::Alerts;
 use ipfs_kit_files::Files;
 use ipfs_kit_handlers::Context;
+use ipfs_kit_handlers::context::Holders;
+use ipfs_kit_handlers::holders::Members;
 use ipfs_kit_joining::Joining;
 use ipfs_kit_names::{Announcer, Follows, Names};
 use ipfs_kit_overview::Monitor;
 use ipfs_kit_remotes::Remotes;
 use ipfs_kit_standalone::Standalone;
+use ipfs_kit_standalone::ThisNode;
 
 struct Operations {
     ctx: Arc<Context>,
@@ -41,7 +44,9 @@ struct Operations {
 /// The operations of a node.
 pub fn over(parts: Parts) -> Arc<dyn NodeService> {
     Arc::<Operations>::new_cyclic(|this: &Weak<Operations>| {
-        let ctx = Arc::new(Context::new(parts, this.clone()));
+        let holders: &'static dyn Holders =
+            if parts.standalone.is_some() { &ThisNode } else { &Members };
+        let ctx = Arc::new(Context::new(parts, holders, this.clone()));
         let (files, remotes) = (Files::service(ctx.clone()), Remotes::service(ctx.clone()));
         let alerts = Alerts::service(ctx.clone(), remotes.clone());
         Operations {

@@ -34,7 +34,7 @@ use ipfs_kit_standalone::requests;
 use ipfs_kit_supervision::ChildSpec;
 
 use crate::audit::handle_and_audit;
-use crate::site::{route_request, run_forwarded, serve};
+use crate::site::{admit_as, route_request, run_forwarded, serve};
 use crate::{Operations, handle};
 
 impl Dispatcher for Operations {
@@ -58,14 +58,17 @@ impl Dispatcher for Operations {
 
     fn is_running(&self, component: Component) -> bool {
         match component {
-            Component::Node | Component::Ipfs => true,
-            Component::Cluster => self.standalone.is_none(),
+            Component::Node | Component::Ipfs | Component::Cluster => true,
             Component::Index => self.ctx.index.path().is_some(),
         }
     }
 
-    fn offers(&self, name: &str) -> bool {
-        self.standalone.is_some() && requests::OFFERED.contains(&name)
+    fn admit(&self, name: &str) -> Result<&'static OpInfo, Failure> {
+        if self.standalone.is_some() {
+            requests::admit(name)
+        } else {
+            admit_as(self, self.role(), name)
+        }
     }
 
     async fn run(
@@ -74,8 +77,9 @@ impl Dispatcher for Operations {
         request: Erased,
         caller: Caller,
     ) -> Result<Erased, Failure> {
-        if self.standalone.is_some() {
-            return Box::pin(requests::run(&self.ctx, route.name, request, caller)).await;
+        if let Some(standalone) = &self.standalone {
+            return Box::pin(requests::run(&standalone.current(), route.name, request, caller))
+                .await;
         }
         let may_lease = is_pinning(&request) && self.ctx.check_not_leaving().is_ok();
         let request = protect_local_content(&self.ctx, request).await?;

@@ -9,16 +9,17 @@ use ipfs_kit_actors::cluster::rpc::RpcError;
 use ipfs_kit_core::access::Credential;
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::command::RequestId;
-use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::{Feature, Level};
 use ipfs_kit_core::limits;
+use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{self, Dispatcher, Erased, OpInfo, Operation, Packing, Route, Site};
 use ipfs_kit_core::proto::{Forwarded, Request, Response};
 use ipfs_kit_handlers::authentication::authorise_forwarded;
 use ipfs_kit_handlers::context::{ASK_WITHIN, LEADER_PAUSE};
+use ipfs_kit_handlers::deny::check_imports;
 use ipfs_kit_handlers::refusals::{NOT_LEADER, WITHIN, busy, nobody_leads};
-use ipfs_kit_handlers::{Caller, Context, failure};
+use ipfs_kit_handlers::{Caller, Context};
 use tokio::time::Instant;
 
 use crate::Operations;
@@ -32,6 +33,15 @@ enum Passed {
     Nowhere(Failure),
 }
 
+pub(crate) fn admit_as(
+    operations: &Operations,
+    role: Role,
+    name: &str,
+) -> Result<&'static OpInfo, Failure> {
+    ops::admit(ops::find, name, role, |component| operations.is_running(component))
+        .map_err(|it| ops::not_admitted(&it))
+}
+
 /// Runs a request here or forwards it, and retries while the leadership moves.
 pub(crate) async fn route_request(
     operations: &Operations,
@@ -39,19 +49,13 @@ pub(crate) async fn route_request(
     request: Erased,
     caller: Caller,
 ) -> Result<Erased, Failure> {
-    // The handlers of a standalone node use operations that its clients cannot.
-    let internal = operations.standalone.as_ref().and_then(|_| ops::find(route.name));
-    let info = internal.map_or_else(|| operations.admit(route.name), Ok)?;
-    if route.name == ops::DenyStage::NAME
-        && !lacks_view(&operations.ctx)
-        && !operations.ctx.level().has(Feature::TableBudgets)
-    {
+    // A client's own request was admitted before. Handlers act with the committed role too.
+    let committed =
+        operations.ctx.standing(operations.ctx.local_caller()).map_or(Role::Leecher, |it| it.1);
+    let info = admit_as(operations, committed.max(operations.role()), route.name)?;
+    if route.name == ops::DenyStage::NAME && !lacks_view(&operations.ctx) {
         // An older leader would not know the operation.
-        return Err(failure(
-            Code::Conflict,
-            "not all members support atomic denylist imports yet".into(),
-        )
-        .hint("use `deny.add`"));
+        check_imports(operations.ctx.level())?;
     }
     let caller = with_request_id(&operations.ctx, caller);
     // Packed once, however often it is forwarded.

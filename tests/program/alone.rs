@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::harness::{Node, Place};
-use crate::harness::{add, collect_garbage};
+use crate::harness::{add, collect_garbage, kit, text, up_ends};
 
 async fn pins(node: &Node) -> Vec<String> {
     let list = node.json(&["pin", "ls"]).await;
@@ -225,4 +225,21 @@ async fn a_pin_expires_and_keeps_its_expiry_in_a_cluster() {
     let moved = master.until(&["pin", "ls"], |pins| pins[0]["cid"] == kept).await;
     assert!(moved[0]["expires_ms"].as_u64().unwrap() >= left[0]["expires_ms"].as_u64().unwrap());
     assert_eq!(master.says(&["cat", &kept]).await, "kept");
+}
+
+#[tokio::test]
+async fn a_backup_replaces_a_lost_state_but_no_other() {
+    let place = Place::new();
+    let (node, backup) = (place.node("n", &[]).await, place.path("backup"));
+    let cid = add(&node, &place.file("kept", "kept"), &[]).await;
+    node.says(&["cluster", "backup", text(&backup)]).await;
+    let (folder, restore) = (node.stopped().await, ["cluster", "restore", text(&backup)]);
+    kit(&folder, &restore, &[]).await.refused(8, "E_CONFLICT", &[]);
+    std::fs::remove_dir_all(folder.join("state")).unwrap();
+    up_ends(&folder, &[]).await.refused(9, "E_CORRUPT", &["cluster restore"]);
+    assert!(kit(&folder, &restore, &[]).await.status.success());
+    let node = Node::up(&folder, &[]).await;
+    collect_garbage(&node).await;
+    node.until(&["pin", "status", &cid], |pin| pin["status"] == "pinned").await;
+    assert_eq!(node.says(&["cat", &cid]).await, "kept");
 }

@@ -14,7 +14,6 @@ use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_handlers::deny::check_not_denied;
 use ipfs_kit_handlers::here::protect_root;
 use ipfs_kit_handlers::pins::{passed_over, plan_upsert};
-use ipfs_kit_handlers::standalone::fetch_claimed;
 use ipfs_kit_handlers::{Caller, Context};
 
 use crate::Follows;
@@ -58,7 +57,7 @@ pub(crate) async fn fetch_version(
     follow: &Follow,
     cid: &Cid,
 ) -> Result<Option<Whole>, Failure> {
-    fetch_claimed(ctx, &follow.pin(cid.clone()), Owner::Cluster).await
+    ctx.holders.fetch(ctx, &follow.pin(cid.clone()), Owner::Cluster).await
 }
 
 pub(crate) async fn claim_version(ctx: &Context, pin: PinAddRequest) -> Result<(), Failure> {

@@ -251,8 +251,8 @@ class Collection:
         if is_standalone:
             with contextlib.suppress(IPFSContentNotFoundError):
                 own = self._kit.ask("pin.status", {"cid": cid})
-                if own.get("direct"):
-                    # It keeps only the root block.
+                if own.get("direct") or own.get("expires_ms"):
+                    # It keeps only the root block, or not for ever.
                     self._kit.ask("pin.add", {"cid": cid, "name": own["name"], "metadata": own["metadata"]})
                 return cid
         status = self._kit.ask("pin.add", {"cid": cid, **pin})

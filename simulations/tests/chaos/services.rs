@@ -157,7 +157,11 @@ fn an_import_is_whole_and_audited_wherever_its_leader_crashes() {
             };
             stage
                 .during(async {
-                    tokio::select! { biased; () = crash => (), () = import => () }
+                    tokio::select! {
+                        biased;
+                        () = crash => (),
+                        () = import => (),
+                    }
                 })
                 .await?;
             stage.pass(10_000).await?;

@@ -23,4 +23,6 @@ mod remotes;
 mod removed;
 mod rights;
 mod silent;
+#[cfg(test)]
+mod standalone;
 mod tokens;

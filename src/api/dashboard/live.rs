@@ -56,7 +56,7 @@ async fn sample(node: &dyn Node, sent: &mut Value) -> String {
         Err(failure) => return block("failure", &json!(failure)),
     };
     let mut text = block("overview", &overview);
-    // A standalone node has no events, and a cluster lists none without a leader.
+    // A cluster lists no events without a leader.
     if overview["quorum"]["leader"].is_null() {
         return text;
     }

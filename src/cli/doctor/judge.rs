@@ -158,13 +158,9 @@ pub(super) fn health(health: &NodeHealth) -> Vec<Finding> {
 }
 
 /// Whoever has a remote may expect it to cover the mutable files.
-pub(super) fn remotes(remotes: &RemoteList, is_member: bool) -> Option<Finding> {
-    let hint = match is_member {
-        true => {
-            "run ipfs-kit remote set NAME --default on an S3 remote, once all members are upgraded"
-        }
-        false => "a standalone node does not copy them; pin their root with --remote",
-    };
+pub(super) fn remotes(remotes: &RemoteList) -> Option<Finding> {
+    let hint =
+        "run ipfs-kit remote set NAME --default on an S3 remote, once all members are upgraded";
     (!remotes.items.is_empty()).then(|| match &remotes.files[..] {
         [] => warn("remotes", "mutable files have no remote copy", hint),
         names => pass("remotes", format!("mutable files are copied to {}", names.join(", "))),

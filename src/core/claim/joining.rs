@@ -5,7 +5,7 @@ use crate::id::NodeId;
 use crate::ops::{ClaimList, OwnClaim, PinAddRequest};
 use crate::remote::marks;
 
-/// The request that adds a permanent pin and changes none of its owner's `claims`. `None` if one of these has its name
+/// The request that adds a pin and changes none of its owner's `claims`. `None` if one of these has its name
 /// and keeps as much, as after an interrupted attempt.
 pub fn beside(mut pin: PinAddRequest, claims: &ClaimList, node: NodeId) -> Option<PinAddRequest> {
     let is_cut = claims.count > claims.items.len() as u64;

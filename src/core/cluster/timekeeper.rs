@@ -87,10 +87,8 @@ impl Timekeeper {
             is_guess: false,
             is_doubtful: false,
         };
-        // A standalone node is often off for long. It follows its clock in both directions unless that would end a claim.
-        if state.is_standalone
-            && state.next_expiry_ms().is_none_or(|at_ms| recorded_ms == 0 && at_ms > clocks.own_ms)
-        {
+        // A standalone node is often off for long. It follows its clock in both directions while nothing expires.
+        if state.is_standalone && state.next_expiry_ms().is_none() {
             return Reading { now_ms: clocks.own_ms, ..reading(clocks.own_ms, 0, 0) };
         }
         if !state.level().has(Feature::GuardedTime) {

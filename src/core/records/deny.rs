@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Draft, Edits, Record, Records, TableId, Write};
 use crate::codec::{self, Kind};
+pub use crate::command::DenyOp;
 use crate::command::Refusal;
 use crate::limits;
 
@@ -47,15 +48,6 @@ impl From<Packed> for StoredRule {
     fn from(Packed { key, order, allows }: Packed) -> Self {
         Self { pattern: key.pattern(), allows, order }
     }
-}
-
-/// A change that spans rows and pages.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
-pub enum DenyOp {
-    /// Puts the staged parts of an import into force, in order.
-    Import { id: String, parts: u32 },
-    /// Removes the rules with these patterns.
-    Remove(Vec<String>),
 }
 
 #[derive(Serialize, Deserialize)]

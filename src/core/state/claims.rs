@@ -297,7 +297,7 @@ impl ClusterState {
             replicas_min: 1,
             replicas_max: 1,
             expires_ms: None,
-            size_bytes: size_bytes.filter(|_| !is_direct),
+            size_bytes,
             kind: ContentKind::Unknown,
             origin: None,
         };

@@ -60,6 +60,31 @@ pub struct FormerMember {
 }
 
 impl ClusterState {
+    /// Prepares the backup of a standalone node for a standalone node; `None` for that of a cluster.
+    pub fn restore_standalone(&mut self, now_ms: u64) -> Option<LeftBehind> {
+        let is_standalone = |it: &Member| it.id == NodeId::FIRST && it.spec.addrs.is_empty();
+        let left_behind = self.members.values().all(is_standalone).then(|| self.left_behind())?;
+        self.begin_history(now_ms.max(self.epoch + 1));
+        self.note_restored_files();
+        self.doubt_replicas();
+        Some(LeftBehind { members: Vec::new(), ..left_behind })
+    }
+
+    /// Every holder has to report its replica again.
+    fn doubt_replicas(&mut self) {
+        let roots: Vec<Cid> = self.pins.keys().collect();
+        for cid in roots {
+            let Some(mut pin) = self.pins.get(&cid).map(SharedPin::read) else { continue };
+            let holders: Vec<NodeId> = pin.replicas.keys().copied().collect();
+            for node in holders {
+                pin.replicas.insert(node, assigned(self.index));
+            }
+            pin.spec.origin = None;
+            pin.revision = self.index;
+            self.put_pin(&cid, Some(pin), &mut Vec::new());
+        }
+    }
+
     /// Begins a new history in which one master goes on alone. The other masters stay members, as workers: what they
     /// hold still counts, and they are made masters again when they have come back.
     ///
@@ -120,17 +145,7 @@ impl ClusterState {
         for node in members {
             self.put_member(node, None, &mut Vec::new());
         }
-        let roots: Vec<Cid> = self.pins.keys().collect();
-        for cid in roots {
-            let Some(mut pin) = self.pins.get(&cid).map(SharedPin::read) else { continue };
-            let holders: Vec<NodeId> = pin.replicas.keys().copied().collect();
-            for node in holders {
-                pin.replicas.insert(node, assigned(self.index));
-            }
-            pin.spec.origin = None;
-            pin.revision = self.index;
-            self.put_pin(&cid, Some(pin), &mut Vec::new());
-        }
+        self.doubt_replicas();
         match self.admit(first, RaftStanding::Voter, &mut Vec::new())? {
             Outcome::Admitted { node, .. } => Ok((node, left_behind)),
             other => unreachable!("admitting led to {other:?}"),

@@ -33,11 +33,6 @@ pub trait Dispatcher: Send + Sync + Sized + 'static {
     /// Whether a part of this node runs.
     fn is_running(&self, component: Component) -> bool;
 
-    /// Whether an operation is admitted whatever the role and the components are.
-    fn offers(&self, _name: &str) -> bool {
-        false
-    }
-
     /// Runs an operation that was admitted for a user of this node, here or where it belongs.
     fn run(
         &self,
@@ -59,9 +54,7 @@ pub trait Dispatcher: Send + Sync + Sized + 'static {
     /// Refuses what is unknown, not for this node's role, or without what would run it. Nothing was changed.
     fn admit(&self, name: &str) -> Result<&'static OpInfo, Failure> {
         let admitted = super::admit(Self::find, name, self.role(), |part| self.is_running(part));
-        admitted.or_else(|refusal| {
-            Self::find(name).filter(|_| self.offers(name)).ok_or_else(|| not_admitted(&refusal))
-        })
+        admitted.map_err(|refusal| not_admitted(&refusal))
     }
 
     /// Runs a unary operation for a user who writes and reads JSON.

@@ -23,7 +23,7 @@ pub struct Overview {
     pub age_ms: u64,
     /// The most serious problem, or that there is none.
     pub health: OverviewHealth,
-    /// The active alerts, the most urgent first; `None` on a standalone node, and if they are unknown.
+    /// The active alerts, the most urgent first; `None` if they are unknown.
     pub alerts: Option<Vec<Alert>>,
     /// The leader and the quorum; `None` on a standalone node.
     pub quorum: Option<QuorumOverview>,

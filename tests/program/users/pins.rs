@@ -171,15 +171,3 @@ async fn no_api_takes_a_native_pin_for_its_own_because_of_its_name() {
     assert_eq!(pinning("GET /pins?status=pinning,pinned".into()).await.json()["count"], 0);
     assert_eq!(ann.names().await, names);
 }
-
-#[tokio::test]
-async fn the_next_pin_completes_an_interrupted_rename() {
-    let place = Place::new();
-    let node = start(&place, "s", &[], &[]).await;
-    let ann = caller(&place, &node, &node).await;
-    for name in ["ipfs-clusters", "ipfs-cluster:first", "ipfs-cluster:left"] {
-        ann.call("pin.add", json!({ "cid": A, "name": name })).await.text();
-    }
-    assert_eq!(ann.pin(Api::Cluster, "name=first").await.json()["name"], "first");
-    assert_eq!(ann.names().await, ["ipfs-cluster:first", "ipfs-clusters"]);
-}

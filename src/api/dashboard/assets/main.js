@@ -18,7 +18,7 @@ import { empty, failure, heading, icon, muted, toneOf } from "./widgets.js";
 
 const PAGES = new Map(Object.entries({ "": overview, members, member, pins, pin, tasks, task, log, content, index: search, alerts, events }));
 const TABS = ["", "members", "pins", "tasks", "content", "index", "alerts", "events"];
-const CLUSTER_TABS = ["tasks", "alerts", "events"];
+const CLUSTER_TABS = ["tasks"];
 const THEMES = ["system", "light", "dark"];
 const CID = /^(\/ip[fn]s\/.|(Qm[1-9A-Za-z]{44}|b[a-z2-7]{20,})(\/|$))/;
 // How old a page's data may get while nothing is known to have changed.

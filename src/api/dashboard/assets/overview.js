@@ -1,6 +1,6 @@
 // The overview. It is made from the live updates alone, and runs no operation.
 
-import { isStandalone, state } from "./api.js";
+import { state } from "./api.js";
 import { h } from "./dom.js";
 import { UNKNOWN, bytes, count, duration, plural, rate, sentence, sum } from "./format.js";
 import { memberTable } from "./members.js";
@@ -140,6 +140,6 @@ export const overview = {
     if (!it) return [h("h1.unseen", "Overview"), state.outage ? failure(state.outage) : empty("Loading…")];
     const members = panel("Members", memberTable(it, true), link("members", {}, "Manage"));
     const cards = h("div.cards", membersCard(it), pinsCard(it), spaceCard(it), transfersCard(it));
-    return [h("h1.unseen", "Overview"), healthBanner(it), cards, isStandalone() ? members : h("div.lower", members, h("div.side", alertsPanel(it), eventsPanel()))];
+    return [h("h1.unseen", "Overview"), healthBanner(it), cards, h("div.lower", members, h("div.side", alertsPanel(it), eventsPanel()))];
   },
 };

@@ -70,7 +70,11 @@ fn who_is_too_far_away_gets_the_whole_view_now_and_then() {
         let whole = [Effect::AnswerWhole { ticket: 7, member: WORKER, scope: question.scope }];
         assert_eq!(node.answers(1_000, question), whole, "{what}");
         let other = Question { member: NodeId(3), ..question };
-        assert_eq!(node.answers(1_000, other), whole, "{what}: another member");
+        assert_eq!(
+            node.answers(1_000, other),
+            [Effect::AnswerWhole { ticket: 7, member: other.member, scope: other.scope }],
+            "{what}: another member"
+        );
         let effects = node.answers(1_000 + WHOLE_VIEW_PAUSE_MS - 1, question);
         let later =
             matches!(effects[..], [Effect::Answer { answer: Response::Unavailable { .. }, .. }]);

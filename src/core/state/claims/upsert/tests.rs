@@ -185,3 +185,16 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn the_next_pin_completes_a_rename_that_an_earlier_version_left_unfinished() {
+    let mut world = World::with_workers(1);
+    for name in ["ipfs-clusters", "ipfs-cluster:first", "ipfs-cluster:left"] {
+        world.run(Op::Claim { owner: OWNER, claims: vec![upsert(1, Source::Native, name).claim] });
+    }
+    raise(&mut world);
+    assert_eq!(world.state.claim_count(&cid(1)), 3);
+    run(&mut world, upsert(1, Source::IpfsCluster, "ipfs-cluster:first"));
+    let names = world.state.claims(&cid(1)).into_iter().map(|claim| claim.name);
+    assert!(names.eq(["ipfs-clusters", "ipfs-cluster:first"]));
+}
