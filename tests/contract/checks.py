@@ -67,6 +67,15 @@ def check_pins(history: History) -> None:
             require(left_ms > EXPIRY_MS["late"] / 2, f"{history.describe(grant.claim)} expires in {left_ms} ms")
 
 
+def check_expired(history: History) -> None:
+    """A standalone node has joined before the teardown, which checks this for the cluster."""
+    if node := history.cluster.standalone:
+        for claim in {it.claim for it in history.on_standalone.model.grants if it.is_expiring}:
+            soon_ms = time.time() * 1000 + EXPIRY_MS["late"] / 2
+            expiries = filter(None, (it["expires_ms"] for it in node.client(claim.owner).claims(claim.cid)))
+            require(all(it > soon_ms for it in expiries), f"{history.describe(claim)} has not expired")
+
+
 def check_grants(history: History, client: Client, grants: Iterable[Grant]) -> None:
     for grant in {(it.claim.cid, it.is_direct): it for it in grants}.values():
         try:
@@ -146,6 +155,7 @@ def verify_remotes(cluster: Cluster) -> None:
 
 def check_all(cluster: Cluster, histories: list[History]) -> None:
     cluster.up()
+    for_each(histories, check_expired)
     cluster.collect_garbage()
     for check in (check_claims, check_pins, check_content, check_files, remove_absent):
         for_each(histories, check)

@@ -102,6 +102,8 @@ class Cluster(ExitStack):
         super().__init__()
         self.program, self.directory, self.setup, self.patience_seconds = program, directory, setup, patience_seconds
         self.bucket, self.origin = self.enter_context(closing(Bucket())), self.enter_context(closing(Origin()))
+        # Separate, because its packs are no copies for the cluster after the join.
+        self.standalone_bucket = self.enter_context(closing(Bucket()))
         self.ports = iter(range(10000, 20000, 10))
         self.user_tokens: dict[str, str] = {}
         # The first one is always a master.
@@ -145,17 +147,20 @@ class Cluster(ExitStack):
             for node in filter(None, (self.members[0], self.standalone)):
                 node.add_user(user)
         self.retry(self.add_remotes)
+        if self.standalone:
+            self.retry(lambda: self.add_remotes(self.standalone))
 
     def up(self) -> None:
         concurrently(Node.up, self.nodes)
 
-    def add_remotes(self) -> None:
+    def add_remotes(self, standalone: Node | None = None) -> None:
         """Adds those that are missing. What a removed remote has left in the bucket no longer counts as a copy."""
-        for name in sorted(set(REMOTES) - {it["name"] for it in self.api.items("remote.ls")}):
-            self.bucket.lose(f"{name}/")
-            options = {"endpoint": self.bucket.url, "grace_ms": 2000, "pack_bytes": 8192}
+        api, bucket = (standalone.api, self.standalone_bucket) if standalone else (self.api, self.bucket)
+        for name in sorted(set(REMOTES) - {it["name"] for it in api.items("remote.ls")}):
+            bucket.lose(f"{name}/")
+            options = {"endpoint": bucket.url, "grace_ms": 2000, "pack_bytes": 8192}
             options["is_default"] = self.setup.has_default_remote and name == REMOTES[0]
-            self.api.call("remote.add", name=name, url=f"s3://bucket/{name}", options=options)
+            api.call("remote.add", name=name, url=f"s3://bucket/{name}", options=options)
 
     def collect_garbage(self) -> None:
         def collect(node: Node) -> None:

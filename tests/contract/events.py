@@ -8,7 +8,7 @@ from checks import check_files, check_health, for_each, needed_blocks, verify_re
 from cluster import USERS, Cluster, Node
 from history import History, Scope, Step, Table, has_replica
 
-from client import NotFound, require
+from client import NotFound, Refused, require
 from model import ANY, OPERATOR, UPLOAD, Model, Request, now
 
 event = Table()
@@ -63,7 +63,14 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
         if node.api.call("status")["node"] is None:
             for named in node.api.items("api.token.ls"):
                 node.api.call("api.token.revoke", name=named["name"])
-            node.api.call("node.join", token=token, role="worker")
+            try:
+                node.api.call("node.join", token=token, role="worker")
+            except Refused:
+                # Only now, so that a join that leaves content on a remote shows as a loss.
+                for pin in node.api.items("pin.ls"):
+                    if pin["replicas_max"] == 0:
+                        node.api.call("pin.restore", cid=pin["cid"])
+                raise
 
     cluster.retry(attempt)
     if step.shape == "killed":
@@ -78,7 +85,8 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
         promised = old.model.promised()
         # The claims arrive at some time from now on.
         request = Request(is_acknowledged=True)
-        for grant in old.model.grants:
+        # The expiring ones are gone, and must not excuse the loss of a claim that the cluster has.
+        for grant in (it for it in old.model.grants if not it.is_expiring):
             # Unpinned blocks are only on the node that received them.
             grant.is_excused |= grant.claim.source == UPLOAD and step.shape == "leaving"
             claim = grant.claim._replace(owner=OPERATOR, source=UPLOAD if grant.claim.source == UPLOAD else ANY)

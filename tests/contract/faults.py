@@ -35,9 +35,9 @@ def full_disk(cluster: Cluster, step: Step) -> None:
 
 @fault(3, "refused dropped")
 def bucket_writes(cluster: Cluster, step: Step) -> None:
-    cluster.bucket.writes = step.shape
+    cluster.bucket.writes = cluster.standalone_bucket.writes = step.shape
     time.sleep(DURATION_SECONDS)
-    cluster.bucket.writes = "stored"
+    cluster.bucket.writes = cluster.standalone_bucket.writes = "stored"
 
 
 @fault(3, "drain drain cordon", "node.drain node.cordon node.uncordon cluster.rebalance.start cluster.rebalance.stop")

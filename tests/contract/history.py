@@ -112,7 +112,7 @@ class Call:
 
     def __init__(self, history: History, step: Step) -> None:
         self.history, self.step, self.cluster, self.shape = history, step, history.cluster, step.shape
-        is_standalone = step.standalone and not step.do.startswith(("task", "remote"))
+        is_standalone = step.standalone and not step.do.startswith("task")
         self.node = (is_standalone and self.cluster.standalone) or self.cluster.member(step.node)
         self.scope = history.on_standalone if self.node is self.cluster.standalone else history.on_cluster
         self.model = self.scope.model
@@ -120,8 +120,8 @@ class Call:
         # The node for operations that a worker may not run.
         self.master = self.node if self.model.is_standalone else self.cluster.members[0]
         self.dag, self.other = history.dags[step.dag], history.dags[step.other]
-        if self.model.is_standalone:
-            self.step = replace(step, expiry="", replicas=None, remote="")
+        if self.model.is_standalone and step.replicas:
+            self.step = replace(step, replicas=1)
         self.expiry_ms = EXPIRY_MS.get(self.step.expiry)
         self.name = step.name
         if step.name == "@":
