@@ -168,7 +168,7 @@ def test_tiered_cache(master: ipfs_kit, leecher: ipfs_kit) -> None:
 def test_metadata_index(master: ipfs_kit, worker: ipfs_kit, shared_home: Path, is_standalone: bool) -> None:
     kit = ipfs_kit(ipfs_path=shared_home / "index") if is_standalone else master
     index = ArrowMetadataIndex(kit=kit)
-    options = {} if is_standalone else {"replicas_min": 1, "replicas_max": 1, "expires_in_ms": 10**9}
+    options = {"replicas_min": 1, "replicas_max": 1, "expires_in_ms": 10**9}
     cid = kit.ipfs_add_bytes(b"a,b\n", name="poll.csv", metadata={"kept": "1"}, **options)["cid"]
 
     def claims() -> list[tuple[object, ...]]:

@@ -91,7 +91,7 @@ class Member(IpfsKit):
 
     def is_archived(self, cid: str) -> bool:
         pin = self.pin(cid)
-        return pin["replicas_max"] == 0 and not pin["replicas"]
+        return pin["replicas_max"] == pin["replicas_live"] == 0 and not pin["replicas"]
 
     def wait_until_stored(self, *cids: str) -> None:
         for cid in cids:

@@ -223,7 +223,7 @@ def a_standalone_node_continues_after_a_restart(site: Site) -> None:
     first = node.add(site.network.file(2 * MIB), "--remote", REMOTE)
     node.wait_until_stored(first)
     packs = site.settle(node)
-    node.error_code("add", site.network.file(KIB), "--replicas", 0, "--remote", REMOTE)
+    assert node.error_code("add", site.network.file(KIB), "--replicas", 2, "--remote", REMOTE) == "E_TOO_FEW_HOLDERS"
 
     with site.proxy.refusing():
         second = node.add(site.network.file(2 * MIB), "--remote", REMOTE)
@@ -241,6 +241,41 @@ def a_standalone_node_continues_after_a_restart(site: Site) -> None:
     assert site.settle(node) == packs
 
 
+def a_standalone_node_archives_and_backs_up(site: Site) -> None:
+    node, first, second = site.node("standalone").up(), site.network.file(2 * MIB), site.network.file(2 * MIB)
+    site.add_remote(node)
+    added, archived = node.add(first, "--replicas", 0, "--remote", REMOTE), node.add(second)
+    assert node.copies(added) == {REMOTE: "stored"}
+    node.run("pin", "archive", archived)
+    content, token = {added: first, archived: second}, site.master().up().text("-q", "cluster", "token", "create")
+    site.wait_until_empty()
+    for cid, file in content.items():
+        with site.reading_remote():
+            site.assert_content(node, cid, file)
+        node.kill()
+        assert node.up().is_archived(cid)
+        assert node.error_code("-y", "node", "join", token) == "E_CONFLICT"
+        assert node.error_code("-y", "remote", "rm", REMOTE) == "E_CONFLICT"
+        with site.reading_remote():
+            node.run("pin", "restore", cid)
+    node.run("-y", "remote", "rm", REMOTE)
+    node.run("store", "gc")
+    with site.reading_replicas():
+        for cid, file in content.items():
+            site.assert_content(node, cid, file)
+
+    remote_s3_losses.lose(site, site.bucket.sizes(site.prefix))
+    site.add_remote(node, "--default")
+    node.run("pin", "archive", archived)
+    node.run("pin", "add", added, "--remote", REMOTE)
+    node.wait_until_stored(added)
+    remote_s3_losses.wait_for_markers(site, remote_s3_losses.write(node, "/a"))
+    restored = site.restore("--backup", node.json("remote", "backup", REMOTE)["name"])
+    assert restored.text("files", "read", "/a") == "/a"
+    for cid, file in content.items():
+        site.assert_content(restored, cid, file)
+
+
 CASES = [
     lifecycle,
     the_default_remote_can_be_declined,
@@ -254,6 +289,7 @@ CASES = [
     unknown_packs_are_kept_and_deleted,
     import_and_export_resume,
     a_standalone_node_continues_after_a_restart,
+    a_standalone_node_archives_and_backs_up,
     *remote_s3_faults.CASES,
     *remote_s3_losses.CASES,
 ]

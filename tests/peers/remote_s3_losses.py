@@ -257,7 +257,9 @@ def loss_of_the_cluster_after_the_root_of_the_files_was_pinned(site: Site) -> No
 def joining_with_a_pin_that_declined_the_default_remote(site: Site) -> None:
     master, node = site.single_master("--default"), site.node("alone").up()
     file = site.network.file(KIB)
-    declined, plain = node.add(site.network.file(KIB), "--no-remote"), node.add(file)
+    declined, plain = node.add(site.network.file(KIB), "--no-remote", "--expire", "1h"), node.add(file)
+    expires_ms = node.pin(declined)["expires_ms"]
+    assert node.error_code("pin", "add", declined, "--name", "other", "--expire", "1m") == "E_CONFLICT"
     master.add(file, "--no-remote", "--meta", "k=v")
     node.run("remote", "add", REMOTE, URL, *site.location, "--default")
     for cid in declined, plain:
@@ -269,6 +271,7 @@ def joining_with_a_pin_that_declined_the_default_remote(site: Site) -> None:
     eventually("the pins have moved", lambda: not node.json("call", "node.unassigned")["has_own_content"])
     master.wait_until_stored(plain)
     assert master.copies(declined) == {}
+    assert abs(master.pin(declined)["expires_ms"] - expires_ms) < 300_000
 
 
 def loss_of_the_cluster_and_of_the_newest_copy_of_files(site: Site) -> None:
