@@ -262,6 +262,11 @@ const BENCHES: &[Bench] = &[
         run: memory::idle,
     },
     Bench {
+        name: "denylist",
+        what: "time and resident memory for a million hashed denylist rules",
+        run: memory::denylist,
+    },
+    Bench {
         name: "memory_adding",
         what: "resident memory of a node that adds 4 GiB, at its peak",
         run: memory::adding,

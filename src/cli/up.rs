@@ -1,5 +1,6 @@
 //! `up`: runs the node of a folder until it is told to stop.
 
+use std::convert::Infallible;
 use std::io::Write;
 use std::time::Duration;
 
@@ -62,10 +63,25 @@ pub async fn run(
         };
         announce(&running, output)?;
         manager.ready(&format!("API at {}", addresses(&running)));
-        match until_stopped(running, args.idle_exit, &mut stop, &manager).await? {
+        let next = tokio::select! {
+            biased;
+            next = until_stopped(running, args.idle_exit, &mut stop, &manager) => next?,
+            never = return_free_memory() => match never {},
+        };
+        match next {
             Next::End => return Ok(Done::Fully),
             Next::StartAnew => {}
         }
+    }
+}
+
+/// The allocator returns free memory to the system only while it is busy, or when a thread exits. An idle node would
+/// keep the peak of its last import or replay.
+async fn return_free_memory() -> Infallible {
+    loop {
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        // The next attempt may find a thread.
+        let _ = std::thread::Builder::new().spawn(|| drop(std::hint::black_box(Box::new(0u8))));
     }
 }
 
