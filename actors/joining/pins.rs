@@ -103,7 +103,8 @@ async fn bring_once(service: &Joining, cluster: &Cluster) -> Result<Option<Failu
     if former_rows(ctx, TableId::FILES).is_empty() {
         release(ctx, claims_after(ctx, None, |owner| owner == Owner::Files)).await?;
     }
-    Ok(bring_records(ctx).await.err().or(files).or(claims).or(refused))
+    // Follows wait for their pins, so the refusal of a pin is the better reason.
+    Ok(claims.or(refused).or(files).or(bring_records(ctx).await.err()))
 }
 
 /// Offers one claim on each root. Those of users who are gone become the cluster's too.

@@ -129,7 +129,10 @@ fn open_log(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<Log, StartError> {
         Arc::clone(disk),
         &format!("{DIR}/log"),
         RaftLogOptions { wal, cache_bytes: 0 },
-    )?;
+    )
+    .map_err(|error| {
+        if error.is_full() { error.into() } else { StartError::LocalState(with_causes(&error)) }
+    })?;
     if let Some(cut) = log.cut() {
         tracing::warn!(?cut, "the last change was interrupted, or it is corrupt");
     }

@@ -203,6 +203,11 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
     };
     let mut lines =
         vec![content, format!("not restored: join tokens, and the members {}", members.join(", "))];
+    if members.is_empty() {
+        lines = vec![
+            "content that is neither stored here nor on a remote has to be added again".to_owned(),
+        ];
+    }
     lines.push(
         "not restored: private IPNS keys; import them again with ipfs-kit key import".to_owned(),
     );

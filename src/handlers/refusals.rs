@@ -91,7 +91,7 @@ pub fn commit_failure(error: CommitError) -> Failure {
         CommitError::Log(error) => error.is_full(),
     };
     let (code, hint) = if is_full {
-        (Code::Full, "nothing was changed; free some disk space")
+        (Code::Full, "nothing was changed; run `store.gc`, or free some disk space")
     } else {
         (Code::Store, "check the disk, and see the node's log")
     };
