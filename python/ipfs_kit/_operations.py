@@ -865,6 +865,16 @@ class Operations:
         """
 
     @forwarded
+    def deny_import(self, id: str, parts: int, *, correlation_id: str | None = None) -> Result:
+        """Add all rules of an uploaded denylist, or none.
+
+        Runs ``deny.import``.
+
+        :param id: Chosen by the cluster.
+        :param parts: The number of parts so far.
+        """
+
+    @forwarded
     def deny_ls(self, *, after: str = "", correlation_id: str | None = None) -> Result:
         """List the rules of the denylist.
 
@@ -883,6 +893,23 @@ class Operations:
         :param rules: At most 256. A leading ``!`` makes a rule an exception, and a later rule overrides an earlier
             one.
         :return: A result with ``rules``.
+        """
+
+    @forwarded
+    def deny_stage(
+        self,
+        rules: Sequence[str],
+        *,
+        upload: Mapping[str, Any] | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
+        """Upload a part of a denylist for import.
+
+        Runs ``deny.stage``.
+
+        :param rules: At most 256 KiB of text in all.
+        :param upload: The response to the previous part; absent for the first one. Keys: ``id``, ``parts``.
+        :return: A result with ``id``, ``parts``.
         """
 
     @forwarded
