@@ -22,6 +22,8 @@ use crate::ports::{WorkLane, work};
 
 /// Ticks between two looks at who should vote and how long the log is.
 const LOOK_TICKS: u64 = 4;
+/// So that the entries of a burst do not stay in memory once the followers have them.
+const SHRINK_CACHE_MS: u64 = 5_000;
 /// Election timeouts without a word of a leader after which a node trusts its log again although its end was
 /// cut: with an honest disk only what was never acknowledged can be cut, and a cluster all of whose
 /// masters lost power at once must come back.
@@ -46,6 +48,9 @@ impl Task {
         self.deps.handle.observe_time();
         if self.may_propose() {
             self.keep_time()?;
+        }
+        if self.ticks.is_multiple_of(SHRINK_CACHE_MS.div_ceil(self.deps.settings.tick_ms)) {
+            self.deps.log.shrink_cache();
         }
         if self.ticks.is_multiple_of(LOOK_TICKS) {
             self.reconcile_members();

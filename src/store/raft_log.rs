@@ -407,6 +407,14 @@ impl RaftLog {
         state.index.through_bytes(to).saturating_sub(state.index.through_bytes(from))
     }
 
+    /// Drops the older half of the cached entries from memory.
+    pub fn shrink_cache(&self) {
+        let mut state = self.write();
+        for _ in 0..state.cache.len() / 2 {
+            state.pop_cache();
+        }
+    }
+
     /// Number of segments on disk.
     #[must_use]
     pub fn segments(&self) -> usize {
