@@ -218,7 +218,7 @@ impl LocalLog {
     fn checkpoint_if_due(&self, checkpointed: &mut u64) -> Result<(), RecoveryError> {
         let (state, index) = (&self.handle.state, self.log.last_index());
         let grown =
-            (index - *checkpointed) * PAGE_BYTES + self.log.bytes_between(*checkpointed + 1, index);
+            (index - *checkpointed) * PAGE_BYTES + self.log.bytes_between(*checkpointed, index);
         if grown
             < state
                 .read(|it| it.pins().len() as u64 * PIN_BYTES + it.records().bytes())
