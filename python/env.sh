@@ -30,7 +30,7 @@ _python_hash() { sha256sum | cut -c 1-12; }
 _python_wheel_from_test_build() {
   local tree=$3/tree native=${IPFS_KIT_NATIVE:-$CARGO_TARGET_DIR/debug/libipfs_kit_native.so} version
   version=$("$1" --version)
-  [ -n "${IPFS_KIT_NATIVE:-}" ] || (cd "$_python_source" && cargo build --quiet --workspace --lib --test python)
+  [ -n "${IPFS_KIT_NATIVE:-}" ] || (cd "$_python_source" && cargo build --quiet --workspace --lib --tests)
   mkdir "$tree"
   cp -r "$_python_source/ipfs_kit" "$_python_source/README.md" "$tree/"
   cp --remove-destination "$native" "$tree/ipfs_kit/_native.abi3.so"

@@ -294,7 +294,7 @@ impl Node {
     /// Runs a command until it is as wanted, since clusters take a moment to agree.
     pub async fn until(&self, args: &[&str], wanted: impl Fn(&Value) -> bool) -> Value {
         let args = [&["--output", "json"], args].concat();
-        let end = Instant::now() + PATIENCE;
+        let begun = Instant::now();
         loop {
             let ended = self.run(&args).await;
             if let Ok(value) = serde_json::from_str(&ended.stdout)
@@ -302,8 +302,8 @@ impl Node {
             {
                 return value;
             }
-            assert!(Instant::now() < end, "{args:?}: {ended:?}, log: {}", self.log());
-            tokio::time::sleep(LOOK).await;
+            assert!(begun.elapsed() < PATIENCE, "{args:?}: {ended:?}, log: {}", self.log());
+            pause(begun).await;
         }
     }
 
@@ -393,12 +393,18 @@ pub async fn may_go_without_ipv6() -> bool {
 
 /// Polls a condition, and returns whether it held within [`PATIENCE`].
 pub async fn eventually(mut holds: impl AsyncFnMut() -> bool) -> bool {
+    let begun = Instant::now();
     let polling = async {
         while !holds().await {
-            tokio::time::sleep(LOOK).await;
+            pause(begun).await;
         }
     };
     timeout(PATIENCE, polling).await.is_ok()
+}
+
+/// Longer as a wait goes on, because most polls start a process.
+async fn pause(begun: Instant) {
+    tokio::time::sleep((begun.elapsed() / 6).clamp(LOOK, 20 * LOOK)).await;
 }
 
 /// A file in a node's data directory, trimmed.
