@@ -144,6 +144,15 @@ def test_a_direct_pin_does_not_count_as_keeping_the_content(registry: Registry, 
     assert is_pinned(kit, cid)
 
 
+def test_a_version_does_not_expire_with_an_earlier_pin(registry: Registry, kit: ipfs_kit) -> None:
+    cid = kit.ipfs_add_bytes(b"pinned for an hour", name="own", expires_in_ms=3_600_000)["cid"]
+    assert kit.ask("pin.status", {"cid": cid})["expires_ms"]
+    registry.models.add("net", cid)
+    assert not kit.ask("pin.status", {"cid": cid}).get("expires_ms")
+    registry.models.remove("net", 1)
+    assert kit.ask("pin.status", {"cid": cid})["name"] == "own"
+
+
 def test_the_manual_runs(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(home / "cache"))
     tests = Path(os.environ.get("PYTHON_TESTS_SOURCE") or Path(__file__).parent)
