@@ -6,10 +6,12 @@ use ipfs_kit_core::alert::AlertKind;
 use ipfs_kit_core::alert::table::AlertTable;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{
-    CidRequest, ClusterConfigSet, ConfigSetRequest, Operation, PinArchive, PinArchiveRequest,
+    self, CidRequest, ClusterConfigSet, ConfigSetRequest, Operation, PinArchive, PinArchiveRequest,
     PinRestore, PinRm, PinRmRequest, PinStatus, RemoteAdd, RemoteCids, RemoteCopyState,
     RemoteLocate, RemoteOptions,
 };
+use ipfs_kit_core::remote::marks::{NO_REMOTE, REMOTE_KEY};
+use ipfs_kit_core::remote::objects::RemoteObject;
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::cluster::Cluster;
 use ipfs_kit_simulations::content::Content;
@@ -303,6 +305,54 @@ fn replicas_stay_while_the_remote_fails() {
             until_held(stage, &cid, 0).await?;
             until_alert(stage, false).await?;
         }
+        Ok(())
+    });
+}
+
+#[test]
+fn adopting_a_pack_keeps_the_pin_of_a_standalone_node() {
+    play_scene(71, async |stage| {
+        let (cluster, ledger, host) = (stage.cluster.clone(), stage.ledger.clone(), HostId(0));
+        cluster.borrow_mut().start_standalone(host);
+        stage.pass(1_000).await?;
+        let node = cluster.borrow().machine(host).handle().unwrap();
+        let bucket = cluster.borrow().world.remote.clone();
+        let settle = || tokio::time::sleep(std::time::Duration::from_millis(WITHIN_MS));
+        let metadata = |remote: &str| {
+            BTreeMap::from([("k".to_owned(), "v".to_owned()), (REMOTE_KEY.into(), remote.into())])
+        };
+        let steps = async {
+            let options = RemoteOptions { backup_every_ms: Some(0), ..RemoteOptions::default() };
+            let request = remotes::add_request(options);
+            let old = node.operate::<RemoteAdd>(request.clone()).await.unwrap();
+            let content = Content::small(71, 0);
+            let options = remotes::add_options(&content, 1);
+            let added = client::add(&cluster, &ledger, host, content, options).await;
+            let Added::Acknowledged(cid) = added else { panic!("the add failed") };
+            settle().await;
+
+            // A remote that is added again has another prefix, and does not know the packs that are copied there.
+            let objects = bucket.objects(BTreeMap::clone);
+            node.operate::<ops::RemoteForget>(ops::RemoteRequest { name: old.name }).await.unwrap();
+            let new = node.operate::<RemoteAdd>(request).await.unwrap();
+            let s3 = bucket.clients(host).open(&new).await.unwrap().unwrap();
+            for (key, bytes) in objects {
+                let object = RemoteObject::named(key[old.prefix.len() + 1..].to_owned());
+                s3.put(&object, bytes).await.unwrap();
+            }
+            let mut own = ops::PinAddRequest::of(cid.clone());
+            (own.name, own.metadata) = ("own".into(), metadata(NO_REMOTE));
+            node.operate::<ops::PinAdd>(own).await.unwrap();
+
+            let action = ops::ReconcileAction::Adopt;
+            let adopt = ops::RemoteReconcileRequest { name: new.name, action, after: None };
+            assert_eq!(node.operate::<ops::RemoteReconcile>(adopt).await.unwrap().pinned, 1);
+            settle().await;
+            node.operate::<PinStatus>(CidRequest { cid }).await.unwrap()
+        };
+        let pin = stage.during(Box::pin(steps)).await?;
+        assert_eq!((pin.name.as_str(), pin.replicas_max, pin.replicas_live), ("own", 1, 1));
+        assert_eq!(pin.metadata, metadata(remotes::NAME));
         Ok(())
     });
 }
