@@ -11,6 +11,7 @@ use super::harness::{Node, Place, http_get, kit};
 
 mod bucket;
 mod features;
+mod untyped;
 
 const FIRST: &str = "a71c4bc";
 /// Releases without mutable files, users, remotes and the compatible APIs.
@@ -157,6 +158,8 @@ async fn the_data_of_every_release_opens_whole() {
         opened += 1;
     }
     assert!(opened >= 3);
+    // Not a test of its own, because the members of an archive have fixed addresses.
+    untyped::claims_change_during_an_upgrade().await;
 }
 
 #[tokio::test]
