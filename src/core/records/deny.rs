@@ -128,6 +128,14 @@ pub fn list(records: Records<'_>, after: &str, limit: usize) -> Vec<StoredRule> 
     rules
 }
 
+pub(crate) fn check_staged(records: Records<'_>, id: &str, parts: u32) -> Result<(), Refusal> {
+    if parts > 0 && discard(records, id).len() == parts as usize {
+        Ok(())
+    } else {
+        Err(incomplete())
+    }
+}
+
 pub(crate) fn plan(records: Records<'_>, op: &DenyOp) -> Result<Edits, Refusal> {
     let (mut rows, mut edits) = (Draft::new(records, TableId::DENY), Edits::new());
     let mut packed = Vec::new();
@@ -145,17 +153,14 @@ pub(crate) fn plan(records: Records<'_>, op: &DenyOp) -> Result<Edits, Refusal> 
                     packed.push(Packed { key, order: row.revision, allows: !row.value.is_empty() });
                 }
             }
-            let discarded = discard(records, id);
-            if discarded.len() != *parts as usize {
-                return Err(incomplete());
-            }
+
             for part in 0..*parts {
                 let row = records
                     .get(TableId::DENY_STAGED, &part_key(id, part))
                     .ok_or_else(incomplete)?;
                 take_part(&row.value, &mut rows, &mut packed)?;
             }
-            edits = records.plan(TableId::DENY_STAGED, &discarded)?;
+            edits = records.plan(TableId::DENY_STAGED, &discard(records, id))?;
         }
     }
     edits.extend(rows.finish()?);

@@ -12,6 +12,7 @@ use crate::level::Feature;
 use crate::limits;
 use crate::member::{Member, MemberSpec, RaftStanding, Role};
 use crate::pin::{PinSpec, ReplicaReport, ReplicaState};
+use crate::records::deny;
 use crate::remote::marks;
 use crate::setting::Setting;
 
@@ -104,6 +105,9 @@ impl ClusterState {
             Op::NoteJump { from_ms, .. } => self.judge_jump(*from_ms),
             Op::ConfirmJump { ahead_ms } => self.judge_confirmation(*ahead_ms),
             Op::WriteRecords { table, writes } => self.plan_records(*table, writes).map(drop),
+            Op::Deny(deny::DenyOp::Import { id, parts }) => {
+                deny::check_staged(self.records(), id, *parts)
+            }
             Op::Swap(swap) => self.judge_swap(swap),
             Op::StageFiles { owner, claim } => self.judge_stage(*owner, claim),
             Op::SwapFiles(swap) => self.plan_files_swap(swap).map(drop),

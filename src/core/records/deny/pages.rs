@@ -130,18 +130,22 @@ impl Pages {
 /// Rewrites the pages that `changes` fall into. Of the rules with one key, the latest stays.
 pub(super) fn merge(records: Records<'_>, mut changes: Vec<Packed>) -> Result<Edits, Refusal> {
     changes.sort_unstable_by_key(|rule| rule.key);
-    let (mut draft, mut changes) = (Draft::new(records, TableId::DENY_HASHES), &changes[..]);
+    let (mut draft, mut done) = (Draft::new(records, TableId::DENY_HASHES), 0);
     let mut pages = records.after(TableId::DENY_HASHES, "").peekable();
-    while !changes.is_empty() {
+    while done < changes.len() {
         let page = pages.next();
         let end = pages.peek().and_then(|next| rules_in(&next.value).first()).map(Packed::decode);
-        let (here, later) = changes
-            .split_at(changes.partition_point(|rule| end.is_none_or(|end| rule.key < end.key)));
-        changes = later;
+        let here = done..changes.partition_point(|rule| end.is_none_or(|end| rule.key < end.key));
+        done = here.end;
         if here.is_empty() {
             continue;
         }
-        let mut rules = here.to_vec();
+        // All rules of a first import fall here, and a copy would double their memory.
+        let mut rules = if here.len() == changes.len() {
+            std::mem::take(&mut changes)
+        } else {
+            changes[here].to_vec()
+        };
         if let Some(page) = page {
             rules.extend(rules_in(&page.value).iter().map(Packed::decode));
             draft.put(page.key.clone(), None);

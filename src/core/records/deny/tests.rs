@@ -87,3 +87,11 @@ fn an_import_that_is_too_large_or_too_late_adds_nothing() {
     );
     assert_eq!(world.state.records().bytes(), 0);
 }
+
+#[test]
+fn an_unknown_import_is_refused() {
+    for parts in [0, 1] {
+        let import = Op::Deny(DenyOp::Import { id: "unknown".into(), parts });
+        assert_eq!(world().run(import), Outcome::Refused(incomplete()));
+    }
+}
