@@ -9,11 +9,12 @@ use ipfs_kit_actors::consensus::LocalLog;
 use ipfs_kit_actors::content::guard::Look;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::service::{Runner, backoff};
+use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::limits;
 use ipfs_kit_core::pin::{Pin, ReplicaReport, ReplicaState, SharedPin, direct};
+use ipfs_kit_core::{limits, query};
 use ipfs_kit_handlers::completeness::first_missing;
 use ipfs_kit_handlers::fetching::{fetch_whole, inspect_dag};
 use ipfs_kit_handlers::refusals::stopping;
@@ -30,6 +31,15 @@ const RETRY_MAX: Duration = Duration::from_hours(1);
 
 fn pin_of(ctx: &Context, root: &Cid) -> Option<Pin> {
     ctx.consensus().state.read(|state| state.pins().get(root).map(SharedPin::read))
+}
+
+fn files_roots(ctx: &Context) -> Vec<Cid> {
+    ctx.consensus().state.read(|state| {
+        query::namespace_roots(state.records(), Visibility::All)
+            .into_iter()
+            .filter_map(|it| it.1)
+            .collect()
+    })
 }
 
 fn scope(pin: &Pin) -> Cid {
@@ -93,12 +103,22 @@ pub(crate) fn check_roots(ctx: &Context, after: Option<&Cid>, count: usize) {
 /// Fails the replicas in which a block was found missing, and completes those whose blocks are back.
 pub(crate) async fn commit_findings(ctx: &Context) -> Result<(), Failure> {
     let (known, mut reports, mut proofs) = (&ctx.holdings.incomplete, Vec::new(), Vec::new());
+    let gone: Vec<_> =
+        known.read(Clone::clone).into_keys().filter(|root| pin_of(ctx, root).is_none()).collect();
+    if !gone.is_empty() {
+        // An edit of mutable files reads only its own path, so the new root may lack what the old one did.
+        for root in files_roots(ctx) {
+            search(ctx, &root).await?;
+        }
+        known.write(|known| gone.iter().for_each(|root| drop(known.remove(root))));
+    }
     for (root, block) in known.read(Clone::clone) {
         let is_missing = !ctx.blocks.has(block.to_cid());
-        let pin = pin_of(ctx, &root)
-            .filter(|pin| has_failed(pin) || (is_missing && pin.pinned_on().next().is_some()));
-        match pin {
-            None => drop(known.write(|known| known.remove(&root))),
+        let is_affected =
+            |pin: &Pin| has_failed(pin) || (is_missing && pin.pinned_on().next().is_some());
+        match pin_of(ctx, &root) {
+            None => {}
+            Some(pin) if !is_affected(&pin) => drop(known.write(|known| known.remove(&root))),
             Some(pin) if is_missing && has_failed(&pin) => {}
             // The finding may be about an earlier pin of this root.
             Some(pin) => match inspect_dag(ctx, &scope(&pin)).await? {
@@ -151,6 +171,11 @@ pub(crate) async fn restore(ctx: &Context, log: &LocalLog, runner: &Runner) {
             )
         });
     });
+    for root in
+        files_roots(ctx).into_iter().filter(|it| log.unfinished.read(|all| all.contains(it)))
+    {
+        ctx.holdings.incomplete.write(|known| known.insert(root.clone(), root));
+    }
     let mut attempts: BTreeMap<Cid, (u32, Instant)> = BTreeMap::new();
     let next = |failures| {
         (

@@ -144,6 +144,11 @@ async fn a_standalone_node_counts_the_mutable_files_that_it_finds_incomplete() {
     forge(&node.folder, &block);
     assert!(!node.run(&["files", "read", "/file"]).await.status.success());
     node.until(&["status"], |it| it["pins"]["unavailable_files"]["count"] == 1).await;
+    node.says(&["files", "mkdir", "/edited"]).await;
+    assert_eq!(node.json(&["status"]).await["pins"]["unavailable_files"]["count"], 1);
+    let node = Node::up(&node.folder_after_kill().await, &[]).await;
+    node.says(&["files", "mkdir", "/restarted"]).await;
+    assert_eq!(node.json(&["status"]).await["pins"]["unavailable_files"]["count"], 1);
     add(&node, &file, &[]).await;
     assert_eq!(node.json(&["status"]).await["pins"]["unavailable_files"]["count"], 0);
 }
