@@ -5,13 +5,16 @@
 use ipfs_kit_core::cluster::follow::{Scope, View};
 use ipfs_kit_core::invariant::{VIEW_1, Violation};
 use ipfs_kit_core::member::Role;
+use ipfs_kit_core::records::TableId;
+use ipfs_kit_core::setting::Setting;
 use ipfs_kit_core::state::ClusterState;
-use ipfs_kit_core::table::Row;
 
 use crate::cluster::Cluster;
 
 /// Virtual time between two checks, in milliseconds. Each takes the next machine.
 const EVERY_MS: u64 = 200;
+/// Listed again here, so that a fault in the product's filter cannot hide itself.
+const MASTERS_ONLY: [TableId; 3] = [TableId::AUDIT, TableId::REBALANCE, TableId::DENY_STAGED];
 
 /// Which view is checked next, and when.
 #[derive(Debug, Default)]
@@ -46,8 +49,9 @@ fn wrong_row(view: &View, state: &ClusterState) -> Option<(u64, String)> {
     if (view.epoch(), view.index(), view.hash()) != (state.epoch(), state.index(), state.hash()) {
         return None;
     }
-    if view.settings().values().ne(state.settings().values().filter(|row| row.is_in(view.scope())))
-    {
+    let is_sent =
+        |row: &&Setting| !matches!(row, Setting::Record(it) if MASTERS_ONLY.contains(&it.table));
+    if view.settings().values().ne(state.settings().values().filter(is_sent)) {
         return Some((view.index(), "a setting".to_owned()));
     }
     let Scope::Holder(node) = view.scope() else { return None };
