@@ -152,8 +152,7 @@ impl NativeApi {
     }
 }
 
-/// Lets a group reach the socket in the folder and read the configuration, which holds no secret; what else is there
-/// keeps its own modes. The group's number.
+/// Gives a group access to the socket and the configuration, which holds no secret, and returns the group's ID.
 fn open_to(folder: &Path, group: &str) -> Result<u32, EngineError> {
     let number = groups::number_of(group)
         .map_err(|source| EngineError::Group { group: group.to_owned(), source })?;
@@ -162,7 +161,7 @@ fn open_to(folder: &Path, group: &str) -> Result<u32, EngineError> {
         let mode = fs::metadata(path)?.mode();
         fs::set_permissions(path, PermissionsExt::from_mode((mode & 0o7707) | bits))
     };
-    // Through the folder, without a look at what else is in it.
+    // Search permission only: the group cannot list the data directory.
     open(folder, 0o010).map_err(|source| file_error(folder.to_owned(), source))?;
     let config = folder.join(config::FILE_NAME);
     match open(&config, 0o040) {

@@ -8,11 +8,11 @@ use ipfs_kit_content::deny::{Denylist, Rule, RuleError};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::level::{Feature, Level};
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
-    self, DenyChanged, DenyPage, DenyRequest, DenyRule, DenyStageRequest, DenyUpload, Handles,
-    KeyPageRequest, Nothing,
+    self, Declared, DenyChanged, DenyPage, DenyRequest, DenyRule, DenyStageRequest, DenyUpload,
+    Handles, KeyPageRequest, Nothing,
 };
 use ipfs_kit_core::records::deny::{self, DenyOp, StoredRule};
 use ipfs_kit_core::records::{Records, TableId, Write};
@@ -176,7 +176,7 @@ impl Handles<ops::DenyStage, Caller> for Context {
         request: DenyStageRequest,
         caller: Caller,
     ) -> Result<DenyUpload, Failure> {
-        check_imports(self.consensus().state.read(ClusterState::level))?;
+        ops::DenyStage::INFO.check_version(self.consensus().state.read(ClusterState::level))?;
         if request.rules.iter().map(String::len).sum::<usize>() > limits::DENY_PART_BYTES_MAX {
             return Err(failure(Code::TooLarge, "a part has at most 256 KiB of rules".into())
                 .hint("send smaller parts"));
@@ -218,7 +218,7 @@ impl Handles<ops::DenyImport, Caller> for Context {
         DenyUpload { id, parts }: DenyUpload,
         caller: Caller,
     ) -> Result<Nothing, Failure> {
-        check_imports(self.consensus().state.read(ClusterState::level))?;
+        ops::DenyImport::INFO.check_version(self.consensus().state.read(ClusterState::level))?;
         let imported =
             commit_tables(self, Op::Deny(DenyOp::Import { id: id.clone(), parts }), caller).await;
         discard_if_too_large(self, &id, imported).await?;
@@ -241,12 +241,4 @@ async fn discard_if_too_large(
         Err(error) if error.code == Code::Conflict => Err(error.hint(IMPORT_AGAIN)),
         other => other,
     }
-}
-
-pub fn check_imports(level: Level) -> Result<(), Failure> {
-    if level.has(Feature::TableBudgets) {
-        return Ok(());
-    }
-    Err(failure(Code::Conflict, "not all members support atomic denylist imports yet".into())
-        .hint("upgrade them, or use `deny.add`"))
 }

@@ -12,7 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::access::Need;
 use crate::error_code::Code;
 use crate::id::Cid;
+use crate::level::{Feature, Level};
 use crate::member::Role;
+use crate::proto::OperationFailure;
 
 mod alerts;
 mod as_text;
@@ -194,9 +196,22 @@ pub struct OpInfo {
     pub need: Need,
     /// Whether the audit log records it.
     pub audit: Audit,
+    /// What all members must support before it is routed, since an older one would not know it.
+    #[serde(skip)]
+    pub feature: Option<Feature>,
 }
 
 impl OpInfo {
+    /// Refuses it in a cluster whose version lacks its [`feature`](Self::feature).
+    pub fn check_version(&self, level: Level) -> Result<(), OperationFailure> {
+        if self.feature.is_none_or(|feature| level.has(feature)) {
+            return Ok(());
+        }
+        let message = format!("not all members support {} yet", self.name);
+        Err(OperationFailure::new(Code::Conflict, message)
+            .hint("upgrade them; `cluster.programs` shows what they run"))
+    }
+
     /// What it requires of a client that calls it by itself. An internal step that changes something trusts its
     /// request, so `need` applies only where a node runs that step on the client's behalf.
     pub fn need_of_clients(&self) -> Need {
@@ -213,6 +228,9 @@ impl OpInfo {
 pub enum Audit {
     /// It does, with the request, which must not hold a secret.
     Audited,
+    /// Likewise, and it changes data outside the log, so that any failure may have left a change.
+    #[serde(rename = "audited")]
+    External,
     /// It does not.
     Off,
 }

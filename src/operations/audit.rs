@@ -10,7 +10,7 @@ use ipfs_kit_core::accounts::log::{self, AuditEntry, REQUEST_BYTES_MAX};
 use ipfs_kit_core::command::{Op, RequestId};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::level::Feature;
-use ipfs_kit_core::ops::{self, Erased, Operation, Route};
+use ipfs_kit_core::ops::{self, Audit, Erased, Route};
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::{Caller, Context, failure};
@@ -100,9 +100,8 @@ async fn record(
     }
     let before = state.read(ClusterState::index);
     let result = change.await;
-    // Reconciling deletes packs without a command.
-    let may_have_acted =
-        state.read(ClusterState::index) > before || entry.operation == ops::RemoteReconcile::NAME;
+    let is_external = ops::find(&entry.operation).is_some_and(|it| it.audit == Audit::External);
+    let may_have_acted = state.read(ClusterState::index) > before || is_external;
     entry.unconfirmed = false;
     let ending = match &result {
         Ok(_) => put(&entry, log::ENTRIES_MAX)?,

@@ -13,11 +13,10 @@ use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::level::{Feature, Level};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{self, Dispatcher, Erased, OpInfo, Operation, Packing, Route, Site};
+use ipfs_kit_core::ops::{self, Dispatcher, Erased, OpInfo, Packing, Route, Site};
 use ipfs_kit_core::proto::{Forwarded, Request, Response};
 use ipfs_kit_handlers::authentication::authorise_forwarded;
 use ipfs_kit_handlers::context::{ASK_WITHIN, LEADER_PAUSE};
-use ipfs_kit_handlers::deny::check_imports;
 use ipfs_kit_handlers::refusals::{NOT_LEADER, WITHIN, busy, nobody_leads};
 use ipfs_kit_handlers::{Caller, Context};
 use tokio::time::Instant;
@@ -53,9 +52,8 @@ pub(crate) async fn route_request(
     let committed =
         operations.ctx.standing(operations.ctx.local_caller()).map_or(Role::Leecher, |it| it.1);
     let info = admit_as(operations, committed.max(operations.role()), route.name)?;
-    if route.name == ops::DenyStage::NAME && !lacks_view(&operations.ctx) {
-        // An older leader would not know the operation.
-        check_imports(operations.ctx.level())?;
+    if info.feature.is_some() && !lacks_view(&operations.ctx) {
+        info.check_version(operations.ctx.level())?;
     }
     let caller = with_request_id(&operations.ctx, caller);
     // Packed once, however often it is forwarded.

@@ -47,10 +47,10 @@ pub struct Plan {
     /// For how long
     #[arg(long, default_value_t = 30)]
     minutes: u64,
-    /// Pins that are there from the beginning
+    /// Initial number of pins
     #[arg(long, default_value_t = 200_000)]
     pins: u64,
-    /// What is drawn follows from it
+    /// Seed for the workload and the faults
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Users at work at once

@@ -155,8 +155,8 @@ pub fn by_name(mut operations: Vec<OpInfo>) -> Vec<OpInfo> {
 
 /// Declares a registry. Each operation has a comment, which is its line of help, a name, its types, and in brackets
 /// who may run it, what must be running for it, where it runs, and `Internal` if it is not meant for users; then what
-/// it requires of its caller, which is `Admin` if omitted, and `+ Audited` if the audit log records it; then a
-/// request that works, as JSON.
+/// it requires of its caller, which is `Admin` if omitted, `+ Audited` if the audit log records it, and
+/// `@ Feature` if it needs a cluster version; then a request that works, as JSON.
 ///
 /// `also_streamed` lists unary operations that can be opened as a stream too, under the same name and checks.
 ///
@@ -167,7 +167,7 @@ macro_rules! operations {
     (
         unary {$(
             #[doc = $summary:literal]
-            $op:ident = $name:literal [$roles:ident, $component:ident, $site:ident $(, $audience:ident)?] $($need:ident)? $(+ $audit:ident)?:
+            $op:ident = $name:literal [$roles:ident, $component:ident, $site:ident $(, $audience:ident)?] $($need:ident)? $(+ $audit:ident)? $(@ $feature:ident)?:
                 $request:ty => $response:ty, $example:expr;
         )*}
         streamed {$(
@@ -194,6 +194,7 @@ macro_rules! operations {
                     audience: [$($crate::ops::Audience::$audience,)? $crate::ops::Audience::Public][0],
                     need: [$($crate::access::Need::$need,)? $crate::access::Need::Admin][0],
                     audit: [$($crate::ops::Audit::$audit,)? $crate::ops::Audit::Off][0],
+                    feature: [$(Some($crate::level::Feature::$feature),)? None][0],
                 };
             }
 
@@ -219,6 +220,7 @@ macro_rules! operations {
                     audience: $crate::ops::Audience::Public,
                     need: [$($crate::access::Need::$stream_need,)? $crate::access::Need::Admin][0],
                     audit: $crate::ops::Audit::Off,
+                    feature: None,
                 };
             }
         )*

@@ -44,7 +44,7 @@ type ToJson = fn(&dyn Any) -> Option<serde_json::Result<Vec<u8>>>;
 
 const fn audited_as<O: Operation>() -> Option<ToJson> {
     match O::INFO.audit {
-        Audit::Audited => Some(to_json::<O::Request>),
+        Audit::Audited | Audit::External => Some(to_json::<O::Request>),
         Audit::Off => None,
     }
 }

@@ -33,7 +33,7 @@ macro_rules! rows {
                 DenyAdd = "deny.add" [Everyone, Ipfs, Leader] Admin + Audited:
                     DenyRequest => DenyChanged, RULES;
                 /// add all rules of an uploaded denylist, or none
-                DenyImport = "deny.import" [Everyone, Ipfs, Leader] Admin + Audited:
+                DenyImport = "deny.import" [Everyone, Ipfs, Leader] Admin + Audited @ TableBudgets:
                     DenyUpload => Nothing, r#"{"id":"000001a2e5a1c0005f3c9d0e7b12a846","parts":1}"#;
                 /// list the rules of the denylist
                 DenyLs = "deny.ls" [Everyone, Ipfs, Master]:
@@ -42,7 +42,7 @@ macro_rules! rows {
                 DenyRm = "deny.rm" [Everyone, Ipfs, Leader] Admin + Audited:
                     DenyRequest => DenyChanged, RULES;
                 /// upload a part of a denylist for import
-                DenyStage = "deny.stage" [Everyone, Ipfs, Leader]:
+                DenyStage = "deny.stage" [Everyone, Ipfs, Leader] @ TableBudgets:
                     DenyStageRequest => DenyUpload, RULES;
                 /// list a directory's entries
                 ContentLs = "ls" [Everyone, Ipfs, Local] Read:

@@ -42,7 +42,7 @@ macro_rules! rows {
                 RemoteReads = "remote.reads" [Everyone, Cluster, Leader, Internal]:
                     RemoteCids => Nothing, r#"{"cids":[]}"#;
                 /// list, adopt or delete the packs that the state does not know (paginated)
-                RemoteReconcile = "remote.reconcile" [Everyone, Node, Leader] Admin + Audited:
+                RemoteReconcile = "remote.reconcile" [Everyone, Node, Leader] Admin + External:
                     RemoteReconcileRequest => RemoteReconciled, REMOTE;
                 /// remove a remote; nothing is deleted there
                 RemoteRm = "remote.rm" [Everyone, Node, Leader] Admin + Audited:
