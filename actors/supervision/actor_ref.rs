@@ -18,7 +18,7 @@ use super::envelope::{put_postage, take_postage};
 use super::node::{Node, Refusal, lock, millis, short_type_name};
 use super::path::ActorPath;
 
-/// How long an `ask` waits unless the reference says otherwise.
+/// How long an `ask` waits.
 const ASK_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Why a question got no answer.
@@ -120,12 +120,11 @@ struct Bound<A: Actor> {
 /// takes it (`ChildSpec::actor`) fills it whenever the actor is there.
 pub struct ActorRef<A: Actor> {
     slot: Arc<Slot<A>>,
-    deadline: Duration,
 }
 
 impl<A: Actor> Clone for ActorRef<A> {
     fn clone(&self) -> Self {
-        Self { slot: self.slot.clone(), deadline: self.deadline }
+        Self { slot: self.slot.clone() }
     }
 }
 
@@ -144,14 +143,7 @@ impl<A: Actor<Context = Ctx<A>>> std::fmt::Debug for ActorRef<A> {
 impl<A: Actor<Context = Ctx<A>>> ActorRef<A> {
     /// A reference to nobody yet.
     pub fn vacant() -> Self {
-        Self { slot: Arc::new(Slot { bound: Mutex::new(None) }), deadline: ASK_DEADLINE }
-    }
-
-    /// The same reference with another deadline for [`ActorRef::ask`].
-    #[must_use]
-    pub fn with_deadline(mut self, deadline: Duration) -> Self {
-        self.deadline = deadline;
-        self
+        Self { slot: Arc::new(Slot { bound: Mutex::new(None) }) }
     }
 
     /// Where the actor lives, while it is there.
@@ -190,7 +182,7 @@ impl<A: Actor<Context = Ctx<A>>> ActorRef<A> {
         }
     }
 
-    /// Sends and waits for the answer, for as long as the reference's deadline.
+    /// Sends and waits for the answer, for five seconds at most.
     ///
     /// The message is queued by the call itself; what is returned only waits for the answer, and may
     /// be dropped to give it up. Must be called within a tokio runtime.
@@ -206,7 +198,7 @@ impl<A: Actor<Context = Ctx<A>>> ActorRef<A> {
         M: Message + Send + 'static,
         M::Result: Send,
     {
-        self.ask_within(message, self.deadline)
+        self.ask_within(message, ASK_DEADLINE)
     }
 
     /// Like [`ActorRef::ask`], with its own deadline.
@@ -258,7 +250,7 @@ impl<A: Actor<Context = Ctx<A>>> ActorRef<A> {
         M: Message + Send + 'static,
         M::Result: Send,
     {
-        Recipient { deliver: Arc::new(Typed(self.clone(), PhantomData)), deadline: self.deadline }
+        Recipient { deliver: Arc::new(Typed(self.clone(), PhantomData)) }
     }
 
     fn label(&self) -> String {
@@ -400,19 +392,18 @@ where
 /// [`ActorRef`] it survives restarts, is cheap to clone and may be used from any thread.
 pub struct Recipient<M: Message> {
     deliver: Arc<dyn Deliver<M>>,
-    deadline: Duration,
 }
 
 impl<M: Message> Clone for Recipient<M> {
     fn clone(&self) -> Self {
-        Self { deliver: self.deliver.clone(), deadline: self.deadline }
+        Self { deliver: self.deliver.clone() }
     }
 }
 
 impl<M: Message> Recipient<M> {
     #[cfg(any(test, feature = "testkit"))]
     pub(crate) fn new(deliver: Arc<dyn Deliver<M>>) -> Self {
-        Self { deliver, deadline: ASK_DEADLINE }
+        Self { deliver }
     }
 
     /// Sends and doesn't wait, see [`ActorRef::tell`].
@@ -428,7 +419,7 @@ impl<M: Message> Recipient<M> {
     /// # Errors
     /// No answer; see [`AskError`] for what that means for the message.
     pub fn ask(&self, message: M) -> BoxFuture<'static, Result<M::Result, AskError>> {
-        self.deliver.ask(message, self.deadline)
+        self.deliver.ask(message, ASK_DEADLINE)
     }
 
     /// Sends and waits for the answer until a deadline, see [`ActorRef::ask_within`].

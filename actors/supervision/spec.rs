@@ -376,11 +376,6 @@ impl TaskCtx {
         self.stop.wait()
     }
 
-    /// Whether the task should stop.
-    pub fn is_stopped(&self) -> bool {
-        self.stop.is_raised()
-    }
-
     pub(crate) fn node(&self) -> &Arc<Node> {
         &self.node
     }
