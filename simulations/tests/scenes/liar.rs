@@ -160,28 +160,10 @@ fn what_a_lying_worker_says_to_hold_is_not_lost() {
         let liars = LIARS.map(|host| stage.cluster.borrow().machine(host).node().unwrap());
         LIARS.iter().for_each(|host| replace(stage, *host));
         stage.pass(2_000).await?;
-        let mut trees = Vec::new();
-        for number in 0..TREES {
-            let options = AddOptions {
-                name: format!("tree-{number}"),
-                replicas_min: Some(1),
-                replicas_max: Some(1),
-                ack: Ack::Replicated,
-                ..AddOptions::default()
-            };
-            let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
-            let adding =
-                client::add(&cluster, &ledger, HostId(1), Content::of(stage.seed, number), options);
-            match stage.during(adding).await? {
-                Added::Acknowledged(cid) => trees.push(cid),
-                Added::Unknown(reason) => return Err(Broken::new("LIAR-1", reason)),
-            }
-        }
+        let trees = add_single_copies(stage).await?;
         let (_, handle) = leader(stage);
         for cid in &trees {
-            let holders =
-                handle.state(|state| state.pins()[cid].read().pinned_on().collect::<Vec<_>>());
-            let holders = holders.expect("it leads");
+            let holders = holders(stage, cid);
             assert!(holders.iter().any(|node| !liars.contains(node)), "{cid}: {holders:?}");
         }
         let status = stage.during(handle.operate::<Status>(Nothing {})).await?.unwrap();
