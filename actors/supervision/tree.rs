@@ -228,30 +228,6 @@ impl Tree {
         nodes.iter().filter(|node| node.is_alive()).map(|node| node.path().clone()).collect()
     }
 
-    /// Warns, every `interval`, of messages that have been in a handler for longer than the handler's
-    /// budget, or that have held up their mailbox by awaiting for longer than `await_budget`.
-    ///
-    /// Never ends. A handler that holds the actors' thread can only be seen from another one: run it
-    /// there in the product; each message is warned about once.
-    pub async fn warn_of_stalls(&self, interval: Duration, await_budget: Duration) {
-        let mut warned: BTreeMap<ActorPath, u64> = BTreeMap::new();
-        loop {
-            tokio::time::sleep(interval).await;
-            let mut still = BTreeMap::new();
-            for stall in self.stalls(await_budget) {
-                let began_ms = self.now_ms().saturating_sub(stall.1.age_us / 1_000);
-                // The beginning is computed from rounded ages; a millisecond either way is the same.
-                let known = warned.get(&stall.0).is_some_and(|at_ms| at_ms.abs_diff(began_ms) <= 2);
-                if !known {
-                    let (message, age_ms) = (&stall.1.message, stall.1.age_us / 1_000);
-                    tracing::warn!(actor = %stall.0, message, age_ms, "actor is stalled");
-                }
-                still.insert(stall.0, began_ms);
-            }
-            warned = still;
-        }
-    }
-
     /// Who is over budget now, and with what.
     pub fn stalls(&self, await_budget: Duration) -> Vec<(ActorPath, CurrentMessage)> {
         let nodes = self.hub.nodes();

@@ -271,46 +271,6 @@ fn a_panic_of_somebody_else_reaches_the_hook_that_was_there() {
     });
 }
 
-/// Counts warnings; nothing else.
-struct Warnings(Arc<Mutex<u64>>);
-
-impl tracing::Subscriber for Warnings {
-    fn enabled(&self, metadata: &tracing::Metadata<'_>) -> bool {
-        *metadata.level() == tracing::Level::WARN
-    }
-    fn new_span(&self, _: &tracing::span::Attributes<'_>) -> tracing::span::Id {
-        tracing::span::Id::from_u64(1)
-    }
-    fn record(&self, _: &tracing::span::Id, _: &tracing::span::Record<'_>) {}
-    fn record_follows_from(&self, _: &tracing::span::Id, _: &tracing::span::Id) {}
-    fn event(&self, _: &tracing::Event<'_>) {
-        *lock(&self.0) += 1;
-    }
-    fn enter(&self, _: &tracing::span::Id) {}
-    fn exit(&self, _: &tracing::span::Id) {}
-}
-
-#[test]
-fn each_stalled_message_is_warned_about_once() {
-    let warnings = Arc::new(Mutex::new(0));
-    let _counting = tracing::subscriber::set_default(Warnings(warnings.clone()));
-    testkit::run(|tree| async move {
-        let world = World::start(tree, Strategy::OneForOne, &["a"]).await;
-        world.of("a").tell(Hold(MINUTE)).expect("there is room");
-        world.of("a").tell(Hold(MINUTE)).expect("there is room");
-        let watching = world.tree.clone();
-        let watchdog = tokio::task::spawn_local(async move {
-            watching.warn_of_stalls(SECOND, 10 * SECOND).await;
-        });
-        for (seconds, expected) in [(5, 0), (50, 1), (10, 1), (50, 2), (20, 2)] {
-            tokio::time::sleep(seconds * SECOND).await;
-            assert_eq!(*lock(&warnings), expected);
-        }
-        watchdog.abort();
-        world.stop().await;
-    });
-}
-
 #[test]
 fn the_same_seed_gives_the_same_life() {
     fn life(seed: u64) -> Vec<(u64, String)> {
