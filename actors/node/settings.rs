@@ -109,8 +109,6 @@ pub struct Timing {
     pub repair_grace_ms: u64,
     /// Between two beacons of the leader.
     pub beacon_ms: u64,
-    /// How long a user's request may take before it is answered with a timeout.
-    pub request_ms: u64,
     /// Between two looks at what may be collected.
     pub gc_ms: u64,
     /// How long automatic garbage collection keeps blocks that were uploaded without a pin.
@@ -124,7 +122,6 @@ impl Default for Timing {
             lease_ms: 10_000,
             repair_grace_ms: 15_000,
             beacon_ms: 500,
-            request_ms: 30_000,
             gc_ms: 60_000,
             gc_grace_ms: 0,
         }

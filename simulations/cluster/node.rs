@@ -260,14 +260,6 @@ impl Handle {
         self.0.cluster.as_ref().is_some_and(|cluster| cluster.consensus.raft(from, frame).is_ok())
     }
 
-    /// Deltas by the way in which they came first: by gossip, by the feed.
-    #[must_use]
-    pub fn arrivals(&self) -> (u64, u64) {
-        self.0.cluster.as_ref().map_or((0, 0), |cluster| {
-            cluster.arrivals.read(|arrivals| (arrivals.deltas_by_gossip, arrivals.deltas_by_feed))
-        })
-    }
-
     /// Copies that it has still to make.
     #[must_use]
     pub fn making(&self) -> pin_tracker::Status {

@@ -91,11 +91,6 @@ impl Versions {
         self.pending().or(self.current())
     }
 
-    /// Whether the root has to stay pinned for this follow.
-    pub fn needs(&self, cid: &Cid) -> bool {
-        [self.current(), self.pending(), self.keeping()].contains(&Some(cid))
-    }
-
     /// Every root that the follow may have a claim on.
     pub fn roots(&self) -> Vec<Cid> {
         let needed = self.current.iter().chain(&self.pending).chain(&self.keeping);

@@ -162,16 +162,6 @@ pub fn check_masters_bytewise(states: &[(String, &ClusterState)]) -> Found {
     found
 }
 
-/// PIN-3: what users were told is pinned, and what the state knows.
-pub fn check_acknowledged(state: &ClusterState, acknowledged: &BTreeSet<Cid>) -> Found {
-    let mut found = Found::new();
-    for cid in acknowledged {
-        let there = state.pins().contains_key(cid);
-        expect(&mut found, PIN_3, there, || format!("{cid} was acknowledged and is not there"));
-    }
-    found
-}
-
 /// PIN-5: what a holder's own journal says is complete.
 pub fn check_holder(state: &ClusterState, node: NodeId, complete: &BTreeSet<Cid>) -> Found {
     let mut found = Found::new();

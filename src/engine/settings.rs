@@ -33,7 +33,6 @@ pub(super) fn node_settings(
         beacon_ms: (ms(cluster.heartbeat) / 2).max(50),
         gc_ms: ms(settings.storage.gc_interval),
         gc_grace_ms: ms(settings.storage.gc_grace),
-        ..Timing::default()
     };
     let hash_threads = settings.import.hash_threads.map_or_else(
         || std::thread::available_parallelism().map_or(1, usize::from),

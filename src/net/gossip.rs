@@ -138,11 +138,6 @@ impl Validation {
         self.judge(Verdict::Reject);
     }
 
-    /// Drops the message.
-    pub fn ignore(self) {
-        self.judge(Verdict::Ignore);
-    }
-
     /// Judges the message.
     pub fn judge(mut self, verdict: Verdict) {
         self.send(verdict);

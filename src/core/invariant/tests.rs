@@ -115,10 +115,8 @@ fn too_few_members_are_no_violation() {
 }
 
 #[test]
-fn pin_3_and_pin_5_see_broken_words() {
+fn pin_5_sees_broken_words() {
     let state = world().state;
-    let told = BTreeSet::from([cid(1), cid(2)]);
-    assert_eq!(ids(check_acknowledged(&state, &told)), ["PIN-3"]);
     assert_eq!(check_holder(&state, NodeId(2), &BTreeSet::from([cid(1)])), []);
     assert_eq!(ids(check_holder(&state, NodeId(2), &BTreeSet::new())), ["PIN-5"]);
     assert_eq!(check_holder(&state, NodeId(1), &BTreeSet::new()), []);

@@ -29,7 +29,6 @@ pub enum Concern {
 #[derive(Default, Debug)]
 pub struct Concerns {
     by_pin: BTreeMap<Cid, Concern>,
-    unlisted: u64,
 }
 
 impl Concerns {
@@ -48,11 +47,6 @@ impl Concerns {
         self.by_pin.is_empty()
     }
 
-    /// How often a pin was not listed for want of room.
-    pub fn unlisted(&self) -> u64 {
-        self.unlisted
-    }
-
     /// Lists a pin; says whether that is news.
     pub(super) fn raise(&mut self, cid: &Cid, concern: &Concern) -> bool {
         if let Some(old) = self.by_pin.get_mut(cid) {
@@ -61,7 +55,6 @@ impl Concerns {
             return news;
         }
         if self.by_pin.len() >= CONCERNS_MAX {
-            self.unlisted = self.unlisted.saturating_add(1);
             return false;
         }
         self.by_pin.insert(cid.clone(), concern.clone());
