@@ -35,9 +35,6 @@ pub const MAX_WALK_FRONTIER: usize = 1_048_576;
 /// Most CIDs that a walk hands out before it wants answers.
 pub const MAX_WALK_IN_FLIGHT: usize = 4_096;
 
-/// Most missing CIDs that a walk remembers by name; more are counted only.
-pub const MAX_MISSING_NAMED: usize = 1_024;
-
 /// Widest HAMT shard. Wider ones allocate without need (CVE-2023-23625).
 pub const MAX_HAMT_FANOUT: u64 = 1_024;
 

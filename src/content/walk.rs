@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::cid::{Cid, Codec, identity_data};
 use crate::hash::SHA2_256;
-use crate::limits::{MAX_MISSING_NAMED, MAX_WALK_FRONTIER, MAX_WALK_IN_FLIGHT};
+use crate::limits::{MAX_WALK_FRONTIER, MAX_WALK_IN_FLIGHT};
 use crate::links::{LinksError, check_followable, links};
 
 #[cfg(test)]
@@ -78,7 +78,6 @@ pub struct DagWalk {
     seen_nodes: BTreeSet<[u8; 32]>,
     seen_leaves: BTreeSet<[u8; 32]>,
     leaf_limit: usize,
-    missing: Vec<Cid>,
     totals: WalkTotals,
 }
 
@@ -102,7 +101,6 @@ impl DagWalk {
             seen_nodes: BTreeSet::new(),
             seen_leaves: BTreeSet::new(),
             leaf_limit,
-            missing: Vec::new(),
             totals: WalkTotals::default(),
         };
         let mut links = Vec::new();
@@ -186,9 +184,6 @@ impl DagWalk {
     pub fn missing(&mut self, cid: &Cid) -> Result<(), WalkError> {
         self.answer(cid)?;
         self.totals.missing += 1;
-        if self.missing.len() < MAX_MISSING_NAMED {
-            self.missing.push(*cid);
-        }
         Ok(())
     }
 
@@ -205,11 +200,6 @@ impl DagWalk {
     /// The blocks named and not yet answered.
     pub fn outstanding(&self) -> impl Iterator<Item = &Cid> {
         self.in_flight.iter()
-    }
-
-    /// The first [`MAX_MISSING_NAMED`] missing blocks; [`WalkTotals::missing`] counts all.
-    pub fn missing_cids(&self) -> &[Cid] {
-        &self.missing
     }
 
     /// What the walk has seen so far.

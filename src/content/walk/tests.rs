@@ -121,7 +121,7 @@ fn missing_blocks_are_counted_and_the_rest_is_walked() {
     let mut walk = DagWalk::new([root], LeafMemory::All).unwrap();
     assert_eq!(walk_all(&store, &mut walk, 5).len(), all);
     assert!(walk.is_done() && !walk.is_complete());
-    assert_eq!((walk.missing_cids(), walk.totals().missing), ([victim].as_slice(), 1));
+    assert_eq!(walk.totals().missing, 1);
 }
 
 #[test]
