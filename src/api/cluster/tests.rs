@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_api_testkit::{FakeNode, PATIENCE, Shared, cid};
+use ipfs_kit_api_testkit::{FakeNode, PATIENCE, Response, Shared, cid};
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
 use ipfs_kit_http::limits::{Limiter, Limits};
@@ -25,15 +25,6 @@ struct Api {
     address: String,
     authorization: String,
     _directory: TempDir,
-}
-
-struct Response {
-    status: u16,
-    /// In lower case.
-    head: String,
-    body: String,
-    /// `None` if the response was cut off.
-    trailers: Option<String>,
 }
 
 fn member(node: u64) -> Value {
@@ -128,33 +119,5 @@ impl Api {
     fn calls(&self, operation: &str) -> Vec<Value> {
         let calls = self.node.calls.lock().unwrap();
         calls.iter().filter(|call| call.0 == operation).map(|call| call.1.clone()).collect()
-    }
-}
-
-impl Response {
-    fn parse(text: &str) -> Self {
-        let (head, mut rest) = text.split_once("\r\n\r\n").unwrap();
-        let (status, head) = (head[9..12].parse().unwrap(), head.to_ascii_lowercase());
-        if !head.contains("transfer-encoding: chunked") {
-            return Self { status, head, body: rest.to_owned(), trailers: Some(String::new()) };
-        }
-        let mut body = String::new();
-        while let Some((size, after)) = rest.split_once("\r\n") {
-            let size = usize::from_str_radix(size, 16).unwrap();
-            if size == 0 {
-                return Self { status, head, body, trailers: Some(after.trim_end().to_owned()) };
-            }
-            body += &after[..size];
-            rest = &after[size + 2..];
-        }
-        Self { status, head, body, trailers: None }
-    }
-
-    fn lines(&self) -> Vec<Value> {
-        self.body.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
-    }
-
-    fn json(&self) -> Value {
-        serde_json::from_str(&self.body).unwrap()
     }
 }

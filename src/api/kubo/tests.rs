@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipfs_kit_api_testkit::{FakeNode, PATIENCE, Shared};
+use ipfs_kit_api_testkit::{FakeNode, PATIENCE, Response, Shared};
 use ipfs_kit_client::address::ApiAddress;
 use ipfs_kit_client::folder::{ApiToken, TOKEN_FILE};
 use ipfs_kit_http::limits::{Limiter, Limits};
 use ipfs_kit_http::{Exposure, Listener, ListenerMeter, Tokens, Transport, serve};
-use serde_json::Value;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -29,15 +28,6 @@ struct Api {
     authorization: String,
     shutdown: CancellationToken,
     _directory: TempDir,
-}
-
-struct Response {
-    status: u16,
-    /// In lower case.
-    head: String,
-    body: String,
-    /// `None` if the response is incomplete.
-    trailers: Option<String>,
 }
 
 impl Api {
@@ -105,36 +95,4 @@ fn multipart(parts: &[(&str, &str, &str)]) -> String {
         );
     }
     body + "--b--\r\n"
-}
-
-impl Response {
-    fn parse(text: &str) -> Self {
-        let (head, mut rest) = text.split_once("\r\n\r\n").unwrap();
-        let (status, head) = (head[9..12].parse().unwrap(), head.to_ascii_lowercase());
-        if !head.contains("transfer-encoding: chunked") {
-            return Self { status, head, body: rest.to_owned(), trailers: Some(String::new()) };
-        }
-        let mut body = String::new();
-        while let Some((size, after)) = rest.split_once("\r\n") {
-            let size = usize::from_str_radix(size, 16).unwrap();
-            if size == 0 {
-                return Self { status, head, body, trailers: Some(after.trim_end().to_owned()) };
-            }
-            body += &after[..size];
-            rest = &after[size + 2..];
-        }
-        Self { status, head, body, trailers: None }
-    }
-
-    fn lines(&self) -> Vec<Value> {
-        self.body.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
-    }
-
-    /// The message of a command that failed before its first output.
-    fn error(&self) -> String {
-        assert_eq!(self.status, 500, "{}", self.body);
-        let error = self.lines().remove(0);
-        assert_eq!(error["Type"], "error");
-        error["Message"].as_str().unwrap().to_owned()
-    }
 }

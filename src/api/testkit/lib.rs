@@ -27,12 +27,14 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 
 mod metrics;
+mod response;
 mod served;
 #[cfg(test)]
 mod tests;
 
 pub use ipfs_kit_http::MetricsAccess;
 pub use metrics::a_master;
+pub use response::Response;
 pub use served::{PATIENCE, Served, http_client, serve, serve_on, serve_with};
 
 /// Bytes in one chunk of a file: small, so that streams really have several.
