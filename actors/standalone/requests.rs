@@ -180,13 +180,12 @@ fn select_claim(
     if request.all || caller.principal.user().is_some() {
         return Ok(());
     }
-    let shown = state
-        .operator_claim(cid)
-        .filter(|_| request.id.is_none_or(|id| id == ClaimId::FIRST))
-        .ok_or_else(|| not_pinned(cid))?;
+    let mut claims = state.claims(cid);
+    claims.retain(|it| it.owner == Owner::Cluster);
+    let id = responses::swap_id(state, cid, request.id.unwrap_or(ClaimId::FIRST));
+    let shown = claims.iter().find(|it| it.id == id).ok_or_else(|| not_pinned(cid))?;
     let name = request.name.get_or_insert_with(|| shown.name.clone());
-    let claim =
-        state.claims(cid).into_iter().find(|it| it.owner == Owner::Cluster && it.name == *name);
+    let claim = claims.iter().find(|it| it.name == *name);
     let claim = claim.ok_or_else(|| {
         failure(Code::NotFound, format!("{cid} is pinned as {:?}, not as {name:?}", shown.name))
     })?;

@@ -45,6 +45,16 @@ fn pin(
     if pin.claim_count == 0 { Err(not_pinned(&pin.cid)) } else { Ok(()) }
 }
 
+/// Converts between the stored id of a claim and the one that clients see, in either direction. The claim that is shown
+/// as the pin has the id 0, and no other may.
+pub(crate) fn swap_id(state: &ClusterState, root: &Cid, id: ClaimId) -> ClaimId {
+    match state.operator_claim(root) {
+        Some(shown) if id == ClaimId::FIRST => shown.id,
+        Some(shown) if id != shown.id => id,
+        _ => ClaimId::FIRST,
+    }
+}
+
 fn claim_count(state: &ClusterState, root: &Cid, visibility: Visibility) -> u64 {
     state
         .claims(root)
@@ -74,10 +84,10 @@ pub(crate) async fn convert(
     } else if let Some(ops::PinRemoved { cid, index, claims_left }) = response.downcast_mut() {
         (*index, *claims_left) = (0, state.read(|state| claim_count(state, cid, visibility)));
     } else if let Some(ops::ClaimList { items, .. }) = response.downcast_mut() {
-        for ops::OwnClaim { claim, holders, .. } in items {
+        for ops::OwnClaim { cid, claim, holders, .. } in items {
             (claim.source, *holders) = (None, Vec::new());
             if claim.owner == Owner::Cluster {
-                claim.id = ClaimId::FIRST;
+                claim.id = state.read(|state| swap_id(state, cid, claim.id));
             }
         }
     } else if let Some(ops::AuditList { items }) = response.downcast_mut() {

@@ -76,6 +76,11 @@ async fn a_standalone_node_releases_only_its_own_pin_and_only_for_a_complete_ver
     let node = Node::up(&node.folder_after_kill().await, &[]).await;
     publish(&node, "site", &users).await;
     until_current(&node, &site, &users).await;
+    let claims = node.json(&["call", "pin.claims", &json!({"cid": users}).to_string()]).await;
+    let mut claims = claims["items"].as_array().unwrap().iter().map(|it| &it["claim"]);
+    let id = &claims.find(|it| it["name"] != users_name).unwrap()["id"];
+    node.says(&["call", "pin.rm", &json!({"cid": users, "id": id}).to_string()]).await;
+    assert_eq!(pin_name(&node, &users).await, users_name);
     node.says(&["pin", "unfollow", &site]).await;
     assert_eq!(pin_name(&node, &users).await, users_name);
     assert!(pin_name(&node, &old).await.starts_with("mirror (follow "));
