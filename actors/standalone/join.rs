@@ -51,7 +51,7 @@ pub(crate) async fn join(
             Code::Conflict,
             format!("{root} is only on a remote, which would not move into the cluster"),
         )
-        .hint("nothing was changed; run `pin.restore` for each archived pin first"));
+        .hint("nothing was changed; run `pin.restore` for each archived pin first; after a restore, wait until all content is back"));
     }
     let node = entrance.join(token, role, pause).await?;
     Ok(Joined { node, cluster, role })

@@ -8,7 +8,7 @@ from pathlib import Path
 import remote_s3_faults
 import remote_s3_losses
 from harness.runner import run
-from remote_nodes import GRACE_SECONDS, KIB, MIB, REMOTE, Member, Site, digests, eventually, on_site, site_parser
+from remote_nodes import GRACE_SECONDS, KIB, MIB, REMOTE, URL, Member, Site, digests, eventually, on_site, site_parser
 from remote_proxy import Interruption, count
 from remote_s3_lifecycle import lifecycle, publish
 from remote_servers import BUCKET, SERVERS
@@ -276,6 +276,29 @@ def a_standalone_node_archives_and_backs_up(site: Site) -> None:
         site.assert_content(restored, cid, file)
 
 
+def restored_files_are_fetched_before_a_cluster_is_founded(site: Site) -> None:
+    node = site.node("standalone").up()
+    site.add_remote(node, "--default")
+    remote_s3_losses.wait_for_markers(site, remote_s3_losses.write(node, "/a"))
+    backup = node.json("remote", "backup", REMOTE)["name"]
+    node.destroy()
+    restored = site.node("restored")
+    restored.run("cluster", "restore", "--remote", URL, *site.location, "--backup", backup)
+    found = ("init", "--role", "master", "--listen", "127.0.0.1:0")
+    assert "is only on a remote" in restored.error(*found)
+
+    def is_founded() -> bool:
+        restored.up()
+        time.sleep(3)
+        restored.stop()
+        return restored.run(*found, check=False) is not None
+
+    eventually("the files are back, and the cluster can be founded", is_founded)
+    restored.up()
+    path = "/imported/restored/a"
+    eventually("the files are handed over", lambda: restored.run("files", "read", path, check=False) == b"/a")
+
+
 CASES = [
     lifecycle,
     the_default_remote_can_be_declined,
@@ -290,6 +313,7 @@ CASES = [
     import_and_export_resume,
     a_standalone_node_continues_after_a_restart,
     a_standalone_node_archives_and_backs_up,
+    restored_files_are_fetched_before_a_cluster_is_founded,
     *remote_s3_faults.CASES,
     *remote_s3_losses.CASES,
 ]

@@ -89,10 +89,22 @@ impl ClusterState {
 
     /// A root that needs its remote copy, which a cluster would not know.
     pub fn first_archived(&self) -> Option<Cid> {
-        let copies = self.remotes.all().flat_map(|catalog| catalog.copies().keys());
-        let mut pins =
-            copies.filter(|root| !self.is_internal(root)).filter_map(|root| self.pins.get(root));
-        pins.find(|pin| pin.read().pinned_on().next().is_none()).map(SharedPin::cid)
+        let lacks_replica = |root: &Cid| {
+            self.pins.get(root).is_some_and(|pin| pin.read().pinned_on().next().is_none())
+        };
+        // Any revision's copy may be the best that such a namespace has.
+        let incomplete: Vec<String> = query::namespace_roots(self.records(), Visibility::All)
+            .into_iter()
+            .filter_map(|(owner, root)| lacks_replica(&root?).then(|| files::key(owner)))
+            .collect();
+        let is_needed = |root: &Cid| {
+            let is_of_incomplete = |claim: &Claim| {
+                claim.metadata.get(files::NAMESPACE_KEY).is_some_and(|key| incomplete.contains(key))
+            };
+            !self.is_internal(root) || self.claims(root).iter().any(is_of_incomplete)
+        };
+        let mut copies = self.remotes.all().flat_map(|catalog| catalog.copies().keys());
+        copies.find(|root| lacks_replica(root) && is_needed(root)).cloned()
     }
 
     /// A caller who gives another name does not know the shared claim, and must not make it end sooner.
