@@ -15,6 +15,7 @@ use crate::node::settings::NodeSettings;
 use crate::node::stores::open_stores;
 use crate::supervision::{Exit, Root, Tree, launch};
 
+mod blocks;
 mod ended;
 mod farewell;
 pub mod history;
@@ -36,9 +37,9 @@ mod stores;
 mod wiring;
 mod world;
 
+pub use blocks::release_preallocation;
 pub use ended::Ended;
 pub use parts::{Cluster, Parts};
-pub use stores::release_preallocation;
 pub use world::{Interface, StartError, World};
 
 /// A node that runs.

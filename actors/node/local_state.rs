@@ -21,6 +21,7 @@ use ipfs_kit_store::folder::{raise_version, version_of};
 use ipfs_kit_store::raft_log::{Position, RaftLog, RaftLogOptions};
 use ipfs_kit_store::wal::WalOptions;
 
+use super::blocks::keep_all_blocks;
 use super::history::{clear, identity_of};
 use super::world::StartError;
 use super::{journal, membership};
@@ -81,6 +82,8 @@ pub fn restore(
         replay(&open_log(disk, &key)?)?.pins().len()
     };
     if pins == 0 {
+        // The backup knows nothing of what was pinned after it.
+        keep_all_blocks(disk, &key)?;
         write(disk, key, state)?;
     }
     Ok(pins)

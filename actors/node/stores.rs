@@ -2,17 +2,15 @@
 
 use std::sync::Arc;
 
-use ipfs_kit_content::hash;
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::cluster::sync::scope_of;
 use ipfs_kit_core::command::Op;
-use ipfs_kit_core::id::PeerKey;
 use ipfs_kit_core::level::Level;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::role::probe::Runs;
 use ipfs_kit_core::role::{self, Taken};
 use ipfs_kit_core::setting::Setting;
-use ipfs_kit_store::blocks::{BlockStore, BlockStoreOptions};
+use ipfs_kit_store::blocks::BlockStore;
 use ipfs_kit_store::checkpoint::Checkpoints;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::files::FileError;
@@ -21,6 +19,7 @@ use ipfs_kit_store::raft_log::RaftLog;
 use crate::consensus::{self, ConsensusHandle, LocalLog};
 use crate::content::guard::Guards;
 use crate::content::holdings::Holdings;
+use crate::node::blocks::open_blocks;
 use crate::node::history::{identity_of, open_raft};
 use crate::node::journal::{self, Journal};
 use crate::node::settings::{Membership, NodeSettings};
@@ -97,51 +96,6 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
         taken,
         runs,
     })
-}
-
-fn open_blocks(
-    settings: &NodeSettings,
-    disk: &Arc<dyn Disk>,
-    identity: [u8; 16],
-) -> Result<BlockStore, StartError> {
-    let max_bytes = Some(settings.storage_bytes_max).filter(|max| *max > 0);
-    let reserve_bytes = settings.storage_reserve_bytes;
-    let options = BlockStoreOptions {
-        max_bytes,
-        reserve_bytes,
-        write_behind: settings.hash_threads > 0,
-        ..BlockStoreOptions::new(identity, hash::matches)
-    };
-    open_and_report(disk, options)
-}
-
-/// Frees the space that a killed node has left preallocated for blocks, as a clean stop does.
-pub fn release_preallocation(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), StartError> {
-    let blocks = open_and_report(disk, BlockStoreOptions::new(identity_of(key), hash::matches))?;
-    if let Err(error) = blocks.close() {
-        tracing::warn!(%error, "the preallocated space was not released");
-    }
-    Ok(())
-}
-
-fn open_and_report(
-    disk: &Arc<dyn Disk>,
-    options: BlockStoreOptions,
-) -> Result<BlockStore, StartError> {
-    let (blocks, report) = BlockStore::open(Arc::clone(disk), "blocks", options)?;
-    for damaged in &report.damaged {
-        tracing::error!(?damaged, "a block has decayed; another copy will be fetched");
-    }
-    for cut in &report.cut {
-        tracing::warn!(
-            ?cut,
-            "a write that was not synced was interrupted here, or the last one decayed"
-        );
-    }
-    if let Some(cut) = report.leases_cut {
-        tracing::warn!(?cut, "the last change of a lease was interrupted, or it decayed");
-    }
-    Ok(blocks)
 }
 
 fn open_raft_log(

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ipfs_kit_core::command::Refusal;
 use ipfs_kit_core::pin::network::Announce;
-use ipfs_kit_store::blocks::OpenError;
+use ipfs_kit_store::blocks::{OpenError, PutError};
 use ipfs_kit_store::checkpoint::CheckpointError;
 use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::files::FileError;
@@ -97,6 +97,8 @@ pub enum StartError {
     LocalState(String),
     #[error("this node's state can't be created")]
     NoLocalState(#[source] Box<StartError>),
+    #[error("the stored blocks can't be protected from garbage collection")]
+    KeepBlocks(#[source] PutError),
     /// The first state can't be written.
     #[error("the cluster's initial state can't be written")]
     Found(#[from] RecoveryError),

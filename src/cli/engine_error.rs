@@ -118,7 +118,7 @@ fn refused_hint(code: &AnyCode) -> Option<String> {
 /// What to do about a node that has another place, or none, than it is asked to have.
 fn place_hint(error: &EngineError) -> String {
     match error {
-        EngineError::Archived { .. } => "start the node, and run ipfs-kit pin restore for each archived pin first".into(),
+        EngineError::Archived { .. } => "start the node, and run ipfs-kit pin restore for each archived pin first; after a restore, wait until all content is back".into(),
         EngineError::Member { .. } => {
             "a node cannot switch clusters: create another node with ipfs-kit --folder NEW init --join -, or \
              have this one leave first (ipfs-kit node leave) and recreate it"
@@ -189,8 +189,8 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
         StartError::LocalState(_) => (
             Code::Corrupt,
             Some(
-                "no block was deleted; restore the data directory from a copy, or move state/ out of it and run \
-                 ipfs-kit cluster restore with a backup"
+                "no block was deleted; restore the data directory from a copy or, on a standalone node, move state/ out \
+                 of it and run ipfs-kit cluster restore with a backup"
                     .into(),
             ),
         ),
@@ -214,7 +214,7 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
                     .into(),
             ),
         ),
-        StartError::SmallFile(FileError::Disk(_)) => (Code::Store, Some(WRITABLE.into())),
+        StartError::SmallFile(FileError::Disk(_)) | StartError::KeepBlocks(_) => (Code::Store, Some(WRITABLE.into())),
         error if is_damage(error) => (
             Code::Corrupt,
             Some(

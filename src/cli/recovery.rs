@@ -140,8 +140,8 @@ fn tell<W: Write>(
 
 const AFTER_CLUSTER: &str = "ipfs-kit cluster token create --uses N\n\
     then: on each surviving worker, stop the node and run ipfs-kit cluster rejoin --join TOKEN";
-const AFTER_STANDALONE: &str = "pin again what was added since the backup, before garbage collection deletes its blocks; \
-    storage.gc_interval delays that";
+const AFTER_STANDALONE: &str = "pin again what was added since the backup; all blocks that are stored now stay until \
+    you run ipfs-kit store gc";
 
 async fn restore<W: Write>(
     globals: &Globals,

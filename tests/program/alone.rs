@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::harness::{Node, Place};
-use crate::harness::{add, collect_garbage, kit, text, up_ends};
+use crate::harness::{add, collect_garbage, eventually, kit, text, up_ends};
 
 async fn pins(node: &Node) -> Vec<String> {
     let list = node.json(&["pin", "ls"]).await;
@@ -233,13 +233,25 @@ async fn a_backup_replaces_a_lost_state_but_no_other() {
     let (node, backup) = (place.node("n", &[]).await, place.path("backup"));
     let cid = add(&node, &place.file("kept", "kept"), &[]).await;
     node.says(&["cluster", "backup", text(&backup)]).await;
+    let later = add(&node, &place.file("later", "later"), &[]).await;
+    add(&node, &place.file("unwanted", "unwanted"), &[]).await;
     let (folder, restore) = (node.stopped().await, ["cluster", "restore", text(&backup)]);
     kit(&folder, &restore, &[]).await.refused(8, "E_CONFLICT", &[]);
     std::fs::remove_dir_all(folder.join("state")).unwrap();
     up_ends(&folder, &[]).await.refused(9, "E_CORRUPT", &["cluster restore"]);
     assert!(kit(&folder, &restore, &[]).await.status.success());
-    let node = Node::up(&folder, &[]).await;
+    let often = [("IPFS_KIT_STORAGE_GC_INTERVAL", "1s"), ("IPFS_KIT_STORAGE_GC_GRACE", "0s")];
+    let node = Node::up(&folder, &often).await;
+    // Once this block is gone, an automatic collection has run.
+    let garbage = add(&node, &place.file("garbage", "garbage"), &[]).await;
+    node.says(&["pin", "rm", &garbage]).await;
+    assert!(
+        eventually(async || !node.run(&["block", "stat", &garbage]).await.status.success()).await
+    );
+    node.says(&["pin", "add", &later]).await;
     collect_garbage(&node).await;
+    assert_eq!(node.json(&["store", "stat"]).await["blocks"], 2);
+    assert_eq!(node.says(&["cat", &later]).await, "later");
     node.until(&["pin", "status", &cid], |pin| pin["status"] == "pinned").await;
     assert_eq!(node.says(&["cat", &cid]).await, "kept");
 }

@@ -16,6 +16,9 @@ const ENTRY_BYTES_MAX: usize = 256;
 const READ_BYTES: usize = 64 << 10;
 /// Keys that are remembered, so that a tree which is uploaded again and again is listed once.
 const LISTED_MAX: usize = 131_072;
+/// No clock reaches this deadline, and a lack of space does not end it.
+const INDEFINITE_MS: u64 = u64::MAX;
+const PAGE_KEYS: usize = 4096;
 
 #[derive(Debug, Default)]
 pub(super) struct Unpinned {
@@ -94,14 +97,29 @@ impl BlockStore {
         listed.map_err(PutError::Disk).inspect_err(|it| self.inner.unpinned.note_failure(it))
     }
 
+    /// Keeps every block that is stored now, until [`BlockStore::expire_unpinned`] is called with `u64::MAX`. Durable
+    /// after [`BlockStore::sync`].
+    ///
+    /// # Errors
+    /// See [`PutError`].
+    pub fn keep_all(&self) -> Result<(), PutError> {
+        let mut page = self.page(None, PAGE_KEYS);
+        while let Some((last, _)) = page.last().copied() {
+            self.keep_until(page.iter().map(|(key, _)| key), INDEFINITE_MS)?;
+            page = self.page(Some(last), PAGE_KEYS);
+        }
+        Ok(())
+    }
+
     /// Whether a write has found no space while unpinned blocks are kept.
     #[must_use]
     pub fn needs_unpinned_space(&self) -> bool {
         self.inner.unpinned.is_full.load(Ordering::Relaxed)
     }
 
-    /// Deletes the lists that have expired by `now_ms`, and returns the other deadlines. It deletes all lists if a write
-    /// has found no space, or if the store is 90% full and no block was listed since the last call.
+    /// Deletes the lists that have expired by `now_ms`, and returns the other deadlines. It deletes all lists but that of
+    /// [`BlockStore::keep_all`] if a write has found no space, or if the store is 90% full and no block was listed since
+    /// the last call.
     ///
     /// # Errors
     /// The disk's; the call can be repeated.
@@ -112,8 +130,9 @@ impl BlockStore {
         let is_idle = !unpinned.is_active.swap(false, Ordering::Relaxed);
         let stat = self.stat()?;
         let needs_space = is_full || (is_idle && stat.free_bytes < stat.used_bytes / 9);
+        let now_ms = if needs_space { now_ms.max(INDEFINITE_MS - 1) } else { now_ms };
         let (expired, kept): (Vec<u64>, Vec<u64>) =
-            lock(&unpinned.deadlines).iter().partition(|it| needs_space || **it <= now_ms);
+            lock(&unpinned.deadlines).iter().partition(|it| **it <= now_ms);
         for until_ms in expired {
             open.take_if(|open| open.until_ms == until_ms);
             match self.inner.disk.remove(&self.inner.unpinned_path(until_ms)) {

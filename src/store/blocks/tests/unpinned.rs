@@ -61,3 +61,19 @@ fn a_refused_write_or_a_nearly_full_store_ends_the_grace_period() {
     }
     assert_eq!([collect(&store, 0), collect(&store, 0)], [count, 0]);
 }
+
+#[test]
+fn blocks_that_are_kept_indefinitely_outlast_a_crash_and_a_full_store() {
+    let (disk, options) =
+        (SimDisk::new(1), BlockStoreOptions { max_bytes: Some(1 << 20), ..OPTIONS });
+    let open = || BlockStore::open(port(&disk), "blocks", options).unwrap().0;
+    let store = open();
+    put(&store, 0..5, None).unwrap();
+    store.keep_all().and_then(|()| store.sync()).unwrap();
+    put(&store, 5..7, Some(10)).unwrap();
+    drop(store);
+    disk.crash();
+    let store = open();
+    assert!(put(&store, 7..1000, None).unwrap_err().is_full());
+    assert_eq!([0, u64::MAX - 1, u64::MAX].map(|now_ms| collect(&store, now_ms)), [5, 5, 0]);
+}

@@ -1,0 +1,63 @@
+//! Opens the block store, for a start or for work on a stopped node.
+
+use std::sync::Arc;
+
+use ipfs_kit_content::hash;
+use ipfs_kit_core::id::PeerKey;
+use ipfs_kit_store::blocks::{BlockStore, BlockStoreOptions};
+use ipfs_kit_store::disk::Disk;
+
+use crate::node::history::identity_of;
+use crate::node::settings::NodeSettings;
+use crate::node::world::StartError;
+
+pub(super) fn open_blocks(
+    settings: &NodeSettings,
+    disk: &Arc<dyn Disk>,
+    identity: [u8; 16],
+) -> Result<BlockStore, StartError> {
+    let max_bytes = Some(settings.storage_bytes_max).filter(|max| *max > 0);
+    let reserve_bytes = settings.storage_reserve_bytes;
+    let options = BlockStoreOptions {
+        max_bytes,
+        reserve_bytes,
+        write_behind: settings.hash_threads > 0,
+        ..BlockStoreOptions::new(identity, hash::matches)
+    };
+    open_and_report(disk, options)
+}
+
+/// Frees the space that a killed node has left preallocated for blocks, as a clean stop does.
+pub fn release_preallocation(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), StartError> {
+    let blocks = open_and_report(disk, BlockStoreOptions::new(identity_of(key), hash::matches))?;
+    if let Err(error) = blocks.close() {
+        tracing::warn!(%error, "the preallocated space was not released");
+    }
+    Ok(())
+}
+
+/// Protects all blocks of a stopped node from automatic garbage collection; durable on return.
+pub(super) fn keep_all_blocks(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), StartError> {
+    let blocks = open_and_report(disk, BlockStoreOptions::new(identity_of(key), hash::matches))?;
+    blocks.keep_all().and_then(|()| blocks.close()).map_err(StartError::KeepBlocks)
+}
+
+fn open_and_report(
+    disk: &Arc<dyn Disk>,
+    options: BlockStoreOptions,
+) -> Result<BlockStore, StartError> {
+    let (blocks, report) = BlockStore::open(Arc::clone(disk), "blocks", options)?;
+    for damaged in &report.damaged {
+        tracing::error!(?damaged, "a block has decayed; another copy will be fetched");
+    }
+    for cut in &report.cut {
+        tracing::warn!(
+            ?cut,
+            "a write that was not synced was interrupted here, or the last one decayed"
+        );
+    }
+    if let Some(cut) = report.leases_cut {
+        tracing::warn!(?cut, "the last change of a lease was interrupted, or it decayed");
+    }
+    Ok(blocks)
+}
