@@ -3,6 +3,7 @@
 mod former;
 mod pins;
 mod request;
+mod rules;
 mod users;
 
 use std::sync::Arc;

@@ -3,12 +3,14 @@
 //! an earlier history of the cluster and the present one does not ask of it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::holdings::{Label, NEVER};
 use ipfs_kit_actors::node::Cluster;
-use ipfs_kit_actors::node::local_state::has_to_offer;
+use ipfs_kit_actors::node::local_state::{has_to_offer, retire};
+use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::service::{Runner, Service};
 use ipfs_kit_core::claim::{Owner, Source, joining};
 use ipfs_kit_core::error_code::Code;
@@ -19,7 +21,6 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_files::import::bring_files;
-use ipfs_kit_handlers::deny::bring_rules;
 use ipfs_kit_handlers::here::keep_present;
 use ipfs_kit_handlers::joining::{former_accounts, former_rows, remove_former_rows};
 use ipfs_kit_handlers::{Context, failure};
@@ -29,6 +30,7 @@ use ipfs_kit_names::records::bring_names;
 use crate::Joining;
 use crate::former::{MOVED_AT_ONCE, claims_after, label_of, release};
 use crate::request::request_of;
+use crate::rules::Rules;
 use crate::users::bring_users;
 
 /// Until what the cluster did not take is offered again: members may come, and leaders.
@@ -47,16 +49,16 @@ impl Service for Joining {
 
 /// Done when every own pin is the cluster's. What can't be one yet is offered again and again.
 async fn bring_own_pins(service: &Joining, runner: &Runner, cluster: &Cluster) {
-    let (mut told, mut status) = (None, runner.register("offer"));
+    let (mut told, mut status, mut rules) = (None, runner.register("offer"), Rules::default());
     loop {
-        let offered = bring_once(service, cluster).await;
+        let offered = bring_once(service, cluster, &mut rules).await;
         status.record(matches!(offered, Ok(None)));
         match offered {
             Ok(None)
                 if !service.ctx.holdings.has_to_offer()
                     && service.ctx.former_state(has_to_offer) != Some(true) =>
             {
-                return;
+                return retire_former_state(&service.ctx).await;
             }
             Ok(None) => {
                 tokio::time::sleep(FORMER_POLL).await;
@@ -74,8 +76,23 @@ async fn bring_own_pins(service: &Joining, runner: &Runner, cluster: &Cluster) {
     }
 }
 
+/// After a failure, the next start tries again.
+async fn retire_former_state(ctx: &Context) {
+    if ctx.former.is_none() {
+        return;
+    }
+    let disk = Arc::clone(&ctx.disk);
+    if let Ok(Err(reason)) = work(&*ctx.executor, WorkLane::Files, move || retire(&*disk)).await {
+        tracing::warn!(%reason, "the next start still needs state/");
+    }
+}
+
 /// Offers every own pin once; the last refusal, if any was refused.
-async fn bring_once(service: &Joining, cluster: &Cluster) -> Result<Option<Failure>, Failure> {
+async fn bring_once(
+    service: &Joining,
+    cluster: &Cluster,
+    rules: &mut Rules,
+) -> Result<Option<Failure>, Failure> {
     let (ctx, mut after) = (&*service.ctx, None);
     let mut refused = bring_users(ctx, cluster).await.err();
     loop {
@@ -104,7 +121,8 @@ async fn bring_once(service: &Joining, cluster: &Cluster) -> Result<Option<Failu
         release(ctx, claims_after(ctx, None, |owner| owner == Owner::Files)).await?;
     }
     // Follows wait for their pins, so the refusal of a pin is the better reason.
-    Ok(claims.or(refused).or(files).or(bring_records(ctx).await.err()))
+    let rules = rules.offer(ctx).await.err();
+    Ok(claims.or(refused).or(files).or(rules).or(bring_records(ctx).await.err()))
 }
 
 /// Offers one claim on each root. Those of users who are gone become the cluster's too.
@@ -204,14 +222,8 @@ fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64) -> bool {
         })
 }
 
-/// Offers the cluster what this node had as a standalone node. What it refuses stays in force here.
+/// Offers the names and follows that this node had as a standalone node. What the cluster refuses stays in force here.
 async fn bring_records(ctx: &Context) -> Result<(), Failure> {
-    bring_rules(ctx).await?;
-    remove_former_rows(
-        ctx,
-        &[TableId::DENY, TableId::DENY_HASHES].map(|table| former_rows(ctx, table)).concat(),
-    )
-    .await?;
     for some in former_rows(ctx, TableId::NAMES).chunks(MOVED_AT_ONCE) {
         bring_names(ctx, some).await?;
         remove_former_rows(ctx, some).await?;

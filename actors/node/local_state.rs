@@ -15,9 +15,9 @@ use ipfs_kit_core::setting::config::{Edit, Key};
 use ipfs_kit_core::state::{ClusterState, Legacy, Standing};
 use ipfs_kit_core::table::Rows;
 use ipfs_kit_store::checkpoint::Checkpoints;
-use ipfs_kit_store::disk::Disk;
+use ipfs_kit_store::disk::{Disk, DiskError};
 use ipfs_kit_store::files::FileError;
-use ipfs_kit_store::folder::{raise_version, version_of};
+use ipfs_kit_store::folder::{lower_version, raise_version, version_of};
 use ipfs_kit_store::raft_log::{Position, RaftLog, RaftLogOptions};
 use ipfs_kit_store::wal::WalOptions;
 
@@ -89,7 +89,7 @@ pub fn restore(
     Ok(pins)
 }
 
-/// Loads the state into `holdings`. A member has a log only while it [has something to offer](has_to_offer).
+/// Loads the state into `holdings`. A member has a log only until it is [retired](retire).
 pub(super) fn open(
     disk: &Arc<dyn Disk>,
     key: PeerKey,
@@ -107,14 +107,16 @@ pub(super) fn open(
     let log = open_log(disk, &key)?;
     let state = replay(&log)?;
     remove_legacy_files(&**disk)?;
-    if is_member && !has_to_offer(&state) {
-        return Ok(None);
-    }
     holdings.local.write(|local| *local = state);
     if !is_member {
         holdings.remove_migrated()?;
     }
     Ok(Some(log))
+}
+
+/// For a member that has nothing left [to offer](has_to_offer): later starts ignore its log. Durable on return.
+pub fn retire(disk: &dyn Disk) -> Result<(), DiskError> {
+    lower_version(disk)
 }
 
 fn exists(disk: &dyn Disk) -> Result<bool, StartError> {

@@ -99,26 +99,6 @@ pub fn check_not_denied(ctx: &Context, cid: &Cid) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Adds the rules that this node had before it joined, in their order.
-pub async fn bring_rules(ctx: &Context) -> Result<(), Failure> {
-    let mut rules =
-        ctx.former_state(|it| deny::list(it.records(), "", usize::MAX)).unwrap_or_default();
-    rules.sort_by_key(|rule| rule.order);
-    let (rules, mut upload): (Vec<String>, _) =
-        (rules.iter().map(StoredRule::text).collect(), None);
-    if !ctx.level().has(Feature::TableBudgets) {
-        for some in rules.chunks(limits::DENY_RULES_MAX) {
-            ctx.ask::<ops::DenyAdd>(DenyRequest { rules: some.to_vec() }).await?;
-        }
-        return Ok(());
-    }
-    for rules in DenyStageRequest::parts(rules.into_iter()) {
-        upload = Some(ctx.ask::<ops::DenyStage>(DenyStageRequest { rules, upload }).await?);
-    }
-    let Some(upload) = upload else { return Ok(()) };
-    ctx.ask::<ops::DenyImport>(upload).await.map(drop)
-}
-
 impl Handles<ops::DenyAdd, Caller> for Context {
     async fn handle(&self, request: DenyRequest, caller: Caller) -> Result<DenyChanged, Failure> {
         let rules = parse(&request)?;

@@ -50,6 +50,11 @@ pub async fn write_records(
 }
 
 pub(crate) async fn commit_tables(ctx: &Context, op: Op, caller: Caller) -> Result<(), Failure> {
+    check_may_write(ctx, caller)?;
+    ctx.submit_to_see(op, caller).await
+}
+
+pub fn check_may_write(ctx: &Context, caller: Caller) -> Result<(), Failure> {
     if ctx.standing(caller)?.1 == Role::Leecher {
         return Err(failure(
             Code::NotPermitted,
@@ -57,5 +62,5 @@ pub(crate) async fn commit_tables(ctx: &Context, op: Op, caller: Caller) -> Resu
         )
         .hint("run it on a worker or a master; `node.ls` shows them"));
     }
-    ctx.submit_to_see(op, caller).await
+    Ok(())
 }

@@ -154,7 +154,19 @@ impl Folder {
 /// # Errors
 /// The disk's.
 pub fn raise_version(disk: &dyn Disk) -> Result<(), DiskError> {
-    write_atomic(disk, VERSION_FILE, format!("{VERSION_PREFIX}{FOLDER_VERSION}\n").as_bytes())
+    write_version(disk, FOLDER_VERSION)
+}
+
+/// Undoes [`raise_version`]; durable on return.
+///
+/// # Errors
+/// The disk's.
+pub fn lower_version(disk: &dyn Disk) -> Result<(), DiskError> {
+    write_version(disk, OLDEST_VERSION)
+}
+
+fn write_version(disk: &dyn Disk, version: u32) -> Result<(), DiskError> {
+    write_atomic(disk, VERSION_FILE, format!("{VERSION_PREFIX}{version}\n").as_bytes())
 }
 
 fn lock(disk: &dyn Disk) -> Result<Box<dyn DiskLock>, FolderError> {

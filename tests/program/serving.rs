@@ -212,7 +212,17 @@ async fn the_rules_of_a_standalone_node_outlast_a_kill_and_become_its_clusters()
     .await;
     assert!(made.status.success(), "{made:?}");
     let master = Node::up(&folder, &[]).await;
-    master.until(&["deny", "ls"], |rules| rules[0]["rule"] == format!("/ipfs/{cid}")).await;
+    let has_rule = |rules: &serde_json::Value| rules[0]["rule"] == format!("/ipfs/{cid}");
+    master.until(&["deny", "ls"], has_rule).await;
+
+    // After the handover, the member no longer needs its standalone state.
+    assert!(
+        eventually(async || super::harness::read(&master, "version").trim_end().ends_with(" 2"))
+            .await
+    );
+    master.kill().await;
+    std::fs::remove_dir_all(folder.join("state")).unwrap();
+    Node::up(&folder, &[]).await.until(&["deny", "ls"], has_rule).await;
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Node, add};
+use crate::harness::{Node, Place, add, text};
 
 pub(super) async fn claims_change_during_an_upgrade() {
     // The worker stays down, so the cluster version cannot rise and no pin gets a second replica.
@@ -44,5 +44,19 @@ pub(super) async fn claims_change_during_an_upgrade() {
     });
     updated.refused(3, "E_NOT_FOUND", &[&format!("{b} is not pinned")]);
     assert_eq!(names(&a).await, ["own"]);
+    a_large_denylist_waits_for_the_upgrade(&place, &node).await;
     assert_eq!(call("cluster.programs", json!({})).await["level"], 12);
+}
+
+/// At this version it would fill the space that all tables share.
+async fn a_large_denylist_waits_for_the_upgrade(place: &Place, master: &Node) {
+    let (joiner, before) = (
+        place.node("joiner", &["--listen", "127.0.0.1:0"]).await,
+        master.json(&["deny", "ls"]).await,
+    );
+    let rules: String = (0..60_000).map(|n| format!("//{n:064x}\n")).collect();
+    joiner.says(&["deny", "import", text(&place.file("list", rules))]).await;
+    joiner.says(&["node", "join", &master.token(&["--role", "worker"]).await]).await;
+    joiner.has_written("denylist is too large for the cluster version").await;
+    assert_eq!(master.json(&["deny", "ls"]).await, before);
 }
