@@ -37,18 +37,19 @@ async fn table_page(
     request: TablePageRequest,
     caller: Caller,
 ) -> Result<TablePage, Failure> {
-    let is_alone = ctx.standalone.is_some();
-    if request.table == Table::Content && (request.query.local || is_alone) {
+    let is_content = request.table == Table::Content;
+    let own_page = async |listing_for| {
         let query = Query::new(&request.query).map_err(index_failure)?;
-        if !is_alone {
-            // A holder does not know whose the claims on its pins are.
-            caller.check_scope(Scope::Admin, "search this node's part of the index")?;
-        }
-        let own = own_part(ctx, is_alone.then_some(caller)).await?;
-        return index_work(ctx, move || query.page(&[own])).await;
+        let own = own_part(ctx, listing_for).await?;
+        index_work(ctx, move || query.page(&[own])).await
+    };
+    if ctx.standalone.is_some() {
+        return if is_content { own_page(Some(caller)).await } else { Err(no_cluster()) };
     }
-    if is_alone {
-        return Err(no_cluster());
+    if is_content && request.query.local {
+        // A holder does not know whose the claims on its pins are.
+        caller.check_scope(Scope::Admin, "search this node's part of the index")?;
+        return own_page(None).await;
     }
     ctx.ask_for::<ops::IndexPageOf>(request, caller).await
 }
