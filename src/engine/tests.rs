@@ -21,12 +21,12 @@ impl ImportSource for Sevens {
     }
 }
 
-async fn master(directory: &std::path::Path) -> Running {
+fn settings(directory: &std::path::Path, role: &str) -> Settings {
     let address =
         std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let flags = [
         ("folder", directory.to_str().unwrap()),
-        ("role", "master"),
+        ("role", role),
         ("listen", &address),
         ("advertise", &address),
         ("api.listen", "127.0.0.1:0"),
@@ -40,14 +40,12 @@ async fn master(directory: &std::path::Path) -> Running {
     ];
     let flags = flags.map(|(path, value)| Flag { path, name: path, value: value.into() }).into();
     let sources = Sources { flags, host_name: "m".into(), ..Sources::default() };
-    let settings = ipfs_kit_config::load(&sources).unwrap().settings;
-    init::init(&settings, &init::Place::Found, "").unwrap();
-    start(&settings, files::real_disk).await.unwrap()
+    ipfs_kit_config::load(&sources).unwrap().settings
 }
 
-async fn download_through_panics() {
-    let directory = tempfile::tempdir().unwrap();
-    let running = master(&directory.path().join("m")).await;
+/// `more` names the services that only this kind of node runs.
+async fn download_through_panics(settings: &Settings, more: &str) {
+    let running = start(settings, files::real_disk).await.unwrap();
     let (node, tree) = (running.node.api(), running.node.parts().tree.clone());
     let (events, _progress) = tokio::sync::mpsc::channel(4096);
     let cid = node.add(Box::new(Sevens), AddOptions::default(), events).await.unwrap().root;
@@ -60,7 +58,7 @@ async fn download_through_panics() {
 
     // More panics than the root's window allows.
     let names =
-        "accounts files overview remotes republisher follows announcer cluster/alerts kubo api";
+        format!("accounts files overview remotes republisher follows announcer kubo api {more}");
     let paths: Vec<_> =
         names.split(' ').map(|it| ActorPath::parse(&format!("/node/{it}")).unwrap()).collect();
     for path in &paths {
@@ -74,15 +72,34 @@ async fn download_through_panics() {
     for child in tree.snapshot().nodes() {
         assert_eq!(child.incarnation, 1 + u64::from(paths.contains(&child.path)), "{}", child.path);
     }
-    for name in ["files.mkdir", "key.gen", "user.add", "alerts.silence", "cluster.overview"] {
-        node.call(name.into(), ops::find(name).unwrap().example.into()).await.expect(name);
+    let unique = settings.role;
+    for (name, request) in [
+        ("files.mkdir", format!(r#"{{"path":"/{unique}"}}"#)),
+        ("key.gen", format!(r#"{{"name":"{unique}"}}"#)),
+        ("user.add", format!(r#"{{"name":"{unique}"}}"#)),
+        ("alerts.silence", ops::find("alerts.silence").unwrap().example.into()),
+        ("cluster.overview", "{}".into()),
+        ("remote.ls", "{}".into()),
+    ] {
+        node.call(name.into(), request.into()).await.expect(name);
     }
-    api::run::<ops::RemoteReads>(&*node, ops::RemoteCids { cids: vec![cid] }).await.unwrap();
+    if settings.role == ipfs_kit_core::member::Role::Master {
+        api::run::<ops::RemoteReads>(&*node, ops::RemoteCids { cids: vec![cid] }).await.unwrap();
+    }
     running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_panic_in_each_service_leaves_a_gateway_download_intact() {
-    let test = tokio::time::timeout(Duration::from_secs(300), download_through_panics());
+    let directory = tempfile::tempdir().unwrap();
+    let [alone, master] =
+        ["leecher", "master"].map(|role| settings(&directory.path().join("m"), role));
+    let test = async {
+        init::init(&alone, &init::Place::Alone, "").unwrap();
+        download_through_panics(&alone, "alerts standalone").await;
+        init::enter(&master, &init::Place::Found, None).unwrap();
+        download_through_panics(&master, "cluster/alerts own-pins").await;
+    };
+    let test = tokio::time::timeout(Duration::from_secs(300), test);
     tokio::task::LocalSet::new().run_until(test).await.unwrap();
 }
