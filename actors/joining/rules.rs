@@ -1,4 +1,4 @@
-//! Hands over the denylist of a former standalone node. Until the cluster has the rules, they stay in force here.
+//! Hands over the denylist of a former standalone node. Until the cluster has the rules, this node's gateway applies them.
 
 use std::time::Duration;
 
@@ -60,7 +60,7 @@ fn check_shared_budget(ctx: &Context, bytes: u64) -> Result<(), Failure> {
         return Ok(());
     }
     Err(failure(Code::Conflict, "this node's denylist is too large for the cluster version".into())
-        .hint("upgrade all members; until then its rules apply only on this node"))
+        .hint("upgrade all members; until then only its gateway applies its rules"))
 }
 
 async fn send(ctx: &Context) -> Result<(), Failure> {

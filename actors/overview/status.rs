@@ -89,8 +89,8 @@ fn not_taken_over(ctx: &Context) -> Vec<String> {
         .into_iter()
         .any(has)
     {
-        let warning = "denylist rules, names or follows from before this node joined apply to this node only, until it \
-                       is a worker or a master and the cluster accepts them";
+        let warning = "denylist rules, names or follows from before this node joined apply to this node only, the rules \
+                       to its gateway, until it is a worker or a master and the cluster accepts them";
         warnings.push(warning.into());
     }
     if ctx.holdings.has_own() || ctx.former_state(|state| state.user_pin_count()) > Some(0) {

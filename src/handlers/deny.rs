@@ -86,12 +86,12 @@ pub fn denylist(ctx: &Context) -> Result<Arc<Denylist>, Failure> {
 /// Refuses to pin a root that is on the denylist.
 pub fn check_not_denied(ctx: &Context, cid: &Cid) -> Result<(), Failure> {
     // A new leader has its state before its view, and must not refuse pins meanwhile for a list that is empty.
-    let is_empty = |state: &ClusterState| {
-        [TableId::DENY, TableId::DENY_HASHES]
-            .iter()
-            .all(|table| state.records().head(*table).bytes == 0)
+    // Other roles have only a view.
+    let is_empty = |records: Records<'_>| {
+        [TableId::DENY, TableId::DENY_HASHES].iter().all(|table| records.head(*table).bytes == 0)
     };
-    let is_empty = ctx.consensus().state.read(is_empty);
+    let is_empty = ctx.consensus().state.read(|it| is_empty(it.records()))
+        && ctx.view().read(|it| is_empty(it.records()));
     if !is_empty && denylist(ctx)?.denies(&cid.to_cid()) {
         return Err(failure(Code::Denied, format!("{cid} is on the denylist"))
             .hint("`deny.ls` shows the rules, and `deny.rm` removes one"));
@@ -216,7 +216,7 @@ async fn discard_if_too_large(
         Err(error) if error.code == Code::Usage => {
             let removals = read_records(ctx, |records| deny::discard(records, id)).await?;
             write_records(ctx, TableId::DENY_STAGED, removals, ctx.local_caller()).await?;
-            Err(error.hint("nothing was added; import fewer rules, or wait 15 minutes for interrupted imports to expire"))
+            Err(error.hint("nothing was added; import fewer rules or, if other imports were interrupted, wait 15 minutes"))
         }
         Err(error) if error.code == Code::Conflict => Err(error.hint(IMPORT_AGAIN)),
         other => other,

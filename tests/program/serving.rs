@@ -173,6 +173,7 @@ async fn a_rule_reaches_every_member_and_blocks_serving_and_pinning() {
     until_status(&leecher, &target, 410).await;
     assert_eq!(get(&leecher, &format!("{target}?format=car")).await.status, 410);
     leecher.run(&["pin", "add", &cid]).await.refused(8, "E_DENIED", &[&cid]);
+    leecher.run(&["files", "cp", &target, "/copy"]).await.refused(8, "E_DENIED", &[&cid]);
     master.run(&["deny", "rm", &format!("!{cid}")]).await.refused(3, "E_NOT_FOUND", &["no rule"]);
     master.run(&["deny", "add", &format!("{target}/Track #1")]).await.refused(
         2,
