@@ -2,14 +2,18 @@
 //! the cluster inherits the users.
 
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::content::guard::Look;
 use ipfs_kit_content::mfs::{PutOptions, Tree};
-use ipfs_kit_core::claim::Owner;
+use ipfs_kit_core::claim::{Owner, RECOVERED, Source};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{self, Namespace};
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::FilesHead;
+use ipfs_kit_core::ops::{self, FilesHead, PinAddRequest};
 use ipfs_kit_core::records::{Record, TableId, Write};
+use ipfs_kit_core::remote::marks;
+use ipfs_kit_handlers::fetching::inspect_dag;
+use ipfs_kit_handlers::here::keep_present;
 use ipfs_kit_handlers::joining::{commit_former, former_accounts, former_rows};
 use ipfs_kit_handlers::{Caller, Context, failure};
 
@@ -29,12 +33,13 @@ pub async fn bring_files(service: &Files) -> Result<(), Failure> {
     // A user who is still here may yet become one of the cluster, and keep its files.
     let users = former_accounts(&service.ctx, |own| own.users());
     let waiting: Vec<String> = users.iter().map(|user| files::key(Owner::User(user.id))).collect();
+    let mut result = Ok(());
     for Record { key, .. } in former_rows(&service.ctx, TableId::FILES) {
         if !waiting.contains(&key) {
-            bring_namespace(service, key).await?;
+            result = result.and(bring_namespace(service, key).await);
         }
     }
-    Ok(())
+    result
 }
 
 /// Makes the root that a user had on this node the first one that the user has in the cluster. It succeeds only
@@ -46,6 +51,7 @@ pub async fn pass_on_files(ctx: &Context, caller: Caller) -> Result<(), Failure>
     };
     let is_moved = match head.namespace.root() {
         Some(current) => *current == root,
+        None if is_incomplete(ctx, &root).await? => false,
         None => {
             let own = FilesHead {
                 namespace: former_files(ctx, &files::key(head.owner))?,
@@ -57,7 +63,7 @@ pub async fn pass_on_files(ctx: &Context, caller: Caller) -> Result<(), Failure>
         }
     };
     if !is_moved {
-        // The user has other files by now, so these go to `/imported`.
+        // These are left to `bring_files`.
         return Ok(());
     }
     forget(ctx, files::key(head.owner)).await
@@ -84,12 +90,33 @@ async fn forget(ctx: &Context, key: String) -> Result<(), Failure> {
 async fn bring_namespace(service: &Files, key: String) -> Result<(), Failure> {
     let namespace = former_files(&service.ctx, &key)?;
     let Some(root) = namespace.root().cloned() else { return Ok(()) };
-    let workspace = workspace(&service.ctx, Vec::new());
-    let stat = workspace.run(root.to_cid(), |root, local| Tree::stat_cid(*root, local)).await?;
-    if stat.1?.links > 0 {
-        link_imported(service, root, &key).await?;
+    if is_incomplete(&service.ctx, &root).await? {
+        pin_recovered(&service.ctx, root).await?;
+    } else {
+        let workspace = workspace(&service.ctx, Vec::new());
+        let stat = workspace.run(root.to_cid(), |root, local| Tree::stat_cid(*root, local)).await?;
+        if stat.1?.links > 0 {
+            link_imported(service, root, &key).await?;
+        }
     }
     forget(&service.ctx, key).await
+}
+
+async fn is_incomplete(ctx: &Context, root: &Cid) -> Result<bool, Failure> {
+    Ok(matches!(inspect_dag(ctx, root).await?, Look::Absent(_)))
+}
+
+/// A tree that lacks a block cannot be linked. A pin keeps what is left of it, and shows that it is incomplete.
+async fn pin_recovered(ctx: &Context, root: Cid) -> Result<(), Failure> {
+    keep_present(ctx, vec![(root.clone(), false)]).await?;
+    let (name, origin) = (RECOVERED.to_owned(), Some(ctx.cluster.node));
+    let mut pin =
+        PinAddRequest { name, source: Source::Recovered, origin, ..PinAddRequest::of(root) };
+    // Its owner may have declined the default remote.
+    marks::toggle(&mut pin.metadata, marks::NO_REMOTE, true);
+    let root = ctx.ask::<ops::PinAdd>(pin).await?.cid;
+    tracing::warn!(%root, "mutable files from before this node joined lack a block; pinned as {RECOVERED}");
+    Ok(())
 }
 
 async fn link_imported(service: &Files, root: Cid, key: &str) -> Result<(), Failure> {
