@@ -28,6 +28,7 @@ use crate::supervision::TaskCtx;
 
 mod alarm;
 mod apply;
+pub(crate) mod files_roots;
 mod handle;
 mod housekeeping;
 mod local;

@@ -12,13 +12,18 @@ use ipfs_kit_core::cluster::delta::{Change, Delta};
 use ipfs_kit_core::cluster::follow::{Scope, View};
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::{Command, Entry, Op, Outcome, Refusal, RequestId};
+use ipfs_kit_core::files::read_namespace;
 use ipfs_kit_core::id::{Cid, Incarnation, NodeId};
 use ipfs_kit_core::pin::{PinSpec, ReplicaReport, ReplicaState, SharedPin, direct};
+use ipfs_kit_core::records::TableId;
+use ipfs_kit_core::setting::SettingKey;
 use ipfs_kit_core::state::{ClusterState, Standing};
 use ipfs_kit_store::blocks::{BlockStore, PutError};
 use ipfs_kit_store::checkpoint::{CheckpointMeta, Checkpoints};
+use ipfs_kit_store::disk::Disk;
 use ipfs_kit_store::raft_log::{self, RaftLog, RaftLogError};
 
+use super::files_roots;
 use super::handle::{ConsensusHandle, RaftStatus};
 use super::recovery_error::RecoveryError;
 use crate::causes::with_causes;
@@ -60,6 +65,7 @@ pub struct LocalLog {
     pub(crate) checkpoints: Arc<Checkpoints>,
     /// The index at which a checkpoint was last tried; locked for the whole of a commit.
     checkpointed: Shared<u64>,
+    disk: Arc<dyn Disk>,
     blocks: BlockStore,
     guards: Guards,
     changes: Changes,
@@ -79,6 +85,7 @@ fn claimed(op: &Op) -> Vec<PinSpec> {
 impl LocalLog {
     /// Over the state in `holdings`, which must be that of the whole log.
     pub(crate) fn new(
+        disk: Arc<dyn Disk>,
         (log, checkpoints): (Arc<RaftLog>, Checkpoints),
         (blocks, guards, holdings): (&BlockStore, &Guards, &Holdings),
         clock: Arc<dyn Clock>,
@@ -107,6 +114,7 @@ impl LocalLog {
             blocks: blocks.clone(),
             guards: guards.clone(),
             changes: holdings.changes.clone(),
+            disk,
             handle,
             log,
             clock,
@@ -173,6 +181,7 @@ impl LocalLog {
         let hard_state = Some(raft_log::HardState { commit: index, ..self.log.hard_state() });
         self.log.append(&raft_log::Batch { restart_after: None, entries, hard_state })?;
         let applied = state.write(|state| state.apply(index, &entry, Standing::Normal));
+        self.copy_files_roots(&applied.changes);
         self.publish(index, applied.changes);
         Ok(applied
             .outcomes
@@ -191,6 +200,21 @@ impl LocalLog {
         let report =
             |granted| ReplicaReport { cid: spec.cid.clone(), granted, state: ReplicaState::Pinned };
         Some((proof, earlier.into_iter().chain([index]).map(report).collect()))
+    }
+
+    fn copy_files_roots(&self, changes: &[Change]) {
+        for change in changes {
+            let Change::Setting(edit) = change else { continue };
+            let SettingKey::Record(TableId::FILES, key) = &edit.key else { continue };
+            let Ok(namespace) = self.handle.state.read(|it| read_namespace(it.records(), key))
+            else {
+                continue;
+            };
+            // The change is committed whatever happens to its copy.
+            if let Err(reason) = files_roots::save(&*self.disk, key, namespace.root()) {
+                tracing::warn!(%reason, "a restore would not find the latest mutable files");
+            }
+        }
     }
 
     fn publish(&self, index: u64, changes: Vec<Change>) {

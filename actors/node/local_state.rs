@@ -4,10 +4,11 @@
 //! The state counts from the moment that the directory has format 3. Until then the old stores are untouched, an earlier
 //! release can use them, and the next start begins again.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
-use ipfs_kit_core::id::{ClusterId, Incarnation, NodeId, PeerKey};
+use ipfs_kit_core::id::{Cid, ClusterId, Incarnation, NodeId, PeerKey};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
 use ipfs_kit_core::records::{Records, TableId};
 use ipfs_kit_core::setting::Setting;
@@ -41,6 +42,11 @@ type Log = (Arc<RaftLog>, Checkpoints);
 
 /// Whether a former standalone node has anything left for its cluster.
 pub fn has_to_offer(state: &ClusterState) -> bool {
+    has_user_data(state) || state.records().head(TableId::AUDIT).bytes > 0
+}
+
+/// Whether it has pins, files, users, names or denylist rules.
+pub fn has_user_data(state: &ClusterState) -> bool {
     let tables = [
         TableId::DENY,
         TableId::DENY_HASHES,
@@ -48,7 +54,6 @@ pub fn has_to_offer(state: &ClusterState) -> bool {
         TableId::FOLLOWS,
         TableId::FILES,
         TableId::ACCOUNTS,
-        TableId::AUDIT,
     ];
     !state.pins().is_empty()
         || tables.into_iter().any(|table| state.records().head(table).bytes > 0)
@@ -59,34 +64,36 @@ pub fn read(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<Option<ClusterState>,
     exists(&**disk)?.then(|| replay(&open_log(disk, key)?)).transpose()
 }
 
-/// Replaces the state of a stopped node if it has no pins, or if its directory was removed. Returns the number of pins
-/// that prevent it.
+/// The latest root of each namespace of a stopped node's mutable files, even if its state is lost.
+pub fn files_roots(disk: &dyn Disk) -> Result<BTreeMap<String, Cid>, StartError> {
+    Ok(consensus::files_roots::load(disk)?)
+}
+
+/// Replaces the state of a stopped node, unless it [has data](has_user_data); returns whether it did.
 pub fn restore(
     disk: &Arc<dyn Disk>,
     key: PeerKey,
     state: &ClusterState,
-) -> Result<usize, StartError> {
+) -> Result<bool, StartError> {
     let is_removed = || {
         disk.list(&format!("{DIR}/checkpoints"))
             .map_or_else(|error| error.is_not_found(), |it| it.is_empty())
     };
-    let pins = if !exists(&**disk)? {
+    let is_used = if !exists(&**disk)? {
         let records: Rows<Setting> =
             journal::load(&**disk, RECORDS_FILE, *b"IKKV", LEGACY_BYTES_MAX)
                 .map_err(StartError::Records)?
                 .unwrap_or_default();
-        records.len() + Holdings::count(Arc::clone(disk), identity_of(&key))?
-    } else if is_removed() {
-        0
+        records.len() + Holdings::count(Arc::clone(disk), identity_of(&key))? > 0
     } else {
-        replay(&open_log(disk, &key)?)?.pins().len()
+        !is_removed() && has_user_data(&replay(&open_log(disk, &key)?)?)
     };
-    if pins == 0 {
+    if !is_used {
         // The backup knows nothing of what was pinned after it.
         keep_all_blocks(disk, &key)?;
         write(disk, key, state)?;
     }
-    Ok(pins)
+    Ok(!is_used)
 }
 
 /// Loads the state into `holdings`. A member has a log only until it is [retired](retire).

@@ -56,8 +56,15 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
         local_state::open(disk, key, &holdings, membership.is_some(), world.clock.wall_ms())?;
     let (clock, executor) = (Arc::clone(&world.clock), Arc::clone(&world.executor));
     let journal = Journal::new(Arc::clone(disk), Arc::clone(&executor));
-    let local = local
-        .map(|log| Arc::new(LocalLog::new(log, (&blocks, &guards, &holdings), clock, executor)));
+    let local = local.map(|log| {
+        Arc::new(LocalLog::new(
+            Arc::clone(disk),
+            log,
+            (&blocks, &guards, &holdings),
+            clock,
+            executor,
+        ))
+    });
     let (log, consensus, view, taken, runs) = match (membership, &local) {
         (Some(membership), _) => {
             let log = open_raft_log(membership, settings, world)?;

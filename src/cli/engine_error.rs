@@ -150,6 +150,11 @@ fn recover_hint(error: &RecoverError) -> (Code, Option<String>) {
             "nothing was changed; restore into a new node: ipfs-kit --folder NEW init --role master, then ipfs-kit --folder \
              NEW cluster restore FILE",
         ),
+        RecoverError::HasData => (
+            Code::Conflict,
+            "nothing was changed; restore into a new node or, on a standalone node, move state/ out of the data \
+             directory first",
+        ),
         RecoverError::Newer { .. } => {
             (Code::Version, "use the version that the cluster ran, or a newer one")
         }

@@ -219,7 +219,15 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
             roots.join(", ")
         ));
     }
-    lines.extend(left.files.iter().map(files_line));
+    let unchanged = left.files.iter().filter(|it| !left.files_pinned.contains_key(&it.namespace));
+    lines.extend(unchanged.map(|files| files_line(files, members.is_empty())));
+    for (namespace, root) in &left.files_pinned {
+        let request = json!({"from": format!("/ipfs/{root}"), "to": "/", "replace": true});
+        lines.push(format!(
+            "the mutable files of {namespace} changed after the backup, and their latest root is pinned; their \
+             owner gets them back with ipfs-kit call files.cp '{request}'"
+        ));
+    }
     for (node, claims) in &left.owners {
         lines.push(format!(
             "{claims} claims belong to users of {node}, which is not a member; unless it rejoins, ipfs-kit pin adopt {node} \
@@ -237,11 +245,18 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
     lines.join("\n") + "\n"
 }
 
-fn files_line(RestoredFiles { namespace, revision, copied_revision }: &RestoredFiles) -> String {
+fn files_line(
+    RestoredFiles { namespace, revision, copied_revision }: &RestoredFiles,
+    is_standalone: bool,
+) -> String {
     match copied_revision {
         Some(copied) => format!(
             "the mutable files of {namespace} have a remote copy of revision {copied} of {revision}; before you \
              change them, ipfs-kit remote reconcile --adopt brings back the newest copy"
+        ),
+        None if is_standalone => format!(
+            "the mutable files of {namespace} had no remote copy; if they are not stored here, their owner can start \
+             again with ipfs-kit files reset"
         ),
         None => format!(
             "not restored: the mutable files of {namespace}, which had no remote copy; unless they return with a \

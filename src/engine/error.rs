@@ -192,6 +192,10 @@ pub enum RecoverError {
         /// Its pins.
         pins: usize,
     },
+    #[error(
+        "this node has pins, files, users, names or denylist rules, which a restore would replace"
+    )]
+    HasData,
     /// The backup is of a cluster that uses what this program does not know.
     #[error(
         "the backup has cluster version {level}, but this binary supports up to {}",

@@ -132,11 +132,14 @@ pub fn restore_standalone(
     {
         return Ok(None);
     }
-    let Some(left) = state.restore_standalone(SystemClock.wall_ms()) else { return Ok(None) };
+    let latest = local_state::files_roots(&*disk)?;
+    let Some(left) = state.restore_standalone(latest, SystemClock.wall_ms()) else {
+        return Ok(None);
+    };
     let key = PeerKey(read_key(&path.join(KEY_FILE))?.peer_key().into());
     match local_state::restore(&disk, key, state)? {
-        0 => Ok(Some(left)),
-        pins => Err(RecoverError::InUse { members: 1, pins }.into()),
+        true => Ok(Some(left)),
+        false => Err(RecoverError::HasData.into()),
     }
 }
 
@@ -158,6 +161,9 @@ pub fn restore(settings: &Settings, mut state: ClusterState) -> Result<LeftBehin
                 && now.pins().keys().eq(state.pins().keys());
             if members > 1 || (pins > 0 && !is_restored) {
                 return Err(RecoverError::InUse { members, pins }.into());
+            }
+            if local_state::has_user_data(&now) && !is_restored {
+                return Err(RecoverError::HasData.into());
             }
         }
     }

@@ -255,3 +255,20 @@ async fn a_backup_replaces_a_lost_state_but_no_other() {
     node.until(&["pin", "status", &cid], |pin| pin["status"] == "pinned").await;
     assert_eq!(node.says(&["cat", &cid]).await, "kept");
 }
+
+#[tokio::test]
+async fn a_restore_does_not_replace_the_users_of_a_node_without_pins() {
+    let place = Place::new();
+    let backup = place.path("backup");
+    for node in [place.node("n", &[]).await, place.master("m").await] {
+        node.says(&["cluster", "backup", text(&backup)]).await;
+        node.says(&["user", "add", "carol"]).await;
+        let folder = node.stopped().await;
+        kit(&folder, &["cluster", "restore", text(&backup)], &[]).await.refused(
+            8,
+            "E_CONFLICT",
+            &["users"],
+        );
+        std::fs::remove_file(&backup).unwrap();
+    }
+}

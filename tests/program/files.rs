@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::harness::{Node, PATIENCE, Place, collect_garbage, free_address, line};
+use super::harness::{Node, PATIENCE, Place, collect_garbage, free_address, kit, line, text};
 
 /// The empty directory, as Kubo has it.
 const EMPTY: &str = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn";
@@ -94,6 +94,38 @@ async fn members_share_one_namespace_and_a_joining_node_brings_its_files() {
     let pin = master.json(&["pin", "status", &root]).await;
     assert_eq!((&pin["claims"][0]["owner"], &pin["replicas_live"]), (&json!("files"), &json!(2)));
     assert_eq!(master.json(&["pin", "ls"]).await, json!([]));
+}
+
+#[tokio::test]
+async fn files_that_changed_after_a_backup_outlast_the_restore_and_a_join() {
+    let (place, address) = (Place::new(), free_address());
+    let node = place.node("n", &["--listen", &address, "--advertise", &address]).await;
+    let backup = place.path("backup");
+    write(&place, &node, "/a", "before").await;
+    node.says(&["cluster", "backup", text(&backup)]).await;
+    let collected = line(&node, &["files", "flush"]).await;
+    write(&place, &node, "/b", "after").await;
+    collect_garbage(&node).await;
+    let folder = node.folder_after_kill().await;
+    std::fs::remove_dir_all(folder.join("state")).unwrap();
+    let restored =
+        kit(&folder, &["--output", "json", "cluster", "restore", text(&backup)], &[]).await;
+    let restored: Value = serde_json::from_str(&restored.stdout).unwrap();
+    let latest = restored["files_pinned"]["cluster"].as_str().unwrap();
+
+    let node = Node::up(&folder, &[]).await;
+    node.until(&["pin", "status", latest], |pin| pin["status"] == "pinned").await;
+    // It reports the root of the backup as missing.
+    node.run(&["store", "gc"]).await;
+    assert_eq!(node.says(&["cat", &format!("{latest}/b")]).await, "after");
+
+    let master = place.master("m").await;
+    node.says(&["node", "join", &master.token(&[]).await]).await;
+    master.until(&["pin", "status", &collected], |pin| pin["name"] == "recovered").await;
+    node.until(&["status"], |status| !status["warnings"].to_string().contains("before this node"))
+        .await;
+    master.until(&["pin", "status", latest], |pin| pin["replicas_live"] == 2).await;
+    assert_eq!(master.says(&["cat", &format!("{latest}/a")]).await, "before");
 }
 
 #[tokio::test]

@@ -113,6 +113,7 @@ fn acknowledged_entries_outlive_interrupted_commits_and_checkpoints() {
         .unwrap()
         .0;
         let log = LocalLog::new(
+            Arc::new(sim.clone()),
             log,
             (&blocks, &Guards::new(blocks.clone()), &holdings),
             Arc::new(Inline),

@@ -12,6 +12,7 @@ use super::apply::assigned;
 use super::remote_files::RestoredFiles;
 use crate::claim::Owner;
 use crate::command::{Outcome, Refusal};
+use crate::files::read_namespace;
 use crate::id::{Cid, ClusterId, NodeId};
 use crate::level::Level;
 use crate::member::{Liveness, Member, MemberSpec, RaftStanding, Role};
@@ -42,6 +43,9 @@ pub struct LeftBehind {
     pub uncopied_count: u64,
     /// The namespaces of mutable files.
     pub files: Vec<RestoredFiles>,
+    /// By namespace, the roots that a standalone node had in place of the backup's. They are pinned.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub files_pinned: BTreeMap<String, Cid>,
 }
 
 /// Who was a member when the backup was made.
@@ -60,14 +64,23 @@ pub struct FormerMember {
 }
 
 impl ClusterState {
-    /// Prepares the backup of a standalone node for a standalone node; `None` for that of a cluster.
-    pub fn restore_standalone(&mut self, now_ms: u64) -> Option<LeftBehind> {
+    /// Prepares the backup of a standalone node for a standalone node; `None` for that of a cluster. `latest` has
+    /// the roots of that node's mutable files, by namespace.
+    pub fn restore_standalone(
+        &mut self,
+        mut latest: BTreeMap<String, Cid>,
+        now_ms: u64,
+    ) -> Option<LeftBehind> {
         let is_standalone = |it: &Member| it.id == NodeId::FIRST && it.spec.addrs.is_empty();
         let left_behind = self.members.values().all(is_standalone).then(|| self.left_behind())?;
         self.begin_history(now_ms.max(self.epoch + 1));
         self.note_restored_files();
+        latest.retain(|key, root| {
+            !read_namespace(self.records(), key).is_ok_and(|it| it.root() == Some(root))
+        });
+        latest.values().for_each(|root| self.pin_recovered(root, now_ms));
         self.doubt_replicas();
-        Some(LeftBehind { members: Vec::new(), ..left_behind })
+        Some(LeftBehind { members: Vec::new(), files_pinned: latest, ..left_behind })
     }
 
     /// Every holder has to report its replica again.

@@ -87,6 +87,15 @@ impl ClusterState {
             .min_by_key(|it| it.source == Source::Follow)
     }
 
+    /// Gives a root of a restored state a permanent claim, unless the operator has a pin of it already.
+    pub(super) fn pin_recovered(&mut self, root: &Cid, now_ms: u64) {
+        if self.claims(root).iter().any(|it| claim::is_shared(it.owner, it.source)) {
+            return;
+        }
+        let (id, name) = (ClaimId(self.claims.last.0 + 1), claim::RECOVERED.to_owned());
+        self.import_claim(root, permanent(id, Owner::Cluster, name, Metadata::new(), now_ms), None);
+    }
+
     /// A root that needs its remote copy, which a cluster would not know.
     pub fn first_archived(&self) -> Option<Cid> {
         let lacks_replica = |root: &Cid| {
