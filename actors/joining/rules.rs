@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::service::backoff;
+use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{self, DenyRequest, DenyStageRequest};
 use ipfs_kit_core::records::TableId;
-use ipfs_kit_core::records::deny::{self, StoredRule};
+use ipfs_kit_core::records::deny::{self, DenyOp, StoredRule};
 use ipfs_kit_core::state::ClusterState;
-use ipfs_kit_handlers::joining::{former_rows, remove_former_rows};
+use ipfs_kit_handlers::joining::{commit_former, former_rows, remove_former_rows};
 use ipfs_kit_handlers::records::check_may_write;
 use ipfs_kit_handlers::{Context, failure};
 use tokio::time::Instant;
@@ -71,6 +72,9 @@ async fn send(ctx: &Context) -> Result<(), Failure> {
         for some in rules.chunks(limits::DENY_RULES_MAX) {
             let rules = some.iter().map(StoredRule::text).collect();
             ctx.ask::<ops::DenyAdd>(DenyRequest { rules }).await?;
+            // After an interruption, these must not count against the free space a second time.
+            let sent = some.iter().map(|rule| rule.pattern.clone()).collect();
+            commit_former(ctx, vec![Op::Deny(DenyOp::Remove(sent))]).await?;
         }
         return Ok(());
     }
