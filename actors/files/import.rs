@@ -109,9 +109,12 @@ async fn is_incomplete(ctx: &Context, root: &Cid) -> Result<bool, Failure> {
 /// A tree that lacks a block cannot be linked. A pin keeps what is left of it, and shows that it is incomplete.
 async fn pin_recovered(ctx: &Context, root: Cid) -> Result<(), Failure> {
     keep_present(ctx, vec![(root.clone(), false)]).await?;
-    let (name, origin) = (RECOVERED.to_owned(), Some(ctx.cluster.node));
-    let mut pin =
-        PinAddRequest { name, source: Source::Recovered, origin, ..PinAddRequest::of(root) };
+    // Without an origin, which would promise the whole tree.
+    let mut pin = PinAddRequest {
+        name: RECOVERED.into(),
+        source: Source::Recovered,
+        ..PinAddRequest::of(root)
+    };
     // Its owner may have declined the default remote.
     marks::toggle(&mut pin.metadata, marks::NO_REMOTE, true);
     let root = ctx.ask::<ops::PinAdd>(pin).await?.cid;

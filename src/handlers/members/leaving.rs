@@ -74,6 +74,11 @@ pub(crate) async fn check_may_leave(
     let is_silent = kept.is_none();
     match cluster.consensus.state.read(|state| leave_blocker(state, node, kept)) {
         Some(reason @ LeaveBlocker::Leased(_)) => Ok(Some(format!("{node} {reason}"))),
+        Some(reason @ LeaveBlocker::OnlyCopy(_)) => {
+            Err(failure(Code::Conflict, format!("{node} {reason}")).hint(
+                "try again later, or give up that content with `pin.rm`; `node.rm` removes the member regardless",
+            ))
+        }
         Some(reason) => {
             Err(failure(Code::Conflict, format!("{node} {reason}")).hint(
                 "try again later, and see `status` on that node; `node.rm` removes it regardless",
