@@ -13,8 +13,14 @@ const DIR: &str = "files.roots";
 /// Of each file. It is overwritten within one sector, which takes one sync instead of the two of a rename.
 const BYTES: usize = 256;
 
-/// Durable on return. `None` for a namespace that was removed.
-pub(super) fn save(disk: &dyn Disk, namespace: &str, root: Option<&Cid>) -> Result<(), DiskError> {
+/// `None` for a namespace that was removed. The change is committed already, so a failure is only logged.
+pub(super) fn save(disk: &dyn Disk, namespace: &str, root: Option<&Cid>) {
+    if let Err(reason) = write(disk, namespace, root) {
+        tracing::warn!(%reason, "a restore would not find the latest mutable files");
+    }
+}
+
+fn write(disk: &dyn Disk, namespace: &str, root: Option<&Cid>) -> Result<(), DiskError> {
     let path = join(DIR, namespace);
     let file = match disk.open(&path, Open::Write, Io::Buffered) {
         Err(error) if error.is_not_found() => {

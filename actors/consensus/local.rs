@@ -8,13 +8,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ipfs_kit_consensus as raft;
+use ipfs_kit_core::access::Visibility;
 use ipfs_kit_core::cluster::delta::{Change, Delta};
 use ipfs_kit_core::cluster::follow::{Scope, View};
 use ipfs_kit_core::codec::{self, Kind};
 use ipfs_kit_core::command::{Command, Entry, Op, Outcome, Refusal, RequestId};
-use ipfs_kit_core::files::read_namespace;
+use ipfs_kit_core::files::{self, read_namespace};
 use ipfs_kit_core::id::{Cid, Incarnation, NodeId};
 use ipfs_kit_core::pin::{PinSpec, ReplicaReport, ReplicaState, SharedPin, direct};
+use ipfs_kit_core::query::namespace_roots;
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::setting::SettingKey;
 use ipfs_kit_core::state::{ClusterState, Standing};
@@ -206,13 +208,22 @@ impl LocalLog {
         for change in changes {
             let Change::Setting(edit) = change else { continue };
             let SettingKey::Record(TableId::FILES, key) = &edit.key else { continue };
-            let Ok(namespace) = self.handle.state.read(|it| read_namespace(it.records(), key))
-            else {
-                continue;
-            };
-            // The change is committed whatever happens to its copy.
-            if let Err(reason) = files_roots::save(&*self.disk, key, namespace.root()) {
-                tracing::warn!(%reason, "a restore would not find the latest mutable files");
+            if let Ok(namespace) = self.handle.state.read(|it| read_namespace(it.records(), key)) {
+                files_roots::save(&*self.disk, key, namespace.root());
+            }
+        }
+    }
+
+    /// A crash or a full disk can come between a commit and the copy of its root.
+    pub(crate) fn repair_files_roots(&self) {
+        let copies = files_roots::load(&*self.disk).unwrap_or_default();
+        let roots = self.handle.state.read(|it| namespace_roots(it.records(), Visibility::All));
+        for (key, root) in
+            roots.into_iter().filter_map(|(owner, root)| Some((files::key(owner), root?)))
+        {
+            // After a restore, the state may name a root that was collected.
+            if copies.get(&key) != Some(&root) && self.blocks.has(root.to_cid()) {
+                files_roots::save(&*self.disk, &key, Some(&root));
             }
         }
     }

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ipfs_kit_core::accounts::Accounts;
 use ipfs_kit_core::command::{Command, Entry, Op, RequestId};
 use ipfs_kit_core::id::{Cid, ClusterId, Incarnation, NodeId, PeerKey};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
@@ -42,21 +43,20 @@ type Log = (Arc<RaftLog>, Checkpoints);
 
 /// Whether a former standalone node has anything left for its cluster.
 pub fn has_to_offer(state: &ClusterState) -> bool {
-    has_user_data(state) || state.records().head(TableId::AUDIT).bytes > 0
+    has_user_data(state) || has_rows(state, &[TableId::ACCOUNTS, TableId::AUDIT])
 }
 
 /// Whether it has pins, files, users, names or denylist rules.
 pub fn has_user_data(state: &ClusterState) -> bool {
-    let tables = [
-        TableId::DENY,
-        TableId::DENY_HASHES,
-        TableId::NAMES,
-        TableId::FOLLOWS,
-        TableId::FILES,
-        TableId::ACCOUNTS,
-    ];
-    !state.pins().is_empty()
-        || tables.into_iter().any(|table| state.records().head(table).bytes > 0)
+    let accounts = Accounts(state.records());
+    let tables =
+        [TableId::DENY, TableId::DENY_HASHES, TableId::NAMES, TableId::FOLLOWS, TableId::FILES];
+    !(state.pins().is_empty() && accounts.users().is_empty() && accounts.tokens().is_empty())
+        || has_rows(state, &tables)
+}
+
+fn has_rows(state: &ClusterState, tables: &[TableId]) -> bool {
+    tables.iter().any(|table| state.records().head(*table).bytes > 0)
 }
 
 /// The state of a stopped node; `None` if it has none.

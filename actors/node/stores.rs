@@ -80,6 +80,7 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
         (None, Some(local)) => {
             // Refused if the state has this version already. After a failure, the next start tries again.
             let _ = local.commit_now(vec![Op::Set { setting: Setting::Level(Level::KNOWN) }]);
+            local.repair_files_roots();
             (
                 (Arc::clone(&local.log), Arc::clone(&local.checkpoints)),
                 local.handle.clone(),

@@ -219,13 +219,12 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
             roots.join(", ")
         ));
     }
-    let unchanged = left.files.iter().filter(|it| !left.files_pinned.contains_key(&it.namespace));
-    lines.extend(unchanged.map(|files| files_line(files, members.is_empty())));
+    lines.extend(left.files.iter().map(|files| files_line(files, members.is_empty())));
     for (namespace, root) in &left.files_pinned {
         let request = json!({"from": format!("/ipfs/{root}"), "to": "/", "replace": true});
         lines.push(format!(
-            "the mutable files of {namespace} changed after the backup, and their latest root is pinned; their \
-             owner gets them back with ipfs-kit call files.cp '{request}'"
+            "this node had another root of the mutable files of {namespace}, which is pinned; if it is newer than the \
+             backup, their owner gets it back with ipfs-kit call files.cp '{request}'"
         ));
     }
     for (node, claims) in &left.owners {

@@ -102,11 +102,17 @@ async fn files_that_changed_after_a_backup_outlast_the_restore_and_a_join() {
     let node = place.node("n", &["--listen", &address, "--advertise", &address]).await;
     let backup = place.path("backup");
     write(&place, &node, "/a", "before").await;
+    write(&place, &node, "/b", "overwritten").await;
     node.says(&["cluster", "backup", text(&backup)]).await;
     let collected = line(&node, &["files", "flush"]).await;
+    // So that the backup's tree keeps its root block, and loses another.
+    node.says(&["pin", "add", "--direct", &collected]).await;
     write(&place, &node, "/b", "after").await;
     collect_garbage(&node).await;
+    // As after a crash before the copy of the root was written.
     let folder = node.folder_after_kill().await;
+    std::fs::write(folder.join("files.roots/cluster"), &collected).unwrap();
+    Node::up(&folder, &[]).await.kill().await;
     std::fs::remove_dir_all(folder.join("state")).unwrap();
     let restored =
         kit(&folder, &["--output", "json", "cluster", "restore", text(&backup)], &[]).await;
@@ -115,7 +121,7 @@ async fn files_that_changed_after_a_backup_outlast_the_restore_and_a_join() {
 
     let node = Node::up(&folder, &[]).await;
     node.until(&["pin", "status", latest], |pin| pin["status"] == "pinned").await;
-    // It reports the root of the backup as missing.
+    // It reports the root of the backup as incomplete.
     node.run(&["store", "gc"]).await;
     assert_eq!(node.says(&["cat", &format!("{latest}/b")]).await, "after");
 
@@ -126,6 +132,7 @@ async fn files_that_changed_after_a_backup_outlast_the_restore_and_a_join() {
         .await;
     master.until(&["pin", "status", latest], |pin| pin["replicas_live"] == 2).await;
     assert_eq!(master.says(&["cat", &format!("{latest}/a")]).await, "before");
+    master.run(&["--yes", "node", "leave", "n"]).await.refused(8, "E_CONFLICT", &[&collected]);
 }
 
 #[tokio::test]

@@ -9,9 +9,10 @@ use crate::access::Visibility;
 use crate::claim::{self, Claim, ClaimId, Key, Owner, Source, UserId};
 use crate::command::Refusal;
 use crate::id::Cid;
-use crate::pin::{PinSpec, SharedPin};
+use crate::pin::{PinSpec, SharedPin, direct};
 use crate::records::{Records, TableId};
 use crate::remote::catalog::CatalogPart;
+use crate::remote::marks;
 use crate::setting::{Setting, SettingKey};
 use crate::table::{Edit, Rows};
 use crate::{files, index, query};
@@ -87,10 +88,18 @@ impl ClusterState {
             .min_by_key(|it| it.source == Source::Follow)
     }
 
-    /// Gives a root of a restored state a permanent claim, unless the operator has a pin of it already.
+    /// Gives a root of a restored state a permanent, recursive claim with a replica.
     pub(super) fn pin_recovered(&mut self, root: &Cid, now_ms: u64) {
-        if self.claims(root).iter().any(|it| claim::is_shared(it.owner, it.source)) {
-            return;
+        let is_shared = |it: &Claim| claim::is_shared(it.owner, it.source);
+        if self.claims(root).iter().any(is_shared) {
+            return self.edit_claims(root, &mut Vec::new(), |claim| {
+                if is_shared(claim) {
+                    (claim.expires_ms, claim.replicas_min, claim.replicas_max) = (None, 1, 1);
+                    claim
+                        .metadata
+                        .retain(|key, _| key != marks::ARCHIVE_KEY && key != direct::DIRECT_KEY);
+                }
+            });
         }
         let (id, name) = (ClaimId(self.claims.last.0 + 1), claim::RECOVERED.to_owned());
         self.import_claim(root, permanent(id, Owner::Cluster, name, Metadata::new(), now_ms), None);

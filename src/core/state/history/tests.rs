@@ -97,3 +97,20 @@ fn a_member_gets_its_number_back_also_after_two_restores() {
     assert!(world.state.restored().unwrap().holds_back(&world.state.pins()[&cid(1)].read()));
     assert_eq!(world.join(spec(2, Role::Worker)), NodeId(2));
 }
+
+#[test]
+fn a_standalone_restore_keeps_the_latest_files_beyond_an_expiring_pin_of_their_root() {
+    let mut world = World::with_workers(0);
+    let spec = crate::pin::PinSpec { expires_ms: Some(1_000_000), ..pin_spec(1, 1, 1) };
+    let placed = Placed { spec, holders: vec![NodeId::FIRST] };
+    let claims = vec![PlacedClaim { placed, constraint: Constraint::default() }];
+    world.run(Op::Claim { owner: Owner::Cluster, claims });
+    let state = &mut world.state;
+    assert!(state.claims(&cid(1))[0].expires_ms.is_some());
+    for root in [cid(1), cid(2)] {
+        state.pin_recovered(&root, 0);
+        assert_eq!(state.claims(&root).iter().map(|it| it.expires_ms).collect::<Vec<_>>(), [None]);
+        assert_eq!(state.pins().get(&root).unwrap().read().spec.expires_ms, None);
+    }
+    is_sound(state);
+}
