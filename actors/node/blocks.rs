@@ -7,6 +7,7 @@ use ipfs_kit_core::id::PeerKey;
 use ipfs_kit_store::blocks::{BlockStore, BlockStoreOptions};
 use ipfs_kit_store::disk::Disk;
 
+use crate::content::store::scrub::recall_damaged;
 use crate::node::history::identity_of;
 use crate::node::settings::NodeSettings;
 use crate::node::world::StartError;
@@ -24,7 +25,7 @@ pub(super) fn open_blocks(
         write_behind: settings.hash_threads > 0,
         ..BlockStoreOptions::new(identity, hash::matches)
     };
-    open_and_report(disk, options)
+    open_and_report(disk, options).inspect(|blocks| recall_damaged(&**disk, blocks))
 }
 
 /// Frees the space that a killed node has left preallocated for blocks, as a clean stop does.

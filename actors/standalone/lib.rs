@@ -34,6 +34,7 @@ impl Standalone {
     /// `None` on a member.
     pub fn service(ctx: Arc<Context>) -> Option<ServiceRef<Self>> {
         let log = ctx.standalone.clone()?;
+        replicas::recall_incomplete_files(&ctx);
         Some(ServiceRef::new(move || Self { ctx: Arc::clone(&ctx), log: Arc::clone(&log) }))
     }
 

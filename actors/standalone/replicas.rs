@@ -7,6 +7,7 @@ use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::consensus::LocalLog;
 use ipfs_kit_actors::content::guard::Look;
+use ipfs_kit_actors::content::store::scrub::SaveDamaged;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::service::{Runner, backoff};
 use ipfs_kit_core::access::Visibility;
@@ -57,6 +58,11 @@ fn report(pin: &Pin, state: ReplicaState) -> Option<ReplicaReport> {
 }
 
 async fn commit(ctx: &Context, reports: &[ReplicaReport]) -> Result<(), Failure> {
+    let has_failure = reports.iter().any(|it| matches!(it.state, ReplicaState::Failed { .. }));
+    // After a crash, a corrupt block that is not on the saved list would count as stored again.
+    if has_failure && let Err(reason) = ctx.store.ask(SaveDamaged).await {
+        tracing::debug!(%reason, "the corrupt blocks are saved later");
+    }
     for items in reports.chunks(limits::REPORTS_MAX) {
         ctx.submit(Op::Report { node: NODE, items: items.to_vec() }, ctx.local_caller()).await?;
     }
@@ -83,6 +89,15 @@ pub(crate) async fn search(ctx: &Context, root: &Cid) -> Result<(), Failure> {
         None => {}
     });
     Ok(())
+}
+
+/// Notes the mutable files that an earlier run found incomplete. It must come before an edit, which replaces their pin.
+pub(crate) fn recall_incomplete_files(ctx: &Context) {
+    for root in files_roots(ctx) {
+        if pin_of(ctx, &root).is_some_and(|pin| pin.pinned_on().next().is_none()) {
+            ctx.holdings.incomplete.write(|known| known.insert(root.clone(), root));
+        }
+    }
 }
 
 /// Notes the pins of a listing that lack even their root block.
@@ -171,11 +186,6 @@ pub(crate) async fn restore(ctx: &Context, log: &LocalLog, runner: &Runner) {
             )
         });
     });
-    for root in
-        files_roots(ctx).into_iter().filter(|it| log.unfinished.read(|all| all.contains(it)))
-    {
-        ctx.holdings.incomplete.write(|known| known.insert(root.clone(), root));
-    }
     let mut attempts: BTreeMap<Cid, (u32, Instant)> = BTreeMap::new();
     let next = |failures| {
         (

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::StoreActor;
 use crate::ports::{Clock, WorkLane, work};
 use crate::shared::Shared;
-use crate::supervision::Ctx;
+use crate::supervision::{Answer, Ctx};
 
 /// Where the progress is kept.
 const FILE: &str = "scrub";
@@ -70,6 +70,11 @@ pub(super) enum Done {
 #[rtype(result = "()")]
 struct Look;
 
+/// Saves the list of damaged blocks now, instead of within a second. A failure is only logged.
+#[derive(Message, Debug, Clone, Copy)]
+#[rtype(result = "()")]
+pub struct SaveDamaged;
+
 /// How far the checks are, for people; `None` before the first one.
 pub fn figures(progress: Progress, blocks: &BlockStore) -> Option<ScrubFigures> {
     let round = progress.round?;
@@ -102,6 +107,11 @@ fn recall(disk: &dyn Disk, blocks: &BlockStore) -> Done {
         }
     }
     Done::Recalled { progress: remembered.progress, damaged: remembered.damaged.len() }
+}
+
+/// For a start, before anything can take a damaged block for stored and its replica for repaired.
+pub(crate) fn recall_damaged(disk: &dyn Disk, blocks: &BlockStore) {
+    recall(disk, blocks);
 }
 
 fn forgotten(reason: &dyn std::error::Error) -> Remembered {
@@ -175,18 +185,24 @@ impl StoreActor {
 
     /// Writes down how far it is and what is damaged, later.
     fn save_scrub(&mut self) {
-        let Some(scrubbing) = &mut self.scrubbing else { return };
+        if let Some(job) = self.save_job() {
+            self.deps.executor.run(WorkLane::Files, Box::new(job));
+        }
+    }
+
+    /// `None` until the progress has been read.
+    fn save_job(&mut self) -> Option<impl FnOnce() + Send + use<>> {
+        let scrubbing = self.scrubbing.as_mut()?;
         let progress = scrubbing.machine.progress();
         let damaged: Vec<Key> =
             self.deps.blocks.damaged().into_iter().map(|(key, _)| key).collect();
         scrubbing.damaged = damaged.len();
         let disk = Arc::clone(&self.deps.scrub.disk);
-        let job = move || {
+        Some(move || {
             if let Err(reason) = save(&*disk, progress, &damaged) {
                 tracing::warn!(%reason, "how far the blocks are checked is not written down");
             }
-        };
-        self.deps.executor.run(WorkLane::Files, Box::new(job));
+        })
     }
 
     /// Readers find damage too, and it heals: what is remembered follows.
@@ -194,6 +210,20 @@ impl StoreActor {
         if self.scrubbing.as_ref().is_some_and(|scrubbing| scrubbing.damaged != damaged) {
             self.save_scrub();
         }
+    }
+}
+
+impl Handler<SaveDamaged> for StoreActor {
+    type Result = Answer<()>;
+
+    fn handle(&mut self, _: SaveDamaged, _: &mut Ctx<Self>) -> Self::Result {
+        let (job, executor) = (self.save_job(), Arc::clone(&self.deps.executor));
+        Answer::later("save-damaged", async move {
+            if let Some(job) = job {
+                // It fails only while the node stops.
+                let _ = work(&*executor, WorkLane::Files, job).await;
+            }
+        })
     }
 }
 
