@@ -5,7 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ipfs_kit_actors::api::{self, Node};
 use ipfs_kit_core::level::Level;
-use ipfs_kit_core::ops::{ClusterPrograms, ContentLs, LsRequest, Nothing, PinAdd, PinAddRequest};
+use ipfs_kit_core::ops::{
+    CidRequest, ClusterPrograms, ContentLs, LsRequest, Nothing, PinAdd, PinAddRequest, PinStatus,
+    PinStatusKind,
+};
 use ipfs_kit_simulations::content::Content;
 use ipfs_kit_simulations::faults::Fault;
 use ipfs_kit_simulations::ledger::Ends;
@@ -32,6 +35,7 @@ pub const TRIED: &[&str] = &[
     "reassure",
     "receive-snapshot",
     "review-leases",
+    "save-damaged",
     "swap",
 ];
 
@@ -279,6 +283,38 @@ fn leases_end_after_their_review_has_failed() {
         };
         stage.until("the leases end", convergence::REST_MS, over).await
     });
+}
+
+#[test]
+fn a_standalone_node_reports_a_corrupt_replica_although_saving_the_damage_fails() {
+    const CONTENT: &[u8] = b"the only copy";
+    for how in [Panic, Hang] {
+        play_scene(79, async |stage| {
+            let (cluster, host) = (stage.cluster.clone(), HostId(0));
+            cluster.borrow_mut().start_standalone(host);
+            stage.pass(1_000).await?;
+            let pin = |node: Arc<dyn Node>| async move {
+                let put = node.put(Bytes::from_static(CONTENT), unpinned()).await?;
+                api::run::<PinAdd>(&*node, PinAddRequest::of(put.cid)).await
+            };
+            let cid =
+                stage.during(client::ask(&cluster, host, "pin", pin)).await?.map_err(failed)?.cid;
+            let disk = cluster.borrow().world.host(host).disk();
+            let mut names = disk.list("blocks").unwrap().into_iter().map(|it| it.name);
+            let path = format!("blocks/{}", names.find(|it| it.ends_with(".seg")).unwrap());
+            let (file, mut bytes) =
+                (disk.open(&path, Open::Write, Io::Buffered).unwrap(), vec![0; 1 << 16]);
+            file.read_at(0, &mut bytes).unwrap();
+            let at = bytes.windows(CONTENT.len()).position(|it| it == CONTENT).unwrap();
+            file.write_at(at as u64, b"?").unwrap();
+            arm(stage, host, "/node/store", "save-damaged", how)?;
+            let handle = cluster.borrow().machine(host).handle().unwrap();
+            assert!(handle.blocks().get(cid.to_cid()).is_err());
+            let status = stage.during(handle.operate::<PinStatus>(CidRequest { cid })).await?;
+            assert_eq!(status.unwrap().status, PinStatusKind::Failed);
+            has_happened(stage, host, "/node/store", "save-damaged").await
+        });
+    }
 }
 
 #[test]
