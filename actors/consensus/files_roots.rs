@@ -1,10 +1,12 @@
 //! A copy of the current root of each namespace of a standalone node's mutable files, outside `state/`.
 //!
 //! Garbage collection deletes earlier roots, so a backup names one that is soon gone. Without this copy, losing the
-//! state would make every file unreachable, even those that have not changed since the backup.
+//! state would make every file unreachable, even those that have not changed since the backup. A root that a restore
+//! replaces is set aside as `NAMESPACE@EPOCH` for as long as it is pinned, because that pin is in no earlier backup.
 
 use std::collections::BTreeMap;
 
+use ipfs_kit_core::files::SET_ASIDE;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_store::disk::{Disk, DiskError, Io, Open, create_dir_durable, join};
 use ipfs_kit_store::files::{FileError, read_bounded};
@@ -36,7 +38,29 @@ fn write(disk: &dyn Disk, namespace: &str, root: Option<&Cid>) -> Result<(), Dis
     file.sync()
 }
 
-/// By namespace.
+/// Protects a copy from later commits, unless an earlier restore has done so; durable on return.
+pub(crate) fn set_aside(disk: &dyn Disk, name: &str, epoch: u64) -> Result<(), DiskError> {
+    if name.contains(SET_ASIDE) {
+        return Ok(());
+    }
+    let taken = disk.list(DIR)?;
+    let mut aside = format!("{name}{SET_ASIDE}{epoch}");
+    // With a clock that is behind, two restores of one backup get the same epoch.
+    while taken.iter().any(|it| it.name == aside) {
+        aside.push(SET_ASIDE);
+    }
+    disk.rename(&join(DIR, name), &join(DIR, &aside))?;
+    disk.sync_dir(DIR)
+}
+
+/// After a failure, the next start tries again.
+pub(super) fn remove(disk: &dyn Disk, name: &str) {
+    if let Err(reason) = disk.remove(&join(DIR, name)).and_then(|()| disk.sync_dir(DIR)) {
+        tracing::warn!(%reason, "a restore would pin former mutable files again");
+    }
+}
+
+/// By file name.
 pub(crate) fn load(disk: &dyn Disk) -> Result<BTreeMap<String, Cid>, FileError> {
     let listed = match disk.list(DIR) {
         Err(error) if error.is_not_found() => Vec::new(),

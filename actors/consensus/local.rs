@@ -3,7 +3,7 @@
 //! No holder reports replicas here. If a [`Whole`] proves that the content of a new claim is stored, the claim's own
 //! entry reports it. Other replicas are left to whoever watches [`LocalLog::unfinished`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -67,6 +67,8 @@ pub struct LocalLog {
     pub(crate) checkpoints: Arc<Checkpoints>,
     /// The index at which a checkpoint was last tried; locked for the whole of a commit.
     checkpointed: Shared<u64>,
+    /// The roots that restores have [set aside](files_roots::set_aside), by file name.
+    set_aside: Shared<BTreeMap<String, Cid>>,
     disk: Arc<dyn Disk>,
     blocks: BlockStore,
     guards: Guards,
@@ -112,6 +114,7 @@ impl LocalLog {
             ),
             checkpoints: Arc::new(checkpoints),
             unfinished: Shared::default(),
+            set_aside: Shared::default(),
             remotes_pause: Arc::default(),
             blocks: blocks.clone(),
             guards: guards.clone(),
@@ -212,11 +215,21 @@ impl LocalLog {
                 files_roots::save(&*self.disk, key, namespace.root());
             }
         }
+        self.forget_unpinned_roots();
+    }
+
+    fn forget_unpinned_roots(&self) {
+        let is_unpinned = |root: &Cid| self.handle.state.read(|it| it.pins().get(root).is_none());
+        self.set_aside.write(|roots| {
+            for (name, _) in roots.extract_if(.., |_, root| is_unpinned(root)) {
+                files_roots::remove(&*self.disk, &name);
+            }
+        });
     }
 
     /// A crash or a full disk can come between a commit and the copy of its root.
     pub(crate) fn repair_files_roots(&self) {
-        let copies = files_roots::load(&*self.disk).unwrap_or_default();
+        let mut copies = files_roots::load(&*self.disk).unwrap_or_default();
         let roots = self.handle.state.read(|it| namespace_roots(it.records(), Visibility::All));
         for (key, root) in
             roots.into_iter().filter_map(|(owner, root)| Some((files::key(owner), root?)))
@@ -226,6 +239,9 @@ impl LocalLog {
                 files_roots::save(&*self.disk, &key, Some(&root));
             }
         }
+        copies.retain(|name, _| name.contains(files::SET_ASIDE));
+        self.set_aside.write(|roots| *roots = copies);
+        self.forget_unpinned_roots();
     }
 
     fn publish(&self, index: u64, changes: Vec<Change>) {

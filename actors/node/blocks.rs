@@ -49,16 +49,16 @@ fn open_and_report(
 ) -> Result<BlockStore, StartError> {
     let (blocks, report) = BlockStore::open(Arc::clone(disk), "blocks", options)?;
     for damaged in &report.damaged {
-        tracing::error!(?damaged, "a block has decayed; another copy will be fetched");
+        tracing::error!(?damaged, "a block is corrupt; another copy will be fetched");
     }
     for cut in &report.cut {
         tracing::warn!(
             ?cut,
-            "a write that was not synced was interrupted here, or the last one decayed"
+            "a write that was not synced was interrupted here, or the last one is corrupt"
         );
     }
     if let Some(cut) = report.leases_cut {
-        tracing::warn!(?cut, "the last change of a lease was interrupted, or it decayed");
+        tracing::warn!(?cut, "the last change of a lease was interrupted, or it is corrupt");
     }
     Ok(blocks)
 }

@@ -69,11 +69,13 @@ pub fn files_roots(disk: &dyn Disk) -> Result<BTreeMap<String, Cid>, StartError>
     Ok(consensus::files_roots::load(disk)?)
 }
 
-/// Replaces the state of a stopped node, unless it [has data](has_user_data); returns whether it did.
+/// Replaces the state of a stopped node, unless it [has data](has_user_data); returns whether it did. `replaced`
+/// are the [`files_roots`] that `state` has only as pins.
 pub fn restore(
     disk: &Arc<dyn Disk>,
     key: PeerKey,
     state: &ClusterState,
+    replaced: &BTreeMap<String, Cid>,
 ) -> Result<bool, StartError> {
     let is_removed = || {
         disk.list(&format!("{DIR}/checkpoints"))
@@ -91,6 +93,10 @@ pub fn restore(
     if !is_used {
         // The backup knows nothing of what was pinned after it.
         keep_all_blocks(disk, &key)?;
+        for name in replaced.keys() {
+            consensus::files_roots::set_aside(&**disk, name, state.epoch())
+                .map_err(FileError::from)?;
+        }
         write(disk, key, state)?;
     }
     Ok(!is_used)

@@ -7,6 +7,7 @@ use ipfs_kit_client::staging::refuse_existing;
 use ipfs_kit_config::{self as config, Settings};
 use ipfs_kit_core::cluster::backup::{self, BACKUP_BYTES_MAX};
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::files::SET_ASIDE;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::state::{ClusterState, FormerMember, LeftBehind, RestoredFiles};
 use ipfs_kit_engine::history::{self, Membership, Remains};
@@ -220,7 +221,11 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
         ));
     }
     lines.extend(left.files.iter().map(|files| files_line(files, members.is_empty())));
-    for (namespace, root) in &left.files_pinned {
+    for (name, root) in &left.files_pinned {
+        let namespace = match name.split_once(SET_ASIDE) {
+            Some((namespace, _)) => format!("{namespace} before an earlier restore"),
+            None => name.clone(),
+        };
         let request = json!({"from": format!("/ipfs/{root}"), "to": "/", "replace": true});
         lines.push(format!(
             "this node had another root of the mutable files of {namespace}, which is pinned; if it is newer than the \

@@ -136,6 +136,45 @@ async fn files_that_changed_after_a_backup_outlast_the_restore_and_a_join() {
 }
 
 #[tokio::test]
+async fn files_that_a_restore_replaced_outlast_further_restores_until_they_are_unpinned() {
+    let place = Place::new();
+    let (mut node, backup) = (place.node("n", &[]).await, place.path("backup"));
+    write(&place, &node, "/a", "in the backup").await;
+    node.says(&["pin", "add", &line(&node, &["files", "flush"]).await]).await;
+    node.says(&["cluster", "backup", text(&backup)]).await;
+    let restore = async |node: Node| {
+        let folder = node.folder_after_kill().await;
+        std::fs::remove_dir_all(folder.join("state")).unwrap();
+        let restored = kit(&folder, &["cluster", "restore", text(&backup)], &[]).await;
+        assert!(restored.status.success(), "{restored:?}");
+        Node::up(&folder, &[]).await
+    };
+    let mut replaced = Vec::new();
+    for content in ["first", "second"] {
+        write(&place, &node, "/b", content).await;
+        replaced.push((line(&node, &["files", "flush"]).await, content));
+        node = restore(node).await;
+    }
+    node = restore(node).await;
+    collect_garbage(&node).await;
+    for (root, content) in &replaced {
+        assert_eq!(node.says(&["cat", &format!("{root}/b")]).await, *content);
+    }
+
+    node.says(&["pin", "rm", &replaced[0].0]).await;
+    let node = restore(node).await;
+    let recovered = node.json(&["pin", "ls", "--name", "recovered"]).await;
+    assert_eq!((&recovered[0]["cid"], &recovered[1]), (&json!(replaced[1].0), &Value::Null));
+
+    // A later backup decides for how long the pin stays.
+    let root = &replaced[1].0;
+    node.says(&["pin", "add", root, "--name", "recovered", "--expire", "1h"]).await;
+    std::fs::remove_file(&backup).unwrap();
+    node.says(&["cluster", "backup", text(&backup)]).await;
+    assert!(restore(node).await.json(&["pin", "status", root]).await["expires_ms"].is_u64());
+}
+
+#[tokio::test]
 async fn a_direct_pin_on_a_standalone_node_keeps_only_its_root() {
     let place = Place::new();
     let node = place.node("n", &[]).await;

@@ -12,7 +12,7 @@ use super::apply::assigned;
 use super::remote_files::RestoredFiles;
 use crate::claim::Owner;
 use crate::command::{Outcome, Refusal};
-use crate::files::read_namespace;
+use crate::files::{SET_ASIDE, read_namespace};
 use crate::id::{Cid, ClusterId, NodeId};
 use crate::level::Level;
 use crate::member::{Liveness, Member, MemberSpec, RaftStanding, Role};
@@ -43,7 +43,8 @@ pub struct LeftBehind {
     pub uncopied_count: u64,
     /// The namespaces of mutable files.
     pub files: Vec<RestoredFiles>,
-    /// By namespace, the roots that a standalone node had in place of the backup's. They are pinned.
+    /// By namespace, the roots that a standalone node had in place of the backup's. They are pinned. Those of
+    /// earlier restores are named `NAMESPACE@EPOCH`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub files_pinned: BTreeMap<String, Cid>,
 }
@@ -73,6 +74,11 @@ impl ClusterState {
     ) -> Option<LeftBehind> {
         let is_standalone = |it: &Member| it.id == NodeId::FIRST && it.spec.addrs.is_empty();
         let left_behind = self.members.values().all(is_standalone).then(|| self.left_behind())?;
+        // A backup from after an earlier restore knows what has become of the pins of that one.
+        latest.retain(|name, root| {
+            let epoch = name.split(SET_ASIDE).nth(1).and_then(|it| it.parse::<u64>().ok());
+            epoch.is_none_or(|it| it > self.epoch) || self.pins.get(root).is_none()
+        });
         self.begin_history(now_ms.max(self.epoch + 1));
         self.note_restored_files();
         latest.retain(|key, root| {
