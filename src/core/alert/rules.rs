@@ -131,7 +131,7 @@ pub fn findings(facts: &Facts<'_>, growth: &Growth) -> BTreeMap<AlertKey, Findin
         };
         let growth = growth.get(&member.id).copied();
         add(AlertKind::DiskFilling, node, rule(&|it| disk(config, member, it, growth)));
-        add(AlertKind::CorruptBlocks, node, rule(&|it| corrupt(member, &it.vitals)));
+        add(AlertKind::CorruptBlocks, node, rule(&|it| corrupt(facts, member, &it.vitals)));
         add(
             AlertKind::GcFailing,
             node,
@@ -297,16 +297,19 @@ fn disk(config: &Config, member: &Member, it: &Measured, growth: Option<u64>) ->
     holds(cause, hint)
 }
 
-fn corrupt(member: &Member, vitals: &Vitals) -> Option<Finding> {
+fn corrupt(facts: &Facts<'_>, member: &Member, vitals: &Vitals) -> Option<Finding> {
     if vitals.damaged_blocks == 0 {
         return None;
     }
     let cause = format!("corrupt blocks on {}: {}", member.label(), vitals.damaged_blocks);
-    let hint = format!(
-        "check its disk, and run `store.verify` there; if the disk is failing, run `node.drain {}`",
-        member.id
-    );
-    holds(cause, hint)
+    let remedy = match facts.members.len() {
+        1 => "move the data directory to another".to_owned(),
+        _ => format!("run `node.drain {}`", member.id),
+    };
+    holds(
+        cause,
+        format!("check its disk, and run `store.verify` there; if the disk is failing, {remedy}"),
+    )
 }
 
 fn restarts(config: &Config, member: &Member, vitals: &Vitals) -> Option<Finding> {
