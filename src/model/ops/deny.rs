@@ -5,7 +5,9 @@ use std::iter;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::limits::DENY_PART_BYTES_MAX;
+/// The text that clients put in one part. Hashes then make a log entry of about 64 KiB. The allocator takes larger ones
+/// from pages of 4 MiB, and each idle thread of a master would keep some of those after the import.
+const PART_BYTES: usize = 112 << 10;
 
 /// Rules in the compact denylist format (IPIP-383), such as `/ipfs/CID`, `/ipns/NAME/path*` or `//HASH`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
@@ -44,13 +46,13 @@ pub struct DenyStageRequest {
 }
 
 impl DenyStageRequest {
-    /// Splits rules into the largest parts that are accepted.
+    /// Splits rules into parts that are accepted.
     pub fn parts(rules: impl Iterator<Item = String>) -> impl Iterator<Item = Vec<String>> {
         let mut rules = rules.peekable();
         iter::from_fn(move || {
             let first = rules.next()?;
             let (mut bytes, mut part) = (first.len(), vec![first]);
-            while let Some(rule) = rules.next_if(|rule| bytes + rule.len() <= DENY_PART_BYTES_MAX) {
+            while let Some(rule) = rules.next_if(|rule| bytes + rule.len() <= PART_BYTES) {
                 bytes += rule.len();
                 part.push(rule);
             }
