@@ -250,6 +250,8 @@ pub struct Stat {
     pub used_bytes: u64,
     /// What can still be put: the lower of the bound's and the disk's room, without the reserve.
     pub free_bytes: u64,
+    /// Whether it is at `storage.max`, or so close to the reserve that blocks may be refused.
+    pub is_full: bool,
     /// What is free on the file system, the reserve included.
     pub disk_free_bytes: u64,
     /// `storage.max`.
@@ -494,6 +496,8 @@ impl BlockStore {
             block_bytes: catalog.block_bytes,
             used_bytes: catalog.used_bytes,
             free_bytes: bound_free.min(unreserved),
+            is_full: !self.inner.has_room(catalog.used_bytes, 1)
+                || unreserved < self.inner.wanted_bytes(self.inner.options.frame_bytes as u64),
             disk_free_bytes,
             max_bytes,
             segments: catalog.segments.len(),

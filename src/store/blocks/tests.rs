@@ -231,6 +231,7 @@ fn new_blocks_leave_the_reserve_free() {
         }
         assert!(n < 1000, "the disk must fill up");
     };
+    assert!(store.stat().unwrap().is_full);
     let text = refused.to_string();
     let PutError::Reserved { free, reserve, wanted } = refused else { panic!("{refused}") };
     assert!(reserve == reserve_bytes && free < reserve + wanted, "{text}");

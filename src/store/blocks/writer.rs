@@ -167,12 +167,16 @@ impl Inner {
             return Ok(());
         }
         let free = self.claim_room()?;
-        // Two frames may wait in memory for their write.
-        let wanted = more.saturating_add(2 * self.options.frame_bytes as u64);
+        let wanted = self.wanted_bytes(more);
         match free < reserve.saturating_add(wanted) {
             true => Err(PutError::Reserved { free, reserve, wanted }),
             false => Ok(()),
         }
+    }
+
+    /// The disk space that `more` bytes need: two frames may wait in memory for their write.
+    pub(super) fn wanted_bytes(&self, more: u64) -> u64 {
+        more.saturating_add(2 * self.options.frame_bytes as u64)
     }
 
     /// What is free on the file system once the neighbour has given way.
