@@ -120,9 +120,12 @@ async fn bring_once(
     if former_rows(ctx, TableId::FILES).is_empty() {
         release(ctx, claims_after(ctx, None, |owner| owner == Owner::Files)).await?;
     }
+    let handover = ctx.handover_lock.lock().await;
+    let (rules, names) = (rules.offer(ctx).await.err(), offer_names(ctx).await.err());
+    drop(handover);
+    let follows = offer_follows(ctx).await.err();
     // Follows wait for their pins, so the refusal of a pin is the better reason.
-    let rules = rules.offer(ctx).await.err();
-    Ok(claims.or(refused).or(files).or(rules).or(bring_records(ctx).await.err()))
+    Ok(claims.or(refused).or(files).or(rules).or(names).or(follows))
 }
 
 /// Offers one claim on each root. Those of users who are gone become the cluster's too.
@@ -222,14 +225,17 @@ fn is_accounted_for(pin: &PinInfo, label: &Label, until_ms: u64) -> bool {
         })
 }
 
-/// Offers the names and follows that this node had as a standalone node. What the cluster refuses stays in force here.
-async fn bring_records(ctx: &Context) -> Result<(), Failure> {
+/// Offers the names that this node had as a standalone node. What the cluster refuses stays in force here.
+async fn offer_names(ctx: &Context) -> Result<(), Failure> {
     for some in former_rows(ctx, TableId::NAMES).chunks(MOVED_AT_ONCE) {
         bring_names(ctx, some).await?;
         remove_former_rows(ctx, some).await?;
     }
+    Ok(())
+}
+
+async fn offer_follows(ctx: &Context) -> Result<(), Failure> {
     let follows = former_rows(ctx, TableId::FOLLOWS);
     bring_follows(ctx, &follows).await?;
-    remove_former_rows(ctx, &follows).await?;
-    Ok(())
+    remove_former_rows(ctx, &follows).await
 }

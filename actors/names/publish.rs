@@ -21,6 +21,7 @@ use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Names;
 use crate::keys::{keystore, keystore_failure};
+use crate::records::update_local_name;
 use crate::records::visible_name;
 use crate::resolve::{dht_record, split_name};
 use crate::schedule::Schedule;
@@ -162,7 +163,12 @@ async fn distribute(
     let is_leecher = ctx.standing(ctx.local_caller()).is_ok_and(|(_, role)| role == Role::Leecher);
     if visible_name(ctx, &key).as_ref() == Some(encoded) {
         done.stored = true;
-    } else if !is_leecher {
+    } else if is_leecher {
+        if let Err(error) = update_local_name(ctx, &key, encoded).await {
+            done.warnings
+                .push(format!("this node still serves an earlier record: {}", error.message));
+        }
+    } else {
         let request = NameImportRequest { name: key, record: BASE64.encode(encoded) };
         match store_name(ctx, request, caller).await {
             Ok(()) => done.stored = true,

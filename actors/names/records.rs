@@ -6,12 +6,14 @@ use data_encoding::BASE64;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_content::ipns::{self, MAX_RECORD_LEN_BYTES, Name};
 use ipfs_kit_content::path::ContentPath;
+use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::ops::{
     self, Handles, KeyPageRequest, NameImportRequest, NameInfo, NamePage, NameRequest,
 };
 use ipfs_kit_core::records::{Record, Records, TableId, Write};
-use ipfs_kit_handlers::records::{page_of, read_records, write_records};
+use ipfs_kit_handlers::joining::{commit_former, pause_handover, remove_former_rows};
+use ipfs_kit_handlers::records::{page_in, page_of, read_records, write_records};
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Names;
@@ -53,6 +55,24 @@ pub(crate) fn visible_name(ctx: &Context, name: &str) -> Option<Bytes> {
     ctx.view()
         .read(|view| find(view.records()))
         .or_else(|| ctx.former_state(|it| find(it.records()))?)
+}
+
+fn local_name(ctx: &Context, name: &str) -> Option<Record> {
+    ctx.former_state(|it| it.records().get(TableId::NAMES, name).cloned())?
+}
+
+/// Replaces an older record from before this node joined, which it would otherwise go on serving.
+pub(crate) async fn update_local_name(
+    ctx: &Context,
+    name: &str,
+    encoded: &Bytes,
+) -> Result<(), Failure> {
+    let rank = |encoded: &[u8]| ipns::Record::decode(encoded).ok().map(|it| it.rank());
+    let Some(old) = local_name(ctx, name).filter(|old| rank(&old.value) < rank(encoded)) else {
+        return Ok(());
+    };
+    let write = Write { key: old.key, value: Some(encoded.clone()), expected: Some(old.revision) };
+    commit_former(ctx, vec![Op::WriteRecords { table: TableId::NAMES, writes: vec![write] }]).await
 }
 
 async fn stored_name(ctx: &Context, name: &str) -> Result<Option<Record>, Failure> {
@@ -130,8 +150,35 @@ impl Handles<ops::NameRm, Caller> for Names {
 
 impl Handles<ops::NameLs, Caller> for Names {
     async fn handle(&self, request: KeyPageRequest, _: Caller) -> Result<NamePage, Failure> {
-        let (page, next) = page_of(&self.ctx, TableId::NAMES, &request.after).await?;
-        let items = page.iter().map(|record| name_info(&self.ctx, &record.key, &record.value));
-        Ok(NamePage { items: items.collect::<Result<_, _>>()?, next })
+        name_page(&self.ctx, page_of(&self.ctx, TableId::NAMES, &request.after).await?)
     }
+}
+
+impl Handles<ops::NameLocalRm, Caller> for Names {
+    async fn handle(&self, request: NameRequest, _: Caller) -> Result<NameInfo, Failure> {
+        let key = name_of(&request.name)?.to_string();
+        let _paused = pause_handover(&self.ctx).await?;
+        let old = local_name(&self.ctx, &key).ok_or_else(|| {
+            failure(Code::NotFound, format!("this node has no local IPNS record for {key}"))
+                .hint("`name.ls` shows the records, and which of them are local")
+        })?;
+        remove_former_rows(&self.ctx, std::slice::from_ref(&old)).await?;
+        name_info(&self.ctx, &key, &old.value)
+    }
+}
+
+impl Handles<ops::NameLocalLs, Caller> for Names {
+    async fn handle(&self, request: KeyPageRequest, _: Caller) -> Result<NamePage, Failure> {
+        let page =
+            self.ctx.former_state(|it| page_in(it.records(), TableId::NAMES, &request.after));
+        name_page(&self.ctx, page.unwrap_or_default())
+    }
+}
+
+fn name_page(
+    ctx: &Context,
+    (page, next): (Vec<Record>, Option<String>),
+) -> Result<NamePage, Failure> {
+    let items = page.iter().map(|record| name_info(ctx, &record.key, &record.value));
+    Ok(NamePage { items: items.collect::<Result<_, _>>()?, next })
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_alerts::table::background_warnings;
 use ipfs_kit_core::cluster::restored::{NEXT_WAIT_MS, Restored};
 use ipfs_kit_core::cluster::time::Jump;
@@ -25,6 +26,8 @@ const NAMED_MAX: usize = 8;
 
 /// How long `status` waits for a master's count of the pins.
 const SUMMARY_WITHIN: Duration = Duration::from_secs(2);
+/// How long it waits for the disk, before it uses the periodic sample.
+const MEASURE_WITHIN: Duration = Duration::from_millis(500);
 
 fn status(ctx: &Context) -> ClusterStatus {
     let cluster = &ctx.cluster;
@@ -85,13 +88,15 @@ fn not_taken_over(ctx: &Context) -> Vec<String> {
         let warning = "the mutable files from before this node joined are not in /imported yet; they are \
              kept locally, see the log for the reason";
         warnings.push(warning.into());
-    } else if [TableId::DENY, TableId::DENY_HASHES, TableId::NAMES, TableId::FOLLOWS]
-        .into_iter()
-        .any(has)
-    {
-        let warning = "denylist rules, names or follows from before this node joined apply to this node only, the rules \
-                       to its gateway, until it is a worker or a master and the cluster accepts them";
+    } else if [TableId::DENY, TableId::DENY_HASHES, TableId::NAMES].into_iter().any(has) {
+        let warning = "denylist rules or names from before this node joined apply to this node only, \
+                       until it is a worker or a master and the cluster accepts them";
         warnings.push(warning.into());
+    }
+    if has(TableId::FOLLOWS) {
+        warnings.push(
+            "follows from before this node joined are paused; see the log for the reason".into(),
+        );
     }
     if ctx.holdings.has_own() || ctx.former_state(|state| state.user_pin_count()) > Some(0) {
         let warning = "some pins made before this node joined are not yet cluster pins; they \
@@ -101,6 +106,17 @@ fn not_taken_over(ctx: &Context) -> Vec<String> {
     warnings
 }
 
+/// Measured now, because the periodic sample can be older than a write that was just refused.
+async fn space_warning(ctx: &Context) -> Option<String> {
+    let blocks = ctx.blocks.clone();
+    let measuring = work(&*ctx.executor, WorkLane::Bulk, move || blocks.stat());
+    let is_full = match tokio::time::timeout(MEASURE_WITHIN, measuring).await {
+        Ok(Ok(Ok(stat))) => stat.is_full,
+        _ => ctx.usage.read(|it| it.max_bytes > 0 && it.max_bytes <= it.used_bytes.max(1)),
+    };
+    is_full.then(|| "the store has no free space; unpin something, free disk space, or change storage.max or storage.reserve".into())
+}
+
 fn node_warnings(ctx: &Context) -> Vec<String> {
     let mut warnings = ctx.outside.warnings();
     if let Some(cause) = ctx.blocks.trouble() {
@@ -108,9 +124,6 @@ fn node_warnings(ctx: &Context) -> Vec<String> {
             "block writes to the disk are failing; pending blocks are held in \
              memory: {cause}"
         ));
-    }
-    if ctx.usage.read(|it| it.max_bytes > 0 && it.max_bytes <= it.used_bytes.max(1)) {
-        warnings.push("the store has no free space; unpin something, free disk space, or change storage.max or storage.reserve".into());
     }
     let cluster = &ctx.cluster;
     if let Err(why) = cluster.outlook.check_quorum() {
@@ -207,6 +220,7 @@ impl Handles<ops::Actors, Caller> for Monitor {
 impl Handles<ops::Status, Caller> for Monitor {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<NodeStatus, Failure> {
         let (pins, mut warnings) = pin_summary(&self.ctx).await;
+        warnings.extend(space_warning(&self.ctx).await);
         warnings.extend(node_warnings(&self.ctx));
         warnings.extend(background_warnings(&self.alerts.current()));
         warnings.extend(machine_warnings(&self.ctx));

@@ -875,6 +875,27 @@ class Operations:
         """
 
     @forwarded
+    def deny_local_ls(self, *, after: str = "", correlation_id: str | None = None) -> Result:
+        """List the rules from before this node joined that its cluster has not taken over.
+
+        Runs ``deny.local.ls``.
+
+        :param after: ``next`` of the previous page; empty for the first page.
+        :return: A result with ``items``, ``next``.
+        """
+
+    @forwarded
+    def deny_local_rm(self, rules: Sequence[str], *, correlation_id: str | None = None) -> Result:
+        """Remove rules from before this node joined.
+
+        Runs ``deny.local.rm``.
+
+        :param rules: At most 256. A leading ``!`` makes a rule an exception, and a later rule overrides an earlier
+            one.
+        :return: A result with ``rules``.
+        """
+
+    @forwarded
     def deny_ls(self, *, after: str = "", correlation_id: str | None = None) -> Result:
         """List the rules of the denylist.
 
@@ -2432,6 +2453,27 @@ class Operations:
 
         :param name: The name that the record is for.
         :param record: The record, in base64.
+        :return: A result with ``expires_ms``, ``name``, ``record``, ``sequence``, ``ttl_ms``, ``valid_ms``,
+            ``value``.
+        """
+
+    @forwarded
+    def name_local_ls(self, *, after: str = "", correlation_id: str | None = None) -> Result:
+        """List the IPNS records from before this node joined that its cluster has not taken over.
+
+        Runs ``name.local.ls``.
+
+        :param after: ``next`` of the previous page; empty for the first page.
+        :return: A result with ``items``, ``next``.
+        """
+
+    @forwarded
+    def name_local_rm(self, name: str, *, correlation_id: str | None = None) -> Result:
+        """Remove an IPNS record from before this node joined.
+
+        Runs ``name.local.rm``.
+
+        :param name: A peer ID in any encoding, with or without ``/ipns/``.
         :return: A result with ``expires_ms``, ``name``, ``record``, ``sequence``, ``ttl_ms``, ``valid_ms``,
             ``value``.
         """

@@ -7,12 +7,14 @@ use ipfs_kit_content::deny::{MAX_LIST_LEN_BYTES, Rule, parse_list};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::limits::DENY_RULES_MAX;
 use ipfs_kit_core::ops::{
-    DenyAdd, DenyImport, DenyLs, DenyRequest, DenyRm, DenyStage, DenyStageRequest, KeyPageRequest,
+    DenyAdd, DenyImport, DenyLocalLs, DenyLocalRm, DenyLs, DenyRequest, DenyRm, DenyStage,
+    DenyStageRequest,
 };
 use serde_json::json;
 
 use super::args::DenyCommand;
 use super::error::{CliError, Done, VerbResult};
+use super::local_rows;
 use super::output::Column;
 use super::progress::Progress;
 use super::session::Session;
@@ -28,7 +30,12 @@ const UNSUPPORTED: [Code; 2] = [Code::UnknownOperation, Code::Conflict];
 pub async fn run<W: Write>(session: &mut Session<W>, command: DenyCommand) -> VerbResult {
     let changed = match command {
         DenyCommand::Add { rules } => session.client.run::<DenyAdd>(&DenyRequest { rules }).await?,
-        DenyCommand::Rm { rules } => session.client.run::<DenyRm>(&DenyRequest { rules }).await?,
+        DenyCommand::Rm { rules, local: true } => {
+            session.client.run::<DenyLocalRm>(&DenyRequest { rules }).await?
+        }
+        DenyCommand::Rm { rules, local: false } => {
+            session.client.run::<DenyRm>(&DenyRequest { rules }).await?
+        }
         DenyCommand::Ls => return list(session).await,
         DenyCommand::Import { file } => return import(session, &file).await,
     };
@@ -38,15 +45,11 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: DenyCommand) -> Ve
 }
 
 async fn list<W: Write>(session: &mut Session<W>) -> VerbResult {
-    let (mut rules, mut next) = (Vec::new(), Some(String::new()));
-    while let Some(after) = next {
-        let page = session.client.run::<DenyLs>(&KeyPageRequest { after }).await?;
-        rules.extend(page.items);
-        next = page.next;
-    }
-    rules.sort_by_key(|rule| rule.order);
-    session.print_all(&rules, RULES)?;
-    Ok(Done::Fully)
+    let mut rules =
+        local_rows::read::<DenyLocalLs, DenyLs, _>(session, |it| (it.items, it.next)).await?;
+    // The cluster's rules override local ones.
+    rules.sort_by_key(|rule| (!rule.local, rule.item.order));
+    local_rows::print(session, &rules, RULES, "deny")
 }
 
 fn read(file: &Path) -> Result<Vec<Rule>, CliError> {

@@ -5,12 +5,13 @@ use std::io::Write;
 use data_encoding::BASE64;
 use ipfs_kit_content::ipns::MAX_RECORD_LEN_BYTES;
 use ipfs_kit_core::ops::{
-    KeyPageRequest, NameImport, NameImportRequest, NameLs, NamePublish, NamePublishRequest,
-    NameRequest, NameResolve, NameResolveRequest, NameRm, NameShow,
+    NameImport, NameImportRequest, NameLocalLs, NameLocalRm, NameLs, NamePublish,
+    NamePublishRequest, NameRequest, NameResolve, NameResolveRequest, NameRm, NameShow,
 };
 
 use super::args::{NameCommand, millis};
 use super::error::{Done, VerbResult};
+use super::local_rows;
 use super::output::{Column, Show};
 use super::session::Session;
 use super::source::Source;
@@ -56,16 +57,17 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: NameCommand) -> Ve
                 .await?
         }
         NameCommand::Show { name } => client.run::<NameShow>(&NameRequest { name }).await?,
-        NameCommand::Rm { name } => client.run::<NameRm>(&NameRequest { name }).await?,
+        NameCommand::Rm { name, local: true } => {
+            client.run::<NameLocalRm>(&NameRequest { name }).await?
+        }
+        NameCommand::Rm { name, local: false } => {
+            client.run::<NameRm>(&NameRequest { name }).await?
+        }
         NameCommand::Ls => {
-            let (mut names, mut next) = (Vec::new(), Some(String::new()));
-            while let Some(after) = next {
-                let page = client.run::<NameLs>(&KeyPageRequest { after }).await?;
-                names.extend(page.items);
-                next = page.next;
-            }
-            session.print_all(&names, NAME)?;
-            return Ok(Done::Fully);
+            let names =
+                local_rows::read::<NameLocalLs, NameLs, _>(session, |it| (it.items, it.next))
+                    .await?;
+            return local_rows::print(session, &names, NAME, "name");
         }
     };
     session.print(&info, NAME, "/value")?;

@@ -57,6 +57,7 @@ mod joining;
 mod keys;
 mod local;
 pub mod local_cluster;
+mod local_rows;
 mod log;
 mod members;
 mod moves;

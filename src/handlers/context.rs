@@ -118,6 +118,8 @@ pub struct Context {
     pub(crate) denylist: Shared<Option<Built>>,
     /// Held from reading a claim until it is changed, where no single command does both.
     pub(crate) claims_lock: Mutex<()>,
+    /// Held while rules or names of the former standalone state are handed over or removed.
+    pub handover_lock: Mutex<()>,
     /// Held while a plan of rebalancing is computed.
     pub(crate) rebalance_plan_lock: Mutex<()>,
 }
@@ -142,6 +144,7 @@ impl Context {
             dialled: Shared::default(),
             lists: Shared::default(),
             denylist: Shared::default(),
+            handover_lock: Mutex::default(),
             claims_lock: Mutex::default(),
             rebalance_plan_lock: Mutex::default(),
         }

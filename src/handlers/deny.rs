@@ -19,11 +19,14 @@ use ipfs_kit_core::records::{Records, TableId, Write};
 use ipfs_kit_core::state::ClusterState;
 
 use crate::denylist::{Built, Stored, build};
+use crate::joining::{commit_former, pause_handover};
 use crate::records::{PAGE_BYTES_MAX, commit_tables, read_records, write_records};
 use crate::refusals::stopping;
 use crate::{Caller, Context, failure};
 
 const IMPORT_AGAIN: &str = "nothing was added; import the list again";
+const NOT_REMOVED: &str =
+    "nothing was removed; `deny.ls` shows the rules, and which of them are local";
 
 fn parse(request: &DenyRequest) -> Result<Vec<Rule>, Failure> {
     if !(1..=limits::DENY_RULES_MAX).contains(&request.rules.len()) {
@@ -91,7 +94,8 @@ pub fn check_not_denied(ctx: &Context, cid: &Cid) -> Result<(), Failure> {
         [TableId::DENY, TableId::DENY_HASHES].iter().all(|table| records.head(*table).bytes == 0)
     };
     let is_empty = ctx.consensus().state.read(|it| is_empty(it.records()))
-        && ctx.view().read(|it| is_empty(it.records()));
+        && ctx.view().read(|it| is_empty(it.records()))
+        && ctx.former_state(|it| is_empty(it.records())).unwrap_or(true);
     if !is_empty && denylist(ctx)?.denies(&cid.to_cid()) {
         return Err(failure(Code::Denied, format!("{cid} is on the denylist"))
             .hint("`deny.ls` shows the rules, and `deny.rm` removes one"));
@@ -108,45 +112,75 @@ impl Handles<ops::DenyAdd, Caller> for Context {
     }
 }
 
+fn patterns(rules: &[Rule]) -> Vec<String> {
+    rules.iter().map(|rule| rule.pattern.to_string()).collect()
+}
+
+/// The stored rules that removing `given` would remove; fails if one is missing.
+fn find_all(records: Records<'_>, given: &[Rule]) -> Result<DenyChanged, Failure> {
+    let text = |(rule, stored): (&Rule, Option<StoredRule>)| {
+        // Removing an exception must never remove a rule that denies.
+        stored.filter(|it| !rule.allows || it.allows).map(|it| it.text()).ok_or_else(|| {
+            failure(Code::NotFound, format!("the denylist has no rule {rule}")).hint(NOT_REMOVED)
+        })
+    };
+    let found = deny::find(records, &patterns(given));
+    Ok(DenyChanged { rules: given.iter().zip(found).map(text).collect::<Result<_, _>>()? })
+}
+
 impl Handles<ops::DenyRm, Caller> for Context {
     async fn handle(&self, request: DenyRequest, caller: Caller) -> Result<DenyChanged, Failure> {
         let given = parse(&request)?;
-        let patterns: Vec<String> = given.iter().map(|rule| rule.pattern.to_string()).collect();
         let find = |it: Records<'_>| {
-            (deny::find(it, &patterns), it.head(TableId::DENY_HASHES).revision > 0)
+            find_all(it, &given).map(|found| (found, it.head(TableId::DENY_HASHES).revision > 0))
         };
-        let (found, has_pages) = read_records(self, find).await?;
-        let text = |(rule, stored): (&Rule, Option<StoredRule>)| {
-            // Removing an exception must never remove a rule that denies.
-            stored.filter(|it| !rule.allows || it.allows).map(|it| it.text()).ok_or_else(|| {
-                failure(Code::NotFound, format!("the denylist has no rule {rule}"))
-                    .hint("nothing was removed; `deny.ls` shows the rules")
-            })
-        };
-        let rules = given.iter().zip(found).map(text).collect::<Result<_, _>>()?;
+        let ((removed, has_pages), patterns) = (read_records(self, find).await??, patterns(&given));
         if has_pages || self.level().has(Feature::TableBudgets) {
             commit_tables(self, Op::Deny(DenyOp::Remove(patterns)), caller).await?;
         } else {
             let writes = patterns.into_iter().map(|key| Write { key, value: None, expected: None });
             write_records(self, TableId::DENY, writes.collect(), caller).await?;
         }
-        Ok(DenyChanged { rules })
+        Ok(removed)
     }
+}
+
+impl Handles<ops::DenyLocalRm, Caller> for Context {
+    async fn handle(&self, request: DenyRequest, _: Caller) -> Result<DenyChanged, Failure> {
+        let given = parse(&request)?;
+        let _paused = pause_handover(self).await?;
+        let removed =
+            self.former_state(|it| find_all(it.records(), &given)).ok_or_else(|| {
+                failure(Code::NotFound, "this node has no local rules".into()).hint(NOT_REMOVED)
+            })??;
+        commit_former(self, vec![Op::Deny(DenyOp::Remove(patterns(&given)))]).await?;
+        tracing::info!(rules = ?removed.rules, "local denylist rules were removed");
+        Ok(removed)
+    }
+}
+
+fn page(records: Records<'_>, after: &str) -> DenyPage {
+    let (rules, mut bytes) = (deny::list(records, after, limits::PAGE_MAX + 1), 0);
+    let page = rules.iter().take(limits::PAGE_MAX).take_while(|rule| {
+        bytes += rule.pattern.len();
+        bytes <= PAGE_BYTES_MAX
+    });
+    let items: Vec<_> =
+        page.map(|rule| DenyRule { rule: rule.text(), order: rule.order }).collect();
+    let last = rules[..items.len()].last().filter(|_| items.len() < rules.len());
+    DenyPage { items, next: last.map(|rule| rule.pattern.clone()) }
 }
 
 impl Handles<ops::DenyLs, Caller> for Context {
     async fn handle(&self, request: KeyPageRequest, _: Caller) -> Result<DenyPage, Failure> {
-        let rules =
-            read_records(self, |it| deny::list(it, &request.after, limits::PAGE_MAX + 1)).await?;
-        let mut bytes = 0;
-        let page = rules.iter().take(limits::PAGE_MAX).take_while(|rule| {
-            bytes += rule.pattern.len();
-            bytes <= PAGE_BYTES_MAX
-        });
-        let items: Vec<_> =
-            page.map(|rule| DenyRule { rule: rule.text(), order: rule.order }).collect();
-        let last = rules[..items.len()].last().filter(|_| items.len() < rules.len());
-        Ok(DenyPage { items, next: last.map(|rule| rule.pattern.clone()) })
+        read_records(self, |it| page(it, &request.after)).await
+    }
+}
+
+impl Handles<ops::DenyLocalLs, Caller> for Context {
+    async fn handle(&self, request: KeyPageRequest, _: Caller) -> Result<DenyPage, Failure> {
+        let page = self.former_state(|it| page(it.records(), &request.after));
+        Ok(page.unwrap_or(DenyPage { items: Vec::new(), next: None }))
     }
 }
 
@@ -162,9 +196,7 @@ impl Handles<ops::DenyStage, Caller> for Context {
                 .hint("send smaller parts"));
         }
         let DenyUpload { id, parts } = match request.upload {
-            Some(upload)
-                if read_records(self, |it| deny::discard(it, &upload.id).is_empty()).await? =>
-            {
+            Some(upload) if !is_staged(self, &upload.id).await? => {
                 return Err(failure(Code::NotFound, "the import is unknown or has expired".into())
                     .hint(IMPORT_AGAIN));
             }
@@ -190,6 +222,13 @@ impl Handles<ops::DenyStage, Caller> for Context {
         discard_if_too_large(self, &upload.id, staged).await?;
         Ok(upload)
     }
+}
+
+/// Only a refusal needs the round trip of a linearizable read, because the import checks its parts again.
+async fn is_staged(ctx: &Context, id: &str) -> Result<bool, Failure> {
+    let has_parts = |records: Records<'_>| !deny::discard(records, id).is_empty();
+    Ok(ctx.consensus().state.read(|it| has_parts(it.records()))
+        || read_records(ctx, has_parts).await?)
 }
 
 impl Handles<ops::DenyImport, Caller> for Context {

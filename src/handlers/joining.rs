@@ -1,5 +1,7 @@
 //! What a member has left of its time as a standalone node.
 
+use std::time::Duration;
+
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::accounts::{self, Accounts};
 use ipfs_kit_core::command::Op;
@@ -7,10 +9,13 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{self, Handles, Joined, NodeJoinRequest};
 use ipfs_kit_core::records::{Record, TableId, Write};
+use tokio::sync::MutexGuard;
 
 use crate::records::{read_records, write_records};
 use crate::refusals::commit_failure;
 use crate::{Caller, Context, failure};
+
+const PAUSE_WITHIN: Duration = Duration::from_secs(5);
 
 impl Handles<ops::NodeJoin, Caller> for Context {
     async fn handle(&self, _: NodeJoinRequest, _: Caller) -> Result<Joined, Failure> {
@@ -25,6 +30,14 @@ impl Handles<ops::NodeJoin, Caller> for Context {
 pub async fn commit_former(ctx: &Context, ops: Vec<Op>) -> Result<(), Failure> {
     let Some(log) = ctx.former.as_ref().filter(|_| !ops.is_empty()) else { return Ok(()) };
     log.commit(ops).await.map(drop).map_err(commit_failure)
+}
+
+/// A row that was removed while it was being handed over would reach the cluster all the same.
+pub async fn pause_handover(ctx: &Context) -> Result<MutexGuard<'_, ()>, Failure> {
+    tokio::time::timeout(PAUSE_WITHIN, ctx.handover_lock.lock()).await.map_err(|_| {
+        failure(Code::Busy, "this node is handing its rules and names over to the cluster".into())
+            .hint("nothing was removed; try again, or remove it from the cluster afterwards")
+    })
 }
 
 pub fn former_rows(ctx: &Context, table: TableId) -> Vec<Record> {

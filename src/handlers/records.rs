@@ -26,17 +26,19 @@ pub async fn page_of(
     table: TableId,
     after: &str,
 ) -> Result<(Vec<Record>, Option<String>), Failure> {
-    read_records(ctx, |records| {
-        let mut bytes = 0;
-        let rows = records.after(table, after).take(limits::PAGE_MAX).take_while(|record| {
-            bytes += record.key.len() + record.value.len();
-            bytes <= PAGE_BYTES_MAX
-        });
-        let page: Vec<Record> = rows.cloned().collect();
-        let last = page.last().map(|record| record.key.clone());
-        (page, last.filter(|last| records.after(table, last).next().is_some()))
-    })
-    .await
+    read_records(ctx, |records| page_in(records, table, after)).await
+}
+
+/// [`page_of`] for tables that the caller has at hand.
+pub fn page_in(records: Records<'_>, table: TableId, after: &str) -> (Vec<Record>, Option<String>) {
+    let mut bytes = 0;
+    let rows = records.after(table, after).take(limits::PAGE_MAX).take_while(|record| {
+        bytes += record.key.len() + record.value.len();
+        bytes <= PAGE_BYTES_MAX
+    });
+    let page: Vec<Record> = rows.cloned().collect();
+    let last = page.last().map(|record| record.key.clone());
+    (page, last.filter(|last| records.after(table, last).next().is_some()))
 }
 
 /// Makes all writes or none; durable on return.

@@ -86,7 +86,7 @@ unary! {
         CacheWarm ClaimLs ClusterConfig ClusterConfigHistory ClusterConfigRollback ClusterConfigSet
         ClusterDescribe ClusterLimits ClusterLimitsSet ClusterPrograms ClusterRebalancePlan
         ClusterRebalanceStart ClusterRebalanceStatus ClusterRebalanceStop ClusterTime ClusterTimeConfirm
-        ContentLs ContentStat DagStat DenyAdd DenyImport DenyLs DenyRm DenyStage
+        ContentLs ContentStat DagStat DenyAdd DenyImport DenyLocalLs DenyLocalRm DenyLs DenyRm DenyStage
         Health Id IndexDescribe IndexFind IndexFlush
         IndexPageOf IndexPublish IndexRebuild IndexShard IndexShow IndexStatsShow IndexVerify LeaderShow
         LeaderTransfer NodeClock NodeCordon NodeDrain NodeForecast NodeJoin NodeKnown NodeLeave NodeLs
@@ -104,8 +104,8 @@ unary! {
     follows, direct: PinFollowResolve PinFollows;
     follows, queued: PinFollow PinFollowImport PinFollowStart PinUnfollow;
     monitor, direct: Actors ClusterOverview Metrics OverviewOfMaster OverviewReadings PinSummarize Status;
-    names, direct: KeyLs NameLookup NameLs NameRenewed NameResolve NameShow;
-    names, queued: KeyExport KeyGen KeyImport KeyRename KeyRm NameImport NamePublish NameRm;
+    names, direct: KeyLs NameLocalLs NameLookup NameLs NameRenewed NameResolve NameShow;
+    names, queued: KeyExport KeyGen KeyImport KeyRename KeyRm NameImport NameLocalRm NamePublish NameRm;
     remotes, direct: RemoteLocate RemoteLs RemoteOrigins RemoteRange RemoteStatus;
     remotes, queued: PinArchive PinRestore RemoteAdd RemoteBackup RemoteCheck RemoteForget RemoteProbe
         RemoteReads RemoteReconcile RemoteRm RemoteSet RemoteSuspect RemoteVerify;

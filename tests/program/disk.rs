@@ -46,6 +46,25 @@ async fn the_reserve_of_the_disk_is_left_alone() {
 }
 
 #[tokio::test]
+async fn status_warns_as_soon_as_the_smallest_add_is_refused() {
+    let place = Place::new();
+    let folder = place.node("n", &[]).await.stopped().await;
+    // Not a multiple of the page size, so some bytes always stay free.
+    let node = Node::up(&folder, &[("IPFS_KIT_STORAGE_MAX", "1025KiB")]).await;
+    let add = async |text| node.run(&["add", place.file("file", text).to_str().unwrap()]).await;
+    assert!(add("x".repeat(1000 << 10)).await.status.success());
+    assert_eq!(node.json(&["status"]).await["warnings"], serde_json::json!([]));
+    for number in 0.. {
+        let added = add(format!("{number:100}")).await;
+        if !added.status.success() {
+            added.refused(1, "E_FULL", &[]);
+            break;
+        }
+    }
+    assert!(node.json(&["status"]).await["warnings"].to_string().contains("no free space"));
+}
+
+#[tokio::test]
 async fn a_file_for_which_there_is_no_room_is_refused_with_the_reason() {
     let place = Place::new();
     let folder = place.node("n", &[]).await.stopped().await;

@@ -116,6 +116,26 @@ async fn members_resolve_and_renew_a_workers_name_but_a_leecher_keeps_its_own() 
 }
 
 #[tokio::test]
+async fn a_leecher_updates_lists_and_removes_a_record_from_before_it_joined() {
+    let (place, address) = (Place::new(), super::harness::free_address());
+    let node = place.node("l", &["--listen", &address, "--advertise", &address]).await;
+    let (old, new) = (add(&place, &node, "old").await, add(&place, &node, "new").await);
+    node.says(&["key", "gen", "site"]).await;
+    let name = publish(&node, &old).await["name"].as_str().unwrap().to_owned();
+    node.says(&["pin", "add", "--follow", &format!("/ipns/{name}")]).await;
+    let master = place.master("m").await;
+    node.says(&["node", "join", &master.token(&["--role", "leecher"]).await]).await;
+    node.has_written("a leecher can't follow a path").await;
+
+    node.run(&["name", "publish", "--key", "site", &new]).await;
+    assert_eq!(node.json(&["name", "show", &name]).await["value"], format!("/ipfs/{new}"));
+    assert_eq!(node.json(&["name", "ls"]).await[0]["local"], true);
+    node.says(&["name", "rm", "--local", &name]).await;
+    node.run(&["name", "show", &name]).await.refused(3, "E_NOT_FOUND", &[]);
+    node.run(&["name", "rm", "--local", &name]).await.refused(3, "E_NOT_FOUND", &["local"]);
+}
+
+#[tokio::test]
 async fn a_name_reaches_a_peer_through_the_dht_and_is_cached_for_its_ttl() {
     let place = Place::new();
     let (publisher, resolver) = (peer(&place, "a").await, peer(&place, "b").await);

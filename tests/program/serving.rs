@@ -227,6 +227,34 @@ async fn the_rules_of_a_standalone_node_outlast_a_kill_and_become_its_clusters()
 }
 
 #[tokio::test]
+async fn a_leecher_lists_applies_and_removes_the_rules_from_before_it_joined() {
+    let (place, address) = (Place::new(), free_address());
+    let master = place.master("m").await;
+    let rule = format!("/ipfs/{}", add(&master, &place, b"unwanted", &[]).await);
+    let hashed = format!("//{:064x}", 1);
+    let node = place.node("l", &["--listen", &address, "--advertise", &address]).await;
+    let list = place.file("list", format!("{rule}\n{hashed}"));
+    node.says(&["deny", "import", list.to_str().unwrap()]).await;
+    node.says(&["node", "join", &master.token(&["--role", "leecher"]).await]).await;
+    let node = Node::up(&node.folder_after_kill().await, &[LISTEN]).await;
+    node.until(&["deny", "ls"], |rules| rules[0]["rule"] == rule && rules[1]["local"] == true)
+        .await;
+    assert_eq!(get(&node, &rule).await.status, 410);
+    node.run(&["files", "cp", &rule, "/a"]).await.refused(8, "E_DENIED", &[]);
+
+    let shared = "/ipns/example.com";
+    master.says(&["deny", "add", shared]).await;
+    for node in [&master, &node] {
+        node.run(&["deny", "rm", "--local", &rule, shared]).await.refused(3, "E_NOT_FOUND", &[]);
+    }
+    node.says(&["deny", "rm", "--local", &rule, &hashed]).await;
+    assert_eq!(get(&node, &rule).await.status, 200);
+    let node = Node::up(&node.folder_after_kill().await, &[]).await;
+    let of_cluster = master.json(&["deny", "ls"]).await;
+    node.until(&["deny", "ls"], |rules| *rules == of_cluster).await;
+}
+
+#[tokio::test]
 async fn a_response_is_cut_off_when_a_block_is_missing_and_holds_its_slot_until_then() {
     let place = Place::new();
     let node =

@@ -24,6 +24,9 @@ pub enum DenyCommand {
         /// Rules as ipfs-kit deny ls shows them
         #[arg(required = true, value_name = "RULE")]
         rules: Vec<String>,
+        /// Remove rules from before this node joined, which its cluster has not taken over
+        #[arg(long)]
+        local: bool,
     },
     /// List the rules in the order in which they apply
     Ls,
@@ -79,5 +82,8 @@ pub enum NameCommand {
     Rm {
         /// The IPNS name
         name: String,
+        /// Remove a record from before this node joined, which its cluster has not taken over
+        #[arg(long)]
+        local: bool,
     },
 }

@@ -32,6 +32,12 @@ macro_rules! rows {
                 /// list the stored IPNS records
                 NameLs = "name.ls" [Everyone, Ipfs, Master] Local:
                     KeyPageRequest => NamePage, "{}";
+                /// list the IPNS records from before this node joined that its cluster has not taken over
+                NameLocalLs = "name.local.ls" [Everyone, Ipfs, Local] Local:
+                    KeyPageRequest => NamePage, "{}";
+                /// remove an IPNS record from before this node joined
+                NameLocalRm = "name.local.rm" [Everyone, Ipfs, Local] Local:
+                    NameRequest => NameInfo, NAME;
                 /// point an IPNS name to a path, and keep republishing it
                 NamePublish = "name.publish" [Everyone, Ipfs, Local] Local:
                     NamePublishRequest => NamePublished, PATH;
