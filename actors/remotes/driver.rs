@@ -110,7 +110,7 @@ pub fn failing_remotes(service: &Remotes) -> Vec<(String, String)> {
             _ if damaged > 0 => format!("{damaged} packs are missing or corrupt"),
             (None, Some(pin)) => format!("{} cannot be copied: {}", pin.cid, pin.reason),
             _ if needs_reconcile => {
-                "the cluster was restored, so backups and deletions wait until it is reconciled"
+                "the cluster was restored, so copies of mutable files, backups and deletions wait until it is reconciled"
                     .to_owned()
             }
             (None, None) => return None,

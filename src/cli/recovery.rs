@@ -141,7 +141,7 @@ fn tell<W: Write>(
 
 const AFTER_CLUSTER: &str = "ipfs-kit cluster token create --uses N\n\
     then: on each surviving worker, stop the node and run ipfs-kit cluster rejoin --join TOKEN";
-const AFTER_STANDALONE: &str = "pin again what was added since the backup; all blocks that are stored now stay until \
+const AFTER_STANDALONE: &str = "pin again what was added or extended since the backup; all blocks that are stored now stay until \
     you run ipfs-kit store gc";
 
 async fn restore<W: Write>(
@@ -159,6 +159,7 @@ async fn restore<W: Write>(
         (None, None) => return Err(CliError::new(Code::Usage, "no backup is given").into()),
     };
     let (pins, at_ms) = (state.pins().len(), state.clock_ms());
+    let remotes: Vec<_> = state.remotes().all().map(|it| it.remote().name.clone()).collect();
     let restored = history::restore_standalone(settings, &mut state).and_then(|left| match left {
         Some(left) => Ok((left, AFTER_STANDALONE)),
         None => history::restore(settings, state).map(|left| (left, AFTER_CLUSTER)),
@@ -172,17 +173,19 @@ async fn restore<W: Write>(
     );
     prose.push_str(&not_restored(&left, origin.as_ref().map(|(remote, _)| remote.as_str())));
     prose.push_str(&format!("next: ipfs-kit --folder {folder} up, then {next}\n"));
+    for remote in remotes {
+        prose.push_str(&format!(
+            "then: ipfs-kit remote reconcile {remote}; until it has run with --adopt or --delete, nothing is deleted \
+             from the remote or backed up to it, and mutable files are not copied there\n"
+        ));
+    }
     let mut result = to_value(&left)?;
     if let Some(result) = result.as_object_mut() {
         result.insert("pins".into(), json!(pins));
         result.insert("at_ms".into(), json!(at_ms));
     }
     if let Some((remote, url)) = origin {
-        prose = format!(
-            "restored from {url}\n{prose}\
-             then: ipfs-kit remote reconcile {remote}; until it has run with --adopt or --delete, nothing is deleted \
-             from the remote or backed up to it\n"
-        );
+        prose = format!("restored from {url}\n{prose}");
         result["remote"] = json!(remote);
         result["backup"] = json!(url);
     }
@@ -214,8 +217,9 @@ fn not_restored(left: &LeftBehind, remote: Option<&str>) -> String {
     );
     if remote.is_some() && left.uncopied_count > 0 {
         let roots: Vec<String> = left.uncopied.iter().map(ToString::to_string).collect();
+        let unless = if members.is_empty() { ", unless it is stored here" } else { "" };
         lines.push(format!(
-            "not restored: the content of {} pins that had no remote copy, including {}",
+            "not restored{unless}: the content of {} pins that had no remote copy, including {}",
             left.uncopied_count,
             roots.join(", ")
         ));

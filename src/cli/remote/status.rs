@@ -104,7 +104,7 @@ fn problems(usage: &RemoteUsage) -> Vec<String> {
     }
     if usage.needs_reconcile {
         lines.push(format!(
-            "{name}: deletions and backups are paused since the cluster was restored or recovered; \
+            "{name}: copies of mutable files, deletions and backups are paused since the cluster was restored or recovered; \
              run ipfs-kit remote reconcile {name}"
         ));
     }
