@@ -1,6 +1,7 @@
 //! Gives the cluster the pins, files, users and names that a member had before it joined.
 
 mod former;
+mod local_pins;
 mod pins;
 mod request;
 mod rules;

@@ -94,6 +94,7 @@ async fn bring_once(
     rules: &mut Rules,
 ) -> Result<Option<Failure>, Failure> {
     let (ctx, mut after) = (&*service.ctx, None);
+    let _handover = ctx.handover_lock.lock().await;
     let mut refused = bring_users(ctx, cluster).await.err();
     loop {
         let own = ctx
@@ -120,9 +121,7 @@ async fn bring_once(
     if former_rows(ctx, TableId::FILES).is_empty() {
         release(ctx, claims_after(ctx, None, |owner| owner == Owner::Files)).await?;
     }
-    let handover = ctx.handover_lock.lock().await;
     let (rules, names) = (rules.offer(ctx).await.err(), offer_names(ctx).await.err());
-    drop(handover);
     let follows = offer_follows(ctx).await.err();
     // Follows wait for their pins, so the refusal of a pin is the better reason.
     Ok(claims.or(refused).or(files).or(rules).or(names).or(follows))

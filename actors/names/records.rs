@@ -33,7 +33,7 @@ fn invalid(name: &str, reason: &dyn std::fmt::Display) -> Failure {
 
 fn unknown(name: &str) -> Failure {
     failure(Code::NotFound, format!("no IPNS record is stored for {name}"))
-        .hint("`name.import` stores one")
+        .hint("`name.import` stores one; `name.ls` shows the records, and which of them are local")
 }
 
 pub(crate) fn name_info(ctx: &Context, name: &str, encoded: &[u8]) -> Result<NameInfo, Failure> {

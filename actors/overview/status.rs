@@ -90,17 +90,18 @@ fn not_taken_over(ctx: &Context) -> Vec<String> {
         warnings.push(warning.into());
     } else if [TableId::DENY, TableId::DENY_HASHES, TableId::NAMES].into_iter().any(has) {
         let warning = "denylist rules or names from before this node joined apply to this node only, \
-                       until it is a worker or a master and the cluster accepts them";
+                       see `deny.ls`, `name.ls` and the log for the reason";
         warnings.push(warning.into());
     }
     if has(TableId::FOLLOWS) {
         warnings.push(
-            "follows from before this node joined are paused; see the log for the reason".into(),
+            "follows from before this node joined are not the cluster's yet; a leecher's end, and keep their pins".into(),
         );
     }
     if ctx.holdings.has_own() || ctx.former_state(|state| state.user_pin_count()) > Some(0) {
         let warning = "some pins made before this node joined are not yet cluster pins; they \
-             are kept locally, see the log for the reason";
+             are kept locally, see the log for the reason; the operations pin.local.ls and pin.local.rm list and \
+             remove them";
         warnings.push(warning.into());
     }
     warnings
@@ -114,7 +115,7 @@ async fn space_warning(ctx: &Context) -> Option<String> {
         Ok(Ok(Ok(stat))) => stat.is_full,
         _ => ctx.usage.read(|it| it.max_bytes > 0 && it.max_bytes <= it.used_bytes.max(1)),
     };
-    is_full.then(|| "the store has no free space; unpin something, free disk space, or change storage.max or storage.reserve".into())
+    is_full.then(|| "the store has little or no free space; unpin something, free disk space, or change storage.max or storage.reserve".into())
 }
 
 fn node_warnings(ctx: &Context) -> Vec<String> {

@@ -2892,6 +2892,25 @@ class Operations:
         """
 
     @forwarded
+    def pin_local_ls(self, *, after: str | None = None, correlation_id: str | None = None) -> Result:
+        """List the pins from before this node joined that its cluster has not taken over.
+
+        Runs ``pin.local.ls``.
+
+        :param after: ``next`` of the previous page; absent for the first page.
+        :return: A result with ``items``, ``next``.
+        """
+
+    @forwarded
+    def pin_local_rm(self, cid: str, *, correlation_id: str | None = None) -> Result:
+        """Remove a pin from before this node joined, with all its claims.
+
+        Runs ``pin.local.rm``.
+
+        :param cid: The root CID of the DAG.
+        """
+
+    @forwarded
     def pin_ls(
         self,
         *,

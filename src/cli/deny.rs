@@ -49,7 +49,7 @@ async fn list<W: Write>(session: &mut Session<W>) -> VerbResult {
         local_rows::read::<DenyLocalLs, DenyLs, _>(session, |it| (it.items, it.next)).await?;
     // The cluster's rules override local ones.
     rules.sort_by_key(|rule| (!rule.local, rule.item.order));
-    local_rows::print(session, &rules, RULES, "deny")
+    local_rows::print(session, &rules, RULES, "ipfs-kit deny rm --local")
 }
 
 fn read(file: &Path) -> Result<Vec<Rule>, CliError> {

@@ -67,7 +67,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: NameCommand) -> Ve
             let names =
                 local_rows::read::<NameLocalLs, NameLs, _>(session, |it| (it.items, it.next))
                     .await?;
-            return local_rows::print(session, &names, NAME, "name");
+            return local_rows::print(session, &names, NAME, "ipfs-kit name rm --local");
         }
     };
     session.print(&info, NAME, "/value")?;

@@ -22,7 +22,7 @@ pub struct Row<T> {
 /// a page and the key of the next.
 pub async fn read<Local, Cluster, T>(
     session: &Session<impl Write>,
-    split: fn(Local::Response) -> (Vec<T>, Option<String>),
+    split: impl Fn(Local::Response) -> (Vec<T>, Option<String>),
 ) -> Result<Vec<Row<T>>, CliError>
 where
     Local: Operation<Request = KeyPageRequest>,
@@ -47,18 +47,17 @@ where
     Ok(rows)
 }
 
-/// `command` is the one whose `rm` removes these rows.
+/// `remove` is the command that removes a local row.
 pub fn print(
     session: &mut Session<impl Write>,
     rows: &[Row<impl Serialize>],
     columns: &'static [Column],
-    command: &str,
+    remove: &str,
 ) -> VerbResult {
     session.print_all(rows, columns)?;
     if let local @ 1.. = rows.iter().filter(|row| row.local).count() {
-        session.say(&format!(
-            "local to this node: the first {local} of these; ipfs-kit {command} rm --local removes them"
-        ));
+        session
+            .say(&format!("local to this node: the first {local} of these; {remove} removes them"));
     }
     Ok(Done::Fully)
 }

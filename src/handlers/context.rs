@@ -118,7 +118,7 @@ pub struct Context {
     pub(crate) denylist: Shared<Option<Built>>,
     /// Held from reading a claim until it is changed, where no single command does both.
     pub(crate) claims_lock: Mutex<()>,
-    /// Held while rules or names of the former standalone state are handed over or removed.
+    /// Held while the former standalone state is handed over, or a part of it is removed.
     pub handover_lock: Mutex<()>,
     /// Held while a plan of rebalancing is computed.
     pub(crate) rebalance_plan_lock: Mutex<()>,

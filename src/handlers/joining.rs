@@ -35,7 +35,7 @@ pub async fn commit_former(ctx: &Context, ops: Vec<Op>) -> Result<(), Failure> {
 /// A row that was removed while it was being handed over would reach the cluster all the same.
 pub async fn pause_handover(ctx: &Context) -> Result<MutexGuard<'_, ()>, Failure> {
     tokio::time::timeout(PAUSE_WITHIN, ctx.handover_lock.lock()).await.map_err(|_| {
-        failure(Code::Busy, "this node is handing its rules and names over to the cluster".into())
+        failure(Code::Busy, "this node is handing its former state over to the cluster".into())
             .hint("nothing was removed; try again, or remove it from the cluster afterwards")
     })
 }

@@ -41,6 +41,7 @@ mod overview;
 mod paths;
 mod pin_add;
 mod pin_check;
+mod pin_local;
 mod pin_network;
 mod pin_summary;
 mod pin_wait;
@@ -120,6 +121,7 @@ pub use overview::{
 pub use paths::{ContentInfo, LsPage, LsRequest, PathRequest};
 pub use pin_add::PinAddRequest;
 pub use pin_check::{CopyChecked, PinCheckRequest};
+pub use pin_local::{LocalPin, LocalPinPage, LocalPinsRequest};
 pub use pin_network::{
     AnnouncedRequest, AnnouncedRoots, FetchSource, HolderFetch, ProgressList, ReplicaProgress,
 };

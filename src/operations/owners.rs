@@ -103,6 +103,7 @@ unary! {
     files, queued: FilesCommit FilesRelease FilesReset FilesStage FilesTurn;
     follows, direct: PinFollowResolve PinFollows;
     follows, queued: PinFollow PinFollowImport PinFollowStart PinUnfollow;
+    joining, direct: PinLocalLs PinLocalRm;
     monitor, direct: Actors ClusterOverview Metrics OverviewOfMaster OverviewReadings PinSummarize Status;
     names, direct: KeyLs NameLocalLs NameLookup NameLs NameRenewed NameResolve NameShow;
     names, queued: KeyExport KeyGen KeyImport KeyRename KeyRm NameImport NameLocalRm NamePublish NameRm;

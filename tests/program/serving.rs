@@ -255,6 +255,30 @@ async fn a_leecher_lists_applies_and_removes_the_rules_from_before_it_joined() {
 }
 
 #[tokio::test]
+async fn a_joining_node_lifts_no_ban_and_can_remove_its_denied_pin() {
+    let (place, address) = (Place::new(), free_address());
+    let node = place.node("w", &["--listen", &address, "--advertise", &address]).await;
+    let cid = add(&node, &place, b"unwanted", &[]).await;
+    let (ban, own) = (format!("/ipfs/{cid}"), "/ipns/own.example");
+    node.says(&["deny", "add", &format!("!{ban}"), "/ipns/allowed.example", own]).await;
+    let master = place.master("m").await;
+    master.says(&["deny", "add", &ban, "!/ipns/allowed.example"]).await;
+    node.says(&["node", "join", &master.token(&[]).await]).await;
+    master.until(&["deny", "ls"], |rules| rules[2]["rule"] == own).await;
+    let rules = master.json(&["deny", "ls"]).await;
+    assert_eq!([&rules[0]["rule"], &rules[1]["rule"]], [&ban, "!/ipns/allowed.example"]);
+    node.until(&["deny", "ls"], |it| it[0]["rule"] == format!("!{ban}") && it[1] == rules[0]).await;
+
+    assert_eq!(node.json(&["call", "pin.local.ls"]).await["items"][0]["cid"], cid);
+    let remove = ["call", "pin.local.rm", &serde_json::json!({ "cid": cid }).to_string()];
+    node.says(&remove).await;
+    node.says(&["deny", "rm", "--local", &ban]).await;
+    let node = Node::up(&node.folder_after_kill().await, &[]).await;
+    node.run(&remove).await.refused(3, "E_NOT_FOUND", &["no local pin"]);
+    assert!(!node.json(&["status"]).await["warnings"].to_string().contains("before this node"));
+}
+
+#[tokio::test]
 async fn a_response_is_cut_off_when_a_block_is_missing_and_holds_its_slot_until_then() {
     let place = Place::new();
     let node =

@@ -18,6 +18,7 @@ use super::index::*;
 use super::keys::*;
 use super::names::*;
 use super::overview::{LeaderReadings, Overview};
+use super::pin_local::{LocalPinPage, LocalPinsRequest};
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
 use super::rebalance::*;
 use super::remotes::*;

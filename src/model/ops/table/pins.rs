@@ -53,6 +53,12 @@ macro_rules! rows {
                 /// list pins from a master's last known state (paginated)
                 PinKnown = "pin.known" [Everyone, Cluster, AnyMaster] Read:
                     PinKnownRequest => PinPage, r#"{"page":{"limit":100}}"#;
+                /// list the pins from before this node joined that its cluster has not taken over
+                PinLocalLs = "pin.local.ls" [Everyone, Ipfs, Local]:
+                    LocalPinsRequest => LocalPinPage, "{}";
+                /// remove a pin from before this node joined, with all its claims
+                PinLocalRm = "pin.local.rm" [Everyone, Ipfs, Local]:
+                    CidRequest => Nothing, CID;
                 /// list pins (paginated)
                 PinLs = "pin.ls" [Everyone, Ipfs, Master] Read:
                     PinLsRequest => PinPage, r#"{"limit":100}"#;
