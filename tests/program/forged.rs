@@ -188,11 +188,13 @@ async fn a_forged_copy_convinces_no_member_and_is_replaced_by_a_good_one() {
     master.until(&["pin", "status", &root], |pin| pin["status"] == "pinned").await;
     assert_eq!(worker.says(&["cat", &root]).await, content);
 
-    // Nobody asks for it this time: the worker reads all that it has, and finds what is wrong.
-    let folder = worker.stopped().await;
+    // Nobody asks for it this time: the worker reads all that it has, and finds what is wrong. The master is down
+    // until then, because its audit could come first.
+    let (folder, of_master) = (worker.stopped().await, master.stopped().await);
     forge(&folder, &root);
     let worker = Node::up(&folder, &[("IPFS_KIT_STORAGE_SCRUB", "1s")]).await;
     worker.has_written("a stored block is damaged and counts as absent").await;
+    let master = Node::up(&of_master, &[]).await;
     worker.until(&["store", "stat"], |stat| stat["damaged"] == 0 && stat["blocks"] == 1).await;
     master.stop().await;
     assert_eq!(worker.says(&["cat", &root]).await, content);

@@ -128,6 +128,8 @@ async fn opens(release: &str) {
     let are_pinned =
         |pins: &Value| pins.as_array().unwrap().iter().all(|it| it["status"] == "pinned");
     worker.until(&["pin", "ls"], are_pinned).await;
+    // A follow reports that its resolver was down, until the next retry.
+    master.until(&["pin", "follows"], |it| !it.to_string().contains("can't be reached")).await;
     answers_as_recorded(&place, "master", &master).await;
     answers_as_recorded(&place, "worker", &worker).await;
     has_the_content(&place, "master", &worker).await;
