@@ -19,6 +19,7 @@ use ipfs_kit_executor::{Pool, lease_clock_ms};
 
 mod folder;
 mod gpus;
+pub mod leftovers;
 mod output;
 mod programs;
 mod system;
@@ -55,10 +56,9 @@ pub struct ChildJobs {
 }
 
 impl ChildJobs {
-    /// Those of a node on a machine like this. Removes what an earlier run has left.
+    /// Those of a node on a machine like this. [`leftovers::remove`] must have run.
     pub fn new(settings: &Settings, machine: &Probe, executor: Arc<dyn Executor>) -> Self {
         let (tasks, place) = (&settings.tasks, settings.folder.join(JOBS));
-        folder::remove(&place);
         let beside = std::env::current_exe().ok().map(|own| own.with_file_name(WASM_EXECUTOR));
         let wasm = beside.filter(|path| path.is_file());
         let mut labels: BTreeSet<String> =

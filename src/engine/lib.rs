@@ -18,7 +18,7 @@ use ipfs_kit_adapters::clock::SystemClock;
 use ipfs_kit_adapters::entropy::SystemEntropy;
 use ipfs_kit_adapters::executor::Threads;
 use ipfs_kit_adapters::gateway::gateways;
-use ipfs_kit_adapters::jobs::ChildJobs;
+use ipfs_kit_adapters::jobs::{ChildJobs, leftovers};
 use ipfs_kit_adapters::machine::{Syncs, SystemMachine, TimedDisk, is_volatile};
 use ipfs_kit_adapters::network::Libp2pNetwork;
 use ipfs_kit_config::{ApiAddress, Settings};
@@ -149,6 +149,7 @@ pub async fn start(settings: &Settings, disk: DiskMaker) -> Result<Running, Engi
     secrets::refuse_exposed(folder)?;
     let keypair = files::read_key(&folder.join(files::KEY_FILE))?;
     let key = PeerKey(keypair.peer_key().into());
+    leftovers::remove(folder);
     let incarnation = files::next_incarnation(folder, &disk, &key)?;
     let tokens = Tokens::open(folder)?;
     let runtime = tokio::runtime::Handle::current();

@@ -1,11 +1,11 @@
-//! Inputs stay in their folder.
+//! Inputs and removals stay in the jobs' directories.
 
 use std::io::ErrorKind;
 use std::os::unix::ffi::OsStrExt;
 
 use ipfs_kit_actors::ports::jobs::InputPart;
 
-use super::folder;
+use super::{JOBS, folder, leftovers};
 
 #[test]
 fn no_input_is_written_through_a_link_or_above_the_folder() {
@@ -23,4 +23,18 @@ fn no_input_is_written_through_a_link_or_above_the_folder() {
     assert_eq!(put(&["..", "key"], file()), Err(ErrorKind::InvalidInput));
     assert_eq!(put(&["/key"], file()), Err(ErrorKind::InvalidInput));
     assert_eq!(outside.path().read_dir().unwrap().count(), 0);
+}
+
+#[test]
+fn an_interrupted_removal_frees_the_name_and_is_finished_by_the_next_start() {
+    let data = tempfile::tempdir().unwrap();
+    let (data, jobs) = (data.path(), data.path().join(JOBS));
+    std::fs::create_dir_all(data.join("blocks/kept")).unwrap();
+    std::fs::create_dir_all(jobs.join("1-0-1")).unwrap();
+    leftovers::remove_with(data, drop);
+    assert_eq!(data.read_dir().unwrap().count(), 2);
+    std::os::unix::fs::symlink("blocks", &jobs).unwrap();
+    leftovers::remove_with(data, |job| job());
+    assert_eq!(data.read_dir().unwrap().count(), 1);
+    assert!(data.join("blocks/kept").exists());
 }

@@ -1,10 +1,11 @@
 //! Input that would exhaust the stack, the memory or the time of whatever parses it.
 
 use std::mem::ManuallyDrop;
+use std::os::unix::fs::MetadataExt;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Node, Place, http_post};
+use crate::harness::{Node, Place, eventually, http_post};
 
 fn nested(opening: &str, depth: usize) -> String {
     format!("*{}b{}", opening.repeat(depth), "}".repeat(depth))
@@ -80,7 +81,17 @@ async fn what_a_job_left_is_removed_however_deep_it_is() {
         std::fs::rename(&tree, parent.join("d")).unwrap();
         std::fs::rename(&parent, &tree).unwrap();
     }
-    Node::up(&data, &[]).await.works("text").await;
-    assert!(!tree.exists());
+    let removed =
+        data.join(format!("jobs.removed-{}", data.join("jobs").metadata().unwrap().ino()));
+    let node = Node::up(&data, &[]).await;
+    node.works("text").await;
+    // Only progress has a deadline: on some file systems, each removal waits for the disk.
+    let changed = || removed.metadata().and_then(|it| it.modified()).ok();
+    while let last @ Some(_) = changed() {
+        assert!(eventually(async || changed() != last).await, "{}", node.log());
+    }
+    let mut names = data.read_dir().unwrap().map(|entry| entry.unwrap().file_name());
+    assert!(!names.any(|name| name.to_string_lossy().starts_with("jobs")));
+    node.stopped().await;
     drop(ManuallyDrop::into_inner(place));
 }
