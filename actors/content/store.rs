@@ -139,7 +139,7 @@ fn is_over(verdict: LeaseVerdict, lease: LeaseId, absent: &mut BTreeMap<LeaseId,
 }
 
 /// The current usage, and the number of corrupt blocks. Only the free space comes from the disk; if it cannot be
-/// measured, none is reported, and the other numbers stay current.
+/// measured, it counts as none, and the other numbers stay current.
 fn measured(blocks: &BlockStore) -> (Usage, usize) {
     let stat = blocks.stat().unwrap_or_else(|reason| {
         tracing::warn!(%reason, "free disk space can't be measured; reporting none");

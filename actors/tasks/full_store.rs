@@ -46,7 +46,7 @@ impl FullStore {
         let Ok(Ok(Ok(stat))) = tokio::time::timeout(MEASURE_WITHIN, measure).await else {
             return false;
         };
-        let is_full = stat.free_bytes < BLOCK_BYTES_MAX as u64;
+        let is_full = stat.is_full || stat.free_bytes < BLOCK_BYTES_MAX as u64;
         if !is_full {
             self.failures.write(|count| *count = count.saturating_sub(seen));
         }

@@ -51,6 +51,7 @@ static COLLECTED: &[Column] = &[
     Column::text("MOVED", "/moved_blocks"),
     Column::text("DAMAGED", "/damaged_blocks"),
     Column::text("INCOMPLETE", "/incomplete_roots"),
+    Column::text("POSTPONED", "/postponed_segments"),
 ];
 
 static BAD: &[Column] = &[

@@ -488,6 +488,7 @@ impl BlockStore {
         let lent = self.inner.neighbour.get().map_or(0, |neighbour| neighbour.held_bytes());
         let unreserved =
             disk_free_bytes.saturating_add(lent).saturating_sub(self.inner.options.reserve_bytes);
+        let unreserved = unreserved.saturating_add(self.inner.preallocated_bytes());
         let catalog = read(&self.inner.catalog);
         let max_bytes = self.inner.options.max_bytes;
         let bound_free = max_bytes.map_or(u64::MAX, |max| max.saturating_sub(catalog.used_bytes));

@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::format::{Listing, listings};
+use super::format::{Listing, listings, record_bytes};
 use super::index::Slot;
 use super::open::encode_listing;
 use super::scan::scan;
@@ -268,6 +268,10 @@ impl Inner {
         if sorted.dead.is_empty() || living_bytes >= threshold {
             return Ok(());
         }
+        if !self.may_copy(&sorted.living)? {
+            report.postponed_segments += 1;
+            return Ok(());
+        }
         match self.move_living(segment, &sorted.living, report, ask) {
             Err(GcError::Put(PutError::Disk(error))) if error.is_full() => {
                 report.postponed_segments += 1;
@@ -275,6 +279,20 @@ impl Inner {
             }
             other => other,
         }
+    }
+
+    /// A compaction may use the reserve only if it can finish, because only then does the space come back.
+    fn may_copy(&self, living: &[(Key, Slot)]) -> Result<bool, DiskError> {
+        if self.options.reserve_bytes == 0 {
+            return Ok(true);
+        }
+        // The listing has each key again.
+        let size = |(key, slot): &(Key, Slot)| {
+            record_bytes(2 * key.multihash().encoded_len(), slot.len as usize)
+        };
+        let bytes: u64 = living.iter().map(size).sum();
+        let margin = bytes.min(self.options.frame_bytes as u64);
+        Ok(bytes + margin <= self.claim_room()?.saturating_add(self.preallocated_bytes()))
     }
 
     /// Decides one block, atomically with every put and lease.

@@ -13,7 +13,7 @@ use super::segments::{
 };
 use super::unpinned::Unpinned;
 use super::writer::{Flusher, Frame, OpenSegment, Writer, position};
-use super::{BlockStoreOptions, Inner, Key, OpenError, Place, write};
+use super::{BlockStoreOptions, Inner, Key, OpenError, Place, lock, write};
 use crate::disk::{
     ALIGN_BYTES, AlignedBuf, Disk, DiskError, DiskFile, Io, Open, align_up, create_dir_durable,
     join,
@@ -229,6 +229,7 @@ impl Inner {
             OpenSegment { number: segment, file, end: found.end, synced_end: found.end, listing };
         let room = found.end + self.options.frame_bytes as u64 <= self.options.segment_bytes;
         if clean && room {
+            *lock(&self.allocated) = (segment, open.file.len()?);
             self.set_stat(segment, stat);
             return Ok(Some(open));
         }

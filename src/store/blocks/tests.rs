@@ -252,6 +252,24 @@ fn new_blocks_leave_the_reserve_free() {
 }
 
 #[test]
+fn preallocated_space_counts_as_free_once() {
+    let disk = SimDisk::new(1);
+    disk.set_capacity(2 << 20);
+    let options = BlockStoreOptions { reserve_bytes: 1 << 20, segment_bytes: 4 << 20, ..OPTIONS };
+    let open = || BlockStore::open(port(&disk), "blocks", options).unwrap().0;
+    let capacity = open().stat().unwrap().free_bytes;
+    // A store that was not closed continues its segment.
+    for (number, finish) in (0..).zip([BlockStore::sync, BlockStore::sync, BlockStore::close]) {
+        let store = open();
+        store.put_many(&[block(number)]).unwrap();
+        finish(&store).unwrap();
+        let stat = store.stat().unwrap();
+        assert!(!stat.is_full, "{stat:?}");
+        assert!((stat.used_bytes + stat.free_bytes).abs_diff(capacity) <= 8192, "{stat:?}");
+    }
+}
+
+#[test]
 fn a_full_disk_leaves_the_store_readable_and_writable_later() {
     let disk = SimDisk::new(1);
     let (store, _) = open(&disk);

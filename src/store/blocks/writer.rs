@@ -174,13 +174,20 @@ impl Inner {
         }
     }
 
+    /// The unwritten rest of the open segment, which the file system counts as used.
+    pub(super) fn preallocated_bytes(&self) -> u64 {
+        let (segment, allocated) = *lock(&self.allocated);
+        let open = read(&self.catalog).segments.get(&segment).copied().filter(|it| !it.sealed);
+        open.map_or(0, |it| allocated.saturating_sub(it.bytes))
+    }
+
     /// The disk space that `more` bytes need: two frames may wait in memory for their write.
     pub(super) fn wanted_bytes(&self, more: u64) -> u64 {
         more.saturating_add(2 * self.options.frame_bytes as u64)
     }
 
     /// What is free on the file system once the neighbour has given way.
-    fn claim_room(&self) -> Result<u64, DiskError> {
+    pub(super) fn claim_room(&self) -> Result<u64, DiskError> {
         if let Some(neighbour) = self.neighbour.get() {
             neighbour.give_way();
         }

@@ -288,3 +288,18 @@ fn a_full_disk_lets_no_marked_block_go_before_its_copy_is_durable() {
     disk.crash_with(Loss::All);
     expect_only(&open(&disk).0, 0..60, keep);
 }
+
+#[test]
+fn a_compaction_uses_the_reserve_only_if_it_can_finish() {
+    let (disk, reserve_bytes) = (SimDisk::new(1), 128 << 10);
+    let options = BlockStoreOptions { reserve_bytes, segment_bytes: 4 << 20, ..OPTIONS };
+    let (store, _) = BlockStore::open(port(&disk), "blocks", options).unwrap();
+    store.put_many(&blocks(0..300)).unwrap();
+    store.close().unwrap();
+    let space = disk.space().unwrap();
+    disk.set_capacity(space.total_bytes - space.free_bytes + reserve_bytes);
+    let report = collect(&store, 0..300, |n| n < 150).unwrap();
+    assert_eq!((report.postponed_segments, report.moved_blocks, store.trouble()), (1, 0, None));
+    assert_eq!(collect(&store, 0..300, |n| n < 28).unwrap().removed_segments, 1);
+    expect_only(&store, 0..300, |n| n < 28);
+}
