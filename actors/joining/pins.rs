@@ -153,20 +153,27 @@ async fn bring_claims(ctx: &Context, cluster: &Cluster) -> Result<(), Failure> {
     }
 }
 
-/// Gives each own pin a claim. The claims that the cluster has stay as they are.
+/// A pin with a successful result may be removed here: a lease keeps its blocks until there are replicas.
 async fn offer(
     ctx: &Context,
     cluster: &Cluster,
     own: BTreeMap<Cid, (Label, Option<u64>)>,
 ) -> Result<Vec<(Cid, Result<(), Failure>)>, Failure> {
-    // Whatever becomes of the pins, and whoever has asked for them first: the blocks stay until there are replicas.
-    keep_present(
-        ctx,
-        own.iter()
-            .map(|(cid, (label, _))| (cid.clone(), direct::is_direct(&label.metadata)))
-            .collect(),
-    )
-    .await?;
+    let direct = own.iter().filter(|(_, (label, _))| direct::is_direct(&label.metadata));
+    let direct: BTreeSet<Cid> = direct.map(|(cid, _)| cid.clone()).collect();
+    let answers = claim_each(ctx, cluster, own).await?;
+    // Refused pins keep their blocks themselves. A lease for each attempt would fill the table.
+    let taken = answers.iter().filter(|(_, answer)| answer.is_ok());
+    keep_present(ctx, taken.map(|(cid, _)| (cid.clone(), direct.contains(cid))).collect()).await?;
+    Ok(answers)
+}
+
+/// Gives each own pin a claim. The claims that the cluster has stay as they are.
+async fn claim_each(
+    ctx: &Context,
+    cluster: &Cluster,
+    own: BTreeMap<Cid, (Label, Option<u64>)>,
+) -> Result<Vec<(Cid, Result<(), Failure>)>, Failure> {
     let pins = own.keys().map(|cid| CidRequest { cid: cid.clone() }).collect();
     let known = ctx.ask::<ops::PinsStatus>(PinsStatusRequest { pins }).await?;
     let (Some(first), Some(last)) = (own.keys().next(), own.keys().next_back()) else {

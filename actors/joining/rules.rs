@@ -6,11 +6,11 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::service::backoff;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::level::{Feature, Level};
 use ipfs_kit_core::limits;
-use ipfs_kit_core::ops::{self, DenyRequest, DenyRule, DenyStageRequest, KeyPageRequest};
+use ipfs_kit_core::ops::{self, DenyImportRequest, DenyRequest, DenyStageRequest, KeyPageRequest};
 use ipfs_kit_core::records::TableId;
-use ipfs_kit_core::records::deny::{self, DenyOp, StoredRule};
+use ipfs_kit_core::records::deny::{self, Comparison, DenyOp, Handover, StoredRule};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::joining::commit_former;
 use ipfs_kit_handlers::records::check_may_write;
@@ -21,13 +21,16 @@ const RETRY_FIRST: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_hours(1);
 /// A hashed rule takes this many times more space as a row than packed.
 const UNPACKED: u64 = 4;
+const VIEW_POLL: Duration = Duration::from_millis(50);
+const VIEW_WITHIN: Duration = Duration::from_secs(30);
+const UPGRADE: &str = "upgrade all members; until then only its gateway applies its rules";
 
 /// An attempt can send millions of rules through the log, so failures back off.
 #[derive(Default)]
 pub(crate) struct Rules {
     failures: u32,
-    /// When the next attempt is due, and why the last one failed.
-    retry: Option<(Instant, Failure)>,
+    /// When the next attempt is due, and why the last one failed. An upgrade makes it due at once.
+    retry: Option<(Instant, Level, Failure)>,
 }
 
 impl Rules {
@@ -35,13 +38,17 @@ impl Rules {
         let Some(bytes @ 1..) = ctx.former_state(bytes_as_rows) else { return Ok(()) };
         check_may_write(ctx, ctx.local_caller())?;
         check_shared_budget(ctx, bytes)?;
-        if let Some((_, error)) = self.retry.as_ref().filter(|(due, _)| Instant::now() < *due) {
+        let level = ctx.level();
+        if let Some((due, tried, error)) = &self.retry
+            && Instant::now() < *due
+            && *tried == level
+        {
             return Err(error.clone());
         }
         send(ctx).await.inspect_err(|error| {
             self.failures += 1;
             let pause = backoff(self.failures, RETRY_FIRST, RETRY_MAX);
-            self.retry = Some((Instant::now() + pause, error.clone()));
+            self.retry = Some((Instant::now() + pause, level, error.clone()));
         })
     }
 }
@@ -59,37 +66,20 @@ fn check_shared_budget(ctx: &Context, bytes: u64) -> Result<(), Failure> {
         return Ok(());
     }
     Err(failure(Code::Conflict, "this node's denylist is too large for the cluster version".into())
-        .hint("upgrade all members; until then only its gateway applies its rules"))
+        .hint(UPGRADE))
 }
 
 async fn send(ctx: &Context) -> Result<(), Failure> {
     let own = ctx.former_state(|it| deny::list(it.records(), "", usize::MAX)).unwrap_or_default();
-    let (mut of_cluster, mut has_rules) = (vec![None; own.len()], false);
+    let mut comparison = Comparison::new(own);
     // From a master, because this node's view may lag.
     let mut next = Some(String::new());
     while let Some(after) = next {
         let page = ctx.ask::<ops::DenyLs>(KeyPageRequest { after }).await?;
-        has_rules |= !page.items.is_empty();
-        for DenyRule { rule, .. } in page.items {
-            let pattern = rule.trim_start_matches('!');
-            if let Ok(at) = own.binary_search_by(|it| it.pattern.as_str().cmp(pattern)) {
-                of_cluster[at] = Some(rule.starts_with('!'));
-            }
-        }
+        page.items.iter().for_each(|it| comparison.compare(&it.rule));
         next = page.next;
     }
-    let (mut rules, mut settled, mut withheld) = (Vec::new(), Vec::new(), 0);
-    for (rule, cluster_allows) in own.into_iter().zip(of_cluster) {
-        // An exception would come after the cluster's rules, and hashes hide which of them it would override.
-        if rule.allows && has_rules && cluster_allows != Some(true) {
-            withheld += 1;
-            continue;
-        }
-        settled.push(rule.pattern.clone());
-        // The cluster's rule for a pattern keeps its place, so a repeated handover changes nothing.
-        rules.extend(cluster_allows.is_none().then_some(rule));
-    }
-    rules.sort_by_key(|rule| rule.order);
+    let Handover { rules, settled, withheld } = comparison.finish();
     upload(ctx, rules).await?;
     forget(ctx, settled).await?;
     match withheld {
@@ -105,13 +95,32 @@ async fn send(ctx: &Context) -> Result<(), Failure> {
 
 async fn forget(ctx: &Context, patterns: Vec<String>) -> Result<(), Failure> {
     for some in DenyStageRequest::parts(patterns.into_iter()) {
+        wait_for_view(ctx, &some).await?;
         commit_former(ctx, vec![Op::Deny(DenyOp::Remove(some))]).await?;
     }
     Ok(())
 }
 
+/// The gateway takes the cluster's rules from this node's view, which may lag.
+async fn wait_for_view(ctx: &Context, patterns: &[String]) -> Result<(), Failure> {
+    let deadline = Instant::now() + VIEW_WITHIN;
+    while ctx.view().read(|it| deny::find(it.records(), patterns)).contains(&None) {
+        if Instant::now() >= deadline {
+            let message = "this node has not received the cluster's denylist yet";
+            return Err(failure(Code::NotReady, message.into()));
+        }
+        tokio::time::sleep(VIEW_POLL).await;
+    }
+    Ok(())
+}
+
 async fn upload(ctx: &Context, rules: Vec<StoredRule>) -> Result<(), Failure> {
+    let if_empty = rules.iter().any(|rule| rule.allows);
     if !ctx.level().has(Feature::TableBudgets) {
+        if if_empty {
+            let message = "this cluster version cannot take over a denylist with exceptions";
+            return Err(failure(Code::Conflict, message.into()).hint(UPGRADE));
+        }
         for some in rules.chunks(limits::DENY_RULES_MAX) {
             let rules = some.iter().map(StoredRule::text).collect();
             ctx.ask::<ops::DenyAdd>(DenyRequest { rules }).await?;
@@ -120,17 +129,10 @@ async fn upload(ctx: &Context, rules: Vec<StoredRule>) -> Result<(), Failure> {
         }
         return Ok(());
     }
-    let (mut upload, has_exceptions) = (None, rules.iter().any(|rule| rule.allows));
+    let mut upload = None;
     for rules in DenyStageRequest::parts(rules.into_iter().map(|rule| rule.text())) {
         upload = Some(ctx.ask::<ops::DenyStage>(DenyStageRequest { rules, upload }).await?);
     }
     let Some(upload) = upload else { return Ok(()) };
-    if has_exceptions && !ctx.ask::<ops::DenyLs>(KeyPageRequest::default()).await?.items.is_empty()
-    {
-        return Err(failure(
-            Code::Busy,
-            "the cluster's denylist changed during the handover".into(),
-        ));
-    }
-    ctx.ask::<ops::DenyImport>(upload).await.map(drop)
+    ctx.ask::<ops::DenyImport>(DenyImportRequest { if_empty, ..upload.into() }).await.map(drop)
 }

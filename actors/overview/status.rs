@@ -89,7 +89,7 @@ fn not_taken_over(ctx: &Context) -> Vec<String> {
              kept locally, see the log for the reason";
         warnings.push(warning.into());
     } else if [TableId::DENY, TableId::DENY_HASHES, TableId::NAMES].into_iter().any(has) {
-        let warning = "denylist rules or names from before this node joined apply to this node only, \
+        let warning = "denylist rules or names from before this node joined are not the cluster's yet, \
                        see `deny.ls`, `name.ls` and the log for the reason";
         warnings.push(warning.into());
     }

@@ -865,13 +865,21 @@ class Operations:
         """
 
     @forwarded
-    def deny_import(self, id: str, parts: int, *, correlation_id: str | None = None) -> Result:
+    def deny_import(
+        self,
+        id: str,
+        parts: int,
+        *,
+        if_empty: bool | None = None,
+        correlation_id: str | None = None,
+    ) -> Result:
         """Add all rules of an uploaded denylist, or none.
 
         Runs ``deny.import``.
 
-        :param id: Chosen by the cluster.
-        :param parts: The number of parts so far.
+        :param id: From the response to the last part.
+        :param parts: From the response to the last part.
+        :param if_empty: If the denylist has any rule, discard the upload and fail with ``E_CONFLICT``.
         """
 
     @forwarded

@@ -98,7 +98,7 @@ async fn upload<W: Write>(
             .await?;
         progress.set(sent);
     }
-    session.client.run::<DenyImport>(&upload).await?;
+    session.client.run::<DenyImport>(&upload.into()).await?;
     Ok(())
 }
 

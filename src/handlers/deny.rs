@@ -11,8 +11,8 @@ use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::ops::{
-    self, Declared, DenyChanged, DenyPage, DenyRequest, DenyRule, DenyStageRequest, DenyUpload,
-    Handles, KeyPageRequest, Nothing,
+    self, Declared, DenyChanged, DenyImportRequest, DenyPage, DenyRequest, DenyRule,
+    DenyStageRequest, DenyUpload, Handles, KeyPageRequest, Nothing,
 };
 use ipfs_kit_core::records::deny::{self, DenyOp, StoredRule};
 use ipfs_kit_core::records::{Records, TableId, Write};
@@ -90,12 +90,9 @@ pub fn denylist(ctx: &Context) -> Result<Arc<Denylist>, Failure> {
 pub fn check_not_denied(ctx: &Context, cid: &Cid) -> Result<(), Failure> {
     // A new leader has its state before its view, and must not refuse pins meanwhile for a list that is empty.
     // Other roles have only a view.
-    let is_empty = |records: Records<'_>| {
-        [TableId::DENY, TableId::DENY_HASHES].iter().all(|table| records.head(*table).bytes == 0)
-    };
-    let is_empty = ctx.consensus().state.read(|it| is_empty(it.records()))
-        && ctx.view().read(|it| is_empty(it.records()))
-        && ctx.former_state(|it| is_empty(it.records())).unwrap_or(true);
+    let is_empty = ctx.consensus().state.read(|it| deny::is_empty(it.records()))
+        && ctx.view().read(|it| deny::is_empty(it.records()))
+        && ctx.former_state(|it| deny::is_empty(it.records())).unwrap_or(true);
     if !is_empty && denylist(ctx)?.denies(&cid.to_cid()) {
         return Err(failure(Code::Denied, format!("{cid} is on the denylist"))
             .hint("`deny.ls` shows the rules, and `deny.rm` removes one"));
@@ -234,18 +231,34 @@ async fn is_staged(ctx: &Context, id: &str) -> Result<bool, Failure> {
 impl Handles<ops::DenyImport, Caller> for Context {
     async fn handle(
         &self,
-        DenyUpload { id, parts }: DenyUpload,
+        DenyImportRequest { id, parts, if_empty }: DenyImportRequest,
         caller: Caller,
     ) -> Result<Nothing, Failure> {
         ops::DenyImport::INFO.check_version(self.consensus().state.read(ClusterState::level))?;
-        let imported =
-            commit_tables(self, Op::Deny(DenyOp::Import { id: id.clone(), parts }), caller).await;
+        let op = match if_empty {
+            true => DenyOp::ImportIfEmpty { id: id.clone(), parts },
+            false => DenyOp::Import { id: id.clone(), parts },
+        };
+        let imported = commit_tables(self, Op::Deny(op), caller).await;
+        if if_empty && imported.as_ref().is_err_and(|error| error.code == Code::Conflict) {
+            discard(self, &id).await?;
+            let hint = "nothing was added; `deny.ls` shows the rules";
+            return imported.map(|()| Nothing {}).map_err(|error| error.hint(hint));
+        }
         discard_if_too_large(self, &id, imported).await?;
         Ok(Nothing {})
     }
 }
 
-/// Such an import would keep others out until it expires.
+/// An import that cannot succeed would keep others out until it expires.
+async fn discard(ctx: &Context, id: &str) -> Result<(), Failure> {
+    let removals = read_records(ctx, |records| deny::discard(records, id)).await?;
+    if removals.is_empty() {
+        return Ok(());
+    }
+    write_records(ctx, TableId::DENY_STAGED, removals, ctx.local_caller()).await
+}
+
 async fn discard_if_too_large(
     ctx: &Context,
     id: &str,
@@ -253,8 +266,7 @@ async fn discard_if_too_large(
 ) -> Result<(), Failure> {
     match result {
         Err(error) if error.code == Code::Usage => {
-            let removals = read_records(ctx, |records| deny::discard(records, id)).await?;
-            write_records(ctx, TableId::DENY_STAGED, removals, ctx.local_caller()).await?;
+            discard(ctx, id).await?;
             Err(error.hint("nothing was added; import fewer rules or, if other imports were interrupted, wait 15 minutes"))
         }
         Err(error) if error.code == Code::Conflict => Err(error.hint(IMPORT_AGAIN)),

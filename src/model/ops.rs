@@ -80,7 +80,8 @@ pub use declare::{
     Declared, Handles, Opens, Operation, Packing, Streamed, Visitor, pack, pack_request, unpack,
 };
 pub use deny::{
-    DenyChanged, DenyPage, DenyRequest, DenyRule, DenyStageRequest, DenyUpload, KeyPageRequest,
+    DenyChanged, DenyImportRequest, DenyPage, DenyRequest, DenyRule, DenyStageRequest, DenyUpload,
+    KeyPageRequest,
 };
 pub use describe::{ClusterDescription, DescribedMember, DescribedPins};
 pub use dispatch::{Dispatcher, not_admitted};

@@ -38,12 +38,7 @@ def verify(cluster: Cluster, histories: list[History], _: Step) -> None:
 @event(1, operations="user.add user.rm api.token.create")
 def purge_user(cluster: Cluster, histories: list[History], _: Step) -> None:
     user, request = USERS[-1], Request()
-
-    def attempt() -> None:
-        with suppress(NotFound):
-            cluster.api.call("user.rm", name=user, purge=True)
-
-    cluster.retry(attempt)
+    remove(cluster.members[0], "user.rm", name=user, purge=True)
     request.ended = now()
     for scope in (it.on_cluster for it in histories):
         scope.model.withdraw_where(request, lambda it: it.owner == user)
@@ -51,13 +46,18 @@ def purge_user(cluster: Cluster, histories: list[History], _: Step) -> None:
     cluster.members[0].add_user(user)
 
 
-@event(0, "calm killed leaving", "node.join node.leave api.token.revoke cluster.token.create")
+@event(
+    0,
+    "calm killed leaving denied",
+    "node.join node.leave api.token.revoke cluster.token.create deny.add deny.rm pin.local.ls pin.local.rm",
+)
 def join(cluster: Cluster, histories: list[History], step: Step) -> None:
     if not (node := cluster.standalone):
         return
     users = cluster.retry(lambda: node.api.items("user.ls"))
     suffixes = {OPERATOR: ""} | {it["name"]: f"-u{it['id']}" for it in users}
     token = cluster.join_token("worker")
+    denied = deny_roots(cluster, histories, step) if step.shape == "denied" else []
 
     def attempt() -> None:
         if node.api.call("status")["node"] is None:
@@ -80,6 +80,10 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
     cluster.up()
     if step.shape == "leaving":
         leave(cluster, node)
+    if denied:
+        remove_local_pins(node, histories, denied[::2], denied[1::2])
+        for cid in denied:
+            remove(cluster.members[0], "deny.rm", rules=[f"/ipfs/{cid}"])
     for history in histories:
         old, new = history.on_standalone, history.on_cluster
         promised = old.model.promised()
@@ -96,6 +100,39 @@ def join(cluster: Cluster, histories: list[History], step: Step) -> None:
         history.on_standalone = Scope(Model(is_standalone=True))
     for_each(histories, check_moved)
     for_each(histories, check_files)
+
+
+def deny_roots(cluster: Cluster, histories: list[History], step: Step) -> list[str]:
+    """Makes the cluster refuse some of the standalone node's pins."""
+    grants = (it for history in histories for it in history.on_standalone.model.promised())
+    roots = sorted({it.claim.cid for it in grants if it.claim.source != UPLOAD})
+    roots = random.Random(step.node).sample(roots, min(len(roots), 16))
+    for cid in roots:
+        cluster.call("deny.add", rules=[f"/ipfs/{cid}"])
+    return roots
+
+
+def remove_local_pins(node: Node, histories: list[History], roots: list[str], kept: list[str]) -> None:
+    """The kept pins may share blocks with the removed ones."""
+    request = Request()
+    for cid in roots:
+        remove(node, "pin.local.rm", cid=cid)
+    for history in histories:
+        history.on_standalone.model.withdraw_where(request, lambda it: it.cid in roots)
+    node.kill()
+    node.up()
+    node.cluster.retry(lambda: node.api.call("store.gc"))
+    left = {it["cid"] for it in node.cluster.retry(lambda: node.api.items("pin.local.ls"))}
+    require(left.issuperset(kept), f"refused pins are not listed: {set(kept) - left}")
+    require(left.isdisjoint(roots), f"removed local pins are back: {left.intersection(roots)}")
+
+
+def remove(node: Node, operation: str, /, **request: object) -> None:
+    def attempt() -> None:
+        with suppress(NotFound):
+            node.api.call(operation, **request)
+
+    node.cluster.retry(attempt)
 
 
 def leave(cluster: Cluster, node: Node) -> None:

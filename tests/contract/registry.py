@@ -12,7 +12,7 @@ NOT_DRAWN = {
         api.token.ls audit.ls bitswap.wantlist cache.ls cluster.config.history cluster.describe cluster.raft.log
         cluster.rebalance.plan cluster.token.ls deny.ls index.stats index.verify key.export key.ls name.ls node.forecast
         node.moving pin.follows pubsub.ls pubsub.peers pubsub.sub remote.ls remote.status role.advise store.ls
-        store.verify swarm.peers swarm.ping user.ls deny.local.ls name.local.ls pin.local.ls
+        store.verify swarm.peers swarm.ping user.ls deny.local.ls name.local.ls
     """,
     "it changes no claim, replica or pack": """
         alerts.silence cluster.token.revoke key.import key.rename key.rm name.rm pubsub.pub remote.check routing.provide
@@ -23,8 +23,7 @@ NOT_DRAWN = {
     """,
     "it stores a record as name.publish does, which is drawn": "name.import",
     "it pins content that the cluster can generate again": "index.publish",
-    "it makes content unreadable on purpose": "deny.add deny.import deny.local.rm deny.rm deny.stage",
-    "it needs a pin that the cluster refuses, and no history denies content": "pin.local.rm",
+    "it makes content unreadable on purpose": "deny.import deny.local.rm deny.stage",
     "it needs a clock jump, and the nodes use the machine's clock": "cluster.time.confirm",
     "it needs a leecher, and the clusters have none": "pin.adopt",
     "members keep their roles and are never lost; the simulator draws that": "node.rm node.role",

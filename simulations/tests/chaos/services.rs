@@ -152,7 +152,7 @@ fn an_import_is_whole_and_audited_wherever_its_leader_crashes() {
                 cluster.borrow_mut().crash(host, Outage::Process);
             };
             let import = async {
-                drop(leader.operate::<ops::DenyImport>(upload.clone()).await);
+                drop(leader.operate::<ops::DenyImport>(upload.clone().into()).await);
                 std::future::pending().await
             };
             stage

@@ -9,6 +9,8 @@ mod crowd;
 mod flood;
 mod full_disk;
 mod healthy;
+#[cfg(test)]
+mod joining;
 mod jumps;
 mod leaving;
 mod liar;

@@ -9,4 +9,6 @@ pub enum DenyOp {
     Import { id: String, parts: u32 },
     /// Removes the rules with these patterns.
     Remove(Vec<String>),
+    /// As `Import`, but refused if the denylist has any rule.
+    ImportIfEmpty { id: String, parts: u32 },
 }

@@ -10,10 +10,12 @@ pub use crate::command::DenyOp;
 use crate::command::Refusal;
 use crate::limits;
 
+mod handover;
 mod pages;
 #[cfg(test)]
 mod tests;
 
+pub use handover::{Comparison, Handover};
 use pages::Packed;
 pub use pages::{HashKey, Pages};
 
@@ -128,11 +130,21 @@ pub fn list(records: Records<'_>, after: &str, limit: usize) -> Vec<StoredRule> 
     rules
 }
 
-pub(crate) fn check_staged(records: Records<'_>, id: &str, parts: u32) -> Result<(), Refusal> {
-    if parts > 0 && discard(records, id).len() == parts as usize {
-        Ok(())
-    } else {
-        Err(incomplete())
+pub fn is_empty(records: Records<'_>) -> bool {
+    [TableId::DENY, TableId::DENY_HASHES].iter().all(|table| records.head(*table).bytes == 0)
+}
+
+pub(crate) fn judge(records: Records<'_>, op: &DenyOp) -> Result<(), Refusal> {
+    match op {
+        DenyOp::ImportIfEmpty { .. } if !is_empty(records) => {
+            Err(Refusal::Config { reason: "the cluster's denylist is not empty".to_owned() })
+        }
+        DenyOp::Import { id, parts } | DenyOp::ImportIfEmpty { id, parts }
+            if *parts == 0 || discard(records, id).len() != *parts as usize =>
+        {
+            Err(incomplete())
+        }
+        _ => Ok(()),
     }
 }
 
@@ -146,7 +158,7 @@ pub(crate) fn plan(records: Records<'_>, op: &DenyOp) -> Result<Edits, Refusal> 
                 packed.extend(HashKey::parse(pattern).map(Packed::removal));
             }
         }
-        DenyOp::Import { id, parts } => {
+        DenyOp::Import { id, parts } | DenyOp::ImportIfEmpty { id, parts } => {
             for row in records.after(TableId::DENY, "") {
                 if let Some(key) = HashKey::parse(&row.key) {
                     rows.put(row.key.clone(), None);

@@ -105,9 +105,7 @@ impl ClusterState {
             Op::NoteJump { from_ms, .. } => self.judge_jump(*from_ms),
             Op::ConfirmJump { ahead_ms } => self.judge_confirmation(*ahead_ms),
             Op::WriteRecords { table, writes } => self.plan_records(*table, writes).map(drop),
-            Op::Deny(deny::DenyOp::Import { id, parts }) => {
-                deny::check_staged(self.records(), id, *parts)
-            }
+            Op::Deny(op) => deny::judge(self.records(), op),
             Op::Swap(swap) => self.judge_swap(swap),
             Op::StageFiles { owner, claim } => self.judge_stage(*owner, claim),
             Op::SwapFiles(swap) => self.plan_files_swap(swap).map(drop),

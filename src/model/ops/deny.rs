@@ -34,6 +34,25 @@ pub struct DenyUpload {
     pub parts: u32,
 }
 
+/// Completes an import.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DenyImportRequest {
+    /// From the response to the last part.
+    pub id: String,
+    /// From the response to the last part.
+    pub parts: u32,
+    /// If the denylist has any rule, discard the upload and fail with `E_CONFLICT`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub if_empty: bool,
+}
+
+impl From<DenyUpload> for DenyImportRequest {
+    fn from(DenyUpload { id, parts }: DenyUpload) -> Self {
+        Self { id, parts, if_empty: false }
+    }
+}
+
 /// The next part of an import.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug, JsonSchema)]
 #[serde(deny_unknown_fields)]

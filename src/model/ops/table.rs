@@ -8,7 +8,8 @@ use super::alerts::*;
 use super::cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest};
 use super::claims::{ClaimList, ClaimLsRequest, PinClaimsRequest, PinSetRequest, PinUpdateRequest};
 use super::deny::{
-    DenyChanged, DenyPage, DenyRequest, DenyStageRequest, DenyUpload, KeyPageRequest,
+    DenyChanged, DenyImportRequest, DenyPage, DenyRequest, DenyStageRequest, DenyUpload,
+    KeyPageRequest,
 };
 use super::describe::ClusterDescription;
 use super::files::*;

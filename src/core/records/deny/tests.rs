@@ -95,3 +95,21 @@ fn an_unknown_import_is_refused() {
         assert_eq!(world().run(import), Outcome::Refused(incomplete()));
     }
 }
+
+#[test]
+fn a_conditional_import_needs_a_list_without_rows_and_pages() {
+    for existing in [pattern(0), pattern(2)] {
+        let mut world = world();
+        let first = stage_all(&mut world, &[(existing.clone(), false)]);
+        let Op::Deny(DenyOp::Import { id, parts }) = stage_all(&mut world, &[(pattern(5), true)])
+        else {
+            panic!("not an import")
+        };
+        let second = Op::Deny(DenyOp::ImportIfEmpty { id, parts });
+        world.run(first);
+        assert!(matches!(world.run(second.clone()), Outcome::Refused(_)));
+        world.run(Op::Deny(DenyOp::Remove(vec![existing])));
+        world.run(second);
+        assert_eq!(listed(&world)[0].pattern, pattern(5));
+    }
+}

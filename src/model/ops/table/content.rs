@@ -34,7 +34,7 @@ macro_rules! rows {
                     DenyRequest => DenyChanged, RULES;
                 /// add all rules of an uploaded denylist, or none
                 DenyImport = "deny.import" [Everyone, Ipfs, Leader] Admin + Audited @ TableBudgets:
-                    DenyUpload => Nothing, r#"{"id":"000001a2e5a1c0005f3c9d0e7b12a846","parts":1}"#;
+                    DenyImportRequest => Nothing, r#"{"id":"000001a2e5a1c0005f3c9d0e7b12a846","parts":1}"#;
                 /// list the rules from before this node joined that its cluster has not taken over
                 DenyLocalLs = "deny.local.ls" [Everyone, Ipfs, Local]:
                     KeyPageRequest => DenyPage, "{}";
