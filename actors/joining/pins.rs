@@ -164,7 +164,12 @@ async fn offer(
     let answers = claim_each(ctx, cluster, own).await?;
     // Refused pins keep their blocks themselves. A lease for each attempt would fill the table.
     let taken = answers.iter().filter(|(_, answer)| answer.is_ok());
-    keep_present(ctx, taken.map(|(cid, _)| (cid.clone(), direct.contains(cid))).collect()).await?;
+    let taken: Vec<_> = taken.map(|(cid, _)| (cid.clone(), direct.contains(cid))).collect();
+    // Only this is repeated, because another offer would add each expiring claim again.
+    while let Err(error) = keep_present(ctx, taken.clone()).await {
+        tracing::warn!(reason = %error.message, "the handover of pins waits for a lease");
+        tokio::time::sleep(AGAIN_AFTER).await;
+    }
     Ok(answers)
 }
 

@@ -93,15 +93,23 @@ async fn send(ctx: &Context) -> Result<(), Failure> {
     }
 }
 
+/// Afterwards the gateway has these rules only from this node's view, which may lag, and more so on disk.
 async fn forget(ctx: &Context, patterns: Vec<String>) -> Result<(), Failure> {
+    for some in patterns.chunks(limits::PAGE_MAX) {
+        wait_for_view(ctx, some).await?;
+        tokio::task::yield_now().await;
+    }
+    // A master makes its view from its state.
+    if !patterns.is_empty() && !ctx.consensus().status.read(|it| it.running) {
+        let saved = ctx.cluster.journal.sync_view(ctx.view().read(Clone::clone)).await;
+        saved.map_err(|reason| failure(Code::Store, reason.to_string()))?;
+    }
     for some in DenyStageRequest::parts(patterns.into_iter()) {
-        wait_for_view(ctx, &some).await?;
         commit_former(ctx, vec![Op::Deny(DenyOp::Remove(some))]).await?;
     }
     Ok(())
 }
 
-/// The gateway takes the cluster's rules from this node's view, which may lag.
 async fn wait_for_view(ctx: &Context, patterns: &[String]) -> Result<(), Failure> {
     let deadline = Instant::now() + VIEW_WITHIN;
     while ctx.view().read(|it| deny::find(it.records(), patterns)).contains(&None) {

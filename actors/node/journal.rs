@@ -90,6 +90,13 @@ impl Journal {
         );
     }
 
+    /// As [`Self::save_view`], but durable on return.
+    pub async fn sync_view(&self, view: View) -> Result<(), JournalError> {
+        let (disk, saved_hashes) = (Arc::clone(&self.disk), self.saved_hashes.clone());
+        let save = move || saved_hashes.write(|saved| write_view(&*disk, view, saved));
+        Ok(work(&*self.executor, WorkLane::Files, save).await??)
+    }
+
     /// Remembers, later, where the masters are: the one thing without which a restarted node finds nobody.
     pub fn save_membership(&self, membership: Membership) {
         let disk = Arc::clone(&self.disk);

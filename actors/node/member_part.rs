@@ -258,6 +258,7 @@ impl ClusterPart {
             id: membership.cluster,
             node,
             view: view.clone(),
+            journal: stores.journal.clone(),
             rpc: rpc.clone(),
             consensus: handle.clone(),
             log,

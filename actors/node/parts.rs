@@ -37,6 +37,7 @@ use crate::content::tiers::Tiers;
 use crate::index::IndexActor;
 use crate::index::shards::Shards;
 use crate::naming::Naming;
+use crate::node::journal::Journal;
 use crate::pins::auditor::Auditor;
 use crate::pins::follow::FollowActor;
 use crate::pins::outcomes::Outcomes;
@@ -133,6 +134,7 @@ pub struct Cluster {
     pub node: NodeId,
     /// This node's view.
     pub view: SharedView,
+    pub journal: Journal,
     /// Typed calls.
     pub rpc: Rpc,
     /// Consensus, where it runs here.

@@ -146,6 +146,28 @@ fn a_ban_stays_local_until_the_view_has_it() {
 }
 
 #[test]
+fn a_ban_outlasts_a_power_loss_right_after_the_handover() {
+    play_scene(76, async |stage| {
+        begin(stage).await?;
+        ask::<ops::DenyAdd>(stage, JOINER, rule(BAN)).await.unwrap();
+        join(stage).await?;
+        let cluster = stage.cluster.clone();
+        stage.during(uploaded(&cluster)).await?;
+        stage.pass(500).await?;
+        let local = ask::<ops::DenyLocalLs>(stage, JOINER, Default::default()).await.unwrap();
+        assert_eq!(local.items, []);
+        for host in [MASTER, JOINER] {
+            cluster.borrow_mut().crash(host, Outage::Power);
+        }
+        cluster.borrow_mut().start(JOINER);
+        stage.pass(2000).await?;
+        let node = cluster.borrow().machine(JOINER).handle().unwrap();
+        assert!(node.view(|it| it.records().get(TableId::DENY, BAN).is_some()).unwrap());
+        Ok(())
+    });
+}
+
+#[test]
 fn refused_pins_stay_through_power_losses_until_they_are_removed() {
     play_scene(74, async |stage| {
         begin(stage).await?;
