@@ -188,6 +188,7 @@ pub fn answer(response: &Response) -> Bytes {
             let sizes = blocks.iter().map(|block| block.as_ref().map_or(0, Bytes::len));
             sizes.map(|size| size + FRAMING_BYTES).sum::<usize>() + FRAMING_BYTES
         }
+        Response::ViewRecords { rows, .. } => codec::encoded_len(rows) + FRAMING_BYTES,
         _ => 0,
     };
     Bytes::from(codec::seal_sized(Kind::Response, response, len_bytes))

@@ -77,7 +77,7 @@ impl Row for Setting {
     const TABLE: u8 = 3;
 
     fn encoded(&self) -> Cow<'_, [u8]> {
-        codec::seal(Kind::Item, self).into()
+        codec::seal_sized(Kind::Item, self, codec::sealed_len(self)).into()
     }
 
     fn is_in(&self, _: Scope) -> bool {

@@ -124,6 +124,8 @@ impl View {
                 state.holdings(node).map(|pin| (pin.cid(), pin.clone())).collect()
             }
         };
+        let kept = state.settings().iter().filter(|(_, row)| row.is_in(scope));
+        let settings = insert_each(kept.map(|(key, row)| (key.clone(), row.clone())));
         Self {
             scope,
             epoch: state.epoch(),
@@ -132,12 +134,7 @@ impl View {
             hash: state.hash(),
             members: state.members().clone(),
             pins,
-            settings: state
-                .settings()
-                .iter()
-                .filter(|(_, row)| row.is_in(scope))
-                .map(|(key, row)| (key.clone(), row.clone()))
-                .collect(),
+            settings,
         }
     }
 
@@ -302,12 +299,10 @@ impl View {
 
     /// Takes out the rows of some key-value tables, to send or save them separately.
     pub fn take_records(&mut self, is_taken: impl Fn(TableId) -> bool) -> Rows<Setting> {
-        self.settings
-            .extract_if(
-                ..,
-                |key, _| matches!(key, SettingKey::Record(table, _) if is_taken(*table)),
-            )
-            .collect()
+        insert_each(self.settings.extract_if(
+            ..,
+            |key, _| matches!(key, SettingKey::Record(table, _) if is_taken(*table)),
+        ))
     }
 
     /// Undoes [`View::take_records`].
@@ -319,6 +314,13 @@ impl View {
     pub fn level(&self) -> Level {
         setting::level(&self.settings)
     }
+}
+
+/// `collect` would grow a vector first, and the allocator keeps up to 4 MiB for each size that it passes through.
+fn insert_each(rows: impl Iterator<Item = (SettingKey, Setting)>) -> Rows<Setting> {
+    let mut all = Rows::<Setting>::new();
+    all.extend(rows);
+    all
 }
 
 #[cfg(test)]

@@ -53,6 +53,7 @@ impl ClusterState {
     }
 
     pub(super) fn edit_records(&mut self, edits: Edits, out: &mut Vec<Change>) -> Executed {
+        out.reserve(edits.len());
         for (key, row) in edits {
             let is_sent = row.as_ref().is_none_or(|row| row.is_in(Scope::MembersOnly));
             let edit = table::Edit::make(&mut self.settings, &mut self.hash, key, row);
