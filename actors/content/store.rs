@@ -11,7 +11,7 @@ use actix::{Actor, AsyncContext, Handler, Message};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::ops::CollectReport;
 use ipfs_kit_core::proto::Usage;
-use ipfs_kit_store::blocks::{BlockStore, LeaseId};
+use ipfs_kit_store::blocks::{BlockStore, LeaseId, Stat};
 use ipfs_kit_store::raft_log::RaftLog;
 use tokio::time::Instant;
 
@@ -139,11 +139,11 @@ fn is_over(verdict: LeaseVerdict, lease: LeaseId, absent: &mut BTreeMap<LeaseId,
 }
 
 /// The current usage, and the number of corrupt blocks. Only the free space comes from the disk; if it cannot be
-/// measured, it counts as none, and the other numbers stay current.
+/// measured, none is reported, and the other numbers stay current.
 fn measured(blocks: &BlockStore) -> (Usage, usize) {
     let stat = blocks.stat().unwrap_or_else(|reason| {
         tracing::warn!(%reason, "free disk space can't be measured; reporting none");
-        blocks.stat_with(0)
+        Stat { free_bytes: 0, ..blocks.stat_with(0) }
     });
     // The file system may have less room than the limit. 0 is what a member reports before it has measured.
     let possible = stat.used_bytes + stat.free_bytes;
