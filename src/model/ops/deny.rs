@@ -43,7 +43,8 @@ pub struct DenyImportRequest {
     /// From the response to the last part.
     pub parts: u32,
     /// If the denylist has any rule, discard the upload and fail with `E_CONFLICT`.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "std::ops::Not::not")]
     pub if_empty: bool,
 }
 
