@@ -3,8 +3,11 @@
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::holdings::Label;
 use ipfs_kit_core::claim::{Claim, Owner, Which};
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::command::Op;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::ops::{self, Nothing};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::Context;
 use ipfs_kit_handlers::joining::commit_former;
@@ -35,6 +38,19 @@ pub(crate) fn label_of(ctx: &Context, claim: &Claim) -> (Label, Option<u64>) {
         Label { name, metadata, created_ms },
         expires_ms.map(|at_ms| at_ms.saturating_sub(now_ms).max(1)),
     )
+}
+
+/// When the standalone state last changed, in the cluster's time, which may differ from this node's.
+pub(crate) async fn last_commit_ms(ctx: &Context) -> Result<u64, Failure> {
+    let now_ms = match ctx.level().has(Feature::GuardedTime) {
+        true => ctx.ask::<ops::ClusterTime>(Nothing {}).await?.now_ms,
+        false => ctx.now_committed_ms().max(ctx.view().read(View::clock_ms)),
+    };
+    let age_ms = ctx.former.as_ref().map_or(0, |log| {
+        let own_ms = log.handle.time(NodeId::FIRST, ctx.clock.wall_ms()).now_ms;
+        own_ms.saturating_sub(log.handle.state.read(ClusterState::clock_ms))
+    });
+    Ok(now_ms.saturating_sub(age_ms))
 }
 
 pub(crate) async fn release(ctx: &Context, claims: Vec<(Cid, Claim)>) -> Result<(), Failure> {

@@ -28,7 +28,7 @@ use ipfs_kit_names::follows::bring_follows;
 use ipfs_kit_names::records::bring_names;
 
 use crate::Joining;
-use crate::former::{MOVED_AT_ONCE, claims_after, label_of, release};
+use crate::former::{MOVED_AT_ONCE, claims_after, label_of, last_commit_ms, release};
 use crate::request::request_of;
 use crate::rules::Rules;
 use crate::users::bring_users;
@@ -164,12 +164,7 @@ async fn offer(
     let answers = claim_each(ctx, cluster, own).await?;
     // Refused pins keep their blocks themselves. A lease for each attempt would fill the table.
     let taken = answers.iter().filter(|(_, answer)| answer.is_ok());
-    let taken: Vec<_> = taken.map(|(cid, _)| (cid.clone(), direct.contains(cid))).collect();
-    // Only this is repeated, because another offer would add each expiring claim again.
-    while let Err(error) = keep_present(ctx, taken.clone()).await {
-        tracing::warn!(reason = %error.message, "the handover of pins waits for a lease");
-        tokio::time::sleep(AGAIN_AFTER).await;
-    }
+    keep_present(ctx, taken.map(|(cid, _)| (cid.clone(), direct.contains(cid))).collect()).await?;
     Ok(answers)
 }
 
@@ -186,6 +181,8 @@ async fn claim_each(
     };
     let expiries = ctx.holdings.expiries(first.clone()..=last.clone()).await;
     let expiries = expiries.map_err(|reason| failure(Code::Busy, reason))?;
+    let has_ttl = own.values().any(|(_, ttl_ms)| ttl_ms.is_some());
+    let since_ms = if has_ttl { last_commit_ms(ctx).await? } else { 0 };
     let (mut answers, mut pins) = (Vec::new(), Vec::new());
     for ((cid, label), line) in own.into_iter().zip(known.items) {
         let until_ms = expiries.get(&cid).copied().unwrap_or(NEVER);
@@ -197,7 +194,7 @@ async fn claim_each(
                 let request = PinClaimsRequest { cid: cid.clone(), prefix: String::new() };
                 let claims = ctx.ask::<ops::PinClaims>(request).await;
                 let pin = request_of(ctx, cluster, cid.clone(), label).await;
-                match claims.map(|claims| joining::beside(pin, &claims, cluster.node)) {
+                match claims.map(|claims| joining::beside(pin, since_ms, &claims, cluster.node)) {
                     Ok(Some(pin)) => pins.push(pin),
                     done => answers.push((cid, done.map(drop))),
                 }

@@ -21,7 +21,7 @@ const RETRY_FIRST: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_hours(1);
 /// A hashed rule takes this many times more space as a row than packed.
 const UNPACKED: u64 = 4;
-const VIEW_POLL: Duration = Duration::from_millis(50);
+const VIEW_POLL: Duration = Duration::from_millis(200);
 const VIEW_WITHIN: Duration = Duration::from_secs(30);
 const UPGRADE: &str = "upgrade all members; until then only its gateway applies its rules";
 
@@ -31,6 +31,8 @@ pub(crate) struct Rules {
     failures: u32,
     /// When the next attempt is due, and why the last one failed. An upgrade makes it due at once.
     retry: Option<(Instant, Level, Failure)>,
+    /// Patterns that the cluster has accepted and this node still has. Another offer could undo their removal.
+    accepted: Vec<String>,
 }
 
 impl Rules {
@@ -45,7 +47,7 @@ impl Rules {
         {
             return Err(error.clone());
         }
-        send(ctx).await.inspect_err(|error| {
+        send(ctx, &mut self.accepted).await.inspect_err(|error| {
             self.failures += 1;
             let pause = backoff(self.failures, RETRY_FIRST, RETRY_MAX);
             self.retry = Some((Instant::now() + pause, level, error.clone()));
@@ -69,7 +71,8 @@ fn check_shared_budget(ctx: &Context, bytes: u64) -> Result<(), Failure> {
         .hint(UPGRADE))
 }
 
-async fn send(ctx: &Context) -> Result<(), Failure> {
+async fn send(ctx: &Context, accepted: &mut Vec<String>) -> Result<(), Failure> {
+    forget(ctx, accepted).await?;
     let own = ctx.former_state(|it| deny::list(it.records(), "", usize::MAX)).unwrap_or_default();
     let mut comparison = Comparison::new(own);
     // From a master, because this node's view may lag.
@@ -80,8 +83,9 @@ async fn send(ctx: &Context) -> Result<(), Failure> {
         next = page.next;
     }
     let Handover { rules, settled, withheld } = comparison.finish();
-    upload(ctx, rules).await?;
-    forget(ctx, settled).await?;
+    upload(ctx, rules, accepted).await?;
+    *accepted = settled;
+    forget(ctx, accepted).await?;
     match withheld {
         0 => Ok(()),
         _ => Err(failure(
@@ -94,35 +98,53 @@ async fn send(ctx: &Context) -> Result<(), Failure> {
 }
 
 /// Afterwards the gateway has these rules only from this node's view, which may lag, and more so on disk.
-async fn forget(ctx: &Context, patterns: Vec<String>) -> Result<(), Failure> {
-    for some in patterns.chunks(limits::PAGE_MAX) {
-        wait_for_view(ctx, some).await?;
-        tokio::task::yield_now().await;
+async fn forget(ctx: &Context, patterns: &mut Vec<String>) -> Result<(), Failure> {
+    if patterns.is_empty() {
+        return Ok(());
     }
+    wait_for_view(ctx).await?;
     // A master makes its view from its state.
-    if !patterns.is_empty() && !ctx.consensus().status.read(|it| it.running) {
+    if !ctx.consensus().status.read(|it| it.running) {
         let saved = ctx.cluster.journal.sync_view(ctx.view().read(Clone::clone)).await;
         saved.map_err(|reason| failure(Code::Store, reason.to_string()))?;
     }
-    for some in DenyStageRequest::parts(patterns.into_iter()) {
+    for some in DenyStageRequest::parts(patterns.iter().cloned()) {
         commit_former(ctx, vec![Op::Deny(DenyOp::Remove(some))]).await?;
     }
+    *patterns = Vec::new();
     Ok(())
 }
 
-async fn wait_for_view(ctx: &Context, patterns: &[String]) -> Result<(), Failure> {
-    let deadline = Instant::now() + VIEW_WITHIN;
-    while ctx.view().read(|it| deny::find(it.records(), patterns)).contains(&None) {
-        if Instant::now() >= deadline {
+/// Waits for all of the cluster's rules, because one of this node's may have been replaced by a wider one.
+async fn wait_for_view(ctx: &Context) -> Result<(), Failure> {
+    let (mut next, mut since) = (Some(String::new()), Instant::now());
+    while let Some(after) = next.clone() {
+        let page = ctx.ask::<ops::DenyLs>(KeyPageRequest { after }).await?;
+        let patterns =
+            Vec::from_iter(page.items.iter().map(|it| it.rule.trim_start_matches('!').to_owned()));
+        let seen = ctx.view().read(|it| deny::find(it.records(), &patterns));
+        if page
+            .items
+            .iter()
+            .zip(seen)
+            .all(|(it, seen)| seen.is_some_and(|seen| seen.text() == it.rule))
+        {
+            (next, since) = (page.next, Instant::now());
+        } else if since.elapsed() < VIEW_WITHIN {
+            tokio::time::sleep(VIEW_POLL).await;
+        } else {
             let message = "this node has not received the cluster's denylist yet";
             return Err(failure(Code::NotReady, message.into()));
         }
-        tokio::time::sleep(VIEW_POLL).await;
     }
     Ok(())
 }
 
-async fn upload(ctx: &Context, rules: Vec<StoredRule>) -> Result<(), Failure> {
+async fn upload(
+    ctx: &Context,
+    rules: Vec<StoredRule>,
+    accepted: &mut Vec<String>,
+) -> Result<(), Failure> {
     let if_empty = rules.iter().any(|rule| rule.allows);
     if !ctx.level().has(Feature::TableBudgets) {
         if if_empty {
@@ -133,7 +155,8 @@ async fn upload(ctx: &Context, rules: Vec<StoredRule>) -> Result<(), Failure> {
             let rules = some.iter().map(StoredRule::text).collect();
             ctx.ask::<ops::DenyAdd>(DenyRequest { rules }).await?;
             // After an interruption, these must not count against the free space a second time.
-            forget(ctx, some.iter().map(|rule| rule.pattern.clone()).collect()).await?;
+            accepted.extend(some.iter().map(|rule| rule.pattern.clone()));
+            forget(ctx, accepted).await?;
         }
         return Ok(());
     }

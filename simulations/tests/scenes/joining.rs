@@ -146,6 +146,74 @@ fn a_ban_stays_local_until_the_view_has_it() {
 }
 
 #[test]
+fn a_ban_that_is_replaced_before_the_view_has_it_does_not_return() {
+    const OTHER: &str = "/ipns/a.example/private*";
+    play_scene(77, async |stage| {
+        begin(stage).await?;
+        ask::<ops::DenyAdd>(stage, JOINER, rule(BAN)).await.unwrap();
+        join(stage).await?;
+        let cluster = stage.cluster.clone();
+        stage.during(uploaded(&cluster)).await?;
+        cluster.borrow().world.net.set_gossip(GossipSwitch::Off);
+        cluster.borrow().world.net.lose_requests(story::is_feed);
+        stage.pass(3000).await?;
+        ask::<ops::DenyAdd>(stage, MASTER, rule(OTHER)).await.unwrap();
+        ask::<ops::DenyRm>(stage, MASTER, rule(BAN)).await.unwrap();
+        stage.pass(45_000).await?;
+        let local = ask::<ops::DenyLocalLs>(stage, JOINER, Default::default()).await.unwrap();
+        assert_eq!(in_order(local), [BAN], "the view has neither rule");
+        cluster.borrow().world.net.lose_requests(|_| false);
+        stage.pass(90_000).await?;
+        let all = ask::<ops::DenyLs>(stage, MASTER, Default::default()).await.unwrap();
+        let local = ask::<ops::DenyLocalLs>(stage, JOINER, Default::default()).await.unwrap();
+        assert_eq!((in_order(all), local.items), (vec![OTHER.to_owned()], vec![]));
+        Ok(())
+    });
+}
+
+#[test]
+fn an_interrupted_handover_adds_an_expiring_claim_once() {
+    const HOUR_MS: u64 = 3_600_000;
+    let (one, two) = (&["mine"][..], &["mine", "mine (n2)"][..]);
+    let cases = [(0, None, one), (600_000, None, one), (-600_000, Some(2 * HOUR_MS - 30_000), two)];
+    for (offset_ms, theirs, expected) in cases {
+        play_scene(78, async |stage| {
+            stage.cluster.borrow().world.host(JOINER).clock.set_offset_ms(offset_ms);
+            begin(stage).await?;
+            let cid: Cid = "bafkqaalb".parse().unwrap();
+            stage.ledger.borrow_mut().expect_crowd([cid.clone()]);
+            let pin = |expires_in_ms| ops::PinAddRequest {
+                name: "mine".into(),
+                expires_in_ms,
+                ..ops::PinAddRequest::of(cid.clone())
+            };
+            ask::<ops::PinAdd>(stage, JOINER, pin(Some(2 * HOUR_MS))).await.unwrap();
+            if theirs.is_some() {
+                ask::<ops::PinAdd>(stage, MASTER, pin(theirs)).await.unwrap();
+            }
+            stage.pass(60_000).await?;
+            join(stage).await?;
+            let cluster = stage.cluster.clone();
+            let master = cluster.borrow().machine(MASTER).handle().unwrap();
+            let claims = || master.state(|it| it.claims(&cid)).unwrap();
+            let crash = async {
+                while claims().len() < expected.len() {
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                }
+                cluster.borrow_mut().crash(JOINER, Outage::Power);
+            };
+            stage.during(tokio::time::timeout(Duration::from_mins(1), crash)).await?.unwrap();
+            cluster.borrow_mut().start(JOINER);
+            stage.pass(30_000).await?;
+            let all = ops::LocalPinsRequest { after: None };
+            assert_eq!(ask::<ops::PinLocalLs>(stage, JOINER, all).await.unwrap().items, []);
+            assert_eq!(Vec::from_iter(claims().into_iter().map(|it| it.name)), expected);
+            Ok(())
+        });
+    }
+}
+
+#[test]
 fn a_ban_outlasts_a_power_loss_right_after_the_handover() {
     play_scene(76, async |stage| {
         begin(stage).await?;

@@ -6,8 +6,14 @@ use crate::ops::{ClaimList, OwnClaim, PinAddRequest};
 use crate::remote::marks;
 
 /// The request that adds a pin and changes none of its owner's `claims`. `None` if one of these has its name
-/// and keeps as much, as after an interrupted attempt.
-pub fn beside(mut pin: PinAddRequest, claims: &ClaimList, node: NodeId) -> Option<PinAddRequest> {
+/// and keeps as much, as after an interrupted attempt. The pin's TTL began at `since_ms` of cluster time.
+pub fn beside(
+    mut pin: PinAddRequest,
+    since_ms: u64,
+    claims: &ClaimList,
+    node: NodeId,
+) -> Option<PinAddRequest> {
+    let until_ms = pin.expires_in_ms.map_or(u64::MAX, |ttl_ms| since_ms.saturating_add(ttl_ms));
     let is_cut = claims.count > claims.items.len() as u64;
     let name = pin.name.clone();
     // The other sources would take a renamed claim for one of their own.
@@ -20,7 +26,7 @@ pub fn beside(mut pin: PinAddRequest, claims: &ClaimList, node: NodeId) -> Optio
         if named.peek().is_none() {
             break;
         }
-        if named.any(|own| covers(own, &pin)) {
+        if named.any(|own| covers(own, &pin, until_ms)) {
             return None;
         }
         (pin.source, pin.name) = (source, renamed(&name, node, again));
@@ -32,8 +38,8 @@ pub fn beside(mut pin: PinAddRequest, claims: &ClaimList, node: NodeId) -> Optio
     Some(pin)
 }
 
-fn covers(OwnClaim { claim, metadata, .. }: &OwnClaim, pin: &PinAddRequest) -> bool {
-    claim.expires_ms.is_none()
+fn covers(OwnClaim { claim, metadata, .. }: &OwnClaim, pin: &PinAddRequest, until_ms: u64) -> bool {
+    claim.expires_ms.is_none_or(|at_ms| at_ms >= until_ms)
         && claim.replicas_max > 0
         && marks::requested(&pin.metadata).all(|name| marks::names(metadata, name))
         && (pin.direct || !claim.direct)
