@@ -13,6 +13,8 @@
 #                     test build. If it is empty, both are release builds and the binary is installed as a wheel.
 #   IPFS_KIT_NATIVE   With PROGRAM: a prebuilt native module (libipfs_kit_native.so). Cargo is then not used.
 #
+# PYTHON_TESTS_PREBUILT=1 says that the native module of the test build is up to date.
+#
 # There is one environment per clone and list of packages, under ${XDG_CACHE_HOME:-~/.cache}/ipfs-kit-peers/python. This
 # clone's packages are replaced on every call. `python_new_env` takes the same arguments and starts from an empty one.
 #
@@ -30,7 +32,8 @@ _python_hash() { sha256sum | cut -c 1-12; }
 _python_wheel_from_test_build() {
   local tree=$3/tree native=${IPFS_KIT_NATIVE:-$CARGO_TARGET_DIR/debug/libipfs_kit_native.so} version
   version=$("$1" --version)
-  [ -n "${IPFS_KIT_NATIVE:-}" ] || (cd "$_python_source" && cargo build --quiet --workspace --lib --tests)
+  [ -n "${IPFS_KIT_NATIVE:-}${PYTHON_TESTS_PREBUILT:-}" ] ||
+    (cd "$_python_source" && cargo build --quiet --workspace --lib --tests)
   mkdir "$tree"
   cp -r "$_python_source/ipfs_kit" "$_python_source/README.md" "$tree/"
   cp --remove-destination "$native" "$tree/ipfs_kit/_native.abi3.so"
