@@ -13,6 +13,7 @@ use ipfs_kit_core::cluster::announced::Announced;
 use ipfs_kit_core::cluster::delta::{Beacon, Change};
 use ipfs_kit_core::cluster::failure::{self, FailureDetector, HeartbeatAnswer};
 use ipfs_kit_core::cluster::follow::View;
+use ipfs_kit_core::cluster::sync::may_tell;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::{Incarnation, NodeId};
 use ipfs_kit_core::level::{Census, Level, Program};
@@ -376,6 +377,8 @@ impl Monitoring {
     fn next_master(&self) -> Option<NodeId> {
         let (guide, own) = (&self.deps.guide, self.deps.node);
         let leader = guide.for_leader(self.tries).filter(|leader| *leader != own);
+        // A leader that is not a master in the view would accept heartbeats, and no former master could send a referral.
+        let leader = leader.filter(|leader| self.deps.view.read(|view| may_tell(view, *leader)));
         leader.or_else(|| guide.for_master(self.tries))
     }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::ops::{NodeRole, NodeRoleRequest};
+use ipfs_kit_core::ops::{LeaderTransfer, LeaderTransferRequest, NodeRole, NodeRoleRequest};
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::cluster::node::Phase;
 use ipfs_kit_simulations::cluster::{Cluster, Machine};
@@ -139,6 +139,31 @@ fn members_that_missed_the_exchange_of_all_masters_find_the_new_ones() {
         stage.until("all follow the new master", 2 * A_WHILE_MS, at_rest).await?;
         story::add(stage, off, 0).await.map(drop)
     });
+}
+
+/// Their last known master names the new leader, and is demoted before their view has caught up.
+#[test]
+fn members_that_know_the_leader_only_as_a_worker_catch_up() {
+    for role in [Role::Worker, Role::Leecher] {
+        let members = [("m1", Role::Master), ("w1", Role::Worker), ("away", role)];
+        play_scene_with(&members, 57, async |stage| {
+            story::gather(stage).await?;
+            stage.apply(&Fault::Partition { side: vec![HostId(2)], cut: Cut::Both });
+            stage.pass(A_WHILE_MS).await?;
+            demand(stage, OTHER, Role::Master).await?;
+            stage.pass(A_WHILE_MS).await?;
+            let (_, leader) = stage.cluster.borrow().leader().unwrap();
+            let request = LeaderTransferRequest { node: String::new(), term: None };
+            stage.during(leader.operate::<LeaderTransfer>(request)).await?.unwrap();
+            stage.cluster.borrow().world.net.lose_requests(story::is_feed);
+            stage.apply(&Fault::Heal);
+            stage.pass(A_WHILE_MS).await?;
+            demand(stage, MASTER, Role::Worker).await?;
+            stage.pass(A_WHILE_MS).await?;
+            stage.cluster.borrow().world.net.lose_requests(|_| false);
+            stage.until("all follow the new master", 2 * A_WHILE_MS, at_rest).await.map(drop)
+        });
+    }
 }
 
 #[test]
