@@ -353,6 +353,7 @@ impl Monitoring {
             return;
         }
         let Some(master) = self.next_master() else {
+            self.waiting.extend(sent);
             self.beating = false;
             return;
         };
