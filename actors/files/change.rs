@@ -70,7 +70,7 @@ pub(crate) async fn link_content(
     }
     let expected = expected.map(|expected| Box::new(expected.to_cid()));
     let edit = Arc::new(Edit::Put(to, Box::new(cid.to_cid()), options, expected));
-    replicate_ahead(&service.ctx, Arc::clone(&edit), caller).await?;
+    replicate_ahead(&service.ctx, Arc::clone(&edit), caller.anew()).await?;
     edit_files(service, edit, Some(guard), caller).await
 }
 

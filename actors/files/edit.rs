@@ -14,6 +14,7 @@ use ipfs_kit_content::profile::{ImportParams, Profile};
 use ipfs_kit_content::read::BlockSource;
 use ipfs_kit_content::unixfs::Mtime;
 use ipfs_kit_core::access::Credential;
+use ipfs_kit_core::command::RequestId;
 use ipfs_kit_core::ops::FilesChanged;
 use ipfs_kit_handlers::{Caller, Context};
 use tokio::sync::oneshot;
@@ -75,6 +76,8 @@ pub(crate) struct Queued {
     pub(crate) edit: Arc<Edit>,
     /// The named token that makes it; `None` for all other callers.
     pub(crate) credential: Option<Credential>,
+    /// An offer is committed alone, under this ID.
+    pub(crate) offer: Option<RequestId>,
     /// Keeps the content that the edit links, even if its caller stops waiting.
     pub(crate) _content: Option<Guard>,
     pub(crate) reply: oneshot::Sender<Result<FilesChanged, Failure>>,

@@ -15,6 +15,7 @@ use ipfs_kit_core::remote::marks;
 use ipfs_kit_handlers::fetching::inspect_dag;
 use ipfs_kit_handlers::here::keep_present;
 use ipfs_kit_handlers::joining::{commit_former, former_accounts, former_rows};
+use ipfs_kit_handlers::offers::offer_once;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Files;
@@ -59,7 +60,15 @@ pub async fn pass_on_files(ctx: &Context, caller: Caller) -> Result<(), Failure>
             };
             let snapshot = snapshot(ctx, own).await?;
             let built = build_root(ctx, &snapshot, Vec::new()).await?;
-            commit_replicated(ctx, &head, &built, caller).await?
+            let (head, built) = (&head, &built);
+            let send = |Caller { request, .. }| async move {
+                let is_committed =
+                    commit_replicated(ctx, head, built, Caller { request, ..caller }).await?;
+                let changed = || failure(Code::Busy, "a user's mutable files have changed".into());
+                is_committed.then_some(()).ok_or_else(changed)
+            };
+            offer_once(ctx, &offer_key(&files::key(head.owner), &root), send).await?;
+            true
         }
     };
     if !is_moved {
@@ -67,6 +76,10 @@ pub async fn pass_on_files(ctx: &Context, caller: Caller) -> Result<(), Failure>
         return Ok(());
     }
     forget(ctx, files::key(head.owner)).await
+}
+
+fn offer_key(namespace: &str, root: &Cid) -> String {
+    format!("files/{namespace}/{root}")
 }
 
 fn former_files(ctx: &Context, key: &str) -> Result<Namespace, Failure> {
@@ -90,13 +103,15 @@ async fn forget(ctx: &Context, key: String) -> Result<(), Failure> {
 async fn bring_namespace(service: &Files, key: String) -> Result<(), Failure> {
     let namespace = former_files(&service.ctx, &key)?;
     let Some(root) = namespace.root().cloned() else { return Ok(()) };
-    if is_incomplete(&service.ctx, &root).await? {
-        pin_recovered(&service.ctx, root).await?;
+    let (ctx, item) = (&*service.ctx, offer_key(&key, &root));
+    if is_incomplete(ctx, &root).await? {
+        keep_present(ctx, vec![(root.clone(), false)]).await?;
+        offer_once(ctx, &item, |caller| pin_recovered(ctx, root, caller)).await?;
     } else {
         let workspace = workspace(&service.ctx, Vec::new());
         let stat = workspace.run(root.to_cid(), |root, local| Tree::stat_cid(*root, local)).await?;
         if stat.1?.links > 0 {
-            link_imported(service, root, &key).await?;
+            offer_once(ctx, &item, |caller| link_imported(service, root, &key, caller)).await?;
         }
     }
     forget(&service.ctx, key).await
@@ -107,8 +122,7 @@ async fn is_incomplete(ctx: &Context, root: &Cid) -> Result<bool, Failure> {
 }
 
 /// A tree that lacks a block cannot be linked. A pin keeps what is left of it, and shows that it is incomplete.
-async fn pin_recovered(ctx: &Context, root: Cid) -> Result<(), Failure> {
-    keep_present(ctx, vec![(root.clone(), false)]).await?;
+async fn pin_recovered(ctx: &Context, root: Cid, caller: Caller) -> Result<(), Failure> {
     // Without an origin, which would promise the whole tree.
     let mut pin = PinAddRequest {
         name: RECOVERED.into(),
@@ -117,14 +131,18 @@ async fn pin_recovered(ctx: &Context, root: Cid) -> Result<(), Failure> {
     };
     // Its owner may have declined the default remote.
     marks::toggle(&mut pin.metadata, marks::NO_REMOTE, true);
-    let root = ctx.ask::<ops::PinAdd>(pin).await?.cid;
+    let root = ctx.ask_for::<ops::PinAdd>(pin, caller).await?.cid;
     tracing::warn!(%root, "mutable files from before this node joined lack a block; pinned as {RECOVERED}");
     Ok(())
 }
 
-async fn link_imported(service: &Files, root: Cid, key: &str) -> Result<(), Failure> {
-    let (node, caller) =
-        (service.ctx.spec.read(|spec| spec.name.clone()), service.ctx.local_caller());
+async fn link_imported(
+    service: &Files,
+    root: Cid,
+    key: &str,
+    caller: Caller,
+) -> Result<(), Failure> {
+    let node = service.ctx.spec.read(|spec| spec.name.clone());
     let name = if key == files::key(Owner::Cluster) { node } else { format!("{node}-{key}") };
     for number in 1..=NAMES_MAX {
         let suffix = if number == 1 { String::new() } else { format!("-{number}") };

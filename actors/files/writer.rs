@@ -49,6 +49,7 @@ pub(crate) async fn edit_files(
     let queued = Queued {
         edit,
         credential: files_caller(&service.ctx, caller).credential,
+        offer: caller.offer(),
         _content: content,
         reply,
     };
@@ -97,14 +98,14 @@ async fn commit_batch(
 ) -> Result<Committed, Failure> {
     let node = ctx.local_caller();
     let caller = authenticate(ctx, credential.map_or(node, |it| node.presenting(it)))?;
-    let until = Instant::now() + WAIT_MAX;
+    let (until, offer) = (Instant::now() + WAIT_MAX, batch.first().and_then(|it| it.offer));
     while Instant::now() < until {
         // Before the root is read, so that it is current for every edit of the batch.
         while batch.len() < BATCH_MAX
             && next.is_none()
             && let Ok(queued) = queue.try_recv()
         {
-            if queued.credential == credential {
+            if queued.credential == credential && queued.offer == offer {
                 batch.push(queued);
             } else {
                 *next = Some(queued);
@@ -115,8 +116,10 @@ async fn commit_batch(
         };
         batch.retain(|queued| !queued.reply.is_closed());
         let edits = batch.iter().map(|queued| Arc::clone(&queued.edit)).collect();
-        match attempt_commit(ctx, head, edits, caller).await {
+        match attempt_commit(ctx, head, edits, Caller { request: offer, ..caller }).await {
             Ok(Some(committed)) => return Ok(committed),
+            // Its ID is used up.
+            Ok(None) if offer.is_some() => break,
             Ok(None) => {}
             Err(error) => {
                 end_turn(ctx).await;
@@ -163,7 +166,7 @@ pub(crate) async fn commit_replicated(
 ) -> Result<bool, Failure> {
     let (owner, from) = (head.owner, head.namespace.revision());
     let replicated =
-        tokio::time::timeout(WAIT_MAX, replicate_root(ctx, owner, built, caller)).await;
+        tokio::time::timeout(WAIT_MAX, replicate_root(ctx, owner, built, caller.anew())).await;
     replicated.map_err(|_| {
         failure(Code::Unavailable, "the change did not get its replicas in time".into())
             .hint("nothing was changed; `node.ls` shows whether the holders are up")

@@ -11,6 +11,7 @@ use ipfs_kit_core::ops::{self, Nothing};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::Context;
 use ipfs_kit_handlers::joining::commit_former;
+use ipfs_kit_handlers::offers::forget_offers;
 
 /// Pins or rows that are moved together.
 pub(crate) const MOVED_AT_ONCE: usize = 256;
@@ -53,11 +54,19 @@ pub(crate) async fn last_commit_ms(ctx: &Context) -> Result<u64, Failure> {
     Ok(now_ms.saturating_sub(age_ms))
 }
 
+pub(crate) fn offer_key(root: &Cid, claim: &Claim) -> String {
+    format!("claim/{root}/{}", claim.id.0)
+}
+
 pub(crate) async fn release(ctx: &Context, claims: Vec<(Cid, Claim)>) -> Result<(), Failure> {
+    if claims.is_empty() {
+        return Ok(());
+    }
+    let forget = forget_offers(ctx, claims.iter().map(|(root, claim)| offer_key(root, claim)));
     let release = |(cid, claim): (Cid, Claim)| Op::Release {
         cid,
         owner: claim.owner,
         which: Which::Numbered(claim.id),
     };
-    commit_former(ctx, claims.into_iter().map(release).collect()).await
+    commit_former(ctx, claims.into_iter().map(release).chain([forget]).collect()).await
 }

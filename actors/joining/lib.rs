@@ -1,5 +1,6 @@
 //! Gives the cluster the pins, files, users and names that a member had before it joined.
 
+mod claims;
 mod former;
 mod local_pins;
 mod pins;

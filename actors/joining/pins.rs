@@ -11,13 +11,11 @@ use ipfs_kit_actors::content::holdings::{Label, NEVER};
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_actors::node::local_state::{has_to_offer, retire};
 use ipfs_kit_actors::ports::{WorkLane, work};
-use ipfs_kit_actors::service::{Runner, Service};
-use ipfs_kit_core::claim::{Owner, Source, joining};
+use ipfs_kit_actors::service::{Runner, Service, backoff};
+use ipfs_kit_core::claim::{Claim, Owner, Source, joining};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{
-    self, CidRequest, Line, PinClaimsRequest, PinInfo, PinsAddRequest, PinsStatusRequest,
-};
+use ipfs_kit_core::ops::{self, CidRequest, Line, PinClaimsRequest, PinInfo, PinsStatusRequest};
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_files::import::bring_files;
@@ -26,15 +24,18 @@ use ipfs_kit_handlers::joining::{former_accounts, former_rows, remove_former_row
 use ipfs_kit_handlers::{Context, failure};
 use ipfs_kit_names::follows::bring_follows;
 use ipfs_kit_names::records::bring_names;
+use tokio::time::Instant;
 
 use crate::Joining;
-use crate::former::{MOVED_AT_ONCE, claims_after, label_of, last_commit_ms, release};
+use crate::claims::add_pins;
+use crate::former::{MOVED_AT_ONCE, claims_after, label_of, last_commit_ms, offer_key, release};
 use crate::request::request_of;
 use crate::rules::Rules;
 use crate::users::bring_users;
 
 /// Until what the cluster did not take is offered again: members may come, and leaders.
 const AGAIN_AFTER: Duration = Duration::from_secs(10);
+const AGAIN_MAX: Duration = Duration::from_mins(5);
 
 /// How often to look whether roots of an earlier epoch have become own pins.
 const FORMER_POLL: Duration = Duration::from_secs(1);
@@ -50,7 +51,9 @@ impl Service for Joining {
 /// Done when every own pin is the cluster's. What can't be one yet is offered again and again.
 async fn bring_own_pins(service: &Joining, runner: &Runner, cluster: &Cluster) {
     let (mut told, mut status, mut rules) = (None, runner.register("offer"), Rules::default());
+    let (position, mut refusals) = (|| cluster.view.read(|it| (it.index(), it.hash())), 0);
     loop {
+        let (index, hash) = position();
         let offered = bring_once(service, cluster, &mut rules).await;
         status.record(matches!(offered, Ok(None)));
         match offered {
@@ -72,7 +75,13 @@ async fn bring_own_pins(service: &Joining, runner: &Runner, cluster: &Cluster) {
                 }
             }
         }
+        let since = Instant::now();
         tokio::time::sleep(AGAIN_AFTER).await;
+        // Even a refused offer costs a log entry, so back off until the cluster's state changes.
+        refusals = if position().0 > index && position().1 == hash { refusals + 1 } else { 0 };
+        while position().1 == hash && since.elapsed() < backoff(refusals, AGAIN_AFTER, AGAIN_MAX) {
+            tokio::time::sleep(AGAIN_AFTER).await;
+        }
     }
 }
 
@@ -105,7 +114,7 @@ async fn bring_once(
         let Some((last, _)) = own.last() else { break };
         after = Some(last.clone());
         let own = own.into_iter().map(|(root, label)| (root, (label, None))).collect();
-        for (cid, taken) in offer(ctx, cluster, own).await? {
+        for (cid, taken) in offer(ctx, cluster, own, &BTreeMap::new()).await? {
             match taken {
                 Ok(()) => ctx
                     .holdings
@@ -145,7 +154,7 @@ async fn bring_claims(ctx: &Context, cluster: &Cluster) -> Result<(), Failure> {
             claims.iter().map(|(root, claim)| (root.clone(), label_of(ctx, claim))).collect(),
             Vec::new(),
         );
-        for (root, answer) in offer(ctx, cluster, own).await? {
+        for (root, answer) in offer(ctx, cluster, own, &claims).await? {
             taken.extend(claims.remove_entry(&root).filter(|_| answer.is_ok()));
             result = result.and(answer);
         }
@@ -158,10 +167,11 @@ async fn offer(
     ctx: &Context,
     cluster: &Cluster,
     own: BTreeMap<Cid, (Label, Option<u64>)>,
+    former: &BTreeMap<Cid, Claim>,
 ) -> Result<Vec<(Cid, Result<(), Failure>)>, Failure> {
     let direct = own.iter().filter(|(_, (label, _))| direct::is_direct(&label.metadata));
     let direct: BTreeSet<Cid> = direct.map(|(cid, _)| cid.clone()).collect();
-    let answers = claim_each(ctx, cluster, own).await?;
+    let answers = claim_each(ctx, cluster, own, former).await?;
     // Refused pins keep their blocks themselves. A lease for each attempt would fill the table.
     let taken = answers.iter().filter(|(_, answer)| answer.is_ok());
     keep_present(ctx, taken.map(|(cid, _)| (cid.clone(), direct.contains(cid))).collect()).await?;
@@ -173,6 +183,7 @@ async fn claim_each(
     ctx: &Context,
     cluster: &Cluster,
     own: BTreeMap<Cid, (Label, Option<u64>)>,
+    former: &BTreeMap<Cid, Claim>,
 ) -> Result<Vec<(Cid, Result<(), Failure>)>, Failure> {
     let pins = own.keys().map(|cid| CidRequest { cid: cid.clone() }).collect();
     let known = ctx.ask::<ops::PinsStatus>(PinsStatusRequest { pins }).await?;
@@ -209,11 +220,10 @@ async fn claim_each(
         return Ok(answers);
     }
     let cids: Vec<Cid> = pins.iter().map(|pin| pin.cid.clone()).collect();
-    let added = ctx.ask::<ops::PinsAdd>(PinsAddRequest { pins }).await?;
-    answers.extend(cids.into_iter().zip(added.items).map(|(cid, line)| match line {
-        Line::Done(_) => (cid, Ok(())),
-        Line::Failed { error } => (cid, Err(error)),
-    }));
+    let key = |root: &Cid| former.get(root).map(|claim| offer_key(root, claim));
+    let pins = pins.into_iter().map(|pin| (key(&pin.cid), pin)).collect();
+    let results = add_pins(ctx, pins, ctx.local_caller()).await?;
+    answers.extend(cids.into_iter().zip(results));
     Ok(answers)
 }
 

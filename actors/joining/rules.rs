@@ -13,6 +13,7 @@ use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::records::deny::{self, Comparison, DenyOp, Handover, StoredRule};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::joining::commit_former;
+use ipfs_kit_handlers::offers::{Offers, offer_once};
 use ipfs_kit_handlers::records::check_may_write;
 use ipfs_kit_handlers::{Context, failure};
 use tokio::time::Instant;
@@ -23,6 +24,9 @@ const RETRY_MAX: Duration = Duration::from_hours(1);
 const UNPACKED: u64 = 4;
 const VIEW_POLL: Duration = Duration::from_millis(200);
 const VIEW_WITHIN: Duration = Duration::from_secs(30);
+/// The key of an offer is one of these and the order of its last rule. It stands for all earlier ones of that kind.
+const BANS: &str = "bans/";
+const ALL_RULES: &str = "rules/";
 const UPGRADE: &str = "upgrade all members; until then only its gateway applies its rules";
 
 /// An attempt can send millions of rules through the log, so failures back off.
@@ -31,12 +35,13 @@ pub(crate) struct Rules {
     failures: u32,
     /// When the next attempt is due, and why the last one failed. An upgrade makes it due at once.
     retry: Option<(Instant, Level, Failure)>,
-    /// Patterns that the cluster has accepted and this node still has. Another offer could undo their removal.
-    accepted: Vec<String>,
 }
 
 impl Rules {
     pub(crate) async fn offer(&mut self, ctx: &Context) -> Result<(), Failure> {
+        if ctx.former_state(bytes_as_rows) > Some(0) {
+            forget_accepted(ctx).await?;
+        }
         let Some(bytes @ 1..) = ctx.former_state(bytes_as_rows) else { return Ok(()) };
         check_may_write(ctx, ctx.local_caller())?;
         check_shared_budget(ctx, bytes)?;
@@ -47,7 +52,7 @@ impl Rules {
         {
             return Err(error.clone());
         }
-        send(ctx, &mut self.accepted).await.inspect_err(|error| {
+        send(ctx).await.inspect_err(|error| {
             self.failures += 1;
             let pause = backoff(self.failures, RETRY_FIRST, RETRY_MAX);
             self.retry = Some((Instant::now() + pause, level, error.clone()));
@@ -71,10 +76,22 @@ fn check_shared_budget(ctx: &Context, bytes: u64) -> Result<(), Failure> {
         .hint(UPGRADE))
 }
 
-async fn send(ctx: &Context, accepted: &mut Vec<String>) -> Result<(), Failure> {
-    forget(ctx, accepted).await?;
-    let own = ctx.former_state(|it| deny::list(it.records(), "", usize::MAX)).unwrap_or_default();
-    let mut comparison = Comparison::new(own);
+fn own_rules(ctx: &Context) -> Vec<StoredRule> {
+    ctx.former_state(|it| deny::list(it.records(), "", usize::MAX)).unwrap_or_default()
+}
+
+/// Completes an interrupted handover. Offering these again could undo their removal.
+async fn forget_accepted(ctx: &Context) -> Result<(), Failure> {
+    let offers = Offers::open(ctx).await?;
+    let exceptions = offers.last_accepted(ALL_RULES);
+    let bans @ Some(_) = offers.last_accepted(BANS).max(exceptions) else { return Ok(()) };
+    let mut rules = own_rules(ctx);
+    rules.retain(|rule| Some(rule.order) <= if rule.allows { exceptions } else { bans });
+    forget(ctx, rules.into_iter().map(|rule| rule.pattern).collect()).await
+}
+
+async fn send(ctx: &Context) -> Result<(), Failure> {
+    let mut comparison = Comparison::new(own_rules(ctx));
     // From a master, because this node's view may lag.
     let mut next = Some(String::new());
     while let Some(after) = next {
@@ -83,9 +100,13 @@ async fn send(ctx: &Context, accepted: &mut Vec<String>) -> Result<(), Failure> 
         next = page.next;
     }
     let Handover { rules, settled, withheld } = comparison.finish();
-    upload(ctx, rules, accepted).await?;
-    *accepted = settled;
-    forget(ctx, accepted).await?;
+    upload(ctx, rules).await?;
+    if !settled.is_empty() {
+        // Also those that the cluster had already.
+        let kind = if withheld == 0 { ALL_RULES } else { BANS };
+        Offers::open(ctx).await?.accept(&[format!("{kind}{}", u64::MAX)]).await?;
+    }
+    forget(ctx, settled).await?;
     match withheld {
         0 => Ok(()),
         _ => Err(failure(
@@ -98,7 +119,7 @@ async fn send(ctx: &Context, accepted: &mut Vec<String>) -> Result<(), Failure> 
 }
 
 /// Afterwards the gateway has these rules only from this node's view, which may lag, and more so on disk.
-async fn forget(ctx: &Context, patterns: &mut Vec<String>) -> Result<(), Failure> {
+async fn forget(ctx: &Context, patterns: Vec<String>) -> Result<(), Failure> {
     if patterns.is_empty() {
         return Ok(());
     }
@@ -108,10 +129,9 @@ async fn forget(ctx: &Context, patterns: &mut Vec<String>) -> Result<(), Failure
         let saved = ctx.cluster.journal.sync_view(ctx.view().read(Clone::clone)).await;
         saved.map_err(|reason| failure(Code::Store, reason.to_string()))?;
     }
-    for some in DenyStageRequest::parts(patterns.iter().cloned()) {
+    for some in DenyStageRequest::parts(patterns.into_iter()) {
         commit_former(ctx, vec![Op::Deny(DenyOp::Remove(some))]).await?;
     }
-    *patterns = Vec::new();
     Ok(())
 }
 
@@ -140,12 +160,10 @@ async fn wait_for_view(ctx: &Context) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn upload(
-    ctx: &Context,
-    rules: Vec<StoredRule>,
-    accepted: &mut Vec<String>,
-) -> Result<(), Failure> {
+async fn upload(ctx: &Context, rules: Vec<StoredRule>) -> Result<(), Failure> {
     let if_empty = rules.iter().any(|rule| rule.allows);
+    let kind = if if_empty { ALL_RULES } else { BANS };
+    let key = |rules: &[StoredRule]| format!("{kind}{}", rules.last().map_or(0, |it| it.order));
     if !ctx.level().has(Feature::TableBudgets) {
         if if_empty {
             let message = "this cluster version cannot take over a denylist with exceptions";
@@ -153,17 +171,16 @@ async fn upload(
         }
         for some in rules.chunks(limits::DENY_RULES_MAX) {
             let rules = some.iter().map(StoredRule::text).collect();
-            ctx.ask::<ops::DenyAdd>(DenyRequest { rules }).await?;
-            // After an interruption, these must not count against the free space a second time.
-            accepted.extend(some.iter().map(|rule| rule.pattern.clone()));
-            forget(ctx, accepted).await?;
+            let send = |caller| ctx.ask_for::<ops::DenyAdd>(DenyRequest { rules }, caller);
+            offer_once(ctx, &key(some), send).await?;
         }
         return Ok(());
     }
-    let mut upload = None;
+    let (mut upload, key) = (None, key(&rules));
     for rules in DenyStageRequest::parts(rules.into_iter().map(|rule| rule.text())) {
         upload = Some(ctx.ask::<ops::DenyStage>(DenyStageRequest { rules, upload }).await?);
     }
     let Some(upload) = upload else { return Ok(()) };
-    ctx.ask::<ops::DenyImport>(DenyImportRequest { if_empty, ..upload.into() }).await.map(drop)
+    let request = DenyImportRequest { if_empty, ..upload.into() };
+    offer_once(ctx, &key, |caller| ctx.ask_for::<ops::DenyImport>(request, caller)).await
 }

@@ -8,23 +8,23 @@ use std::collections::BTreeSet;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_core::access::Principal;
-use ipfs_kit_core::accounts::{self, Accounts, ApiToken, Quota, User};
+use ipfs_kit_core::accounts::{self, Quota, User};
 use ipfs_kit_core::claim::{Claim, Owner, UserId};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, TokenId};
-use ipfs_kit_core::ops::{Line, PinsAddRequest};
-use ipfs_kit_core::records::{TableId, Write};
+use ipfs_kit_core::records::{Records, TableId, Write};
 use ipfs_kit_files::import::pass_on_files;
 use ipfs_kit_handlers::here::keep_present;
 use ipfs_kit_handlers::joining::{
     commit_former, former_accounts, former_rows, remove_former_rows, reserve_own_users,
 };
-use ipfs_kit_handlers::many_pins::pins_add;
+use ipfs_kit_handlers::offers::offer_once;
 use ipfs_kit_handlers::records::{read_records, write_records};
 use ipfs_kit_handlers::{Caller, Context};
 
-use crate::former::{MOVED_AT_ONCE, label_of, release};
+use crate::claims::add_pins;
+use crate::former::{MOVED_AT_ONCE, label_of, offer_key, release};
 use crate::request::request_of;
 
 /// Moves this node's users, tokens and claims into its cluster, or only the claims.
@@ -42,15 +42,23 @@ pub(crate) async fn bring_users(ctx: &Context, cluster: &Cluster) -> Result<(), 
 }
 
 async fn pass_on_tokens(ctx: &Context, user: Option<UserId>) -> Result<(), Failure> {
-    let mut tokens: Vec<ApiToken> = former_accounts(ctx, |own| own.tokens());
-    tokens.retain(|token| token.user == user);
-    if tokens.is_empty() {
-        return Ok(());
+    for token in former_accounts(ctx, |own| own.tokens()) {
+        if token.user == user {
+            offer_row(ctx, accounts::put_token(&token)).await?;
+            remove_row(ctx, accounts::revoke(&token)).await?;
+        }
     }
-    let added: Vec<Write> = tokens.iter().map(accounts::put_token).collect();
-    let removed: Vec<Write> = tokens.iter().map(accounts::revoke).collect();
-    commit_rows(ctx, TableId::ACCOUNTS, added).await?;
-    commit_former(ctx, vec![Op::WriteRecords { table: TableId::ACCOUNTS, writes: removed }]).await
+    Ok(())
+}
+
+async fn offer_row(ctx: &Context, write: Write) -> Result<(), Failure> {
+    let key = format!("account/{}", write.key);
+    offer_once(ctx, &key, |caller| write_records(ctx, TableId::ACCOUNTS, vec![write], caller)).await
+}
+
+async fn remove_row(ctx: &Context, removal: Write) -> Result<(), Failure> {
+    let op = Op::WriteRecords { table: TableId::ACCOUNTS, writes: vec![removal] };
+    commit_former(ctx, vec![op]).await
 }
 
 async fn pass_on_audit_log(ctx: &Context) -> Result<(), Failure> {
@@ -61,17 +69,26 @@ async fn pass_on_audit_log(ctx: &Context) -> Result<(), Failure> {
         value: Some(row.value.clone()),
         expected: None,
     });
-    commit_rows(ctx, TableId::AUDIT, writes.collect()).await?;
+    let writes: Vec<Write> = writes.collect();
+    for some in writes.chunks(MOVED_AT_ONCE) {
+        write_records(ctx, TableId::AUDIT, some.to_vec(), ctx.local_caller()).await?;
+    }
     remove_former_rows(ctx, &rows).await
 }
 
 /// The quota and the tokens come last: what the user has already must not be refused, or changed meanwhile.
 async fn pass_on_user(ctx: &Context, cluster: &Cluster, user: User) -> Result<(), Failure> {
     let id = user.id;
-    if read_records(ctx, |records| Accounts(records).user(id).is_none()).await? {
-        let unlimited = User { quota: Quota::default(), ..user.clone() };
-        commit_rows(ctx, TableId::ACCOUNTS, vec![accounts::put_user(&unlimited)]).await?;
+    let key = accounts::put_user(&user).key;
+    let row = |it: Records<'_>| it.get(TableId::ACCOUNTS, &key).map(|row| row.revision);
+    if read_records(ctx, row).await?.is_none() {
+        offer_row(ctx, accounts::put_user(&User { quota: Quota::default(), ..user.clone() }))
+            .await?;
     }
+    let expected @ Some(_) = read_records(ctx, row).await? else {
+        // An operator has removed the user since.
+        return remove_row(ctx, accounts::remove_user(id)).await;
+    };
     let principal = Principal::Token { id: TokenId([0; 8]), user: Some(id), scopes: 0 };
     let caller = Caller { principal, ..ctx.local_caller() };
     let claims = ctx.former_state(|state| {
@@ -87,16 +104,11 @@ async fn pass_on_user(ctx: &Context, cluster: &Cluster, user: User) -> Result<()
         pass_on_claims(ctx, cluster, some, caller).await?;
     }
     pass_on_files(ctx, caller).await?;
-    commit_rows(ctx, TableId::ACCOUNTS, vec![accounts::put_user(&user)]).await?;
+    let limited = vec![Write { expected, ..accounts::put_user(&user) }];
+    let send = |caller| write_records(ctx, TableId::ACCOUNTS, limited, caller);
+    offer_once(ctx, &format!("quota/{key}"), send).await?;
     pass_on_tokens(ctx, Some(id)).await?;
-    commit_former(
-        ctx,
-        vec![Op::WriteRecords {
-            table: TableId::ACCOUNTS,
-            writes: vec![accounts::remove_user(id)],
-        }],
-    )
-    .await
+    remove_row(ctx, accounts::remove_user(id)).await
 }
 
 async fn pass_on_claims(
@@ -108,19 +120,19 @@ async fn pass_on_claims(
     let (mut roots, mut pins) = (Vec::new(), Vec::new());
     for (cid, claim) in claims {
         roots.push((cid.clone(), claim.is_direct()));
-        pins.push(request_of(ctx, cluster, cid.clone(), label_of(ctx, claim)).await);
+        let pin = request_of(ctx, cluster, cid.clone(), label_of(ctx, claim)).await;
+        pins.push((Some(offer_key(cid, claim)), pin));
     }
     // The blocks stay until there are replicas.
     keep_present(ctx, roots).await?;
-    // Not forwarded: without a token, another member would make them the cluster's claims.
-    let added = pins_add(ctx, PinsAddRequest { pins }, caller).await?;
+    let added = add_pins(ctx, pins, caller).await?;
     let (mut taken, mut result) = (Vec::new(), Ok(()));
-    for (claim, line) in claims.iter().zip(added.items) {
+    for (claim, line) in claims.iter().zip(added) {
         match line {
-            Line::Done(_) => taken.push(claim.clone()),
+            Ok(()) => taken.push(claim.clone()),
             // It becomes an own pin of this node, rather than locking the user out.
-            Line::Failed { error } if error.code == Code::Denied => {}
-            Line::Failed { error } => result = Err(error),
+            Err(error) if error.code == Code::Denied => {}
+            Err(error) => result = Err(error),
         }
     }
     release(ctx, taken).await?;
@@ -143,11 +155,4 @@ async fn dissolve_own_users(ctx: &Context) -> Result<(), Failure> {
         &[TableId::ACCOUNTS, TableId::AUDIT].map(|table| former_rows(ctx, table)).concat(),
     )
     .await
-}
-
-async fn commit_rows(ctx: &Context, table: TableId, writes: Vec<Write>) -> Result<(), Failure> {
-    for some in writes.chunks(MOVED_AT_ONCE) {
-        write_records(ctx, table, some.to_vec(), ctx.local_caller()).await?;
-    }
-    Ok(())
 }

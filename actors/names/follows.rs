@@ -25,6 +25,7 @@ use ipfs_kit_core::ops::{
 use ipfs_kit_core::records::{Record, TableId, Write};
 use ipfs_kit_core::state::check_texts;
 use ipfs_kit_handlers::here::protect_root;
+use ipfs_kit_handlers::offers::offer_once;
 use ipfs_kit_handlers::paths::below_ipns;
 use ipfs_kit_handlers::pins::pin_status;
 use ipfs_kit_handlers::records::{page_of, read_records, write_records};
@@ -102,7 +103,9 @@ async fn save_follow(
     let value = Bytes::from(follow.encode().map_err(row_failure)?);
     let value = (!follow.versions.is_finished()).then_some(value);
     let write = Write { key: path.to_owned(), value, expected: Some(revision) };
-    let written = write_records(&service.ctx, TableId::FOLLOWS, vec![write], caller.anew()).await;
+    let written =
+        write_records(&service.ctx, TableId::FOLLOWS, vec![write], caller.anew_unless_offer())
+            .await;
     // Also after an error, because the write may still be committed.
     service.follows_changed.notify_one();
     written
@@ -147,7 +150,7 @@ async fn record_follow(
 
 /// Hands a standalone node's follows to its cluster, which has taken over their pins under the same names.
 pub async fn bring_follows(ctx: &Context, own: &[Record]) -> Result<(), Failure> {
-    for Record { key, value, .. } in own {
+    for Record { key, value, revision, .. } in own {
         let follow = Follow::decode(value).map_err(row_failure)?;
         for cid in follow.versions.roots() {
             // A claim that arrived after the cluster had moved on would never be released.
@@ -164,12 +167,13 @@ pub async fn bring_follows(ctx: &Context, own: &[Record]) -> Result<(), Failure>
             }
         }
         let row = String::from_utf8_lossy(value).into_owned();
-        match ctx.ask::<ops::PinFollowImport>(FollowImportRequest { path: key.clone(), row }).await
-        {
+        let request = FollowImportRequest { path: key.clone(), row };
+        let send = |caller| ctx.ask_for::<ops::PinFollowImport>(request, caller);
+        match offer_once(ctx, &format!("follow/{revision}"), send).await {
             Err(refused) if refused.code == Code::NotPermitted => {
                 tracing::warn!(path = key, "a leecher can't follow a path; its pin stays as it is");
             }
-            imported => imported.map(drop)?,
+            imported => imported?,
         }
     }
     Ok(())

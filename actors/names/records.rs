@@ -13,6 +13,7 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::records::{Record, Records, TableId, Write};
 use ipfs_kit_handlers::joining::{commit_former, pause_handover, remove_former_rows};
+use ipfs_kit_handlers::offers::offer_once;
 use ipfs_kit_handlers::records::{page_in, page_of, read_records, write_records};
 use ipfs_kit_handlers::{Caller, Context, failure};
 
@@ -80,12 +81,13 @@ async fn stored_name(ctx: &Context, name: &str) -> Result<Option<Record>, Failur
 }
 
 pub async fn bring_names(ctx: &Context, own: &[Record]) -> Result<(), Failure> {
-    for Record { key, value, .. } in own {
+    for Record { key, value, revision, .. } in own {
         let request = NameImportRequest { name: key.clone(), record: BASE64.encode(value) };
-        match ctx.ask::<ops::NameImport>(request).await {
+        let send = |caller| ctx.ask_for::<ops::NameImport>(request, caller);
+        match offer_once(ctx, &format!("name/{revision}"), send).await {
             // The record has expired, or the cluster has a newer one.
             Err(refused) if refused.code == Code::Content => {}
-            imported => drop(imported?),
+            imported => imported?,
         }
     }
     Ok(())
@@ -125,7 +127,7 @@ impl Handles<ops::NameImport, Caller> for Names {
         }
         let expected = Some(old.map_or(0, |old| old.revision));
         let write = Write { key, value: Some(Bytes::from(encoded)), expected };
-        write_records(&self.ctx, TableId::NAMES, vec![write], caller.anew()).await?;
+        write_records(&self.ctx, TableId::NAMES, vec![write], caller.anew_unless_offer()).await?;
         Ok(info)
     }
 }

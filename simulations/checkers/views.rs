@@ -14,7 +14,8 @@ use crate::cluster::Cluster;
 /// Virtual time between two checks, in milliseconds. Each takes the next machine.
 const EVERY_MS: u64 = 200;
 /// Listed again here, so that a fault in the product's filter cannot hide itself.
-const MASTERS_ONLY: [TableId; 3] = [TableId::AUDIT, TableId::REBALANCE, TableId::DENY_STAGED];
+const MASTERS_ONLY: [TableId; 4] =
+    [TableId::AUDIT, TableId::REBALANCE, TableId::DENY_STAGED, TableId::OFFERS];
 
 /// Which view is checked next, and when.
 #[derive(Debug, Default)]

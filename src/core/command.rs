@@ -51,8 +51,25 @@ pub struct RequestId {
     pub node: NodeId,
     /// That node's run.
     pub incarnation: Incarnation,
-    /// Counts up from 1 within the run.
+    /// Counts up from 1 within the run. The highest bit marks an [offer](crate::records::offers).
     pub seq: u64,
+}
+
+impl RequestId {
+    const OFFER: u64 = 1 << 63;
+
+    #[must_use]
+    pub fn into_offer(self) -> Self {
+        Self { seq: self.seq | Self::OFFER, ..self }
+    }
+
+    pub fn is_offer(self) -> bool {
+        self.seq >= Self::OFFER
+    }
+
+    pub(crate) fn number(self) -> u64 {
+        self.seq & !Self::OFFER
+    }
 }
 
 /// A change of the replicated state. Everything that needs judgement (allocations, liveness) was decided

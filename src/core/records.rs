@@ -13,6 +13,7 @@ use crate::setting::{self, Setting, SettingKey};
 use crate::table::Rows;
 
 pub mod deny;
+pub mod offers;
 #[cfg(test)]
 mod tests;
 
@@ -139,7 +140,7 @@ impl<'a> Draft<'a> {
             (shared, self.records.bytes() - before)
         };
         // These have limits of their own. Full tables must not keep an alert from being raised, or a run from stopping.
-        let is_exempt = table == TableId::ALERTS || table == TableId::REBALANCE;
+        let is_exempt = [TableId::ALERTS, TableId::REBALANCE, TableId::OFFERS].contains(&table);
         if bytes > before && !is_exempt && bytes + others > max as u64 {
             return Err(too_large(&format!("the size of all {name}"), max));
         }

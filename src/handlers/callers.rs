@@ -47,4 +47,13 @@ impl Caller {
     pub fn anew(self) -> Self {
         Self { request: None, ..self }
     }
+
+    /// The request ID, if this is an [offer](crate::offers). Its one command must have that ID.
+    pub fn offer(self) -> Option<RequestId> {
+        self.request.filter(|it| it.is_offer())
+    }
+
+    pub fn anew_unless_offer(self) -> Self {
+        Self { request: self.offer(), ..self }
+    }
 }

@@ -30,6 +30,7 @@ pub mod machine;
 pub mod many_pins;
 pub mod members;
 mod moves;
+pub mod offers;
 pub mod paths;
 mod pin_progress;
 pub mod pin_spec;

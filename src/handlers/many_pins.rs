@@ -26,7 +26,7 @@ use crate::{Caller, Context, failure};
 const PLACED_AT_ONCE: usize = 64;
 
 /// Encoded bytes of pins in one command, so that many commands fit an entry and a call between members.
-const COMMAND_BYTES: usize = 128 * 1024;
+pub const COMMAND_BYTES: usize = 128 * 1024;
 
 /// Bytes of details in one answer; what is beyond is answered with an error.
 const ANSWER_BYTES: usize = limits::RESPONSE_BYTES_MAX / 4;
@@ -50,6 +50,7 @@ pub async fn pins_add(
     let mut items: Vec<Option<Line<PinCommitted>>> = Vec::new();
     items.resize_with(request.pins.len(), || None);
     let mut commands = vec![Gathered::default()];
+    let max_bytes = caller.offer().map_or(COMMAND_BYTES, |_| usize::MAX);
     let mut requests = request.pins.into_iter().enumerate().peekable();
     while requests.peek().is_some() {
         let mut slice: Vec<_> = requests.by_ref().take(PLACED_AT_ONCE).collect();
@@ -73,14 +74,14 @@ pub async fn pins_add(
         });
         for (at, placed) in placed {
             match placed {
-                Ok(placed) => gather(&mut commands, at, placed),
+                Ok(placed) => gather(&mut commands, max_bytes, at, placed),
                 Err(error) => items[at] = Some(Line::Failed { error }),
             }
         }
     }
     let submitted = commands.into_iter().filter(|command| !command.claims.is_empty());
     // Where another leader places them, the commands are others: to pin twice is to pin.
-    let submitted = submitted.map(|command| submit_many(ctx, command, caller.anew()));
+    let submitted = submitted.map(|command| submit_many(ctx, command, caller.anew_unless_offer()));
     for (at, line) in futures_util::future::join_all(submitted).await.into_iter().flatten() {
         if matches!(&line, Line::Failed { error } if error.code == NOT_LEADER) {
             return Err(not_leader());
@@ -193,10 +194,9 @@ struct Gathered {
     size_bytes: usize,
 }
 
-fn gather(commands: &mut Vec<Gathered>, at: usize, claim: Upsert) {
+fn gather(commands: &mut Vec<Gathered>, max_bytes: usize, at: usize, claim: Upsert) {
     let len_bytes = codec::sealed_len(&claim);
-    let full =
-        |last: &Gathered| last.size_bytes + len_bytes > COMMAND_BYTES && !last.claims.is_empty();
+    let full = |last: &Gathered| last.size_bytes + len_bytes > max_bytes && !last.claims.is_empty();
     if commands.last().is_none_or(full) {
         commands.push(Gathered::default());
     }

@@ -96,6 +96,8 @@ pub enum Feature {
     ConfirmedLeave,
     /// Each key-value table has its own size limit, views send their rows in parts, and denylists are imported whole.
     TableBudgets,
+    /// The cluster remembers the last offer that it accepted from each joining node.
+    Receipts,
 }
 
 impl Level {
@@ -136,7 +138,7 @@ impl Level {
             | Feature::RemoteFiles
             | Feature::FullHealth
             | Feature::ConfirmedLeave => 13,
-            Feature::TableBudgets => 14,
+            Feature::TableBudgets | Feature::Receipts => 14,
         };
         self.0 >= since
     }

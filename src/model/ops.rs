@@ -107,8 +107,8 @@ pub use keys::{
 };
 pub use many::{Each, Line, PinCommitted, PinsAddRequest, PinsAdded, PinsInfo, PinsStatusRequest};
 pub use members::{
-    Joined, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, TokenCreateRequest, TokenCreated,
-    TokenInfo, TokenList, TokenRequest, Unassigned, UnassignedRequest,
+    Joined, NodeInfo, NodeJoinRequest, NodeList, NodeRemoved, Receipt, TokenCreateRequest,
+    TokenCreated, TokenInfo, TokenList, TokenRequest, Unassigned, UnassignedRequest,
 };
 pub use moves::{AssignedJob, Masters, Moving, RoleForecast, RoleStep, StuckPin};
 pub use names::{

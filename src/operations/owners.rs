@@ -90,7 +90,8 @@ unary! {
         Health Id IndexDescribe IndexFind IndexFlush
         IndexPageOf IndexPublish IndexRebuild IndexShard IndexShow IndexStatsShow IndexVerify LeaderShow
         LeaderTransfer NodeClock NodeCordon NodeDrain NodeForecast NodeJoin NodeKnown NodeLeave NodeLs
-        NodeMoving NodeProbe NodeReach NodeRm NodeRole NodeShow NodeUnassigned NodeUncordon PinAdd PinAdopt
+        NodeMoving NodeProbe NodeReach NodeReceipt NodeRm NodeRole NodeShow NodeUnassigned NodeUncordon
+        PinAdd PinAdopt
         PinAssigned PinCheck PinClaims PinExplain PinFetching PinHurry PinKnown PinLs PinMeasure PinProgress
         PinRecover PinRm PinSet PinStatus PinUpdate PinWait PinsAdd PinsStatus PubsubLs PubsubPeers PubsubPub
         RaftLog RaftPeersShow RaftSnapshotTake RoleAdvised RoleShow RolesDecided RolesPlanned RoutingClosest

@@ -112,9 +112,9 @@ fn lacks_view(ctx: &Context) -> bool {
     ctx.cluster.view.read(is_seed)
 }
 
-/// The caller with a new request ID, which all attempts of one request share.
+/// The caller with a new request ID, which all attempts of one request share. An offer has one already.
 fn with_request_id(ctx: &Context, caller: Caller) -> Caller {
-    let request = Some(ctx.cluster.requests.next());
+    let request = caller.offer().or_else(|| Some(ctx.cluster.requests.next()));
     Caller { request, ..caller }
 }
 

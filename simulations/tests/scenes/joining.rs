@@ -17,12 +17,12 @@ use ipfs_kit_simulations::stage::{Broken, Stage};
 use ipfs_kit_simulations::world::HostId;
 use ipfs_kit_simulations::world::net::{GossipSwitch, Outage};
 
-const MASTER: HostId = HostId(0);
-const JOINER: HostId = WORKERS[0];
+pub const MASTER: HostId = HostId(0);
+pub const JOINER: HostId = WORKERS[0];
 const BAN: &str = "/ipns/a.example/*";
 const EXCEPTION: &str = "!/ipns/a.example/public";
 
-async fn ask<O: Operation>(
+pub async fn ask<O: Operation>(
     stage: &mut Stage,
     host: HostId,
     request: O::Request,
@@ -40,13 +40,13 @@ fn in_order(mut page: DenyPage) -> Vec<String> {
     page.items.into_iter().map(|it| it.rule).collect()
 }
 
-async fn begin(stage: &mut Stage) -> Result<(), Broken> {
+pub async fn begin(stage: &mut Stage) -> Result<(), Broken> {
     story::found(stage).await?;
     stage.cluster.borrow_mut().start_standalone(JOINER);
     stage.pass(1000).await
 }
 
-async fn join(stage: &mut Stage) -> Result<(), Broken> {
+pub async fn join(stage: &mut Stage) -> Result<(), Broken> {
     stage.cluster.borrow_mut().crash(JOINER, Outage::Power);
     story::welcome(stage, JOINER).await
 }

@@ -16,6 +16,7 @@ mod leaving;
 mod liar;
 mod members;
 mod newcomer;
+mod offers;
 mod present;
 mod probes;
 mod promoted;

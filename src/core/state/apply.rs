@@ -2,7 +2,7 @@
 
 use super::judge::check_pin;
 use super::window::Recall;
-use crate::records::deny;
+use crate::records::{deny, offers};
 use std::collections::BTreeSet;
 
 use super::{Applied, ClusterState, Shared, TokenRecord, Window};
@@ -56,6 +56,10 @@ impl ClusterState {
         let start = out.len();
         let outcome = self.execute(&command.op, standing, out).unwrap_or_else(Outcome::Refused);
         self.release_replaced(start, out);
+        if let Some(edits) = offers::plan_receipt(self.records(), command, &outcome) {
+            // It cannot be refused.
+            let _ = self.edit_records(edits, out);
+        }
         self.remember(command.request, outcome.clone());
         outcome
     }
@@ -207,7 +211,7 @@ impl ClusterState {
             window.close();
         }
         self.put_member(node, None, out);
-        self.done()
+        self.edit_records(offers::plan_removal(self.records(), node).unwrap_or_default(), out)
     }
 
     /// The only claim that there was at the first levels: the last request says all of it.
@@ -359,7 +363,7 @@ impl ClusterState {
 
     pub(super) fn recall(&self, request: RequestId) -> Recall {
         let window = self.windows.get(&request.node);
-        window.map_or(Recall::New, |window| window.recall(request.incarnation, request.seq))
+        window.map_or(Recall::New, |window| window.recall(request.incarnation, request.number()))
     }
 
     fn remember(&mut self, request: RequestId, outcome: Outcome) {
@@ -368,7 +372,7 @@ impl ClusterState {
         if request.incarnation > window.incarnation {
             *window = fresh();
         }
-        window.keep(request.seq, outcome);
+        window.keep(request.number(), outcome);
     }
 }
 

@@ -110,6 +110,13 @@ impl std::fmt::Debug for NodeJoinRequest {
     }
 }
 
+/// What the cluster has accepted of a joining node's last offer.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Receipt {
+    /// The roots that the offer has claimed, if any; `null` if it took no effect and never will.
+    pub roots: Option<Vec<Cid>>,
+}
+
 /// A node that has joined a cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Joined {

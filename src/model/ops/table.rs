@@ -34,11 +34,11 @@ use super::{
     PinAddRequest, PinCheckRequest, PinInfo, PinKnownRequest, PinLsRequest, PinPage, PinRemoved,
     PinRmRequest, PinSummary, PinWaitRequest, PinsAddRequest, PinsAdded, PinsAdopted, PinsInfo,
     PinsStatusRequest, ProbeAnswer, ProbeRequest, ProgramList, RaftLogPage, RaftLogRequest,
-    RaftPeers, RaftSnapshot, ReachList, RoleAdvice, RoleForecast, RoleHistory, RoleList, RolePlan,
-    RoleShowRequest, StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo, TaskItemsRequest,
-    TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted, TaskWaitRequest,
-    TasksSubmitRequest, TimeConfirmRequest, TimeInfo, TokenCreateRequest, TokenCreated, TokenInfo,
-    TokenList, TokenRequest, Unassigned, UnassignedRequest,
+    RaftPeers, RaftSnapshot, ReachList, Receipt, RoleAdvice, RoleForecast, RoleHistory, RoleList,
+    RolePlan, RoleShowRequest, StoreFigures, TaskEvents, TaskEventsRequest, TaskInfo,
+    TaskItemsRequest, TaskLogsRequest, TaskLsRequest, TaskPage, TaskRequest, TaskSubmitted,
+    TaskWaitRequest, TasksSubmitRequest, TimeConfirmRequest, TimeInfo, TokenCreateRequest,
+    TokenCreated, TokenInfo, TokenList, TokenRequest, Unassigned, UnassignedRequest,
 };
 use crate::cache::figures::{Amount, CacheFigures};
 use crate::health::NodeHealth;

@@ -37,10 +37,12 @@ impl TableId {
     pub const DENY_HASHES: Self = Self(17);
     /// The parts of denylist imports that are not in force yet.
     pub const DENY_STAGED: Self = Self(18);
+    /// Receipts by member; in a former standalone state, what was offered to the cluster.
+    pub const OFFERS: Self = Self(19);
 
     /// Whether members other than masters need its rows.
     pub fn is_in_views(self) -> bool {
-        ![Self::AUDIT, Self::REBALANCE, Self::DENY_STAGED].contains(&self)
+        ![Self::AUDIT, Self::REBALANCE, Self::DENY_STAGED, Self::OFFERS].contains(&self)
     }
 
     /// What errors call it, and the size beyond which it does not grow.

@@ -41,6 +41,9 @@ macro_rules! rows {
                 /// check connectivity between this node and the other members
                 NodeReach = "node.reach" [Everyone, Cluster, Local] Read:
                     Nothing => ReachList, "{}";
+                /// show the result of a joining node's last offer, or cancel it
+                NodeReceipt = "node.receipt" [Everyone, Cluster, Leader, Internal] @ Receipts:
+                    Nothing => Receipt, "{}";
                 /// remove a member immediately and permanently
                 NodeRm = "node.rm" [Masters, Cluster, Leader] Nodes + Audited:
                     NodeRequest => NodeRemoved, NODE;
