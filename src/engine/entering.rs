@@ -88,6 +88,15 @@ impl Entering {
         while let Some(Asked { token, role, pause, reply }) = self.asked.recv().await {
             let joined = self.join(&token, role).await;
             let is_member = joined.is_ok();
+            let describe = |error: &EngineError| {
+                match error {
+                EngineError::Journal(_) => describe(error).hint(
+                    "the cluster has admitted this node, which is still standalone; check its disk and free \
+                     space, then join again with the same token",
+                ),
+                _ => describe(error),
+            }
+            };
             // Whoever asked may be gone; the node is what it is.
             let _ = reply.send(joined.map_err(|error| describe(&error)));
             if is_member {

@@ -59,8 +59,7 @@ pub enum EngineError {
         /// To whom.
         exposure: Exposure,
     },
-    /// What the node remembers can't be read.
-    #[error("cannot read the node's saved state")]
+    #[error("cannot read or write the node's saved state")]
     Journal(#[from] JournalError),
     /// A small file can't be read or written.
     #[error("a state file in the data directory can't be used")]
