@@ -31,27 +31,40 @@ pub(crate) fn claims_after(
     page.unwrap_or_default()
 }
 
-/// Its label, and its remaining time in milliseconds. That is counted from the last commit, so it errs long.
+/// As on a standalone node, it does not follow a large jump of the clock.
+fn own_time_ms(ctx: &Context) -> u64 {
+    ctx.former.as_ref().map_or(0, |it| it.handle.time(NodeId::FIRST, ctx.clock.wall_ms()).stamp_ms)
+}
+
+/// Ends the claims whose time has come, also those that the cluster refuses.
+pub(crate) async fn expire(ctx: &Context) -> Result<(), Failure> {
+    let is_due = |now_ms| {
+        move |state: &ClusterState| {
+            state.time().shift.is_some()
+                || state.next_expiry_ms().is_some_and(|at_ms| at_ms <= now_ms)
+        }
+    };
+    while ctx.former_state(is_due(own_time_ms(ctx))) == Some(true) {
+        commit_former(ctx, vec![Op::Expire]).await?;
+    }
+    Ok(())
+}
+
+/// Its label, and its remaining time in milliseconds.
 pub(crate) fn label_of(ctx: &Context, claim: &Claim) -> (Label, Option<u64>) {
     let Claim { name, metadata, created_ms, expires_ms, .. } = claim.clone();
-    let now_ms = ctx.former_state(ClusterState::clock_ms).unwrap_or(0);
+    let now_ms = own_time_ms(ctx);
     (
         Label { name, metadata, created_ms },
         expires_ms.map(|at_ms| at_ms.saturating_sub(now_ms).max(1)),
     )
 }
 
-/// When the standalone state last changed, in the cluster's time, which may differ from this node's.
-pub(crate) async fn last_commit_ms(ctx: &Context) -> Result<u64, Failure> {
-    let now_ms = match ctx.level().has(Feature::GuardedTime) {
+pub(crate) async fn cluster_time_ms(ctx: &Context) -> Result<u64, Failure> {
+    Ok(match ctx.level().has(Feature::GuardedTime) {
         true => ctx.ask::<ops::ClusterTime>(Nothing {}).await?.now_ms,
         false => ctx.now_committed_ms().max(ctx.view().read(View::clock_ms)),
-    };
-    let age_ms = ctx.former.as_ref().map_or(0, |log| {
-        let own_ms = log.handle.time(NodeId::FIRST, ctx.clock.wall_ms()).now_ms;
-        own_ms.saturating_sub(log.handle.state.read(ClusterState::clock_ms))
-    });
-    Ok(now_ms.saturating_sub(age_ms))
+    })
 }
 
 pub(crate) fn offer_key(root: &Cid, claim: &Claim) -> String {

@@ -28,7 +28,9 @@ use tokio::time::Instant;
 
 use crate::Joining;
 use crate::claims::add_pins;
-use crate::former::{MOVED_AT_ONCE, claims_after, label_of, last_commit_ms, offer_key, release};
+use crate::former::{
+    MOVED_AT_ONCE, claims_after, cluster_time_ms, expire, label_of, offer_key, release,
+};
 use crate::request::request_of;
 use crate::rules::Rules;
 use crate::users::bring_users;
@@ -50,31 +52,27 @@ impl Service for Joining {
 
 /// Done when every own pin is the cluster's. What can't be one yet is offered again and again.
 async fn bring_own_pins(service: &Joining, runner: &Runner, cluster: &Cluster) {
-    let (mut told, mut status, mut rules) = (None, runner.register("offer"), Rules::default());
+    let (mut told, mut status, mut rules) =
+        (Vec::new(), runner.register("offer"), Rules::default());
     let (position, mut refusals) = (|| cluster.view.read(|it| (it.index(), it.hash())), 0);
     loop {
         let (index, hash) = position();
-        let offered = bring_once(service, cluster, &mut rules).await;
-        status.record(matches!(offered, Ok(None)));
-        match offered {
-            Ok(None)
-                if !service.ctx.holdings.has_to_offer()
-                    && service.ctx.former_state(has_to_offer) != Some(true) =>
-            {
-                return retire_former_state(&service.ctx).await;
+        let refused = bring_once(service, cluster, &mut rules).await.unwrap_or_else(|it| vec![it]);
+        status.record(refused.is_empty());
+        if refused.is_empty() {
+            let ctx = &service.ctx;
+            if !ctx.holdings.has_to_offer() && ctx.former_state(has_to_offer) != Some(true) {
+                return retire_former_state(ctx).await;
             }
-            Ok(None) => {
-                tokio::time::sleep(FORMER_POLL).await;
-                continue;
-            }
-            Ok(Some(refused)) | Err(refused) => {
-                if told.as_ref() != Some(&refused.message) {
-                    let (code, reason) = (&refused.code, &refused.message);
-                    tracing::warn!(%code, %reason, "pins of before are kept here and not the cluster's yet");
-                    told = Some(refused.message);
-                }
-            }
+            tokio::time::sleep(FORMER_POLL).await;
+            continue;
         }
+        for Failure { code, message: reason, .. } in
+            refused.iter().filter(|it| !told.contains(&it.message))
+        {
+            tracing::warn!(%code, %reason, "the cluster has not taken over all that this node had before");
+        }
+        told = refused.into_iter().map(|it| it.message).collect();
         let since = Instant::now();
         tokio::time::sleep(AGAIN_AFTER).await;
         // Even a refused offer costs a log entry, so back off until the cluster's state changes.
@@ -96,15 +94,16 @@ async fn retire_former_state(ctx: &Context) {
     }
 }
 
-/// Offers every own pin once; the last refusal, if any was refused.
+/// Offers everything once, and returns one refusal for each kind of item.
 async fn bring_once(
     service: &Joining,
     cluster: &Cluster,
     rules: &mut Rules,
-) -> Result<Option<Failure>, Failure> {
+) -> Result<Vec<Failure>, Failure> {
     let (ctx, mut after) = (&*service.ctx, None);
     let _handover = ctx.handover_lock.lock().await;
-    let mut refused = bring_users(ctx, cluster).await.err();
+    expire(ctx).await?;
+    let (users, mut refused) = (bring_users(ctx, cluster).await.err(), None);
     loop {
         let own = ctx
             .holdings
@@ -113,7 +112,7 @@ async fn bring_once(
             .map_err(|reason| failure(Code::Busy, reason))?;
         let Some((last, _)) = own.last() else { break };
         after = Some(last.clone());
-        let own = own.into_iter().map(|(root, label)| (root, (label, None))).collect();
+        let own = BTreeMap::from_iter(own);
         for (cid, taken) in offer(ctx, cluster, own, &BTreeMap::new()).await? {
             match taken {
                 Ok(()) => ctx
@@ -132,8 +131,7 @@ async fn bring_once(
     }
     let (rules, names) = (rules.offer(ctx).await.err(), offer_names(ctx).await.err());
     let follows = offer_follows(ctx).await.err();
-    // Follows wait for their pins, so the refusal of a pin is the better reason.
-    Ok(claims.or(refused).or(files).or(rules).or(names).or(follows))
+    Ok([users, refused, claims, files, rules, names, follows].into_iter().flatten().collect())
 }
 
 /// Offers one claim on each root. Those of users who are gone become the cluster's too.
@@ -151,7 +149,7 @@ async fn bring_claims(ctx: &Context, cluster: &Cluster) -> Result<(), Failure> {
         let Some(last) = claims.keys().next_back() else { return result };
         after = Some(last.clone());
         let (own, mut taken) = (
-            claims.iter().map(|(root, claim)| (root.clone(), label_of(ctx, claim))).collect(),
+            claims.iter().map(|(root, claim)| (root.clone(), label_of(ctx, claim).0)).collect(),
             Vec::new(),
         );
         for (root, answer) in offer(ctx, cluster, own, &claims).await? {
@@ -166,10 +164,10 @@ async fn bring_claims(ctx: &Context, cluster: &Cluster) -> Result<(), Failure> {
 async fn offer(
     ctx: &Context,
     cluster: &Cluster,
-    own: BTreeMap<Cid, (Label, Option<u64>)>,
+    own: BTreeMap<Cid, Label>,
     former: &BTreeMap<Cid, Claim>,
 ) -> Result<Vec<(Cid, Result<(), Failure>)>, Failure> {
-    let direct = own.iter().filter(|(_, (label, _))| direct::is_direct(&label.metadata));
+    let direct = own.iter().filter(|(_, label)| direct::is_direct(&label.metadata));
     let direct: BTreeSet<Cid> = direct.map(|(cid, _)| cid.clone()).collect();
     let answers = claim_each(ctx, cluster, own, former).await?;
     // Refused pins keep their blocks themselves. A lease for each attempt would fill the table.
@@ -182,7 +180,7 @@ async fn offer(
 async fn claim_each(
     ctx: &Context,
     cluster: &Cluster,
-    own: BTreeMap<Cid, (Label, Option<u64>)>,
+    own: BTreeMap<Cid, Label>,
     former: &BTreeMap<Cid, Claim>,
 ) -> Result<Vec<(Cid, Result<(), Failure>)>, Failure> {
     let pins = own.keys().map(|cid| CidRequest { cid: cid.clone() }).collect();
@@ -192,8 +190,12 @@ async fn claim_each(
     };
     let expiries = ctx.holdings.expiries(first.clone()..=last.clone()).await;
     let expiries = expiries.map_err(|reason| failure(Code::Busy, reason))?;
-    let has_ttl = own.values().any(|(_, ttl_ms)| ttl_ms.is_some());
-    let since_ms = if has_ttl { last_commit_ms(ctx).await? } else { 0 };
+    let has_ttl = former.values().any(|claim| claim.expires_ms.is_some());
+    let since_ms = if has_ttl { cluster_time_ms(ctx).await? } else { 0 };
+    // After that, so that the claim of an earlier attempt never seems to end too soon.
+    let ttl_ms = |root: &Cid| former.get(root).and_then(|claim| label_of(ctx, claim).1);
+    let own =
+        Vec::from_iter(own.into_iter().map(|(root, label)| (root.clone(), (label, ttl_ms(&root)))));
     let (mut answers, mut pins) = (Vec::new(), Vec::new());
     for ((cid, label), line) in own.into_iter().zip(known.items) {
         let until_ms = expiries.get(&cid).copied().unwrap_or(NEVER);

@@ -82,11 +82,11 @@ fn not_taken_over(ctx: &Context) -> Vec<String> {
     let has = |table| ctx.former_state(|state| state.records().head(table).bytes) > Some(0);
     if has(TableId::ACCOUNTS) {
         let warning = "the users and tokens from before this node was in a cluster have not been moved yet; \
-             their content is kept locally, see the log for the reason";
+             their content is kept locally, and any refusal is logged";
         warnings.push(warning.into());
     } else if has(TableId::FILES) {
         let warning = "the mutable files from before this node joined are not in /imported yet; they are \
-             kept locally, see the log for the reason";
+             kept locally, and any refusal is logged";
         warnings.push(warning.into());
     } else if [TableId::DENY, TableId::DENY_HASHES, TableId::NAMES].into_iter().any(has) {
         let warning = "denylist rules or names from before this node joined are not the cluster's yet, \
@@ -95,12 +95,12 @@ fn not_taken_over(ctx: &Context) -> Vec<String> {
     }
     if has(TableId::FOLLOWS) {
         warnings.push(
-            "follows from before this node joined are not the cluster's yet; a leecher's end, and keep their pins".into(),
+            "follows from before this node joined are not the cluster's yet; they wait for their pins".into(),
         );
     }
     if ctx.holdings.has_own() || ctx.former_state(|state| state.user_pin_count()) > Some(0) {
         let warning = "some pins made before this node joined are not yet cluster pins; they \
-             are kept locally, see the log for the reason; the operations pin.local.ls and pin.local.rm list and \
+             are kept locally, and any refusal is logged; the operations pin.local.ls and pin.local.rm list and \
              remove them";
         warnings.push(warning.into());
     }

@@ -4,8 +4,10 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::access::{Credential, Need, Principal, Scope};
 use ipfs_kit_core::accounts::Invalid;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::{self, CallerInfo, Handles, Nothing};
 
+use crate::joining::former_accounts;
 use crate::{Caller, Context, failure};
 
 /// The caller with the rights that its credential has now.
@@ -16,6 +18,14 @@ pub fn authenticate(ctx: &Context, caller: Caller) -> Result<Caller, Failure> {
         Some(Credential::Token(secret)) => {
             let now_ms = ctx.clock.wall_ms();
             let verified = ctx.known_accounts(|accounts| accounts.verify(&secret, now_ms));
+            let is_inherited = || {
+                ctx.cluster.node == NodeId::FIRST
+                    && former_accounts(ctx, |own| own.verify(&secret, now_ms).is_ok())
+            };
+            if matches!(verified, Err(Invalid::Unknown)) && is_inherited() {
+                let message = "the new cluster has not taken over this token yet";
+                return Err(failure(Code::NotReady, message.into()).hint("try again in a moment"));
+            }
             verified.map_err(|invalid| not_accepted(ctx, invalid))?
         }
     };

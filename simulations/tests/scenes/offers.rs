@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use ipfs_kit_actors::ports::WorkLane;
+use ipfs_kit_core::access::{Credential, Secret};
 use ipfs_kit_core::accounts::Accounts;
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, Operation};
 use ipfs_kit_core::records::{Record, TableId};
@@ -173,14 +175,58 @@ fn a_refused_pin_is_offered_less_often_until_the_cluster_changes() {
 }
 
 #[test]
+fn a_ttl_keeps_running_while_the_node_is_down_or_its_pin_is_refused() {
+    play_scene(84, async |stage| {
+        prepare(stage).await?;
+        let status = call::<ops::PinStatus>(stage, JOINER, json!({"cid": ROOT})).await;
+        let until_ms = status.expires_ms.unwrap();
+        let denied = json!({"cid": "bafkqaald", "expires_in_ms": 40_000});
+        call::<ops::PinAdd>(stage, JOINER, denied).await;
+        call::<ops::DenyAdd>(stage, MASTER, json!({"rules": ["/ipfs/bafkqaald"]})).await;
+        join(stage).await?;
+        stage.cluster.borrow_mut().crash(JOINER, Outage::Power);
+        stage.pass(80_000).await?;
+        assert_eq!(finish(stage).await?, [1, 1, 2, 1, 1]);
+        let status = call::<ops::PinStatus>(stage, MASTER, json!({"cid": ROOT})).await;
+        let late_ms = status.expires_ms.unwrap().abs_diff(until_ms);
+        assert!(late_ms < 1000, "{late_ms}");
+        Ok(())
+    });
+}
+
+/// A standalone node with a slow disk creates a token, and then a cluster.
+async fn found_with_token(stage: &mut Stage) -> Result<Credential, Broken> {
+    stage.cluster.borrow_mut().start_standalone(MASTER);
+    stage.pass(1000).await?;
+    let request = json!({"name": "ci", "scopes": ["pin"]});
+    let token = call::<ops::ApiTokenCreate>(stage, MASTER, request).await.token;
+    let mut cluster = stage.cluster.borrow_mut();
+    cluster.crash(MASTER, Outage::Power);
+    cluster.world.host(MASTER).executor.set_longest_ms(WorkLane::Files, 100);
+    cluster.found(MASTER).unwrap();
+    Ok(Credential::Token(Secret::parse(token.as_bytes()).unwrap()))
+}
+
+#[test]
+fn a_founder_never_rejects_a_token_that_it_has_yet_to_hand_over() {
+    play_scene(82, async |stage| {
+        let credential = found_with_token(stage).await?;
+        let mut codes = Vec::new();
+        for _ in 0..3000 {
+            stage.during(tokio::time::sleep(Duration::from_millis(5))).await?;
+            let node = stage.cluster.borrow().machine(MASTER).handle();
+            codes.extend(node.map(|it| it.api().acting_as(credential).err().map(|it| it.code)));
+        }
+        codes.dedup();
+        assert_eq!(codes, [Some(Code::NotReady.into()), None]);
+        Ok(())
+    });
+}
+
+#[test]
 fn a_founder_writes_each_token_once() {
     play_scene(82, async |stage| {
-        stage.cluster.borrow_mut().start_standalone(MASTER);
-        stage.pass(1000).await?;
-        call::<ops::ApiTokenCreate>(stage, MASTER, json!({"name": "ci", "scopes": ["pin"]})).await;
-        stage.cluster.borrow_mut().crash(MASTER, Outage::Power);
-        stage.cluster.borrow().world.host(MASTER).executor.set_longest_ms(WorkLane::Files, 100);
-        stage.cluster.borrow_mut().found(MASTER).unwrap();
+        found_with_token(stage).await?;
         let written = std::cell::RefCell::new(Vec::new());
         crash_when(stage, MASTER, |state| {
             written.replace(rows(state, TableId::ACCOUNTS));
