@@ -132,6 +132,19 @@ impl LocalLog {
         pin.spec.replicas_max > 0 && pin.pinned_on().next().is_none()
     }
 
+    /// Whether to commit [`Op::Expire`]. A node without anything that expires writes nothing while it is idle.
+    pub fn is_expiry_due(&self) -> bool {
+        let time = self.handle.time(NODE, self.clock.wall_ms());
+        self.handle.state.read(|state| {
+            let is_timed = state.next_expiry_ms().is_some()
+                || state.time().jump.is_some()
+                || state.records().head(TableId::DENY_STAGED).bytes > 0;
+            state.time().shift.is_some()
+                || state.next_expiry_ms().is_some_and(|at_ms| at_ms <= time.stamp_ms)
+                || (is_timed && time.due(state).is_some())
+        })
+    }
+
     /// Commits one entry, unless its first command is refused, and returns the outcome of that.
     pub async fn commit(self: &Arc<Self>, ops: Vec<Op>) -> Result<Outcome, CommitError> {
         let this = Arc::clone(self);

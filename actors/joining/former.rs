@@ -1,5 +1,7 @@
 //! The claims that this member has left of its standalone state.
 
+use std::time::Duration;
+
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::holdings::Label;
 use ipfs_kit_core::claim::{Claim, Owner, Which};
@@ -15,6 +17,7 @@ use ipfs_kit_handlers::offers::forget_offers;
 
 /// Pins or rows that are moved together.
 pub(crate) const MOVED_AT_ONCE: usize = 256;
+const EXPIRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// The next roots that have a claim that `is_meant`, each with the oldest such claim.
 pub(crate) fn claims_after(
@@ -38,14 +41,10 @@ fn own_time_ms(ctx: &Context) -> u64 {
 
 /// Ends the claims whose time has come, also those that the cluster refuses.
 pub(crate) async fn expire(ctx: &Context) -> Result<(), Failure> {
-    let is_due = |now_ms| {
-        move |state: &ClusterState| {
-            state.time().shift.is_some()
-                || state.next_expiry_ms().is_some_and(|at_ms| at_ms <= now_ms)
-        }
-    };
-    while ctx.former_state(is_due(own_time_ms(ctx))) == Some(true) {
+    let Some(log) = &ctx.former else { return Ok(()) };
+    while log.handle.state.read(ClusterState::next_expiry_ms).is_some() && log.is_expiry_due() {
         commit_former(ctx, vec![Op::Expire]).await?;
+        tokio::time::sleep(EXPIRY_PAUSE).await;
     }
     Ok(())
 }

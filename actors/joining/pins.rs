@@ -102,7 +102,6 @@ async fn bring_once(
 ) -> Result<Vec<Failure>, Failure> {
     let (ctx, mut after) = (&*service.ctx, None);
     let _handover = ctx.handover_lock.lock().await;
-    expire(ctx).await?;
     let (users, mut refused) = (bring_users(ctx, cluster).await.err(), None);
     loop {
         let own = ctx
@@ -136,6 +135,7 @@ async fn bring_once(
 
 /// Offers one claim on each root. Those of users who are gone become the cluster's too.
 async fn bring_claims(ctx: &Context, cluster: &Cluster) -> Result<(), Failure> {
+    expire(ctx).await?;
     let waiting: BTreeSet<Owner> = former_accounts(ctx, |own| own.users())
         .iter()
         .map(|it| Owner::User(it.id))

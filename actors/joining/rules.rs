@@ -39,12 +39,8 @@ pub(crate) struct Rules {
 
 impl Rules {
     pub(crate) async fn offer(&mut self, ctx: &Context) -> Result<(), Failure> {
-        if ctx.former_state(bytes_as_rows) > Some(0) {
-            forget_accepted(ctx).await?;
-        }
-        let Some(bytes @ 1..) = ctx.former_state(bytes_as_rows) else { return Ok(()) };
+        let Some(1..) = ctx.former_state(bytes_as_rows) else { return Ok(()) };
         check_may_write(ctx, ctx.local_caller())?;
-        check_shared_budget(ctx, bytes)?;
         let level = ctx.level();
         if let Some((due, tried, error)) = &self.retry
             && Instant::now() < *due
@@ -52,11 +48,15 @@ impl Rules {
         {
             return Err(error.clone());
         }
-        send(ctx).await.inspect_err(|error| {
+        let mut back_off = |error: &Failure| {
             self.failures += 1;
             let pause = backoff(self.failures, RETRY_FIRST, RETRY_MAX);
             self.retry = Some((Instant::now() + pause, level, error.clone()));
-        })
+        };
+        forget_accepted(ctx).await.inspect_err(&mut back_off)?;
+        let Some(bytes @ 1..) = ctx.former_state(bytes_as_rows) else { return Ok(()) };
+        check_shared_budget(ctx, bytes)?;
+        send(ctx).await.inspect_err(back_off)
     }
 }
 

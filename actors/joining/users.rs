@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_core::access::Principal;
-use ipfs_kit_core::accounts::{self, Quota, User};
+use ipfs_kit_core::accounts::{self, Accounts, Quota, User};
 use ipfs_kit_core::claim::{Claim, Owner, UserId};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
@@ -24,7 +24,7 @@ use ipfs_kit_handlers::records::{read_records, write_records};
 use ipfs_kit_handlers::{Caller, Context};
 
 use crate::claims::add_pins;
-use crate::former::{MOVED_AT_ONCE, label_of, offer_key, release};
+use crate::former::{MOVED_AT_ONCE, expire, label_of, offer_key, release};
 use crate::request::request_of;
 
 /// Moves this node's users, tokens and claims into its cluster, or only the claims.
@@ -32,6 +32,7 @@ pub(crate) async fn bring_users(ctx: &Context, cluster: &Cluster) -> Result<(), 
     if reserve_own_users(ctx).await? {
         pass_on_tokens(ctx, None).await?;
         pass_on_audit_log(ctx).await?;
+        expire(ctx).await?;
         let mut passed_on = Ok(());
         for user in former_accounts(ctx, |own| own.users()) {
             passed_on = passed_on.and(pass_on_user(ctx, cluster, user).await);
@@ -104,9 +105,14 @@ async fn pass_on_user(ctx: &Context, cluster: &Cluster, user: User) -> Result<()
         pass_on_claims(ctx, cluster, some, caller).await?;
     }
     pass_on_files(ctx, caller).await?;
-    let limited = vec![Write { expected, ..accounts::put_user(&user) }];
-    let send = |caller| write_records(ctx, TableId::ACCOUNTS, limited, caller);
-    offer_once(ctx, &format!("quota/{key}"), send).await?;
+    // A quota that an operator has set meanwhile stays.
+    if read_records(ctx, |it| Accounts(it).user(id).is_none_or(|it| it.quota == Quota::default()))
+        .await?
+    {
+        let limited = vec![Write { expected, ..accounts::put_user(&user) }];
+        let send = |caller| write_records(ctx, TableId::ACCOUNTS, limited, caller);
+        offer_once(ctx, &format!("quota/{key}"), send).await?;
+    }
     pass_on_tokens(ctx, Some(id)).await?;
     remove_row(ctx, accounts::remove_user(id)).await
 }

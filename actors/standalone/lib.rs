@@ -17,7 +17,6 @@ use ipfs_kit_actors::consensus::LocalLog;
 use ipfs_kit_actors::service::{Runner, Service, ServiceRef};
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::member::Role;
-use ipfs_kit_core::records::TableId;
 use ipfs_kit_handlers::Context;
 use tokio::time::Instant;
 
@@ -54,25 +53,13 @@ impl Standalone {
         ctx.cluster.heard.write(|all| all.insert(ctx.cluster.node, heard));
     }
 
-    /// A node without anything that expires writes nothing while it is idle.
     async fn expire(&self) -> Result<(), Failure> {
         let Self { ctx, log } = self;
-        loop {
-            let time = log.handle.time(ctx.cluster.node, ctx.clock.wall_ms());
-            let is_due = log.handle.state.read(|state| {
-                let is_timed = state.next_expiry_ms().is_some()
-                    || state.time().jump.is_some()
-                    || state.records().head(TableId::DENY_STAGED).bytes > 0;
-                state.time().shift.is_some()
-                    || state.next_expiry_ms().is_some_and(|at_ms| at_ms <= time.stamp_ms)
-                    || (is_timed && time.due(state).is_some())
-            });
-            if !is_due {
-                return Ok(());
-            }
+        while log.is_expiry_due() {
             ctx.submit(Op::Expire, ctx.local_caller()).await?;
             tokio::time::sleep(TICK / 100).await;
         }
+        Ok(())
     }
 }
 

@@ -16,6 +16,7 @@ mod leaving;
 mod liar;
 mod members;
 mod newcomer;
+#[cfg(test)]
 mod offers;
 mod present;
 mod probes;

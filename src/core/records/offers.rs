@@ -29,6 +29,9 @@ pub(crate) fn plan_receipt(
     let roots: Vec<&Cid> = match (op, outcome) {
         _ if !request.is_offer() => return None,
         (Op::Report { .. }, _) | (_, Outcome::Refused(_)) => return None,
+        (Op::Upsert(_, all), Outcome::Each { refused, .. }) if refused.len() == all.len() => {
+            return None;
+        }
         (Op::Upsert(_, upserts), Outcome::Each { refused, .. }) => (0..)
             .zip(upserts)
             .filter(|(at, _)| refused.iter().all(|(refused_at, _)| refused_at != at))

@@ -57,6 +57,14 @@ fn an_offer_that_comes_after_its_fence_has_no_effect() {
 }
 
 #[test]
+fn an_offer_that_is_wholly_refused_changes_nothing() {
+    let (mut world, Op::Upsert(owner, upserts)) = (world(), claims()) else { unreachable!() };
+    let (hash, refused) = (world.state.hash(), vec![upserts[1].clone(); 2]);
+    apply(&mut world, request(1, 1).into_offer(), Op::Upsert(owner, refused));
+    assert_eq!(world.state.hash(), hash);
+}
+
+#[test]
 fn many_offers_do_not_make_later_requests_too_old() {
     let mut world = world();
     for seq in 1..=limits::DEDUP_WINDOW + 1 {
