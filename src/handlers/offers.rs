@@ -117,7 +117,7 @@ impl Handles<ops::NodeReceipt, Caller> for Context {
     async fn handle(&self, _: Nothing, caller: Caller) -> Result<Receipt, Failure> {
         let Some(request) = caller.offer() else {
             return Err(failure(Code::Usage, "only a joining node can ask for its receipt".into())
-                .hint("`pin.local.ls` on that node lists what it has yet to hand over"));
+                .hint("`status` on that node warns of what it has yet to hand over"));
         };
         let fence = Command { request, op: offers::fence(request.node) };
         if self.linearizable(|state| state.foresee(&fence).is_none()).await? {
