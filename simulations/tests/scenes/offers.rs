@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ipfs_kit_actors::api::{self, Failure};
 use ipfs_kit_actors::ports::WorkLane;
 use ipfs_kit_core::access::{Credential, Secret};
 use ipfs_kit_core::accounts::Accounts;
@@ -62,15 +63,23 @@ async fn crash_when(
     host: HostId,
     is_due: impl Fn(&ClusterState) -> bool,
 ) -> Result<(), Broken> {
+    when_committed(stage, is_due).await?;
+    stage.cluster.borrow_mut().crash(host, Outage::Power);
+    Ok(())
+}
+
+async fn when_committed(
+    stage: &mut Stage,
+    is_due: impl Fn(&ClusterState) -> bool,
+) -> Result<(), Broken> {
     let cluster = stage.cluster.clone();
-    let crash = async {
+    let due = async {
         let master = || cluster.borrow().machine(MASTER).handle();
         while master().and_then(|it| it.state(&is_due)) != Some(true) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        cluster.borrow_mut().crash(host, Outage::Power);
     };
-    stage.during(tokio::time::timeout(Duration::from_mins(1), crash)).await?.unwrap();
+    stage.during(tokio::time::timeout(Duration::from_mins(1), due)).await?.unwrap();
     Ok(())
 }
 
@@ -198,13 +207,21 @@ fn a_ttl_keeps_running_while_the_node_is_down_or_its_pin_is_refused() {
 async fn found_with_token(stage: &mut Stage) -> Result<Credential, Broken> {
     stage.cluster.borrow_mut().start_standalone(MASTER);
     stage.pass(1000).await?;
-    let request = json!({"name": "ci", "scopes": ["pin"]});
+    let credential = create_token(stage, json!({"name": "ci", "scopes": ["pin"]})).await;
+    found_with_slow_disk(stage);
+    Ok(credential)
+}
+
+async fn create_token(stage: &mut Stage, request: Value) -> Credential {
     let token = call::<ops::ApiTokenCreate>(stage, MASTER, request).await.token;
+    Credential::Token(Secret::parse(token.as_bytes()).unwrap())
+}
+
+fn found_with_slow_disk(stage: &Stage) {
     let mut cluster = stage.cluster.borrow_mut();
     cluster.crash(MASTER, Outage::Power);
     cluster.world.host(MASTER).executor.set_longest_ms(WorkLane::Files, 100);
     cluster.found(MASTER).unwrap();
-    Ok(Credential::Token(Secret::parse(token.as_bytes()).unwrap()))
 }
 
 #[test]
@@ -237,6 +254,77 @@ fn a_founder_writes_each_token_once() {
         stage.pass(30_000).await?;
         // Another write would undo a revocation.
         assert_eq!(committed(stage, |it| rows(it, TableId::ACCOUNTS)), written.into_inner());
+        Ok(())
+    });
+}
+
+async fn call_as<O: Operation>(
+    stage: &mut Stage,
+    credential: Credential,
+    request: Value,
+) -> Result<O::Response, Failure> {
+    let node =
+        stage.cluster.borrow().machine(MASTER).handle().unwrap().api().acting_as(credential)?;
+    stage.during(api::run::<O>(&*node, serde_json::from_value(request).unwrap())).await.unwrap()
+}
+
+/// Returns as soon as the new cluster has the user, whose pin and directory are still to come.
+async fn found_with_user(stage: &mut Stage) -> Result<Credential, Broken> {
+    stage.cluster.borrow_mut().start_standalone(MASTER);
+    stage.pass(1000).await?;
+    stage.ledger.borrow_mut().expect_crowd([ROOT.parse::<Cid>().unwrap()]);
+    call::<ops::UserAdd>(stage, MASTER, json!({"name": "alice", "quota": {"bytes": 1000}})).await;
+    let token = json!({"name": "laptop", "user": "alice", "scopes": ["pin", "files"]});
+    let alice = create_token(stage, token).await;
+    call_as::<ops::PinAdd>(stage, alice, json!({"cid": ROOT})).await.unwrap();
+    call_as::<ops::FilesMkdir>(stage, alice, json!({"path": "/mine"})).await.unwrap();
+    found_with_slow_disk(stage);
+    when_committed(stage, |it| !Accounts(it.records()).users().is_empty()).await?;
+    assert_eq!(committed(stage, claims), 0);
+    Ok(alice)
+}
+
+#[test]
+fn inherited_content_counts_against_the_inherited_quota() {
+    play_scene(85, async |stage| {
+        let alice = found_with_user(stage).await?;
+        stage.pass(60_000).await?;
+        let pin = json!({"cid": FOLLOWED, "size_bytes": 1000});
+        let refused = call_as::<ops::PinAdd>(stage, alice, pin).await.unwrap_err();
+        assert_eq!(refused.code, Code::Quota);
+        let usage = call::<ops::UserLs>(stage, MASTER, json!({})).await.items[0].usage;
+        assert_eq!((usage.pins, usage.unfinished_pins), (1, 0));
+        Ok(())
+    });
+}
+
+#[test]
+fn a_quota_that_is_set_during_the_handover_stays() {
+    play_scene(85, async |stage| {
+        let alice = found_with_user(stage).await?;
+        let request = json!({"name": "alice", "quota": {"pins": 7}});
+        let quota = call::<ops::UserQuota>(stage, MASTER, request).await.quota;
+        stage.pass(60_000).await?;
+        let user = call::<ops::UserLs>(stage, MASTER, json!({})).await.items.remove(0);
+        assert_eq!((user.quota, user.usage.pins), (quota, 1));
+        let files = call_as::<ops::FilesLs>(stage, alice, json!({"path": "/"})).await.unwrap();
+        assert_eq!(files.items.len(), 1);
+        Ok(())
+    });
+}
+
+#[test]
+fn a_user_who_is_removed_during_the_handover_leaves_the_rest_to_the_cluster() {
+    play_scene(85, async |stage| {
+        let alice = found_with_user(stage).await?;
+        call::<ops::UserRm>(stage, MASTER, json!({"name": "alice"})).await;
+        stage.pass(60_000).await?;
+        assert!(call::<ops::UserLs>(stage, MASTER, json!({})).await.items.is_empty());
+        let refused = call_as::<ops::Whoami>(stage, alice, json!({})).await.unwrap_err();
+        assert_eq!(refused.code, Code::Unauthorised);
+        assert_eq!(committed(stage, claims), 1);
+        let files = call::<ops::FilesLs>(stage, MASTER, json!({"path": "/imported"})).await;
+        assert_eq!(files.items.len(), 1);
         Ok(())
     });
 }
