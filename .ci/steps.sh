@@ -39,13 +39,18 @@ clean_up() {
 }
 trap clean_up EXIT
 
-# background NAME COMMAND...: starts a step at the lowest priority, so that it uses the CPU time that tests leave idle.
-background() {
+# concurrently NAME COMMAND...: starts a step that await_background waits for.
+concurrently() {
   set -m
-  (renice -n 19 -p "$BASHPID" >/dev/null && "${@:2}") >"$logs/${#names[@]}" 2>&1 </dev/null &
+  ("${@:2}") >"$logs/${#names[@]}" 2>&1 </dev/null &
   set +m
   names+=("$1") groups+=($!)
 }
+
+at_lowest_priority() { renice -n 19 -p "$BASHPID" >/dev/null && "$@"; }
+
+# background NAME COMMAND...: the same, using only the CPU time that tests leave idle.
+background() { concurrently "$1" at_lowest_priority "${@:2}"; }
 
 # Waits for the background steps, and shows what each has printed.
 await_background() {
