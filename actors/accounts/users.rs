@@ -5,7 +5,7 @@ use std::time::Duration;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::service::Service;
 use ipfs_kit_core::access::Secret;
-use ipfs_kit_core::accounts::{self, Accounts, ApiToken, NotAdded, QuotaUsage, User};
+use ipfs_kit_core::accounts::{self, Accounts, ApiToken, NotAdded, Quota, QuotaUsage, User};
 use ipfs_kit_core::claim::UserId;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
@@ -16,7 +16,7 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::records::TableId;
 use ipfs_kit_core::rights::Right;
-use ipfs_kit_handlers::joining::reserve_own_users;
+use ipfs_kit_handlers::joining::{former_accounts, reserve_own_users};
 use ipfs_kit_handlers::quotas::measure_for;
 use ipfs_kit_handlers::records::{read_records, write_records};
 use ipfs_kit_handlers::tasks::check_level;
@@ -65,6 +65,15 @@ async fn check_may_change_accounts(ctx: &Context, caller: Caller) -> Result<(), 
     check_level(ctx, Feature::Users, "named users and tokens").await
 }
 
+/// A new quota could refuse the rest of an inherited user's pins. One that is set already may be corrected.
+fn check_handed_over(user: &User, unmoved: &[User]) -> Result<(), Failure> {
+    if unmoved.iter().any(|own| *user == User { quota: Quota::default(), ..own.clone() }) {
+        let message = format!("the content of {} is still moving into the cluster", user.name);
+        return Err(failure(Code::Busy, message).hint("nothing was changed; try again later"));
+    }
+    Ok(())
+}
+
 async fn read_accounts<R>(
     ctx: &Context,
     look: impl FnOnce(Accounts<'_>) -> R,
@@ -110,8 +119,11 @@ impl Handles<ops::UserQuota, Caller> for Users {
     async fn handle(&self, request: UserRequest, caller: Caller) -> Result<UserInfo, Failure> {
         check_may_change_accounts(&self.ctx, caller).await?;
         let _exclusive = self.lock.lock().await;
+        let unmoved = former_accounts(&self.ctx, |own| own.users());
         let change = |accounts: Accounts<'_>| {
-            let user = User { quota: request.quota, ..user_named(accounts, &request.name)? };
+            let user = user_named(accounts, &request.name)?;
+            check_handed_over(&user, &unmoved)?;
+            let user = User { quota: request.quota, ..user };
             Ok::<_, Failure>((accounts.change_user(&user), user))
         };
         let (write, user) = read_accounts(&self.ctx, change).await??;

@@ -299,14 +299,16 @@ fn inherited_content_counts_against_the_inherited_quota() {
 }
 
 #[test]
-fn a_quota_that_is_set_during_the_handover_stays() {
+fn a_new_quota_cannot_refuse_the_pins_that_are_still_moving() {
     play_scene(85, async |stage| {
         let alice = found_with_user(stage).await?;
-        let request = json!({"name": "alice", "quota": {"pins": 7}});
-        let quota = call::<ops::UserQuota>(stage, MASTER, request).await.quota;
+        let request = json!({"name": "alice", "quota": {"pins": 0}});
+        let early =
+            ask::<ops::UserQuota>(stage, MASTER, serde_json::from_value(request.clone()).unwrap());
+        assert_eq!(early.await.unwrap_err().code, Code::Busy);
         stage.pass(60_000).await?;
-        let user = call::<ops::UserLs>(stage, MASTER, json!({})).await.items.remove(0);
-        assert_eq!((user.quota, user.usage.pins), (quota, 1));
+        let user = call::<ops::UserQuota>(stage, MASTER, request).await;
+        assert_eq!((user.quota.pins, user.usage.pins), (Some(0), 1));
         let files = call_as::<ops::FilesLs>(stage, alice, json!({"path": "/"})).await.unwrap();
         assert_eq!(files.items.len(), 1);
         Ok(())
