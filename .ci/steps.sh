@@ -14,11 +14,13 @@ touch "$TEST_SKIPS_FILE"
 
 # Runs a script that reports to .ci/skip and exits with 77 on a machine that can't run it.
 may_skip() {
-  local status=0 before
-  before=$(<"$TEST_SKIPS_FILE")
-  "$@" || status=$?
+  local status=0 own
+  # Concurrent steps report skips too.
+  own=$(mktemp -p "$logs")
+  TEST_SKIPS_FILE=$own "$@" || status=$?
+  cat "$own" >>"$TEST_SKIPS_FILE"
   [ "$status" = 77 ] || return "$status"
-  [ "$(<"$TEST_SKIPS_FILE")" != "$before" ] || .ci/skip "$1" "exited with 77 without a reason"
+  [ -s "$own" ] || .ci/skip "$1" "exited with 77 without a reason"
 }
 
 # Fails like .ci/skip, in case a test has ignored that script's status.
