@@ -29,6 +29,6 @@ pub struct Kept {
     pub index: Option<u64>,
     /// Claims of others on the same root.
     pub claims_beside: u64,
-    /// See [`PinInfo::dropped`].
+    /// See `PinInfo::dropped`.
     pub dropped: Vec<String>,
 }

@@ -458,7 +458,7 @@ pub(crate) fn place(
     place_beside(fleet, spec, constraint, avoid, &beside)
 }
 
-/// [`place`], where these members count as holders already.
+/// Like `place`, where these members count as holders already.
 pub fn place_beside(
     fleet: &Fleet<'_>,
     spec: PinSpec,
