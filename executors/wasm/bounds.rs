@@ -1,7 +1,7 @@
 //! One bound on all memories and tables of a guest.
 
-use ipfs_kit_model::task::job::JobLimits;
 use ipfs_kit_executor::Limit;
+use ipfs_kit_model::task::job::JobLimits;
 use wasmtime::{ResourceLimiter, Result};
 
 pub(crate) struct Bounds {

@@ -7,9 +7,9 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::path::Path;
 
+use ipfs_kit_executor::{Job, Program};
 use ipfs_kit_model::task::job::FailureClass::{Resource, Transient, User};
 use ipfs_kit_model::task::job::{JobFailure, JobLimits};
-use ipfs_kit_executor::{Job, Program};
 use tempfile::NamedTempFile;
 use wasmtime::{Config, Engine, Module};
 

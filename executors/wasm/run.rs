@@ -3,9 +3,9 @@
 use std::thread;
 use std::time::Duration;
 
+use ipfs_kit_executor::{Job, Limit, check_exit_code};
 use ipfs_kit_model::task::job::FailureClass::{Transient, User};
 use ipfs_kit_model::task::job::{JobFailure, JobLimits};
-use ipfs_kit_executor::{Job, Limit, check_exit_code};
 use wasmtime::{Engine, Error, Linker, Module, Result, Store, Trap, WasmBacktrace};
 use wasmtime_wasi::I32Exit;
 

@@ -5,9 +5,9 @@ use std::fs::{self, File};
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::PathBuf;
 
+use ipfs_kit_executor::{Job, Pool, Program};
 use ipfs_kit_model::task::job::FailureClass::{self, Resource, Transient, User};
 use ipfs_kit_model::task::job::{JobFailure, JobLimits};
-use ipfs_kit_executor::{Job, Pool, Program};
 use tempfile::TempDir;
 
 /// The exit of a module whose call was not permitted.
