@@ -208,7 +208,11 @@ impl<'a> Packer<'a> {
                 Some(_) if Codec::of(&cid) == Some(Codec::Raw) => None,
                 _ => Some(self.read(current, cid).await?),
             };
+            let is_repeat = current.walk.is_repeat(&cid);
             current.walk.visited(&cid, block.as_deref()).map_err(|error| with_causes(&error))?;
+            if is_repeat {
+                continue;
+            }
             let place = known.unwrap_or_else(|| {
                 let Entry { offset, len, .. } =
                     writer.push(cid, &block.unwrap_or_default(), is_root);

@@ -1,15 +1,18 @@
 //! Walking whole DAGs: for transfer, garbage collection and the question whether all is here.
 //!
 //! A [`DagWalk`] names blocks, depth first, and is told what became of each. It holds the CIDs still to
-//! come, packed, and a digest of every node it has seen, so that shared parts are walked once.
+//! come, packed, and a digest of every node it has seen, so that shared parts are walked once. If too many are
+//! still to come, it drops them, and later names their parents [again](DagWalk::is_repeat).
 
 use std::collections::BTreeSet;
 
+use self::frontier::{CidStack, Frontier};
 use crate::cid::{Cid, Codec, identity_data};
 use crate::hash::SHA2_256;
-use crate::limits::{MAX_WALK_FRONTIER, MAX_WALK_IN_FLIGHT};
+use crate::limits::MAX_WALK_IN_FLIGHT;
 use crate::links::{LinksError, check_followable, links};
 
+mod frontier;
 #[cfg(test)]
 mod tests;
 
@@ -29,6 +32,8 @@ pub struct WalkTotals {
     pub nodes: u64,
     /// Raw blocks that were visited.
     pub leaves: u64,
+    /// Links of the visited nodes, to blocks that are not inside their CIDs.
+    pub links: u64,
     /// Bytes of the visited blocks, of those whose bytes were given.
     pub bytes: u64,
     /// Blocks that were skipped.
@@ -60,20 +65,16 @@ pub enum WalkError {
         #[source]
         source: Box<LinksError>,
     },
-    /// More than [`MAX_WALK_FRONTIER`] blocks are still to come. The DAG is hostile or far beyond what
-    /// this node serves; the walk must be given up.
-    #[error("more than {MAX_WALK_FRONTIER} blocks are still to be walked at {cid}")]
-    TooWide {
-        /// The block with the last links.
-        cid: Cid,
-    },
 }
 
 /// The walk. Every block that [`next`](Self::next) names must be answered with one of
 /// [`visited`](Self::visited), [`skip`](Self::skip) or [`missing`](Self::missing).
 #[derive(Debug)]
 pub struct DagWalk {
-    frontier: CidStack,
+    roots: CidStack,
+    frontier: Frontier,
+    /// The node that is named again, and how many of its last links are still to come.
+    repeat: Option<(Cid, usize)>,
     in_flight: BTreeSet<Cid>,
     seen_nodes: BTreeSet<[u8; 32]>,
     seen_leaves: BTreeSet<[u8; 32]>,
@@ -85,8 +86,7 @@ impl DagWalk {
     /// A walk over everything below `roots`, the first of them first.
     ///
     /// # Errors
-    /// [`WalkError::TooWide`] if there are more roots than a walk can hold, [`WalkError::Links`] if one
-    /// can't be followed.
+    /// [`WalkError::Links`] if one can't be followed.
     pub fn new(
         roots: impl IntoIterator<Item = Cid>,
         leaves: LeafMemory,
@@ -96,32 +96,27 @@ impl DagWalk {
             LeafMemory::First(limit) => limit,
         };
         let mut walk = Self {
-            frontier: CidStack::default(),
+            roots: CidStack::default(),
+            frontier: Frontier::default(),
+            repeat: None,
             in_flight: BTreeSet::new(),
             seen_nodes: BTreeSet::new(),
             seen_leaves: BTreeSet::new(),
             leaf_limit,
             totals: WalkTotals::default(),
         };
-        let mut links = Vec::new();
-        for root in roots {
-            if links.len() == MAX_WALK_FRONTIER {
-                return Err(WalkError::TooWide { cid: root });
-            }
-            links.push(root);
-        }
-        let last = links.last().copied();
-        last.map_or(Ok(()), |last| walk.push_links(&last, links))?;
+        walk.roots.push_all(&stored(roots.into_iter().collect())?);
         Ok(walk)
     }
 
-    /// Adds a root, to be walked next; what the walk knows already is not walked again. So roots without
-    /// number, such as all pins, can be fed one by one.
+    /// Adds a root, to be walked after the current one; what the walk knows already is not walked again. So roots
+    /// without number, such as all pins, can be fed one by one.
     ///
     /// # Errors
-    /// [`WalkError::TooWide`], [`WalkError::Links`].
+    /// [`WalkError::Links`].
     pub fn add_root(&mut self, root: Cid) -> Result<(), WalkError> {
-        self.push_links(&root, vec![root])
+        self.roots.push_all(&stored(vec![root])?);
+        Ok(())
     }
 
     /// Names up to `max` blocks to look at next, in depth-first order as far as answers are known. Fewer
@@ -132,11 +127,21 @@ impl DagWalk {
         let room = MAX_WALK_IN_FLIGHT - self.in_flight.len();
         let mut named = Vec::new();
         while named.len() < max.min(room) {
-            let Some(cid) = self.frontier.pop() else { break };
-            if self.is_new(&cid) {
-                self.in_flight.insert(cid);
-                named.push(cid);
-            }
+            let next =
+                if self.frontier.is_empty() { self.roots.pop() } else { self.frontier.pop() };
+            let cid = match next {
+                Some(cid) if self.is_new(&cid) => cid,
+                Some(_) => continue,
+                // One at a time, or their links would be dropped again.
+                None if self.repeat.is_some() => break,
+                None => {
+                    self.repeat = self.frontier.pop_dropped();
+                    let Some((parent, _)) = self.repeat else { break };
+                    parent
+                }
+            };
+            self.in_flight.insert(cid);
+            named.push(cid);
         }
         named
     }
@@ -144,7 +149,18 @@ impl DagWalk {
     /// What [`next`](Self::next) will probably name, so that it can be fetched ahead. Nothing is asked
     /// for, and some of it may be known already.
     pub fn peek(&self, max: usize) -> Vec<Cid> {
-        self.frontier.top(max)
+        if self.frontier.is_empty() { self.roots.top(max) } else { self.frontier.top(max) }
+    }
+
+    /// Whether an outstanding node was visited before, and is named again only for its links. Callers that count or
+    /// write blocks must leave it out.
+    pub fn is_repeat(&self, cid: &Cid) -> bool {
+        self.repeat.as_ref().is_some_and(|(parent, _)| parent == cid)
+    }
+
+    /// Frees the memory of an answered node that was skipped or has no links. It is named again wherever it is linked.
+    pub fn forget(&mut self, cid: &Cid) {
+        self.seen_nodes.remove(&key(cid));
     }
 
     /// Tells that a block is here. A raw block needs no bytes; if they are given they are counted.
@@ -159,7 +175,13 @@ impl DagWalk {
             self.totals.leaves += 1;
         } else {
             let block = block.ok_or(WalkError::BytesNeeded { cid: *cid })?;
-            self.push_links(cid, links(cid, block).map_err(unreadable)?)?;
+            let links = stored(links(cid, block).map_err(unreadable)?)?;
+            if let Some((_, rest)) = self.repeat.take_if(|(parent, _)| parent == cid) {
+                self.frontier.push(cid, &links[links.len().saturating_sub(rest)..]);
+                return self.answer(cid);
+            }
+            self.frontier.push(cid, &links);
+            self.totals.links += links.len() as u64;
             self.totals.nodes += 1;
         }
         self.in_flight.remove(cid);
@@ -189,7 +211,7 @@ impl DagWalk {
 
     /// Whether everything is answered and nothing is still to come.
     pub fn is_done(&self) -> bool {
-        self.frontier.count == 0 && self.in_flight.is_empty()
+        self.roots.is_empty() && self.frontier.is_empty() && self.in_flight.is_empty()
     }
 
     /// Whether the walk is done and nothing was missing.
@@ -208,6 +230,7 @@ impl DagWalk {
     }
 
     fn answer(&mut self, cid: &Cid) -> Result<(), WalkError> {
+        self.repeat.take_if(|(parent, _)| parent == cid);
         if self.in_flight.remove(cid) { Ok(()) } else { Err(WalkError::NotRequested { cid: *cid }) }
     }
 
@@ -224,33 +247,29 @@ impl DagWalk {
             !self.seen_leaves.contains(&key) && !self.in_flight.contains(cid)
         }
     }
+}
 
-    /// Puts the links of `parent` on the frontier, the first on top.
-    fn push_links(&mut self, parent: &Cid, direct: Vec<Cid>) -> Result<(), WalkError> {
-        let mut children = Vec::with_capacity(direct.len());
-        // A block inside its CID has nothing to fetch: its links stand in its place. Each is shorter
-        // than the CID it is in, so this ends.
-        let mut levels = vec![direct.into_iter()];
-        while let Some(level) = levels.last_mut() {
-            match level.next() {
-                None => drop(levels.pop()),
-                Some(child) => match identity_data(&child) {
-                    None => {
-                        check_followable(&child).map_err(unreadable)?;
-                        children.push(child);
-                    }
-                    Some(data) => {
-                        levels.push(links(&child, &data).map_err(unreadable)?.into_iter());
-                    }
-                },
-            }
+/// The blocks that these links need from a store, in order.
+fn stored(direct: Vec<Cid>) -> Result<Vec<Cid>, WalkError> {
+    let mut children = Vec::with_capacity(direct.len());
+    // A block inside its CID has nothing to fetch: its links stand in its place. Each is shorter
+    // than the CID it is in, so this ends.
+    let mut levels = vec![direct.into_iter()];
+    while let Some(level) = levels.last_mut() {
+        match level.next() {
+            None => drop(levels.pop()),
+            Some(child) => match identity_data(&child) {
+                None => {
+                    check_followable(&child).map_err(unreadable)?;
+                    children.push(child);
+                }
+                Some(data) => {
+                    levels.push(links(&child, &data).map_err(unreadable)?.into_iter());
+                }
+            },
         }
-        if self.frontier.count + children.len() > MAX_WALK_FRONTIER {
-            return Err(WalkError::TooWide { cid: *parent });
-        }
-        children.iter().rev().for_each(|child| self.frontier.push(child));
-        Ok(())
     }
+    Ok(children)
 }
 
 fn unreadable(source: LinksError) -> WalkError {
@@ -268,49 +287,5 @@ fn key(cid: &Cid) -> [u8; 32] {
     match <[u8; 32]>::try_from(hash.digest()) {
         Ok(digest) if is_common && hash.code() == SHA2_256 => digest,
         _ => *blake3::hash(&cid.to_bytes()).as_bytes(),
-    }
-}
-
-/// CIDs on top of each other in one buffer: the bytes of each, then their number.
-#[derive(Debug, Default)]
-struct CidStack {
-    bytes: Vec<u8>,
-    count: usize,
-}
-
-impl CidStack {
-    fn push(&mut self, cid: &Cid) {
-        let start = self.bytes.len();
-        cid.write_bytes(&mut self.bytes).expect("writing to memory cannot fail");
-        let len = u8::try_from(self.bytes.len() - start);
-        self.bytes.push(len.expect("a cid has at most 128 bytes of digest and four numbers"));
-        self.count += 1;
-    }
-
-    fn pop(&mut self) -> Option<Cid> {
-        let (start, cid) = Self::last(&self.bytes)?;
-        self.bytes.truncate(start);
-        self.count -= 1;
-        Some(cid)
-    }
-
-    /// Up to `max` from the top down, which stay.
-    fn top(&self, max: usize) -> Vec<Cid> {
-        let mut rest = &self.bytes[..];
-        let mut cids = Vec::new();
-        while cids.len() < max
-            && let Some((start, cid)) = Self::last(rest)
-        {
-            cids.push(cid);
-            rest = &rest[..start];
-        }
-        cids
-    }
-
-    /// The last CID in a buffer, and where it starts.
-    fn last(bytes: &[u8]) -> Option<(usize, Cid)> {
-        let start = bytes.len().checked_sub(1 + usize::from(*bytes.last()?))?;
-        let cid = Cid::read_bytes(&bytes[start..]).expect("only whole cids are pushed");
-        Some((start, cid))
     }
 }

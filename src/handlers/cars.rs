@@ -288,9 +288,11 @@ impl Export {
             && let Some(cid) = self.walk.next(1).pop()
         {
             let block = self.block(cid).await.map_err(|error| read_failure(&error))?;
+            if !self.walk.is_repeat(&cid) {
+                self.out.extend_from_slice(&car::section_head(&cid, block.len()));
+                self.out.extend_from_slice(&block);
+            }
             self.walk.visited(&cid, Some(&block)).map_err(|error| walk_failure(&error))?;
-            self.out.extend_from_slice(&car::section_head(&cid, block.len()));
-            self.out.extend_from_slice(&block);
         }
         Ok(self.out.split().freeze())
     }

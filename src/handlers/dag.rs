@@ -140,7 +140,9 @@ impl Handles<ops::DagStat, Caller> for Context {
             while !wanted.is_empty() {
                 let found = blocks.find(wanted.clone()).await.map_err(|e| read_failure(&e))?;
                 for (cid, block) in found {
-                    size_bytes += block.len() as u64;
+                    if !walk.is_repeat(&cid) {
+                        size_bytes += block.len() as u64;
+                    }
                     walk.visited(&cid, Some(&block)).map_err(|error| walk_failure(&error))?;
                     wanted.retain(|other| *other != cid);
                 }

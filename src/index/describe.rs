@@ -181,8 +181,10 @@ impl Reader<'_> {
         while let Some(cid) = walk.next(1).pop() {
             let is_raw = Codec::of(&cid) == Some(Codec::Raw);
             let block = if is_raw { None } else { Some(self.block(&cid)?) };
-            size_bytes += self.size(&cid)?;
-            blocks += 1;
+            if !walk.is_repeat(&cid) {
+                size_bytes += self.size(&cid)?;
+                blocks += 1;
+            }
             walk.visited(&cid, block.as_deref()).ok()?;
         }
         Some((blocks, size_bytes))

@@ -215,26 +215,61 @@ fn blocks_inside_their_cids_are_looked_through() {
     assert_eq!(walk.next(10), [child]);
 }
 
-#[test]
-fn the_frontier_is_bounded() {
-    let leaf = PbLink { cid: cid_v1_raw(b"x"), name: None, tsize: None };
-    let mut links = vec![leaf; 40_000];
-    let mut walk = None::<DagWalk>;
-    for level in 0..40_u8 {
-        links[0].cid = sha2_256_cid(Version::V1, Codec::DagPb, &[level]);
-        let root = sha2_256_cid(Version::V1, Codec::DagPb, &[level.wrapping_sub(1)]);
-        let walk = walk.get_or_insert_with(|| DagWalk::new([root], LeafMemory::All).unwrap());
-        assert_eq!(walk.next(1), [root]);
-        match walk.visited(&root, Some(&encode(&links, None))) {
-            Ok(()) => assert!(level < 26, "the limit was passed"),
-            Err(error) => {
-                assert!(matches!(error, WalkError::TooWide { .. }));
-                assert!(level >= 26);
-                return;
+/// A node that links to `below`, then to `width` leaves. All but the first and last of these are the same block.
+fn wide_node(store: &MemoryStore, number: usize, below: Option<Cid>, width: usize) -> Cid {
+    let leaf = |name: String| store.put_node(encode(&[], Some(name.as_bytes())));
+    let mut cids = Vec::from_iter(below);
+    cids.push(leaf(format!("first {number}")));
+    cids.extend(vec![leaf("shared".into()); width - 2]);
+    cids.push(leaf(format!("last {number}")));
+    node_of(store, cids)
+}
+
+fn node_of(store: &MemoryStore, cids: Vec<Cid>) -> Cid {
+    let links = Vec::from_iter(cids.into_iter().map(|cid| PbLink { cid, name: None, tsize: None }));
+    store.put_node(encode(&links, None))
+}
+
+/// Checks the blocks, totals and memory of a walk; returns its order, and how many nodes it read again.
+fn walk_large(store: &MemoryStore, root: Cid, batch: usize) -> (Vec<Cid>, usize) {
+    let mut walk = DagWalk::new([root], LeafMemory::All).unwrap();
+    let (mut order, mut repeats, blocks) = (Vec::new(), 0, store.blocks.borrow());
+    while let named = walk.next(batch)
+        && !named.is_empty()
+    {
+        for cid in named {
+            if walk.is_repeat(&cid) {
+                repeats += 1
+            } else {
+                order.push(cid)
             }
+            walk.visited(&cid, Some(&blocks[&cid])).unwrap();
+            assert!(walk.frontier.held_bytes() < 40_000_000);
         }
     }
-    panic!("the frontier has no limit");
+    assert!(walk.is_complete());
+    let bytes: usize = blocks.values().map(bytes::Bytes::len).sum();
+    assert_eq!((order.len(), walk.totals().bytes), (blocks.len(), bytes as u64));
+    (order, repeats)
+}
+
+#[test]
+fn a_wide_tree_is_walked_in_bounded_memory() {
+    let store = MemoryStore::default();
+    let root = node_of(&store, (0..365).map(|n| wide_node(&store, n, None, 5000)).collect());
+    let (_, repeats) = walk_large(&store, root, 512);
+    assert!(repeats < 365, "{repeats}");
+}
+
+#[test]
+fn a_deep_tree_is_walked_in_order_and_in_bounded_memory() {
+    let store = MemoryStore::default();
+    let root = (0..1024).fold(None, |below, n| Some(wide_node(&store, n, below, 1500))).unwrap();
+    let (order, repeats) = walk_large(&store, root, 1);
+    assert!(repeats < 1024, "{repeats}");
+    let names = (1..1024).flat_map(|n| [format!("first {n}"), format!("last {n}")]);
+    let leaves = names.map(|name| store.put_node(encode(&[], Some(name.as_bytes()))));
+    assert!(order.ends_with(&leaves.collect::<Vec<_>>()));
 }
 
 proptest! {
