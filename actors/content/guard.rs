@@ -161,8 +161,7 @@ impl Guard {
         }
     }
 
-    /// For what an import has put: collections that are under way keep what is put, and none begins during
-    /// its flight.
+    /// For what an import has put, which its flight has kept until now.
     #[must_use]
     pub fn imported(self, _flight: &Flight) -> Whole {
         self.whole()

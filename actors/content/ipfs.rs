@@ -47,6 +47,8 @@ pub struct IpfsActor {
 pub struct Import {
     /// The tree.
     pub source: Box<dyn ImportSource>,
+    /// The handle of the caller's flight.
+    pub blocks: BlockStore,
     /// How.
     pub plan: ImportPlan,
     /// Hears of progress; dropping its receiver cancels.
@@ -70,9 +72,9 @@ impl Handler<Import> for IpfsActor {
     type Result = Answer<Result<Imported, ImportError>>;
 
     fn handle(&mut self, import: Import, _: &mut Ctx<Self>) -> Self::Result {
-        let (blocks, executor) = (self.deps.blocks.clone(), self.deps.executor.clone());
+        let executor = self.deps.executor.clone();
         Answer::later("import", async move {
-            let Import { source, plan, events } = import;
+            let Import { source, blocks, plan, events } = import;
             let job = move || import_blocking(source, &plan, &blocks, &events);
             let done = work(&*executor, WorkLane::Bulk, job).await;
             done.unwrap_or(Err(ImportError::Cancelled))

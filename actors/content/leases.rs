@@ -1,6 +1,7 @@
 //! What keeps blocks that no pin keeps yet: imports under way, and leases of what was imported.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures_util::future::BoxFuture;
 use ipfs_kit_content::cid::Cid;
@@ -28,30 +29,39 @@ pub enum LeaseVerdict {
     Needed,
 }
 
-/// Imports under way: their blocks are not below any root yet, so no collection begins meanwhile.
+/// Counts the imports under way.
 #[derive(Clone, Default)]
-pub struct Flights(Arc<Mutex<usize>>);
+pub struct Flights(Arc<AtomicUsize>);
 
-/// An import under way.
-pub struct Flight(Flights);
+/// An import under way. Its blocks are below no root yet, so it must last until its root is guarded or leased.
+pub struct Flight {
+    flights: Flights,
+    blocks: BlockStore,
+}
 
 impl Flights {
     /// An import begins; it ends when the flight is dropped.
-    pub fn begin(&self) -> Flight {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) += 1;
-        Flight(self.clone())
+    pub fn begin(&self, blocks: &BlockStore) -> Flight {
+        self.0.fetch_add(1, Ordering::SeqCst);
+        Flight { flights: self.clone(), blocks: blocks.for_upload() }
     }
 
-    /// Does something while no import is under way and none can begin; not if one is.
-    pub(super) fn ground<R>(&self, act: impl FnOnce() -> R) -> Option<R> {
-        let count = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        (*count == 0).then(act)
+    pub(super) fn is_importing(&self) -> bool {
+        self.0.load(Ordering::SeqCst) > 0
+    }
+}
+
+impl Flight {
+    /// The handle to write through. Garbage collection does not keep what is put through another.
+    #[must_use]
+    pub fn blocks(&self) -> BlockStore {
+        self.blocks.clone()
     }
 }
 
 impl Drop for Flight {
     fn drop(&mut self) {
-        *self.0.0.lock().unwrap_or_else(PoisonError::into_inner) -= 1;
+        self.flights.0.fetch_sub(1, Ordering::SeqCst);
     }
 }
 

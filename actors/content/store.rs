@@ -24,6 +24,7 @@ use crate::shared::{Shared, SharedView};
 use crate::supervision::{Answer, Ctx, supervised};
 
 mod collect;
+mod mark;
 pub mod scrub;
 #[cfg(test)]
 mod tests;
@@ -38,8 +39,6 @@ const REVIEW: Duration = Duration::from_secs(5);
 /// How long a root must be no pin before its lease ends: longer than any node goes on with a command
 /// that nobody waits for (20 s at the user's node, then 30 s at the one that it was passed on to).
 const ABSENT_FOR: Duration = Duration::from_secs(90);
-/// Intervals after which a postponed collection counts as failed.
-const POSTPONED_MAX: u32 = 30;
 /// Leases whose roots are asked after together.
 const JUDGED_AT_ONCE: usize = 256;
 
@@ -80,8 +79,6 @@ pub struct Deps {
 pub struct StoreActor {
     deps: Deps,
     collecting: bool,
-    /// Since when uploads have kept every collection from starting.
-    postponed: Option<Instant>,
     reviewing: bool,
     /// Leases whose roots are no pins, and since when.
     absent: Rc<RefCell<BTreeMap<LeaseId, Instant>>>,
@@ -172,7 +169,6 @@ impl StoreActor {
         Self {
             deps,
             collecting: false,
-            postponed: None,
             reviewing: false,
             absent: Rc::default(),
             trouble: None,
@@ -190,7 +186,7 @@ impl StoreActor {
             return;
         }
         // Of what is being imported there may be no pin yet, for as long as that takes.
-        let importing = self.deps.flights.ground(|| ()).is_none();
+        let importing = self.deps.flights.is_importing();
         self.reviewing = true;
         let (deps, absent) = (self.deps.clone(), Rc::clone(&self.absent));
         ctx.task("review-leases", None, async move {
@@ -346,7 +342,6 @@ impl Handler<Collected> for StoreActor {
 
     fn handle(&mut self, Collected(result): Collected, _: &mut Ctx<Self>) {
         self.collecting = false;
-        let postponed = self.postponed.take().unwrap_or_else(Instant::now);
         match result {
             Ok(Outcome::Swept { report, kept, damaged }) => {
                 tracing::debug!(?report, "collected");
@@ -360,14 +355,7 @@ impl Handler<Collected> for StoreActor {
                 self.last = None;
                 self.fetch_again(damaged);
             }
-            Ok(Outcome::NothingNew) => {}
-            Ok(Outcome::Busy) => {
-                tracing::debug!("imports are under way; collecting later");
-                self.postponed = Some(postponed);
-                if postponed.elapsed() >= self.deps.gc * POSTPONED_MAX {
-                    self.deps.blocks.record_gc(Err("it cannot start while an upload is open"));
-                }
-            }
+            Ok(Outcome::NothingNew | Outcome::Busy) => {}
             Err(reason) => tracing::warn!(%reason, "the collection was given up"),
         }
     }

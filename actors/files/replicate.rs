@@ -36,8 +36,6 @@ pub(crate) async fn build_root(
     snapshot: &Snapshot,
     edits: Vec<Arc<Edit>>,
 ) -> Result<Built, Failure> {
-    // The new blocks are below no root until the guard is taken.
-    let _flight = ctx.flights.begin();
     let workspace = &snapshot.workspace;
     let (mut tree, mut results) = (snapshot.tree()?, Vec::new());
     for edit in edits {

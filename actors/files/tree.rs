@@ -59,7 +59,7 @@ impl BlockSink for Local {
     }
 }
 
-/// Where the blocks of a tree come from and go to.
+/// Where the blocks of a tree come from and go to. New blocks are safe from garbage collection while it lives.
 pub(crate) struct Workspace {
     store: BlockStore,
     remote: Blocks,
@@ -122,7 +122,7 @@ pub(crate) fn workspace(ctx: &Context, sources: Vec<NodeId>) -> Workspace {
     let (ipfs, tiers) = (ctx.ipfs.clone(), ctx.tiers.clone());
     let purpose = Purpose::Read(Shared::default());
     let remote = Blocks { ipfs, sources, tiers, purpose, farthest: Tier::Remote };
-    let (store, executor) = (ctx.blocks.clone(), ctx.executor.clone());
+    let (store, executor) = (ctx.blocks.for_upload(), ctx.executor.clone());
     Workspace { store, remote, executor }
 }
 
@@ -139,7 +139,6 @@ pub(crate) async fn snapshot(ctx: &Context, head: FilesHead) -> Result<Snapshot,
         Some(root) => ctx.guards.guard(root),
         None => {
             // Before the first write, no member stores the empty directory.
-            let _flight = ctx.flights.begin();
             let empty = Tree::empty(PARAMS).map_err(tree_failure)?;
             let (_, root) = workspace.run(empty, |tree, local| tree.flush(local)).await?;
             ctx.guards.guard(root?)

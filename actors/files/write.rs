@@ -38,8 +38,6 @@ async fn write_large(
     mut rest: Items<Bytes>,
     caller: Caller,
 ) -> Result<FilesChanged, Failure> {
-    // The new blocks are below no root until the guard is taken.
-    let flight = service.ctx.flights.begin();
     let snapshot = latest_files(&service.ctx, caller).await?;
     let (workspace, tree) = (&snapshot.workspace, snapshot.tree()?);
     let begun = workspace.run(tree, move |tree, local| tree.begin_write(&path, options, local));
@@ -58,7 +56,6 @@ async fn write_large(
     }
     let written = workspace.run(writer, |writer, local| writer.finish(local, local)).await?.1?;
     let guard = service.ctx.guards.guard(written.cid());
-    drop(flight);
     let edit = Arc::new(Edit::FinishWrite(Box::new(written)));
     replicate_ahead(&service.ctx, Arc::clone(&edit), caller).await?;
     edit_files(service, edit, Some(guard), caller).await

@@ -68,7 +68,7 @@ pub async fn add(
     keep_imported(ctx, &imported, flight, &options, &events, caller).await
 }
 
-/// The first half of an add. Nothing is collected until the flight ends.
+/// The first half of an add. Its blocks are kept until the flight ends.
 pub(crate) async fn import(
     ctx: &Context,
     source: Box<dyn ImportSource>,
@@ -87,8 +87,8 @@ pub(crate) async fn import(
             .map_err(|refusal| refusal_failure(&refusal))?;
         check_remotes_of_add(ctx, &options.metadata).await?;
     }
-    let flight = ctx.flights.begin();
-    let import = Import { source, plan, events: events.clone() };
+    let flight = ctx.flights.begin(&ctx.blocks);
+    let import = Import { source, blocks: flight.blocks(), plan, events: events.clone() };
     let imported = ctx.ipfs.ask_within(import, IMPORT_DEADLINE).await;
     let imported = imported.map_err(|e| busy(&e))?.map_err(|error| import_failure(&error))?;
     Ok((imported, flight))

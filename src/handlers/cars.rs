@@ -65,9 +65,8 @@ pub async fn import_car(
 ) -> Result<CarImported, Failure> {
     ctx.holders
         .check_placement(options.replicas_max.or(options.replicas_min), &options.constraint)?;
-    // No collection begins until the roots are leased.
-    let flight = ctx.flights.begin();
-    let (blocks, told) = (ctx.blocks.clone(), events.clone());
+    let flight = ctx.flights.begin(&ctx.blocks);
+    let (blocks, told) = (flight.blocks(), events.clone());
     let (pins_roots, until_ms) = (options.pin_roots, grace_ends_ms(ctx));
     let job = move || take_in(car, &blocks, &told, pins_roots, until_ms);
     let taken = work(&*ctx.executor, WorkLane::Bulk, job).await;
@@ -82,6 +81,8 @@ pub async fn import_car(
         return Ok(imported);
     }
     let distinct: BTreeSet<Cid> = taken.roots.iter().cloned().collect();
+    // The roots may link to stored blocks that the CAR does not have.
+    let _guards = Vec::from_iter(distinct.iter().map(|root| ctx.guards.guard(root.to_cid())));
     let wishes = wishes(ctx, distinct, &options).await?;
     let roots: Vec<Cid> = wishes.iter().map(|wish| wish.cid.clone()).collect();
     let kept = ctx

@@ -76,10 +76,9 @@ pub async fn put(
     let cid = hashed_cid(codec, hash, &block);
     // A block that is not of its codec could neither be read nor copied.
     links(&cid, &block).map_err(|error| wrong_codec(&with_causes(&error)))?;
-    // No collection begins until it is pinned.
-    let flight = ctx.flights.begin();
+    let flight = ctx.flights.begin(&ctx.blocks);
     let size_bytes = block.len() as u64;
-    let (blocks, verified) = (ctx.blocks.clone(), VerifiedBlock::already_checked(cid, block));
+    let (blocks, verified) = (flight.blocks(), VerifiedBlock::already_checked(cid, block));
     let until_ms = grace_ends_ms(ctx).filter(|_| !options.pin && !options.lease);
     let job = move || {
         blocks.put_until(&[verified], until_ms)?;
@@ -88,6 +87,7 @@ pub async fn put(
     let stored = work(&*ctx.executor, WorkLane::Bulk, job).await;
     stored.map_err(|_| stopping())?.map_err(|error| put_failure(&error))?;
     if options.pin {
+        // Its guard keeps the linked blocks until they are pinned.
         let look = inspect_dag(ctx, &cid.into()).await?;
         if let Look::Absent(absent) = look {
             let message = format!("{absent}, a block below {cid}, is missing");

@@ -27,6 +27,7 @@ mod segments;
 mod tests;
 mod unpinned;
 mod untouched;
+mod upload;
 mod writer;
 
 use std::sync::atomic::AtomicU64;
@@ -45,6 +46,7 @@ use self::recent::Recent;
 use self::segments::Handles;
 use self::unpinned::Unpinned;
 use self::untouched::Untouched;
+use self::upload::Upload;
 use self::writer::{Appended, Flusher, Purpose, Writer};
 use crate::disk::{Disk, DiskError};
 use crate::files::FileError;
@@ -274,6 +276,7 @@ pub trait GivesWay: Send + Sync + std::fmt::Debug {
 #[derive(Debug, Clone)]
 pub struct BlockStore {
     inner: Arc<Inner>,
+    upload: Option<Arc<Upload>>,
 }
 
 #[derive(Debug)]
@@ -320,7 +323,14 @@ impl BlockStore {
         if let Some(behind) = options.write_behind.then(|| WriteBehind::start(&inner)).flatten() {
             inner.behind.get_or_init(|| behind);
         }
-        Ok((Self { inner }, report))
+        Ok((Self { inner, upload: None }, report))
+    }
+
+    /// A handle for blocks that are below no root yet. What is put through it is kept by every garbage collection that
+    /// begins before its last clone is dropped.
+    #[must_use]
+    pub fn for_upload(&self) -> Self {
+        Self { inner: Arc::clone(&self.inner), upload: Some(Arc::default()) }
     }
 
     /// Has `neighbour` give way whenever the store is about to take room on the disk. Only the first call counts.
@@ -365,7 +375,7 @@ impl BlockStore {
                 Appended::NotNeeded
             } else {
                 self.inner
-                    .append(block.key(), block.data(), Purpose::Put)
+                    .append(block.key(), block.data(), Purpose::Put(self.upload.as_ref()))
                     .inspect_err(note_failure)?
             };
             match appended {

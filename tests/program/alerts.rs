@@ -9,7 +9,7 @@ use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::post;
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -138,25 +138,4 @@ async fn a_lost_worker_is_listed_streamed_and_posted_and_so_is_its_return() {
         &["not a position"],
     );
     worker.run(&["alerts", "silence", "member-lost"]).await.refused(6, "E_NOT_PERMITTED", &[]);
-}
-
-#[tokio::test]
-async fn an_open_upload_that_keeps_postponing_garbage_collection_is_reported() {
-    let place = Place::new();
-    let folder = place.master("m").await.stopped().await;
-    let master = Node::up(&folder, &[("IPFS_KIT_STORAGE_GC_INTERVAL", "1s")]).await;
-    let mut upload = spawn_kit(&folder, &["add", "-"])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .spawn()
-        .unwrap();
-    let mut input = upload.stdin.take().unwrap();
-    for _ in 0..30 {
-        input.write_all(&vec![1; 300_000]).await.unwrap();
-        tokio::time::sleep(Duration::from_secs(1)).await;
-    }
-    until_reported(&master, "gc-failing", "an upload is open").await;
-    drop(input);
-    assert!(upload.wait().await.unwrap().success());
-    until_cleared(&master, "gc-failing").await;
 }

@@ -427,7 +427,7 @@ pub async fn ipfs_address(node: &Node) -> String {
     node.json(&["id"]).await["addrs"][0].as_str().unwrap().to_owned()
 }
 
-/// Runs garbage collection once no import keeps it from starting.
+/// Runs garbage collection once no other one is running.
 pub async fn collect_garbage(node: &Node) {
     node.until(&["store", "gc"], |report| report["held_up"] == false).await;
 }

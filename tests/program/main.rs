@@ -15,6 +15,7 @@ mod bad_files;
 mod bad_folders;
 mod cache;
 mod claims;
+mod collection;
 mod dag;
 mod describe;
 mod disk;

@@ -7,7 +7,6 @@ use ipfs_kit_store::trials::{Flippable, Subject, Trials, Trouble, assert_place_n
 
 use super::*;
 use crate::content::guard::Guards;
-use crate::content::leases::Flights;
 
 const TRIALS: Trials = Trials { steps: 14, seeds: 3 };
 const TIGHT: Bounds = Bounds { segment_bytes: 16 * 1024, slack_records: 4 };
@@ -26,7 +25,7 @@ pub(crate) fn whole(root: &Cid) -> Whole {
     let disk = Arc::new(SimDisk::new(1));
     let blocks =
         BlockStore::open(disk, "blocks", BlockStoreOptions::new([7; 16], matches)).unwrap().0;
-    Guards::new(blocks).guard(root.to_cid()).imported(&Flights::default().begin())
+    Guards::new(blocks).guard(root.to_cid()).whole()
 }
 
 type Assigned = BTreeMap<Cid, u64>;
@@ -209,7 +208,7 @@ fn a_root_is_guarded_until_its_record_is_in_the_set() {
     let guards = Guards::new(blocks);
     let root = cid(1).to_cid();
     let (later, open) = waiting();
-    drop(open.hold(5, guards.guard(root).imported(&Flights::default().begin())));
+    drop(open.hold(5, guards.guard(root).whole()));
     assert_eq!(guards.roots(), [root]);
     later.run_all();
     assert_eq!((guards.roots(), open.roots()), (vec![], vec![cid(1)]));

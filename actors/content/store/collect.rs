@@ -1,23 +1,18 @@
 //! Collections: marking what is kept, sweeping the rest.
 
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use ipfs_kit_content::cid::{Cid, Codec};
-use ipfs_kit_content::walk::{DagWalk, LeafMemory, WalkError};
+use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::id;
 use ipfs_kit_core::ops::CollectReport;
 use ipfs_kit_core::pin::direct;
-use ipfs_kit_store::blocks::{
-    BlockStore, GcError, GcSession, GetError, Key, SweepControl, SweepProgress, SweepReport,
-};
+use ipfs_kit_store::blocks::{GcError, Key, SweepControl, SweepReport};
 
+use super::mark::{Below, MarkError, Marker};
 use super::{Deps, leased_import};
 use crate::planted::Bug;
 
-/// Blocks that a marking walk names at once.
-const WALK_BATCH: usize = 512;
-/// Leaves that a marking walk remembers; beyond it a leaf that is linked often is marked often.
-const LEAVES: LeafMemory = LeafMemory::First(1_000_000);
 /// Damaged roots that one collection reports; the next one goes on.
 const DAMAGED_MAX: usize = 1_000;
 /// Keys that are looked at together.
@@ -27,7 +22,7 @@ const HELD_UP: &str = "a corrupt block hides the blocks that it links to";
 /// Why nothing was collected or removed. Nothing was changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CollectError {
-    /// An import or another collection is under way, or somebody is about to hold the block. Retry later.
+    /// Another collection is under way, or somebody is uploading or about to hold the block. Retry later.
     #[error("an import, a pin or garbage collection is in progress")]
     Busy,
     /// The block is not here.
@@ -78,8 +73,7 @@ pub(super) enum Begun {
 
 /// A collection that has marked what it found to be kept.
 pub(super) struct Marked {
-    session: GcSession,
-    blocks: BlockStore,
+    marker: Marker,
     kept: Kept,
     damaged: Vec<Cid>,
 }
@@ -128,20 +122,17 @@ pub(super) fn mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<B
 }
 
 fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, String> {
-    // Without a running import, so that no list is deleted which one has begun to write.
-    let begun = deps.flights.ground(|| -> Result<_, GcError> {
-        Ok((deps.blocks.begin_gc()?, deps.blocks.expire_unpinned(now_ms)?))
-    });
-    let (session, deadlines) = match begun {
-        None | Some(Err(GcError::Running)) => return Ok(Begun::Busy),
-        Some(Err(error)) => return Err(error.to_string()),
-        Some(Ok(begun)) => begun,
-    };
+    // First, so that every block which is kept only for being new counts as a change.
     let stat = deps.blocks.stat().map_err(|error| error.to_string())?;
+    let mut marker = match Marker::begin(&deps.blocks) {
+        Err(GcError::Running) => return Ok(Begun::Busy),
+        begun => begun.map_err(|error| error.to_string())?,
+    };
+    let deadlines = deps.blocks.expire_unpinned(now_ms).map_err(|error| error.to_string())?;
     let roots = roots(deps);
     let mut hasher = DefaultHasher::new();
     roots.iter().for_each(|root| root.as_bytes().hash(&mut hasher));
-    deadlines.hash(&mut hasher);
+    (&deadlines, marker.session.uploaded_blocks()).hash(&mut hasher);
     let kept = Kept { roots: hasher.finish(), blocks: stat.blocks, damaged: stat.damaged };
     if last == Some(kept) {
         return Ok(Begun::NothingNew);
@@ -154,8 +145,7 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
     held.sort_unstable_by_key(|(root, is_direct)| scope(root, *is_direct));
     let (mut damaged, mut held_up) = (Vec::new(), false);
     for root in roots {
-        let below =
-            mark(&deps.blocks, &session, root.to_cid()).map_err(|error| error.to_string())?;
+        let below = marker.mark(root.to_cid(), |_| {}).map_err(|error| error.to_string())?;
         held_up |= below == Below::Hidden;
         if below != Below::Whole && damaged.len() < DAMAGED_MAX {
             let found = held.binary_search_by_key(&root, |(it, is_direct)| scope(it, *is_direct));
@@ -165,27 +155,27 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
             if let Some(held) = held
                 .filter(|root| deps.holdings.local.read(|state| state.pins().contains_key(root)))
             {
-                note_incomplete(deps, &session, held, root.to_cid())
+                note_incomplete(deps, &mut marker, held, root.to_cid())
                     .map_err(|error| error.to_string())?;
             }
         }
     }
+    tracing::debug!(read_bytes = marker.read_bytes, "marked");
     if held_up {
         return Ok(Begun::HeldUp { damaged });
     }
-    let blocks = deps.blocks.clone();
-    Ok(Begun::Marked(Box::new(Marked { session, blocks, kept, damaged })))
+    Ok(Begun::Marked(Box::new(Marked { marker, kept, damaged })))
 }
 
 /// Records a block that is missing from a root's scope, so that the root counts as unavailable until it is back.
 fn note_incomplete(
     deps: &Deps,
-    session: &GcSession,
+    marker: &mut Marker,
     root: &id::Cid,
     scope: Cid,
 ) -> Result<(), MarkError> {
     let mut missing = None;
-    mark_each(&deps.blocks, session, scope, &mut |cid| {
+    marker.mark(scope, |cid| {
         missing = missing.or_else(|| (!deps.blocks.has(*cid)).then_some(*cid));
     })?;
     deps.holdings
@@ -197,7 +187,7 @@ fn note_incomplete(
 impl Marked {
     /// Deletes what nobody has marked, put, leased or kept since the collection began.
     pub(super) fn sweep(self) -> Result<Outcome, String> {
-        let blocks = self.blocks.clone();
+        let blocks = self.marker.blocks.clone();
         let outcome = self.try_sweep();
         blocks.record_gc(match &outcome {
             Ok(Outcome::HeldUp { .. }) => Err(HELD_UP),
@@ -208,104 +198,30 @@ impl Marked {
     }
 
     fn try_sweep(mut self) -> Result<Outcome, String> {
-        // Leases taken meanwhile: their roots are safe, what is below them has to be marked.
-        while !self.session.new_roots().is_empty() {
-            for root in self.blocks.leases().iter().filter_map(leased_import) {
-                let below = mark(&self.blocks, &self.session, root);
+        let report = loop {
+            for root in newly_leased(&self.marker) {
+                let below = self.marker.mark(root, |_| {});
                 if below.map_err(|error| error.to_string())? == Below::Hidden {
                     return Ok(Outcome::HeldUp { damaged: self.damaged });
                 }
             }
-        }
-        let mut control = |_: SweepProgress| SweepControl::Continue;
-        let report = self.session.sweep(&mut control).map_err(|error| error.to_string())?;
+            match self.marker.session.sweep(&mut |_| SweepControl::Continue) {
+                Err(GcError::UnwalkedRoots { .. }) => {}
+                swept => break swept.map_err(|error| error.to_string())?,
+            }
+        };
         let blocks = self.kept.blocks.saturating_sub(report.removed_blocks);
         let kept = Kept { blocks, ..self.kept };
         Ok(Outcome::Swept { report, kept, damaged: self.damaged })
     }
 }
 
-/// Why a root can't be marked; then nothing is swept.
-#[derive(Debug, thiserror::Error)]
-enum MarkError {
-    #[error(transparent)]
-    Walk(#[from] WalkError),
-    #[error(transparent)]
-    Read(#[from] GetError),
-}
-
-/// What is here below a root.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Below {
-    /// Everything.
-    Whole,
-    /// Not everything: it is being fetched, was never whole, or a leaf has decayed.
-    Gaps,
-    /// More than can be told: a block is damaged that links to others, which may well be here.
-    Hidden,
-}
-
-/// Marks everything below a root that is here.
-fn mark(blocks: &BlockStore, session: &GcSession, root: Cid) -> Result<Below, MarkError> {
-    mark_each(blocks, session, root, &mut |_| {})
-}
-
-/// The same, with a look at every block.
-fn mark_each(
-    blocks: &BlockStore,
-    session: &GcSession,
-    root: Cid,
-    on_block: &mut dyn FnMut(&Cid),
-) -> Result<Below, MarkError> {
-    let mut walk = match DagWalk::new([root], LEAVES) {
-        // As below. It may be a pin from before such ones were refused.
-        Err(WalkError::Links { source }) => {
-            tracing::debug!(%root, reason = %source, "not walked");
-            on_block(&root);
-            session.mark(root);
-            return Ok(Below::Whole);
-        }
-        walk => walk?,
-    };
-    let mut below = Below::Whole;
-    loop {
-        let named = walk.next(WALK_BATCH);
-        if named.is_empty() {
-            return Ok(below);
-        }
-        for cid in named {
-            on_block(&cid);
-            let is_here = session.mark(cid);
-            if Codec::of(&cid) == Some(Codec::Raw) {
-                if is_here {
-                    walk.visited(&cid, None)?;
-                } else {
-                    below = below.max(Below::Gaps);
-                    walk.missing(&cid)?;
-                }
-            } else {
-                match blocks.get(cid) {
-                    Ok(Some(bytes)) => match walk.visited(&cid, Some(&bytes)) {
-                        // Nothing can be below it, and one wrong pin must not keep everything.
-                        Err(WalkError::Links { source }) => {
-                            tracing::debug!(%root, reason = %source, "not walked");
-                            walk.skip(&cid)?;
-                        }
-                        visited => visited?,
-                    },
-                    Ok(None) => {
-                        below = below.max(Below::Gaps);
-                        walk.missing(&cid)?;
-                    }
-                    Err(GetError::Corrupt { .. }) => {
-                        below = Below::Hidden;
-                        walk.missing(&cid)?;
-                    }
-                    Err(error) => return Err(error.into()),
-                }
-            }
-        }
-    }
+/// Roots that were leased since the last call. They are safe, but what is below them has to be marked.
+fn newly_leased(marker: &Marker) -> Vec<Cid> {
+    let new = BTreeSet::from_iter(marker.session.new_roots());
+    let mut leases = if new.is_empty() { Vec::new() } else { marker.blocks.leases() };
+    leases.retain(|lease| lease.roots.iter().any(|root| new.contains(root)));
+    leases.iter().filter_map(leased_import).collect()
 }
 
 /// What to tell of a collection that was asked for.
@@ -338,41 +254,38 @@ pub(super) fn remove(deps: &Deps, cid: Cid) -> Result<(), CollectError> {
     fn failed(error: impl std::fmt::Display) -> CollectError {
         CollectError::Failed(error.to_string())
     }
-    let mut session = match deps.flights.ground(|| deps.blocks.begin_gc()) {
-        None | Some(Err(GcError::Running)) => return Err(CollectError::Busy),
-        Some(begun) => begun.map_err(failed)?,
+    let mut marker = match Marker::begin(&deps.blocks) {
+        Err(GcError::Running) => return Err(CollectError::Busy),
+        begun => begun.map_err(failed)?,
     };
     if !deps.blocks.has(cid) || ipfs_kit_content::cid::identity_data(&cid).is_some() {
         return Err(CollectError::NotHere(cid.into()));
     }
     let target = Key::from(cid);
-    let check = |roots: Vec<id::Cid>| {
-        for root in roots.iter().map(id::Cid::to_cid) {
-            let mut kept = false;
-            let mut look = |cid: &Cid| kept |= Key::from(cid) == target;
-            let below = mark_each(&deps.blocks, &session, root, &mut look).map_err(failed)?;
-            // What a damaged block hides may be the target.
-            if kept || below == Below::Hidden {
-                return Err(CollectError::Kept { cid: cid.into(), root: root.into() });
-            }
+    let check = |marker: &mut Marker, root: Cid| {
+        let mut kept = false;
+        let below = marker.mark(root, |cid| kept |= Key::from(cid) == target).map_err(failed)?;
+        // What a damaged block hides may be the target.
+        if kept || below == Below::Hidden {
+            return Err(CollectError::Kept { cid: cid.into(), root: root.into() });
         }
         Ok(())
     };
-    check(roots(deps))?;
-    while !session.new_roots().is_empty() {
-        check(deps.blocks.leases().iter().filter_map(leased_import).map(id::Cid::from).collect())?;
-    }
+    roots(deps).iter().try_for_each(|root| check(&mut marker, root.to_cid()))?;
     let mut page = deps.blocks.page(None, PAGE_KEYS);
     while let Some((last, _)) = page.last().copied() {
         for (key, _) in page.iter().filter(|(key, _)| *key != target) {
-            session.mark(key);
+            marker.session.mark(key);
         }
         page = deps.blocks.page(Some(last), PAGE_KEYS);
     }
-    session.sweep(&mut |_: SweepProgress| SweepControl::Continue).map_err(failed)?;
+    loop {
+        newly_leased(&marker).into_iter().try_for_each(|root| check(&mut marker, root))?;
+        match marker.session.sweep(&mut |_| SweepControl::Continue) {
+            Err(GcError::UnwalkedRoots { .. }) => {}
+            swept => break swept.map(drop).map_err(failed)?,
+        }
+    }
     // Somebody is about to hold it, or has put it again.
     if deps.blocks.has(cid) { Err(CollectError::Busy) } else { Ok(()) }
 }
-
-#[cfg(test)]
-mod tests;

@@ -69,7 +69,8 @@ pub(crate) async fn pin_directory(
     Directory { tree, blocks }: Directory,
     claim: AddOptions,
 ) -> Result<Cid, Failure> {
-    let (flight, store) = (ctx.flights.begin(), ctx.blocks.clone());
+    let flight = ctx.flights.begin(&ctx.blocks);
+    let store = flight.blocks();
     let write = move || store_tree(&tree, blocks, &store);
     let stored = work(&*ctx.executor, WorkLane::Bulk, write).await.map_err(|_| stopping())?;
     let imported = stored.map_err(|error| import_failure(&error))?;

@@ -102,14 +102,13 @@ async fn import_each(
     }
     // The imports are cancelled when the receiver is dropped.
     let (events, _receiver) = mpsc::channel(1);
-    let (blocks, guards) = (ctx.blocks.clone(), ctx.guards.clone());
+    let (blocks, guards) = (ctx.blocks.for_upload(), ctx.guards.clone());
     let import = move |source| {
         let imported = import_blocking(source, &plan, &blocks, &events);
         let imported = imported.map_err(|error| classed(import_failure(&error)))?;
         let guard = guards.guard(imported.root.to_cid());
         Ok(((imported.root, imported.dag_size_bytes), guard))
     };
-    let _flight = ctx.flights.begin();
     let import_all = move || sources.into_iter().map(import).collect();
     work(&*ctx.executor, WorkLane::Bulk, import_all).await.map_err(|_| stopped())
 }

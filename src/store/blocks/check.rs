@@ -72,7 +72,7 @@ impl Checker {
         let listing = self.listing_of(segment)?;
         let slots = listings(&listing).map_while(|entry| entry).map(|entry| {
             let Listing { key, unit, len } = entry;
-            (key, Slot { segment, unit, len, epoch: 0 })
+            (key, Slot { segment, unit, len, epoch: 0, leaf_codec: 0 })
         });
         let mut slots = slots.skip_while(|(_, slot)| slot.offset() < start).peekable();
         let mut looked = start;

@@ -2,7 +2,9 @@
 //!
 //! Every block carries the number of the last collection that must keep it. Marking, putting,
 //! putting again and leasing all set the current number, so a sweep deletes exactly the blocks that
-//! none of these touched since it began. Per segment the sweep (1) takes the dead out of the index,
+//! none of these touched since it began, and that no open upload had then.
+//!
+//! Per segment the sweep (1) takes the dead out of the index,
 //! so that a put from now on writes a new copy, (2) makes tombstones durable, (3) if too little is
 //! alive, copies that, syncs, and deletes the segment. After a crash between any two steps every
 //! marked block has at least one durable copy, and what a finished sweep deleted stays deleted.
@@ -102,7 +104,8 @@ impl BlockStore {
             return Err(GcError::Running);
         }
         catalog.collecting = true;
-        catalog.epoch += 1;
+        catalog.epoch = catalog.epoch.wrapping_add(1);
+        catalog.uploaded = catalog.uploads.positions();
         catalog.new_roots.clear();
         Ok(GcSession { inner: Arc::clone(&self.inner) })
     }
@@ -116,7 +119,7 @@ impl BlockStore {
         };
     }
 
-    /// Why garbage collection keeps failing. A single failure does not count, because a new lease can cause one.
+    /// Why garbage collection keeps failing. A single failure does not count, because its cause may have passed.
     #[must_use]
     pub fn gc_failure(&self) -> Option<String> {
         let (count, reason) = &*lock(&self.inner.gc_failures);
@@ -134,6 +137,7 @@ impl Drop for GcSession {
     fn drop(&mut self) {
         let mut catalog = write(&self.inner.catalog);
         catalog.collecting = false;
+        catalog.uploaded.clear();
         catalog.damaged_in_use.clear();
         catalog.new_roots.clear();
     }
@@ -143,7 +147,7 @@ impl GcSession {
     /// Roots of all leases as they are now: the marker walks them along with the pins.
     #[must_use]
     pub fn leased_roots(&self) -> Vec<Key> {
-        let leases = BlockStore { inner: Arc::clone(&self.inner) }.leases();
+        let leases = BlockStore { inner: Arc::clone(&self.inner), upload: None }.leases();
         leases.into_iter().flat_map(|lease| lease.roots).collect()
     }
 
@@ -156,6 +160,26 @@ impl GcSession {
     /// Keeps a block. Says whether it is there.
     pub fn mark(&self, key: impl Into<Key>) -> bool {
         write(&self.inner.catalog).protect(&key.into())
+    }
+
+    /// How many blocks it keeps for the uploads that were open when it began.
+    #[must_use]
+    pub fn uploaded_blocks(&self) -> u64 {
+        read(&self.inner.catalog).uploaded.len()
+    }
+
+    /// Remembers, until the store is closed, that a block has no links under a codec.
+    pub fn note_leaf(&self, key: impl Into<Key>, codec: u64) {
+        let (key, mut catalog) = (key.into(), write(&self.inner.catalog));
+        if let (Some(slot), Ok(leaf_codec)) = (catalog.index.get(&key), u16::try_from(codec)) {
+            catalog.index.insert(key, Slot { leaf_codec, ..slot });
+        }
+    }
+
+    /// Whether a block is stored, and was [noted](Self::note_leaf) as a leaf under this codec.
+    pub fn is_leaf(&self, key: impl Into<Key>, codec: u64) -> bool {
+        let slot = read(&self.inner.catalog).index.get(&key.into());
+        codec != 0 && slot.is_some_and(|slot| u64::from(slot.leaf_codec) == codec)
     }
 
     /// Deletes every block that is neither marked nor protected, and frees segments. Durable on
@@ -300,7 +324,7 @@ impl Inner {
         let mut catalog = write(&self.catalog);
         let slot = catalog.index.get(&listing.key);
         match slot.filter(|slot| slot.is_at(segment, listing.unit)) {
-            Some(slot) if slot.epoch == catalog.epoch => sorted.living.push((listing.key, slot)),
+            Some(slot) if catalog.is_kept(slot) => sorted.living.push((listing.key, slot)),
             Some(_) => {
                 catalog.remove(&listing.key);
                 report.removed_blocks += 1;

@@ -4,7 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Bound;
 
+use roaring::RoaringTreemap;
+
 use super::format::RECORD_UNIT_BYTES;
+use super::upload::Uploads;
+use super::writer::position;
 use super::{Key, Place};
 
 /// Where a block's record stands.
@@ -14,10 +18,16 @@ pub(super) struct Slot {
     pub(super) unit: u32,
     pub(super) len: u32,
     /// The last garbage collection that must keep the block.
-    pub(super) epoch: u32,
+    pub(super) epoch: u16,
+    /// A codec under which the block has no links; 0 if none is known.
+    pub(super) leaf_codec: u16,
 }
 
 impl Slot {
+    pub(super) fn position(&self) -> u64 {
+        position(self.segment, self.offset())
+    }
+
     pub(super) fn offset(&self) -> u64 {
         u64::from(self.unit) * RECORD_UNIT_BYTES
     }
@@ -123,9 +133,12 @@ pub(super) struct Catalog {
     pub(super) block_bytes: u64,
     /// Of all segments and of what is buffered for them.
     pub(super) used_bytes: u64,
-    /// Number of the latest garbage collection.
-    pub(super) epoch: u32,
+    /// Number of the latest garbage collection. It wraps around, which at worst keeps garbage for one more.
+    pub(super) epoch: u16,
     pub(super) collecting: bool,
+    pub(super) uploads: Uploads,
+    /// Their blocks when the running collection began. It may never see the root of one that has ended since.
+    pub(super) uploaded: RoaringTreemap,
     /// Roots that were leased since the collector last asked.
     pub(super) new_roots: Vec<Key>,
 }
@@ -141,6 +154,8 @@ impl Catalog {
             used_bytes: 0,
             epoch: 0,
             collecting: false,
+            uploads: Uploads::default(),
+            uploaded: RoaringTreemap::new(),
             new_roots: Vec::new(),
         }
     }
@@ -181,6 +196,11 @@ impl Catalog {
         true
     }
 
+    /// Whether the running collection keeps a block.
+    pub(super) fn is_kept(&self, slot: Slot) -> bool {
+        slot.epoch == self.epoch || self.uploaded.contains(slot.position())
+    }
+
     fn note_damage_in_use(&mut self, key: &Key) {
         if self.collecting && self.damaged.contains_key(key) {
             self.damaged_in_use.insert(*key);
@@ -199,7 +219,7 @@ impl Catalog {
         if self.index.get(key).is_some_and(|now| now.is_at(slot.segment, slot.unit)) {
             self.remove(key);
             self.damaged.insert(*key, slot.place());
-            if slot.epoch == self.epoch {
+            if self.is_kept(slot) {
                 self.note_damage_in_use(key);
             }
         }

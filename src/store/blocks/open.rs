@@ -273,7 +273,7 @@ impl Inner {
     fn add(&self, segment: u32, living: impl Iterator<Item = Listing>) {
         let mut catalog = write(&self.catalog);
         for Listing { key, unit, len } in living {
-            catalog.insert(key, Slot { segment, unit, len, epoch: 0 });
+            catalog.insert(key, Slot { segment, unit, len, epoch: 0, leaf_codec: 0 });
         }
     }
 

@@ -8,7 +8,6 @@ use super::format::{self, RecordHeader};
 use super::index::Slot;
 use super::key::Key;
 use super::recent::{CHUNK_BYTES, Chunks, Seen};
-use super::writer::position;
 use super::{GetError, Inner, lock, read, write};
 use crate::disk::{DiskError, DiskFile, FileVersion};
 
@@ -126,7 +125,7 @@ impl Inner {
 
     /// Whether a block has left the writer's memory.
     pub(super) fn is_written(&self, slot: &Slot) -> bool {
-        position(slot.segment, slot.offset()) < self.written_to.load(Ordering::Acquire)
+        slot.position() < self.written_to.load(Ordering::Acquire)
     }
 
     /// Whether nobody else has written to a block's file since it was hashed. Call it after the read, so that an earlier

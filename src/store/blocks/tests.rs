@@ -7,6 +7,7 @@ mod crash;
 mod faults;
 mod leases;
 mod unpinned;
+mod uploads;
 
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use super::{BlockStore, Inner, Key, PutError, PutReport, VerifiedBlock, lock};
+use super::{BlockStore, Inner, Key, PutError, PutReport, VerifiedBlock, lock, read};
 use crate::disk::{Disk, DiskError, DiskFile, Io, Open, join};
 
 const SUFFIX: &str = ".unpinned";
@@ -92,6 +92,9 @@ impl BlockStore {
         keys: impl Iterator<Item = &'a Key> + Clone,
         until_ms: u64,
     ) -> Result<(), PutError> {
+        if let Some(upload) = &self.upload {
+            lock(&upload.deadlines).insert(until_ms);
+        }
         let listed = self.inner.list_unpinned(keys, until_ms);
         let listed = listed.inspect_err(|error| self.inner.poison_if_final(error));
         listed.map_err(PutError::Disk).inspect_err(|it| self.inner.unpinned.note_failure(it))
@@ -134,6 +137,10 @@ impl BlockStore {
         let (expired, kept): (Vec<u64>, Vec<u64>) =
             lock(&unpinned.deadlines).iter().partition(|it| **it <= now_ms);
         for until_ms in expired {
+            // The upload needs its entries once it has ended. This collection ignores the list, and deletes the rest.
+            if read(&self.inner.catalog).uploads.is_listing(until_ms) {
+                continue;
+            }
             open.take_if(|open| open.until_ms == until_ms);
             match self.inner.disk.remove(&self.inner.unpinned_path(until_ms)) {
                 Err(error) if !error.is_not_found() => return Err(error),

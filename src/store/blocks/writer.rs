@@ -11,6 +11,7 @@ use std::sync::{Arc, MutexGuard};
 
 use super::format::{self, FRAME_HEADER_BYTES, FrameHeader, RECORD_UNIT_BYTES};
 use super::index::Slot;
+use super::upload::Upload;
 use super::{Inner, Key, PutError, lock, read, write};
 use crate::disk::{ALIGN_BYTES, AlignedBuf, DiskError, DiskErrorKind, DiskFile, Io, Open};
 
@@ -25,13 +26,15 @@ pub(super) struct Frame {
     base: u64,
     buffer: AlignedBuf,
     listing: Vec<u8>,
+    /// The next frame begins a new segment.
+    is_last: bool,
 }
 
 impl Frame {
     pub(super) fn new(sequence: u64, segment: u32, base: u64, mut buffer: AlignedBuf) -> Self {
         buffer.clear();
         buffer.extend(&[0; FRAME_HEADER_BYTES]);
-        Self { sequence, segment, base, buffer, listing: Vec::new() }
+        Self { sequence, segment, base, buffer, listing: Vec::new(), is_last: false }
     }
 
     fn has_blocks(&self) -> bool {
@@ -87,9 +90,9 @@ pub(super) struct Flusher {
 
 /// Why a block is appended.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Purpose {
+pub(super) enum Purpose<'a> {
     /// It is new; refuse it when the store is full.
-    Put,
+    Put(Option<&'a Arc<Upload>>),
     /// The collector moves it away from this slot. May exceed the bound for a moment, since space
     /// is about to be freed.
     Move { from: Slot },
@@ -109,32 +112,36 @@ impl Inner {
         &self,
         key: &Key,
         data: &[u8],
-        purpose: Purpose,
+        purpose: Purpose<'_>,
     ) -> Result<Appended, PutError> {
         let crc = crc32c::crc32c(data);
         let key_bytes = key.to_bytes();
         let record_bytes = format::record_bytes(key_bytes.len(), data.len());
         loop {
             let mut writer = lock(&self.writer);
-            let epoch = {
+            {
                 let mut catalog = write(&self.catalog);
                 let needed = match purpose {
-                    Purpose::Put => !catalog.protect(key),
+                    Purpose::Put(_) => !catalog.protect(key),
                     Purpose::Move { from } => {
                         catalog.index.get(key).is_some_and(|now| now.is_at(from.segment, from.unit))
                     }
                 };
                 if !needed {
+                    if let Purpose::Put(Some(upload)) = purpose
+                        && let Some(slot) = catalog.index.get(key)
+                    {
+                        catalog.uploads.add(upload, slot);
+                    }
                     return Ok(Appended::NotNeeded);
                 }
                 let used = catalog.used_bytes;
-                if matches!(purpose, Purpose::Put) && !self.has_room(used, record_bytes) {
+                if matches!(purpose, Purpose::Put(_)) && !self.has_room(used, record_bytes) {
                     let (max, wanted) = (self.max_bytes(), record_bytes);
                     return Err(PutError::Full { used, max, wanted });
                 }
-                catalog.epoch
-            };
-            if matches!(purpose, Purpose::Put) {
+            }
+            if matches!(purpose, Purpose::Put(_)) {
                 self.check_reserve(&writer.frame, record_bytes)?;
             }
             let frame = &mut writer.frame;
@@ -152,7 +159,16 @@ impl Inner {
             let segment = frame.segment;
             let mut catalog = write(&self.catalog);
             catalog.used_bytes += record_bytes;
-            catalog.insert(*key, Slot { segment, unit, len, epoch });
+            let mut slot = Slot { segment, unit, len, epoch: catalog.epoch, leaf_codec: 0 };
+            match purpose {
+                Purpose::Put(None) => {}
+                Purpose::Put(Some(upload)) => catalog.uploads.add(upload, slot),
+                Purpose::Move { from } => {
+                    slot.leaf_codec = from.leaf_codec;
+                    catalog.uploads.moved(from, slot);
+                }
+            }
+            catalog.insert(*key, slot);
             return Ok(Appended::Stored);
         }
     }
@@ -260,7 +276,8 @@ impl Inner {
         let end = frame.base + frame_bytes;
         let listing_bytes = open.map_or(0, |open| open.listing.len());
         let fits = end + self.options.frame_bytes as u64 <= self.options.segment_bytes
-            && listing_bytes < MAX_LISTING_BYTES;
+            && listing_bytes < MAX_LISTING_BYTES
+            && !frame.is_last;
         let (segment, base) = if fits { (frame.segment, end) } else { (frame.segment + 1, 0) };
         let next = Frame::new(frame.sequence + 1, segment, base, buffer);
         let full = Arc::new(std::mem::replace(&mut writer.frame, next));
@@ -337,16 +354,22 @@ impl Inner {
 
     /// Closes the growing segment, so that everything put before stands in sealed ones.
     pub(super) fn seal_open_segment(&self) -> Result<(), PutError> {
+        let segment = lock(&self.writer).frame.segment;
         loop {
             let newest = lock(&self.writer).newest_sequence();
             let mut flusher = self.flush_through(newest)?;
             let mut writer = lock(&self.writer);
-            if writer.frame.has_blocks() || writer.in_flight.is_some() {
-                continue;
+            let Some(open) = flusher.open.as_ref().filter(|open| open.number <= segment) else {
+                return Ok(());
+            };
+            if writer.frame.segment == open.number {
+                if writer.frame.has_blocks() {
+                    // Beside a fast upload, the frame is never empty.
+                    writer.frame.is_last = true;
+                    continue;
+                }
+                (writer.frame.segment, writer.frame.base) = (open.number + 1, 0);
             }
-            let Some(open) = &flusher.open else { return Ok(()) };
-            writer.frame.segment = open.number + 1;
-            writer.frame.base = 0;
             drop(writer);
             self.seal(open)?;
             flusher.open = None;

@@ -4,14 +4,18 @@ use std::ops::Range;
 
 use super::*;
 
-fn put(store: &BlockStore, range: Range<u64>, until_ms: Option<u64>) -> Result<(), PutError> {
+pub(super) fn put(
+    store: &BlockStore,
+    range: Range<u64>,
+    until_ms: Option<u64>,
+) -> Result<(), PutError> {
     let verified = range.map(block).map(|(key, data)| VerifiedBlock::already_checked(key, data));
     store.put_until(&verified.collect::<Vec<_>>(), until_ms)?;
     store.sync()
 }
 
 /// Returns the number of blocks that remain.
-fn collect(store: &BlockStore, now_ms: u64) -> u64 {
+pub(super) fn collect(store: &BlockStore, now_ms: u64) -> u64 {
     let mut session = store.begin_gc().unwrap();
     for until_ms in store.expire_unpinned(now_ms).unwrap() {
         store.keep_unpinned(until_ms).unwrap();

@@ -1,0 +1,54 @@
+//! The blocks of open uploads, which garbage collection keeps although no root leads to them.
+//!
+//! They are recorded by position, which takes about two bytes for a small block.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, Weak};
+
+use roaring::RoaringTreemap;
+
+use super::index::Slot;
+use super::lock;
+
+#[derive(Debug, Default)]
+pub(super) struct Upload {
+    positions: Mutex<RoaringTreemap>,
+    /// Those of the lists of unpinned blocks that it writes to.
+    pub(super) deadlines: Mutex<BTreeSet<u64>>,
+}
+
+/// The uploads that have put a block. They change under the catalog's write lock, together with the index.
+#[derive(Debug, Default)]
+pub(super) struct Uploads(Vec<Weak<Upload>>);
+
+impl Uploads {
+    fn open(&self) -> impl Iterator<Item = Arc<Upload>> {
+        self.0.iter().filter_map(Weak::upgrade)
+    }
+
+    pub(super) fn add(&mut self, upload: &Arc<Upload>, slot: Slot) {
+        let mut positions = lock(&upload.positions);
+        if positions.is_empty() {
+            self.0.retain(|other| other.strong_count() > 0);
+            self.0.push(Arc::downgrade(upload));
+        }
+        positions.insert(slot.position());
+    }
+
+    pub(super) fn moved(&mut self, from: Slot, to: Slot) {
+        for upload in self.open() {
+            let mut positions = lock(&upload.positions);
+            if positions.remove(from.position()) {
+                positions.insert(to.position());
+            }
+        }
+    }
+
+    pub(super) fn positions(&self) -> RoaringTreemap {
+        self.open().fold(RoaringTreemap::new(), |all, upload| all | &*lock(&upload.positions))
+    }
+
+    pub(super) fn is_listing(&self, until_ms: u64) -> bool {
+        self.open().any(|upload| lock(&upload.deadlines).contains(&until_ms))
+    }
+}
