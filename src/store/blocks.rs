@@ -543,7 +543,7 @@ impl Inner {
                 wanted_bytes += format::record_bytes(key_len, len_bytes);
             }
         }
-        let (used, wanted) = (catalog.used_bytes, wanted_bytes);
+        let (used, wanted) = (catalog.counted_bytes(), wanted_bytes);
         if wanted > 0 && !self.has_room(used, wanted) {
             return Err(PutError::Full { used, max: self.max_bytes(), wanted });
         }

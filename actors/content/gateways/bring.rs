@@ -194,11 +194,14 @@ impl Incoming {
                 continue;
             }
             useful += len_bytes as u64;
+            let links_before = self.walk.totals().links;
             self.accept(&block.cid, &block.data)?;
             // The reader has just checked it.
             batch.push(VerifiedBlock::already_checked(block.cid, block.data));
             batch_bytes += len_bytes;
-            if batch_bytes >= BATCH_BYTES || batch.len() >= BATCH_BLOCKS {
+            // The walk may read a node again.
+            let has_links = self.walk.totals().links > links_before;
+            if has_links || batch_bytes >= BATCH_BYTES || batch.len() >= BATCH_BLOCKS {
                 put(&self.blocks, &batch)?;
                 (batch, batch_bytes) = (Vec::new(), 0);
             }

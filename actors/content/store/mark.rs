@@ -7,6 +7,9 @@ use ipfs_kit_content::walk::{DagWalk, LeafMemory, WalkError};
 use ipfs_kit_core::id;
 use ipfs_kit_store::blocks::{BlockStore, GcError, GcSession, GetError};
 
+/// Nodes that are remembered between roots; about 40 MB. Others are read for each root above them.
+const WHOLE_MAX: usize = 500_000;
+
 /// Why a root can't be marked; then nothing is swept.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum MarkError {
@@ -68,6 +71,7 @@ impl Marker {
         while let Some(cid) = walk.next(1).pop() {
             on_block(&cid);
             below = below.max(self.visit(&mut walk, cid, &mut parents)?);
+            parents.truncate(WHOLE_MAX - self.whole.len());
         }
         if below == Below::Whole {
             self.whole.extend(parents);

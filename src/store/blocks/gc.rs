@@ -296,7 +296,9 @@ impl Inner {
             report.postponed_segments += 1;
             return Ok(());
         }
-        match self.move_living(segment, &sorted.living, report, ask) {
+        let moved = self.move_living(segment, &sorted.living, report, ask);
+        write(&self.catalog).copied_bytes = 0;
+        match moved {
             Err(GcError::Put(PutError::Disk(error))) if error.is_full() => {
                 report.postponed_segments += 1;
                 Ok(())
@@ -407,6 +409,7 @@ impl Inner {
         let mut catalog = write(&self.catalog);
         if let Some(stat) = catalog.segments.remove(&segment) {
             catalog.used_bytes = catalog.used_bytes.saturating_sub(stat.bytes);
+            catalog.copied_bytes = 0;
             report.freed_bytes += stat.bytes;
         }
         report.removed_segments += 1;

@@ -133,6 +133,8 @@ pub(super) struct Catalog {
     pub(super) block_bytes: u64,
     /// Of all segments and of what is buffered for them.
     pub(super) used_bytes: u64,
+    /// The part of them that a compaction has copied, and is about to free. It takes no room from puts.
+    pub(super) copied_bytes: u64,
     /// Number of the latest garbage collection. It wraps around, which at worst keeps garbage for one more.
     pub(super) epoch: u16,
     pub(super) collecting: bool,
@@ -152,6 +154,7 @@ impl Catalog {
             damaged_in_use: BTreeSet::new(),
             block_bytes: 0,
             used_bytes: 0,
+            copied_bytes: 0,
             epoch: 0,
             collecting: false,
             uploads: Uploads::default(),
@@ -162,8 +165,10 @@ impl Catalog {
 
     /// Makes `slot` the block's place; an older copy becomes garbage.
     pub(super) fn insert(&mut self, key: Key, slot: Slot) {
-        self.damaged.remove(&key);
         let replaced = self.index.insert(key, slot);
+        if let Some(from) = self.damaged.remove(&key).or(replaced.map(|old| old.place())) {
+            self.uploads.moved(from, slot);
+        }
         self.segments.entry(slot.segment).or_default().live_bytes += u64::from(slot.len);
         self.block_bytes += u64::from(slot.len);
         if let Some(old) = replaced {
@@ -194,6 +199,11 @@ impl Catalog {
             self.index.insert(*key, Slot { epoch: self.epoch, ..slot });
         }
         true
+    }
+
+    /// What counts against `storage.max`.
+    pub(super) fn counted_bytes(&self) -> u64 {
+        self.used_bytes.saturating_sub(self.copied_bytes)
     }
 
     /// Whether the running collection keeps a block.

@@ -5,6 +5,7 @@ mod check;
 mod collect;
 mod crash;
 mod faults;
+mod full;
 mod leases;
 mod unpinned;
 mod uploads;

@@ -122,7 +122,7 @@ impl BlockStore {
 
     /// Deletes the lists that have expired by `now_ms`, and returns the other deadlines. It deletes all lists but that of
     /// [`BlockStore::keep_all`] if a write has found no space, or if the store is 90% full and no block was listed since
-    /// the last call.
+    /// the last call. An open upload, which may link to listed blocks, counts as listing one.
     ///
     /// # Errors
     /// The disk's; the call can be repeated.
@@ -130,7 +130,8 @@ impl BlockStore {
         let unpinned = &self.inner.unpinned;
         let mut open = lock(&unpinned.open);
         let is_full = unpinned.is_full.swap(false, Ordering::Relaxed);
-        let is_idle = !unpinned.is_active.swap(false, Ordering::Relaxed);
+        let is_idle = !unpinned.is_active.swap(false, Ordering::Relaxed)
+            && read(&self.inner.catalog).uploads.is_empty();
         let stat = self.stat()?;
         let needs_space = is_full || (is_idle && stat.free_bytes < stat.used_bytes / 9);
         let now_ms = if needs_space { now_ms.max(INDEFINITE_MS - 1) } else { now_ms };

@@ -8,7 +8,8 @@ use std::sync::{Arc, Mutex, Weak};
 use roaring::RoaringTreemap;
 
 use super::index::Slot;
-use super::lock;
+use super::writer::position;
+use super::{Place, lock};
 
 #[derive(Debug, Default)]
 pub(super) struct Upload {
@@ -26,6 +27,10 @@ impl Uploads {
         self.0.iter().filter_map(Weak::upgrade)
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.open().next().is_none()
+    }
+
     pub(super) fn add(&mut self, upload: &Arc<Upload>, slot: Slot) {
         let mut positions = lock(&upload.positions);
         if positions.is_empty() {
@@ -35,10 +40,10 @@ impl Uploads {
         positions.insert(slot.position());
     }
 
-    pub(super) fn moved(&mut self, from: Slot, to: Slot) {
+    pub(super) fn moved(&mut self, from: Place, to: Slot) {
         for upload in self.open() {
             let mut positions = lock(&upload.positions);
-            if positions.remove(from.position()) {
+            if positions.remove(position(from.segment, from.offset)) {
                 positions.insert(to.position());
             }
         }

@@ -135,7 +135,7 @@ impl Inner {
                     }
                     return Ok(Appended::NotNeeded);
                 }
-                let used = catalog.used_bytes;
+                let used = catalog.counted_bytes();
                 if matches!(purpose, Purpose::Put(_)) && !self.has_room(used, record_bytes) {
                     let (max, wanted) = (self.max_bytes(), record_bytes);
                     return Err(PutError::Full { used, max, wanted });
@@ -165,7 +165,7 @@ impl Inner {
                 Purpose::Put(Some(upload)) => catalog.uploads.add(upload, slot),
                 Purpose::Move { from } => {
                     slot.leaf_codec = from.leaf_codec;
-                    catalog.uploads.moved(from, slot);
+                    catalog.copied_bytes += record_bytes;
                 }
             }
             catalog.insert(*key, slot);

@@ -88,3 +88,15 @@ fn collections_on_another_thread_lose_nothing_of_an_upload() {
         expect_blocks(&open(&disk).0, 0..count);
     }
 }
+
+#[test]
+fn a_block_that_somebody_else_repairs_stays_protected() {
+    let disk = SimDisk::new(1);
+    let (store, _) = open(&disk);
+    let upload = store.for_upload();
+    put(&upload, 1..2, None).unwrap();
+    disk.flip_bit("blocks/00000001.seg", 1000, 0).unwrap();
+    assert!(store.get(block(1).0).is_err());
+    put(&store, 1..2, None).unwrap();
+    assert_eq!(collect(&store, 0), 1);
+}

@@ -1,0 +1,54 @@
+//! Making room in a store that is full.
+
+use super::unpinned::collect;
+use super::*;
+
+const SMALL: BlockStoreOptions =
+    BlockStoreOptions { max_bytes: Some(1 << 20), segment_bytes: 2 << 20, ..OPTIONS };
+
+fn open_with(disk: &SimDisk, options: BlockStoreOptions) -> BlockStore {
+    BlockStore::open(port(disk), "blocks", options).unwrap().0
+}
+
+fn key(n: u64) -> Key {
+    Key::sha2_256(&filler(n, 2000))
+}
+
+/// Stops at the first block that does not fit, and returns how many did.
+fn fill(store: &BlockStore, range: std::ops::Range<u64>) -> u64 {
+    let put = |n: &u64| store.put_many(&[(key(*n), filler(*n, 2000).into())]);
+    range.take_while(|n| put(n).inspect_err(|error| assert!(error.is_full())).is_ok()).count()
+        as u64
+}
+
+fn marking(store: &BlockStore, kept: std::ops::Range<u64>) -> GcSession {
+    let session = store.begin_gc().unwrap();
+    kept.for_each(|n| assert!(session.mark(key(n))));
+    session
+}
+
+#[test]
+fn the_copies_of_a_compaction_take_no_room_from_an_upload() {
+    let store = open_with(&SimDisk::new(1), SMALL);
+    assert_eq!(fill(&store, 0..380), 380);
+    let mut stored = 0;
+    let mut upload = |progress: SweepProgress| {
+        if progress.so_far.moved_blocks > 100 {
+            stored = fill(&store, 1000..1020);
+        }
+        SweepControl::Continue
+    };
+    marking(&store, 0..150).sweep(&mut upload).unwrap();
+    assert_eq!(stored, 20);
+}
+
+#[test]
+fn a_nearly_full_store_keeps_the_unpinned_blocks_that_an_open_upload_may_link_to() {
+    let store = open_with(&SimDisk::new(1), SMALL);
+    let upload = store.for_upload();
+    assert_eq!(fill(&store, 0..10) + fill(&upload, 10..420), 420);
+    store.keep_until(Vec::from_iter((0..10).map(key)).iter(), 10).unwrap();
+    assert_eq!([collect(&store, 0), collect(&store, 0)], [420; 2]);
+    drop(upload);
+    assert_eq!(collect(&store, 0), 0);
+}
