@@ -38,13 +38,19 @@ pub(crate) async fn build_root(
 ) -> Result<Built, Failure> {
     let workspace = &snapshot.workspace;
     let (mut tree, mut results) = (snapshot.tree()?, Vec::new());
+    let mut has_removed = false;
     for edit in edits {
+        let is_removal = matches!(*edit, Edit::Remove(..));
         let (edited, result) =
             workspace.run(tree, move |tree, local| edit.apply(tree, local)).await?;
         tree = edited;
+        has_removed |= is_removal && result.is_ok();
         results.push(result);
     }
-    let flushed = workspace.run(tree, |tree, local| Tree::stat_cid(tree.flush(local)?, local));
+    let flushed = workspace.run(tree, move |tree, local| {
+        let root = if has_removed { tree.flush(&local.for_removal()) } else { tree.flush(local) };
+        Tree::stat_cid(root?, local)
+    });
     let stat = flushed.await?.1?;
     let root = ctx.guards.guard(stat.cid).whole();
     Ok(Built { root, dag_size_bytes: stat.dag_size_bytes, results })

@@ -34,6 +34,13 @@ pub(crate) struct Local {
     fetched: BTreeMap<Cid, Bytes>,
 }
 
+impl Local {
+    /// See [`BlockStore::for_removal`].
+    pub(crate) fn for_removal(&self) -> Self {
+        Self { store: self.store.for_removal(), fetched: self.fetched.clone() }
+    }
+}
+
 impl BlockSource for Local {
     fn get(&self, cid: &Cid) -> Result<Option<Bytes>, SourceError> {
         if let Some(block) = self.fetched.get(cid) {

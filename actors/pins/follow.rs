@@ -211,12 +211,13 @@ impl FollowActor {
     ) {
         let (transfer, holdings) = (self.deps.transfer.clone(), self.deps.holdings.clone());
         let (cid, attempt) = key.clone();
-        let earlier = self.deps.view.read(|view| earlier_roots(view, self.deps.node, &cid));
+        let view = self.deps.view.clone();
+        let earlier = view.read(|view| earlier_roots(view, self.deps.node, &cid));
         let is_direct = self.tracker.is_direct(&cid);
         let replica = Replica { root: cid.clone(), is_direct, earlier, sources, purpose };
         // As long as blocks come.
         let task = ctx.task("fetch", None, async move {
-            let result = replica.fetch(&transfer, &holdings).await;
+            let result = replica.fetch(&transfer, &holdings, &view).await;
             Fetched { cid, attempt, result }
         });
         self.fetches.insert(key, task);

@@ -1,5 +1,6 @@
 //! What users hear when a node can't be made or started: a code, the reason, what to do next.
 
+use std::error::Error;
 use std::io;
 
 use ipfs_kit_actors::node::StartError;
@@ -28,6 +29,9 @@ pub const COPIED: &str = "run only one of the two; a copy of a data directory is
 /// What to do about a folder that the node can't use.
 const WRITABLE: &str = "the data directory and its contents must be owned by the user who runs the node, \
     writable, and on a healthy disk with free space; nothing was changed";
+
+const DISK_FULL: &str = "free some space on the disk of the data directory, and try again; of the node's own files, \
+    only cache/ may be deleted";
 
 /// The user's form of an engine's error.
 pub fn engine_error(error: &EngineError) -> CliError {
@@ -87,7 +91,15 @@ pub fn engine_error(error: &EngineError) -> CliError {
         EngineError::Recover(error) => recover_hint(error),
         EngineError::Threads(_) | EngineError::Gateways(_) => (Code::Start, None),
     };
-    said(code, error, hint)
+    said(code, error, if is_disk_full(error) { Some(DISK_FULL.into()) } else { hint })
+}
+
+fn is_disk_full(error: &(dyn Error + 'static)) -> bool {
+    std::iter::successors(Some(error), |error| (*error).source())
+        .filter_map(|error| error.downcast_ref::<io::Error>())
+        .any(|error| {
+            matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+        })
 }
 
 fn said(code: impl Into<AnyCode>, error: &EngineError, hint: Option<String>) -> CliError {

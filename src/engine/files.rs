@@ -11,6 +11,7 @@ use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::id::{Incarnation, PeerKey};
 use ipfs_kit_core::member::Role;
 use ipfs_kit_net as net;
+use ipfs_kit_store::ballast;
 use ipfs_kit_store::disk::{Disk, DiskError, RealDisk};
 use ipfs_kit_store::files::{read_bounded, write_atomic};
 use ipfs_kit_store::folder::FolderError;
@@ -122,10 +123,12 @@ pub(super) fn next_incarnation(
     let mut written = write();
     // This is a run's first write, so it is the one that finds the disk full.
     if written.as_ref().is_err_and(DiskError::is_full) {
+        ballast::release(&**disk).map_err(|error| EngineError::SmallFile(error.into()))?;
         release_preallocation(disk, key)?;
         written = write();
     }
     written.map_err(|error| EngineError::SmallFile(error.into()))?;
+    ballast::adjust(&**disk);
     Ok(Incarnation(next))
 }
 

@@ -60,6 +60,9 @@ pub use open::{Finding, OpenReport};
 pub use recent::CHUNK_BYTES;
 pub use scratch::ScratchFile;
 
+/// What [removals](BlockStore::for_removal) may write beyond `storage.max`, and into the reserve until space is freed.
+const REMOVAL_BYTES: u64 = 16 << 20;
+
 /// Where a record stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
@@ -87,7 +90,7 @@ pub struct BlockStoreOptions {
     pub max_bytes: Option<u64>,
     /// `storage.reserve`: what new blocks leave free on the file system.
     pub reserve_bytes: u64,
-    /// The collector rewrites segments whose living share is below this percentage.
+    /// The collector rewrites segments whose living share is below this percentage, and more when space is short.
     pub rewrite_below_percent: u8,
     /// Full frames are written by a thread of their own instead of by who fills them. What happens when
     /// is not repeatable then.
@@ -277,6 +280,8 @@ pub trait GivesWay: Send + Sync + std::fmt::Debug {
 pub struct BlockStore {
     inner: Arc<Inner>,
     upload: Option<Arc<Upload>>,
+    /// By how much puts may exceed the limits.
+    extra_bytes: u64,
 }
 
 #[derive(Debug)]
@@ -323,14 +328,20 @@ impl BlockStore {
         if let Some(behind) = options.write_behind.then(|| WriteBehind::start(&inner)).flatten() {
             inner.behind.get_or_init(|| behind);
         }
-        Ok((Self { inner, upload: None }, report))
+        Ok((Self { inner, upload: None, extra_bytes: 0 }, report))
     }
 
     /// A handle for blocks that are below no root yet. What is put through it is kept by every garbage collection that
     /// begins before its last clone is dropped.
     #[must_use]
     pub fn for_upload(&self) -> Self {
-        Self { inner: Arc::clone(&self.inner), upload: Some(Arc::default()) }
+        Self { upload: Some(Arc::default()), ..self.clone() }
+    }
+
+    /// A handle for the directories that removing a file rewrites. A full store still takes some.
+    #[must_use]
+    pub fn for_removal(&self) -> Self {
+        Self { extra_bytes: REMOVAL_BYTES, ..self.clone() }
     }
 
     /// Has `neighbour` give way whenever the store is about to take room on the disk. Only the first call counts.
@@ -367,7 +378,7 @@ impl BlockStore {
     pub fn put_verified(&self, blocks: &[VerifiedBlock]) -> Result<PutReport, PutError> {
         self.inner.check_usable()?;
         let note_failure = |error: &PutError| self.inner.unpinned.note_failure(error);
-        self.inner.check_batch(blocks).inspect_err(note_failure)?;
+        self.inner.check_batch(blocks, self.extra_bytes).inspect_err(note_failure)?;
         let mut report = PutReport::default();
         for block in blocks {
             let identity = block.key().identity().is_some();
@@ -375,7 +386,7 @@ impl BlockStore {
                 Appended::NotNeeded
             } else {
                 self.inner
-                    .append(block.key(), block.data(), Purpose::Put(self.upload.as_ref()))
+                    .append(block.key(), block.data(), Purpose::Put(self))
                     .inspect_err(note_failure)?
             };
             match appended {
@@ -507,7 +518,7 @@ impl BlockStore {
             block_bytes: catalog.block_bytes,
             used_bytes: catalog.used_bytes,
             free_bytes: bound_free.min(unreserved),
-            is_full: !self.inner.has_room(catalog.used_bytes, 1)
+            is_full: !self.inner.has_room(catalog.used_bytes, 1, 0)
                 || unreserved < self.inner.wanted_bytes(self.inner.options.frame_bytes as u64),
             disk_free_bytes,
             max_bytes,
@@ -529,7 +540,7 @@ impl BlockStore {
 
 impl Inner {
     /// Refuses a batch that can't be put whole, before any of it is.
-    fn check_batch(&self, blocks: &[VerifiedBlock]) -> Result<(), PutError> {
+    fn check_batch(&self, blocks: &[VerifiedBlock], extra_bytes: u64) -> Result<(), PutError> {
         let max_bytes = self.options.max_block_bytes();
         let mut wanted_bytes = 0_u64;
         let catalog = read(&self.catalog);
@@ -544,7 +555,7 @@ impl Inner {
             }
         }
         let (used, wanted) = (catalog.counted_bytes(), wanted_bytes);
-        if wanted > 0 && !self.has_room(used, wanted) {
+        if wanted > 0 && !self.has_room(used, wanted, extra_bytes) {
             return Err(PutError::Full { used, max: self.max_bytes(), wanted });
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! Disks that are full, or fail.
 
-use super::harness::{FILES_KIB_MAX, Node, Place};
+use super::harness::{FILES_KIB_MAX, Node, Place, collect_garbage, kit_through, line, text};
 
 /// The block store makes its files in one go, so a node whose files may not grow far is one whose disk
 /// takes no blocks.
@@ -81,4 +81,94 @@ async fn a_file_for_which_there_is_no_room_is_refused_with_the_reason() {
         refused.refused(1, "E_FULL", &["storage.max", "more are needed"]);
     }
     node.works("there is room for this").await;
+}
+
+/// Writes files through `node`, and then adds pins on `holder` until not even a few bytes fit.
+async fn fill_with_files(place: &Place, node: &Node, holder: &Node) {
+    for number in 0..3 {
+        let file = place.file("file", number.to_string().repeat(250_000));
+        node.says(&[
+            "files",
+            "write",
+            "--create",
+            "--parents",
+            &format!("/d/{number}"),
+            text(&file),
+        ])
+        .await;
+    }
+    let mut number = 0;
+    for len in [50_000, 10] {
+        while {
+            number += 1;
+            let file = place.file("file", format!("{number:len$}"));
+            holder.run(&["add", text(&file)]).await.status.success()
+        } {}
+    }
+    let refused = holder.run(&["files", "mkdir", "/more"]).await;
+    refused.refused(1, "E_FULL", &["storage.max"]);
+}
+
+#[tokio::test]
+async fn removing_a_file_makes_room_in_a_full_store() {
+    let place = Place::new();
+    let node = place.node_with("n", &[], &[("IPFS_KIT_STORAGE_MAX", "1MiB")]).await;
+    fill_with_files(&place, &node, &node).await;
+    node.says(&["files", "rm", "/d/0"]).await;
+    collect_garbage(&node).await;
+    node.works(&"x".repeat(200_000)).await;
+}
+
+#[tokio::test]
+async fn a_full_holder_takes_the_removal_of_a_file() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let worker = place.member_with("w", &master, "worker", &["--storage-max", "1MiB"]).await;
+    fill_with_files(&place, &master, &worker).await;
+    master.says(&["files", "rm", "/d/0"]).await;
+    worker.says(&["files", "rm", "/d/1"]).await;
+    let root = line(&master, &["files", "flush"]).await;
+    assert_eq!(master.json(&["pin", "status", &root]).await["replicas_live"], 2);
+}
+
+/// Runs in a mount namespace. `"$0" "$@"` is the binary with its data directory, `$2`.
+const ON_A_FULL_DISK: &str = r#"
+mount -t tmpfs -o size=300m,mode=700 disk "$2" || exit
+echo mounted
+set -ex
+export IPFS_KIT_STORAGE_ALLOW_VOLATILE=true IPFS_KIT_STORAGE_RESERVE=100MiB IPFS_KIT_TASKS_SANDBOX=optional
+kit=("$0" "$@") filler=$2/filler
+up() { "${kit[@]}" up --with-parent & until "${kit[@]}" files ls /; do kill -0 $!; sleep 0.2; done; }
+stop_and_fill() { kill $!; wait $!; cat /dev/zero >>"$filler" || true; }
+"${kit[@]}" init $INIT
+up
+root=$(head -c 30M /dev/urandom | "${kit[@]}" -q add -)
+for name in a b; do echo $name | "${kit[@]}" files write --create /$name; done
+stop_and_fill
+up
+"${kit[@]}" files rm /a
+"${kit[@]}" pin rm "$root"
+until [ "$(df -m --output=avail "$2" | tail -n 1)" -gt 35 ]; do "${kit[@]}" store gc || true; sleep 0.2; done
+[ "$("${kit[@]}" files read /b)" = b ]
+stop_and_fill
+echo freed
+"${kit[@]}" up
+"#;
+
+#[tokio::test]
+async fn a_node_starts_on_a_full_disk_and_frees_space() {
+    let place = Place::new();
+    let folder = place.path("n");
+    std::fs::create_dir(&folder).unwrap();
+    for init in ["INIT=", "INIT=--role master --listen 127.0.0.1:0"] {
+        let shell =
+            ["env", init, "unshare", "--map-root-user", "--mount", "bash", "-c", ON_A_FULL_DISK];
+        let ended = kit_through(&shell, &folder, &[]).await;
+        if !ended.stdout.starts_with("mounted") {
+            return crate::skip::report("needs a mount namespace");
+        }
+        assert!(ended.stdout.ends_with("freed\n"), "{ended:?}");
+        // The ballast is used up.
+        assert!(ended.stderr.contains("hint: free some space on the disk"), "{ended:?}");
+    }
 }

@@ -1,17 +1,26 @@
 //! How much has to be fetched for a replica: the root block, the changes since an earlier root, or the whole DAG.
 
+use std::time::Duration;
+
+use ipfs_kit_content::{cid, dag_pb};
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::files::read_namespace;
 use ipfs_kit_core::files::{self, NAMESPACE_KEY};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::pin::{SharedPin, direct};
+use ipfs_kit_store::blocks::BlockStore;
 
 use crate::content::fetched::{TransferError, Transferred};
 use crate::content::guard::{Guard, Whole};
 use crate::content::holdings::Holdings;
 use crate::content::pace::Purpose;
 use crate::content::transfer::Transfer;
+use crate::ports::{WorkLane, work};
+use crate::shared::SharedView;
+
+const VIEW_POLLS: u32 = 40;
+const VIEW_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A replica to make.
 pub(super) struct Replica {
@@ -28,6 +37,7 @@ impl Replica {
         self,
         transfer: &Transfer,
         holdings: &Holdings,
+        view: &SharedView,
     ) -> Result<(Transferred, Whole), TransferError> {
         let Self { root, is_direct, earlier, sources, purpose } = self;
         let guard = transfer.guards.guard(root.to_cid());
@@ -41,9 +51,40 @@ impl Replica {
             holdings.first_complete(earlier).await.map_err(|_| TransferError::Stopping)?
         };
         let (scope, base) = (direct::scope(&root, is_direct), base.map(|base| base.to_cid()));
-        let (moved, _whole) = transfer.fetch(&scope, base, &sources, purpose).await?;
-        Ok((moved, guard.whole()))
+        let mut fetched = transfer.fetch(&scope, base, &sources, purpose).await;
+        if let (Err(TransferError::Store { full: true, .. }), Some(base)) = (&fetched, base)
+            && is_of_files(view, &root).await
+        {
+            // A full holder must still take a root from which files were removed.
+            let removal = Transfer { blocks: transfer.blocks.for_removal(), ..transfer.clone() };
+            Box::pin(removal.fetch(&direct::scope(&root, true), None, &sources, purpose)).await?;
+            let blocks = transfer.blocks.clone();
+            let shrinks =
+                move || Some(stated_bytes(&blocks, scope)? < stated_bytes(&blocks, base)?);
+            if matches!(work(&*transfer.executor, WorkLane::Bulk, shrinks).await, Ok(Some(true))) {
+                fetched = Box::pin(removal.fetch(&scope, Some(base), &sources, purpose)).await;
+            }
+        }
+        Ok((fetched?.0, guard.whole()))
     }
+}
+
+/// Whether a root belongs to a namespace. It waits a little if the assignment has overtaken the view.
+async fn is_of_files(view: &SharedView, root: &Cid) -> bool {
+    for _ in 0..VIEW_POLLS {
+        if let Some(pin) = view.read(|view| view.pins().get(root).map(SharedPin::read)) {
+            return pin.spec.metadata.contains_key(NAMESPACE_KEY);
+        }
+        tokio::time::sleep(VIEW_POLL_INTERVAL).await;
+    }
+    false
+}
+
+/// The size of a directory's DAG, according to its links.
+fn stated_bytes(blocks: &BlockStore, directory: cid::Cid) -> Option<u64> {
+    let block = blocks.get(directory).ok()??;
+    let sizes = dag_pb::decode(&block).ok()?.links.into_iter().filter_map(|link| link.tsize);
+    Some(sizes.fold(block.len() as u64, u64::saturating_add))
 }
 
 /// The latest roots of the namespace that `root` is staged for. A replica that is made again after damage gets none,

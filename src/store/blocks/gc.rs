@@ -10,14 +10,13 @@
 //! marked block has at least one durable copy, and what a finished sweep deleted stays deleted.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use super::format::{Listing, listings, record_bytes};
 use super::index::Slot;
 use super::open::encode_listing;
 use super::scan::scan;
 use super::writer::Purpose;
-use super::{BlockStore, Inner, Key, LeaseError, Proof, PutError, lock, read, write};
+use super::{BlockStore, Inner, Key, LeaseError, Proof, PutError, Stat, lock, read, write};
 use crate::disk::{DiskError, Io, Open};
 
 /// A collection could not start or go on. No marked block is lost; start another one.
@@ -90,7 +89,7 @@ pub struct SweepReport {
 /// A running collection. Dropping it ends it; without a sweep it deletes nothing.
 #[derive(Debug)]
 pub struct GcSession {
-    inner: Arc<Inner>,
+    store: BlockStore,
 }
 
 impl BlockStore {
@@ -107,7 +106,7 @@ impl BlockStore {
         catalog.epoch = catalog.epoch.wrapping_add(1);
         catalog.uploaded = catalog.uploads.positions();
         catalog.new_roots.clear();
-        Ok(GcSession { inner: Arc::clone(&self.inner) })
+        Ok(GcSession { store: self.clone() })
     }
 
     /// Records how a garbage collection ended. The caller does the marking, so only it knows.
@@ -135,7 +134,7 @@ impl BlockStore {
 
 impl Drop for GcSession {
     fn drop(&mut self) {
-        let mut catalog = write(&self.inner.catalog);
+        let mut catalog = write(&self.store.inner.catalog);
         catalog.collecting = false;
         catalog.uploaded.clear();
         catalog.damaged_in_use.clear();
@@ -147,30 +146,29 @@ impl GcSession {
     /// Roots of all leases as they are now: the marker walks them along with the pins.
     #[must_use]
     pub fn leased_roots(&self) -> Vec<Key> {
-        let leases = BlockStore { inner: Arc::clone(&self.inner), upload: None }.leases();
-        leases.into_iter().flat_map(|lease| lease.roots).collect()
+        self.store.leases().into_iter().flat_map(|lease| lease.roots).collect()
     }
 
     /// Roots that were leased since the last call; to be walked before the sweep.
     #[must_use]
     pub fn new_roots(&self) -> Vec<Key> {
-        std::mem::take(&mut write(&self.inner.catalog).new_roots)
+        std::mem::take(&mut write(&self.store.inner.catalog).new_roots)
     }
 
     /// Keeps a block. Says whether it is there.
     pub fn mark(&self, key: impl Into<Key>) -> bool {
-        write(&self.inner.catalog).protect(&key.into())
+        write(&self.store.inner.catalog).protect(&key.into())
     }
 
     /// How many blocks it keeps for the uploads that were open when it began.
     #[must_use]
     pub fn uploaded_blocks(&self) -> u64 {
-        read(&self.inner.catalog).uploaded.len()
+        read(&self.store.inner.catalog).uploaded.len()
     }
 
     /// Remembers, until the store is closed, that a block has no links under a codec.
     pub fn note_leaf(&self, key: impl Into<Key>, codec: u64) {
-        let (key, mut catalog) = (key.into(), write(&self.inner.catalog));
+        let (key, mut catalog) = (key.into(), write(&self.store.inner.catalog));
         if let (Some(slot), Ok(leaf_codec)) = (catalog.index.get(&key), u16::try_from(codec)) {
             catalog.index.insert(key, Slot { leaf_codec, ..slot });
         }
@@ -178,7 +176,7 @@ impl GcSession {
 
     /// Whether a block is stored, and was [noted](Self::note_leaf) as a leaf under this codec.
     pub fn is_leaf(&self, key: impl Into<Key>, codec: u64) -> bool {
-        let slot = read(&self.inner.catalog).index.get(&key.into());
+        let slot = read(&self.store.inner.catalog).index.get(&key.into());
         codec != 0 && slot.is_some_and(|slot| u64::from(slot.leaf_codec) == codec)
     }
 
@@ -191,13 +189,13 @@ impl GcSession {
         &mut self,
         control: &mut dyn FnMut(SweepProgress) -> SweepControl,
     ) -> Result<SweepReport, GcError> {
-        let roots = read(&self.inner.catalog).new_roots.len();
+        let roots = read(&self.store.inner.catalog).new_roots.len();
         if roots > 0 {
             return Err(GcError::UnwalkedRoots { roots });
         }
         // Blocks put before the sweep stand in sealed segments then, and copies are durable.
-        self.inner.check_usable()?;
-        if let Err(error) = self.inner.seal_open_segment() {
+        self.store.inner.check_usable()?;
+        if let Err(error) = self.store.inner.seal_open_segment() {
             // A disk that is full must not keep the collector from making room.
             match error {
                 PutError::Disk(error) if error.is_full() => {
@@ -206,7 +204,7 @@ impl GcSession {
                 other => return Err(other.into()),
             }
         }
-        let segments = self.inner.sealed_segments();
+        let segments = self.store.inner.sealed_segments();
         let mut report = SweepReport::default();
         for (done, segment) in segments.iter().enumerate() {
             let mut ask = |so_far: &SweepReport| {
@@ -220,19 +218,29 @@ impl GcSession {
             if report.cancelled {
                 break;
             }
-            self.inner.sweep_segment(*segment, &mut report, &mut ask).inspect_err(|error| {
-                // Whatever failed to become durable, nothing may rest on it.
-                if let GcError::Disk(error) = error {
-                    self.inner.poison_if_final(error);
-                }
-            })?;
+            let percent = garbage_percent_max(&self.store.stat()?);
+            self.store.inner.sweep_segment(*segment, percent, &mut report, &mut ask).inspect_err(
+                |error| {
+                    // Whatever failed to become durable, nothing may rest on it.
+                    if let GcError::Disk(error) = error {
+                        self.store.inner.poison_if_final(error);
+                    }
+                },
+            )?;
             if report.cancelled {
                 break;
             }
         }
-        write(&self.inner.catalog).forget_unused_damage();
+        write(&self.store.inner.catalog).forget_unused_damage();
         Ok(report)
     }
+}
+
+/// The share of garbage above which a segment is compacted for lack of space. It is 40% with a tenth of the store free,
+/// and falls with the free space, so that a full store gets back nearly all that is removed.
+fn garbage_percent_max(stat: &Stat) -> u64 {
+    let capacity = stat.used_bytes.saturating_add(stat.free_bytes);
+    (stat.free_bytes / (capacity / 400).max(1)).max(2)
 }
 
 /// A segment's blocks, as the sweep sees them.
@@ -257,13 +265,19 @@ impl Inner {
     fn sweep_segment(
         &self,
         segment: u32,
+        garbage_percent_max: u64,
         report: &mut SweepReport,
         ask: &mut dyn FnMut(&SweepReport) -> SweepControl,
     ) -> Result<(), GcError> {
         let tombstones = self.read_tombstones(segment)?.unwrap_or_default();
         let mut sorted = Sorted { dead: tombstones, ..Sorted::default() };
+        let mut dead_bytes = 0;
         for listing in listings(&self.listing_of(segment)?).map_while(|entry| entry) {
             self.sort(segment, &listing, &mut sorted, report);
+            if sorted.dead.contains(&listing.unit) {
+                dead_bytes +=
+                    record_bytes(listing.key.multihash().encoded_len(), listing.len as usize);
+            }
         }
         let Some(stat) = read(&self.catalog).segments.get(&segment).copied() else { return Ok(()) };
         let bury = self.bury_superseded(&mut sorted)?;
@@ -289,7 +303,8 @@ impl Inner {
         }
         let threshold = stat.bytes / 100 * u64::from(self.options.rewrite_below_percent);
         let living_bytes: u64 = sorted.living.iter().map(|(_, slot)| u64::from(slot.len)).sum();
-        if sorted.dead.is_empty() || living_bytes >= threshold {
+        let is_needed = dead_bytes > stat.bytes / 100 * garbage_percent_max;
+        if sorted.dead.is_empty() || (living_bytes >= threshold && !is_needed) {
             return Ok(());
         }
         if !self.may_copy(&sorted.living)? {
@@ -409,7 +424,7 @@ impl Inner {
         let mut catalog = write(&self.catalog);
         if let Some(stat) = catalog.segments.remove(&segment) {
             catalog.used_bytes = catalog.used_bytes.saturating_sub(stat.bytes);
-            catalog.copied_bytes = 0;
+            (catalog.copied_bytes, catalog.reserve_taken_bytes) = (0, 0);
             report.freed_bytes += stat.bytes;
         }
         report.removed_segments += 1;

@@ -135,6 +135,8 @@ pub(super) struct Catalog {
     pub(super) used_bytes: u64,
     /// The part of them that a compaction has copied, and is about to free. It takes no room from puts.
     pub(super) copied_bytes: u64,
+    /// What removals have written into the reserve since a segment was last freed.
+    pub(super) reserve_taken_bytes: u64,
     /// Number of the latest garbage collection. It wraps around, which at worst keeps garbage for one more.
     pub(super) epoch: u16,
     pub(super) collecting: bool,
@@ -155,6 +157,7 @@ impl Catalog {
             block_bytes: 0,
             used_bytes: 0,
             copied_bytes: 0,
+            reserve_taken_bytes: 0,
             epoch: 0,
             collecting: false,
             uploads: Uploads::default(),

@@ -11,8 +11,7 @@ use std::sync::{Arc, MutexGuard};
 
 use super::format::{self, FRAME_HEADER_BYTES, FrameHeader, RECORD_UNIT_BYTES};
 use super::index::Slot;
-use super::upload::Upload;
-use super::{Inner, Key, PutError, lock, read, write};
+use super::{BlockStore, Inner, Key, PutError, lock, read, write};
 use crate::disk::{ALIGN_BYTES, AlignedBuf, DiskError, DiskErrorKind, DiskFile, Io, Open};
 
 /// A segment is closed when its listing has grown to this, however small its blocks are.
@@ -91,8 +90,8 @@ pub(super) struct Flusher {
 /// Why a block is appended.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Purpose<'a> {
-    /// It is new; refuse it when the store is full.
-    Put(Option<&'a Arc<Upload>>),
+    /// It is put through this handle; refuse it when the store is full.
+    Put(&'a BlockStore),
     /// The collector moves it away from this slot. May exceed the bound for a moment, since space
     /// is about to be freed.
     Move { from: Slot },
@@ -128,7 +127,7 @@ impl Inner {
                     }
                 };
                 if !needed {
-                    if let Purpose::Put(Some(upload)) = purpose
+                    if let Purpose::Put(BlockStore { upload: Some(upload), .. }) = purpose
                         && let Some(slot) = catalog.index.get(key)
                     {
                         catalog.uploads.add(upload, slot);
@@ -136,13 +135,15 @@ impl Inner {
                     return Ok(Appended::NotNeeded);
                 }
                 let used = catalog.counted_bytes();
-                if matches!(purpose, Purpose::Put(_)) && !self.has_room(used, record_bytes) {
+                if let Purpose::Put(handle) = purpose
+                    && !self.has_room(used, record_bytes, handle.extra_bytes)
+                {
                     let (max, wanted) = (self.max_bytes(), record_bytes);
                     return Err(PutError::Full { used, max, wanted });
                 }
             }
-            if matches!(purpose, Purpose::Put(_)) {
-                self.check_reserve(&writer.frame, record_bytes)?;
+            if let Purpose::Put(handle) = purpose {
+                self.check_reserve(&writer.frame, record_bytes, handle.extra_bytes)?;
             }
             let frame = &mut writer.frame;
             if (frame.buffer.room() as u64) < record_bytes {
@@ -161,8 +162,10 @@ impl Inner {
             catalog.used_bytes += record_bytes;
             let mut slot = Slot { segment, unit, len, epoch: catalog.epoch, leaf_codec: 0 };
             match purpose {
-                Purpose::Put(None) => {}
-                Purpose::Put(Some(upload)) => catalog.uploads.add(upload, slot),
+                Purpose::Put(BlockStore { upload: None, .. }) => {}
+                Purpose::Put(BlockStore { upload: Some(upload), .. }) => {
+                    catalog.uploads.add(upload, slot)
+                }
                 Purpose::Move { from } => {
                     slot.leaf_codec = from.leaf_codec;
                     catalog.copied_bytes += record_bytes;
@@ -175,7 +178,7 @@ impl Inner {
 
     /// Refuses what would use the last of the disk. Room that the growing segment was given already is
     /// free no more, and may be filled.
-    fn check_reserve(&self, frame: &Frame, more: u64) -> Result<(), PutError> {
+    fn check_reserve(&self, frame: &Frame, more: u64, extra_bytes: u64) -> Result<(), PutError> {
         let reserve = self.options.reserve_bytes;
         let end = frame.base + frame.buffer.len() as u64 + more;
         let (segment, allocated) = *lock(&self.allocated);
@@ -184,10 +187,16 @@ impl Inner {
         }
         let free = self.claim_room()?;
         let wanted = self.wanted_bytes(more);
-        match free < reserve.saturating_add(wanted) {
-            true => Err(PutError::Reserved { free, reserve, wanted }),
-            false => Ok(()),
+        if free < reserve.saturating_add(wanted) {
+            let taken = &mut write(&self.catalog).reserve_taken_bytes;
+            // Alone in its frame, the block is padded.
+            let more = more.next_multiple_of(ALIGN_BYTES as u64);
+            if *taken + more > extra_bytes {
+                return Err(PutError::Reserved { free, reserve, wanted });
+            }
+            *taken += more;
         }
+        Ok(())
     }
 
     /// The unwritten rest of the open segment, which the file system counts as used.
@@ -211,8 +220,9 @@ impl Inner {
     }
 
     /// Whether `more` bytes, framed, keep within the bound.
-    pub(super) fn has_room(&self, used: u64, more: u64) -> bool {
-        used.saturating_add(more).saturating_add(ALIGN_BYTES as u64) <= self.max_bytes()
+    pub(super) fn has_room(&self, used: u64, more: u64, extra_bytes: u64) -> bool {
+        used.saturating_add(more).saturating_add(ALIGN_BYTES as u64)
+            <= self.max_bytes().saturating_add(extra_bytes)
     }
 
     pub(super) fn max_bytes(&self) -> u64 {

@@ -52,3 +52,32 @@ fn a_nearly_full_store_keeps_the_unpinned_blocks_that_an_open_upload_may_link_to
     drop(upload);
     assert_eq!(collect(&store, 0), 0);
 }
+
+#[test]
+fn a_little_garbage_is_compacted_only_when_space_is_short() {
+    for (max_bytes, is_compacted) in [(1 << 20, true), (2 << 20, false)] {
+        let store =
+            open_with(&SimDisk::new(1), BlockStoreOptions { max_bytes: Some(max_bytes), ..SMALL });
+        let count = fill(&store, 0..500);
+        let report = marking(&store, 30..count).sweep(&mut |_| SweepControl::Continue).unwrap();
+        assert_eq!(report.moved_blocks > 0, is_compacted);
+        assert_eq!(fill(&store, 1000..1020), 20);
+    }
+}
+
+#[test]
+fn removals_exceed_each_limit_by_a_bounded_amount() {
+    for options in [SMALL, BlockStoreOptions { max_bytes: None, reserve_bytes: 40 << 20, ..SMALL }]
+    {
+        let disk = SimDisk::new(1);
+        let store = open_with(&disk, options);
+        disk.set_capacity(42 << 20);
+        let count = fill(&store, 0..20_000);
+        let extra_bytes = 2000 * fill(&store.for_removal(), count..20_000);
+        assert!((REMOVAL_BYTES / 4..REMOVAL_BYTES).contains(&extra_bytes), "{extra_bytes}");
+        store.sync().unwrap();
+        collect(&store, 0);
+        let count = fill(&store, 0..20_000);
+        assert_eq!(fill(&store.for_removal(), count..count + 10), 10);
+    }
+}
