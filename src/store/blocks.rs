@@ -60,9 +60,6 @@ pub use open::{Finding, OpenReport};
 pub use recent::CHUNK_BYTES;
 pub use scratch::ScratchFile;
 
-/// What [removals](BlockStore::for_removal) may write beyond `storage.max`, and into the reserve until space is freed.
-const REMOVAL_BYTES: u64 = 16 << 20;
-
 /// Where a record stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
@@ -267,6 +264,17 @@ pub struct Stat {
     pub damaged: usize,
 }
 
+impl Stat {
+    /// The share of garbage above which a segment is compacted for lack of space; `None` with a tenth of the store
+    /// free. It halves with the free space, so that a full store gets back nearly all that is removed.
+    #[must_use]
+    pub fn garbage_percent_max(&self) -> Option<u64> {
+        let capacity = self.used_bytes.saturating_add(self.free_bytes);
+        let percent = self.free_bytes / (capacity / 400).max(1);
+        (percent < 40).then(|| 1 << percent.max(2).ilog2())
+    }
+}
+
 /// Has files on the store's file system that are worth less than blocks, as a cache does.
 pub trait GivesWay: Send + Sync + std::fmt::Debug {
     /// What it could give back.
@@ -280,8 +288,7 @@ pub trait GivesWay: Send + Sync + std::fmt::Debug {
 pub struct BlockStore {
     inner: Arc<Inner>,
     upload: Option<Arc<Upload>>,
-    /// By how much puts may exceed the limits.
-    extra_bytes: u64,
+    is_removal: bool,
 }
 
 #[derive(Debug)]
@@ -328,7 +335,7 @@ impl BlockStore {
         if let Some(behind) = options.write_behind.then(|| WriteBehind::start(&inner)).flatten() {
             inner.behind.get_or_init(|| behind);
         }
-        Ok((Self { inner, upload: None, extra_bytes: 0 }, report))
+        Ok((Self { inner, upload: None, is_removal: false }, report))
     }
 
     /// A handle for blocks that are below no root yet. What is put through it is kept by every garbage collection that
@@ -341,7 +348,7 @@ impl BlockStore {
     /// A handle for the directories that removing a file rewrites. A full store still takes some.
     #[must_use]
     pub fn for_removal(&self) -> Self {
-        Self { extra_bytes: REMOVAL_BYTES, ..self.clone() }
+        Self { is_removal: true, ..self.clone() }
     }
 
     /// Has `neighbour` give way whenever the store is about to take room on the disk. Only the first call counts.
@@ -378,7 +385,7 @@ impl BlockStore {
     pub fn put_verified(&self, blocks: &[VerifiedBlock]) -> Result<PutReport, PutError> {
         self.inner.check_usable()?;
         let note_failure = |error: &PutError| self.inner.unpinned.note_failure(error);
-        self.inner.check_batch(blocks, self.extra_bytes).inspect_err(note_failure)?;
+        self.inner.check_batch(blocks, self.is_removal).inspect_err(note_failure)?;
         let mut report = PutReport::default();
         for block in blocks {
             let identity = block.key().identity().is_some();
@@ -518,7 +525,7 @@ impl BlockStore {
             block_bytes: catalog.block_bytes,
             used_bytes: catalog.used_bytes,
             free_bytes: bound_free.min(unreserved),
-            is_full: !self.inner.has_room(catalog.used_bytes, 1, 0)
+            is_full: !self.inner.has_room(catalog.used_bytes, 1)
                 || unreserved < self.inner.wanted_bytes(self.inner.options.frame_bytes as u64),
             disk_free_bytes,
             max_bytes,
@@ -540,7 +547,7 @@ impl BlockStore {
 
 impl Inner {
     /// Refuses a batch that can't be put whole, before any of it is.
-    fn check_batch(&self, blocks: &[VerifiedBlock], extra_bytes: u64) -> Result<(), PutError> {
+    fn check_batch(&self, blocks: &[VerifiedBlock], is_removal: bool) -> Result<(), PutError> {
         let max_bytes = self.options.max_block_bytes();
         let mut wanted_bytes = 0_u64;
         let catalog = read(&self.catalog);
@@ -555,7 +562,7 @@ impl Inner {
             }
         }
         let (used, wanted) = (catalog.counted_bytes(), wanted_bytes);
-        if wanted > 0 && !self.has_room(used, wanted, extra_bytes) {
+        if wanted > 0 && !is_removal && !self.has_room(used, wanted) {
             return Err(PutError::Full { used, max: self.max_bytes(), wanted });
         }
         Ok(())

@@ -44,7 +44,7 @@ pub enum CollectError {
 /// What a collection kept: as long as both are so, another one would remove nothing.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Kept {
-    /// Fingerprint of the roots as it began.
+    /// Fingerprint of the roots, uploads and shortage of space as it began.
     roots: u64,
     /// Blocks that were there as it began, without those that it removed.
     blocks: u64,
@@ -132,7 +132,7 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
     let roots = roots(deps);
     let mut hasher = DefaultHasher::new();
     roots.iter().for_each(|root| root.as_bytes().hash(&mut hasher));
-    (&deadlines, marker.session.uploaded_blocks()).hash(&mut hasher);
+    (&deadlines, marker.session.uploaded_blocks(), stat.garbage_percent_max()).hash(&mut hasher);
     let kept = Kept { roots: hasher.finish(), blocks: stat.blocks, damaged: stat.damaged };
     if last == Some(kept) {
         return Ok(Begun::NothingNew);

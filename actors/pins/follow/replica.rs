@@ -5,16 +5,18 @@ use std::time::Duration;
 use ipfs_kit_content::{cid, dag_pb};
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::cluster::follow::View;
+use ipfs_kit_core::content::fetch::Config;
 use ipfs_kit_core::files::read_namespace;
 use ipfs_kit_core::files::{self, NAMESPACE_KEY};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::pin::{SharedPin, direct};
-use ipfs_kit_store::blocks::BlockStore;
 
 use crate::content::fetched::{TransferError, Transferred};
 use crate::content::guard::{Guard, Whole};
 use crate::content::holdings::Holdings;
 use crate::content::pace::Purpose;
+use crate::content::tiers;
+use crate::content::tiers::sources::{Source, Wanted};
 use crate::content::transfer::Transfer;
 use crate::ports::{WorkLane, work};
 use crate::shared::SharedView;
@@ -44,26 +46,23 @@ impl Replica {
         // Before the lookup, so that the base cannot be released and collected after it.
         let _guards: Vec<Guard> =
             earlier.iter().map(|root| transfer.guards.guard(root.to_cid())).collect();
-        // A damaged block may be below any held root.
-        let base = if earlier.is_empty() || !transfer.blocks.damaged().is_empty() {
+        let complete = if earlier.is_empty() {
             None
         } else {
             holdings.first_complete(earlier).await.map_err(|_| TransferError::Stopping)?
         };
-        let (scope, base) = (direct::scope(&root, is_direct), base.map(|base| base.to_cid()));
+        let (scope, complete) = (direct::scope(&root, is_direct), complete.map(|it| it.to_cid()));
+        // A damaged block may be below any held root.
+        let base = complete.filter(|_| transfer.blocks.damaged().is_empty());
         let mut fetched = transfer.fetch(&scope, base, &sources, purpose).await;
-        if let (Err(TransferError::Store { full: true, .. }), Some(base)) = (&fetched, base)
+        // A full holder must still take a root from which files were removed.
+        if let (Err(TransferError::Store { full: true, .. }), Some(earlier)) = (&fetched, complete)
             && is_of_files(view, &root).await
+            && let Some(before) = stated_bytes(transfer, earlier, &sources).await
+            && stated_bytes(transfer, scope, &sources).await.is_some_and(|now| now < before)
         {
-            // A full holder must still take a root from which files were removed.
             let removal = Transfer { blocks: transfer.blocks.for_removal(), ..transfer.clone() };
-            Box::pin(removal.fetch(&direct::scope(&root, true), None, &sources, purpose)).await?;
-            let blocks = transfer.blocks.clone();
-            let shrinks =
-                move || Some(stated_bytes(&blocks, scope)? < stated_bytes(&blocks, base)?);
-            if matches!(work(&*transfer.executor, WorkLane::Bulk, shrinks).await, Ok(Some(true))) {
-                fetched = Box::pin(removal.fetch(&scope, Some(base), &sources, purpose)).await;
-            }
+            fetched = Box::pin(removal.fetch(&scope, base, &sources, purpose)).await;
         }
         Ok((fetched?.0, guard.whole()))
     }
@@ -80,9 +79,22 @@ async fn is_of_files(view: &SharedView, root: &Cid) -> bool {
     false
 }
 
-/// The size of a directory's DAG, according to its links.
-fn stated_bytes(blocks: &BlockStore, directory: cid::Cid) -> Option<u64> {
-    let block = blocks.get(directory).ok()??;
+/// The size of a directory's DAG, according to its links. It stores nothing.
+async fn stated_bytes(transfer: &Transfer, directory: cid::Cid, holders: &[NodeId]) -> Option<u64> {
+    let blocks = transfer.blocks.clone();
+    let block = match work(&*transfer.executor, WorkLane::Bulk, move || blocks.get(directory)).await
+    {
+        Ok(Ok(Some(block))) => block,
+        _ => {
+            let wanted = Wanted {
+                cids: &[directory],
+                holders,
+                config: Config::COPY,
+                purpose: &tiers::Purpose::Warm,
+            };
+            transfer.members.find(wanted).await.ok()?.blocks.pop()?.1
+        }
+    };
     let sizes = dag_pb::decode(&block).ok()?.links.into_iter().filter_map(|link| link.tsize);
     Some(sizes.fold(block.len() as u64, u64::saturating_add))
 }

@@ -159,3 +159,8 @@ fn parse_listing(fields: &mut Fields<'_>) -> Option<Listing> {
     let key = Key::from_bytes(fields.bytes(key_len)?)?;
     Some(Listing { key, unit: fields.u32()?, len: fields.u32()? })
 }
+
+/// A place in the order of writing, for comparison.
+pub(super) fn position(segment: u32, offset: u64) -> u64 {
+    (u64::from(segment) << 32) | (offset / RECORD_UNIT_BYTES)
+}

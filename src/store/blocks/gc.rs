@@ -16,7 +16,7 @@ use super::index::Slot;
 use super::open::encode_listing;
 use super::scan::scan;
 use super::writer::Purpose;
-use super::{BlockStore, Inner, Key, LeaseError, Proof, PutError, Stat, lock, read, write};
+use super::{BlockStore, Inner, Key, LeaseError, Proof, PutError, lock, read, write};
 use crate::disk::{DiskError, Io, Open};
 
 /// A collection could not start or go on. No marked block is lost; start another one.
@@ -218,7 +218,7 @@ impl GcSession {
             if report.cancelled {
                 break;
             }
-            let percent = garbage_percent_max(&self.store.stat()?);
+            let percent = self.store.stat()?.garbage_percent_max();
             self.store.inner.sweep_segment(*segment, percent, &mut report, &mut ask).inspect_err(
                 |error| {
                     // Whatever failed to become durable, nothing may rest on it.
@@ -234,13 +234,6 @@ impl GcSession {
         write(&self.store.inner.catalog).forget_unused_damage();
         Ok(report)
     }
-}
-
-/// The share of garbage above which a segment is compacted for lack of space. It is 40% with a tenth of the store free,
-/// and falls with the free space, so that a full store gets back nearly all that is removed.
-fn garbage_percent_max(stat: &Stat) -> u64 {
-    let capacity = stat.used_bytes.saturating_add(stat.free_bytes);
-    (stat.free_bytes / (capacity / 400).max(1)).max(2)
 }
 
 /// A segment's blocks, as the sweep sees them.
@@ -265,19 +258,14 @@ impl Inner {
     fn sweep_segment(
         &self,
         segment: u32,
-        garbage_percent_max: u64,
+        garbage_percent_max: Option<u64>,
         report: &mut SweepReport,
         ask: &mut dyn FnMut(&SweepReport) -> SweepControl,
     ) -> Result<(), GcError> {
         let tombstones = self.read_tombstones(segment)?.unwrap_or_default();
         let mut sorted = Sorted { dead: tombstones, ..Sorted::default() };
-        let mut dead_bytes = 0;
         for listing in listings(&self.listing_of(segment)?).map_while(|entry| entry) {
             self.sort(segment, &listing, &mut sorted, report);
-            if sorted.dead.contains(&listing.unit) {
-                dead_bytes +=
-                    record_bytes(listing.key.multihash().encoded_len(), listing.len as usize);
-            }
         }
         let Some(stat) = read(&self.catalog).segments.get(&segment).copied() else { return Ok(()) };
         let bury = self.bury_superseded(&mut sorted)?;
@@ -303,7 +291,12 @@ impl Inner {
         }
         let threshold = stat.bytes / 100 * u64::from(self.options.rewrite_below_percent);
         let living_bytes: u64 = sorted.living.iter().map(|(_, slot)| u64::from(slot.len)).sum();
-        let is_needed = dead_bytes > stat.bytes / 100 * garbage_percent_max;
+        let size = |(key, slot): &(Key, Slot)| {
+            record_bytes(key.multihash().encoded_len(), slot.len as usize)
+        };
+        let garbage_bytes = stat.bytes.saturating_sub(sorted.living.iter().map(size).sum());
+        let is_needed =
+            garbage_percent_max.is_some_and(|max| garbage_bytes > stat.bytes / 100 * max);
         if sorted.dead.is_empty() || (living_bytes >= threshold && !is_needed) {
             return Ok(());
         }
@@ -424,7 +417,8 @@ impl Inner {
         let mut catalog = write(&self.catalog);
         if let Some(stat) = catalog.segments.remove(&segment) {
             catalog.used_bytes = catalog.used_bytes.saturating_sub(stat.bytes);
-            (catalog.copied_bytes, catalog.reserve_taken_bytes) = (0, 0);
+            let gained = stat.bytes.saturating_sub(std::mem::take(&mut catalog.copied_bytes));
+            catalog.excess_bytes = catalog.excess_bytes.saturating_sub(gained);
             report.freed_bytes += stat.bytes;
         }
         report.removed_segments += 1;

@@ -6,9 +6,8 @@ use std::ops::Bound;
 
 use roaring::RoaringTreemap;
 
-use super::format::RECORD_UNIT_BYTES;
+use super::format::{RECORD_UNIT_BYTES, position};
 use super::upload::Uploads;
-use super::writer::position;
 use super::{Key, Place};
 
 /// Where a block's record stands.
@@ -135,8 +134,8 @@ pub(super) struct Catalog {
     pub(super) used_bytes: u64,
     /// The part of them that a compaction has copied, and is about to free. It takes no room from puts.
     pub(super) copied_bytes: u64,
-    /// What removals have written into the reserve since a segment was last freed.
-    pub(super) reserve_taken_bytes: u64,
+    /// What removals have written beyond the limits, less what was freed since.
+    pub(super) excess_bytes: u64,
     /// Number of the latest garbage collection. It wraps around, which at worst keeps garbage for one more.
     pub(super) epoch: u16,
     pub(super) collecting: bool,
@@ -157,7 +156,7 @@ impl Catalog {
             block_bytes: 0,
             used_bytes: 0,
             copied_bytes: 0,
-            reserve_taken_bytes: 0,
+            excess_bytes: 0,
             epoch: 0,
             collecting: false,
             uploads: Uploads::default(),
@@ -170,7 +169,7 @@ impl Catalog {
     pub(super) fn insert(&mut self, key: Key, slot: Slot) {
         let replaced = self.index.insert(key, slot);
         if let Some(from) = self.damaged.remove(&key).or(replaced.map(|old| old.place())) {
-            self.uploads.moved(from, slot);
+            self.uploads.moved(position(from.segment, from.offset), slot.position());
         }
         self.segments.entry(slot.segment).or_default().live_bytes += u64::from(slot.len);
         self.block_bytes += u64::from(slot.len);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
-use super::format::{Listing, MAX_FRAME_BYTES, listings, push_listing};
+use super::format::{Listing, MAX_FRAME_BYTES, listings, position, push_listing};
 use super::index::{Catalog, SegmentStat, Slot};
 use super::lease::Leases;
 use super::scan::{Bad, Scan, scan};
@@ -12,7 +12,7 @@ use super::segments::{
     DATA_SUFFIX, Handles, LISTING_SUFFIX, ListingFile, TOMBSTONES_SUFFIX, number_of,
 };
 use super::unpinned::Unpinned;
-use super::writer::{Flusher, Frame, OpenSegment, Writer, position};
+use super::writer::{Flusher, Frame, OpenSegment, Writer};
 use super::{BlockStoreOptions, Inner, Key, OpenError, Place, lock, write};
 use crate::disk::{
     ALIGN_BYTES, AlignedBuf, Disk, DiskError, DiskFile, Io, Open, align_up, create_dir_durable,

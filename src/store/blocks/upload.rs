@@ -7,9 +7,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use roaring::RoaringTreemap;
 
-use super::index::Slot;
-use super::writer::position;
-use super::{Place, lock};
+use super::lock;
 
 #[derive(Debug, Default)]
 pub(super) struct Upload {
@@ -31,20 +29,20 @@ impl Uploads {
         self.open().next().is_none()
     }
 
-    pub(super) fn add(&mut self, upload: &Arc<Upload>, slot: Slot) {
+    pub(super) fn add(&mut self, upload: &Arc<Upload>, position: u64) {
         let mut positions = lock(&upload.positions);
         if positions.is_empty() {
             self.0.retain(|other| other.strong_count() > 0);
             self.0.push(Arc::downgrade(upload));
         }
-        positions.insert(slot.position());
+        positions.insert(position);
     }
 
-    pub(super) fn moved(&mut self, from: Place, to: Slot) {
+    pub(super) fn moved(&mut self, from: u64, to: u64) {
         for upload in self.open() {
             let mut positions = lock(&upload.positions);
-            if positions.remove(position(from.segment, from.offset)) {
-                positions.insert(to.position());
+            if positions.remove(from) {
+                positions.insert(to);
             }
         }
     }

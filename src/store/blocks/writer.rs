@@ -9,13 +9,19 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, MutexGuard};
 
-use super::format::{self, FRAME_HEADER_BYTES, FrameHeader, RECORD_UNIT_BYTES};
+use super::format::{self, FRAME_HEADER_BYTES, FrameHeader, RECORD_UNIT_BYTES, position};
 use super::index::Slot;
 use super::{BlockStore, Inner, Key, PutError, lock, read, write};
-use crate::disk::{ALIGN_BYTES, AlignedBuf, DiskError, DiskErrorKind, DiskFile, Io, Open};
+use crate::disk::{
+    ALIGN_BYTES, AlignedBuf, DiskError, DiskErrorKind, DiskFile, Io, Open, align_up,
+};
 
 /// A segment is closed when its listing has grown to this, however small its blocks are.
 const MAX_LISTING_BYTES: usize = 32 << 20;
+/// What [removals](BlockStore::for_removal) may write beyond the limits, until as much is freed.
+const REMOVAL_BYTES: u64 = 16 << 20;
+/// What they leave on the disk for logs, tombstones and compaction.
+const FREE_BYTES_MIN: u64 = 8 << 20;
 
 /// Blocks on their way to the disk.
 #[derive(Debug)]
@@ -118,7 +124,7 @@ impl Inner {
         let record_bytes = format::record_bytes(key_bytes.len(), data.len());
         loop {
             let mut writer = lock(&self.writer);
-            {
+            let used = {
                 let mut catalog = write(&self.catalog);
                 let needed = match purpose {
                     Purpose::Put(_) => !catalog.protect(key),
@@ -130,21 +136,23 @@ impl Inner {
                     if let Purpose::Put(BlockStore { upload: Some(upload), .. }) = purpose
                         && let Some(slot) = catalog.index.get(key)
                     {
-                        catalog.uploads.add(upload, slot);
+                        catalog.uploads.add(upload, slot.position());
                     }
                     return Ok(Appended::NotNeeded);
                 }
-                let used = catalog.counted_bytes();
-                if let Purpose::Put(handle) = purpose
-                    && !self.has_room(used, record_bytes, handle.extra_bytes)
-                {
-                    let (max, wanted) = (self.max_bytes(), record_bytes);
-                    return Err(PutError::Full { used, max, wanted });
+                catalog.counted_bytes()
+            };
+            let excess_bytes = match purpose {
+                Purpose::Put(handle) => {
+                    match self.check_limits(&writer.frame, used, record_bytes) {
+                        Err(full) if handle.is_removal && full.is_full() => {
+                            self.excess(&writer.frame, record_bytes)?.ok_or(full)?
+                        }
+                        checked => checked.map(|()| 0)?,
+                    }
                 }
-            }
-            if let Purpose::Put(handle) = purpose {
-                self.check_reserve(&writer.frame, record_bytes, handle.extra_bytes)?;
-            }
+                Purpose::Move { .. } => 0,
+            };
             let frame = &mut writer.frame;
             if (frame.buffer.room() as u64) < record_bytes {
                 let sequence = frame.sequence;
@@ -160,11 +168,12 @@ impl Inner {
             let segment = frame.segment;
             let mut catalog = write(&self.catalog);
             catalog.used_bytes += record_bytes;
+            catalog.excess_bytes += excess_bytes;
             let mut slot = Slot { segment, unit, len, epoch: catalog.epoch, leaf_codec: 0 };
             match purpose {
                 Purpose::Put(BlockStore { upload: None, .. }) => {}
                 Purpose::Put(BlockStore { upload: Some(upload), .. }) => {
-                    catalog.uploads.add(upload, slot)
+                    catalog.uploads.add(upload, slot.position())
                 }
                 Purpose::Move { from } => {
                     slot.leaf_codec = from.leaf_codec;
@@ -176,9 +185,20 @@ impl Inner {
         }
     }
 
-    /// Refuses what would use the last of the disk. Room that the growing segment was given already is
-    /// free no more, and may be filled.
-    fn check_reserve(&self, frame: &Frame, more: u64, extra_bytes: u64) -> Result<(), PutError> {
+    /// What a removal's record adds to a full store, with padding; `None` if that is too much.
+    fn excess(&self, frame: &Frame, more: u64) -> Result<Option<u64>, DiskError> {
+        let len = frame.buffer.len() as u64;
+        let bytes = align_up(len + more) - if frame.has_blocks() { align_up(len) } else { 0 };
+        let is_allowed = read(&self.catalog).excess_bytes + bytes <= REMOVAL_BYTES;
+        Ok((is_allowed && self.claim_room()? >= FREE_BYTES_MIN + len + bytes).then_some(bytes))
+    }
+
+    /// Refuses what would exceed the bound, or use the last of the disk. Room that the growing segment was given
+    /// already is free no more, and may be filled.
+    fn check_limits(&self, frame: &Frame, used: u64, more: u64) -> Result<(), PutError> {
+        if !self.has_room(used, more) {
+            return Err(PutError::Full { used, max: self.max_bytes(), wanted: more });
+        }
         let reserve = self.options.reserve_bytes;
         let end = frame.base + frame.buffer.len() as u64 + more;
         let (segment, allocated) = *lock(&self.allocated);
@@ -187,16 +207,10 @@ impl Inner {
         }
         let free = self.claim_room()?;
         let wanted = self.wanted_bytes(more);
-        if free < reserve.saturating_add(wanted) {
-            let taken = &mut write(&self.catalog).reserve_taken_bytes;
-            // Alone in its frame, the block is padded.
-            let more = more.next_multiple_of(ALIGN_BYTES as u64);
-            if *taken + more > extra_bytes {
-                return Err(PutError::Reserved { free, reserve, wanted });
-            }
-            *taken += more;
+        match free < reserve.saturating_add(wanted) {
+            true => Err(PutError::Reserved { free, reserve, wanted }),
+            false => Ok(()),
         }
-        Ok(())
     }
 
     /// The unwritten rest of the open segment, which the file system counts as used.
@@ -220,9 +234,8 @@ impl Inner {
     }
 
     /// Whether `more` bytes, framed, keep within the bound.
-    pub(super) fn has_room(&self, used: u64, more: u64, extra_bytes: u64) -> bool {
-        used.saturating_add(more).saturating_add(ALIGN_BYTES as u64)
-            <= self.max_bytes().saturating_add(extra_bytes)
+    pub(super) fn has_room(&self, used: u64, more: u64) -> bool {
+        used.saturating_add(more).saturating_add(ALIGN_BYTES as u64) <= self.max_bytes()
     }
 
     pub(super) fn max_bytes(&self) -> u64 {
@@ -429,9 +442,4 @@ impl Inner {
             self.poisoned.get_or_init(|| error.to_string());
         }
     }
-}
-
-/// A place in the order of writing, for comparison.
-pub(super) fn position(segment: u32, offset: u64) -> u64 {
-    (u64::from(segment) << 32) | (offset / RECORD_UNIT_BYTES)
 }

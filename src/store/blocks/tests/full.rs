@@ -74,10 +74,23 @@ fn removals_exceed_each_limit_by_a_bounded_amount() {
         disk.set_capacity(42 << 20);
         let count = fill(&store, 0..20_000);
         let extra_bytes = 2000 * fill(&store.for_removal(), count..20_000);
-        assert!((REMOVAL_BYTES / 4..REMOVAL_BYTES).contains(&extra_bytes), "{extra_bytes}");
+        assert!((12 << 20..16 << 20).contains(&extra_bytes), "{extra_bytes}");
         store.sync().unwrap();
         collect(&store, 0);
         let count = fill(&store, 0..20_000);
         assert_eq!(fill(&store.for_removal(), count..count + 10), 10);
     }
+}
+
+#[test]
+fn removals_work_far_above_a_lowered_limit_but_leave_some_of_the_disk() {
+    let disk = SimDisk::new(1);
+    let store = open_with(&disk, BlockStoreOptions { max_bytes: None, ..SMALL });
+    assert_eq!(fill(&store, 0..9000), 9000);
+    store.close().unwrap();
+    let store = open_with(&disk, SMALL);
+    disk.set_capacity(store.stat().unwrap().used_bytes + (12 << 20));
+    assert!(fill(&store.for_removal(), 9000..20_000) > 100);
+    store.sync().unwrap();
+    assert!(store.stat().unwrap().disk_free_bytes > 7 << 20);
 }
