@@ -145,9 +145,10 @@ pub(crate) async fn snapshot(ctx: &Context, head: FilesHead) -> Result<Snapshot,
     let root = match committed {
         Some(root) => ctx.guards.guard(root),
         None => {
-            // Before the first write, no member stores the empty directory.
+            // Before the first write, no member stores the empty directory. A full one must still list it.
             let empty = Tree::empty(PARAMS).map_err(tree_failure)?;
-            let (_, root) = workspace.run(empty, |tree, local| tree.flush(local)).await?;
+            let (_, root) =
+                workspace.run(empty, |tree, local| tree.flush(&local.for_removal())).await?;
             ctx.guards.guard(root?)
         }
     };

@@ -40,6 +40,7 @@ async fn the_reserve_of_the_disk_is_left_alone() {
     let file = place.file("file", "x");
     let refused = node.run(&["add", file.to_str().unwrap()]).await;
     refused.refused(1, "E_FULL", &["bytes left", "of them free", "storage.reserve"]);
+    assert_eq!(node.json(&["files", "ls", "/"]).await, serde_json::json!([]));
     assert!(node.json(&["status"]).await["warnings"].to_string().contains("no free space"));
     node.stop().await;
     Node::up(&folder, &[]).await.works("after").await;

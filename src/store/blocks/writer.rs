@@ -122,7 +122,9 @@ impl Inner {
         let crc = crc32c::crc32c(data);
         let key_bytes = key.to_bytes();
         let record_bytes = format::record_bytes(key_bytes.len(), data.len());
+        let mut awaits_flusher = false;
         loop {
+            let flusher = awaits_flusher.then(|| lock(&self.flusher));
             let mut writer = lock(&self.writer);
             let used = {
                 let mut catalog = write(&self.catalog);
@@ -145,6 +147,11 @@ impl Inner {
             let excess_bytes = match purpose {
                 Purpose::Put(handle) => {
                     match self.check_limits(&writer.frame, used, record_bytes) {
+                        // While a segment is created or sealed, its preallocation looks like used space.
+                        Err(PutError::Reserved { .. }) if !awaits_flusher => {
+                            awaits_flusher = true;
+                            continue;
+                        }
                         Err(full) if handle.is_removal && full.is_full() => {
                             self.excess(&writer.frame, record_bytes)?.ok_or(full)?
                         }
@@ -153,6 +160,7 @@ impl Inner {
                 }
                 Purpose::Move { .. } => 0,
             };
+            drop(flusher);
             let frame = &mut writer.frame;
             if (frame.buffer.room() as u64) < record_bytes {
                 let sequence = frame.sequence;
@@ -205,7 +213,9 @@ impl Inner {
         if reserve == 0 || (segment == frame.segment && end <= allocated) {
             return Ok(());
         }
-        let free = self.claim_room()?;
+        // The previous segment is cut to its length before this frame is written.
+        let returned = if segment == frame.segment { 0 } else { self.preallocated_bytes() };
+        let free = self.claim_room()?.saturating_add(returned);
         let wanted = self.wanted_bytes(more);
         match free < reserve.saturating_add(wanted) {
             true => Err(PutError::Reserved { free, reserve, wanted }),

@@ -94,3 +94,22 @@ fn removals_work_far_above_a_lowered_limit_but_leave_some_of_the_disk() {
     store.sync().unwrap();
     assert!(store.stat().unwrap().disk_free_bytes > 7 << 20);
 }
+
+#[test]
+fn space_that_another_thread_preallocates_or_returns_does_not_count_as_used() {
+    let disk = SimDisk::new(1);
+    let options = BlockStoreOptions {
+        reserve_bytes: 1 << 20,
+        segment_bytes: 64 << 20,
+        write_behind: true,
+        ..OPTIONS
+    };
+    let store = open_with(&disk, options);
+    disk.set_capacity(40 << 20);
+    std::thread::scope(|scope| {
+        let uploader = scope.spawn(|| assert_eq!(fill(&store, 0..5000), 5000));
+        while !uploader.is_finished() {
+            collect(&store, 0);
+        }
+    });
+}
