@@ -126,27 +126,12 @@ impl Inner {
         loop {
             let flusher = awaits_flusher.then(|| lock(&self.flusher));
             let mut writer = lock(&self.writer);
-            let used = {
-                let mut catalog = write(&self.catalog);
-                let needed = match purpose {
-                    Purpose::Put(_) => !catalog.protect(key),
-                    Purpose::Move { from } => {
-                        catalog.index.get(key).is_some_and(|now| now.is_at(from.segment, from.unit))
-                    }
-                };
-                if !needed {
-                    if let Purpose::Put(BlockStore { upload: Some(upload), .. }) = purpose
-                        && let Some(slot) = catalog.index.get(key)
-                    {
-                        catalog.uploads.add(upload, slot.position());
-                    }
-                    return Ok(Appended::NotNeeded);
-                }
-                catalog.counted_bytes()
-            };
+            if !self.is_needed(key, purpose) {
+                return Ok(Appended::NotNeeded);
+            }
             let excess_bytes = match purpose {
                 Purpose::Put(handle) => {
-                    match self.check_limits(&writer.frame, used, record_bytes) {
+                    match self.check_limits(&writer.frame, record_bytes) {
                         // While a segment is created or sealed, its preallocation looks like used space.
                         Err(PutError::Reserved { .. }) if !awaits_flusher => {
                             awaits_flusher = true;
@@ -193,6 +178,25 @@ impl Inner {
         }
     }
 
+    /// Whether a block has to be written. One that is put again is protected like a new one.
+    fn is_needed(&self, key: &Key, purpose: Purpose<'_>) -> bool {
+        let mut catalog = write(&self.catalog);
+        match purpose {
+            Purpose::Put(_) if !catalog.protect(key) => true,
+            Purpose::Put(handle) => {
+                if let Some(upload) = &handle.upload
+                    && let Some(slot) = catalog.index.get(key)
+                {
+                    catalog.uploads.add(upload, slot.position());
+                }
+                false
+            }
+            Purpose::Move { from } => {
+                catalog.index.get(key).is_some_and(|now| now.is_at(from.segment, from.unit))
+            }
+        }
+    }
+
     /// What a removal's record adds to a full store, with padding; `None` if that is too much.
     fn excess(&self, frame: &Frame, more: u64) -> Result<Option<u64>, DiskError> {
         let len = frame.buffer.len() as u64;
@@ -203,7 +207,8 @@ impl Inner {
 
     /// Refuses what would exceed the bound, or use the last of the disk. Room that the growing segment was given
     /// already is free no more, and may be filled.
-    fn check_limits(&self, frame: &Frame, used: u64, more: u64) -> Result<(), PutError> {
+    fn check_limits(&self, frame: &Frame, more: u64) -> Result<(), PutError> {
+        let used = read(&self.catalog).counted_bytes();
         if !self.has_room(used, more) {
             return Err(PutError::Full { used, max: self.max_bytes(), wanted: more });
         }
