@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Child;
 
-use super::harness::{Ended, Node, Place, kit_os, spawn_kit};
+use super::harness::{Ended, Node, Place, collect_garbage, eventually, kit_os, spawn_kit};
 
 /// What the empty file is called everywhere.
 const EMPTY: &str = "bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku";
@@ -55,10 +55,14 @@ fn failed(ended: &Ended, exit: i32, code: &str, parts: &[&str]) {
     }
 }
 
-/// Nothing is pinned, and what came of the add is gone with the next collection.
+/// Nothing is pinned, and what came of the add is collected.
 async fn left_nothing(node: &Node) {
-    // A collection waits until the node has noticed the end of the add.
-    node.until(&["store", "gc"], |_| true).await;
+    // The add keeps its blocks until the node has noticed its end.
+    eventually(async || {
+        collect_garbage(node).await;
+        node.json(&["store", "stat"]).await["blocks"] == 0
+    })
+    .await;
     let stat = node.json(&["store", "stat"]).await;
     assert_eq!((&stat["blocks"], &stat["roots"]), (&json!(0), &json!(0)), "{stat}");
     assert_eq!(node.json(&["pin", "ls"]).await, json!([]));
