@@ -31,9 +31,6 @@ use crate::{Caller, Context, failure};
 /// Blocks that a walk asks for at once.
 const LOOK_AHEAD: usize = 16;
 
-/// Leaves that a walk remembers; beyond it a leaf that is linked often is counted often.
-const LEAVES: LeafMemory = LeafMemory::First(1_000_000);
-
 /// The value at a path; see `api::Node::value`.
 pub async fn value(ctx: &Context, path: &str, codec: &str) -> Result<Bytes, Failure> {
     let codec = codec_by_name(codec)?;
@@ -118,7 +115,8 @@ impl Handles<ops::DagStat, Caller> for Context {
     async fn handle(&self, request: CidRequest, _: Caller) -> Result<DagFigures, Failure> {
         let root = request.cid.to_cid();
         let blocks = blocks_of(self, request.cid.clone()).await;
-        let mut walk = DagWalk::new([root], LEAVES).map_err(|error| walk_failure(&error))?;
+        let mut walk =
+            DagWalk::new([root], LeafMemory::All).map_err(|error| walk_failure(&error))?;
         let mut size_bytes = 0;
         loop {
             let mut wanted = walk.next(LOOK_AHEAD);
