@@ -5,11 +5,15 @@
 mod base;
 pub mod cache;
 pub mod fetched;
+pub mod file_bytes;
+#[cfg(test)]
+mod fixture;
 pub mod gateways;
 pub mod guard;
 pub mod holdings;
 pub mod ipfs;
 pub mod leases;
+pub mod measure;
 pub mod members;
 pub mod outside;
 pub mod pace;

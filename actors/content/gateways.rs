@@ -137,6 +137,11 @@ impl Gateways {
         bring::bring(self, root, &to).await
     }
 
+    /// For a transfer's only request. It may hang for a dead pin, so it takes no turn from reads and downloads.
+    fn with_own_turn(&self) -> Self {
+        Self { turns: Arc::new(Semaphore::new(1)), ..self.clone() }
+    }
+
     /// The next gateway for a question, and a turn to ask it.
     async fn next(&self, round: &mut Round) -> Option<(usize, SemaphorePermit<'_>)> {
         let mut turn = None;

@@ -45,6 +45,8 @@ const JUDGED_AT_ONCE: usize = 256;
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
 pub struct Deps {
+    /// This node.
+    pub node: ipfs_kit_core::id::NodeId,
     /// The block store.
     pub blocks: BlockStore,
     /// Records of what is held.

@@ -71,7 +71,7 @@ impl Transfer {
         run.base = earlier.map(|earlier| Base::new(*root, earlier)).unwrap_or_default();
         let mut others = OtherHolders::new(&self.members, root);
         while let Some(first) = run.complete().await? {
-            if others.has_fetched().await {
+            if others.has_fetched(&run.progress).await {
                 run.fetch.asked_outside(true);
                 run.walk = Some(walk(root)?);
                 continue;
@@ -79,6 +79,7 @@ impl Transfer {
             let progress = &run.progress;
             let to = Destination { blocks: &self.blocks, executor: &*self.executor, progress };
             progress.set_source(FetchSource::Outside);
+            progress.set_lacks_member(true);
             let (came, missed) = self.outside.bring(root, &first, others.origins(), to).await?;
             progress.set_source(FetchSource::Members);
             if missed.network.is_some() || missed.has_remote_failed {
@@ -177,6 +178,7 @@ impl<'a> Run<'a> {
     /// Brings all that members have; a block that has to come from outside before it can go on.
     async fn complete(&mut self) -> Result<Option<Cid>, TransferError> {
         let Transfer { members, outside, pace, .. } = self.transfer;
+        self.progress.set_lacks_member(false);
         let mut under_way = FuturesUnordered::new();
         loop {
             let room = self.fetch.room();

@@ -17,7 +17,6 @@ use ipfs_kit_core::ops::{
     FilesTurnResult, Handles, Nothing, PinAddRequest, PinInfo,
 };
 use ipfs_kit_core::pin::{ContentKind, PinSpec, ReplicaState, SharedPin, direct};
-use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::{index, query};
 use ipfs_kit_handlers::pin_spec::wanted;
@@ -87,7 +86,7 @@ fn place_root(
     let like = if state.pins().contains_key(&root) { Some(&root) } else { namespace.root() };
     let kept = like.map(|like| usable_holders(state, like, avoid)).unwrap_or_default();
     let kept: BTreeSet<NodeId> = kept.into_iter().take(spec.replicas_max.into()).collect();
-    let mut claim = place_beside(&Fleet::of(state), spec, anywhere, avoid, &kept)?;
+    let mut claim = place_beside(&avoid.fleet(state), spec, anywhere, avoid, &kept)?;
     claim.placed.holders.extend(kept);
     Ok(claim)
 }

@@ -18,6 +18,7 @@ use crate::cluster::request_ids::RequestIds;
 use crate::cluster::rpc::Rpc;
 use crate::cluster::state_sync::{self, Inbox};
 use crate::cluster::{coordination, monitoring};
+use crate::content::measure::Measurer;
 use crate::content::members::Members;
 use crate::content::pace::Pace;
 use crate::content::transfer::Transfer;
@@ -219,7 +220,9 @@ impl ClusterPart {
             on_applied: on_applied(refs, inbox),
             on_leadership: on_leadership(refs),
         };
+        let measurer = Measurer::new(stores.blocks.clone(), Arc::clone(&world.executor));
         let cluster_ctl = cluster_ctl::Deps {
+            measurer: measurer.clone(),
             consensus: handle.clone(),
             coordination: refs.coordination.clone(),
             clock: Arc::clone(&world.clock),
@@ -248,6 +251,7 @@ impl ClusterPart {
             config: pin_tracker::Config::default(),
             view: view.clone(),
             transfer,
+            store: refs.store.clone(),
             holdings: stores.holdings.clone(),
             rpc: rpc.clone(),
             monitoring: refs.monitoring.clone(),
@@ -276,6 +280,7 @@ impl ClusterPart {
             planner,
             late_plans,
             rebalancing,
+            measurer,
             making,
             guide,
             unreachable,

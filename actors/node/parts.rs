@@ -31,6 +31,7 @@ use crate::content::guard::Guards;
 use crate::content::holdings::Holdings;
 use crate::content::ipfs::IpfsActor;
 use crate::content::leases::Flights;
+use crate::content::measure::Measurer;
 use crate::content::outside::Outside;
 use crate::content::store::StoreActor;
 use crate::content::tiers::Tiers;
@@ -169,6 +170,8 @@ pub struct Cluster {
     pub late_plans: Shared<u64>,
     /// What the leader's rebalancer is doing.
     pub rebalancing: Shared<RebalanceProgress>,
+    /// Measures this member's replicas.
+    pub measurer: Measurer,
     /// Copies that this node has still to make.
     pub making: Shared<pin_tracker::Status>,
     /// Whom to ask for what belongs elsewhere.

@@ -125,6 +125,7 @@ pub(super) fn wire(
     };
     let judge_lease = Shared::new(None);
     let store_deps = store::Deps {
+        node: service.parts().cluster.node,
         blocks: stores.blocks.clone(),
         holdings: stores.holdings.clone(),
         view: stores.view.clone(),

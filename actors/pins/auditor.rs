@@ -153,12 +153,33 @@ impl Auditor {
                 nodes.map(|node| (node, pin.replicas[&node].granted)).collect::<Vec<_>>()
             })
         });
-        for (node, granted) in staying.unwrap_or_default() {
+        self.are_whole(cid, staying.unwrap_or_default()).await
+    }
+
+    async fn are_whole(&self, cid: &Cid, replicas: Vec<(NodeId, u64)>) -> bool {
+        for (node, granted) in replicas {
             if self.check(node, cid, granted, &[]).await != Finding::Whole {
                 return false;
             }
         }
         true
+    }
+
+    /// Whether every complete replica of a root on a member that is alive passes a look.
+    pub async fn confirms(&self, cid: &Cid) -> bool {
+        let holders = self.consensus.state.read(|state| {
+            let pin = state.pins().get(cid)?.read();
+            let is_alive = |node: &NodeId| {
+                state.members().get(node).is_some_and(|it| it.liveness == Liveness::Alive)
+            };
+            Some(
+                pin.pinned_on()
+                    .filter(is_alive)
+                    .map(|it| (it, pin.replicas[&it].granted))
+                    .collect(),
+            )
+        });
+        self.are_whole(cid, holders.unwrap_or_default()).await
     }
 
     /// Whether a leaving member confirms that nothing would be lost with it.

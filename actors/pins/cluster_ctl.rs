@@ -1,15 +1,17 @@
 //! ClusterCtlActor: on the leader, the shell around the planner that keeps every pin at its copies, and around
-//! the rebalancer.
+//! the rebalancer. It also has holders measure their replicas.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{Actor, AsyncContext, Handler, SpawnHandle};
+use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
 use ipfs_kit_core::cluster::timekeeper::STEP_MS_MAX;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::ops::{PinSizeList, PinSizes, SizesRequest};
 use ipfs_kit_core::rebalance::driver::{Facts, Progress, Rebalancer};
+use ipfs_kit_core::replicas::measuring::{self, Measuring};
 use ipfs_kit_core::replicas::replication::{self, Effect, Input, Note, Planner, Status};
 use tokio::time::Instant;
 
@@ -17,6 +19,7 @@ use crate::cluster::coordination::{Coordination, Submit};
 use crate::cluster::monitoring::HeardOf;
 use crate::cluster::outlook::Outlook;
 use crate::consensus::ConsensusHandle;
+use crate::content::measure::Measurer;
 use crate::deadlines;
 use crate::events::{LeadershipChanged, ViewMoved};
 use crate::pins::auditor::{self, Auditor};
@@ -30,6 +33,8 @@ use crate::supervision::{ActorRef, Ctx, supervised};
 const WITHIN: Duration = Duration::from_secs(4);
 /// How often it is looked who is away: whoever is not there fetches nothing, and somebody may wait for it.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How long a holder may take to report sizes.
+const SIZES_WITHIN: Duration = Duration::from_secs(30);
 /// Longest sleep between two looks.
 const WAKE_MAX: Duration = Duration::from_secs(60);
 /// Shortest sleep, so that a planner that wants to go on at once lets others have the thread.
@@ -60,6 +65,8 @@ pub struct Deps {
     pub heard: Shared<BTreeMap<NodeId, HeardOf>>,
     /// What the rebalancer is doing; shown to users.
     pub rebalancing: Shared<Progress>,
+    /// Measures this node's own replicas.
+    pub measurer: Measurer,
     /// None outside the simulator.
     pub bugs: PlantedBugs,
 }
@@ -76,6 +83,25 @@ pub struct ClusterCtlActor {
     /// The origin of the rebalancer's clock, which jumps of cluster time must not affect.
     created: Instant,
     is_rebalance_scheduled: bool,
+    measuring: Measuring,
+}
+
+#[derive(Message)]
+#[rtype(result = "()")]
+struct Measured(NodeId, Result<PinSizeList, String>);
+
+/// Asks a holder, and commits its response.
+async fn measure(deps: &Deps, node: NodeId, request: SizesRequest) -> Result<PinSizeList, String> {
+    let Auditor { rpc, view, node: me, .. } = &deps.auditor;
+    let response = match node == *me {
+        true => deps.measurer.measure(request.clone()).await,
+        false => rpc.run::<PinSizes>(view, node, &request, SIZES_WITHIN).await?,
+    };
+    if let Some(op) = measuring::command(request, &response) {
+        let asked = deps.coordination.ask_within(Submit::new(op, WITHIN), WITHIN * 2).await;
+        asked.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+    }
+    Ok(response)
 }
 
 impl ClusterCtlActor {
@@ -91,6 +117,7 @@ impl ClusterCtlActor {
             rebalancer: Rebalancer::default(),
             created: Instant::now(),
             is_rebalance_scheduled: false,
+            measuring: Measuring::default(),
         }
     }
 
@@ -121,6 +148,17 @@ impl ClusterCtlActor {
         self.deps.status.write(|shown| *shown = status);
     }
 
+    fn measure(&mut self, ctx: &mut Ctx<Self>) {
+        let (now_ms, away) = (self.created.elapsed().as_millis() as u64, self.deps.outlook.away());
+        let due = self.deps.consensus.state.read(|state| self.measuring.due(now_ms, state, &away));
+        for (node, request) in due {
+            let deps = self.deps.clone();
+            ctx.task("measure", None, async move {
+                Measured(node, measure(&deps, node, request).await)
+            });
+        }
+    }
+
     fn rebalance(&mut self, ctx: &mut Ctx<Self>) {
         if !self.leading {
             return;
@@ -133,6 +171,7 @@ impl ClusterCtlActor {
             away: &away,
             repair: self.planner.status(),
             free: &free,
+            is_measuring: deps.consensus.state.read(|state| self.measuring.has_backlog(state)),
         };
         let (rebalancer, mut steps) = (&mut self.rebalancer, Vec::new());
         let has_more =
@@ -216,7 +255,12 @@ impl Actor for ClusterCtlActor {
         let leading = self.deps.consensus.leading();
         self.lead(ctx, leading);
         ctx.run_interval(LOOK_EVERY, |actor, ctx| {
-            if actor.leading && actor.planner.tell_away(actor.deps.outlook.away()) {
+            if !actor.leading {
+                return;
+            }
+            actor.planner.usage = free_space::usage(&actor.deps.heard);
+            actor.measure(ctx);
+            if actor.planner.tell_away(actor.deps.outlook.away()) {
                 actor.drive(ctx, Input::Tick);
             }
             actor.rebalance(ctx);
@@ -260,5 +304,15 @@ impl Handler<ViewMoved> for ClusterCtlActor {
             }
             None => self.drive(ctx, Input::BecameLeader),
         }
+    }
+}
+
+impl Handler<Measured> for ClusterCtlActor {
+    type Result = ();
+
+    fn handle(&mut self, Measured(node, result): Measured, _: &mut Ctx<Self>) {
+        let response =
+            result.inspect_err(|reason| tracing::debug!(%node, %reason, "no sizes")).ok();
+        self.measuring.answered(self.created.elapsed().as_millis() as u64, node, response.as_ref());
     }
 }

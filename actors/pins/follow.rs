@@ -27,6 +27,7 @@ use crate::content::fetched::{TransferError, Transferred};
 use crate::content::guard::Whole;
 use crate::content::holdings::Holdings;
 use crate::content::pace::Purpose;
+use crate::content::store::{Collect, StoreActor};
 use crate::content::transfer::{Came, Transfer};
 use crate::deadlines;
 use crate::events::ViewMoved;
@@ -65,6 +66,8 @@ pub struct Deps {
     pub transfer: Transfer,
     /// Durable records of what is held.
     pub holdings: Holdings,
+    /// Deletes discarded replicas.
+    pub store: ActorRef<StoreActor>,
     /// Gossip.
     pub rpc: Rpc,
     /// Heartbeats.
@@ -96,6 +99,10 @@ pub struct FollowActor {
 #[derive(Message)]
 #[rtype(result = "()")]
 struct Restored(Result<(Vec<Held>, BTreeSet<Cid>, Expiries), String>);
+
+#[derive(Message)]
+#[rtype(result = "()")]
+struct Observed(Input);
 
 #[derive(Message)]
 #[rtype(result = "()")]
@@ -215,9 +222,13 @@ impl FollowActor {
         let earlier = view.read(|view| earlier_roots(view, self.deps.node, &cid));
         let is_direct = self.tracker.is_direct(&cid);
         let replica = Replica { root: cid.clone(), is_direct, earlier, sources, purpose };
+        let me = ctx.own_ref();
         // As long as blocks come.
         let task = ctx.task("fetch", None, async move {
-            let result = replica.fetch(&transfer, &holdings, &view).await;
+            let on_stall = |is_stalled| {
+                me.tell(Observed(Input::Stalled { cid: cid.clone(), attempt, is_stalled })).is_ok()
+            };
+            let result = replica.make(&transfer, &holdings, &view, on_stall).await;
             Fetched { cid, attempt, result }
         });
         self.fetches.insert(key, task);
@@ -426,9 +437,21 @@ impl Handler<ViewMoved> for FollowActor {
             Input::NotDesired { cid, .. } => self.tracker.is_tracking(cid),
             _ => true,
         });
+        if wishes.iter().any(|it| matches!(it, Input::Desired(it) if it.committed.is_discarded())) {
+            // Otherwise the next regular garbage collection deletes it.
+            let _ = self.deps.store.tell(Collect);
+        }
         if !wishes.is_empty() {
             self.drive(ctx, wishes);
         }
+    }
+}
+
+impl Handler<Observed> for FollowActor {
+    type Result = ();
+
+    fn handle(&mut self, Observed(input): Observed, ctx: &mut Ctx<Self>) {
+        self.drive(ctx, [input]);
     }
 }
 
@@ -457,7 +480,15 @@ impl Handler<Fetched> for FollowActor {
                     }
                     TransferError::Invalid { .. } => FailureClass::Permanent,
                 };
-                let reason = error.reason(&cid.to_cid());
+                let (blocks, mut reason) =
+                    (&self.deps.transfer.blocks, error.reason(&cid.to_cid()));
+                // A replica that lacks only a damaged block is worth keeping.
+                if class == FailureClass::Full
+                    && blocks.has(cid.to_cid())
+                    && blocks.damaged().is_empty()
+                {
+                    reason.insert_str(0, ReplicaState::NO_SPACE);
+                }
                 Input::FetchFailed { cid, attempt, reason: reason.into(), class }
             }
         };
@@ -534,7 +565,7 @@ impl Handler<RootAwaited> for FollowActor {
     type Result = ();
 
     fn handle(&mut self, RootAwaited { cid, by }: RootAwaited, ctx: &mut Ctx<Self>) {
-        if self.tracker.may_hurry(&cid) {
+        if self.tracker.is_tracking(&cid) {
             self.drive(ctx, [Input::Awaited { cid, by }]);
         }
     }

@@ -141,7 +141,12 @@ impl Outcomes {
     async fn believed(&self, node: NodeId, items: Vec<ReplicaReport>) -> Vec<ReplicaReport> {
         let trusted = self.auditor.trusts(node);
         let mut believed = Vec::new();
-        for item in items {
+        for mut item in items {
+            if let Some(reason) = item.state.reason_after(ReplicaState::NO_SPACE)
+                && !self.auditor.confirms(&item.cid).await
+            {
+                item.state = ReplicaState::failed(reason);
+            }
             let is_enough = item.state != ReplicaState::Pinned
                 || (trusted && !self.is_given_up(node, &item.cid));
             if is_enough

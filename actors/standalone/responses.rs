@@ -11,7 +11,7 @@ use ipfs_kit_core::ops::{self, Erased, PinInfo};
 use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_handlers::Context;
-use ipfs_kit_handlers::content::size::kind_and_size;
+use ipfs_kit_handlers::content::kind_and_size;
 use ipfs_kit_handlers::health::local_facts;
 use ipfs_kit_handlers::refusals::not_pinned;
 

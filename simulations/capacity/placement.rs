@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipfs_kit_core::constraint::Constraint;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::quantity::display_size;
-use ipfs_kit_core::replicas::placement::{Fleet, Wish};
+use ipfs_kit_core::replicas::placement::{self, Fleet, Wish};
 
 use super::cluster::{Cluster, Pin, cid_of};
 use super::description::{PinGroup, SAMPLE_MAX};
@@ -100,7 +100,8 @@ pub(super) fn place(cluster: &Cluster, batches: &[Batch], limit: u64) -> Result<
             let Batch { line, size_bytes, replicas: copies, .. } = batches[at];
             let (number, bytes) = (layout.pins.len(), count * size_bytes);
             let (cid, constraint) = (&cid_of(number), Constraint::ANYWHERE);
-            let wish = Wish { cid, copies, beside: &nobody, avoid: &nobody, constraint };
+            let wish =
+                Wish { cid, size_bytes: None, copies, beside: &nobody, avoid: &nobody, constraint };
             let is_full = |node: &NodeId| layout.free_bytes(cluster, *node) < bytes;
             let mut holders = fleet.choose(&wish).holders;
             if holders.iter().any(is_full) {
@@ -116,8 +117,8 @@ pub(super) fn place(cluster: &Cluster, batches: &[Batch], limit: u64) -> Result<
                 return Err(Mistake::at(line, message));
             }
             for node in &holders {
-                fleet.count(*node);
-                *loads.entry(*node).or_default() += 1;
+                fleet.count(*node, Some(bytes));
+                *loads.entry(*node).or_default() += placement::load(bytes);
                 *layout.used_bytes.entry(*node).or_default() += bytes;
             }
             if holders.len() < copies {
@@ -157,7 +158,7 @@ pub(super) fn resample(
     let pins = drawn.map(|(number, (at, count))| {
         let ((size_bytes, _, copies), (_, beside)) = &classes[at];
         let (cid, constraint) = (&cid_of(number), Constraint::ANYWHERE);
-        let wish = Wish { cid, copies: *copies, beside, avoid: lost, constraint };
+        let wish = Wish { cid, size_bytes: None, copies: *copies, beside, avoid: lost, constraint };
         let mut holders = fleet.choose(&wish).holders;
         holders.extend(beside);
         Pin { number, count, size_bytes: *size_bytes, holders }

@@ -9,6 +9,7 @@ use crate::constraint::Constraint;
 use crate::id::{Cid, ClusterId, Incarnation, NodeId, TokenId};
 use crate::index::{Head, ShardId};
 use crate::member::{Cordon, Liveness, MemberSpec, RaftStanding, Role};
+use crate::ops::{PinnedRoot, ReplicaSize};
 use crate::pin::{PinSpec, ReplicaReport};
 use crate::rebalance::rows::RebalanceStep;
 
@@ -300,6 +301,17 @@ pub enum Op {
     Upsert(Owner, Vec<Upsert>),
     /// Imports or removes denylist rules.
     Deny(DenyOp),
+    /// [`Op::Measure`] that also corrects the sizes and kinds that callers have stated.
+    VerifySizes(Vec<Verified>),
+}
+
+/// A holder's count of a pin.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Verified {
+    /// It is skipped if it is no longer pinned to that depth.
+    pub root: PinnedRoot,
+    /// What it found.
+    pub size: ReplicaSize,
 }
 
 /// The size of a pin, as a holder has counted it from verified blocks.

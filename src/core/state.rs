@@ -39,6 +39,7 @@ mod remote_files;
 mod remotes;
 mod restored;
 mod settings;
+mod sizes;
 mod standalone;
 mod tasks;
 #[cfg(test)]
@@ -124,6 +125,8 @@ pub struct ClusterState {
     pub(crate) holdings: BTreeMap<NodeId, Holdings>,
     /// Derived: pins by their numbers of replicas, and bytes by member.
     pub(crate) counters: counts::PinCounters,
+    /// The slots of the pins that are known never to have had a complete replica.
+    never_complete: roaring::RoaringBitmap,
     /// Derived: pins by their end.
     pub(crate) expiries: BTreeSet<(u64, Cid)>,
     /// Derived: the latest events.

@@ -24,7 +24,7 @@ use tokio::sync::mpsc;
 
 use crate::adding::grace_ends_ms;
 use crate::completeness::walk_until_missing;
-use crate::content::size::kind_and_size;
+use crate::content::kind_and_size;
 use crate::content::{blocks_of, read_failure};
 use crate::fetching::inspect_dag;
 use crate::import_pins::ImportPins;

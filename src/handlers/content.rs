@@ -1,7 +1,6 @@
 //! Reading and adding content.
 
 mod listing;
-pub mod size;
 pub(crate) mod walk;
 mod warm;
 
@@ -12,9 +11,12 @@ use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::{ByteRange, Failure, OpenFile, Walked};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::cache::Opened;
+use ipfs_kit_actors::content::file_bytes;
+pub use ipfs_kit_actors::content::file_bytes::kind_of;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
 use ipfs_kit_actors::content::tiers::Purpose;
+use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::hash::KNOWN;
 use ipfs_kit_content::import::EntryKind;
@@ -243,11 +245,16 @@ fn target_of(resolved: &Resolved) -> Option<String> {
     resolved.symlink_target.as_deref().map(name::path_text)
 }
 
-pub fn kind_of(kind: EntryKind) -> ContentKind {
-    match kind {
-        EntryKind::File => ContentKind::File,
-        EntryKind::Directory => ContentKind::Directory,
-        EntryKind::Symlink => ContentKind::Symlink,
+/// What a stored root is, and the bytes of its files, where known.
+pub async fn kind_and_size(ctx: &Context, root: &Cid) -> (ContentKind, Option<u64>) {
+    let (blocks, root) = (ctx.blocks.clone(), root.to_cid());
+    match work(&*ctx.executor, WorkLane::Bulk, move || {
+        file_bytes::count(&blocks, root, file_bytes::FULL_BUDGET)
+    })
+    .await
+    {
+        Ok(Some(files)) => (files.kind, files.bytes_max.is_none().then_some(files.bytes)),
+        _ => (ContentKind::Unknown, None),
     }
 }
 

@@ -36,7 +36,7 @@ impl Histogram {
         let (after, mut seen) = (self.after.clone(), 0);
         for pin in state.pins_after(after.as_ref()).take(SLICE) {
             let pin = pin.read();
-            let known = state.measured_bytes(&pin.spec.cid).or(pin.spec.size_bytes);
+            let known = state.known_bytes(&pin.spec);
             let size_bytes = known.unwrap_or(ASSUMED_BYTES);
             let key = (pin.spec.replicas_max, size_bytes.checked_ilog2());
             let (count, bytes) = self.buckets.entry(key).or_default();

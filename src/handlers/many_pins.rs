@@ -12,7 +12,6 @@ use ipfs_kit_core::ops::{
     self, CidRequest, Each, Handles, Line, Operation, PinCommitted, PinInfo, PinsAdd,
     PinsAddRequest, PinsAdded, PinsInfo, PinsStatus, PinsStatusRequest,
 };
-use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::{codec, limits, query};
 
@@ -61,12 +60,12 @@ pub async fn pins_add(
         });
         let (now_ms, avoid) = (ctx.now_committed_ms(), passed_over(ctx));
         let placed = consensus.state.read(|state| {
-            let mut fleet = Fleet::of(state);
+            let mut fleet = avoid.fleet(state);
             let place = |(at, request)| {
                 let planned =
                     plan_upsert(ctx, request, (owner, leecher), (state, &fleet), (now_ms, &avoid));
-                for holder in planned.iter().flat_map(|it| &it.claim.placed.holders) {
-                    fleet.count(*holder);
+                if let Ok(placed) = planned.as_ref().map(|it| &it.claim.placed) {
+                    placed.holders.iter().for_each(|it| fleet.count(*it, placed.spec.size_bytes));
                 }
                 (at, planned)
             };

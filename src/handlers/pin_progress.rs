@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_core::error_code::Code;
-use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::ops::{self, CidRequest, Handles, HolderFetch, ProgressList, ReplicaProgress};
 use ipfs_kit_core::pin::ReplicaState;
 
@@ -25,6 +25,19 @@ async fn fetch_here(ctx: &Context, root: &Cid) -> Result<HolderFetch, Failure> {
     Ok(HolderFetch { has_outside: !outside.is_empty(), is_held, source, bytes })
 }
 
+/// `None` if the holder does not respond.
+pub(crate) async fn fetch_of(
+    ctx: &Context,
+    node: NodeId,
+    request: &CidRequest,
+) -> Option<HolderFetch> {
+    let cluster = &ctx.cluster;
+    match node == cluster.node {
+        true => fetch_here(ctx, &request.cid).await.ok(),
+        false => ask_member::<ops::PinFetching>(cluster, node, request, ANSWER_WITHIN).await.ok(),
+    }
+}
+
 impl Handles<ops::PinFetching, Caller> for Context {
     async fn handle(&self, request: CidRequest, _: Caller) -> Result<HolderFetch, Failure> {
         fetch_here(self, &request.cid).await
@@ -33,18 +46,12 @@ impl Handles<ops::PinFetching, Caller> for Context {
 
 impl Handles<ops::PinProgress, Caller> for Context {
     async fn handle(&self, request: CidRequest, caller: Caller) -> Result<ProgressList, Failure> {
-        let cluster = &self.cluster;
         let pin = self.ask_for::<ops::PinStatus>(request.clone(), caller).await?;
         let (request, mut asked) = (&request, Vec::new());
         for replica in pin.replicas.iter().filter(|it| it.state == ReplicaState::Assigned) {
             let node = replica.node;
             asked.push(async move {
-                let fetch = match node == cluster.node {
-                    true => fetch_here(self, &request.cid).await.ok(),
-                    false => ask_member::<ops::PinFetching>(cluster, node, request, ANSWER_WITHIN)
-                        .await
-                        .ok(),
-                };
+                let fetch = fetch_of(self, node, request).await;
                 ReplicaProgress { node: Some(node), fetch }
             });
         }

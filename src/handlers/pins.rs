@@ -1,6 +1,6 @@
 //! Pins: the leader places them, any master shows them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_actors::pins::follow::{RootAssigned, RootAwaited};
+use ipfs_kit_actors::pins::free_space;
 use ipfs_kit_actors::pins::pin_news::Waiting;
 use ipfs_kit_actors::planted::Bug;
 use ipfs_kit_core::access::Visibility;
@@ -27,6 +28,7 @@ use ipfs_kit_core::ops::{
 };
 use ipfs_kit_core::pin::network::PUBLIC_KEY;
 use ipfs_kit_core::pin::{PinSpec, ReplicaState};
+use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::query;
 use ipfs_kit_core::replicas::pin_tracker::Desire;
 use ipfs_kit_core::replicas::placement::{Fleet, Wish};
@@ -60,9 +62,15 @@ pub struct PassedOver {
     distrusted: BTreeSet<NodeId>,
     /// Those who are not heard of: nobody is to wait until they return or are given up.
     away: BTreeSet<NodeId>,
+    /// Tells who is short of space.
+    usage: BTreeMap<NodeId, Usage>,
 }
 
 impl PassedOver {
+    pub fn fleet<'a>(&self, state: &'a ClusterState) -> Fleet<'a> {
+        Fleet::with_usage(state, &self.usage)
+    }
+
     pub fn contains(&self, node: NodeId) -> bool {
         self.distrusted.contains(&node) || self.away.contains(&node)
     }
@@ -99,7 +107,11 @@ fn distrusted(ctx: &Context) -> BTreeSet<NodeId> {
 
 /// Members that get new copies only where the others are too few.
 pub fn passed_over(ctx: &Context) -> PassedOver {
-    PassedOver { distrusted: distrusted(ctx), away: ctx.away() }
+    PassedOver {
+        distrusted: distrusted(ctx),
+        away: ctx.away(),
+        usage: free_space::usage(&ctx.cluster.heard),
+    }
 }
 
 pub async fn pin_status(
@@ -385,7 +397,7 @@ impl Handles<ops::PinAdd, Caller> for Context {
         let is_marked_later = request.metadata.contains_key(PUBLIC_KEY)
             && consensus.state.read(|state| state.pins().contains_key(&cid));
         let (op, dropped) = consensus.state.read(|state| {
-            let mut fleet = Fleet::of(state);
+            let mut fleet = avoid.fleet(state);
             if self.bugs.has(Bug::Zones) {
                 fleet.ignore_zones();
             }
@@ -463,13 +475,13 @@ pub fn place_beside(
     fleet: &Fleet<'_>,
     spec: PinSpec,
     constraint: Constraint,
-    PassedOver { distrusted, away }: &PassedOver,
+    PassedOver { distrusted, away, .. }: &PassedOver,
     beside: &BTreeSet<NodeId>,
 ) -> Result<PlacedClaim, Failure> {
     let copies = usize::from(spec.replicas_max).saturating_sub(beside.len());
     let avoid: BTreeSet<NodeId> = distrusted.union(away).copied().collect();
-    let cid = &spec.cid;
-    let wish = Wish { cid, copies, beside, avoid: &avoid, constraint: &constraint };
+    let (cid, size_bytes) = (&spec.cid, spec.size_bytes);
+    let wish = Wish { cid, size_bytes, copies, beside, avoid: &avoid, constraint: &constraint };
     let mut choice = fleet.choose(&wish);
     if away.iter().any(|node| fleet.is_first_choice(*node)) {
         // Masters don't stand in for workers that are back in a moment.

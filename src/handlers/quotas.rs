@@ -12,7 +12,7 @@ use ipfs_kit_core::claim::UserId;
 use ipfs_kit_core::command::{Measured, Op};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::member::{Member, Role};
-use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles};
+use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles, PinSizeList, SizesRequest};
 use ipfs_kit_core::pin::{Pin, SharedPin, direct};
 use ipfs_kit_core::state::ClusterState;
 use tokio::time::Instant;
@@ -119,5 +119,11 @@ async fn measure(
 impl Handles<ops::PinMeasure, Caller> for Context {
     async fn handle(&self, request: CidRequest, _: Caller) -> Result<DagFigures, Failure> {
         self.ask::<ops::DagStat>(request).await
+    }
+}
+
+impl Handles<ops::PinSizes, Caller> for Context {
+    async fn handle(&self, request: SizesRequest, _: Caller) -> Result<PinSizeList, Failure> {
+        Ok(self.cluster.measurer.measure(request).await)
     }
 }

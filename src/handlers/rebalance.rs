@@ -2,21 +2,25 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::pins::free_space;
 use ipfs_kit_core::command::Op;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{
-    self, CidRequest, Handles, Nothing, PinExplanation, RebalancePlan, RebalanceStatus,
+    self, CidRequest, Handles, Nothing, PinExplanation, PlacementReason, RebalancePlan,
+    RebalanceStatus,
 };
 use ipfs_kit_core::query;
 use ipfs_kit_core::rebalance::report::{self, Preview};
 use ipfs_kit_core::rebalance::rows::RebalanceStep;
-use ipfs_kit_core::replicas::explain::explain;
+use ipfs_kit_core::replicas::explain::{explain, note_fetch};
 use ipfs_kit_core::state::ClusterState;
 use tokio::time::Instant;
 
+use crate::pin_progress::fetch_of;
+use crate::pins::passed_over;
 use crate::refusals::not_pinned;
 use crate::{Caller, Context, failure};
 
@@ -86,10 +90,22 @@ impl Handles<ops::ClusterRebalanceStatus, Caller> for Context {
 impl Handles<ops::PinExplain, Caller> for Context {
     async fn handle(&self, request: CidRequest, caller: Caller) -> Result<PinExplanation, Failure> {
         let (away, visibility) = (self.away(), caller.principal.visibility());
+        let avoid = passed_over(self);
         let look = |state: &ClusterState| {
             let pin = state.pins().get(&request.cid)?.read();
-            query::visible_pin(state, &away, &pin, visibility).map(|_| explain(state, &away, &pin))
+            query::visible_pin(state, &away, &pin, visibility)
+                .map(|_| explain(state, avoid.fleet(state), &away, &pin))
         };
-        self.linearizable(look).await?.ok_or_else(|| not_pinned(&request.cid))
+        let mut found = self.linearizable(look).await?.ok_or_else(|| not_pinned(&request.cid))?;
+        let (request, mut asked) = (&request, Vec::new());
+        for member in found.members.iter_mut().filter(|it| it.reason == PlacementReason::Fetching) {
+            asked.push(async move {
+                if let Some(fetch) = fetch_of(self, member.node, request).await {
+                    note_fetch(member, fetch);
+                }
+            });
+        }
+        join_all(asked).await;
+        Ok(found)
     }
 }

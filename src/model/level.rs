@@ -98,6 +98,10 @@ pub enum Feature {
     TableBudgets,
     /// The cluster remembers the last offer that it accepted from each joining node.
     Receipts,
+    /// Holders verify the size of every pin.
+    VerifiedSizes,
+    /// Partial replicas that do not fit are released.
+    DiscardedPartials,
 }
 
 impl Level {
@@ -138,7 +142,10 @@ impl Level {
             | Feature::RemoteFiles
             | Feature::FullHealth
             | Feature::ConfirmedLeave => 13,
-            Feature::TableBudgets | Feature::Receipts => 14,
+            Feature::TableBudgets
+            | Feature::Receipts
+            | Feature::VerifiedSizes
+            | Feature::DiscardedPartials => 14,
         };
         self.0 >= since
     }

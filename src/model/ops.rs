@@ -43,6 +43,7 @@ mod pin_add;
 mod pin_check;
 mod pin_local;
 mod pin_network;
+mod pin_sizes;
 mod pin_summary;
 mod pin_wait;
 mod pins;
@@ -126,6 +127,7 @@ pub use pin_local::{LocalPin, LocalPinPage, LocalPinsRequest};
 pub use pin_network::{
     AnnouncedRequest, AnnouncedRoots, FetchSource, HolderFetch, ProgressList, ReplicaProgress,
 };
+pub use pin_sizes::{PinSizeList, PinnedRoot, ReplicaSize, SIZES_MAX, SizesRequest};
 pub use pin_summary::{NamespaceCount, PinSummary};
 pub use pin_wait::PinWaitRequest;
 pub use pins::{

@@ -89,6 +89,22 @@ pub enum ReplicaState {
 }
 
 impl ReplicaState {
+    /// How a reason begins if the holder asks to delete its partial replica. Older members cannot decode another state.
+    pub const NO_SPACE: &str = "out of space: ";
+    /// What that becomes if it may.
+    pub const DISCARDED: &str = "out of space, so the partial replica was deleted: ";
+
+    /// The rest of a failure's reason, if it begins so.
+    pub fn reason_after(&self, prefix: &str) -> Option<&str> {
+        let Self::Failed { reason } = self else { return None };
+        reason.strip_prefix(prefix)
+    }
+
+    /// Whether its blocks are left to garbage collection.
+    pub fn is_discarded(&self) -> bool {
+        self.reason_after(Self::DISCARDED).is_some()
+    }
+
     /// A failure whose reason is cut to what is replicated.
     pub fn failed(reason: &str) -> Self {
         let end = reason.floor_char_boundary(limits::REASON_LEN_BYTES_MAX);

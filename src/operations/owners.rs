@@ -93,7 +93,8 @@ unary! {
         NodeMoving NodeProbe NodeReach NodeReceipt NodeRm NodeRole NodeShow NodeUnassigned NodeUncordon
         PinAdd PinAdopt
         PinAssigned PinCheck PinClaims PinExplain PinFetching PinHurry PinKnown PinLs PinMeasure PinProgress
-        PinRecover PinRm PinSet PinStatus PinUpdate PinWait PinsAdd PinsStatus PubsubLs PubsubPeers PubsubPub
+        PinRecover PinRm PinSet PinSizes
+        PinStatus PinUpdate PinWait PinsAdd PinsStatus PubsubLs PubsubPeers PubsubPub
         RaftLog RaftPeersShow RaftSnapshotTake RoleAdvised RoleShow RolesDecided RolesPlanned RoutingClosest
         RoutingFindPeer RoutingFindProviders RoutingProvide StoreGc StoreLs StoreStat SwarmConnect
         SwarmDisconnect SwarmPeers SwarmPing TaskCancel TaskChanges TaskCheck TaskExplain TaskForecast

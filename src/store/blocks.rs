@@ -57,6 +57,7 @@ pub use gc::{GcError, GcSession, SweepControl, SweepProgress, SweepReport};
 pub use key::{Key, Matches, Multihash, VerifiedBlock};
 pub use lease::{Lease, LeaseError, LeaseId, MAX_LEASE_REASON_BYTES, MAX_LEASED_ROOTS, MAX_LEASES};
 pub use open::{Finding, OpenReport};
+pub use reading::Stored;
 pub use recent::CHUNK_BYTES;
 pub use scratch::ScratchFile;
 

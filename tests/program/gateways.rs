@@ -11,12 +11,13 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use ipfs_kit_content::car::CarReader;
-use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::cid::{Cid, Codec, Version, sha2_256_cid};
 use ipfs_kit_content::limits::MAX_BLOCK_LEN_BYTES;
+use serde_json::json;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use super::cache::touched;
-use super::harness::{Node, PATIENCE, Place, free_address, text};
+use super::harness::{Node, PATIENCE, Place, free_address, http_post, text};
 
 /// How a gateway treats those who ask.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -38,6 +39,8 @@ enum Manner {
     Limits,
     /// It answers everything with a page.
     Page,
+    /// It never answers for what it does not have.
+    Hangs,
 }
 
 /// A server that has one DAG.
@@ -91,6 +94,7 @@ async fn serve(
         Manner::Limits if served.asked.lock().unwrap().len() <= 3 => {
             return (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "1")]).into_response();
         }
+        Manner::Hangs if !served.blocks.contains_key(&cid) => std::future::pending().await,
         Manner::Page => return axum::response::Html("Please log in").into_response(),
         _ => {}
     }
@@ -338,4 +342,23 @@ async fn a_redirect_from_http_to_https_is_followed_if_the_certificate_is_trusted
     let settings = [gateways, ("SSL_CERT_FILE", text(&authority))];
     let reader = Node::up(&reader.stopped().await, &settings).await;
     assert_eq!(reader.says(&["cat", &cid]).await, content);
+}
+
+#[tokio::test]
+async fn dead_pins_do_not_hold_up_one_that_a_gateway_has() {
+    let place = Place::new();
+    let (_, root, car) = tree(&place).await;
+    let gateway = Gateway::of(&car, Manner::Hangs).await;
+    let folder = place.master("m").await.stopped().await;
+    let master = Node::up(&folder, &[("IPFS_KIT_GATEWAYS", &gateway.url)]).await;
+    master.works("ready").await;
+    let dead = |n: u8| sha2_256_cid(Version::V1, Codec::DagPb, &[n]).to_string();
+    master.says(&["pin", "add", &dead(0)]).await;
+    master.until(&["pin", "explain", &dead(0)], |it| it.to_string().contains("is looking")).await;
+    let pins = (1..120).map(|n| json!({ "cid": if n == 60 { root.clone() } else { dead(n) } }));
+    let request = json!({ "pins": Vec::from_iter(pins) }).to_string();
+    http_post(&master, "/api/v1/call/pins.add", &request).await;
+    master.until(&["pin", "status", &root], |pin| pin["replicas_live"] == 1).await;
+    assert!(!master.log().contains("timed out"), "it has waited for dead pins to fail");
+    master.until(&["pin", "explain", &dead(30)], |it| it.to_string().contains("is waiting")).await;
 }

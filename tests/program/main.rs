@@ -54,6 +54,7 @@ mod service;
 mod serving;
 mod settings;
 mod signals;
+mod sizes;
 #[path = "../harness/skip.rs"]
 mod skip;
 mod streams;

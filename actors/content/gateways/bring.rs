@@ -51,12 +51,14 @@ pub(super) async fn bring(
     let (wanted, came) = (BTreeMap::new(), Transferred::default());
     let mut incoming = Incoming { walk, wanted, blocks, came, progress };
     incoming = on_bulk(to, incoming, Incoming::look_ahead).await?;
+    let single = &gateways.with_own_turn();
     if Codec::of(root) != Some(Codec::Raw) {
-        incoming = as_cars(gateways, root, to, incoming).await?;
+        incoming = as_cars(single, root, to, incoming).await?;
     }
     let mut missed = None;
     while missed.is_none() && !incoming.wanted.is_empty() {
         let batch: Vec<Cid> = incoming.wanted.values().map(|it| it[0]).take(REQUESTS_MAX).collect();
+        let gateways = if batch.len() == 1 { single } else { gateways };
         let answers = join_all(batch.iter().map(|cid| gateways.block(*cid))).await;
         missed = answers.iter().find_map(|answer| answer.clone().err());
         let found = batch.into_iter().zip(answers).filter_map(|(cid, it)| Some((cid, it.ok()?)));

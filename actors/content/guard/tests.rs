@@ -1,28 +1,10 @@
 //! Pins of what is here, with a collection at every point of them.
 
-use std::sync::Arc;
-
-use ipfs_kit_content::cid::{Version, sha2_256_cid};
-use ipfs_kit_content::hash::matches;
 use ipfs_kit_content::ipld::{Ipld, encode};
-use ipfs_kit_store::blocks::{
-    BlockStoreOptions, GcSession, SweepControl, SweepProgress, VerifiedBlock,
-};
-use ipfs_kit_store::disk::SimDisk;
+use ipfs_kit_store::blocks::{GcSession, SweepControl, SweepProgress};
 
 use super::*;
-
-fn store() -> BlockStore {
-    let disk = Arc::new(SimDisk::new(1));
-    BlockStore::open(disk, "blocks", BlockStoreOptions::new([7; 16], matches)).unwrap().0
-}
-
-fn put(blocks: &BlockStore, codec: Codec, bytes: &[u8]) -> Cid {
-    let cid = sha2_256_cid(Version::V1, codec, bytes);
-    let block = VerifiedBlock::already_checked(cid, bytes.to_vec().into());
-    blocks.put_verified(&[block]).unwrap();
-    cid
-}
+use crate::content::fixture::{put, store};
 
 /// A root over a node over a leaf.
 fn tree(blocks: &BlockStore) -> [Cid; 3] {

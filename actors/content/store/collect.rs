@@ -92,7 +92,12 @@ fn roots(deps: &Deps) -> Vec<id::Cid> {
     let sorted = roots.len();
     deps.view.read(|view| {
         for (root, pin) in view.pins() {
-            let is_direct = !root.is_raw() && direct::is_direct(&pin.read().spec.metadata);
+            let pin = (!root.is_raw()).then(|| pin.read());
+            let replica = pin.as_ref().and_then(|pin| pin.replicas.get(&deps.node));
+            if replica.is_some_and(|replica| replica.state.is_discarded()) {
+                continue;
+            }
+            let is_direct = pin.is_some_and(|pin| direct::is_direct(&pin.spec.metadata));
             let root = scope(root, is_direct);
             if roots[..sorted].binary_search(&root).is_err() {
                 roots.push(root);

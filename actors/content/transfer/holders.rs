@@ -11,6 +11,7 @@ use ipfs_kit_core::pin::{ReplicaState, network};
 use tokio::time::Instant;
 
 use crate::content::members::Members;
+use crate::content::progress::Progress;
 
 const PAUSE_FIRST: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_millis(400);
@@ -31,7 +32,7 @@ impl<'a> OtherHolders<'a> {
     }
 
     /// Waits while one of them is fetching the root, and returns whether it can now be copied.
-    pub(super) async fn has_fetched(&mut self) -> bool {
+    pub(super) async fn has_fetched(&mut self, progress: &Progress) -> bool {
         // Asking costs as much as a single block does.
         if Codec::of(&self.root.to_cid()) == Some(Codec::Raw) {
             return false;
@@ -46,6 +47,9 @@ impl<'a> OtherHolders<'a> {
             };
             let answers = join_all(self.assigned().into_iter().map(ask)).await;
             let answers: Vec<_> = answers.into_iter().flatten().collect();
+            progress.set_lacks_member(
+                answers.iter().all(|(_, it)| it.source.is_none() || it.bytes == 0),
+            );
             match self.holders.decide(self.begun.elapsed().as_millis() as u64, &answers) {
                 Decision::Wait => tokio::time::sleep(pause).await,
                 decision => return decision == Decision::Copy,

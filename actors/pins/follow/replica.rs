@@ -1,5 +1,6 @@
 //! How much has to be fetched for a replica: the root block, the changes since an earlier root, or the whole DAG.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use ipfs_kit_content::{cid, dag_pb};
@@ -10,6 +11,8 @@ use ipfs_kit_core::files::read_namespace;
 use ipfs_kit_core::files::{self, NAMESPACE_KEY};
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::pin::{SharedPin, direct};
+use ipfs_kit_core::quantity::display_size;
+use tokio::time::Instant;
 
 use crate::content::fetched::{TransferError, Transferred};
 use crate::content::guard::{Guard, Whole};
@@ -21,6 +24,10 @@ use crate::content::transfer::Transfer;
 use crate::ports::{WorkLane, work};
 use crate::shared::SharedView;
 
+/// Also how long a fetch that has received nothing keeps its slot.
+const WATCH_INTERVAL: Duration = Duration::from_millis(125);
+/// How long one keeps its slot after a block. On a slow link they are far apart.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
 const VIEW_POLLS: u32 = 40;
 const VIEW_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -35,7 +42,36 @@ pub(super) struct Replica {
 }
 
 impl Replica {
-    pub(super) async fn fetch(
+    /// Fetches it, unless it is known not to fit. `on_stall` hears when it begins and ceases to wait for a source.
+    pub(super) async fn make(
+        self,
+        transfer: &Transfer,
+        holdings: &Holdings,
+        view: &SharedView,
+        on_stall: impl Fn(bool) -> bool,
+    ) -> Result<(Transferred, Whole), TransferError> {
+        let scope = direct::scope(&self.root, self.is_direct);
+        let (blocks, fetches) = (&transfer.blocks, &transfer.outside.fetches);
+        if let Some(needed) = fetches.needed_bytes(&scope).filter(|_| !blocks.has(scope))
+            && let Ok(stat) = blocks.stat()
+            && stat.free_bytes < needed
+        {
+            let (needed, free) = (display_size(needed), display_size(stat.free_bytes));
+            let reason = format!("they did not fit; a retry needs {needed} free, and {free} are");
+            return Err(TransferError::Store { full: true, reason });
+        }
+        let fetched = tokio::select! {
+            biased;
+            fetched = self.fetch(transfer, holdings, view) => fetched,
+            never = watch(transfer, scope, on_stall) => match never {},
+        };
+        if let Err(TransferError::Store { full: true, .. }) = fetched {
+            fetches.run_out_of_space(scope);
+        }
+        fetched
+    }
+
+    async fn fetch(
         self,
         transfer: &Transfer,
         holdings: &Holdings,
@@ -65,6 +101,28 @@ impl Replica {
             fetched = Box::pin(removal.fetch(&scope, base, &sources, purpose)).await;
         }
         Ok((fetched?.0, guard.whole()))
+    }
+}
+
+/// Follows the progress of a fetch. `on_stall` is repeated until it returns `true`.
+async fn watch(
+    transfer: &Transfer,
+    scope: cid::Cid,
+    on_stall: impl Fn(bool) -> bool,
+) -> Infallible {
+    let fetches = &transfer.outside.fetches;
+    let (mut seen, mut stalls_at) = (fetches.of(&scope).1, Instant::now());
+    let mut was_stalled = false;
+    loop {
+        tokio::time::sleep(WATCH_INTERVAL).await;
+        let bytes = fetches.of(&scope).1;
+        if std::mem::replace(&mut seen, bytes) != bytes {
+            stalls_at = Instant::now() + SILENCE_MAX;
+        }
+        let is_stalled = fetches.lacks_member(&scope) && Instant::now() >= stalls_at;
+        if is_stalled != was_stalled && on_stall(is_stalled) {
+            was_stalled = is_stalled;
+        }
     }
 }
 

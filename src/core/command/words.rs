@@ -60,6 +60,7 @@ impl Op {
             Self::Attributed { author, op } => {
                 format!("{}, by the token {}", op.to_op().in_words(), author.token)
             }
+            Self::VerifySizes(sizes) => format!("verify the sizes of {} pins", sizes.len()),
             Self::Deny(_) => "change the denylist".to_owned(),
             Self::Task(op) => op.in_words(),
             Self::Rebalance(step) => step.in_words(),

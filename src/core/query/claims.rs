@@ -22,7 +22,7 @@ fn own_claim(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: Cl
         cid: pin.spec.cid.clone(),
         metadata: direct::marked(claim.metadata.clone(), false),
         claim: claim_info(state, away, pin, claim),
-        size_bytes: state.measured_bytes(&pin.spec.cid).or(pin.spec.size_bytes),
+        size_bytes: state.known_bytes(&pin.spec),
         holders: pin.replicas.keys().copied().collect(),
     }
 }

@@ -44,6 +44,8 @@ pub struct Facts<'a> {
     pub repair: replication::Status,
     /// See [`Search::new`].
     pub free: &'a BTreeMap<NodeId, u64>,
+    /// Holders have many sizes still to report, so a search would start from wrong loads.
+    pub is_measuring: bool,
 }
 
 /// What only the leader knows of a run.
@@ -221,9 +223,8 @@ impl Rebalancer {
     }
 
     fn obstacle(&self, facts: &Facts<'_>) -> Option<RebalanceWait> {
-        let replication::Status { paused, queued, repairing, replacing, scanned, .. } =
-            facts.repair;
-        if paused.is_some() || queued > 0 || repairing > 0 || replacing > 0 || !scanned {
+        let replication::Status { paused, is_copying, replacing, scanned, .. } = facts.repair;
+        if paused.is_some() || is_copying || replacing > 0 || !scanned {
             return Some(RebalanceWait::Repair);
         }
         (facts.now_ms < self.settled_at_ms).then_some(RebalanceWait::Members)
@@ -246,7 +247,8 @@ impl Rebalancer {
             let has_budget = work.budget.allows(now_ms, bytes_s);
             self.waiting = obstacle.or((!has_budget).then_some(RebalanceWait::Bandwidth));
             let in_progress = moving + self.beginning.len();
-            if self.waiting.is_some() || in_progress >= MOVES_MAX {
+            let lacks_sizes = facts.is_measuring && work.search.is_none();
+            if self.waiting.is_some() || lacks_sizes || in_progress >= MOVES_MAX {
                 return false;
             }
             let search = work.search.get_or_insert_with(|| Search::new(state, facts.free));
@@ -303,7 +305,7 @@ impl Rebalancer {
             (self.work.search, self.check_at_ms) = (None, 0);
             return false;
         }
-        if facts.now_ms < self.check_at_ms || self.obstacle(facts).is_some() {
+        if facts.now_ms < self.check_at_ms || facts.is_measuring || self.obstacle(facts).is_some() {
             return false;
         }
         let search = self.work.search.get_or_insert_with(|| Search::dry_run(state, facts.free));

@@ -80,10 +80,6 @@ fn hash_of(cid: &Cid) -> u64 {
     hash.as_bytes().first_chunk::<8>().map_or(0, |word| u64::from_le_bytes(*word))
 }
 
-fn known_bytes(state: &ClusterState, pin: &Pin) -> Option<u64> {
-    state.measured_bytes(&pin.spec.cid).or(pin.spec.size_bytes)
-}
-
 impl Search {
     /// A search whose caller carries out the moves of each pass before the next one. `free` has the bytes that members
     /// may be given; one that is absent has no limit.
@@ -192,7 +188,7 @@ impl Search {
                 *holder = overlay.get(&(hash, *holder)).copied().unwrap_or(*holder);
             }
         }
-        let size = known_bytes(state, pin).unwrap_or(ASSUMED_BYTES).max(1);
+        let size = state.known_bytes(&pin.spec).unwrap_or(ASSUMED_BYTES).max(1);
         Item { size, holders, places: state.placements(pin) }
     }
 
@@ -203,7 +199,7 @@ impl Search {
         }
         if self.survey.loads.is_none() {
             self.survey.pins += 1;
-            self.survey.unsized_pins += u64::from(known_bytes(state, pin).is_none());
+            self.survey.unsized_pins += u64::from(state.known_bytes(&pin.spec).is_none());
         }
     }
 

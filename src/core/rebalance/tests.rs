@@ -109,6 +109,7 @@ impl Cluster {
         let (root, nobody) = (cid(n), BTreeSet::new());
         let wish = Wish {
             cid: &root,
+            size_bytes: None,
             copies: replicas.into(),
             beside: &nobody,
             avoid: &nobody,
@@ -206,6 +207,7 @@ impl Cluster {
             away: &self.away,
             repair: self.planner.status(),
             free: &self.free,
+            is_measuring: false,
         };
         let mut steps = Vec::new();
         let has_more = self.rebalancer.step(&self.world.state, &facts, &mut steps);

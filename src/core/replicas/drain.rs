@@ -148,7 +148,14 @@ fn obstacle_in(
         return None;
     }
     let avoid = pin.replicas.keys().copied().collect();
-    let wish = Wish { cid: &pin.spec.cid, copies: 1, beside: &beside, avoid: &avoid, constraint };
+    let wish = Wish {
+        cid: &pin.spec.cid,
+        size_bytes: None,
+        copies: 1,
+        beside: &beside,
+        avoid: &avoid,
+        constraint,
+    };
     let shortfall = fleet.choose(&wish).shortfall?;
     let why = failed.into_iter().chain(
         shortfall

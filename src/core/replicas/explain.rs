@@ -9,8 +9,9 @@ use crate::claim::Placement;
 use crate::constraint::Constraint;
 use crate::id::NodeId;
 use crate::member::{Liveness, Member};
-use crate::ops::{MemberExplanation, PinExplanation, PlacementReason};
+use crate::ops::{HolderFetch, MemberExplanation, PinExplanation, PlacementReason};
 use crate::pin::{Pin, ReplicaState};
+use crate::quantity::display_size;
 use crate::rebalance::rows::{MoveReason, ReplicaMove};
 use crate::replicas::placement::{self, Fleet, Rejection, Wish};
 use crate::state::ClusterState;
@@ -22,6 +23,7 @@ type Reason = (PlacementReason, String);
 
 struct Context<'a> {
     pin: &'a Pin,
+    size_bytes: Option<u64>,
     away: &'a BTreeSet<NodeId>,
     fleet: Fleet<'a>,
     /// Never empty: a pin without constraints has one that admits every member.
@@ -34,7 +36,12 @@ struct Context<'a> {
 }
 
 /// Explains a pin of this state. `away` are the members that are down and do not count as lost yet.
-pub fn explain(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> PinExplanation {
+pub fn explain(
+    state: &ClusterState,
+    fleet: Fleet<'_>,
+    away: &BTreeSet<NodeId>,
+    pin: &Pin,
+) -> PinExplanation {
     let (replicas_min, replicas_max) = (pin.spec.replicas_min, pin.spec.replicas_max);
     let mut places = state.placements(pin);
     if places.is_empty() {
@@ -49,7 +56,8 @@ pub fn explain(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> PinE
     let mut context = Context {
         pin,
         away,
-        fleet: Fleet::of(state),
+        fleet,
+        size_bytes: state.known_bytes(&pin.spec),
         places,
         holders: state.members().values().filter(counts).collect(),
         chosen: Vec::new(),
@@ -74,10 +82,22 @@ pub fn explain(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin) -> PinE
             assigned: replica.is_some(),
             reason,
             detail,
+            fetch: None,
         }
     };
     let members = pin.replicas.keys().chain(others).map(describe).collect();
     PinExplanation { cid: pin.spec.cid.clone(), replicas_min, replicas_max, members }
+}
+
+/// Adds what a holder has said of its incomplete replica.
+pub fn note_fetch(member: &mut MemberExplanation, fetch: HolderFetch) {
+    member.detail = match (fetch.source, fetch.bytes) {
+        _ if fetch.is_held => "has fetched its replica, and is reporting it".to_owned(),
+        (None, _) => "is waiting for its turn to fetch, or for its next attempt".to_owned(),
+        (Some(_), 0) => "is looking for a source, and has received nothing yet".to_owned(),
+        (Some(_), bytes) => format!("is fetching its replica; {} so far", display_size(bytes)),
+    };
+    member.fetch = Some(fetch);
 }
 
 fn of_former(state: &ClusterState, node: NodeId) -> Reason {
@@ -131,6 +151,7 @@ impl Context<'_> {
         avoid.extend(self.pin.replicas.keys().copied());
         let wish = Wish {
             cid: &self.pin.spec.cid,
+            size_bytes: self.size_bytes,
             copies: usize::from(place.replicas_max).saturating_sub(beside.len()),
             beside: &beside,
             avoid: &avoid,
@@ -201,7 +222,7 @@ impl Context<'_> {
             return (reason, format!("{detail}; its replica is surplus"));
         }
         if *replica == ReplicaState::Assigned {
-            return (PlacementReason::Fetching, "is fetching its replica".to_owned());
+            return (PlacementReason::Fetching, "has not completed its replica".to_owned());
         }
         let note = if member.cordon().is_some() {
             ", which a cordoned member keeps".to_owned()

@@ -14,7 +14,8 @@
 //!
 //! What somebody waits for goes first, in turns of those who wait; the others' bulks fill the other places. Single blocks
 //! are fetched together, for a bounded time. Slow content has a queue of its own, and whatever holds a place for too long
-//! gives its turn to those that wait, so content that nobody can deliver never keeps the rest from being fetched.
+//! gives its turn to those that wait. A fetch that waits for a source outside the cluster takes no slot. If there are many
+//! of those, each gets a short try, and then waits for a full search in a queue of their own.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -141,6 +142,7 @@ impl Entry {
                 };
                 Line::Together(Source { kind, first })
             }
+            _ if is_retry && desire.sources.is_empty() => Line::Place(Queue::Search),
             Some(size_bytes) if size_bytes >= config.slow_bytes => Line::Place(Queue::Slow),
             _ if is_retry => Line::Place(Queue::Slow),
             _ => Line::Place(Queue::Fast),
@@ -232,13 +234,18 @@ impl PinTracker {
     pub fn status(&self) -> Status {
         Status {
             tracked: self.entries.len(),
-            fetching: Queue::ALL.map(|queue| self.queues.fetching(queue)).iter().sum::<usize>()
+            fetching: Queue::ALL
+                .map(|queue| self.queues.fetching(queue) + self.queues.stalled(queue))
+                .iter()
+                .sum::<usize>()
                 + self.queues.together.fetching(),
             untried: self.queues.waiting(Queue::Awaited)
                 + self.queues.waiting(Queue::Fast)
                 + self.queues.together.waiting(Kind::First)
                 + self.queues.together.waiting(Kind::Further),
-            slow: self.queues.waiting(Queue::Slow) + self.queues.together.waiting(Kind::Retry),
+            slow: self.queues.waiting(Queue::Slow)
+                + self.queues.waiting(Queue::Search)
+                + self.queues.together.waiting(Kind::Retry),
         }
     }
 

@@ -11,13 +11,16 @@ use std::fmt;
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId};
 use crate::member::{HoldChoice, Liveness, Member, Role};
-use crate::state::ClusterState;
+use crate::proto::Usage;
+use crate::state::{ClusterState, Load};
 
 /// A member over this part of its fair share, in percent, is passed over while others fit.
 const LOAD_CAP_PERCENT: u128 = 110;
 /// Pins that a member may be over its fair share in any case: without it, small clusters would answer
 /// every count of three or four with movement.
 const LOAD_SLACK_PINS: u64 = 4;
+/// A replica adds 1 to a member's load, and 1 more for each so many bytes. A pin of unknown size needs so much space.
+const LOAD_UNIT_BYTES: u64 = 1 << 20;
 /// How many times the usual weight a member is believed to have before it has shown more.
 const UNSEEN_WEIGHT_FACTOR: u64 = 4;
 /// How many times the weight that it has shown by what it holds.
@@ -30,6 +33,8 @@ pub const REJECTED_MAX: usize = 64;
 pub struct Wish<'a> {
     /// The pin.
     pub cid: &'a Cid,
+    /// Its size, where known. It may overstate what a holder lacks, so it excludes nobody.
+    pub size_bytes: Option<u64>,
     /// New holders wanted.
     pub copies: usize,
     /// Holders that stay; new ones are placed beside them, in other zones where possible.
@@ -154,11 +159,25 @@ struct Total {
     load: u64,
 }
 
+#[derive(Clone, Copy)]
+struct Space {
+    free_bytes: u64,
+    /// What unfinished replicas will take of it.
+    pending_bytes: u64,
+}
+
+/// What one replica adds to a member's load.
+pub fn load(size_bytes: u64) -> u64 {
+    1 + size_bytes / LOAD_UNIT_BYTES
+}
+
 /// The members and what each is asked to hold, as a base for many placements.
 pub struct Fleet<'a> {
     members: &'a BTreeMap<NodeId, Member>,
-    /// Pins assigned, by member that may get more.
+    /// By member that may get more; see [`load`].
     loads: BTreeMap<NodeId, u64>,
+    /// Of those that have reported it.
+    spaces: BTreeMap<NodeId, Space>,
     /// What each of them is believed to weigh.
     weights: BTreeMap<NodeId, u64>,
     totals: BTreeMap<Tier, Total>,
@@ -175,6 +194,7 @@ struct Ranked<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LoadRule {
     UnderCap,
+    Fits,
     Any,
 }
 
@@ -186,23 +206,46 @@ enum ZoneRule {
 
 /// The order in which rules are given up: balance before zone spread, because an uneven fleet is slower
 /// and two copies in one rack are lost.
-const RELAXATIONS: [(ZoneRule, LoadRule); 4] = [
+const RELAXATIONS: [(ZoneRule, LoadRule); 6] = [
     (ZoneRule::Distinct, LoadRule::UnderCap),
+    (ZoneRule::Distinct, LoadRule::Fits),
     (ZoneRule::Distinct, LoadRule::Any),
     (ZoneRule::Any, LoadRule::UnderCap),
+    (ZoneRule::Any, LoadRule::Fits),
     (ZoneRule::Any, LoadRule::Any),
 ];
 
 impl<'a> Fleet<'a> {
     /// The fleet of a state.
     pub fn of(state: &'a ClusterState) -> Self {
-        Self::new(state.members(), |node| state.holding_count(node) as u64)
+        Self::with_usage(state, &BTreeMap::new())
     }
 
-    /// A fleet from members and the number of pins assigned to each.
+    /// The same with what members have reported of their stores. That also limits their loads, because pins may share
+    /// blocks and callers may state any size.
+    pub fn with_usage(state: &'a ClusterState, usage: &BTreeMap<NodeId, Usage>) -> Self {
+        let at_most = |bytes: u128, max: u64| u64::try_from(bytes).map_or(max, |it| it.min(max));
+        let space = |(node, usage): (&NodeId, &Usage)| {
+            let free_bytes = usage.max_bytes.saturating_sub(usage.used_bytes);
+            let pending_bytes = at_most(state.load_of(*node).pending.bytes, free_bytes);
+            (*node, Space { free_bytes, pending_bytes })
+        };
+        let spaces: BTreeMap<NodeId, Space> = usage.iter().map(space).collect();
+        let fleet = Self::new(state.members(), |node| {
+            let Load { placed, pending, .. } = state.load_of(node);
+            let used = usage.get(&node).map_or(u64::MAX, |usage| usage.used_bytes);
+            let complete = at_most(placed.bytes.saturating_sub(pending.bytes), used);
+            let pending = spaces.get(&node).map_or(0, |space| space.pending_bytes);
+            state.holding_count(node) as u64 + complete.saturating_add(pending) / LOAD_UNIT_BYTES
+        });
+        Self { spaces, ..fleet }
+    }
+
+    /// A fleet from members and the [`load`] of each.
     pub fn new(members: &'a BTreeMap<NodeId, Member>, load: impl Fn(NodeId) -> u64) -> Self {
         let (loads, weights, totals) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let mut fleet = Self { members, loads, weights, totals, rules: &RELAXATIONS };
+        let mut fleet =
+            Self { members, loads, spaces: BTreeMap::new(), weights, totals, rules: &RELAXATIONS };
         let may_get_more = members.values().filter(|member| refusal(member).is_none());
         for member in may_get_more.clone() {
             fleet.loads.insert(member.id, load(member.id));
@@ -231,16 +274,20 @@ impl<'a> Fleet<'a> {
     }
 
     /// Counts a placement that was decided but is not in the state yet.
-    pub fn count(&mut self, node: NodeId) {
-        let Some(load) = self.loads.get_mut(&node) else { return };
-        *load += 1;
+    pub fn count(&mut self, node: NodeId, size_bytes: Option<u64>) {
+        let Some(sum) = self.loads.get_mut(&node) else { return };
+        let size_bytes = size_bytes.unwrap_or(0);
+        *sum += load(size_bytes);
+        if let Some(space) = self.spaces.get_mut(&node) {
+            space.pending_bytes = space.pending_bytes.saturating_add(size_bytes);
+        }
         if let Some(member) = self.members.get(&node) {
-            self.totals.entry(Tier::of(member)).or_default().load += 1;
+            self.totals.entry(Tier::of(member)).or_default().load += load(size_bytes);
         }
     }
 
     /// Finds new holders. Rules are given up in a stated order rather than failing: first the load cap,
-    /// then distinct zones; lost, leaving and unwilling members never.
+    /// then free space, then distinct zones; lost, leaving and unwilling members never.
     pub fn choose(&self, wish: &Wish<'_>) -> Choice {
         let mut ranked = Vec::new();
         let mut rejected = Vec::new();
@@ -259,7 +306,8 @@ impl<'a> Fleet<'a> {
             }
         }
         sort(&mut ranked);
-        let holders = self.pick(&ranked, domains, wish.copies, self.rules);
+        let size_bytes = wish.size_bytes.unwrap_or(LOAD_UNIT_BYTES);
+        let holders = self.pick(&ranked, domains, wish.copies, size_bytes, self.rules);
         let shortfall = (holders.len() < wish.copies).then(|| {
             let unlisted = rejected.len().saturating_sub(REJECTED_MAX);
             rejected.truncate(REJECTED_MAX);
@@ -293,7 +341,7 @@ impl<'a> Fleet<'a> {
         let mut ranked: Vec<_> = members.map(|member| self.rank(cid, member)).collect();
         sort(&mut ranked);
         let rules = [(ZoneRule::Distinct, LoadRule::Any), (ZoneRule::Any, LoadRule::Any)];
-        self.pick(&ranked, domains.collect(), copies, &rules).into_iter().collect()
+        self.pick(&ranked, domains.collect(), copies, 0, &rules).into_iter().collect()
     }
 
     /// Whether a member holds only for want of others: nobody is asked in the stead of one that is away for a moment.
@@ -320,6 +368,7 @@ impl<'a> Fleet<'a> {
         ranked: &[Ranked<'a>],
         mut domains: BTreeSet<Domain<'a>>,
         copies: usize,
+        size_bytes: u64,
         rules: &[(ZoneRule, LoadRule)],
     ) -> Vec<NodeId> {
         let mut chosen = Vec::new();
@@ -333,7 +382,7 @@ impl<'a> Fleet<'a> {
                     let domain = Domain::of(member);
                     if !chosen.contains(&member.id)
                         && (*zones == ZoneRule::Any || !domains.contains(&domain))
-                        && (*load == LoadRule::Any || self.is_under_cap(member))
+                        && self.passes(*load, member, size_bytes)
                     {
                         chosen.push(member.id);
                         domains.insert(domain);
@@ -342,6 +391,18 @@ impl<'a> Fleet<'a> {
             }
         }
         chosen
+    }
+
+    fn passes(&self, rule: LoadRule, member: &Member, size_bytes: u64) -> bool {
+        let space = self.spaces.get(&member.id);
+        match rule {
+            LoadRule::Any => true,
+            LoadRule::Fits => space.is_none_or(|it| size_bytes < it.free_bytes),
+            LoadRule::UnderCap => {
+                space.is_none_or(|it| size_bytes.saturating_add(it.pending_bytes) < it.free_bytes)
+                    && self.is_under_cap(member)
+            }
+        }
     }
 
     fn is_under_cap(&self, member: &Member) -> bool {

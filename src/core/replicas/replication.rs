@@ -19,6 +19,7 @@ use crate::command::Op;
 use crate::id::{Cid, NodeId};
 use crate::member::{Liveness, RaftStanding};
 use crate::pin::{Pin, SharedPin};
+use crate::proto::Usage;
 use crate::replicas::placement::Fleet;
 use crate::setting::SettingKey;
 use crate::state::ClusterState;
@@ -82,7 +83,7 @@ pub struct Planner {
     agenda: Agenda,
     proposed: BTreeMap<Cid, Proposed>,
     /// Pins being copied, until when they keep their place.
-    repairing: BTreeMap<Cid, u64>,
+    repairing: BTreeMap<Cid, (u64, Urgency)>,
     /// See [`Status::replacing`].
     replacing: BTreeSet<Cid>,
     retries: BTreeMap<Cid, Retry>,
@@ -93,6 +94,8 @@ pub struct Planner {
     sources: BTreeMap<NodeId, Cid>,
     /// Members that are not heard of and do not count as lost yet.
     away: BTreeSet<NodeId>,
+    /// What members have reported of their stores.
+    pub usage: BTreeMap<NodeId, Usage>,
     /// Members whose removal was proposed, until when an answer is awaited.
     removing: BTreeMap<NodeId, u64>,
     /// The end that was proposed to be carried out, and when it is proposed again if it is still to come.
@@ -188,7 +191,9 @@ impl Planner {
 
     /// What it is at.
     pub fn status(&self) -> Status {
+        let running = self.repairing.values().map(|(_, urgency)| *urgency);
         Status {
+            is_copying: running.chain(self.repairs.first()).any(|it| it != Urgency::NO_SOURCE),
             paused: self.paused,
             queued: self.repairs.len(),
             repairing: self.repairing.len(),
@@ -297,7 +302,9 @@ impl Planner {
         } else if copies.are_safe() {
             self.clear_concern(cid, out);
         }
-        match (copies.urgency(&pin), seen) {
+        // It has failed everywhere, so its origin does not have it either.
+        let is_dead = self.retries.contains_key(cid) && !copies.has_live();
+        match (copies.urgency(&pin).map(|it| if is_dead { Urgency::NO_SOURCE } else { it }), seen) {
             (Some(urgency), Seen::ByItself) => self.repairs.insert(cid, urgency),
             (Some(urgency), Seen::InPass) => self.repairs.insert_found(cid, urgency),
             (None, _) if !copies.are_untidy(now_ms, self.config.trim_settle_ms) => {}
@@ -334,7 +341,7 @@ impl Planner {
             self.agenda.put(&cid, now_ms);
             out.push(Effect::Note(Note::Unanswered { cid }));
         }
-        self.repairing.retain(|_, until_ms| *until_ms > now_ms);
+        self.repairing.retain(|_, (until_ms, _)| *until_ms > now_ms);
         self.removing.retain(|_, deadline_ms| *deadline_ms > now_ms);
         if self.rescan_at_ms <= now_ms {
             self.is_regular = !self.scans.is_running();
@@ -387,18 +394,21 @@ impl Planner {
             if !self.may_repair() {
                 return;
             }
-            let Some(cid) = self.repairs.pop() else { return };
-            let Some(pin) = state.pins().get(&cid).map(SharedPin::read) else { continue };
-            let fleet = fleet.get_or_insert_with(|| Fleet::of(state));
-            self.repair_one(now_ms, state, &pin, fleet, out);
+            let Some((urgency, cid)) = self.repairs.first().zip(self.repairs.pop()) else { return };
+            let Some(mut pin) = state.pins().get(&cid).map(SharedPin::read) else { continue };
+            pin.spec.size_bytes = state.known_bytes(&pin.spec);
+            let fleet = fleet.get_or_insert_with(|| Fleet::with_usage(state, &self.usage));
+            self.repair_one(now_ms, state, (&pin, urgency), fleet, out);
         }
     }
 
     fn may_repair(&self) -> bool {
         let Some(urgency) = self.repairs.first() else { return false };
+        // Pins that nobody may have take no slot from the others.
+        let competes = |other: Urgency| other != Urgency::NO_SOURCE || urgency == other;
         self.paused.is_none()
             && self.proposed.len() < PROPOSED_MAX
-            && self.repairing.len() < self.config.repair_concurrency
+            && self.repairing.values().filter(|(_, it)| competes(*it)).count() < self.config.repair_concurrency
             // While pins are still being counted, only those that nothing can precede may begin.
             && (urgency.is_most() || !self.scans.is_counting())
     }
@@ -407,7 +417,7 @@ impl Planner {
         &mut self,
         now_ms: u64,
         state: &ClusterState,
-        pin: &Pin,
+        (pin, urgency): (&Pin, Urgency),
         fleet: &mut Fleet<'_>,
         out: &mut Vec<Effect>,
     ) {
@@ -423,8 +433,8 @@ impl Planner {
         }
         if !plan.add.is_empty() {
             let until_ms = now_ms.saturating_add(self.config.repair_turn_ms);
-            self.repairing.insert(cid.clone(), until_ms);
-            plan.add.iter().for_each(|node| fleet.count(*node));
+            self.repairing.insert(cid.clone(), (until_ms, urgency));
+            plan.add.iter().for_each(|node| fleet.count(*node, pin.spec.size_bytes));
         }
         self.propose(now_ms, state, pin, plan, out);
     }
@@ -533,7 +543,7 @@ impl Planner {
             due_ms.max(self.may_expire_ms(end_ms))
         });
         deadlines
-            .chain(self.repairing.values().copied())
+            .chain(self.repairing.values().map(|(until_ms, _)| *until_ms))
             .chain(self.removing.values().copied())
             .chain(self.agenda.first_ms())
             .chain(ends)

@@ -11,6 +11,7 @@ use crate::cluster::delta::{Change, SetHash};
 use crate::command::{Command, Entry, Op, Outcome, Placed, PlacedClaim, Refusal, RequestId};
 use crate::constraint::Constraint;
 use crate::id::{Cid, NodeId, TokenId};
+use crate::level::Feature;
 use crate::limits;
 use crate::member::{Liveness, Member, MemberSpec, RaftStanding, Role};
 use crate::pin::{Pin, PinSpec, Replica, ReplicaReport, ReplicaState, Replicas, SharedPin};
@@ -133,6 +134,7 @@ impl ClusterState {
             Op::StageFiles { claim, .. } => self.stage(claim, out),
             Op::SwapFiles(swap) => self.swap_files(swap, out),
             Op::Measure { sizes } => self.record_sizes(sizes),
+            Op::VerifySizes(sizes) => self.verify_sizes(sizes, out),
             Op::RemoveUser { user } => self.remove_user(*user, out),
             Op::Rebalance(step) => self.rebalance(step, out),
             Op::Remote(op) => self.execute_remote(op, out),
@@ -285,7 +287,10 @@ impl ClusterState {
             if current.is_none_or(|r| r.granted != item.granted || r.state == item.state) {
                 continue;
             }
-            let replica = Replica { granted: item.granted, state: item.state.clone().bounded() };
+            let replica = Replica {
+                granted: item.granted,
+                state: self.judge_report(&pin, node, &item.state),
+            };
             pin.replicas.insert(node, replica);
             self.emit_replica(&pin, node);
             self.put_pin(&item.cid, Some(pin), out);
@@ -339,16 +344,25 @@ impl ClusterState {
                 None => return,
             },
         };
+        let measured = self.claims.sizes.get(slot);
         if form.is_none() {
             // The slot will be given to another root.
-            self.claims.sizes.remove(&slot);
+            self.claims.sizes.set(slot, None);
+            self.claims.sizes.unverified.remove(slot.0);
+        } else if old.is_none() {
+            self.claims.sizes.unverified.insert(slot.0);
+        }
+        if new.as_ref().is_none_or(|pin| pin.pinned_on().next().is_some()) {
+            self.never_complete.remove(slot.0);
+        } else if old.is_none() && self.level().has(Feature::DiscardedPartials) {
+            self.never_complete.insert(slot.0);
         }
         if old == form {
             return;
         }
         let before = old.as_ref().map(SharedPin::read);
         self.touch(slot, cid, before.as_ref(), new.as_ref());
-        self.counters.change(slot, before.as_ref(), new.as_ref());
+        self.counters.change(slot, before.as_ref(), new.as_ref(), measured);
         self.note_remotes(cid, new.as_ref());
         if let Some(before) = &before {
             self.unindex(slot, before, new.as_ref());

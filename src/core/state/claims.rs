@@ -9,6 +9,7 @@ use super::ClusterState;
 use super::apply::{Executed, assigned};
 use super::counts::ClaimCounters;
 use super::pins::Slot;
+use super::sizes::Sizes;
 use crate::claim::{self, Claim, ClaimId, Owner, Placement, Source, Which};
 use crate::cluster::delta::Change;
 use crate::constraint::Constraint;
@@ -103,7 +104,7 @@ pub(crate) struct Claims {
     /// For each replaced claim that waits for its successor: the new root, then its own root and id.
     pub(super) replaced: BTreeMap<Cid, BTreeSet<(Cid, ClaimId)>>,
     /// The sizes that holders have measured.
-    pub(super) sizes: BTreeMap<Slot, u64>,
+    pub(super) sizes: Sizes,
     /// Derived: the claims that are indexed by time.
     pub(super) ledgers: BTreeMap<Owner, ledger::Ledger>,
     /// Derived: roots by who may see them, and by their placement constraints.
@@ -114,8 +115,8 @@ pub(crate) struct Claims {
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(super) struct Usage {
     claims: u64,
-    /// Of the content, as far as its size is known.
-    bytes: u64,
+    /// Of the content, as far as its size is known. It cannot overflow, whatever sizes callers state.
+    bytes: u128,
 }
 
 impl Claims {
@@ -176,7 +177,7 @@ impl Claims {
         if let Owner::Node(node) = owner {
             let usage = self.usage.entry(node).or_default();
             usage.claims += 1;
-            usage.bytes = usage.bytes.saturating_add(size_bytes.unwrap_or_default());
+            usage.bytes = usage.bytes.saturating_add(size_bytes.map_or(0, u128::from));
         }
     }
 
@@ -185,7 +186,7 @@ impl Claims {
         let Owner::Node(node) = owner else { return };
         if let Some(usage) = self.usage.get_mut(&node) {
             usage.claims -= 1;
-            usage.bytes = usage.bytes.saturating_sub(size_bytes.unwrap_or_default());
+            usage.bytes = usage.bytes.saturating_sub(size_bytes.map_or(0, u128::from));
             if usage.claims == 0 {
                 self.usage.remove(&node);
             }
@@ -275,7 +276,8 @@ impl ClusterState {
         if left.is_empty() {
             self.put_pin(cid, None, out);
         } else {
-            let known = root.pin.spec.clone();
+            let mut known = root.pin.spec.clone();
+            known.size_bytes.take_if(|_| self.takes_stated_size(root.slot, &ended, &left));
             self.settle(root, left, &known, &[], out);
         }
     }
@@ -314,7 +316,7 @@ impl ClusterState {
             &mut Vec::new(),
         );
         let Some(slot) = self.pins.slot(cid) else { return };
-        self.claims.sizes.extend(measured.map(|size| (slot, size)));
+        self.set_size(slot, measured.or(self.claims.sizes.get(slot)));
         if claims.len() > 1 {
             claims.iter().for_each(|claim| self.claims.index(cid, claim));
         }
@@ -373,9 +375,11 @@ impl ClusterState {
             claim::merge_remotes(&mut spec.metadata, &claims);
         }
         if direct::is_direct(&before.spec.metadata) != direct::is_direct(&spec.metadata) {
-            self.claims.sizes.remove(&slot);
+            self.set_size(slot, None);
+            self.claims.sizes.unverified.insert(slot.0);
         }
         let created_ms = claims.first().map_or(before.created_ms, |claim| claim.created_ms);
+        self.claims.recount(&claims, before.spec.size_bytes, spec.size_bytes);
         self.claims.put(slot, claims);
         let mut replicas = self.joined(before.replicas.clone(), holders, limits::ALLOCATIONS_MAX);
         let was_direct = direct::is_direct(&before.spec.metadata) && !cid.is_raw();

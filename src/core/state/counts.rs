@@ -148,9 +148,9 @@ struct Holder {
 /// The state of a replica, and the size of its pin.
 type Held<'a> = (&'a ReplicaState, Option<u64>);
 
-fn held_by<'a>(pin: Option<&'a Pin>, node: &NodeId) -> Option<Held<'a>> {
+fn held_by<'a>(pin: Option<&'a Pin>, node: &NodeId, measured: Option<u64>) -> Option<Held<'a>> {
     let pin = pin?;
-    Some((&pin.replicas.get(node)?.state, pin.spec.size_bytes))
+    Some((&pin.replicas.get(node)?.state, measured.or(pin.spec.size_bytes)))
 }
 
 impl Holder {
@@ -194,7 +194,13 @@ pub(crate) struct PinCounters {
 impl PinCounters {
     /// Follows a change of a pin; `None` means that it does not exist. Only what differs is touched, which for a
     /// holder's report is the pin's group and that holder.
-    pub(super) fn change(&mut self, slot: Slot, before: Option<&Pin>, after: Option<&Pin>) {
+    pub(super) fn change(
+        &mut self,
+        slot: Slot,
+        before: Option<&Pin>,
+        after: Option<&Pin>,
+        measured: Option<u64>,
+    ) {
         let old_shape = before.map(|pin| Shape::of(pin, self.stranded.contains(slot.0)));
         let is_stranded = after.is_some_and(|pin| {
             let now = Shape::of(pin, false);
@@ -217,14 +223,22 @@ impl PinCounters {
                 mark_in(&mut self.groups, shape, slot, true);
             }
         }
-        let is_new = |node: &&NodeId| held_by(before, node).is_none();
+        let is_new = |node: &&NodeId| held_by(before, node, measured).is_none();
         let kept = before.into_iter().flat_map(|pin| pin.replicas.keys());
         let added = after.into_iter().flat_map(|pin| pin.replicas.keys()).filter(is_new);
         for node in kept.chain(added) {
-            let (old, new) = (held_by(before, node), held_by(after, node));
+            let (old, new) = (held_by(before, node, measured), held_by(after, node, measured));
             if old != new {
                 self.holders.entry(*node).or_default().change(slot, old, new);
             }
+        }
+    }
+
+    /// Follows a change of a pin's measured size.
+    pub(super) fn resize(&mut self, slot: Slot, pin: &Pin, old: Option<u64>, new: Option<u64>) {
+        for node in pin.replicas.keys() {
+            let (old, new) = (held_by(Some(pin), node, old), held_by(Some(pin), node, new));
+            self.holders.entry(*node).or_default().change(slot, old, new);
         }
     }
 
@@ -286,6 +300,17 @@ impl ClusterState {
     /// The replicas that are placed on a member.
     pub fn load_of(&self, node: NodeId) -> Load {
         self.counters.holders.get(&node).map(|holder| holder.load).unwrap_or_default()
+    }
+
+    /// The slots of the unverified pins that are complete on a member. Internal roots are left out, because each small
+    /// change of them would walk a whole tree.
+    pub(crate) fn unverified_on(&self, node: NodeId) -> RoaringBitmap {
+        let Some((all, holder)) = self.holdings.get(&node).zip(self.counters.holders.get(&node))
+        else {
+            return RoaringBitmap::new();
+        };
+        let unverified = &self.claims.sizes.unverified & all.slots();
+        unverified - &holder.assigned - &holder.failed - &self.claims.counters.internal
     }
 
     /// See [`PinCounters::stranded`].

@@ -173,6 +173,8 @@ impl ClusterState {
 
     /// Nothing of the old history is valid in the new one but what was agreed on.
     fn begin_history(&mut self, epoch: u64) {
+        // They may have been completed in entries that are lost.
+        self.never_complete.clear();
         self.epoch = epoch;
         self.index += 1;
         self.tokens.clear();

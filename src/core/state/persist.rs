@@ -1,6 +1,6 @@
 //! The state as bytes: a sequence of bounded pieces, so that a large state never needs one large buffer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
@@ -81,6 +81,10 @@ pub(crate) enum Piece {
     Replaced(Vec<(Cid, (Cid, ClaimId))>),
     /// Before the pins: the positions of those whose content was lost or never found.
     Stranded(Vec<u32>),
+    /// Before the pins: the positions and measured sizes of the verified ones, which are not in [`Piece::Sizes`].
+    VerifiedSizes(Vec<(u32, u64)>),
+    /// The positions of the pins that have never had a complete replica.
+    NeverComplete(Vec<u32>),
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -133,13 +137,7 @@ impl ClusterState {
             Piece::Windows,
             &mut put,
         )?;
-        if self.level().has(Feature::FullHealth) && !self.counters.stranded.is_empty() {
-            let slots = self.pins.slots();
-            let stranded =
-                (0..).zip(slots.iter()).filter(|(_, slot)| self.counters.stranded.contains(slot.0));
-            put_chunks(stranded.map(|(at, _)| at), PIECE_ITEMS_MAX, Piece::Stranded, &mut put)?;
-        }
-        put_chunks(self.pins.values().cloned(), PIECE_ITEMS_MAX, Piece::Pins, &mut put)?;
+        self.save_pins(&mut put)?;
         // None at the first level, whose programs don't know this piece.
         put_chunks(self.settings.values().cloned(), PIECE_ITEMS_MAX, Piece::Settings, &mut put)?;
         self.save_claims(&mut put)?;
@@ -157,11 +155,42 @@ impl ClusterState {
         write_piece(&codec::seal(Kind::State, &end), &mut sink)
     }
 
+    fn save_pins<E>(&self, put: &mut impl FnMut(&Piece) -> Result<(), E>) -> Result<(), E> {
+        let slots = self.pins.slots();
+        let verified = |(at, slot): (u32, &Slot)| Some((at, self.claims.sizes.verified(*slot)?));
+        let verified = (0..).zip(&slots).filter_map(verified);
+        put_chunks(verified, PIECE_ITEMS_MAX, Piece::VerifiedSizes, &mut *put)?;
+        let positions = |set: &roaring::RoaringBitmap| {
+            Vec::from_iter(
+                (0..).zip(&slots).filter(|(_, slot)| set.contains(slot.0)).map(|(at, _)| at),
+            )
+            .into_iter()
+        };
+        put_chunks(
+            positions(&self.never_complete),
+            PIECE_ITEMS_MAX,
+            Piece::NeverComplete,
+            &mut *put,
+        )?;
+        if self.level().has(Feature::FullHealth) {
+            put_chunks(
+                positions(&self.counters.stranded),
+                PIECE_ITEMS_MAX,
+                Piece::Stranded,
+                &mut *put,
+            )?;
+        }
+        put_chunks(self.pins.values().cloned(), PIECE_ITEMS_MAX, Piece::Pins, &mut *put)
+    }
+
     /// In the order of the roots: a pin's number differs from master to master.
     fn save_claims<E>(&self, put: &mut impl FnMut(&Piece) -> Result<(), E>) -> Result<(), E> {
         let last = self.claims.last;
         let cid = |slot: &Slot| self.pins.at(*slot).map(SharedPin::cid);
-        let sizes = self.claims.sizes.iter().filter_map(|(slot, size)| Some((cid(slot)?, *size)));
+        let sizes = self.claims.sizes.unverified.iter().map(Slot).filter_map(|slot| {
+            let size = self.claims.sizes.get(slot)?;
+            Some((cid(&slot)?, size))
+        });
         let sizes: BTreeMap<Cid, u64> = sizes.collect();
         put_chunks(sizes.into_iter(), PIECE_ITEMS_MAX, Piece::Sizes, &mut *put)?;
         let roots = self.claims.roots.iter().filter_map(|(slot, of)| Some((cid(slot)?, of)));
@@ -273,6 +302,8 @@ pub struct Loader {
     state: ClusterState,
     claimed: SetHash,
     sources: BTreeMap<(Cid, ClaimId), Source>,
+    /// Those of pins that have not been read yet.
+    sizes: VecDeque<(u32, u64)>,
     pending: Vec<u8>,
     hasher: blake3::Hasher,
     ended: bool,
@@ -328,7 +359,20 @@ impl Loader {
     }
 }
 
-fn take(Loader { state, claimed, sources, .. }: &mut Loader, piece: Piece) {
+fn take_pin(state: &mut ClusterState, sizes: &mut VecDeque<(u32, u64)>, pin: SharedPin) {
+    let (read, hash) = (pin.read(), SetHash::of(Some(&pin)));
+    let (slot, twice) = state.pins.insert(pin);
+    // Two pins of one root have two hashes, and one of them is missing in the sum.
+    state.hash = state.hash.replace(SetHash::of(twice.as_ref()), hash);
+    let size = sizes.pop_front_if(|(at, _)| *at == slot.0).map(|(_, size)| size);
+    state.claims.sizes.set(slot, size);
+    state.claims.sizes.unverified.extend(size.is_none().then_some(slot.0));
+    state.counters.change(slot, None, Some(&read), size);
+    state.index_pin(slot, &read);
+    state.touch(slot, &read.spec.cid, Some(&read), Some(&read));
+}
+
+fn take(Loader { state, claimed, sources, sizes, .. }: &mut Loader, piece: Piece) {
     match piece {
         Piece::Head { cluster, epoch, index, clock_ms, next_node, hash } => {
             state.cluster = cluster;
@@ -346,17 +390,7 @@ fn take(Loader { state, claimed, sources, .. }: &mut Loader, piece: Piece) {
             let weighed = |(node, window): (NodeId, Window)| (node, window.weighed());
             state.windows.extend(items.into_iter().map(weighed));
         }
-        Piece::Pins(items) => {
-            for pin in items {
-                let (read, hash) = (pin.read(), SetHash::of(Some(&pin)));
-                let (slot, twice) = state.pins.insert(pin);
-                // Two pins of one root have two hashes, and one of them is missing in the sum.
-                state.hash = state.hash.replace(SetHash::of(twice.as_ref()), hash);
-                state.counters.change(slot, None, Some(&read));
-                state.index_pin(slot, &read);
-                state.touch(slot, &read.spec.cid, Some(&read), Some(&read));
-            }
-        }
+        Piece::Pins(items) => items.into_iter().for_each(|pin| take_pin(state, sizes, pin)),
         Piece::Settings(items) => state.settings.extend(items.into_iter().map(|s| (s.key(), s))),
         Piece::Claims { last, roots } => {
             state.claims.last = last;
@@ -384,11 +418,13 @@ fn take(Loader { state, claimed, sources, .. }: &mut Loader, piece: Piece) {
         Piece::Sizes(sizes) => {
             let known = |(cid, size): (Cid, u64)| Some((state.pins.slot(&cid)?, size));
             let sizes: Vec<(Slot, u64)> = sizes.into_iter().filter_map(known).collect();
-            state.claims.sizes.extend(sizes);
+            sizes.into_iter().for_each(|(slot, size)| state.set_size(slot, Some(size)));
         }
+        Piece::VerifiedSizes(items) => sizes.extend(items),
         Piece::Activity(items) => items.into_iter().for_each(|entry| state.activity.push(entry)),
         Piece::Remote(part) => state.remotes.load(part),
         Piece::Stranded(slots) => state.counters.stranded.extend(slots),
+        Piece::NeverComplete(slots) => state.never_complete.extend(slots),
         Piece::Sources(items) => sources.extend(items),
         Piece::Replaced(items) => {
             for (new, old) in items {

@@ -16,7 +16,7 @@ use crate::command::Op;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::member::{Liveness, Member};
-use crate::pin::{Pin, SharedPin};
+use crate::pin::{Pin, ReplicaState, SharedPin};
 use crate::remote::evidence::{CHECK_TTL_MS, Evidence, PackCheck};
 use crate::remote::op::RemoteOp;
 
@@ -33,6 +33,28 @@ impl ClusterState {
     /// Whether no claim wants a pin's complete replicas, so that only a remote copy would remain without them.
     pub(crate) fn has_last_replicas(&self, pin: &Pin) -> bool {
         pin.spec.replicas_max == 0 && pin.pinned_on().any(|node| self.members.contains_key(&node))
+    }
+
+    /// What to commit for a holder's report. A partial replica that does not fit is released, unless it may have the last
+    /// copy of a block of a pin that was complete once.
+    pub(super) fn judge_report(
+        &self,
+        pin: &Pin,
+        node: NodeId,
+        state: &ReplicaState,
+    ) -> ReplicaState {
+        let is_new =
+            || self.pins.slot(&pin.spec.cid).is_some_and(|it| self.never_complete.contains(it.0));
+        let remains = |other| other != node && self.members.get(&other).is_some_and(stays);
+        match state.reason_after(ReplicaState::NO_SPACE) {
+            Some(reason)
+                if self.level().has(Feature::DiscardedPartials)
+                    && (is_new() || pin.pinned_on().any(remains)) =>
+            {
+                ReplicaState::failed(&format!("{}{reason}", ReplicaState::DISCARDED))
+            }
+            _ => state.clone().bounded(),
+        }
     }
 
     /// The evidence of a command that carries no check.

@@ -129,7 +129,10 @@ impl ClusterState {
     pub(super) fn check_files_quota(&self, user: UserId, spec: &PinSpec) -> Result<(), Refusal> {
         let quota = self.quota(user)?;
         let new_bytes = spec.size_bytes.unwrap_or(0);
+        let verified = |root: &Cid| self.claims.sizes.verified(self.pins.slot(root)?);
         let old_bytes = match self.files_root(user) {
+            // It was pinned too, so its size is no longer the one in its links.
+            Some(root) if verified(&root).is_some() => None,
             Some(root) => self.pins.get(&root).and_then(|pin| pin.read().spec.size_bytes),
             None => Some(0),
         };

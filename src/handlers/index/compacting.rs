@@ -19,7 +19,6 @@ use ipfs_kit_core::ops::{
     self, DescribeRequest, Descriptions, Handles, PinAddRequest, ShardInfo, ShardRequest, ShardWork,
 };
 use ipfs_kit_core::pin::PinSpec;
-use ipfs_kit_core::replicas::placement::Fleet;
 use ipfs_kit_index::{Described, Flush, Manifest, Shard};
 use tokio::time::Instant;
 
@@ -208,7 +207,7 @@ fn place_shard(ctx: &Context, shard: ShardId) -> Result<PlacedClaim, Failure> {
     cluster.consensus.state.read(|state| {
         let (spec, anywhere) = wanted(ctx, request, state, now_ms)?;
         // It can be built again, so it keeps no member from leaving.
-        place(state, &Fleet::of(state), PinSpec { replicas_min: 1, ..spec }, anywhere, &avoid)
+        place(state, &avoid.fleet(state), PinSpec { replicas_min: 1, ..spec }, anywhere, &avoid)
     })
 }
 

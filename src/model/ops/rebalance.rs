@@ -129,6 +129,9 @@ pub struct MemberExplanation {
     pub reason: PlacementReason,
     /// The reason for people, as a phrase whose subject is the member.
     pub detail: String,
+    /// With the reason `fetching`, how far it is; absent if it did not respond.
+    #[serde(default)]
+    pub fetch: Option<super::HolderFetch>,
 }
 
 /// Why a member has a replica, or has none.
@@ -137,7 +140,7 @@ pub struct MemberExplanation {
 pub enum PlacementReason {
     /// Its replica is complete.
     Holds,
-    /// It is fetching its replica.
+    /// It is fetching its replica, or waiting to.
     Fetching,
     /// It failed to replicate the pin.
     Failed,

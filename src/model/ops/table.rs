@@ -21,6 +21,7 @@ use super::names::*;
 use super::overview::{LeaderReadings, Overview};
 use super::pin_local::{LocalPinPage, LocalPinsRequest};
 use super::pin_network::{AnnouncedRequest, AnnouncedRoots, HolderFetch, ProgressList};
+use super::pin_sizes::{PinSizeList, SizesRequest};
 use super::rebalance::*;
 use super::remotes::*;
 use super::swarm::*;

@@ -176,8 +176,7 @@ impl GcSession {
 
     /// Whether a block is stored, and was [noted](Self::note_leaf) as a leaf under this codec.
     pub fn is_leaf(&self, key: impl Into<Key>, codec: u64) -> bool {
-        let slot = read(&self.store.inner.catalog).index.get(&key.into());
-        codec != 0 && slot.is_some_and(|slot| u64::from(slot.leaf_codec) == codec)
+        self.store.locate(key).is_some_and(|stored| stored.is_leaf(codec))
     }
 
     /// Deletes every block that is neither marked nor protected, and frees segments. Durable on

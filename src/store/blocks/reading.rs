@@ -175,3 +175,30 @@ fn read_small(file: &dyn DiskFile, offset: u64, len: usize) -> Result<Bytes, Dis
 pub(super) fn record_len(key: &Key, slot: &Slot) -> usize {
     format::RECORD_HEADER_BYTES + key.multihash().encoded_len() + slot.len as usize
 }
+
+/// What the index has of a block.
+#[derive(Debug, Clone, Copy)]
+pub struct Stored {
+    /// Unique among the stored blocks. It changes when a segment is compacted.
+    pub position: u64,
+    /// Without framing.
+    pub len_bytes: u64,
+    leaf_codec: u16,
+}
+
+impl Stored {
+    /// Whether it is known to have no links under a codec.
+    #[must_use]
+    pub fn is_leaf(&self, codec: u64) -> bool {
+        codec != 0 && u64::from(self.leaf_codec) == codec
+    }
+}
+
+impl super::BlockStore {
+    /// Looks a block up without reading it.
+    pub fn locate(&self, key: impl Into<Key>) -> Option<Stored> {
+        let slot = read(&self.inner.catalog).index.get(&key.into())?;
+        let (position, leaf_codec) = (slot.position(), slot.leaf_codec);
+        Some(Stored { position, len_bytes: slot.len.into(), leaf_codec })
+    }
+}

@@ -1,27 +1,11 @@
 //! What a collection marks.
 
-use std::sync::Arc;
-
 use ipfs_kit_content::cid::{Multihash, Version, sha2_256_cid};
-use ipfs_kit_content::dag_pb::{self, PbLink};
-use ipfs_kit_content::hash::matches;
 use ipfs_kit_content::ipld::{Ipld, encode};
-use ipfs_kit_store::blocks::{BlockStoreOptions, SweepControl, VerifiedBlock};
-use ipfs_kit_store::disk::SimDisk;
+use ipfs_kit_store::blocks::SweepControl;
 
 use super::*;
-
-fn store() -> BlockStore {
-    let disk = Arc::new(SimDisk::new(1));
-    BlockStore::open(disk, "blocks", BlockStoreOptions::new([7; 16], matches)).unwrap().0
-}
-
-fn put(blocks: &BlockStore, codec: Codec, bytes: &[u8]) -> Cid {
-    let cid = sha2_256_cid(Version::V1, codec, bytes);
-    let block = VerifiedBlock::already_checked(cid, bytes.to_vec().into());
-    blocks.put_verified(&[block]).unwrap();
-    cid
-}
+use crate::content::fixture::{node, put, store};
 
 fn sweep(blocks: &BlockStore, roots: &[Cid]) -> Vec<Below> {
     collect(blocks, roots).0
@@ -33,12 +17,6 @@ fn collect(blocks: &BlockStore, roots: &[Cid]) -> (Vec<Below>, u64) {
     let whole = roots.iter().map(|root| marker.mark(*root, |_| {}).unwrap()).collect();
     marker.session.sweep(&mut |_| SweepControl::Continue).unwrap();
     (whole, marker.read_bytes)
-}
-
-fn node(blocks: &BlockStore, links: &[Cid], data: &[u8]) -> Cid {
-    let links =
-        Vec::from_iter(links.iter().map(|cid| PbLink { cid: *cid, name: None, tsize: None }));
-    put(blocks, Codec::DagPb, &dag_pb::encode(&links, Some(data)))
 }
 
 #[test]

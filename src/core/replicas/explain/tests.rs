@@ -22,7 +22,9 @@ fn world(zones: &[&str]) -> World {
 /// By member number.
 fn reasons(world: &World, away: &[u64]) -> Vec<PlacementReason> {
     let away = away.iter().copied().map(NodeId).collect();
-    let mut members = explain(&world.state, &away, &world.state.pins()[&cid(1)].read()).members;
+    let mut members =
+        explain(&world.state, Fleet::of(&world.state), &away, &world.state.pins()[&cid(1)].read())
+            .members;
     members.sort_by_key(|member| member.node);
     members.into_iter().map(|member| member.reason).collect()
 }

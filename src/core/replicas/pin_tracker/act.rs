@@ -10,6 +10,8 @@ use crate::pin::ReplicaState;
 const SIZE_BYTES_GUESS: u64 = 64 * 1024;
 /// Members that are asked for blocks before all others.
 const SOURCES_MAX: usize = 16;
+/// A first search goes before the retries that have waited less than this.
+const FIRST_SEARCH_LEAD_MS: u64 = 3_600_000;
 
 impl PinTracker {
     pub(super) fn reconcile(&mut self, now_ms: u64, cid: &Cid, out: &mut Vec<Effect>) {
@@ -57,14 +59,41 @@ impl PinTracker {
             let ready = self.queues.ready(queue, now_ms, self.places(queue));
             let waiting = ready.saturating_sub(free);
             for cid in self.queues.overdue(queue, now_ms, turn_ms, waiting) {
-                let Some(entry) = self.entries.get_mut(&cid) else { continue };
-                let Local::Fetching { attempt, queue, .. } = entry.local else { continue };
-                self.queues.leave(&cid, queue);
-                out.push(Effect::Cancel { cid: cid.clone(), attempt });
-                entry.local =
-                    Local::Queued(self.queues.enqueue(&cid, Line::Place(Queue::Slow), now_ms));
+                self.requeue(&cid, queue, (Queue::Slow, now_ms), out);
+            }
+            while let Some((_, cid)) = self.next_eviction(queue).filter(|(at, _)| *at <= now_ms) {
+                let rank = match self.entries.get(&cid).filter(|entry| entry.failures == 0) {
+                    Some(entry) if entry.is_awaited => 0,
+                    Some(_) => now_ms.saturating_sub(FIRST_SEARCH_LEAD_MS).max(1),
+                    None => now_ms,
+                };
+                self.requeue(&cid, queue, (Queue::Search, rank), out);
             }
         }
+    }
+
+    fn requeue(
+        &mut self,
+        cid: &Cid,
+        from: Queue,
+        (to, at_ms): (Queue, u64),
+        out: &mut Vec<Effect>,
+    ) {
+        self.queues.leave(cid, from);
+        let Some(entry) = self.entries.get_mut(cid) else { return };
+        let Local::Fetching { attempt, sources_grew, .. } = entry.local else { return };
+        out.push(Effect::Cancel { cid: cid.clone(), attempt });
+        let to = if to == Queue::Search && sources_grew { from } else { to };
+        entry.local = Local::Queued(self.queues.enqueue(cid, Line::Place(to), at_ms));
+    }
+
+    /// When which stalled fetch has to leave a queue. Long searches are few, because they share DHT lookups with reads.
+    fn next_eviction(&self, queue: Queue) -> Option<(u64, Cid)> {
+        if queue == Queue::Search || self.queues.stalled(queue) <= self.places(queue) {
+            return None;
+        }
+        let (since_ms, cid) = self.queues.longest_stalled(queue)?;
+        Some((since_ms.saturating_add(self.config.stalled_turn_ms), cid.clone()))
     }
 
     pub(super) fn start_fetches(&mut self, now_ms: u64, out: &mut Vec<Effect>) {
@@ -130,9 +159,9 @@ impl PinTracker {
         }
     }
 
-    fn turns(&self) -> [(Queue, u64); 3] {
+    fn turns(&self) -> [(Queue, u64); 4] {
         Queue::ALL.map(|queue| match queue {
-            Queue::Awaited | Queue::Fast => (queue, self.config.fast_turn_ms),
+            Queue::Awaited | Queue::Fast | Queue::Search => (queue, self.config.fast_turn_ms),
             Queue::Slow => (queue, self.config.slow_turn_ms),
         })
     }
@@ -142,6 +171,10 @@ impl PinTracker {
             Queue::Awaited => self.config.awaited.max(1),
             Queue::Fast => self.config.fast.max(1),
             Queue::Slow => self.config.slow.max(1),
+            Queue::Search => {
+                let slots = self.config.search.max(1);
+                slots.min((2 * slots).saturating_sub(self.queues.stalled(queue)))
+            }
         }
     }
 
@@ -155,7 +188,9 @@ impl PinTracker {
             .into_iter()
             .filter_map(|(queue, turn_ms)| self.queues.next_ms(queue, self.places(queue), turn_ms));
         let retries = self.queues.together.next_retry_ms();
-        timeline.into_iter().chain(queues).chain(retries).min().map(|at_ms| at_ms.max(now_ms))
+        let evictions = Queue::ALL.into_iter().filter_map(|it| Some(self.next_eviction(it)?.0));
+        let times = timeline.into_iter().chain(queues).chain(retries).chain(evictions);
+        times.min().map(|at_ms| at_ms.max(now_ms))
     }
 }
 

@@ -19,6 +19,10 @@ pub struct Config {
     pub together: usize,
     /// Fetches at once in the queue of big content and of content that failed or took long before.
     pub slow: usize,
+    /// Fetches at once of content that nobody was found to have. Twice as many may be stalled.
+    pub search: usize,
+    /// How long a stalled fetch goes on in a queue that has more of those than slots.
+    pub stalled_turn_ms: u64,
     /// Content of at least this size is slow from the start.
     pub slow_bytes: u64,
     /// How long an ordinary fetch keeps its place while others wait for it.
@@ -45,6 +49,8 @@ impl Default for Config {
             fast: 8,
             together: 2,
             slow: 2,
+            search: 4,
+            stalled_turn_ms: 1_000,
             slow_bytes: 256 * 1024 * 1024,
             fast_turn_ms: 30_000,
             slow_turn_ms: 600_000,
@@ -141,6 +147,15 @@ pub enum Input {
         cid: Cid,
         /// The fetch that did it.
         attempt: u64,
+    },
+    /// A fetch has begun or ceased to wait for a block that no member has.
+    Stalled {
+        /// The root.
+        cid: Cid,
+        /// The fetch.
+        attempt: u64,
+        /// `false` if blocks are arriving again.
+        is_stalled: bool,
     },
     /// A fetch of many blocks has ended.
     Came(Came),

@@ -12,10 +12,12 @@ pub(super) enum Queue {
     Awaited,
     Fast,
     Slow,
+    /// What nobody was found to have.
+    Search,
 }
 
 impl Queue {
-    pub(super) const ALL: [Self; 3] = [Self::Awaited, Self::Fast, Self::Slow];
+    pub(super) const ALL: [Self; 4] = [Self::Awaited, Self::Fast, Self::Slow, Self::Search];
 
     /// Whether what waits may start. What is awaited has a turn instead of a time.
     fn is_time(self, ready_ms: u64, now_ms: u64) -> bool {
@@ -43,10 +45,14 @@ pub(super) struct Place {
 }
 
 impl Place {
+    pub(super) fn is_search(&self) -> bool {
+        self.line == Line::Place(Queue::Search)
+    }
+
     /// Whether it would be sooner if somebody waited for it.
-    pub(super) fn may_hurry(&self) -> bool {
+    fn may_hurry(&self) -> bool {
         match self.line {
-            Line::Place(queue) => queue == Queue::Fast,
+            Line::Place(queue) => queue == Queue::Fast || queue == Queue::Search,
             Line::Together(source) => source.kind != Kind::Retry,
         }
     }
@@ -57,6 +63,8 @@ struct Side {
     waiting: BTreeSet<(u64, u64, Cid)>,
     /// Since when each fetch has had its place.
     fetching: BTreeMap<Cid, u64>,
+    /// Since when each of the others has been stalled. They take no slot.
+    stalled: BTreeMap<Cid, u64>,
 }
 
 /// The turns of members whose users wait for something: one after the other, whoever asks for how much. Start-time fair
@@ -87,9 +95,7 @@ impl Turns {
 /// All queues.
 #[derive(Default)]
 pub(super) struct Queues {
-    awaited: Side,
-    fast: Side,
-    slow: Side,
+    sides: [Side; Queue::ALL.len()],
     pub(super) together: Together,
     last_seq: u64,
     turns: Turns,
@@ -99,19 +105,11 @@ pub(super) struct Queues {
 
 impl Queues {
     fn side(&self, queue: Queue) -> &Side {
-        match queue {
-            Queue::Awaited => &self.awaited,
-            Queue::Fast => &self.fast,
-            Queue::Slow => &self.slow,
-        }
+        &self.sides[queue as usize]
     }
 
     fn side_mut(&mut self, queue: Queue) -> &mut Side {
-        match queue {
-            Queue::Awaited => &mut self.awaited,
-            Queue::Fast => &mut self.fast,
-            Queue::Slow => &mut self.slow,
-        }
+        &mut self.sides[queue as usize]
     }
 
     pub(super) fn enqueue(&mut self, cid: &Cid, line: Line, ready_ms: u64) -> Place {
@@ -136,7 +134,7 @@ impl Queues {
 
     /// Somebody waits for a root.
     pub(super) fn enqueue_awaited(&mut self, cid: &Cid, by: NodeId) -> Place {
-        if self.awaited.waiting.is_empty() {
+        if self.waiting(Queue::Awaited) == 0 {
             self.turns = Turns::default();
         }
         let turn = self.turns.next(by);
@@ -188,7 +186,7 @@ impl Queues {
         match queue {
             Queue::Awaited => self.turns.begin(turn),
             Queue::Fast => self.newest_next = !newest,
-            Queue::Slow => {}
+            Queue::Slow | Queue::Search => {}
         }
         Some(cid)
     }
@@ -199,6 +197,22 @@ impl Queues {
 
     pub(super) fn leave(&mut self, cid: &Cid, queue: Queue) {
         self.side_mut(queue).fetching.remove(cid);
+        self.side_mut(queue).stalled.remove(cid);
+    }
+
+    /// A fetch that is no longer stalled goes on even if all slots are taken, because it would lose its source otherwise.
+    pub(super) fn set_stalled(&mut self, cid: &Cid, queue: Queue, is_stalled: bool, now_ms: u64) {
+        self.leave(cid, queue);
+        let Side { fetching, stalled, .. } = self.side_mut(queue);
+        if is_stalled { stalled } else { fetching }.insert(cid.clone(), now_ms);
+    }
+
+    pub(super) fn stalled(&self, queue: Queue) -> usize {
+        self.side(queue).stalled.len()
+    }
+
+    pub(super) fn longest_stalled(&self, queue: Queue) -> Option<(u64, &Cid)> {
+        self.side(queue).stalled.iter().map(|(cid, since_ms)| (*since_ms, cid)).min()
     }
 
     pub(super) fn fetching(&self, queue: Queue) -> usize {
@@ -233,7 +247,7 @@ impl Queues {
     /// When something happens by itself: a root becomes ready, or a turn ends while others wait.
     pub(super) fn next_ms(&self, queue: Queue, places: usize, turn_ms: u64) -> Option<u64> {
         let side = self.side(queue);
-        let first = side.waiting.first()?.0;
+        let first = side.waiting.first().filter(|_| places > 0)?.0;
         let ready_ms = if queue == Queue::Awaited { 0 } else { first };
         if side.fetching.len() < places {
             return Some(ready_ms);

@@ -18,7 +18,15 @@ impl PinTracker {
             Input::View { index, desires } => self.take_view(now_ms, index, desires),
             Input::Desired(desire) => self.desire(now_ms, desire),
             Input::NotDesired { index, cid } => self.release(index, &cid),
-            Input::Awaited { cid, by } => self.prefer(&cid, by),
+            Input::Awaited { cid, by } => self.prefer(now_ms, &cid, by),
+            Input::Stalled { cid, attempt, is_stalled } => {
+                if let Some(entry) = self.entries.get(&cid)
+                    && let Local::Fetching { attempt: current, queue, .. } = entry.local
+                    && current == attempt
+                {
+                    self.queues.set_stalled(&cid, queue, is_stalled, now_ms);
+                }
+            }
             Input::FetchDone { cid, attempt } => self.finish_fetch(&cid, attempt),
             Input::Came(came) => self.take_blocks(now_ms, &came),
             Input::FetchFailed { cid, attempt, reason, class } => {
@@ -90,6 +98,10 @@ impl PinTracker {
             }
         }
         match &mut entry.local {
+            Local::Queued(place) if grew && place.is_search() => {
+                self.queues.dequeue(&cid, place);
+                entry.local = Local::Undone;
+            }
             // Whoever has a new source need not wait for its next attempt.
             Local::Queued(place) if grew => self.queues.hurry(&cid, place, now_ms),
             Local::Fetching { sources_grew, .. } | Local::Together { sources_grew, .. } => {
@@ -99,11 +111,6 @@ impl PinTracker {
         }
         entry.want = Want::Held(desire);
         entry.touch(&cid, &mut self.dirty);
-    }
-
-    /// Whether a root is at its first try, so that it matters whether somebody waits for it.
-    pub fn may_hurry(&self, cid: &Cid) -> bool {
-        self.entries.get(cid).is_some_and(|entry| entry.failures == 0)
     }
 
     /// Whether the copy of a root that is here, or is being fetched, leaves out what the root links to.
@@ -128,11 +135,13 @@ impl PinTracker {
         });
     }
 
-    /// First tries only: what could not be had is not there any sooner for being asked for.
-    fn prefer(&mut self, cid: &Cid, by: NodeId) {
-        let Some(entry) = self.entries.get_mut(cid).filter(|entry| entry.failures == 0) else {
-            return;
+    /// No backoff is shortened: what could not be had is not there any sooner for being asked for.
+    fn prefer(&mut self, now_ms: u64, cid: &Cid, by: NodeId) {
+        let may_hurry = |entry: &&mut Entry| match &entry.local {
+            Local::Queued(place) if place.is_search() => place.ready_ms <= now_ms,
+            _ => entry.failures == 0,
         };
+        let Some(entry) = self.entries.get_mut(cid).filter(may_hurry) else { return };
         if !std::mem::replace(&mut entry.is_awaited, true) && entry.is_dirty {
             self.dirty.push_front(cid.clone());
         }

@@ -11,6 +11,7 @@ use crate::id::NodeId;
 use crate::pin::ReplicaReport;
 use crate::pin::ReplicaState;
 
+mod dead;
 mod histories;
 mod together;
 

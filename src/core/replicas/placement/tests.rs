@@ -23,8 +23,14 @@ fn workers(count: u64, zones: u64) -> BTreeMap<NodeId, Member> {
 }
 
 fn place(members: &BTreeMap<NodeId, Member>, n: u64, copies: usize) -> Choice {
-    let wish =
-        Wish { cid: &cid(n), copies, beside: NONE, avoid: NONE, constraint: Constraint::ANYWHERE };
+    let wish = Wish {
+        cid: &cid(n),
+        size_bytes: None,
+        copies,
+        beside: NONE,
+        avoid: NONE,
+        constraint: Constraint::ANYWHERE,
+    };
     Fleet::new(members, |_| 0).choose(&wish)
 }
 
@@ -83,7 +89,7 @@ proptest! {
         let members = workers(count, 3);
         let beside = BTreeSet::from([NodeId(stays)]);
         let choice = Fleet::new(&members, |_| 0)
-            .choose(&Wish { cid: &cid(n), copies: 2, beside: &beside, avoid: NONE, constraint: Constraint::ANYWHERE });
+            .choose(&Wish { cid: &cid(n), size_bytes: None, copies: 2, beside: &beside, avoid: NONE, constraint: Constraint::ANYWHERE });
         prop_assert_eq!(choice.holders.len(), 2);
         for node in &choice.holders {
             prop_assert_ne!(&members[node].spec.zone, &members[&NodeId(stays)].spec.zone);
@@ -128,6 +134,7 @@ fn a_member_over_its_share_is_passed_over_while_others_fit() {
     for n in 0..100 {
         let wish = Wish {
             cid: &cid(n),
+            size_bytes: None,
             copies: 2,
             beside: NONE,
             avoid: NONE,
@@ -147,6 +154,7 @@ fn the_cap_keeps_the_fullest_member_near_its_share() {
         for node in fleet
             .choose(&Wish {
                 cid: &cid(n),
+                size_bytes: None,
                 copies: 3,
                 beside: NONE,
                 avoid: NONE,
@@ -154,7 +162,7 @@ fn the_cap_keeps_the_fullest_member_near_its_share() {
             })
             .holders
         {
-            fleet.count(node);
+            fleet.count(node, None);
         }
     }
     let fullest = fleet.loads.values().max().unwrap();
@@ -187,6 +195,7 @@ fn a_shortfall_names_every_member_and_its_reason() {
     let avoid = BTreeSet::from([NodeId(4)]);
     let choice = Fleet::new(&members, |_| 0).choose(&Wish {
         cid: &cid(1),
+        size_bytes: None,
         copies: 2,
         beside: NONE,
         avoid: &avoid,
@@ -209,6 +218,7 @@ fn a_shortfall_beside_holders_counts_each_of_them_once() {
     let avoid = BTreeSet::new();
     let wish = Wish {
         cid: &cid(1),
+        size_bytes: None,
         copies: 7,
         beside: &beside,
         avoid: &avoid,
@@ -254,4 +264,30 @@ fn who_is_away_is_counted_on_and_who_leaves_is_not() {
     let hold = &mut members.get_mut(&NodeId(3)).unwrap().spec.hold;
     *hold = hold.with_cordon(Some(Cordon::Closed));
     assert_eq!(capacity(&members, Constraint::ANYWHERE), 2);
+}
+
+#[test]
+fn bytes_and_free_space_decide_and_a_stated_size_excludes_nobody() {
+    const GIB: u64 = 1 << 30;
+    let mut world = crate::fixture::World::with_workers(3);
+    world.pin(50 * GIB, (1, 1), &[2]);
+    world.report(50 * GIB, 2, crate::pin::ReplicaState::Pinned);
+    let of = |used, max| Usage { blocks: 0, used_bytes: used * GIB, max_bytes: max * GIB };
+    let usage = [(NodeId(2), of(50, 100)), (NodeId(3), of(0, 2)), (NodeId(4), of(0, 10))].into();
+    let chosen = |fleet: &Fleet<'_>, gib: u64| {
+        let (size_bytes, constraint) = (Some(gib * GIB), Constraint::ANYWHERE);
+        let first = |n| {
+            let cid = &cid(n);
+            let wish = Wish { cid, size_bytes, copies: 1, beside: NONE, avoid: NONE, constraint };
+            fleet.choose(&wish).holders[0].0
+        };
+        Vec::from_iter(BTreeSet::from_iter((0..50).map(first)))
+    };
+    let mut fleet = Fleet::with_usage(&world.state, &usage);
+    assert_eq!(chosen(&fleet, 1), [3, 4]);
+    assert_eq!(chosen(&fleet, 5), [4]);
+    assert_eq!(chosen(&fleet, 20), [2]);
+    assert_eq!(chosen(&fleet, 1_000), [2, 3, 4]);
+    fleet.count(NodeId(3), Some(GIB));
+    assert_eq!(chosen(&fleet, 1), [4]);
 }

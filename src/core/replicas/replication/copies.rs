@@ -71,10 +71,13 @@ impl Copies {
         self.all(|census| census.live() >= census.min && census.leaving.is_empty())
     }
 
+    pub(super) fn has_live(&self) -> bool {
+        !self.all(|census| census.live() == 0)
+    }
+
     /// Whether there were durable copies and all of them are out of reach.
     pub(super) fn are_lost(&self) -> bool {
-        self.all(|census| census.live() == 0)
-            && self.parts.iter().any(|part| part.census.lost_every_copy())
+        !self.has_live() && self.parts.iter().any(|part| part.census.lost_every_copy())
     }
 
     /// How soon holders have to be found; `None` if there are enough.

@@ -116,6 +116,8 @@ pub struct Status {
     /// Pins that are copying a replacement for a lost or leaving replica. Unlike `repairing`, it includes repairs that
     /// have outlasted [`Config::repair_turn_ms`] or were begun by an earlier leader.
     pub replacing: usize,
+    /// Whether any of those that are queued or being copied has a source among the members.
+    pub is_copying: bool,
     /// Proposals in flight.
     pub proposed: usize,
     /// Whether every pin has been looked at since the last event that demanded it.

@@ -49,6 +49,9 @@ pub(super) struct Census {
 pub(super) struct Urgency(usize);
 
 impl Urgency {
+    /// No member is known to have the content.
+    pub(super) const NO_SOURCE: Self = Self(usize::MAX);
+
     /// Whether nothing found later can be more urgent by enough to matter.
     pub(super) fn is_most(self) -> bool {
         self.0 <= 1
@@ -174,7 +177,7 @@ impl Census {
     /// places of those that can be saved.
     pub(super) fn urgency(&self, pin: &Pin) -> Urgency {
         match self.live() + self.elsewhere {
-            0 if pin.spec.origin.is_none() => Urgency(usize::MAX),
+            0 if pin.spec.origin.is_none() => Urgency::NO_SOURCE,
             // Only the origin's cache may still have it, which must not delay the pins with one replica left.
             0 if self.lost_every_copy() => Urgency(2),
             live => Urgency(live),
@@ -261,7 +264,14 @@ fn find_holders(
     let beside: BTreeSet<NodeId> = census.pinned.union(&census.waiting).copied().collect();
     let listed: BTreeSet<NodeId> = pin.replicas.keys().copied().collect();
     let cid = &pin.spec.cid;
-    let wish = Wish { cid, copies, beside: &beside, avoid: &listed, constraint };
+    let wish = Wish {
+        cid,
+        size_bytes: pin.spec.size_bytes,
+        copies,
+        beside: &beside,
+        avoid: &listed,
+        constraint,
+    };
     let tried_enough = census.failed.len() >= census.max + TRIES_ELSEWHERE;
     let mut shortfall = None;
     if effort == Effort::Again || !tried_enough {

@@ -11,6 +11,7 @@ use crate::pin::ReplicaState;
 use crate::table::Edit;
 
 mod cordons;
+mod dead;
 mod histories;
 mod places;
 mod restored;

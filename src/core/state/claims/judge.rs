@@ -9,6 +9,7 @@ use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
 use crate::member::Liveness;
+use crate::pin::direct::is_direct;
 use crate::pin::{PinSpec, direct};
 use crate::setting::LeecherLimits;
 use crate::state::ClusterState;
@@ -158,7 +159,12 @@ impl ClusterState {
             );
         }
         let Some(max) = bytes_max else { return Ok(()) };
-        let known = self.pins.get(&spec.cid).and_then(|pin| pin.read().spec.size_bytes);
+        let old = self.pins.get(&spec.cid).map(|pin| pin.read().spec);
+        // The size of a direct pin says nothing about the blocks below its root.
+        let is_widened = self.level().has(Feature::VerifiedSizes)
+            && !is_direct(&spec.metadata)
+            && old.as_ref().is_some_and(|old| is_direct(&old.metadata));
+        let known = old.and_then(|old| old.size_bytes).filter(|_| !is_widened);
         let Some(size_bytes) = known.or(spec.size_bytes) else {
             return over(
                 "content of unknown size".into(),
@@ -169,7 +175,7 @@ impl ClusterState {
         let is_own = |claim: &Claim| key.supersedes(claim) || Key { source: None, ..key }.is(claim);
         let is_changed = self.with_claims(&spec.cid, |claims| claims.iter().any(is_own));
         let used = self.claims.usage.get(&node).map_or(0, |usage| usage.bytes);
-        if !is_changed && used.saturating_add(size_bytes) > max {
+        if (is_widened || !is_changed) && used + u128::from(size_bytes) > max.into() {
             return over(format!("{size_bytes} bytes beside {used}"), format!("{max} in all"));
         }
         Ok(())

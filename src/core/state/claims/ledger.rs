@@ -7,10 +7,12 @@ use roaring::RoaringBitmap;
 use super::search::Term;
 use super::{Claimed, Claims};
 use crate::claim::{self, Claim, ClaimId, Owner};
-use crate::command::Measured;
+use crate::cluster::delta::Change;
+use crate::command::{Measured, Verified};
 use crate::id::Cid;
 use crate::level::Feature;
-use crate::pin::{Pin, SharedPin, direct};
+use crate::ops::PinnedRoot;
+use crate::pin::{ContentKind, Pin, PinSpec, SharedPin, direct};
 use crate::state::ClusterState;
 use crate::state::apply::Executed;
 use crate::state::pins::Slot;
@@ -37,6 +39,14 @@ impl Ledger {
 }
 
 impl Claims {
+    /// Follows a change of the size in a root's pin, which counts against the limits of leechers.
+    pub(super) fn recount(&mut self, claims: &[Claim], old: Option<u64>, new: Option<u64>) {
+        for claim in claims.iter().filter(|_| old != new) {
+            self.discount(claim.owner, old);
+            self.count(claim.owner, new);
+        }
+    }
+
     /// Adds all claims of a root to the ledgers, or removes them. Its size must not change in between.
     pub(super) fn note(&mut self, slot: Slot, claims: &[Claim], is_in: bool) {
         self.counters.note(slot, claims, is_in);
@@ -44,8 +54,8 @@ impl Claims {
             claim.id != ClaimId::FIRST && claim::is_indexed(claim.owner, &claim.name)
         };
         for claim in claims.iter().filter(is_noted) {
-            let size = self.sizes.get(&slot).map_or(0, |size| u128::from(*size));
-            let is_measured = self.sizes.contains_key(&slot);
+            let size = self.sizes.get(slot).map_or(0, u128::from);
+            let is_measured = self.sizes.get(slot).is_some();
             let ledger = self.ledgers.entry(claim.owner).or_default();
             let terms = Term::all_of(claim).map(|term| (term, claim.created_ms, claim.id));
             if is_in {
@@ -116,7 +126,64 @@ impl ClusterState {
 
     /// The size of a pinned root, once a holder has measured it.
     pub fn measured_bytes(&self, cid: &Cid) -> Option<u64> {
-        self.claims.sizes.get(&self.pins.slot(cid)?).copied()
+        self.claims.sizes.get(self.pins.slot(cid)?)
+    }
+
+    /// The measured size of a pin, or else the stated one.
+    pub fn known_bytes(&self, spec: &PinSpec) -> Option<u64> {
+        self.measured_bytes(&spec.cid).or(spec.size_bytes)
+    }
+
+    pub(crate) fn root_at(&self, slot: u32) -> Option<PinnedRoot> {
+        let spec = self.pins.at(Slot(slot))?.read().spec;
+        Some(PinnedRoot { is_direct: direct::is_direct(&spec.metadata), cid: spec.cid })
+    }
+
+    /// The root's claims must not be in the ledgers meanwhile.
+    pub(in crate::state) fn set_size(&mut self, slot: Slot, size_bytes: Option<u64>) {
+        if let Some(pin) = self.pins.at(slot) {
+            self.counters.resize(slot, &pin.read(), self.claims.sizes.get(slot), size_bytes);
+            self.claims.sizes.set(slot, size_bytes);
+        }
+    }
+
+    /// Whether a user or leecher who may have stated a pin's unverified size has removed its last claim.
+    pub(super) fn takes_stated_size(&self, slot: Slot, ended: &[Claim], left: &[Claim]) -> bool {
+        let has_left = |claim: &Claim| {
+            matches!(claim.owner, Owner::User(_) | Owner::Node(_))
+                && left.iter().all(|other| other.owner != claim.owner)
+        };
+        self.level().has(Feature::VerifiedSizes)
+            && !self.is_standalone
+            && self.claims.sizes.verified(slot).is_none()
+            && ended.iter().any(has_left)
+    }
+
+    pub(in crate::state) fn verify_sizes(
+        &mut self,
+        sizes: &[Verified],
+        out: &mut Vec<Change>,
+    ) -> Executed {
+        for Verified { root, size } in sizes {
+            let Some((slot, mut pin)) = self.pin_at(&root.cid) else { continue };
+            if direct::is_direct(&pin.spec.metadata) != root.is_direct {
+                continue;
+            }
+            let stated = pin.spec.size_bytes;
+            let content =
+                stated.map(|it| it.min(size.content_bytes_max).max(size.content_bytes_min));
+            let claims = self.claims.take(slot, &pin);
+            self.set_size(slot, Some(size.block_bytes));
+            self.claims.sizes.unverified.remove(slot.0);
+            self.claims.recount(&claims, stated, content);
+            self.claims.put(slot, claims);
+            pin.spec.size_bytes = content;
+            if pin.spec.kind != ContentKind::Unknown && !root.is_direct {
+                pin.spec.kind = size.kind;
+            }
+            self.put_pin(&root.cid, Some(pin), out);
+        }
+        self.done()
     }
 
     pub(in crate::state) fn record_sizes(&mut self, sizes: &[Measured]) -> Executed {
@@ -125,7 +192,7 @@ impl ClusterState {
             // The pin may keep other blocks by now than those that were measured.
             if direct::is_direct(&pin.spec.metadata) == *is_direct {
                 let claims = self.claims.take(slot, &pin);
-                self.claims.sizes.insert(slot, *size_bytes);
+                self.set_size(slot, Some(*size_bytes));
                 self.claims.put(slot, claims);
             }
         }

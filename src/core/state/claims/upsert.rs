@@ -10,7 +10,7 @@ use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
 use crate::member::Member;
-use crate::pin::{Pin, PinSpec, Replicas, SharedPin};
+use crate::pin::{Pin, PinSpec, Replicas, SharedPin, direct};
 use crate::state::ClusterState;
 use crate::state::apply::Executed;
 
@@ -213,12 +213,13 @@ impl ClusterState {
         }
         let mut known = root.pin.spec.clone();
         known.keep_what_is_known(spec);
-        if known.size_bytes != root.pin.spec.size_bytes {
-            // Only once: what is known stays.
-            for claim in &claims {
-                self.claims.discount(claim.owner, root.pin.spec.size_bytes);
-                self.claims.count(claim.owner, known.size_bytes);
-            }
+        let is_widened = direct::is_direct(&known.metadata) && !direct::is_direct(&spec.metadata);
+        if is_widened && self.claims.sizes.verified(root.slot).is_some() {
+            // The verified size is that of the root block.
+            known.size_bytes = spec.size_bytes;
+        }
+        if (known.size_bytes, known.kind) != (root.pin.spec.size_bytes, root.pin.spec.kind) {
+            self.claims.sizes.unverified.insert(root.slot.0);
         }
         if root.pin.pinned_on().next().is_none() {
             // Where it came from has not helped so far.

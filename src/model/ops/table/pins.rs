@@ -80,6 +80,9 @@ macro_rules! rows {
                 /// change some options of the caller's claim, and keep the others
                 PinSet = "pin.set" [Everyone, Ipfs, Local] Pin:
                     PinSetRequest => PinInfo, CID;
+                /// measure replicas on their holder
+                PinSizes = "pin.sizes" [Masters, Cluster, Any, Internal]:
+                    SizesRequest => PinSizeList, r#"{"roots":[]}"#;
                 /// show a pin and its replicas
                 PinStatus = "pin.status" [Everyone, Ipfs, Leader] Read:
                     CidRequest => PinInfo, CID;

@@ -62,3 +62,26 @@ fn an_unfinished_replica_that_has_become_the_only_complete_one_is_kept() {
 fn an_older_cluster_applies_a_trim_as_older_binaries_do() {
     assert!(!survives(with_surplus(Level::FIRST), lose_the_other));
 }
+
+#[test]
+fn a_partial_replica_is_released_unless_it_may_be_all_that_is_left() {
+    let is_released = |world: &World| {
+        let mut world = world.clone();
+        world.state = ClusterState::from_bytes(&world.state.to_bytes()).unwrap();
+        world.report(1, 3, ReplicaState::failed(ReplicaState::NO_SPACE));
+        world.state.pins()[&cid(1)].read().replicas[&NodeId(3)].state.is_discarded()
+    };
+    let mut upgraded = two_holders(Level::FIRST);
+    upgraded.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
+    assert!(!is_released(&upgraded), "its past is unknown");
+    let mut world = two_holders(Level::KNOWN);
+    assert!(is_released(&world), "it was never complete");
+    world.report(1, 3, ReplicaState::Pinned);
+    assert!(!is_released(&world));
+    world.report(1, 3, ReplicaState::Assigned);
+    assert!(!is_released(&world), "it is being repaired");
+    world.report(1, 2, ReplicaState::Pinned);
+    assert!(is_released(&world));
+    world.set_liveness(2, Liveness::Lost);
+    assert!(!is_released(&world));
+}

@@ -1,0 +1,25 @@
+//! Pins that nobody has.
+
+use super::*;
+use crate::pin::PinSpec;
+
+#[test]
+fn their_retries_take_no_slot_from_a_repair() {
+    for origin in [None, Some(NodeId(1))] {
+        let mut cluster = five_workers();
+        cluster.broken = (1..=6).map(NodeId).collect();
+        for n in 10..90 {
+            let spec = PinSpec { origin, ..pin_spec(n, 1, 1) };
+            cluster.commit(Op::Pin { spec, holders: vec![NodeId(4)] });
+        }
+        cluster.settle();
+        // From now on their fetches hang.
+        cluster.away = cluster.broken.clone();
+        cluster.pass(Config::default().retry_ms);
+        let Status { repairing, is_copying, .. } = cluster.planner.status();
+        assert_eq!((repairing, is_copying), (64, false));
+        cluster.set_liveness(2, Liveness::Lost);
+        cluster.settle();
+        assert_eq!(cluster.pin(1).replicas.len(), 3);
+    }
+}
