@@ -398,6 +398,8 @@ impl Cluster {
             labels: Vec::new(),
             profile: "unixfs-v1-2025".to_owned(),
             hash_threads: 0,
+            // So that small stores read their listings too.
+            block_index_cache_bytes: Some(8192),
         };
         self.world.remote.provision(host, machine.role);
         let place = self.world.host(host);

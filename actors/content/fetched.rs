@@ -2,7 +2,9 @@
 
 use std::ops::AddAssign;
 
+use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, Codec};
+use ipfs_kit_content::links::links;
 use ipfs_kit_content::walk::{DagWalk, LeafMemory, WalkError};
 use ipfs_kit_store::blocks::{BlockStore, GetError, PutError, VerifiedBlock};
 
@@ -100,14 +102,14 @@ pub(crate) fn walk_changed(
                 continue;
             }
             if Codec::of(&cid) == Some(Codec::Raw) {
-                if blocks.keep(cid) {
+                if blocks.keep(cid).map_err(unreadable)? {
                     walk.visited(&cid, None).map_err(invalid)?;
                 } else {
                     missing.push(cid);
                 }
                 continue;
             }
-            if !blocks.keep(cid) {
+            if !blocks.keep(cid).map_err(unreadable)? {
                 missing.push(cid);
                 continue;
             }
@@ -118,13 +120,18 @@ pub(crate) fn walk_changed(
                 }
                 // A decayed block counts as absent; a good copy takes its place.
                 Ok(None) | Err(GetError::Corrupt { .. }) => missing.push(cid),
-                Err(GetError::Disk(error)) => {
-                    return Err(TransferError::Store { full: false, reason: error.to_string() });
-                }
+                Err(GetError::Disk(error)) => return Err(unreadable(error)),
             }
         }
     }
     Ok(())
+}
+
+/// A block whose bytes were just checked against its CID, with a note if it has no links.
+pub fn checked_block(cid: Cid, data: Bytes) -> VerifiedBlock {
+    let is_leaf = links(&cid, &data).is_ok_and(|links| links.is_empty());
+    let block = VerifiedBlock::already_checked(cid, data);
+    if is_leaf { block.leaf_under(cid.codec()) } else { block }
 }
 
 pub(crate) fn put(blocks: &BlockStore, verified: &[VerifiedBlock]) -> Result<(), TransferError> {
@@ -134,6 +141,10 @@ pub(crate) fn put(blocks: &BlockStore, verified: &[VerifiedBlock]) -> Result<(),
 /// Makes what was put durable. Writes are buffered, so a full disk may show only now.
 pub(crate) fn sync(blocks: &BlockStore) -> Result<(), TransferError> {
     blocks.sync().map_err(not_stored)
+}
+
+fn unreadable(error: ipfs_kit_store::disk::DiskError) -> TransferError {
+    TransferError::Store { full: false, reason: error.to_string() }
 }
 
 fn not_stored(error: PutError) -> TransferError {

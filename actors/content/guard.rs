@@ -117,7 +117,7 @@ impl Guard {
                 return Ok(Look::Whole(self.whole()));
             }
             for cid in named {
-                if !blocks.keep(cid) {
+                if !blocks.keep(cid).map_err(GetError::Disk)? {
                     return Ok(Look::Absent(cid));
                 }
                 if Codec::of(&cid) == Some(Codec::Raw) {
@@ -147,7 +147,7 @@ impl Guard {
                 return Ok(());
             }
             for cid in named {
-                let is_here = blocks.keep(cid);
+                let is_here = blocks.keep(cid).map_err(GetError::Disk)?;
                 if is_here && Codec::of(&cid) == Some(Codec::Raw) {
                     walk.visited(&cid, None)?;
                     continue;

@@ -110,7 +110,7 @@ impl Count {
 
     /// Returns its cost.
     fn visit(&mut self, blocks: &BlockStore, cid: Cid) -> Option<usize> {
-        let stored = blocks.locate(cid)?;
+        let stored = blocks.locate(cid).ok()??;
         let is_new = self.counted.entry(cid.codec()).or_default().insert(stored.position);
         self.block_bytes += if is_new { stored.len_bytes } else { 0 };
         if Codec::of(&cid) == Some(Codec::Raw) {

@@ -25,12 +25,14 @@ use crate::supervision::{Answer, Ctx, supervised};
 
 mod collect;
 mod mark;
+mod pacing;
 pub mod scrub;
 #[cfg(test)]
 mod tests;
 
 pub use collect::CollectError;
 use collect::{Begun, Kept, Outcome};
+use pacing::Pacing;
 
 /// Between two measurements of what is used.
 const MEASURE: Duration = Duration::from_secs(1);
@@ -81,6 +83,9 @@ pub struct Deps {
 pub struct StoreActor {
     deps: Deps,
     collecting: bool,
+    pacing: Pacing,
+    /// A [`Collect`] has yet to be followed by a collection.
+    is_wanted: bool,
     reviewing: bool,
     /// Leases whose roots are no pins, and since when.
     absent: Rc<RefCell<BTreeMap<LeaseId, Instant>>>,
@@ -107,7 +112,7 @@ pub struct Remove {
     pub cid: Cid,
 }
 
-/// Collects soon.
+/// Collects as soon as a store that is short of space would.
 #[derive(Message, Debug, Clone, Copy)]
 #[rtype(result = "()")]
 pub struct Collect;
@@ -171,6 +176,8 @@ impl StoreActor {
         Self {
             deps,
             collecting: false,
+            pacing: Pacing::new(),
+            is_wanted: false,
             reviewing: false,
             absent: Rc::default(),
             trouble: None,
@@ -247,11 +254,17 @@ impl StoreActor {
         }
     }
 
+    fn collect_if_due(&mut self, ctx: &mut Ctx<Self>) {
+        if !self.collecting && self.pacing.begins(&self.deps, self.is_wanted) {
+            self.collect(ctx);
+        }
+    }
+
     fn collect(&mut self, ctx: &mut Ctx<Self>) {
         if self.collecting {
             return;
         }
-        self.collecting = true;
+        (self.collecting, self.is_wanted) = (true, false);
         let (deps, last) = (self.deps.clone(), self.last);
         let now_ms = deps.scrub.clock.wall_ms();
         ctx.task(
@@ -276,14 +289,16 @@ impl Actor for StoreActor {
             actor.deps.holdings.retry_expiries();
             if actor.damaged > before {
                 // It finds the held roots that are not whole any more, so that they are fetched again.
-                actor.last = None;
+                (actor.last, actor.pacing) = (None, Pacing::new());
                 actor.collect(ctx);
             } else if actor.deps.blocks.needs_unpinned_space() {
                 actor.collect(ctx);
+            } else if actor.is_wanted {
+                actor.collect_if_due(ctx);
             }
         });
         ctx.run_interval(REVIEW, |actor, ctx| actor.review_leases(ctx));
-        ctx.run_interval(self.deps.gc, |actor, ctx| actor.collect(ctx));
+        ctx.run_interval(self.deps.gc, |actor, ctx| actor.collect_if_due(ctx));
     }
 }
 
@@ -293,8 +308,8 @@ impl Handler<Collect> for StoreActor {
     type Result = ();
 
     fn handle(&mut self, _: Collect, ctx: &mut Ctx<Self>) {
-        self.last = None;
-        self.collect(ctx);
+        (self.last, self.is_wanted) = (None, true);
+        self.collect_if_due(ctx);
     }
 }
 
@@ -345,9 +360,12 @@ impl Handler<Collected> for StoreActor {
     fn handle(&mut self, Collected(result): Collected, _: &mut Ctx<Self>) {
         self.collecting = false;
         match result {
-            Ok(Outcome::Swept { report, kept, damaged }) => {
+            Ok(Outcome::Swept { report, kept, damaged, samples, cost }) => {
                 tracing::debug!(?report, "collected");
                 self.measure();
+                // Only marking finds the roots above a damaged block.
+                let has_damage = !damaged.is_empty() || self.damaged > kept.damaged;
+                self.pacing.swept(samples, if has_damage { 0 } else { cost }, report.removed_bytes);
                 let whole = report.postponed_segments == 0 && !report.cancelled;
                 self.last = (whole && damaged.is_empty()).then_some(kept);
                 self.fetch_again(damaged);
@@ -357,6 +375,7 @@ impl Handler<Collected> for StoreActor {
                 self.last = None;
                 self.fetch_again(damaged);
             }
+            Ok(Outcome::NothingNew) if self.last.is_some() => self.pacing.found_nothing_new(),
             Ok(Outcome::NothingNew | Outcome::Busy) => {}
             Err(reason) => tracing::warn!(%reason, "the collection was given up"),
         }

@@ -14,11 +14,11 @@ use ipfs_kit_content::walk::DagWalk;
 use ipfs_kit_core::content::fetch::{Config, Fetch, Given, Kind, Next, Question};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::FetchSource;
-use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
+use ipfs_kit_store::blocks::BlockStore;
 
 use crate::content::base::Base;
 use crate::content::fetched::{
-    LEAVES, TransferError, Transferred, invalid, put, sync, walk_changed,
+    LEAVES, TransferError, Transferred, checked_block, invalid, put, sync, walk_changed,
 };
 use crate::content::gateways::Destination;
 use crate::content::guard::{Guards, Whole};
@@ -302,7 +302,7 @@ fn check_and_put(
     came: Vec<Option<Bytes>>,
 ) -> Result<Brought, TransferError> {
     let (good, given) = check(question.node, question.blocks, came);
-    let verified = good.iter().map(|(cid, b)| VerifiedBlock::already_checked(*cid, b.clone()));
+    let verified = good.iter().map(|(cid, b)| checked_block(*cid, b.clone()));
     put(blocks, &verified.collect::<Vec<_>>())?;
     let bytes = good.iter().map(|(_, block)| block.len() as u64).sum();
     let inner = |(cid, block)| (cid, (Codec::of(&cid) != Some(Codec::Raw)).then_some(block));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::fetched::checked_block;
 use ipfs_kit_actors::content::guard::Guard;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
@@ -60,7 +61,7 @@ impl BlockSink for Local {
     }
 
     fn put_many(&self, blocks: Vec<Block>) -> Result<(), SinkError> {
-        let verified = |block: Block| VerifiedBlock::already_checked(block.cid, block.data);
+        let verified = |block: Block| checked_block(block.cid, block.data);
         let blocks: Vec<VerifiedBlock> = blocks.into_iter().map(verified).collect();
         self.store.put_verified(&blocks).map(drop).map_err(SinkError::new)
     }

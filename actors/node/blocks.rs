@@ -19,11 +19,13 @@ pub(super) fn open_blocks(
 ) -> Result<BlockStore, StartError> {
     let max_bytes = Some(settings.storage_bytes_max).filter(|max| *max > 0);
     let reserve_bytes = settings.storage_reserve_bytes;
+    let defaults = BlockStoreOptions::new(identity, hash::matches);
     let options = BlockStoreOptions {
         max_bytes,
         reserve_bytes,
+        index_cache_bytes: settings.block_index_cache_bytes.unwrap_or(defaults.index_cache_bytes),
         write_behind: settings.hash_threads > 0,
-        ..BlockStoreOptions::new(identity, hash::matches)
+        ..defaults
     };
     open_and_report(disk, options).inspect(|blocks| recall_damaged(&**disk, blocks))
 }

@@ -51,6 +51,8 @@ pub struct NodeSettings {
     pub profile: String,
     /// Threads that hash an import; 0: no threads, and none that writes blocks, as the simulations need.
     pub hash_threads: usize,
+    /// Memory for pages of the block index; `None` for the default.
+    pub block_index_cache_bytes: Option<usize>,
 }
 
 impl NodeSettings {

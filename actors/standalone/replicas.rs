@@ -102,14 +102,11 @@ pub(crate) fn recall_incomplete_files(ctx: &Context) {
 
 /// Notes the pins of a listing that lack even their root block.
 pub(crate) fn check_roots(ctx: &Context, after: Option<&Cid>, count: usize) {
-    let missing: Vec<Cid> = ctx.consensus().state.read(|state| {
-        state
-            .pins_after(after)
-            .take(count)
-            .map(SharedPin::cid)
-            .filter(|root| !ctx.blocks.has(root.to_cid()))
-            .collect()
-    });
+    let mut missing: Vec<Cid> = ctx
+        .consensus()
+        .state
+        .read(|state| state.pins_after(after).take(count).map(SharedPin::cid).collect());
+    missing.retain(|root| !ctx.blocks.has(root.to_cid()));
     ctx.holdings
         .incomplete
         .write(|known| known.extend(missing.into_iter().map(|root| (root.clone(), root))));

@@ -139,7 +139,7 @@ pub fn collected(handle: &Handle, short: &BTreeSet<Cid>, below: &mut Below) -> R
     let mut after = None;
     let mut surplus = 0;
     loop {
-        let page = blocks.page(after, 1_000);
+        let page = blocks.page(after, 1_000).map_err(|error| error.to_string())?;
         let Some((last, _)) = page.last() else { break };
         after = Some(*last);
         surplus += page.iter().filter(|(key, _)| !kept.contains(key)).count();

@@ -2,6 +2,7 @@
 
 pub mod bitswap;
 pub mod fetch;
+pub mod gc_pace;
 pub mod providing;
 pub mod scrub;
 pub mod shares;

@@ -77,6 +77,7 @@ pub(super) fn node_settings(
         labels: settings.labels.clone(),
         profile: settings.import.profile.as_str().to_owned(),
         hash_threads,
+        block_index_cache_bytes: None,
     }
 }
 

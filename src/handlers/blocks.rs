@@ -90,12 +90,14 @@ impl Handles<ops::StoreLs, Caller> for Context {
         let after = request.after.map(|cid| Key::from(cid.to_cid()));
         let list = move || blocks.page(after, PAGE_BLOCKS);
         let page = work(&*self.executor, WorkLane::Bulk, list).await;
+        let page = page
+            .map_err(|_| stopping())?
+            .map_err(|error| failure(Code::Store, format!("can't list the blocks: {error}")))?;
         let describe = |(key, size_bytes): (Key, u64)| {
             let raw = cid::Cid::new_v1(Codec::Raw.code(), *key.multihash());
             BlockInfo { cid: Cid::from(raw), size_bytes }
         };
-        let items: Vec<BlockInfo> =
-            page.map_err(|_| stopping())?.into_iter().map(describe).collect();
+        let items: Vec<BlockInfo> = page.into_iter().map(describe).collect();
         let next = items.get(PAGE_BLOCKS - 1).map(|last| last.cid.clone());
         Ok(BlockPage { items, next })
     }

@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::{AddEvent, CarImported, CarOptions, CarRoot, Failure};
 use ipfs_kit_actors::causes::with_causes;
-use ipfs_kit_actors::content::fetched::is_full;
+use ipfs_kit_actors::content::fetched::{checked_block, is_full};
 use ipfs_kit_actors::content::guard::Look;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
 use ipfs_kit_actors::ports::{WorkLane, work};
@@ -202,7 +202,7 @@ fn take_in(
         taken.bytes += data.len() as u64;
         batch_bytes += data.len();
         // The reader has just checked it.
-        batch.push(VerifiedBlock::already_checked(cid, data));
+        batch.push(checked_block(cid, data));
         if batch_bytes >= BATCH_BYTES || batch.len() >= BATCH_BLOCKS {
             if events.is_closed() {
                 return Err(failure(

@@ -38,7 +38,7 @@ pub(crate) fn walk_until_missing(
             return Ok(None);
         }
         for cid in named {
-            if !blocks.has(cid) {
+            if blocks.locate(cid)?.is_none() {
                 return Ok(Some(cid));
             }
             on_block(cid);

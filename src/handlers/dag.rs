@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use ipfs_kit_actors::api::{Ack, Failure, Put, PutOptions};
 use ipfs_kit_actors::causes::with_causes;
+use ipfs_kit_actors::content::fetched::checked_block;
 use ipfs_kit_actors::content::guard::Look;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
@@ -16,7 +17,6 @@ use ipfs_kit_content::read::{ReadError, Resolver};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::ops::{self, CidRequest, DagFigures, Handles};
-use ipfs_kit_store::blocks::VerifiedBlock;
 use tokio::sync::mpsc;
 
 use crate::adding::{grace_ends_ms, lease};
@@ -75,7 +75,7 @@ pub async fn put(
     links(&cid, &block).map_err(|error| wrong_codec(&with_causes(&error)))?;
     let flight = ctx.flights.begin(&ctx.blocks);
     let size_bytes = block.len() as u64;
-    let (blocks, verified) = (flight.blocks(), VerifiedBlock::already_checked(cid, block));
+    let (blocks, verified) = (flight.blocks(), checked_block(cid, block));
     let until_ms = grace_ends_ms(ctx).filter(|_| !options.pin && !options.lease);
     let job = move || {
         blocks.put_until(&[verified], until_ms)?;

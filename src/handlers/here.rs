@@ -76,7 +76,7 @@ async fn check_links(ctx: &Context, root: Cid) -> Result<(), Failure> {
 pub async fn keep_present(ctx: &Context, mut roots: Vec<(id::Cid, bool)>) -> Result<(), Failure> {
     let blocks = &ctx.blocks;
     roots.retain(|(root, _)| identity_data(&root.to_cid()).is_none());
-    roots.retain(|(root, _)| blocks.has(root.to_cid()));
+    roots.retain(|(root, _)| !matches!(blocks.locate(root.to_cid()), Ok(None)));
     if roots.is_empty() {
         return Ok(());
     }

@@ -95,7 +95,7 @@ impl Reader for NodeReader {
     fn at_hand(&self, cid: &Cid) -> Option<Bytes> {
         let store = &self.ctx.blocks;
         // A block that was collected is not served from memory either.
-        let hot = || self.hot.get(0, &cid.into()).filter(|_| store.has(cid));
+        let hot = || self.hot.get(0, &cid.into()).filter(|_| store.has_cached(cid));
         let cached = || store.get_cached(cid, WHOLE).inspect(|block| self.keep_hot(cid, block));
         identity_data(cid).or_else(hot).or_else(cached)
     }

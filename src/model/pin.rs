@@ -91,8 +91,10 @@ pub enum ReplicaState {
 impl ReplicaState {
     /// How a reason begins if the holder asks to delete its partial replica. Older members cannot decode another state.
     pub const NO_SPACE: &str = "out of space: ";
-    /// What that becomes if it may.
-    pub const DISCARDED: &str = "out of space, so the partial replica was deleted: ";
+    /// What that becomes if the pin has never been complete.
+    pub const DISCARDED_NEW: &str = "out of space, so the first download is discarded: ";
+    /// What it becomes if another replica is complete.
+    pub const DISCARDED: &str = "out of space, so the partial replica is discarded: ";
 
     /// The rest of a failure's reason, if it begins so.
     pub fn reason_after(&self, prefix: &str) -> Option<&str> {
@@ -100,9 +102,9 @@ impl ReplicaState {
         reason.strip_prefix(prefix)
     }
 
-    /// Whether its blocks are left to garbage collection.
+    /// Whether it was released for lack of space.
     pub fn is_discarded(&self) -> bool {
-        self.reason_after(Self::DISCARDED).is_some()
+        self.reason_after(Self::DISCARDED).or(self.reason_after(Self::DISCARDED_NEW)).is_some()
     }
 
     /// A failure whose reason is cut to what is replicated.
@@ -143,6 +145,15 @@ pub struct Pin {
 }
 
 impl Pin {
+    /// Whether a holder's partial replica was released, and the source that allowed that still exists.
+    pub fn may_delete_partial(&self, node: NodeId, is_present: impl Fn(NodeId) -> bool) -> bool {
+        self.replicas.get(&node).is_some_and(|Replica { state, .. }| {
+            let is_new = state.reason_after(ReplicaState::DISCARDED_NEW).is_some();
+            state.is_discarded() && self.pinned_on().any(&is_present)
+                || is_new && self.spec.origin.is_none_or(&is_present)
+        })
+    }
+
     /// Holders that have said that every block is durable.
     pub fn pinned_on(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.replicas

@@ -3,19 +3,21 @@
 //! A put copies the block into a frame of a few MiB; full frames are written with direct I/O into a
 //! preallocated segment file, and [`BlockStore::sync`] makes everything before it durable with one
 //! sync that concurrent callers share. A segment that is full is sealed: cut to its length, synced,
-//! and given a listing of what it holds. The index is in memory; opening rebuilds it from the
-//! listings and a scan of the one segment that was growing.
+//! and given a listing of what it holds. The listings are the index; opening reads the
+//! fingerprints of their keys into memory, and scans the one segment that was growing.
 //!
 //! Space comes back by [collection](GcSession) only: dead blocks get tombstones, segments with
 //! little life in them are copied and deleted. [Leases](BlockStore::lease) keep what no pin keeps yet.
 
 mod behind;
+mod catalog;
 mod check;
 mod format;
 mod gc;
 mod index;
 mod key;
 mod lease;
+mod lookup;
 mod open;
 mod ranges;
 mod reading;
@@ -38,8 +40,8 @@ use std::sync::{
 use bytes::Bytes;
 
 use self::behind::WriteBehind;
+use self::catalog::Catalog;
 use self::format::MAX_OVERHEAD_BYTES;
-use self::index::Catalog;
 use self::lease::Leases;
 use self::reading::Proof;
 use self::recent::Recent;
@@ -56,8 +58,8 @@ pub use check::{Checked, Checker, SegmentLength};
 pub use gc::{GcError, GcSession, SweepControl, SweepProgress, SweepReport};
 pub use key::{Key, Matches, Multihash, VerifiedBlock};
 pub use lease::{Lease, LeaseError, LeaseId, MAX_LEASE_REASON_BYTES, MAX_LEASED_ROOTS, MAX_LEASES};
+pub use lookup::Stored;
 pub use open::{Finding, OpenReport};
-pub use reading::Stored;
 pub use recent::CHUNK_BYTES;
 pub use scratch::ScratchFile;
 
@@ -93,6 +95,8 @@ pub struct BlockStoreOptions {
     /// Full frames are written by a thread of their own instead of by who fills them. What happens when
     /// is not repeatable then.
     pub write_behind: bool,
+    /// Memory for pages of listings.
+    pub index_cache_bytes: usize,
     /// Checks bytes against their key where no checksum proves them.
     pub matches: Matches,
 }
@@ -109,6 +113,7 @@ impl BlockStoreOptions {
             reserve_bytes: 0,
             rewrite_below_percent: 60,
             write_behind: false,
+            index_cache_bytes: 16 << 20,
             matches,
         }
     }
@@ -299,6 +304,9 @@ struct Inner {
     options: BlockStoreOptions,
     catalog: RwLock<Catalog>,
     handles: Handles,
+    listings: Handles,
+    /// Held while a damaged listing is rebuilt.
+    rebuilding: Mutex<()>,
     recent: Mutex<Recent>,
     untouched: Mutex<Untouched>,
     writer: Mutex<Writer>,
@@ -394,7 +402,7 @@ impl BlockStore {
                 Appended::NotNeeded
             } else {
                 self.inner
-                    .append(block.key(), block.data(), Purpose::Put(self))
+                    .append(block.key(), block.data(), block.leaf_bits, Purpose::Put(self))
                     .inspect_err(note_failure)?
             };
             match appended {
@@ -441,49 +449,6 @@ impl BlockStore {
         }
     }
 
-    /// Whether the block is there and not known to be damaged.
-    #[must_use]
-    pub fn has(&self, key: impl Into<Key>) -> bool {
-        self.size(key).is_some()
-    }
-
-    /// As [`BlockStore::has`], and a collection that is under way keeps the block from here on. Whoever is
-    /// about to rely on what is here looks so: [`BlockStore::has`] may be history before it returns.
-    #[must_use]
-    pub fn keep(&self, key: impl Into<Key>) -> bool {
-        let key = key.into();
-        if key.identity().is_some() {
-            return true;
-        }
-        {
-            let catalog = read(&self.inner.catalog);
-            match catalog.index.get(&key) {
-                None => return false,
-                Some(slot) if slot.epoch == catalog.epoch => return true,
-                Some(_) => {}
-            }
-        }
-        write(&self.inner.catalog).protect(&key)
-    }
-
-    /// Length of the block, or `None` where it is absent.
-    #[must_use]
-    pub fn size(&self, key: impl Into<Key>) -> Option<u64> {
-        let key = key.into();
-        match key.identity() {
-            Some(data) => Some(data.len() as u64),
-            None => read(&self.inner.catalog).index.get(&key).map(|slot| u64::from(slot.len)),
-        }
-    }
-
-    /// Up to `limit` keys with their lengths behind `after`, in a fixed order; continue with the
-    /// last one. Blocks put meanwhile may or may not appear.
-    #[must_use]
-    pub fn page(&self, after: Option<Key>, limit: usize) -> Vec<(Key, u64)> {
-        let page = read(&self.inner.catalog).index.page(after.as_ref(), limit);
-        page.into_iter().map(|(key, slot)| (key, u64::from(slot.len))).collect()
-    }
-
     /// The damaged blocks that are known, with their places. They count as absent.
     #[must_use]
     pub fn damaged(&self) -> Vec<(Key, Place)> {
@@ -522,7 +487,7 @@ impl BlockStore {
         let max_bytes = self.inner.options.max_bytes;
         let bound_free = max_bytes.map_or(u64::MAX, |max| max.saturating_sub(catalog.used_bytes));
         Stat {
-            blocks: catalog.index.len(),
+            blocks: catalog.blocks,
             block_bytes: catalog.block_bytes,
             used_bytes: catalog.used_bytes,
             free_bytes: bound_free.min(unreserved),
@@ -551,18 +516,17 @@ impl Inner {
     fn check_batch(&self, blocks: &[VerifiedBlock], is_removal: bool) -> Result<(), PutError> {
         let max_bytes = self.options.max_block_bytes();
         let mut wanted_bytes = 0_u64;
-        let catalog = read(&self.catalog);
         for block in blocks {
             let (key, len_bytes) = (*block.key(), block.data().len());
             if len_bytes > max_bytes {
                 return Err(PutError::TooLarge { key, len_bytes, max_bytes });
             }
-            if catalog.index.get(&key).is_none() && key.identity().is_none() {
+            if key.identity().is_none() && self.find(&key)?.is_none() {
                 let key_len = key.multihash().encoded_len();
                 wanted_bytes += format::record_bytes(key_len, len_bytes);
             }
         }
-        let (used, wanted) = (catalog.counted_bytes(), wanted_bytes);
+        let (used, wanted) = (read(&self.catalog).counted_bytes(), wanted_bytes);
         if wanted > 0 && !is_removal && !self.has_room(used, wanted) {
             return Err(PutError::Full { used, max: self.max_bytes(), wanted });
         }

@@ -8,7 +8,7 @@ use crate::disk::{Disk, DiskError, Io, Open, parent_of};
 
 /// Suffix of a file that is being written; what a crash leaves under it is overwritten next time.
 pub(crate) const TEMPORARY: &str = ".tmp";
-const RECORD_HEADER_BYTES: usize = 18;
+pub(crate) const RECORD_HEADER_BYTES: usize = 18;
 
 /// A small file could not be read.
 #[derive(Debug, thiserror::Error)]
@@ -117,7 +117,7 @@ pub fn read_record(
     max_payload_bytes: u64,
 ) -> Result<Option<RecordFile>, FileError> {
     let max_bytes = max_payload_bytes.saturating_add(RECORD_HEADER_BYTES as u64);
-    let Some(bytes) = read_bounded(disk, path, max_bytes)? else { return Ok(None) };
+    let Some(mut bytes) = read_bounded(disk, path, max_bytes)? else { return Ok(None) };
     let corrupt = |what| FileError::Corrupt { path: path.to_owned(), what };
     let mut fields = Fields::new(&bytes);
     let (Some(found), Some(version), Some(len), Some(crc)) =
@@ -136,5 +136,6 @@ pub fn read_record(
     if crc32c::crc32c_append(crc32c::crc32c(header), payload) != crc {
         return Err(corrupt("checksum mismatch"));
     }
-    Ok(Some(RecordFile { version, payload: payload.to_vec() }))
+    bytes.drain(..RECORD_HEADER_BYTES);
+    Ok(Some(RecordFile { version, payload: bytes }))
 }

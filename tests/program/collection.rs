@@ -93,3 +93,22 @@ async fn a_dag_of_a_million_links_is_imported_replicated_and_kept() {
     assert_eq!(stat["blocks"], blocks.len());
     assert_eq!(stat["size_bytes"], blocks.iter().map(|it| it.1.len()).sum::<usize>());
 }
+
+#[tokio::test]
+async fn the_first_collection_after_a_start_reads_no_leaf() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let worker = place.worker("w", &master).await;
+    let options = ["--profile", "unixfs-v0-2015", "--replicas", "2"];
+    add(&master, &place.file("file", content("file")), &options).await;
+    for folder in [worker.stopped().await, master.stopped().await] {
+        let node = Node::up(&folder, &[]).await;
+        let read_bytes = || {
+            let io = std::fs::read_to_string(format!("/proc/{}/io", node.pid())).unwrap();
+            io.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap()
+        };
+        let before = read_bytes();
+        collect_garbage(&node).await;
+        assert!(read_bytes() - before < 12 << 20, "the leaves have 24 MiB");
+    }
+}

@@ -12,11 +12,11 @@ use ipfs_kit_content::cid::{Cid, Codec, Multihash};
 use ipfs_kit_content::walk::DagWalk;
 use ipfs_kit_core::content::fetch::Asked;
 use ipfs_kit_core::content::fetch::gateways::{Answer, Fault, Round};
-use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
+use ipfs_kit_store::blocks::BlockStore;
 
 use super::{Destination, Gateways, REQUESTS_MAX, fault_of};
 use crate::content::fetched::{
-    LEAVES, TransferError, Transferred, invalid, put, sync, walk_present,
+    LEAVES, TransferError, Transferred, checked_block, invalid, put, sync, walk_present,
 };
 use crate::content::progress::Progress;
 use crate::ports::{WorkLane, work};
@@ -152,7 +152,7 @@ impl Incoming {
         let mut batch = Vec::new();
         for (cid, bytes) in found {
             self.accept(&cid, &bytes)?;
-            batch.push(VerifiedBlock::already_checked(cid, bytes));
+            batch.push(checked_block(cid, bytes));
         }
         put(&self.blocks, &batch)?;
         self.look_ahead()
@@ -199,7 +199,7 @@ impl Incoming {
             let links_before = self.walk.totals().links;
             self.accept(&block.cid, &block.data)?;
             // The reader has just checked it.
-            batch.push(VerifiedBlock::already_checked(block.cid, block.data));
+            batch.push(checked_block(block.cid, block.data));
             batch_bytes += len_bytes;
             // The walk may read a node again.
             let has_links = self.walk.totals().links > links_before;

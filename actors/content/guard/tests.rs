@@ -57,7 +57,7 @@ fn what_a_sweep_has_taken_is_seen_to_be_absent() {
     let [root, node, leaf] = tree(&blocks);
     let session = blocks.begin_gc().unwrap();
     for cid in [root, node] {
-        assert!(session.mark(cid));
+        assert!(session.mark(cid).unwrap().is_some());
     }
     sweep(session);
     let guards = Guards::new(blocks);

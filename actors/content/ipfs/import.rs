@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 
 use crate::api::{AddEvent, Attributes, ImportError, ImportSink, ImportSource};
 use crate::causes::with_causes;
-use crate::content::fetched::is_full;
+use crate::content::fetched::{checked_block, is_full};
 
 /// Bytes between two words of progress.
 const PROGRESS_BYTES: u64 = 8 * 1024 * 1024;
@@ -89,7 +89,7 @@ impl Imported {
 
 /// The importer has just computed the CIDs from these bytes.
 fn verified(blocks: Vec<Block>) -> Vec<VerifiedBlock> {
-    blocks.into_iter().map(|block| VerifiedBlock::already_checked(block.cid, block.data)).collect()
+    blocks.into_iter().map(|block| checked_block(block.cid, block.data)).collect()
 }
 
 struct StoreSink<'a> {

@@ -1,6 +1,6 @@
 //! Serving: what is here, for other members.
 
-use actix::{Handler, Message, MessageResult};
+use actix::{Handler, Message};
 use bytes::Bytes;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::limits;
@@ -122,14 +122,19 @@ fn collect(
 }
 
 impl Handler<ServeHave> for IpfsActor {
-    type Result = MessageResult<ServeHave>;
+    type Result = Answer<Response>;
 
     fn handle(&mut self, ask: ServeHave, _: &mut Ctx<Self>) -> Self::Result {
-        if ask.cids.len() > limits::BLOCKS_PER_REQUEST_MAX {
-            let reason = "too many blocks at once".into();
-            return MessageResult(Response::Refused { reason });
-        }
-        let has = |cid: &ipfs_kit_core::id::Cid| self.deps.blocks.has(cid.to_cid());
-        MessageResult(Response::Have(ask.cids.iter().map(has).collect()))
+        let (blocks, executor) = (self.deps.blocks.clone(), self.deps.executor.clone());
+        Answer::later("have", async move {
+            if ask.cids.len() > limits::BLOCKS_PER_REQUEST_MAX {
+                return Response::Refused { reason: "too many blocks at once".into() };
+            }
+            let job = move || ask.cids.iter().map(|cid| blocks.has(cid.to_cid())).collect();
+            match work(&*executor, WorkLane::Bulk, job).await {
+                Ok(has) => Response::Have(has),
+                Err(error) => Response::Unavailable { reason: error.to_string() },
+            }
+        })
     }
 }

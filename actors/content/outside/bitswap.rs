@@ -8,12 +8,12 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::walk::DagWalk;
-use ipfs_kit_store::blocks::{BlockStore, VerifiedBlock};
+use ipfs_kit_store::blocks::BlockStore;
 use tokio::time::timeout;
 
 use crate::api::Failure;
 use crate::content::fetched::{
-    LEAVES, TransferError, Transferred, invalid, put, sync, walk_present,
+    LEAVES, TransferError, Transferred, checked_block, invalid, put, sync, walk_present,
 };
 use crate::content::gateways::Destination;
 use crate::ports::swarm::{Session, Swarm};
@@ -149,7 +149,7 @@ impl Incoming {
         for (cid, bytes) in batch {
             self.walk.visited(&cid, Some(&bytes)).map_err(invalid)?;
             self.came += Transferred { blocks: 1, bytes: bytes.len() as u64 };
-            verified.push(VerifiedBlock::already_checked(cid, bytes));
+            verified.push(checked_block(cid, bytes));
         }
         put(&self.blocks, &verified)?;
         let (room, mut missing) = (WINDOW_MAX.saturating_sub(self.missing.len()), Vec::new());

@@ -7,10 +7,9 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::walk::DagWalk;
-use ipfs_kit_store::blocks::VerifiedBlock;
 
 use crate::content::fetched::{
-    LEAVES, TransferError, Transferred, invalid, put, sync, walk_present,
+    LEAVES, TransferError, Transferred, checked_block, invalid, put, sync, walk_present,
 };
 use crate::content::gateways::Destination;
 use crate::ports::{WorkLane, work};
@@ -109,8 +108,7 @@ async fn advance(
 ) -> Result<(DagWalk, Vec<Cid>), TransferError> {
     let blocks = to.blocks.clone();
     let job = move || {
-        let verified =
-            arrived.iter().map(|(cid, it)| VerifiedBlock::already_checked(*cid, it.clone()));
+        let verified = arrived.iter().map(|(cid, it)| checked_block(*cid, it.clone()));
         put(&blocks, &verified.collect::<Vec<_>>())?;
         let mut outstanding: BTreeSet<Cid> = missing.iter().copied().collect();
         for (cid, block) in &arrived {

@@ -10,13 +10,12 @@ use ipfs_kit_core::pin::direct;
 use ipfs_kit_store::blocks::{GcError, Key, SweepControl, SweepReport};
 
 use super::mark::{Below, MarkError, Marker};
+use super::pacing::Samples;
 use super::{Deps, leased_import};
 use crate::planted::Bug;
 
 /// Damaged roots that one collection reports; the next one goes on.
 const DAMAGED_MAX: usize = 1_000;
-/// Keys that are looked at together.
-const PAGE_KEYS: usize = 4_096;
 const HELD_UP: &str = "a corrupt block hides the blocks that it links to";
 
 /// Why nothing was collected or removed. Nothing was changed.
@@ -49,12 +48,12 @@ pub(super) struct Kept {
     /// Blocks that were there as it began, without those that it removed.
     blocks: u64,
     /// Damaged blocks, which count as absent.
-    damaged: usize,
+    pub(super) damaged: usize,
 }
 
 /// What became of a collection.
 pub(super) enum Outcome {
-    Swept { report: SweepReport, kept: Kept, damaged: Vec<Cid> },
+    Swept { report: SweepReport, kept: Kept, damaged: Vec<Cid>, samples: Samples, cost: u64 },
     HeldUp { damaged: Vec<Cid> },
     NothingNew,
     Busy,
@@ -74,6 +73,7 @@ pub(super) enum Begun {
 /// A collection that has marked what it found to be kept.
 pub(super) struct Marked {
     marker: Marker,
+    samples: Samples,
     kept: Kept,
     damaged: Vec<Cid>,
 }
@@ -93,8 +93,8 @@ fn roots(deps: &Deps) -> Vec<id::Cid> {
     deps.view.read(|view| {
         for (root, pin) in view.pins() {
             let pin = (!root.is_raw()).then(|| pin.read());
-            let replica = pin.as_ref().and_then(|pin| pin.replicas.get(&deps.node));
-            if replica.is_some_and(|replica| replica.state.is_discarded()) {
+            let is_present = |node| view.members().get(&node).is_some_and(|it| it.is_present());
+            if pin.as_ref().is_some_and(|pin| pin.may_delete_partial(deps.node, is_present)) {
                 continue;
             }
             let is_direct = pin.is_some_and(|pin| direct::is_direct(&pin.spec.metadata));
@@ -148,9 +148,10 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
     // Only what was held before the marking can be damaged; the rest may still be arriving.
     let mut held = deps.holdings.scopes();
     held.sort_unstable_by_key(|(root, is_direct)| scope(root, *is_direct));
-    let (mut damaged, mut held_up) = (Vec::new(), false);
+    let (mut damaged, mut held_up, mut samples) = (Vec::new(), false, Samples::default());
     for root in roots {
         let below = marker.mark(root.to_cid(), |_| {}).map_err(|error| error.to_string())?;
+        samples.note(deps, &root, marker.marked_bytes, stat.block_bytes);
         held_up |= below == Below::Hidden;
         if below != Below::Whole && damaged.len() < DAMAGED_MAX {
             let found = held.binary_search_by_key(&root, |(it, is_direct)| scope(it, *is_direct));
@@ -169,7 +170,7 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
     if held_up {
         return Ok(Begun::HeldUp { damaged });
     }
-    Ok(Begun::Marked(Box::new(Marked { marker, kept, damaged })))
+    Ok(Begun::Marked(Box::new(Marked { marker, samples, kept, damaged })))
 }
 
 /// Records a block that is missing from a root's scope, so that the root counts as unavailable until it is back.
@@ -217,7 +218,9 @@ impl Marked {
         };
         let blocks = self.kept.blocks.saturating_sub(report.removed_blocks);
         let kept = Kept { blocks, ..self.kept };
-        Ok(Outcome::Swept { report, kept, damaged: self.damaged })
+        // Unpinned blocks are looked up too.
+        let cost = self.marker.cost.max(blocks);
+        Ok(Outcome::Swept { report, kept, damaged: self.damaged, samples: self.samples, cost })
     }
 }
 
@@ -277,13 +280,7 @@ pub(super) fn remove(deps: &Deps, cid: Cid) -> Result<(), CollectError> {
         Ok(())
     };
     roots(deps).iter().try_for_each(|root| check(&mut marker, root.to_cid()))?;
-    let mut page = deps.blocks.page(None, PAGE_KEYS);
-    while let Some((last, _)) = page.last().copied() {
-        for (key, _) in page.iter().filter(|(key, _)| *key != target) {
-            marker.session.mark(key);
-        }
-        page = deps.blocks.page(Some(last), PAGE_KEYS);
-    }
+    marker.session.mark_all_but(&target).map_err(failed)?;
     loop {
         newly_leased(&marker).into_iter().try_for_each(|root| check(&mut marker, root))?;
         match marker.session.sweep(&mut |_| SweepControl::Continue) {

@@ -60,7 +60,9 @@ impl Transfer {
         purpose: Purpose,
     ) -> Result<(Came, BTreeSet<Cid>), TransferError> {
         let blocks = self.blocks.clone();
-        let look = move || roots.into_iter().filter(|cid| !blocks.keep(*cid)).collect::<Vec<_>>();
+        let look = move || {
+            roots.into_iter().filter(|cid| !blocks.keep(*cid).unwrap_or(false)).collect::<Vec<_>>()
+        };
         let missing = self.work(look).await?;
         let mut absent: BTreeSet<Cid> = missing.iter().copied().collect();
         let mut came = Came { reason: NOBODY_ELSE.to_owned(), ..Came::default() };

@@ -51,7 +51,9 @@ impl ClusterState {
                 if self.level().has(Feature::DiscardedPartials)
                     && (is_new() || pin.pinned_on().any(remains)) =>
             {
-                ReplicaState::failed(&format!("{}{reason}", ReplicaState::DISCARDED))
+                let prefix =
+                    if is_new() { ReplicaState::DISCARDED_NEW } else { ReplicaState::DISCARDED };
+                ReplicaState::failed(&format!("{prefix}{reason}"))
             }
             _ => state.clone().bounded(),
         }

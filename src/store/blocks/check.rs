@@ -1,7 +1,7 @@
 //! Checking what is stored: every living block against its key, in the order in which they stand on the disk.
 
-use super::format::{Listing, listings};
-use super::index::Slot;
+use super::format::RECORD_UNIT_BYTES;
+use super::index::{Page, Slot};
 use super::reading::{Proof, record_len};
 use super::{BlockStore, GetError, Key, Place, read};
 use crate::disk::DiskError;
@@ -35,8 +35,6 @@ pub struct Checked {
 #[derive(Debug)]
 pub struct Checker {
     store: BlockStore,
-    /// What the segment at work holds.
-    listing: Option<(u32, Vec<u8>)>,
 }
 
 impl BlockStore {
@@ -53,7 +51,7 @@ impl BlockStore {
     /// A check of everything that has reached the disk.
     #[must_use]
     pub fn checker(&self) -> Checker {
-        Checker { store: self.clone(), listing: None }
+        Checker { store: self.clone() }
     }
 }
 
@@ -65,57 +63,47 @@ impl Checker {
     /// The disk's, when it can't be asked; what was checked before is checked again then.
     pub fn check(&mut self, from: Place, max_bytes: u64) -> Result<Checked, DiskError> {
         let mut checked = Checked::default();
-        let segments = self.store.segments();
-        let mut ahead = segments.iter().map(|s| s.number).filter(|number| *number >= from.segment);
-        let Some(segment) = ahead.next() else { return Ok(checked) };
+        let inner = &self.store.inner;
+        let first_from = |from: u32| {
+            read(&inner.catalog).segments.range(from..).next().map(|(number, _)| *number)
+        };
+        let Some(segment) = first_from(from.segment) else { return Ok(checked) };
         let start = if segment == from.segment { from.offset } else { 0 };
-        let listing = self.listing_of(segment)?;
-        let slots = listings(&listing).map_while(|entry| entry).map(|entry| {
-            let Listing { key, unit, len } = entry;
-            (key, Slot { segment, unit, len, epoch: 0, leaf_codec: 0 })
-        });
-        let mut slots = slots.skip_while(|(_, slot)| slot.offset() < start).peekable();
-        let mut looked = start;
-        while let Some(first) = slots.next_if(|_| looked < start.saturating_add(max_bytes)) {
-            let window_end = first.1.offset() + WINDOW_BYTES;
-            let mut window = vec![first];
-            while let Some(next) = slots.next_if(|next| end_of(next) <= window_end) {
-                window.push(next);
+        let has_begun = |page: &&Page| u64::from(page.first_unit) * RECORD_UNIT_BYTES <= start;
+        let begun = read(&inner.catalog).index.pages(segment).take_while(has_begun).count();
+        let mut window: Vec<(Key, Slot)> = Vec::new();
+        for nth in begun.saturating_sub(1).. {
+            let mut records = inner.records(segment, nth)?;
+            records.retain(|(_, slot)| inner.is_written(slot));
+            if records.is_empty() {
+                break;
             }
-            looked = window.last().map_or(looked, end_of);
-            self.check_window(&window, &mut checked)?;
+            for record in records.into_iter().filter(|(_, slot)| slot.offset() >= start) {
+                if let Some(((_, first), last)) = window.first().zip(window.last())
+                    && end_of(&record) > first.offset() + WINDOW_BYTES
+                {
+                    self.check_window(&window, &mut checked)?;
+                    if end_of(last) >= start.saturating_add(max_bytes) {
+                        return Ok(Checked { next: Some(record.1.place()), ..checked });
+                    }
+                    window.clear();
+                }
+                window.push(record);
+            }
         }
-        let next = slots.peek().map(|(_, slot)| slot.place());
-        drop(slots);
-        self.listing = next.map(|_| (segment, listing));
-        checked.next = next.or_else(|| ahead.next().map(|segment| Place { segment, offset: 0 }));
-        Ok(checked)
-    }
-
-    /// What a segment holds. One that was collected meanwhile holds nothing.
-    fn listing_of(&mut self, segment: u32) -> Result<Vec<u8>, DiskError> {
-        match self.listing.take() {
-            Some((known, listing)) if known == segment => Ok(listing),
-            _ => match self.store.inner.listing_of(segment) {
-                Err(error) if error.is_not_found() => Ok(Vec::new()),
-                listing => listing,
-            },
-        }
+        self.check_window(&window, &mut checked)?;
+        let next = segment.checked_add(1).and_then(first_from);
+        Ok(Checked { next: next.map(|segment| Place { segment, offset: 0 }), ..checked })
     }
 
     /// Checks blocks that stand close together with one reading. Whatever is wrong with one is looked at again by
     /// itself: it may have been moved meanwhile.
     fn check_window(&self, window: &[(Key, Slot)], checked: &mut Checked) -> Result<(), DiskError> {
         let inner = &self.store.inner;
-        let is_living = |(key, slot): &&(Key, Slot)| {
-            let now = read(&inner.catalog).index.get(key);
-            now.is_some_and(|now| now.is_at(slot.segment, slot.unit))
-        };
-        let living: Vec<_> = window.iter().filter(is_living).collect();
+        let living: Vec<_> = window.iter().filter(|(_, slot)| slot.is_live).collect();
         let (Some((_, first)), Some(last)) = (living.first(), living.last()) else { return Ok(()) };
         let begin = first.offset();
-        let path = inner.segment_path(first.segment);
-        let file = inner.handles.get(&*inner.disk, first.segment, &path);
+        let file = inner.segment_file(first.segment);
         let bytes = file.and_then(|file| file.read_once(begin, (end_of(last) - begin) as usize));
         for (key, slot) in living {
             let record = bytes.as_ref().ok().and_then(|bytes| {

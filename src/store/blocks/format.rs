@@ -122,42 +122,40 @@ pub(super) fn push_record(buffer: &mut AlignedBuf, key: &[u8], data: &[u8], crc:
     buffer.pad_to(RECORD_UNIT_BYTES as usize);
 }
 
+/// The length of an [`Entry`] with a SHA2-256 key.
+pub(super) const USUAL_ENTRY_BYTES: usize = 43;
+
 /// One block of a segment, as its listing has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Listing {
-    pub(super) key: Key,
+pub(super) struct Entry<'a> {
+    pub(super) key: &'a [u8],
     /// In units of [`RECORD_UNIT_BYTES`].
     pub(super) unit: u32,
     pub(super) len: u32,
 }
 
-/// Key length 1, key, unit 4, length 4.
-pub(super) fn push_listing(out: &mut Vec<u8>, key: &[u8], unit: u32, len: u32) {
-    out.push(key.len() as u8);
-    out.extend_from_slice(key);
-    out.extend_from_slice(&unit.to_le_bytes());
-    out.extend_from_slice(&len.to_le_bytes());
+impl Entry<'_> {
+    /// Key length 1, key, unit 4, length 4.
+    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+        out.push(self.key.len() as u8);
+        out.extend_from_slice(self.key);
+        out.extend_from_slice(&self.unit.to_le_bytes());
+        out.extend_from_slice(&self.len.to_le_bytes());
+    }
+
+    pub(super) fn encoded_len(&self) -> usize {
+        self.key.len() + 9
+    }
 }
 
-/// Walks a listing; ends early (with `None` inside) where it is malformed.
-pub(super) fn listings(bytes: &[u8]) -> impl Iterator<Item = Option<Listing>> {
+/// Walks a listing up to its last whole entry.
+pub(super) fn entries(bytes: &[u8]) -> impl Iterator<Item = Entry<'_>> {
     let mut fields = Fields::new(bytes);
-    std::iter::from_fn(move || {
-        if fields.is_empty() {
-            return None;
-        }
-        let listing = parse_listing(&mut fields);
-        if listing.is_none() {
-            fields.rest();
-        }
-        Some(listing)
-    })
-}
-
-fn parse_listing(fields: &mut Fields<'_>) -> Option<Listing> {
-    let key_len = fields.u8()? as usize;
-    let key = Key::from_bytes(fields.bytes(key_len)?)?;
-    Some(Listing { key, unit: fields.u32()?, len: fields.u32()? })
+    let next = move || {
+        let key_len = fields.u8()? as usize;
+        Some(Entry { key: fields.bytes(key_len)?, unit: fields.u32()?, len: fields.u32()? })
+    };
+    std::iter::from_fn(next).fuse()
 }
 
 /// A place in the order of writing, for comparison.

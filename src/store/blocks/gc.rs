@@ -1,23 +1,25 @@
 //! Collecting garbage: mark what must stay, sweep the rest.
 //!
-//! Every block carries the number of the last collection that must keep it. Marking, putting,
-//! putting again and leasing all set the current number, so a sweep deletes exactly the blocks that
-//! none of these touched since it began, and that no open upload had then.
+//! A collection begins by clearing one bit for each block. Marking, putting, putting again and leasing all set it, so a
+//! sweep deletes exactly the blocks that none of these touched since, and that no open upload had then.
 //!
-//! Per segment the sweep (1) takes the dead out of the index,
-//! so that a put from now on writes a new copy, (2) makes tombstones durable, (3) if too little is
+//! Per segment the sweep (1) takes the dead out of the index, so that a put from now on writes a new copy,
+//! (2) makes tombstones durable, (3) if too little is
 //! alive, copies that, syncs, and deletes the segment. After a crash between any two steps every
 //! marked block has at least one durable copy, and what a finished sweep deleted stays deleted.
 
 use std::collections::BTreeSet;
 
-use super::format::{Listing, listings, record_bytes};
-use super::index::Slot;
-use super::open::encode_listing;
-use super::scan::scan;
-use super::writer::Purpose;
-use super::{BlockStore, Inner, Key, LeaseError, Proof, PutError, lock, read, write};
-use crate::disk::{DiskError, Io, Open};
+use super::catalog::SegmentStat;
+use super::key::leaf_bit;
+use super::writer::{MAX_LISTING_BYTES, Purpose};
+use super::{BlockStore, Inner, Key, LeaseError, Proof, PutError, Stored, lock, read, write};
+use crate::disk::DiskError;
+
+/// A segment is small below this fraction of a full one, in both bytes and records.
+const SMALL_DIVISOR: u64 = 8;
+/// Small segments are merged once there are so many.
+const SMALL_SEGMENTS_MAX: usize = 8;
 
 /// A collection could not start or go on. No marked block is lost; start another one.
 #[derive(Debug, thiserror::Error)]
@@ -103,7 +105,7 @@ impl BlockStore {
             return Err(GcError::Running);
         }
         catalog.collecting = true;
-        catalog.epoch = catalog.epoch.wrapping_add(1);
+        catalog.index.clear_marks();
         catalog.uploaded = catalog.uploads.positions();
         catalog.new_roots.clear();
         Ok(GcSession { store: self.clone() })
@@ -155,9 +157,23 @@ impl GcSession {
         std::mem::take(&mut write(&self.store.inner.catalog).new_roots)
     }
 
-    /// Keeps a block. Says whether it is there.
-    pub fn mark(&self, key: impl Into<Key>) -> bool {
-        write(&self.store.inner.catalog).protect(&key.into())
+    /// Keeps a block, if it is there.
+    ///
+    /// # Errors
+    /// The index cannot be read, so the block's links are unknown.
+    pub fn mark(&self, key: impl Into<Key>) -> Result<Option<Stored>, DiskError> {
+        Ok(self.store.inner.protect(&key.into())?.1.map(Stored::of))
+    }
+
+    /// Keeps every other block.
+    ///
+    /// # Errors
+    /// The index cannot be read.
+    pub fn mark_all_but(&self, key: &Key) -> Result<(), DiskError> {
+        let (mut catalog, slot) =
+            self.store.inner.look(write, |index, loaded| index.get(key, loaded))?;
+        catalog.index.mark_all_but(slot.map(|slot| slot.record));
+        Ok(())
     }
 
     /// How many blocks it keeps for the uploads that were open when it began.
@@ -166,17 +182,13 @@ impl GcSession {
         read(&self.store.inner.catalog).uploaded.len()
     }
 
-    /// Remembers, until the store is closed, that a block has no links under a codec.
+    /// Remembers that a block has no links under a codec.
     pub fn note_leaf(&self, key: impl Into<Key>, codec: u64) {
-        let (key, mut catalog) = (key.into(), write(&self.store.inner.catalog));
-        if let (Some(slot), Ok(leaf_codec)) = (catalog.index.get(&key), u16::try_from(codec)) {
-            catalog.index.insert(key, Slot { leaf_codec, ..slot });
+        if let Ok((mut catalog, Some(slot))) = self.store.inner.protect(&key.into()) {
+            catalog.index.set_leaf(slot.record, leaf_bit(codec));
+            catalog.segments.entry(slot.segment).or_default().has_unsaved_leaves |=
+                leaf_bit(codec) != 0;
         }
-    }
-
-    /// Whether a block is stored, and was [noted](Self::note_leaf) as a leaf under this codec.
-    pub fn is_leaf(&self, key: impl Into<Key>, codec: u64) -> bool {
-        self.store.locate(key).is_some_and(|stored| stored.is_leaf(codec))
     }
 
     /// Deletes every block that is neither marked nor protected, and frees segments. Durable on
@@ -192,9 +204,10 @@ impl GcSession {
         if roots > 0 {
             return Err(GcError::UnwalkedRoots { roots });
         }
-        // Blocks put before the sweep stand in sealed segments then, and copies are durable.
         self.store.inner.check_usable()?;
-        if let Err(error) = self.store.inner.seal_open_segment() {
+        if self.store.inner.has_unsealed_garbage()?
+            && let Err(error) = self.store.inner.seal_open_segment()
+        {
             // A disk that is full must not keep the collector from making room.
             match error {
                 PutError::Disk(error) if error.is_full() => {
@@ -204,8 +217,10 @@ impl GcSession {
             }
         }
         let segments = self.store.inner.sealed_segments();
+        let small = segments.iter().filter(|(_, is_small)| *is_small).count();
         let mut report = SweepReport::default();
-        for (done, segment) in segments.iter().enumerate() {
+        let mut measured = None;
+        for (done, (segment, is_small)) in segments.iter().enumerate() {
             let mut ask = |so_far: &SweepReport| {
                 control(SweepProgress {
                     segments_done: done,
@@ -217,15 +232,22 @@ impl GcSession {
             if report.cancelled {
                 break;
             }
-            let percent = self.store.stat()?.garbage_percent_max();
-            self.store.inner.sweep_segment(*segment, percent, &mut report, &mut ask).inspect_err(
-                |error| {
+            // Only a deleted segment changes the free space by much.
+            let percent = match measured {
+                Some((removed, percent)) if removed == report.removed_segments => percent,
+                _ => self.store.stat()?.garbage_percent_max(),
+            };
+            measured = Some((report.removed_segments, percent));
+            let merges = *is_small && small >= SMALL_SEGMENTS_MAX && percent.is_none();
+            self.store
+                .inner
+                .sweep_segment(*segment, (percent, merges), &mut report, &mut ask)
+                .inspect_err(|error| {
                     // Whatever failed to become durable, nothing may rest on it.
                     if let GcError::Disk(error) = error {
                         self.store.inner.poison_if_final(error);
                     }
-                },
-            )?;
+                })?;
             if report.cancelled {
                 break;
             }
@@ -238,7 +260,6 @@ impl GcSession {
 /// A segment's blocks, as the sweep sees them.
 #[derive(Debug, Default)]
 struct Sorted {
-    living: Vec<(Key, Slot)>,
     /// Units of what was deleted, now or before.
     dead: BTreeSet<u32>,
     /// Units of what has another copy elsewhere, which may not be durable yet.
@@ -246,29 +267,59 @@ struct Sorted {
 }
 
 impl Inner {
-    /// Sealed segments, those with the least life first, so that space comes back early.
-    fn sealed_segments(&self) -> Vec<u32> {
+    /// Sealed segments, those with the least life first, so that space comes back early; and whether each is small.
+    fn sealed_segments(&self) -> Vec<(u32, bool)> {
         let catalog = read(&self.catalog);
         let mut sealed: Vec<_> = catalog.segments.iter().filter(|(_, stat)| stat.sealed).collect();
         sealed.sort_by_key(|(number, stat)| (stat.live_bytes, **number));
-        sealed.into_iter().map(|(number, _)| *number).collect()
+        let is_small = |stat: &SegmentStat| {
+            stat.bytes < self.options.segment_bytes / SMALL_DIVISOR
+                && stat.listing_bytes < MAX_LISTING_BYTES / SMALL_DIVISOR as usize
+        };
+        sealed.into_iter().map(|(number, stat)| (*number, is_small(stat))).collect()
+    }
+
+    /// The pages of a segment that have an unmarked or dead record. None, unless a sweep has news for the segment.
+    fn pages_to_sort(&self, segment: u32) -> Vec<usize> {
+        let catalog = read(&self.catalog);
+        let (stat, pages) = (catalog.segment(segment), || catalog.index.pages(segment));
+        let has_news = stat.dead != stat.tombstones
+            || stat.live_record_bytes == 0
+            || pages().any(|page| page.live & !page.marked != 0);
+        pages()
+            .enumerate()
+            .filter(|(_, page)| has_news && !page.is_all_kept())
+            .map(|(nth, _)| nth)
+            .collect()
+    }
+
+    /// Only sealed segments are swept, and sealing without need leaves many small ones.
+    fn has_unsealed_garbage(&self) -> Result<bool, DiskError> {
+        let unsealed = |(number, stat): (&u32, &SegmentStat)| (!stat.sealed).then_some(*number);
+        let segments = Vec::from_iter(read(&self.catalog).segments.iter().filter_map(unsealed));
+        for segment in segments {
+            for nth in self.pages_to_sort(segment) {
+                let (catalog, records) =
+                    self.look(read, |index, loaded| index.records(segment, nth, loaded))?;
+                if records.iter().any(|(_, slot)| !slot.is_live || !catalog.is_kept(*slot)) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     fn sweep_segment(
         &self,
         segment: u32,
-        garbage_percent_max: Option<u64>,
+        (garbage_percent_max, merges): (Option<u64>, bool),
         report: &mut SweepReport,
         ask: &mut dyn FnMut(&SweepReport) -> SweepControl,
     ) -> Result<(), GcError> {
-        let tombstones = self.read_tombstones(segment)?.unwrap_or_default();
-        let mut sorted = Sorted { dead: tombstones, ..Sorted::default() };
-        for listing in listings(&self.listing_of(segment)?).map_while(|entry| entry) {
-            self.sort(segment, &listing, &mut sorted, report);
-        }
-        let Some(stat) = read(&self.catalog).segments.get(&segment).copied() else { return Ok(()) };
+        let mut sorted = self.sort(segment, report)?;
+        let stat = read(&self.catalog).segment(segment);
         let bury = self.bury_superseded(&mut sorted)?;
-        if sorted.living.is_empty() && bury {
+        if stat.live_record_bytes == 0 && bury {
             return Ok(self.drop_segment(segment, report)?);
         }
         if sorted.dead.len() > stat.tombstones {
@@ -289,21 +340,18 @@ impl Inner {
             return Ok(());
         }
         let threshold = stat.bytes / 100 * u64::from(self.options.rewrite_below_percent);
-        let living_bytes: u64 = sorted.living.iter().map(|(_, slot)| u64::from(slot.len)).sum();
-        let size = |(key, slot): &(Key, Slot)| {
-            record_bytes(key.multihash().encoded_len(), slot.len as usize)
-        };
-        let garbage_bytes = stat.bytes.saturating_sub(sorted.living.iter().map(size).sum());
+        let garbage_bytes = stat.bytes.saturating_sub(stat.live_record_bytes);
         let is_needed =
             garbage_percent_max.is_some_and(|max| garbage_bytes > stat.bytes / 100 * max);
-        if sorted.dead.is_empty() || (living_bytes >= threshold && !is_needed) {
+        if !merges && (stat.dead == 0 || stat.live_bytes >= threshold && !is_needed) {
+            self.save_leaves(segment);
             return Ok(());
         }
-        if !self.may_copy(&sorted.living)? {
+        if !self.may_copy(stat)? {
             report.postponed_segments += 1;
             return Ok(());
         }
-        let moved = self.move_living(segment, &sorted.living, report, ask);
+        let moved = self.move_living(segment, report, ask);
         write(&self.catalog).copied_bytes = 0;
         match moved {
             Err(GcError::Put(PutError::Disk(error))) if error.is_full() => {
@@ -315,38 +363,43 @@ impl Inner {
     }
 
     /// A compaction may use the reserve only if it can finish, because only then does the space come back.
-    fn may_copy(&self, living: &[(Key, Slot)]) -> Result<bool, DiskError> {
+    fn may_copy(&self, stat: SegmentStat) -> Result<bool, DiskError> {
         if self.options.reserve_bytes == 0 {
             return Ok(true);
         }
-        // The listing has each key again.
-        let size = |(key, slot): &(Key, Slot)| {
-            record_bytes(2 * key.multihash().encoded_len(), slot.len as usize)
-        };
-        let bytes: u64 = living.iter().map(size).sum();
+        // An entry in the listing is shorter than a record's header and key.
+        let bytes = 2 * stat.live_record_bytes - stat.live_bytes;
         let margin = bytes.min(self.options.frame_bytes as u64);
         Ok(bytes + margin <= self.claim_room()?.saturating_add(self.preallocated_bytes()))
     }
 
-    /// Decides one block, atomically with every put and lease.
-    fn sort(&self, segment: u32, listing: &Listing, sorted: &mut Sorted, report: &mut SweepReport) {
-        let mut catalog = write(&self.catalog);
-        let slot = catalog.index.get(&listing.key);
-        match slot.filter(|slot| slot.is_at(segment, listing.unit)) {
-            Some(slot) if catalog.is_kept(slot) => sorted.living.push((listing.key, slot)),
-            Some(_) => {
-                catalog.remove(&listing.key);
-                report.removed_blocks += 1;
-                report.removed_bytes += u64::from(listing.len);
-                sorted.dead.insert(listing.unit);
+    /// Takes the unmarked blocks out of the index, each atomically with every put and lease.
+    fn sort(&self, segment: u32, report: &mut SweepReport) -> Result<Sorted, DiskError> {
+        let (pages, mut sorted) = (self.pages_to_sort(segment), Sorted::default());
+        if !pages.is_empty() {
+            sorted.dead = self.read_tombstones(segment)?.unwrap_or_default();
+        }
+        for nth in pages {
+            let (mut catalog, records) =
+                self.look(write, |index, loaded| index.records(segment, nth, loaded))?;
+            for (key, slot) in &records {
+                if slot.is_live && !catalog.is_kept(*slot) {
+                    catalog.remove(key, *slot);
+                    report.removed_blocks += 1;
+                    report.removed_bytes += u64::from(slot.len);
+                    sorted.dead.insert(slot.unit);
+                }
             }
-            None if slot.is_some() && !sorted.dead.contains(&listing.unit) => {
-                sorted.superseded.insert(listing.unit);
-            }
-            None => {
-                sorted.dead.insert(listing.unit);
+            drop(catalog);
+            for (key, slot) in &records {
+                if !slot.is_live && !sorted.dead.contains(&slot.unit) {
+                    let has_copy = self.find(key)?.is_some();
+                    if has_copy { &mut sorted.superseded } else { &mut sorted.dead }
+                        .insert(slot.unit);
+                }
             }
         }
+        Ok(sorted)
     }
 
     /// Counts what has another copy among the dead, once that copy is durable. `false` where the disk
@@ -365,42 +418,30 @@ impl Inner {
         }
     }
 
-    /// What stands in a segment, one behind the other, as its listing has it.
-    pub(super) fn listing_of(&self, segment: u32) -> Result<Vec<u8>, DiskError> {
-        if let Some(open) = lock(&self.flusher).open.as_ref().filter(|open| open.number == segment)
-        {
-            return Ok(open.listing.clone());
-        }
-        if let Some(listing) = self.read_listing(segment)? {
-            return Ok(listing.entries);
-        }
-        let file = self.disk.open(&self.segment_path(segment), Open::Read, Io::Buffered)?;
-        Ok(encode_listing(&scan(&*file, segment, self.options.matches)?))
-    }
-
     fn move_living(
         &self,
         segment: u32,
-        living: &[(Key, Slot)],
         report: &mut SweepReport,
         ask: &mut dyn FnMut(&SweepReport) -> SweepControl,
     ) -> Result<(), GcError> {
-        const ASK_EVERY: usize = 64;
         let mut whole = true;
-        for (n, (key, slot)) in living.iter().enumerate() {
-            if n % ASK_EVERY == ASK_EVERY - 1 && ask(report) == SweepControl::Cancel {
+        let pages = read(&self.catalog).index.pages(segment).len();
+        for nth in 0..pages {
+            if nth > 0 && ask(report) == SweepControl::Cancel {
                 report.cancelled = true;
                 return Ok(());
             }
-            match self.read_slot(key, slot, Proof::Hash)? {
-                Some(data) => {
-                    self.append(key, &data, Purpose::Move { from: *slot })?;
-                    report.moved_blocks += 1;
-                }
-                None => {
-                    write(&self.catalog).mark_damaged(key, *slot);
-                    report.damaged_blocks += 1;
-                    whole = false;
+            for (key, slot) in self.records(segment, nth)?.iter().filter(|(_, slot)| slot.is_live) {
+                match self.read_slot(key, slot, Proof::Hash)? {
+                    Some(data) => {
+                        self.append(key, &data, slot.leaf_bits, Purpose::Move { from: *slot })?;
+                        report.moved_blocks += 1;
+                    }
+                    None => {
+                        write(&self.catalog).mark_damaged(key, *slot);
+                        report.damaged_blocks += 1;
+                        whole = false;
+                    }
                 }
             }
         }
@@ -414,6 +455,7 @@ impl Inner {
     fn drop_segment(&self, segment: u32, report: &mut SweepReport) -> Result<(), DiskError> {
         self.remove_segment(segment)?;
         let mut catalog = write(&self.catalog);
+        catalog.index.remove_segment(segment);
         if let Some(stat) = catalog.segments.remove(&segment) {
             catalog.used_bytes = catalog.used_bytes.saturating_sub(stat.bytes);
             let gained = stat.bytes.saturating_sub(std::mem::take(&mut catalog.copied_bytes));

@@ -4,19 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
-use super::format::{Listing, MAX_FRAME_BYTES, listings, position, push_listing};
-use super::index::{Catalog, SegmentStat, Slot};
+use super::catalog::{Catalog, SegmentStat};
+use super::format::{MAX_FRAME_BYTES, position};
+use super::index::{Index, Unsorted};
 use super::lease::Leases;
 use super::scan::{Bad, Scan, scan};
 use super::segments::{
-    DATA_SUFFIX, Handles, LISTING_SUFFIX, ListingFile, TOMBSTONES_SUFFIX, number_of,
+    DATA_SUFFIX, Handles, LISTING_SUFFIX, ListingFile, OTHER_SUFFIXES, TOMBSTONES_SUFFIX, number_of,
 };
 use super::unpinned::Unpinned;
 use super::writer::{Flusher, Frame, OpenSegment, Writer};
-use super::{BlockStoreOptions, Inner, Key, OpenError, Place, lock, write};
+use super::{BlockStoreOptions, Inner, Key, OpenError, Place, lock, read, write};
 use crate::disk::{
-    ALIGN_BYTES, AlignedBuf, Disk, DiskError, DiskFile, Io, Open, align_up, create_dir_durable,
-    join,
+    ALIGN_BYTES, AlignedBuf, Disk, DiskError, DiskErrorKind, DiskFile, Io, Open, align_up,
+    create_dir_durable, join,
 };
 use crate::files::TEMPORARY;
 use crate::wal::CutTail;
@@ -83,7 +84,12 @@ impl Inner {
             disk,
             dir: dir.to_owned(),
             options,
-            catalog: RwLock::new(Catalog::new()),
+            catalog: RwLock::new(Catalog {
+                index: Index::new(options.index_cache_bytes),
+                ..Catalog::default()
+            }),
+            listings: Handles::default(),
+            rebuilding: Mutex::default(),
             handles: Handles::default(),
             recent: Mutex::default(),
             untouched: Mutex::default(),
@@ -107,13 +113,14 @@ impl Inner {
         let mut report = OpenReport::default();
         let files = self.remove_litter()?;
         let last = files.last_key_value().map(|(number, _)| *number);
-        let mut open = None;
+        let listed = files.keys().filter_map(|segment| self.estimate_entries(*segment)).sum();
+        let (mut open, mut unsorted) = (None, Unsorted::with_capacity(listed));
         for (&segment, files) in &files {
             let growing = last == Some(segment) && !files.listing && !files.tombstones;
             if growing {
-                open = self.load_growing(segment, &mut report)?;
+                open = self.load_growing(segment, &mut unsorted, &mut report)?;
             } else {
-                self.load_sealed(segment, *files, &mut report)?;
+                self.load_sealed(segment, *files, &mut unsorted, &mut report)?;
             }
         }
         self.disk.sync_dir(&self.dir)?;
@@ -125,14 +132,34 @@ impl Inner {
         self.writer = Mutex::new(Writer::new(Frame::new(1, segment, base, buffer)));
         self.written_to = AtomicU64::new(position(segment, base));
         self.flusher = Mutex::new(Flusher { open });
-        {
-            let mut catalog = write(&self.catalog);
-            let Catalog { index, damaged, .. } = &mut *catalog;
-            damaged.retain(|key, _| index.get(key).is_none());
-            report.blocks = catalog.index.len();
-            report.segments = catalog.segments.len();
+        self.finish_index(unsorted)?;
+        // The store would be read-only from the start.
+        if let Some(cause) = self.poisoned.get() {
+            let error = DiskError::new("open", &self.dir, std::io::Error::other(cause.clone()));
+            return Err(error.with_kind(DiskErrorKind::Sync).into());
         }
+        report.blocks = read(&self.catalog).blocks;
+        report.segments = read(&self.catalog).segments.len();
         Ok((self, report))
+    }
+
+    /// Leaves each block with its newest copy. An interrupted compaction or a repair has left older ones.
+    fn finish_index(&self, unsorted: Unsorted) -> Result<(), DiskError> {
+        let repeated = write(&self.catalog).index.finish_loading(unsorted);
+        for fingerprint in repeated {
+            let (mut catalog, group) =
+                self.look(write, |index, loaded| index.group(fingerprint, loaded))?;
+            for pair in group.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
+                catalog.remove(&pair[0].0, pair[0].1);
+            }
+        }
+        let damaged = Vec::from_iter(read(&self.catalog).damaged.keys().copied());
+        for key in damaged {
+            if self.find(&key)?.is_some() {
+                write(&self.catalog).damaged.remove(&key);
+            }
+        }
+        Ok(())
     }
 
     /// Removes what describes no segment any more, and unfinished files.
@@ -151,13 +178,10 @@ impl Inner {
                 self.disk.remove(&join(&self.dir, name))?;
             }
         }
-        for (&number, found) in files.iter().filter(|(_, found)| !found.data) {
-            for (exists, suffix) in
-                [(found.listing, LISTING_SUFFIX), (found.tombstones, TOMBSTONES_SUFFIX)]
-            {
-                if exists {
-                    self.disk.remove(&self.path(number, suffix))?;
-                }
+        for name in &names {
+            let number = OTHER_SUFFIXES.iter().find_map(|suffix| number_of(name, suffix));
+            if number.is_some_and(|number| !files.get(&number).is_some_and(|found| found.data)) {
+                self.disk.remove(&join(&self.dir, name))?;
             }
         }
         // Before a number can be used again, its old tombstones must be gone for good.
@@ -170,6 +194,7 @@ impl Inner {
         &self,
         segment: u32,
         files: Files,
+        unsorted: &mut Unsorted,
         report: &mut OpenReport,
     ) -> Result<(), OpenError> {
         let tombstones = self.read_tombstones(segment)?.unwrap_or_else(|| {
@@ -177,22 +202,24 @@ impl Inner {
             BTreeSet::new()
         });
         let listing = if files.listing { self.read_listing(segment)? } else { None };
+        let is_listed = listing.is_some();
         let ListingFile { end, entries } = match listing {
             Some(listing) => listing,
             None => {
                 report.scanned += 1;
                 let found = self.scan_segment(segment)?;
                 self.note_damage(&found.bad, &mut report.damaged);
-                self.write_scanned_listing(segment, &found)?
+                ListingFile { end: found.end, entries: found.good }
             }
         };
-        let living = listings(&entries)
-            .map_while(|entry| entry)
-            .filter(|entry| !tombstones.contains(&entry.unit));
-        self.add(segment, living);
-        let stat =
-            SegmentStat { bytes: end, tombstones: tombstones.len(), sealed: true, live_bytes: 0 };
-        self.set_stat(segment, stat);
+        let stat = SegmentStat { bytes: end, sealed: true, ..SegmentStat::default() };
+        write(&self.catalog).load((segment, stat), &entries, &tombstones, unsorted);
+        if is_listed {
+            write(&self.catalog).index.release(segment);
+        } else {
+            self.save_listing(segment, end);
+        }
+        self.load_leaves(segment);
         Ok(())
     }
 
@@ -201,6 +228,7 @@ impl Inner {
     fn load_growing(
         &self,
         segment: u32,
+        unsorted: &mut Unsorted,
         report: &mut OpenReport,
     ) -> Result<Option<OpenSegment>, OpenError> {
         report.scanned += 1;
@@ -222,19 +250,14 @@ impl Inner {
         let path = self.segment_path(segment);
         let file = self.disk.open(&path, Open::Write, Io::Direct)?;
         rewrite(&*file, found.synced_end.min(found.end), found.end)?;
-        self.add(segment, found.good.iter().copied());
-        let mut stat = SegmentStat { bytes: found.end, ..SegmentStat::default() };
-        let listing = encode_listing(&found);
-        let open =
-            OpenSegment { number: segment, file, end: found.end, synced_end: found.end, listing };
+        let stat = SegmentStat { bytes: found.end, ..SegmentStat::default() };
+        write(&self.catalog).load((segment, stat), &found.good, &BTreeSet::new(), unsorted);
+        let open = OpenSegment { number: segment, file, end: found.end, synced_end: found.end };
         let room = found.end + self.options.frame_bytes as u64 <= self.options.segment_bytes;
         if clean && room {
             *lock(&self.allocated) = (segment, open.file.len()?);
-            self.set_stat(segment, stat);
             return Ok(Some(open));
         }
-        stat.sealed = true;
-        self.set_stat(segment, stat);
         // The torn part behind the end is cut off here; damage before it stays as evidence.
         self.seal(&open)?;
         Ok(None)
@@ -243,17 +266,6 @@ impl Inner {
     fn scan_segment(&self, segment: u32) -> Result<Scan, OpenError> {
         let file = self.disk.open(&self.segment_path(segment), Open::Read, Io::Buffered)?;
         Ok(scan(&*file, segment, self.options.matches)?)
-    }
-
-    fn write_scanned_listing(&self, segment: u32, found: &Scan) -> Result<ListingFile, OpenError> {
-        let entries = encode_listing(found);
-        match self.write_listing(segment, found.end, &entries) {
-            Err(error) if error.is_full() => {
-                tracing::warn!(%error, segment, "no listing; it will be scanned again");
-            }
-            other => other?,
-        }
-        Ok(ListingFile { end: found.end, entries })
     }
 
     fn note_damage(&self, bad: &[impl std::borrow::Borrow<Bad>], findings: &mut Vec<Finding>) {
@@ -268,21 +280,6 @@ impl Inner {
             }
             tracing::error!(segment = place.segment, offset = place.offset, ?key, "damaged block");
         }
-    }
-
-    fn add(&self, segment: u32, living: impl Iterator<Item = Listing>) {
-        let mut catalog = write(&self.catalog);
-        for Listing { key, unit, len } in living {
-            catalog.insert(key, Slot { segment, unit, len, epoch: 0, leaf_codec: 0 });
-        }
-    }
-
-    /// Sets a segment's figures, keeping the live bytes that its blocks have added up to.
-    fn set_stat(&self, segment: u32, stat: SegmentStat) {
-        let mut catalog = write(&self.catalog);
-        let entry = catalog.segments.entry(segment).or_default();
-        *entry = SegmentStat { live_bytes: entry.live_bytes, ..stat };
-        catalog.used_bytes += stat.bytes;
     }
 }
 
@@ -303,14 +300,6 @@ fn rewrite(file: &dyn DiskFile, from: u64, to: u64) -> Result<(), DiskError> {
         at += len as u64;
     }
     file.sync()
-}
-
-pub(super) fn encode_listing(found: &Scan) -> Vec<u8> {
-    let mut entries = Vec::new();
-    for Listing { key, unit, len } in &found.good {
-        push_listing(&mut entries, &key.to_bytes(), *unit, *len);
-    }
-    entries
 }
 
 fn check_options(options: &BlockStoreOptions) -> Result<(), OpenError> {

@@ -37,7 +37,7 @@ impl BlockStore {
         range: Range<usize>,
     ) -> Result<Option<Bytes>, GetError> {
         let key = key.into();
-        let slot = read(&self.inner.catalog).index.get(&key);
+        let slot = self.inner.find(&key)?;
         if let Some(slot) = slot.filter(|slot| slot.len as usize > CHUNK_BYTES) {
             let read = |file: &dyn DiskFile, offset, len| file.read_again(offset, len).ok();
             if let Some(bytes) = self.inner.read_range(&key, range.clone(), read) {
@@ -57,7 +57,8 @@ impl Inner {
         range: Range<usize>,
         read_at: impl FnOnce(&dyn DiskFile, u64, usize) -> Option<Bytes>,
     ) -> Option<Bytes> {
-        let slot = read(&self.catalog).index.get(key).filter(|slot| self.is_written(slot))?;
+        let slot =
+            read(&self.catalog).index.get(key, &[]).ok()?.filter(|slot| self.is_written(slot))?;
         let file = self.handles.already_open(slot.segment)?;
         let (len, record_len) = (slot.len as usize, record_len(key, &slot));
         let range = clip(range, len);

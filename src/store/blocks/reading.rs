@@ -30,11 +30,11 @@ impl Inner {
         let mut last = None;
         for _ in 0..READ_ATTEMPTS {
             let slot = {
-                let catalog = read(&self.catalog);
+                let (catalog, slot) = self.look(read, |index, loaded| index.get(key, loaded))?;
                 if let Some(place) = catalog.damaged.get(key) {
                     return Err(GetError::Corrupt { key: *key, place: *place });
                 }
-                match catalog.index.get(key) {
+                match slot {
                     Some(slot) => slot,
                     None => return Ok(None),
                 }
@@ -87,7 +87,7 @@ impl Inner {
         slot: &Slot,
         proof: Proof,
     ) -> Result<Option<Bytes>, DiskError> {
-        let file = self.handles.get(&*self.disk, slot.segment, &self.segment_path(slot.segment))?;
+        let file = self.segment_file(slot.segment)?;
         let (len, offset) = (record_len(key, slot), slot.offset());
         let is_large = len >= LARGE_BYTES;
         if !is_large && (proof == Proof::Checksum || slot.len as usize <= CHUNK_BYTES) {
@@ -174,31 +174,4 @@ fn read_small(file: &dyn DiskFile, offset: u64, len: usize) -> Result<Bytes, Dis
 /// Length of a block's record, without padding.
 pub(super) fn record_len(key: &Key, slot: &Slot) -> usize {
     format::RECORD_HEADER_BYTES + key.multihash().encoded_len() + slot.len as usize
-}
-
-/// What the index has of a block.
-#[derive(Debug, Clone, Copy)]
-pub struct Stored {
-    /// Unique among the stored blocks. It changes when a segment is compacted.
-    pub position: u64,
-    /// Without framing.
-    pub len_bytes: u64,
-    leaf_codec: u16,
-}
-
-impl Stored {
-    /// Whether it is known to have no links under a codec.
-    #[must_use]
-    pub fn is_leaf(&self, codec: u64) -> bool {
-        codec != 0 && u64::from(self.leaf_codec) == codec
-    }
-}
-
-impl super::BlockStore {
-    /// Looks a block up without reading it.
-    pub fn locate(&self, key: impl Into<Key>) -> Option<Stored> {
-        let slot = read(&self.inner.catalog).index.get(&key.into())?;
-        let (position, leaf_codec) = (slot.position(), slot.leaf_codec);
-        Some(Stored { position, len_bytes: slot.len.into(), leaf_codec })
-    }
 }

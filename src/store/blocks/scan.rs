@@ -6,7 +6,7 @@
 //! block, so it counts only if its bytes have the hash that its key says.
 
 use super::format::{
-    FRAME_HEADER_BYTES, FrameHeader, Listing, MAX_FRAME_BYTES, RECORD_UNIT_BYTES, RecordHeader,
+    Entry, FRAME_HEADER_BYTES, FrameHeader, MAX_FRAME_BYTES, RECORD_UNIT_BYTES, RecordHeader,
     is_record_start,
 };
 use super::{Key, Matches, Place};
@@ -28,7 +28,10 @@ pub(super) struct Bad {
 /// What a scan found.
 #[derive(Debug, Default)]
 pub(super) struct Scan {
-    pub(super) good: Vec<Listing>,
+    /// The listing of the valid records.
+    pub(super) good: Vec<u8>,
+    /// The listing of those whose header is valid, but not their bytes.
+    pub(super) corrupt: Vec<u8>,
     pub(super) bad: Vec<Bad>,
     /// End of the last frame, or of the last record behind it.
     pub(super) end: u64,
@@ -87,8 +90,9 @@ fn read_frame(body: &[u8], base: u64, segment: u32, matches: Matches, found: &mu
             return;
         };
         if data_of(rest, &header).is_some_and(|data| crc32c::crc32c(data) == header.crc) {
-            found.good.push(listing(&header, offset));
+            list(&header, offset, &mut found.good);
         } else {
+            list(&header, offset, &mut found.corrupt);
             found.bad.push(Bad { place, key: Some(header.key) });
         }
         at += header.record_bytes() as usize;
@@ -164,7 +168,7 @@ impl Search<'_> {
                 self.found.bad.push(Bad { place, key: Some(header.key) });
                 at += RECORD_UNIT_BYTES as usize;
             } else {
-                self.found.good.push(listing(&header, offset));
+                list(&header, offset, &mut self.found.good);
                 at += header.record_bytes() as usize;
                 self.found.end = self.found.end.max(align_up(base + at as u64));
             }
@@ -199,9 +203,9 @@ fn data_of<'a>(record: &'a [u8], header: &RecordHeader) -> Option<&'a [u8]> {
     record.get(header.data_at..)?.get(..header.len as usize)
 }
 
-fn listing(header: &RecordHeader, offset: u64) -> Listing {
+fn list(header: &RecordHeader, offset: u64, listing: &mut Vec<u8>) {
     let unit = (offset / RECORD_UNIT_BYTES) as u32;
-    Listing { key: header.key, unit, len: header.len }
+    header.key.with_bytes(|key| Entry { key, unit, len: header.len }.encode(listing));
 }
 
 /// Up to `len` bytes; less where the file ends.

@@ -1,23 +1,30 @@
-//! A segment's files: the data, the listing of a sealed one, the tombstones of a collected one.
+//! A segment's files: the data, the listing and leaf marks of a sealed one, the tombstones of a collected one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use super::{Inner, lock};
+use super::format::USUAL_ENTRY_BYTES;
+use super::{Inner, lock, read, write};
 use crate::codec::Fields;
-use crate::disk::{Disk, DiskError, DiskFile, Io, Open, join};
-use crate::files::{FileError, read_record, write_record};
+use crate::disk::{DiskError, DiskFile, Io, Open, join};
+use crate::files::{FileError, RECORD_HEADER_BYTES, read_record, write_record};
 
 pub(super) const DATA_SUFFIX: &str = ".seg";
 pub(super) const LISTING_SUFFIX: &str = ".idx";
 pub(super) const TOMBSTONES_SUFFIX: &str = ".del";
+const LEAVES_SUFFIX: &str = ".leaves";
+/// The files that describe a segment.
+pub(super) const OTHER_SUFFIXES: [&str; 3] = [LISTING_SUFFIX, TOMBSTONES_SUFFIX, LEAVES_SUFFIX];
+const LISTING_HEAD_BYTES: usize = 12;
+pub(super) const LISTING_ENTRIES_AT: u64 = (RECORD_HEADER_BYTES + LISTING_HEAD_BYTES) as u64;
 
 const LISTING_MAGIC: [u8; 4] = *b"IKBI";
 const TOMBSTONES_MAGIC: [u8; 4] = *b"IKBD";
+const LEAVES_MAGIC: [u8; 4] = *b"IKBL";
 const VERSION: u16 = 1;
 /// Bounds do not follow the options: what was written under larger ones must stay readable.
 const MAX_LISTING_FILE_BYTES: u64 = 256 << 20;
-/// Each has two descriptors.
+/// Of segments, which have two descriptors each, and of listings.
 const MAX_OPEN_FILES: usize = 128;
 
 pub(super) fn number_of(name: &str, suffix: &str) -> Option<u32> {
@@ -41,19 +48,55 @@ impl Inner {
         join(&self.dir, &format!("{segment:08x}{suffix}"))
     }
 
-    /// Segment 4, end 8, entries.
-    pub(super) fn write_listing(
-        &self,
-        segment: u32,
-        end: u64,
-        entries: &[u8],
-    ) -> Result<(), DiskError> {
-        let mut payload = Vec::with_capacity(12 + entries.len());
-        payload.extend_from_slice(&segment.to_le_bytes());
-        payload.extend_from_slice(&end.to_le_bytes());
-        payload.extend_from_slice(entries);
+    pub(super) fn segment_file(&self, segment: u32) -> Result<Arc<dyn DiskFile>, DiskError> {
+        self.handles
+            .get(segment, || self.disk.open(&self.segment_path(segment), Open::Read, Io::Direct))
+    }
+
+    /// Segment 4, end 8, entries. If that fails, the entries stay in memory.
+    pub(super) fn save_listing(&self, segment: u32, end: u64) {
+        let entries = read(&self.catalog).index.listing(segment);
+        let payload = [&segment.to_le_bytes()[..], &end.to_le_bytes(), &entries].concat();
         let path = self.path(segment, LISTING_SUFFIX);
-        write_record(&*self.disk, &path, LISTING_MAGIC, VERSION, &payload)
+        match write_record(&*self.disk, &path, LISTING_MAGIC, VERSION, &payload) {
+            Ok(()) => write(&self.catalog).index.release(segment),
+            Err(error) => {
+                self.poison_if_final(&error);
+                tracing::warn!(%error, segment, "no listing; it will be scanned at start");
+            }
+        }
+    }
+
+    /// Without the file, the first garbage collection after a start reads the leaves again.
+    pub(super) fn save_leaves(&self, segment: u32) {
+        let mut catalog = write(&self.catalog);
+        let stat = catalog.segments.get_mut(&segment);
+        if stat.is_some_and(|stat| std::mem::take(&mut stat.has_unsaved_leaves)) {
+            let payload = catalog.index.encode_leaves(segment);
+            drop(catalog);
+            let path = self.path(segment, LEAVES_SUFFIX);
+            if let Err(error) = write_record(&*self.disk, &path, LEAVES_MAGIC, VERSION, &payload) {
+                self.poison_if_final(&error);
+                tracing::warn!(%error, segment, "leaf marks were not saved");
+            }
+        }
+    }
+
+    pub(super) fn load_leaves(&self, segment: u32) {
+        let path = self.path(segment, LEAVES_SUFFIX);
+        match read_record(&*self.disk, &path, LEAVES_MAGIC, MAX_LISTING_FILE_BYTES) {
+            Ok(Some(record)) if record.version == VERSION => {
+                write(&self.catalog).index.decode_leaves(segment, &record.payload);
+            }
+            Ok(_) => {}
+            Err(error) => tracing::warn!(%error, segment, "leaf marks are unusable"),
+        }
+    }
+
+    /// From the length of a listing, which is not checked yet.
+    pub(super) fn estimate_entries(&self, segment: u32) -> Option<usize> {
+        let file = self.disk.open(&self.path(segment, LISTING_SUFFIX), Open::Read, Io::Buffered);
+        Some(file.ok()?.len().ok()?.min(MAX_LISTING_FILE_BYTES) as usize / USUAL_ENTRY_BYTES)
     }
 
     /// The listing; `None` where it is absent, damaged or another segment's, so that the segment has
@@ -63,7 +106,7 @@ impl Inner {
         let record = match read_record(&*self.disk, &path, LISTING_MAGIC, MAX_LISTING_FILE_BYTES) {
             Ok(Some(record)) if record.version == VERSION => record,
             Ok(_) => return Ok(None),
-            Err(FileError::Disk(error)) => return Err(error),
+            Err(FileError::Disk(error)) if !error.is_unreadable() => return Err(error),
             Err(error) => {
                 tracing::warn!(%error, segment, "the listing is unusable; the segment is scanned");
                 return Ok(None);
@@ -71,7 +114,8 @@ impl Inner {
         };
         let mut fields = Fields::new(&record.payload);
         let (Some(number), Some(end)) = (fields.u32(), fields.u64()) else { return Ok(None) };
-        let entries = fields.rest().to_vec();
+        let mut entries = record.payload;
+        entries.drain(..LISTING_HEAD_BYTES);
         Ok((number == segment).then_some(ListingFile { end, entries }))
     }
 
@@ -110,10 +154,11 @@ impl Inner {
     /// Deletes a segment, durably, and then what described it.
     pub(super) fn remove_segment(&self, segment: u32) -> Result<(), DiskError> {
         self.handles.remove(segment);
+        self.listings.remove(segment);
         lock(&self.untouched).forget(segment);
         self.disk.remove(&self.segment_path(segment))?;
         self.disk.sync_dir(&self.dir)?;
-        for suffix in [LISTING_SUFFIX, TOMBSTONES_SUFFIX] {
+        for suffix in OTHER_SUFFIXES {
             match self.disk.remove(&self.path(segment, suffix)) {
                 Err(error) if !error.is_not_found() => return Err(error),
                 _ => {}
@@ -158,14 +203,13 @@ impl Handles {
 
     pub(super) fn get(
         &self,
-        disk: &dyn Disk,
         segment: u32,
-        path: &str,
+        open: impl FnOnce() -> Result<Arc<dyn DiskFile>, DiskError>,
     ) -> Result<Arc<dyn DiskFile>, DiskError> {
         if let Some(file) = self.already_open(segment) {
             return Ok(file);
         }
-        let file = disk.open(path, Open::Read, Io::Direct)?;
+        let file = open()?;
         self.insert(segment, Arc::clone(&file));
         Ok(file)
     }

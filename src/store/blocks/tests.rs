@@ -6,6 +6,7 @@ mod collect;
 mod crash;
 mod faults;
 mod full;
+mod index;
 mod leases;
 mod unpinned;
 mod uploads;
@@ -26,6 +27,8 @@ pub(super) const OPTIONS: BlockStoreOptions = BlockStoreOptions {
     reserve_bytes: 0,
     rewrite_below_percent: 60,
     write_behind: false,
+    // One page, so that nearly every lookup reads a listing.
+    index_cache_bytes: 4096,
     matches,
 };
 
@@ -64,7 +67,7 @@ pub(super) fn expect_blocks(store: &BlockStore, range: std::ops::Range<u64>) {
 fn all_keys(store: &BlockStore, limit: usize) -> Vec<Key> {
     let mut keys: Vec<Key> = Vec::new();
     loop {
-        let page = store.page(keys.last().copied(), limit);
+        let page = store.page(keys.last().copied(), limit).unwrap();
         if page.is_empty() {
             return keys;
         }
@@ -480,7 +483,7 @@ fn a_block_that_was_hashed_is_hashed_again_once_its_file_has_changed() {
 fn damage_found_at_opening_is_named() {
     let disk = SimDisk::new(1);
     let (store, _) = open(&disk);
-    let segment_of = |n| read(&store.inner.catalog).index.get(&block(n).0).map(|slot| slot.segment);
+    let segment_of = |n| store.inner.find(&block(n).0).unwrap().map(|slot| slot.segment);
     // A last sync in the same segment proves that the one before it had happened.
     let mut count = 0;
     while count < 30 || segment_of(count - 2) != segment_of(count - 1) {
@@ -557,6 +560,6 @@ fn many_threads_put_read_and_sync_on_a_real_disk() {
     drop(store);
     let (store, report) = BlockStore::open(disk.clone(), "blocks", OPTIONS).unwrap();
     assert_eq!((report.blocks, report.damaged.len(), report.cut.len()), (100, 0, 0));
-    assert_eq!(store.page(None, 1000).len(), 100);
+    assert_eq!(store.page(None, 1000).unwrap().len(), 100);
     assert!(disk.open("blocks/00000001.seg", Open::Read, Io::Buffered).is_ok());
 }

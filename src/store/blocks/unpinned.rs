@@ -18,7 +18,6 @@ const READ_BYTES: usize = 64 << 10;
 const LISTED_MAX: usize = 131_072;
 /// No clock reaches this deadline, and a lack of space does not end it.
 const INDEFINITE_MS: u64 = u64::MAX;
-const PAGE_KEYS: usize = 4096;
 
 #[derive(Debug, Default)]
 pub(super) struct Unpinned {
@@ -106,10 +105,13 @@ impl BlockStore {
     /// # Errors
     /// See [`PutError`].
     pub fn keep_all(&self) -> Result<(), PutError> {
-        let mut page = self.page(None, PAGE_KEYS);
-        while let Some((last, _)) = page.last().copied() {
-            self.keep_until(page.iter().map(|(key, _)| key), INDEFINITE_MS)?;
-            page = self.page(Some(last), PAGE_KEYS);
+        for segment in self.segments() {
+            let pages = read(&self.inner.catalog).index.pages(segment.number).len();
+            for nth in 0..pages {
+                let records = self.inner.records(segment.number, nth)?;
+                let live = records.iter().filter(|(_, slot)| slot.is_live);
+                self.keep_until(live.map(|(key, _)| key), INDEFINITE_MS)?;
+            }
         }
         Ok(())
     }
@@ -166,7 +168,9 @@ impl BlockStore {
                 let next = at + 1 + usize::from(bytes[at]);
                 let key = bytes.get(at + 1..next).and_then(Key::from_bytes);
                 // After a torn or corrupt entry, the next one may begin at any byte.
-                let is_stored = key.is_some_and(|key| key.identity().is_none() && self.keep(key));
+                let is_stored = key
+                    .filter(|key| key.identity().is_none())
+                    .map_or(Ok(false), |key| self.keep(key))?;
                 at = if is_stored { next } else { at + 1 };
             }
             offset += at.max(READ_BYTES) as u64;

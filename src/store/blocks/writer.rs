@@ -9,15 +9,16 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, MutexGuard};
 
-use super::format::{self, FRAME_HEADER_BYTES, FrameHeader, RECORD_UNIT_BYTES, position};
+use super::format::{self, Entry, FRAME_HEADER_BYTES, FrameHeader, RECORD_UNIT_BYTES, position};
 use super::index::Slot;
 use super::{BlockStore, Inner, Key, PutError, lock, read, write};
 use crate::disk::{
     ALIGN_BYTES, AlignedBuf, DiskError, DiskErrorKind, DiskFile, Io, Open, align_up,
 };
 
-/// A segment is closed when its listing has grown to this, however small its blocks are.
-const MAX_LISTING_BYTES: usize = 32 << 20;
+/// A segment is closed when its listing has grown to this, however small its blocks are. Until then the listing is in
+/// memory, and a start has to scan the segment.
+pub(super) const MAX_LISTING_BYTES: usize = 8 << 20;
 /// What [removals](BlockStore::for_removal) may write beyond the limits, until as much is freed.
 const REMOVAL_BYTES: u64 = 16 << 20;
 /// What they leave on the disk for logs, tombstones and compaction.
@@ -30,7 +31,6 @@ pub(super) struct Frame {
     segment: u32,
     base: u64,
     buffer: AlignedBuf,
-    listing: Vec<u8>,
     /// The next frame begins a new segment.
     is_last: bool,
 }
@@ -39,11 +39,11 @@ impl Frame {
     pub(super) fn new(sequence: u64, segment: u32, base: u64, mut buffer: AlignedBuf) -> Self {
         buffer.clear();
         buffer.extend(&[0; FRAME_HEADER_BYTES]);
-        Self { sequence, segment, base, buffer, listing: Vec::new(), is_last: false }
+        Self { sequence, segment, base, buffer, is_last: false }
     }
 
     fn has_blocks(&self) -> bool {
-        !self.listing.is_empty()
+        self.buffer.len() > FRAME_HEADER_BYTES
     }
 
     /// The record at this place, if it is in this frame.
@@ -84,7 +84,6 @@ pub(super) struct OpenSegment {
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) end: u64,
     pub(super) synced_end: u64,
-    pub(super) listing: Vec<u8>,
 }
 
 /// What the one flushing thread owns.
@@ -117,6 +116,7 @@ impl Inner {
         &self,
         key: &Key,
         data: &[u8],
+        leaf_bits: u8,
         purpose: Purpose<'_>,
     ) -> Result<Appended, PutError> {
         let crc = crc32c::crc32c(data);
@@ -126,7 +126,7 @@ impl Inner {
         loop {
             let flusher = awaits_flusher.then(|| lock(&self.flusher));
             let mut writer = lock(&self.writer);
-            if !self.is_needed(key, purpose) {
+            if !self.is_needed(key, purpose)? {
                 return Ok(Appended::NotNeeded);
             }
             let excess_bytes = match purpose {
@@ -157,43 +157,36 @@ impl Inner {
             let unit = (offset / RECORD_UNIT_BYTES) as u32;
             let len = data.len() as u32;
             format::push_record(&mut frame.buffer, &key_bytes, data, crc);
-            format::push_listing(&mut frame.listing, &key_bytes, unit, len);
             let segment = frame.segment;
             let mut catalog = write(&self.catalog);
             catalog.used_bytes += record_bytes;
             catalog.excess_bytes += excess_bytes;
-            let mut slot = Slot { segment, unit, len, epoch: catalog.epoch, leaf_codec: 0 };
+            let entry = (segment, Entry { key: &key_bytes, unit, len });
             match purpose {
-                Purpose::Put(BlockStore { upload: None, .. }) => {}
-                Purpose::Put(BlockStore { upload: Some(upload), .. }) => {
-                    catalog.uploads.add(upload, slot.position())
+                Purpose::Put(handle) => {
+                    let position = catalog.insert(key, entry, leaf_bits, None);
+                    handle.upload.iter().for_each(|upload| catalog.uploads.add(upload, position));
                 }
                 Purpose::Move { from } => {
-                    slot.leaf_codec = from.leaf_codec;
+                    catalog.insert(key, entry, leaf_bits, Some(from));
                     catalog.copied_bytes += record_bytes;
                 }
             }
-            catalog.insert(*key, slot);
             return Ok(Appended::Stored);
         }
     }
 
     /// Whether a block has to be written. One that is put again is protected like a new one.
-    fn is_needed(&self, key: &Key, purpose: Purpose<'_>) -> bool {
-        let mut catalog = write(&self.catalog);
+    fn is_needed(&self, key: &Key, purpose: Purpose<'_>) -> Result<bool, DiskError> {
         match purpose {
-            Purpose::Put(_) if !catalog.protect(key) => true,
             Purpose::Put(handle) => {
-                if let Some(upload) = &handle.upload
-                    && let Some(slot) = catalog.index.get(key)
-                {
+                let (mut catalog, slot) = self.protect(key)?;
+                if let Some((upload, slot)) = handle.upload.as_ref().zip(slot) {
                     catalog.uploads.add(upload, slot.position());
                 }
-                false
+                Ok(slot.is_none())
             }
-            Purpose::Move { from } => {
-                catalog.index.get(key).is_some_and(|now| now.is_at(from.segment, from.unit))
-            }
+            Purpose::Move { from } => Ok(read(&self.catalog).index.mark_of(from).is_some()),
         }
     }
 
@@ -312,7 +305,7 @@ impl Inner {
         frame.buffer.pad_to(ALIGN_BYTES);
         let frame_bytes = frame.buffer.len() as u64;
         let end = frame.base + frame_bytes;
-        let listing_bytes = open.map_or(0, |open| open.listing.len());
+        let listing_bytes = read(&self.catalog).segment(frame.segment).listing_bytes;
         let fits = end + self.options.frame_bytes as u64 <= self.options.segment_bytes
             && listing_bytes < MAX_LISTING_BYTES
             && !frame.is_last;
@@ -341,7 +334,6 @@ impl Inner {
         let now = open.file.version();
         lock(&self.untouched).wrote(frame.segment, frame.base, before, now);
         open.end = frame.base + frame.buffer.len() as u64;
-        open.listing.extend_from_slice(&frame.listing);
         Ok(())
     }
 
@@ -371,7 +363,7 @@ impl Inner {
         let number = frame.segment;
         *lock(&self.allocated) = (number, capacity);
         self.handles.insert(number, Arc::clone(&file));
-        Ok(OpenSegment { number, file, end: 0, synced_end: 0, listing: Vec::new() })
+        Ok(OpenSegment { number, file, end: 0, synced_end: 0 })
     }
 
     /// Cuts a segment to its length, makes it durable and gives it its listing.
@@ -380,12 +372,11 @@ impl Inner {
         open.file.set_len(open.end)?;
         lock(&self.untouched).wrote(open.number, open.end, before, open.file.version());
         open.file.sync().inspect_err(|error| self.poison_if_final(error))?;
+        self.save_listing(open.number, open.end);
+        self.save_leaves(open.number);
+        // Last, because a sweep may delete it from now on.
         if let Some(stat) = write(&self.catalog).segments.get_mut(&open.number) {
             stat.sealed = true;
-        }
-        if let Err(error) = self.write_listing(open.number, open.end, &open.listing) {
-            self.poison_if_final(&error);
-            tracing::warn!(%error, segment = open.number, "no listing; it will be scanned at start");
         }
         Ok(())
     }

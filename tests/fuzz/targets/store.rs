@@ -18,6 +18,7 @@ const BLOCKS: BlockStoreOptions = BlockStoreOptions {
     reserve_bytes: 0,
     rewrite_below_percent: 60,
     write_behind: false,
+    index_cache_bytes: 0,
     matches: ipfs_kit_content::hash::matches,
 };
 const WAL: WalOptions =

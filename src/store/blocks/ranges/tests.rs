@@ -71,7 +71,7 @@ fn corruption_that_the_file_system_does_not_see_fails_a_checksum() {
 fn a_write_by_somebody_else_is_reported_as_corruption() {
     let (directory, store, key, data) = store_with(LEN);
     store.get_range(key, 0..1).unwrap();
-    let slot = read(&store.inner.catalog).index.get(&key).unwrap();
+    let slot = store.inner.find(&key).unwrap().unwrap();
     let path = directory.path().join(store.inner.segment_path(slot.segment));
     let file = std::fs::File::options().write(true).open(path).unwrap();
     let last = slot.offset() + record_len(&key, &slot) as u64 - 1;

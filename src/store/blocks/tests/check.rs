@@ -26,7 +26,11 @@ fn every_living_block_is_checked_once_in_pieces_of_any_size() {
     store.put_many(&blocks(0..200)).unwrap();
     store.sync().unwrap();
     let mut session = store.begin_gc().unwrap();
-    blocks(0..200).iter().skip(1).step_by(3).for_each(|(key, _)| assert!(session.mark(key)));
+    blocks(0..200)
+        .iter()
+        .skip(1)
+        .step_by(3)
+        .for_each(|(key, _)| assert!(session.mark(key).unwrap().is_some()));
     session.sweep(&mut |_| SweepControl::Continue).unwrap();
     drop(session);
     store.put_many(&blocks(300..340)).unwrap();

@@ -15,7 +15,7 @@ fn collect(
 ) -> Result<SweepReport, GcError> {
     let mut session = store.begin_gc()?;
     for n in of.filter(|n| keep(*n)) {
-        session.mark(block(n).0);
+        session.mark(block(n).0).unwrap();
     }
     session.sweep(&mut keep_going)
 }
@@ -92,7 +92,10 @@ fn blocks_put_put_again_or_leased_during_a_collection_are_safe() {
     assert!(matches!(refused, GcError::UnwalkedRoots { roots: 2 }));
     assert_eq!(session.new_roots(), [block(20).0, block(999).0]);
     // What the marker finds below the leased root.
-    assert!(session.mark(block(21).0) && !session.mark(block(999).0));
+    assert!(
+        session.mark(block(21).0).unwrap().is_some()
+            && session.mark(block(999).0).unwrap().is_none()
+    );
     assert_eq!(session.leased_roots().len(), 2);
     let report = session.sweep(&mut keep_going).unwrap();
     assert_eq!(report.removed_blocks, 50 - 2 - 2);
@@ -114,7 +117,7 @@ fn a_dropped_or_cancelled_collection_loses_nothing_that_is_marked() {
     for patience in 0..6 {
         let mut session = store.begin_gc().unwrap();
         for n in (0..100).step_by(2) {
-            session.mark(block(n).0);
+            session.mark(block(n).0).unwrap();
         }
         let mut left = patience;
         let report = session

@@ -91,11 +91,11 @@ fn what_a_killed_process_left_unsynced_is_durable_once_it_was_found() {
             let durable = run_until_stopped(&disk, 0, 30, 3);
             disk.kill_process();
             let (store, _) = open(&disk);
-            let found: Vec<_> = store.page(None, 1000);
+            let found: Vec<_> = store.page(None, 1000).unwrap();
             recovered += (found.len() as u64).saturating_sub(durable);
             drop(store);
             disk.crash();
-            assert_eq!(open(&disk).0.page(None, 1000), found);
+            assert_eq!(open(&disk).0.page(None, 1000).unwrap(), found);
         }
     }
     assert!(recovered > 0, "some blocks must be written but not synced when the process dies");

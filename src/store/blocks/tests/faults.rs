@@ -73,10 +73,10 @@ impl Blocks {
     fn collect(&mut self, store: &BlockStore, keep: fn(u64) -> bool) -> Result<(), Trouble> {
         let mut session = store.begin_gc().map_err(trouble)?;
         session.leased_roots().iter().for_each(|root| {
-            session.mark(*root);
+            session.mark(*root).unwrap();
         });
         for n in self.blocks.keys().filter(|n| keep(**n)) {
-            session.mark(block(*n).0);
+            session.mark(block(*n).0).unwrap();
         }
         let swept = session.sweep(&mut |_| SweepControl::Continue);
         for (n, fate) in &mut self.blocks {
@@ -190,7 +190,7 @@ impl Subject for Blocks {
             *fate = if found.is_some() { Fate::Durable } else { Fate::Gone };
             there += usize::from(found.is_some());
         }
-        assert_eq!(store.page(None, 10_000).len(), there, "nothing else appears");
+        assert_eq!(store.page(None, 10_000).unwrap().len(), there, "nothing else appears");
         let found = store.leases();
         let expected = same(&found, &self.leases);
         assert!(expected || self.doubt.take().is_some_and(|doubt| same(&found, &doubt)));

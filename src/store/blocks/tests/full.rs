@@ -23,7 +23,7 @@ fn fill(store: &BlockStore, range: std::ops::Range<u64>) -> u64 {
 
 fn marking(store: &BlockStore, kept: std::ops::Range<u64>) -> GcSession {
     let session = store.begin_gc().unwrap();
-    kept.for_each(|n| assert!(session.mark(key(n))));
+    kept.for_each(|n| assert!(session.mark(key(n)).unwrap().is_some()));
     session
 }
 

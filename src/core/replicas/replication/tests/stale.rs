@@ -69,7 +69,10 @@ fn a_partial_replica_is_released_unless_it_may_be_all_that_is_left() {
         let mut world = world.clone();
         world.state = ClusterState::from_bytes(&world.state.to_bytes()).unwrap();
         world.report(1, 3, ReplicaState::failed(ReplicaState::NO_SPACE));
-        world.state.pins()[&cid(1)].read().replicas[&NodeId(3)].state.is_discarded()
+        let pin = world.state.pins()[&cid(1)].read();
+        let has_other = pin.pinned_on().next().is_some();
+        assert!(!has_other || !pin.may_delete_partial(NodeId(3), |_| false), "it was lost since");
+        pin.may_delete_partial(NodeId(3), |_| true)
     };
     let mut upgraded = two_holders(Level::FIRST);
     upgraded.run(Op::Set { setting: Setting::Level(Level::KNOWN) });
