@@ -1,15 +1,18 @@
-//! A master whose disk is full stands still, is no leader any more, and goes on when there is room.
+//! A master whose disk is full stands still, is no leader any more, and goes on when there is room. A holder
+//! that a pin has filled frees its space.
 
 use std::sync::Arc;
 
-use ipfs_kit_actors::api::{self, Node};
+use ipfs_kit_actors::api::{self, Ack, AddOptions, Node};
 use ipfs_kit_core::health::ReasonCode;
 use ipfs_kit_core::ops::{Health, Nothing};
 use ipfs_kit_simulations::checkers::at_rest;
+use ipfs_kit_simulations::content::Content;
 use ipfs_kit_simulations::runner::play_scene;
-use ipfs_kit_simulations::scenarios::{LEECHER, client, convergence, story};
+use ipfs_kit_simulations::scenarios::{LEECHER, WORKERS, client, convergence, story};
 use ipfs_kit_simulations::stage::{Broken, Stage};
 use ipfs_kit_simulations::world::HostId;
+use ipfs_kit_simulations::world::net::Outage;
 use ipfs_kit_store::disk::Full;
 
 /// How long an election may take, in virtual milliseconds.
@@ -49,5 +52,49 @@ fn a_leader_whose_disk_is_full_is_replaced_and_comes_back() {
         client::read_back(stage, LEECHER, &tree).await?;
         assert_eq!(stage.cluster.borrow().ended(), [], "no node gave up");
         Ok(())
+    });
+}
+
+#[test]
+fn a_partial_replica_that_does_not_fit_is_deleted_although_its_holder_crashes() {
+    play_scene(15, async |stage| {
+        let (cluster, ledger, small) = (stage.cluster.clone(), stage.ledger.clone(), WORKERS[0]);
+        story::found(stage).await?;
+        cluster.borrow_mut().storage_bytes_max = 5 << 20;
+        story::welcome(stage, small).await?;
+        stage.pass(5_000).await?;
+        let (replicas_min, replicas_max) = (Some(2), Some(2));
+        let options =
+            AddOptions { replicas_min, replicas_max, ack: Ack::Local, ..AddOptions::default() };
+        let adding = client::add(
+            &cluster,
+            &ledger,
+            HostId(0),
+            Content::of_size(stage.seed, 0, 9 << 20),
+            options,
+        );
+        let client::Added::Acknowledged(large) = stage.during(adding).await? else { panic!() };
+        stage
+            .until("it is released", ELECT_MS, |cluster| {
+                let (_, leader) = cluster.leader().ok_or("nobody leads")?;
+                let pin = leader.state(|state| state.pins()[&large].read()).unwrap();
+                pin.replicas
+                    .values()
+                    .any(|it| it.state.is_discarded())
+                    .then_some(())
+                    .ok_or(format!("{pin:?}"))
+            })
+            .await?;
+        cluster.borrow_mut().crash(small, Outage::Process);
+        cluster.borrow_mut().start(small);
+        stage
+            .until("it is deleted", convergence::REST_MS, |cluster| {
+                let stat =
+                    cluster.machine(small).handle().ok_or("it is down")?.blocks().stat_with(0);
+                (stat.block_bytes < 1 << 20).then_some(()).ok_or(format!("{stat:?}"))
+            })
+            .await?;
+        story::add_content(stage, HostId(0), Content::of_size(stage.seed, 1, 4 << 20)).await?;
+        client::read_back(stage, HostId(0), &large).await
     });
 }

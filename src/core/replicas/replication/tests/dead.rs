@@ -1,7 +1,7 @@
 //! Pins that nobody has.
 
 use super::*;
-use crate::pin::PinSpec;
+use crate::pin::{PinSpec, ReplicaReport};
 
 #[test]
 fn their_retries_take_no_slot_from_a_repair() {
@@ -18,7 +18,12 @@ fn their_retries_take_no_slot_from_a_repair() {
         cluster.pass(Config::default().retry_ms);
         let Status { repairing, is_copying, .. } = cluster.planner.status();
         assert_eq!((repairing, is_copying), (64, false));
-        cluster.set_liveness(2, Liveness::Lost);
+        let items = vec![ReplicaReport {
+            cid: cid(1),
+            granted: cluster.pin(1).revision,
+            state: ReplicaState::failed("corrupt"),
+        }];
+        cluster.commit(Op::Report { node: NodeId(2), items });
         cluster.settle();
         assert_eq!(cluster.pin(1).replicas.len(), 3);
     }
