@@ -29,6 +29,7 @@ pub const TRIED: &[&str] = &[
     "commit",
     "dial-back",
     "find-some",
+    "have",
     "hold-feed",
     "pass-on-heartbeat",
     "propose",
@@ -345,4 +346,23 @@ fn tear_log(disk: &dyn Disk) -> Result<(), DiskError> {
     let end = bytes[..read].iter().rposition(|byte| *byte != 0).expect("it has records");
     file.write_at(end as u64 - 3, &[0; 4])?;
     file.sync()
+}
+
+#[test]
+fn a_block_is_pinned_although_its_only_source_fails_to_say_that_it_has_it() {
+    play_scene(79, async |stage| {
+        begin(stage).await?;
+        arm(stage, WORKER, "/node/ipfs", "have", Panic)?;
+        let (cluster, block) = (stage.cluster.clone(), Bytes::from_static(b"only on one worker"));
+        let put = |node: Arc<dyn Node>| async move { node.put(block, unpinned()).await };
+        let cid = stage.during(client::ask(&cluster, WORKER, "put", put)).await?.unwrap().cid;
+        stage.ledger.borrow_mut().expect_crowd([cid.clone()]);
+        let request = PinAddRequest { replicas_max: Some(3), ..PinAddRequest::of(cid.clone()) };
+        let pin = |node: Arc<dyn Node>| async move { api::run::<PinAdd>(&*node, request).await };
+        stage.during(client::ask(&cluster, OTHER_WORKER, "pin", pin)).await?.unwrap();
+        has_happened(stage, WORKER, "/node/ipfs", "have").await?;
+        stage.until("rest", convergence::REST_MS, at_rest).await?;
+        assert!(cluster.borrow().machine(OTHER_WORKER).handle().unwrap().held().contains(&cid));
+        Ok(())
+    });
 }
