@@ -60,6 +60,8 @@ const DRAIN_MAX: usize = 2048;
 /// carries it for nothing, comes before that.
 const TELL_COMMIT_AFTER: Duration = Duration::from_millis(5);
 
+/// What the smallest entry takes in the log.
+const ENTRY_BYTES_MIN: u64 = 4096;
 /// Between two attempts to write to a full disk.
 const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 

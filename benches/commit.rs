@@ -136,3 +136,53 @@ pub fn restart(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
         Figure::new("restart", seconds, "s").goal(Goal::AtMost(10.0)),
     ])
 }
+
+/// Ten million pins. Writes go on while every master writes a checkpoint, and while a new one catches up.
+pub fn many_pins(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
+    let place = tempfile::tempdir()?;
+    let program = patient(program);
+    let cluster = Cluster::start(&program, place.path())?;
+    let view = |node: &Node, field: &str| {
+        node.json(&["status"])?["view"][field].as_u64().context("a master has a view")
+    };
+    let first = &cluster.nodes[0];
+    let term = view(first, "term")?;
+    let bulk = cluster.load(Ask::Add, 1, scale.of(10 * BULK), UNBOUNDED)?;
+    let (mut slowest, mut seed) = (f64::INFINITY, 1);
+    let (checkpoint_s, catch_up_s, new) = std::thread::scope(|scope| {
+        let work = scope.spawn(|| {
+            let begun = Instant::now();
+            cluster
+                .nodes
+                .iter()
+                .try_for_each(|node| node.run_unheard(&["cluster", "raft", "snapshot"]))?;
+            let checkpoint_s = begun.elapsed().as_secs_f64() / cluster.nodes.len() as f64;
+            let (begun, new) = (Instant::now(), program.master(&place.path().join("new"), first)?);
+            let index = view(first, "index")?;
+            let applied = || {
+                anyhow::Ok(
+                    new.json(&["call", "metrics", "{}"])?["cluster"]["raft"]["applied"].as_u64(),
+                )
+            };
+            wait("the new master catches up", || Ok(applied()? >= Some(index)))?;
+            anyhow::Ok((checkpoint_s, begun.elapsed().as_secs_f64(), new))
+        });
+        while !work.is_finished() {
+            seed += 1;
+            slowest = slowest.min(cluster.load(Ask::Add, seed, 1_000, 4)?);
+        }
+        work.join().ok().context("the thread has panicked")?
+    })?;
+    let peaks =
+        cluster.nodes.iter().chain([&new]).map(|node| ipfs_kit_launcher::peak_bytes(node.pid()));
+    let peak_bytes = peaks.collect::<Result<Vec<_>, _>>()?.into_iter().max().unwrap_or(0);
+    Ok(vec![
+        Figure::new("many_pins_elections", (view(first, "term")? - term) as f64, "")
+            .goal(Goal::AtMost(0.0)),
+        Figure::new("many_pins_peak", peak_bytes as f64 / MB, "MB").goal(Goal::AtMost(3_500.0)),
+        Figure::new("many_pins_bulk", bulk, "/s"),
+        Figure::new("many_pins_slowest_writes", slowest, "/s"),
+        Figure::new("many_pins_checkpoint", checkpoint_s, "s"),
+        Figure::new("many_pins_catch_up", catch_up_s, "s"),
+    ])
+}

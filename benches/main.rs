@@ -137,6 +137,11 @@ const BENCHES: &[Bench] = &[
         run: commit::restart,
     },
     Bench {
+        name: "many_pins",
+        what: "ten million pins: elections and memory under steady writes and checkpoints, and a new master",
+        run: commit::many_pins,
+    },
+    Bench {
         name: "dag_transfer",
         what: "1 GiB and 50,000 blocks from one node to another, verified and durable",
         run: transfer::dag_transfer,

@@ -99,6 +99,16 @@ impl Program {
         self.node(&place.join(name), &["--name", name, "--listen", ANY_PORT, "--join", &token])
     }
 
+    /// A further master for the cluster of `master`.
+    pub fn master(&self, folder: &Path, master: &Node) -> Result<Node> {
+        let token = master.line(&["cluster", "token", "create", "--role", "master"])?;
+        self.node(
+            folder,
+            &[&member_options("master", &free_address()?, Some(&token))[..], &["--name", "new"]]
+                .concat(),
+        )
+    }
+
     /// Three masters in folders below `place`.
     pub fn masters(&self, place: &Path) -> Result<Vec<Node>> {
         self.cluster(place, (3, 0, 0))

@@ -200,13 +200,13 @@ impl StateSync {
             Effect::Ask { tries, request, within_ms } => self.ask(ctx, tries, request, within_ms),
             Effect::Answer { ticket, answer } => self.answer(ticket, answer),
             Effect::AnswerWhole { ticket, member, scope } => {
-                let view = self.deps.consensus.state.read(|state| View::of(state, scope));
+                let view = self.deps.consensus.state.read(|state| View::deferred(state, scope));
                 let answer = self.outgoing.begin(self.now_ms(), member, view);
                 self.answer(ticket, answer);
             }
             Effect::ReadState(scope) => {
-                let view = self.deps.consensus.state.read(|state| View::of(state, scope));
-                self.drive(ctx, Input::State(Box::new(view)));
+                let view = self.deps.consensus.state.read(|state| View::deferred(state, scope));
+                self.drive(ctx, Input::State(Box::new(view.finish())));
             }
             Effect::TakeApplied => self.take_applied(ctx),
             Effect::Arrived(way) => self.deps.arrivals.write(|arrivals| arrivals.count(way)),

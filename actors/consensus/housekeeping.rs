@@ -234,11 +234,13 @@ impl Task {
         let state_bytes = newest.map_or(0, |checkpoint| checkpoint.len_bytes);
         raft::CompactionPolicy {
             tail_entries: settings.tail_entries,
-            checkpoint_entries: settings.checkpoint_entries,
             step_entries: (settings.tail_entries / 10).max(1),
             retain_max_entries: settings.tail_entries.saturating_mul(10),
             silent_ticks: 2 * settings.election_ticks as u64,
             // A large state is not written for a few commands.
+            checkpoint_entries: settings
+                .checkpoint_entries
+                .max(state_bytes / super::ENTRY_BYTES_MIN),
             checkpoint_bytes: bounds.checkpoint_bytes.max(state_bytes),
             ..bounds
         }
@@ -254,7 +256,8 @@ impl Task {
             return;
         }
         self.checkpointing = true;
-        let (index, bytes) = self.deps.handle.state.read(|state| (state.index(), state.to_bytes()));
+        let (index, snapshot) =
+            self.deps.handle.state.read(|state| (state.index(), state.snapshot()));
         let meta = CheckpointMeta {
             applied_index: index,
             term: self.applied_term,
@@ -264,8 +267,8 @@ impl Task {
         let checkpoints = Arc::clone(&self.deps.checkpoints);
         let (executor, jobs) = (Arc::clone(&self.deps.executor), self.jobs.clone());
         self.ctx.task("checkpoint", deadlines::DISK, async move {
-            let save = move || checkpoints.save(meta, &bytes);
-            let Ok(saved) = work(&*executor, WorkLane::Files, save).await else { return };
+            let save = move || super::snapshots::save(&checkpoints, meta, &snapshot);
+            let Ok(saved) = work(&*executor, WorkLane::Bulk, save).await else { return };
             let result = saved.map(|manifest| super::snapshots::to_raft(&manifest, conf, source));
             // Nobody hears it when the task has just ended; the checkpoint is found at the next start.
             let _ = jobs.send(Job::CheckpointWritten(result)).await;

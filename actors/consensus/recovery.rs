@@ -15,7 +15,7 @@ use super::housekeeping::Leadership;
 use super::log_view::StoredLog;
 use super::recovery_error::RecoveryError;
 use super::requests::Requests;
-use super::snapshots::{load, to_raft};
+use super::snapshots::{load, save, to_raft};
 use super::timekeeping::Timekeeping;
 use super::{Deps, Task, Told, raft_id};
 use crate::supervision::TaskCtx;
@@ -46,7 +46,7 @@ pub fn begin(
     let raft_log::Position { index, term } = position;
     let conf_state = raft::ConfState::single(raft_id(node)).encode();
     let meta = CheckpointMeta { applied_index: index, term, conf_state };
-    checkpoints.save(meta, &state.to_bytes())?;
+    save(checkpoints, meta, &state.snapshot())?;
     log.append(&raft_log::Batch {
         restart_after: Some(position),
         entries: Vec::new(),

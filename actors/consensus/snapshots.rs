@@ -9,8 +9,10 @@ use ipfs_kit_consensus as raft;
 use ipfs_kit_core::cluster::sync::Applied;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::proto::{Request, Response};
-use ipfs_kit_core::state::{ClusterState, Loader};
-use ipfs_kit_store::checkpoint::{Checkpoint, CheckpointError, Checkpoints, ChunkHashes, Manifest};
+use ipfs_kit_core::state::{ClusterState, Loader, Snapshot};
+use ipfs_kit_store::checkpoint::{
+    Checkpoint, CheckpointError, CheckpointMeta, Checkpoints, ChunkHashes, Manifest,
+};
 
 use super::recovery_error::RecoveryError;
 use super::{ConsensusError, Job, StatePart, Task, raft_id};
@@ -47,10 +49,24 @@ fn from_raft(manifest: &raft::SnapshotManifest) -> Manifest {
     }
 }
 
+/// Streams a state into a new checkpoint; durable on return.
+pub(super) fn save(
+    checkpoints: &Checkpoints,
+    meta: CheckpointMeta,
+    state: &Snapshot,
+) -> Result<Manifest, CheckpointError> {
+    let mut writer = checkpoints.begin(meta)?;
+    state.save(|bytes| writer.push(bytes))?;
+    writer.finish()
+}
+
 /// Reads a checkpoint's state back.
 pub fn load(checkpoint: &Checkpoint) -> Result<ClusterState, RecoveryError> {
+    load_with(checkpoint, Loader::default())
+}
+
+fn load_with(checkpoint: &Checkpoint, mut loader: Loader) -> Result<ClusterState, RecoveryError> {
     let mut reader = checkpoint.reader();
-    let mut loader = Loader::default();
     let mut buffer = vec![0; 256 * 1024];
     loop {
         let read = reader.read(&mut buffer).map_err(RecoveryError::Read)?;
@@ -123,9 +139,10 @@ impl Task {
     ) -> Result<(), ConsensusError> {
         let missing = || RecoveryError::MissingCheckpoint { index: manifest.index };
         let checkpoint = self.deps.checkpoints.get(&manifest.checksum)?.ok_or_else(missing)?;
-        let state = load(&checkpoint)?;
+        let state = load_with(&checkpoint, self.deps.handle.state.read(Loader::replacing))?;
         tracing::info!(index = manifest.index, "state restored from a snapshot");
-        self.deps.handle.state.write(|mine| *mine = state);
+        // Freed outside the lock.
+        drop(self.deps.handle.state.write(|mine| std::mem::replace(mine, state)));
         self.conf = manifest.conf.clone();
         self.applied_term = manifest.term;
         self.checkpoint_index = manifest.index;

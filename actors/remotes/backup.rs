@@ -43,9 +43,9 @@ pub(crate) async fn store_backup(
     let latest = read_catalog(&service.ctx, remote, |catalog| catalog.backup()).flatten();
     // Before the state is read, so that the backup has everything from before this time.
     let at_ms = service.ctx.now_committed_ms().max(latest.map_or(0, |it| it.at_ms + 1));
-    let state = service.ctx.linearizable(ClusterState::clone).await?;
-    let (index, fingerprint) = (state.index(), state.fingerprint());
-    let bytes = on_bulk_lane(&service.ctx, move || Bytes::from(backup::write(&state))).await?;
+    let take = |state: &ClusterState| (state.snapshot(), state.index(), state.fingerprint());
+    let (state, index, fingerprint) = service.ctx.linearizable(take).await?;
+    let bytes = on_bulk_lane(&service.ctx, move || Bytes::from(backup::write(state))).await?;
     let object = RemoteObject::named(backup_name(at_ms));
     client.put(&object, bytes.clone()).await?;
     if let Err(error) = read_back(&*client, &object, &bytes).await {

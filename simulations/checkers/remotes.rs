@@ -98,7 +98,7 @@ impl Copies {
         lost: &BTreeSet<String>,
     ) -> Result<(), String> {
         for catalog in state.remotes().all() {
-            for (root, copy) in catalog.copies() {
+            for (root, copy) in catalog.copies().iter() {
                 let lacks = |what: String| format!("the copy of {root} lacks {what}");
                 let mut keys = copy.packs.iter().flat_map(|(id, _)| keys_of(catalog.remote(), *id));
                 if let Some(missing) =

@@ -15,6 +15,7 @@ pub mod cluster;
 pub mod codec;
 pub mod command;
 pub mod content;
+pub mod cow;
 pub mod event;
 pub mod files;
 #[cfg(test)]

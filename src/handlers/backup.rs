@@ -18,8 +18,8 @@ pub(crate) async fn open_backup(
     ctx: &Context,
 ) -> Result<BoxStream<'static, Result<Bytes, Failure>>, Failure> {
     // Encoded elsewhere: whoever applies the next entry waits for this copy only.
-    let state = ctx.linearizable(ClusterState::clone).await?;
-    let write = move || Bytes::from(backup::write(&state));
+    let state = ctx.linearizable(ClusterState::snapshot).await?;
+    let write = move || Bytes::from(backup::write(state));
     let mut bytes = work(&*ctx.executor, WorkLane::Bulk, write).await.map_err(|_| stopping())?;
     let chunks = std::iter::from_fn(move || {
         let len = bytes.len().min(CHUNK_LEN_BYTES);

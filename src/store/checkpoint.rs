@@ -27,6 +27,8 @@ pub use save::CheckpointWriter;
 
 /// How many checkpoints are kept.
 const KEPT: usize = 2;
+/// One sync of a large file would delay those of the log for seconds.
+const SYNC_EVERY_BYTES: u64 = 8 << 20;
 
 /// A checkpoint can't be written, read or received.
 #[derive(Debug, thiserror::Error)]
@@ -221,6 +223,15 @@ impl Checkpoints {
 
 const DATA_SUFFIX: &str = ".data";
 const MANIFEST_SUFFIX: &str = ".ckpt";
+
+fn write_chunk_at(file: &dyn DiskFile, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
+    file.write_at(offset, bytes)?;
+    if (offset + bytes.len() as u64).is_multiple_of(SYNC_EVERY_BYTES) {
+        file.sync()
+    } else {
+        Ok(())
+    }
+}
 
 fn sequence_of(name: &str, suffix: &str) -> Option<u64> {
     let digits = name.strip_suffix(suffix).filter(|digits| digits.len() == 16)?;

@@ -6,7 +6,7 @@
 use serde::Serialize;
 
 use crate::id::ClusterId;
-use crate::state::{ClusterState, FormerMember, LoadError, Loader};
+use crate::state::{ClusterState, FormerMember, LoadError, Loader, Snapshot};
 
 #[cfg(test)]
 mod tests;
@@ -56,7 +56,7 @@ pub struct Summary {
 }
 
 /// The file of a state.
-pub fn write(state: &ClusterState) -> Vec<u8> {
+pub fn write(state: Snapshot) -> Vec<u8> {
     let mut bytes = HEAD.to_vec();
     let Ok(()) = state.without_secrets().save(|piece| {
         bytes.extend_from_slice(piece);

@@ -17,7 +17,7 @@ use crate::records::Records;
 use crate::records::TableId;
 use crate::setting::SettingKey;
 use crate::setting::{self, Setting};
-use crate::state::ClusterState;
+use crate::state::{ClusterState, HeldPins};
 use crate::table::Row;
 use crate::table::Rows;
 pub use crate::table::Scope;
@@ -87,6 +87,21 @@ pub enum Refused {
     },
 }
 
+/// A view whose pins have yet to be listed.
+pub struct DeferredView {
+    view: View,
+    pins: HeldPins,
+}
+
+impl DeferredView {
+    pub fn finish(self) -> View {
+        View {
+            pins: self.pins.after(None).map(|pin| (pin.cid(), pin.clone())).collect(),
+            ..self.view
+        }
+    }
+}
+
 impl View {
     /// The view before anything is known: index 0.
     pub fn empty(scope: Scope) -> Self {
@@ -118,24 +133,28 @@ impl View {
 
     /// What a master hands to a follower that starts or has fallen too far behind.
     pub fn of(state: &ClusterState, scope: Scope) -> Self {
+        Self::deferred(state, scope).finish()
+    }
+
+    /// The part of [`View::of`] that needs the state's lock. It reads no pin.
+    pub fn deferred(state: &ClusterState, scope: Scope) -> DeferredView {
         let pins = match scope {
-            Scope::MembersOnly => Rows::<SharedPin>::new(),
-            Scope::Holder(node) => {
-                state.holdings(node).map(|pin| (pin.cid(), pin.clone())).collect()
-            }
+            Scope::MembersOnly => HeldPins::default(),
+            Scope::Holder(node) => state.held_pins(node),
         };
         let kept = state.settings().iter().filter(|(_, row)| row.is_in(scope));
         let settings = insert_each(kept.map(|(key, row)| (key.clone(), row.clone())));
-        Self {
+        let view = Self {
             scope,
             epoch: state.epoch(),
             index: state.index(),
             clock_ms: state.clock_ms(),
             hash: state.hash(),
             members: state.members().clone(),
-            pins,
+            pins: Rows::<SharedPin>::new(),
             settings,
-        }
+        };
+        DeferredView { view, pins }
     }
 
     /// Moves forward. A delta that overlaps what is known already is refused; see [`View::trim`].

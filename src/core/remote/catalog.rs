@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::evidence::Evidence;
 use super::objects::{Blob, PackId, RemoteObject};
 use super::{Remote, RemoteKind};
+use crate::cow::CowMap;
 use crate::id::Cid;
 use crate::ops::{RemoteCopyInfo, RemoteCopyState, RemoteUsage};
 
@@ -136,12 +137,12 @@ pub(super) struct Wanted {
 pub struct Catalog {
     pub(super) remote: Remote,
     packs: BTreeMap<PackId, Pack>,
-    copies: BTreeMap<Cid, PinCopy>,
+    copies: CowMap<Cid, PinCopy>,
     /// Roots that the remote may list, each with the handle for removing it.
-    registered: BTreeMap<Cid, String>,
+    registered: CowMap<Cid, String>,
     /// Roots that are wanted for longer than when a pack last recorded them, with the log index of that change. A backup
     /// from before it would let them expire.
-    extended: BTreeMap<Cid, u64>,
+    extended: CowMap<Cid, u64>,
     backup: Option<LatestBackup>,
     needs_reconcile: bool,
     /// Rises with every change that a backup should have.
@@ -163,9 +164,9 @@ impl Catalog {
         Self {
             remote,
             packs: BTreeMap::new(),
-            copies: BTreeMap::new(),
-            registered: BTreeMap::new(),
-            extended: BTreeMap::new(),
+            copies: CowMap::default(),
+            registered: CowMap::default(),
+            extended: CowMap::default(),
             backup: None,
             needs_reconcile: false,
             revision: 0,
@@ -188,7 +189,7 @@ impl Catalog {
     }
 
     /// All copies by root.
-    pub fn copies(&self) -> &BTreeMap<Cid, PinCopy> {
+    pub fn copies(&self) -> &CowMap<Cid, PinCopy> {
         &self.copies
     }
 

@@ -254,6 +254,17 @@ impl Catalogs {
         self.all().flat_map(Catalog::parts)
     }
 
+    /// A cheap copy that is good only for [`Catalogs::parts`].
+    pub(crate) fn without_derived(&self) -> Self {
+        Self {
+            by_name: self
+                .by_name
+                .iter()
+                .map(|(name, it)| (name.clone(), it.without_derived()))
+                .collect(),
+        }
+    }
+
     /// Takes the next of the saved parts. After the last one, [`Catalogs::derive`] has to see every pin.
     pub fn load(&mut self, part: CatalogPart) {
         if let CatalogPart::Head { remote, .. } = &part {

@@ -13,6 +13,7 @@ use super::sizes::Sizes;
 use crate::claim::{self, Claim, ClaimId, Owner, Placement, Source, Which};
 use crate::cluster::delta::Change;
 use crate::constraint::Constraint;
+use crate::cow::CowMap;
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
@@ -94,7 +95,7 @@ impl Claimed {
 pub(crate) struct Claims {
     /// The highest number that was given out.
     pub(super) last: ClaimId,
-    pub(super) roots: BTreeMap<Slot, Claimed>,
+    pub(super) roots: CowMap<Slot, Claimed>,
     /// Derived: when claims of roots with several end. Not by the pins' numbers, which differ from master to master.
     pub(super) ends: BTreeSet<(u64, Cid, ClaimId)>,
     /// Derived: bytes of the texts of roots with several.
@@ -522,7 +523,7 @@ impl ClusterState {
     pub(crate) fn broken_claims(&self) -> Vec<String> {
         let mut broken = Vec::new();
         let mut noted = Claims { sizes: self.claims.sizes.clone(), ..Claims::default() };
-        for (slot, claimed) in &self.claims.roots {
+        for (slot, claimed) in self.claims.roots.iter() {
             let Some(pin) = self.pins.at(*slot).map(SharedPin::read) else {
                 broken.push(format!("{claimed:?} is on nothing"));
                 continue;

@@ -4,7 +4,7 @@ use roaring::RoaringBitmap;
 
 use super::pins::Slot;
 use super::{ClusterState, Pins};
-use crate::id::NodeId;
+use crate::id::{Cid, NodeId};
 use crate::pin::{Pin, SharedPin};
 
 /// What one member is asked to hold.
@@ -41,7 +41,30 @@ impl Holdings {
     }
 }
 
+/// A member's pins at one log index, which are shared with the state.
+#[derive(Default)]
+pub(crate) struct HeldPins(Pins, Holdings);
+
+impl HeldPins {
+    pub(crate) fn len(&self) -> usize {
+        self.1.len()
+    }
+
+    /// In the order of their roots.
+    pub(crate) fn after(&self, root: Option<&Cid>) -> impl Iterator<Item = &SharedPin> {
+        let Self(pins, Holdings(held)) = self;
+        pins.slots_after(root).filter(|slot| held.contains(slot.0)).filter_map(|slot| pins.at(slot))
+    }
+}
+
 impl ClusterState {
+    pub(crate) fn held_pins(&self, node: NodeId) -> HeldPins {
+        self.holdings
+            .get(&node)
+            .map(|held| HeldPins(self.pins.clone(), held.clone()))
+            .unwrap_or_default()
+    }
+
     /// One of the pins that a member is asked to hold; with a random place, any of them is as likely.
     pub fn holding_at(&self, node: NodeId, place: u32) -> Option<&SharedPin> {
         self.holdings.get(&node)?.at(&self.pins, place)

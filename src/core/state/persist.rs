@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 
 use super::versions::{Shard, Stamp};
-use super::{Claimed, ClusterState, Shared, Slot, TokenRecord, Window};
+use super::{Claimed, Claims, ClusterState, Pins, Shared, Slot, TokenRecord, Window};
 use crate::accounts::activity;
 use crate::claim::{ClaimId, Source};
 use crate::cluster::delta::SetHash;
@@ -101,9 +101,57 @@ pub enum LoadError {
     HashMismatch,
 }
 
-impl ClusterState {
+/// The state at one log index, to be saved on another thread. It lacks the derived indexes, so it answers no queries.
+pub struct Snapshot(ClusterState);
+
+impl Snapshot {
     /// Writes the state piece by piece into `sink`, each behind its length as four little-endian bytes.
-    pub fn save<E>(&self, mut sink: impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
+    pub fn save<E>(&self, sink: impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
+        self.0.save(sink)
+    }
+
+    /// The same without join tokens, and without the memory of requests.
+    #[must_use]
+    pub fn without_secrets(self) -> Self {
+        let (tokens, shared_tokens, windows) = Default::default();
+        Self(ClusterState { tokens, shared_tokens, windows, ..self.0 })
+    }
+}
+
+impl ClusterState {
+    /// It shares the pins, their claims and their remote copies with this state.
+    pub fn snapshot(&self) -> Snapshot {
+        let mut saved = Self {
+            members: self.members.clone(),
+            removed: self.removed.clone(),
+            tokens: self.tokens.clone(),
+            shared_tokens: self.shared_tokens.clone(),
+            pins: self.pins.clone(),
+            claims: Claims {
+                last: self.claims.last,
+                roots: self.claims.roots.clone(),
+                replaced: self.claims.replaced.clone(),
+                sizes: self.claims.sizes.clone(),
+                ..Claims::default()
+            },
+            settings: self.settings.clone(),
+            tasks: self.tasks.clone(),
+            versions: self.versions.clone(),
+            windows: self.windows.clone(),
+            activity: self.activity.clone(),
+            remotes: self.remotes.without_derived(),
+            never_complete: self.never_complete.clone(),
+            holdings: Default::default(),
+            counters: Default::default(),
+            expiries: Default::default(),
+            events: Default::default(),
+            ..*self
+        };
+        saved.counters.stranded.clone_from(&self.counters.stranded);
+        Snapshot(saved)
+    }
+
+    fn save<E>(&self, mut sink: impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
         let mut hasher = blake3::Hasher::new();
         let mut put = |piece: &Piece| {
             let bytes = codec::seal(Kind::State, piece);
@@ -137,10 +185,12 @@ impl ClusterState {
             Piece::Windows,
             &mut put,
         )?;
-        self.save_pins(&mut put)?;
+        // In the order of the roots: a pin's number differs from master to master.
+        let slots = Vec::from_iter(self.pins.slots_after(None));
+        self.save_pins(&slots, &mut put)?;
         // None at the first level, whose programs don't know this piece.
         put_chunks(self.settings.values().cloned(), PIECE_ITEMS_MAX, Piece::Settings, &mut put)?;
-        self.save_claims(&mut put)?;
+        self.save_claims(&slots, &mut put)?;
         put_chunks(
             self.shared_tokens.iter().map(|(k, v)| (*k, v.clone())),
             PIECE_ITEMS_MAX,
@@ -148,21 +198,24 @@ impl ClusterState {
             &mut put,
         )?;
         self.save_tasks(&mut put)?;
-        self.save_versions(&mut put)?;
+        self.save_versions(&slots, &mut put)?;
         put_chunks(self.activity.0.iter().cloned(), PIECE_ITEMS_MAX, Piece::Activity, &mut put)?;
         self.remotes.parts().try_for_each(|part| put(&Piece::Remote(part)))?;
         let end = Piece::End { digest: *hasher.finalize().as_bytes() };
         write_piece(&codec::seal(Kind::State, &end), &mut sink)
     }
 
-    fn save_pins<E>(&self, put: &mut impl FnMut(&Piece) -> Result<(), E>) -> Result<(), E> {
-        let slots = self.pins.slots();
+    fn save_pins<E>(
+        &self,
+        slots: &[Slot],
+        put: &mut impl FnMut(&Piece) -> Result<(), E>,
+    ) -> Result<(), E> {
         let verified = |(at, slot): (u32, &Slot)| Some((at, self.claims.sizes.verified(*slot)?));
-        let verified = (0..).zip(&slots).filter_map(verified);
+        let verified = (0..).zip(slots).filter_map(verified);
         put_chunks(verified, PIECE_ITEMS_MAX, Piece::VerifiedSizes, &mut *put)?;
         let positions = |set: &roaring::RoaringBitmap| {
             Vec::from_iter(
-                (0..).zip(&slots).filter(|(_, slot)| set.contains(slot.0)).map(|(at, _)| at),
+                (0..).zip(slots).filter(|(_, slot)| set.contains(slot.0)).map(|(at, _)| at),
             )
             .into_iter()
         };
@@ -183,20 +236,30 @@ impl ClusterState {
         put_chunks(self.pins.values().cloned(), PIECE_ITEMS_MAX, Piece::Pins, &mut *put)
     }
 
-    /// In the order of the roots: a pin's number differs from master to master.
-    fn save_claims<E>(&self, put: &mut impl FnMut(&Piece) -> Result<(), E>) -> Result<(), E> {
+    fn save_claims<E>(
+        &self,
+        slots: &[Slot],
+        put: &mut impl FnMut(&Piece) -> Result<(), E>,
+    ) -> Result<(), E> {
         let last = self.claims.last;
         let cid = |slot: &Slot| self.pins.at(*slot).map(SharedPin::cid);
-        let sizes = self.claims.sizes.unverified.iter().map(Slot).filter_map(|slot| {
-            let size = self.claims.sizes.get(slot)?;
-            Some((cid(&slot)?, size))
+        let sizes = slots.iter().filter_map(|slot| {
+            let size = self
+                .claims
+                .sizes
+                .get(*slot)
+                .filter(|_| self.claims.sizes.unverified.contains(slot.0))?;
+            Some((cid(slot)?, size))
         });
-        let sizes: BTreeMap<Cid, u64> = sizes.collect();
-        put_chunks(sizes.into_iter(), PIECE_ITEMS_MAX, Piece::Sizes, &mut *put)?;
-        let roots = self.claims.roots.iter().filter_map(|(slot, of)| Some((cid(slot)?, of)));
-        let roots: BTreeMap<Cid, &Claimed> = roots.collect();
-        let sources = roots.iter().flat_map(|(cid, claimed)| {
-            claimed.explicit_sources().into_iter().map(|(id, source)| ((cid.clone(), id), source))
+        put_chunks(sizes, PIECE_ITEMS_MAX, Piece::Sizes, &mut *put)?;
+        let roots = slots
+            .iter()
+            .filter_map(|slot| self.claims.roots.get(slot).and_then(|of| Some((cid(slot)?, of))));
+        let sources = roots.clone().flat_map(|(cid, claimed)| {
+            claimed
+                .explicit_sources()
+                .into_iter()
+                .map(move |(id, source)| ((cid.clone(), id), source))
         });
         put_chunks(sources, PIECE_ITEMS_MAX, Piece::Sources, &mut *put)?;
         let replaced = self.claims.replaced.iter();
@@ -204,16 +267,17 @@ impl ClusterState {
             replaced.flat_map(|(new, old)| old.iter().map(|old| (new.clone(), old.clone())));
         put_chunks(replaced, PIECE_ITEMS_MAX, Piece::Replaced, &mut *put)?;
         let (mut piece, mut claims) = (Vec::new(), 0);
-        for (cid, claimed) in &roots {
+        for (cid, claimed) in roots {
             claims += claimed.count();
-            piece.push((cid.clone(), (*claimed).clone()));
+            piece.push((cid, claimed.clone()));
             if claims >= PIECE_ITEMS_MAX {
                 put(&Piece::Claims { last, roots: std::mem::take(&mut piece) })?;
                 claims = 0;
             }
         }
         // Without any claim there may have been some.
-        let is_missing = !piece.is_empty() || (roots.is_empty() && last != ClaimId::default());
+        let is_missing =
+            !piece.is_empty() || (self.claims.roots.is_empty() && last != ClaimId::default());
         if is_missing { put(&Piece::Claims { last, roots: piece }) } else { Ok(()) }
     }
 
@@ -235,12 +299,16 @@ impl ClusterState {
         if last == TaskId::default() { Ok(()) } else { put(&Piece::Tasks { last, rows }) }
     }
 
-    fn save_versions<E>(&self, put: &mut impl FnMut(&Piece) -> Result<(), E>) -> Result<(), E> {
+    fn save_versions<E>(
+        &self,
+        slots: &[Slot],
+        put: &mut impl FnMut(&Piece) -> Result<(), E>,
+    ) -> Result<(), E> {
         if !self.level().has(Feature::Index) {
             return Ok(());
         }
         let firsts = (0..).step_by(PIECE_ITEMS_MAX);
-        for (slots, first) in self.pins.slots().chunks(PIECE_ITEMS_MAX).zip(firsts) {
+        for (slots, first) in slots.chunks(PIECE_ITEMS_MAX).zip(firsts) {
             let stamps = slots.iter().map(|slot| self.versions.stamp(*slot)).collect();
             put(&Piece::Stamps { first, stamps })?;
         }
@@ -248,17 +316,10 @@ impl ClusterState {
         shards.try_for_each(|(id, shard)| put(&Piece::Shard(id, shard.clone())))
     }
 
-    /// The same without join tokens, and without the memory of requests.
-    #[must_use]
-    pub fn without_secrets(&self) -> Self {
-        let (tokens, shared_tokens, windows) = Default::default();
-        Self { tokens, shared_tokens, windows, ..self.clone() }
-    }
-
     /// The whole saved state in memory.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut out = Vec::new();
-        let Ok(()) = self.save(|bytes| {
+        let Ok(()) = self.snapshot().save(|bytes| {
             out.extend_from_slice(bytes);
             Ok::<(), std::convert::Infallible>(())
         });
@@ -300,6 +361,7 @@ fn put_chunks<T, E>(
 #[derive(Default)]
 pub struct Loader {
     state: ClusterState,
+    older: Pins,
     claimed: SetHash,
     sources: BTreeMap<(Cid, ClaimId), Source>,
     /// Those of pins that have not been read yet.
@@ -310,6 +372,11 @@ pub struct Loader {
 }
 
 impl Loader {
+    /// For a state that is to replace `older`. The pins that they have in common are in memory only once.
+    pub fn replacing(older: &ClusterState) -> Self {
+        Self { older: older.pins.clone(), ..Self::default() }
+    }
+
     /// Takes the next bytes. After an error the loader is useless.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), LoadError> {
         self.pending.extend_from_slice(bytes);
@@ -372,7 +439,7 @@ fn take_pin(state: &mut ClusterState, sizes: &mut VecDeque<(u32, u64)>, pin: Sha
     state.touch(slot, &read.spec.cid, Some(&read), Some(&read));
 }
 
-fn take(Loader { state, claimed, sources, sizes, .. }: &mut Loader, piece: Piece) {
+fn take(Loader { state, older, claimed, sources, sizes, .. }: &mut Loader, piece: Piece) {
     match piece {
         Piece::Head { cluster, epoch, index, clock_ms, next_node, hash } => {
             state.cluster = cluster;
@@ -390,7 +457,12 @@ fn take(Loader { state, claimed, sources, sizes, .. }: &mut Loader, piece: Piece
             let weighed = |(node, window): (NodeId, Window)| (node, window.weighed());
             state.windows.extend(items.into_iter().map(weighed));
         }
-        Piece::Pins(items) => items.into_iter().for_each(|pin| take_pin(state, sizes, pin)),
+        Piece::Pins(items) => {
+            for pin in items {
+                let shared = older.get(&pin.cid()).filter(|old| **old == pin).cloned();
+                take_pin(state, sizes, shared.unwrap_or(pin));
+            }
+        }
         Piece::Settings(items) => state.settings.extend(items.into_iter().map(|s| (s.key(), s))),
         Piece::Claims { last, roots } => {
             state.claims.last = last;

@@ -3,11 +3,10 @@
 //! Each pin has a small number for as long as it is there; whatever else speaks of many pins holds these
 //! numbers. They are no part of the state: masters that read it from a checkpoint give out others.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::iter;
 use std::ops::{Bound, Index};
 
+use crate::cow::{CowMap, CowVec};
 use crate::id::Cid;
 use crate::pin::SharedPin;
 
@@ -29,15 +28,15 @@ impl Start {
 }
 
 /// Pins in the order of their roots. A million of them are searched all the time, so the tree holds how
-/// they begin and not whole roots: a third of the memory, and compared as numbers.
+/// they begin and not whole roots: a third of the memory, and compared as numbers. A clone is cheap.
 #[derive(Clone, Default, Debug)]
 pub struct Pins {
-    slots: Vec<Option<SharedPin>>,
+    slots: CowVec<Option<SharedPin>>,
     free: Vec<u32>,
     /// One of the pins that begin so; nearly always the only one.
-    starts: BTreeMap<Start, Slot>,
+    starts: CowMap<Start, Slot>,
     /// The others that begin so. Twelve bytes of two hashes are equal only if somebody has worked for it.
-    twins: BTreeMap<Cid, Slot>,
+    twins: CowMap<Cid, Slot>,
 }
 
 impl Pins {
@@ -78,68 +77,62 @@ impl Pins {
 
     /// All pins behind a root, in the order of their roots.
     pub fn after(&self, root: Option<&Cid>) -> impl Iterator<Item = &SharedPin> {
-        let is_behind =
-            move |pin: &&SharedPin| root.is_none_or(|root| pin.root() > root.as_bytes());
+        self.slots_after(root).filter_map(|slot| self.at(slot))
+    }
+
+    /// The numbers of those pins. It reads hardly any of them.
+    pub(super) fn slots_after(&self, root: Option<&Cid>) -> impl Iterator<Item = Slot> {
+        let root_of = |slot: &Slot| self.at(*slot).map(SharedPin::root);
         let from =
             root.map_or(Bound::Unbounded, |root| Bound::Included(Start::of(root.as_bytes())));
-        let mut starts = self
-            .starts
-            .range((from, Bound::Unbounded))
-            .filter_map(|(_, slot)| self.at(*slot))
-            .skip_while(move |pin| !is_behind(pin))
-            .peekable();
+        let starts = self.starts.range((from, Bound::Unbounded)).map(|(_, slot)| *slot);
+        let mut starts =
+            starts.skip_while(move |slot| root_of(slot) <= root.map(Cid::as_bytes)).peekable();
         let from = root.map_or(Bound::Unbounded, Bound::Excluded);
-        let twins = self.twins.range::<Cid, _>((from, Bound::Unbounded));
-        let mut twins = twins.filter_map(|(_, slot)| self.at(*slot)).peekable();
+        let mut twins =
+            self.twins.range((from, Bound::Unbounded)).map(|(_, slot)| *slot).peekable();
         iter::from_fn(move || match (starts.peek(), twins.peek()) {
-            (Some(start), Some(twin)) if twin.root() < start.root() => twins.next(),
+            (Some(start), Some(twin)) if root_of(twin) < root_of(start) => twins.next(),
             (Some(_), _) => starts.next(),
             (None, _) => twins.next(),
         })
     }
 
-    /// The numbers of all pins, in the order of their roots.
-    pub(super) fn slots(&self) -> Vec<Slot> {
-        let mut slots: Vec<Slot> =
-            self.starts.values().chain(self.twins.values()).copied().collect();
-        if !self.twins.is_empty() {
-            slots.sort_by_key(|slot| self.at(*slot).map(SharedPin::root));
-        }
-        slots
-    }
-
     /// The number of a root's pin.
     pub(super) fn slot(&self, cid: &Cid) -> Option<Slot> {
         let slot = self.starts.get(&Start::of(cid.as_bytes())).copied();
-        let is_it = |slot: &Slot| is_at(&self.slots, *slot, cid.as_bytes());
+        let is_it = |slot: &Slot| self.is_at(*slot, cid.as_bytes());
         slot.filter(is_it).or_else(|| self.twins.get(cid).copied())
     }
 
     /// The pin with this number.
     pub(super) fn at(&self, slot: Slot) -> Option<&SharedPin> {
-        self.slots.get(slot.0 as usize)?.as_ref()
+        self.slots.get(slot.0)?.as_ref()
+    }
+
+    fn is_at(&self, slot: Slot, root: &[u8]) -> bool {
+        self.at(slot).is_some_and(|pin| pin.root() == root)
     }
 
     /// Puts a pin in the place of the one with its root, which is returned, or in a new one.
     pub(crate) fn insert(&mut self, pin: SharedPin) -> (Slot, Option<SharedPin>) {
-        let start = self.starts.entry(Start::of(pin.root()));
-        let slot = match &start {
-            Entry::Occupied(slot) if is_at(&self.slots, *slot.get(), pin.root()) => {
-                Some(*slot.get())
-            }
+        let start = Start::of(pin.root());
+        let first = self.starts.get(&start).copied();
+        let known = match first {
+            Some(slot) if self.is_at(slot, pin.root()) => Some(slot),
             _ if self.twins.is_empty() => None,
             _ => self.twins.get(&pin.cid()).copied(),
         };
-        if let Some(slot) = slot {
-            return (slot, self.slots[slot.0 as usize].replace(pin));
-        }
-        let slot = self.free.pop().map_or_else(|| next_slot(&mut self.slots), Slot);
-        match start {
-            Entry::Vacant(place) => drop(place.insert(slot)),
-            Entry::Occupied(_) => drop(self.twins.insert(pin.cid(), slot)),
-        }
-        self.slots[slot.0 as usize] = Some(pin);
-        (slot, None)
+        let slot = known.unwrap_or_else(|| {
+            let len = u32::try_from(self.len()).expect("no memory holds four billion pins");
+            let slot = Slot(self.free.pop().unwrap_or(len));
+            match first {
+                None => self.starts.insert(start, slot),
+                Some(_) => self.twins.insert(pin.cid(), slot),
+            };
+            slot
+        });
+        (slot, self.slots.get_mut(slot.0).replace(pin))
     }
 
     /// Takes a pin out.
@@ -149,19 +142,8 @@ impl Pins {
             self.starts.remove(&Start::of(cid.as_bytes()));
         }
         self.free.push(slot.0);
-        Some((slot, self.slots[slot.0 as usize].take()?))
+        Some((slot, self.slots.get_mut(slot.0).take()?))
     }
-}
-
-fn is_at(slots: &[Option<SharedPin>], slot: Slot, root: &[u8]) -> bool {
-    slots[slot.0 as usize].as_ref().is_some_and(|pin| pin.root() == root)
-}
-
-fn next_slot(slots: &mut Vec<Option<SharedPin>>) -> Slot {
-    let slot = u32::try_from(slots.len())
-        .expect("four thousand million pins take far more memory than a state may have");
-    slots.push(None);
-    Slot(slot)
 }
 
 impl Index<&Cid> for Pins {

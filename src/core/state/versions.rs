@@ -12,6 +12,7 @@ use super::{Claimed, ClusterState, Slot};
 use crate::claim::{Claim, ClaimId, Owner};
 use crate::cluster::delta::Change;
 use crate::command::{Refusal, Swap};
+use crate::cow::CowVec;
 use crate::id::{Cid, NodeId};
 use crate::index::{self, Head, SHARDS, ShardId};
 use crate::level::Feature;
@@ -69,24 +70,22 @@ pub(crate) struct Shard {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Versions {
     /// By the pins' numbers.
-    stamps: Vec<Stamp>,
+    stamps: CowVec<Stamp>,
     pub(super) shards: [Shard; SHARDS],
 }
 
 impl Versions {
     pub(super) fn stamp_mut(&mut self, slot: Slot) -> &mut Stamp {
-        let at = slot.0 as usize;
-        self.stamps.resize(self.stamps.len().max(at + 1), Stamp::default());
-        &mut self.stamps[at]
+        self.stamps.get_mut(slot.0)
     }
 
     pub(super) fn stamp(&self, slot: Slot) -> Stamp {
-        self.stamps.get(slot.0 as usize).copied().unwrap_or_default()
+        self.stamps.get(slot.0).copied().unwrap_or_default()
     }
 
     /// Makes them the same on every master: everything counts as changed at this log index.
     pub(super) fn reset(&mut self, index: u64) {
-        self.stamps.fill(Stamp::at(index));
+        self.stamps.fill(&Stamp::at(index));
         for shard in &mut self.shards {
             shard.ended.clear();
             (shard.changed, shard.floor) = (index, index);

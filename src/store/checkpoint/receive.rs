@@ -109,7 +109,7 @@ impl Receiving<'_> {
             let applied_index = self.manifest.applied_index;
             return Err(CheckpointError::BadChunk { applied_index, chunk });
         }
-        self.file.write_at(u64::from(chunk) * CHUNK_BYTES as u64, bytes)?;
+        super::write_chunk_at(&*self.file, u64::from(chunk) * CHUNK_BYTES as u64, bytes)?;
         self.next += 1;
         Ok(())
     }

@@ -114,7 +114,7 @@ impl CheckpointWriter<'_> {
         if self.written_bytes + self.chunk.len() as u64 > MAX_STATE_BYTES {
             return Err(CheckpointError::TooLarge { max_bytes: MAX_STATE_BYTES });
         }
-        self.file.write_at(self.written_bytes, &self.chunk)?;
+        super::write_chunk_at(&*self.file, self.written_bytes, &self.chunk)?;
         self.hashes.push(&self.chunk);
         self.written_bytes += self.chunk.len() as u64;
         self.chunk.clear();

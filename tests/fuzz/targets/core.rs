@@ -82,13 +82,13 @@ pub fn state(bytes: &[u8]) {
 
 pub fn backup(bytes: &[u8]) {
     if let Ok(state) = backup::read(bytes) {
-        let again = backup::read(&backup::write(&state)).expect("a backup is read back");
+        let again = backup::read(&backup::write(state.snapshot())).expect("a backup is read back");
         assert_eq!(again.hash(), state.hash());
     }
 }
 
 pub fn backup_seeds() -> Vec<Vec<u8>> {
-    vec![backup::write(&founded())]
+    vec![backup::write(founded().snapshot())]
 }
 
 /// A token's line, and the same bytes as the body of one whose check digits are right.

@@ -13,7 +13,7 @@ fn state() -> ClusterState {
 fn a_backup_has_what_was_agreed_on_and_no_secrets() {
     let state = state();
     assert!(!state.tokens().is_empty(), "there is something to leave out");
-    let read = read(&write(&state)).unwrap();
+    let read = read(&write(state.snapshot())).unwrap();
     assert_eq!((read.hash(), read.index()), (state.hash(), state.index()));
     assert!(read.pins().contains_key(&cid(1)) && read.members() == state.members());
     assert!(read.tokens().is_empty() && read.windows.is_empty());
@@ -24,7 +24,7 @@ fn a_backup_has_what_was_agreed_on_and_no_secrets() {
 
 #[test]
 fn every_changed_or_missing_byte_is_noticed() {
-    let whole = write(&state());
+    let whole = write(state().snapshot());
     for at in (0..whole.len()).step_by(7) {
         let mut wrong = whole.clone();
         wrong[at] ^= 1;
@@ -33,5 +33,5 @@ fn every_changed_or_missing_byte_is_noticed() {
     }
     assert!(matches!(read(b"ipfs-kit-backup 2\nwhatever"), Err(BackupError::Newer)));
     assert!(matches!(read(b"PK\x03\x04"), Err(BackupError::Foreign)));
-    assert!(matches!(read(&write(&ClusterState::default())), Err(BackupError::Empty)));
+    assert!(matches!(read(&write(ClusterState::default().snapshot())), Err(BackupError::Empty)));
 }

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use super::View;
+use super::{DeferredView, View};
 use crate::id::{Cid, NodeId};
 use crate::level::Feature;
 use crate::limits;
-use crate::pin::SharedPin;
 use crate::proto::{Request, Response};
 use crate::records::{TableId, weight};
 use crate::setting::{Setting, SettingKey};
+use crate::state::HeldPins;
 use crate::table::{Row, Rows};
 
 /// How long a view is kept after its follower last asked, in milliseconds.
@@ -26,7 +26,8 @@ pub struct Outgoing {
 struct Rest {
     index: u64,
     records: Rows<Setting>,
-    pins: Rows<SharedPin>,
+    /// `None` if the first part had them all.
+    pins: Option<HeldPins>,
     until_ms: u64,
 }
 
@@ -37,33 +38,30 @@ pub enum After {
     Pin(Cid),
 }
 
-/// How many of these rows make one part; at least one, if there are any.
-fn part_len<'a, R: Row + 'a>(rows: impl Iterator<Item = &'a R>) -> usize {
+/// The rows that make one part, and whether it is the last one.
+fn first_part<'a, R: Row + 'a>(rows: impl Iterator<Item = &'a R>) -> (Vec<R>, bool) {
     let mut bytes = 0;
     let fits = |row: &&R| {
         bytes += row.encoded().len();
         bytes <= limits::FEED_BYTES_MAX
     };
-    rows.take_while(fits).count()
-}
-
-/// The part behind a key, and whether it is the last one.
-fn part_after<R: Row>(rows: &Rows<R>, after: &R::Key) -> (Vec<R>, bool) {
-    let mut left = rows.range((Bound::Excluded(after), Bound::Unbounded)).map(|(_, row)| row);
-    let len = part_len(left.clone());
-    (left.by_ref().take(len).cloned().collect(), left.next().is_none())
+    (rows.take_while(fits).cloned().collect(), bytes <= limits::FEED_BYTES_MAX)
 }
 
 impl Outgoing {
     /// The answer to a follower that needs this whole view: all of it, or its first part.
-    pub fn begin(&mut self, now_ms: u64, member: NodeId, mut view: View) -> Response {
-        let first_left = view.pins.keys().nth(part_len(view.pins.values())).cloned();
-        let first_left = first_left.filter(|_| view.level().has(Feature::ViewParts));
-        let pins = first_left.map(|root| view.pins.split_off(&root)).unwrap_or_default();
+    pub fn begin(&mut self, now_ms: u64, member: NodeId, whole: DeferredView) -> Response {
+        if !whole.view.level().has(Feature::ViewParts) {
+            return Response::snapshot(whole.finish());
+        }
+        let DeferredView { mut view, pins } = whole;
+        view.pins =
+            first_part(pins.after(None)).0.into_iter().map(|pin| (pin.cid(), pin)).collect();
+        let pins = (view.pins.len() < pins.len()).then_some(pins);
         let is_large = view.level().has(Feature::TableBudgets)
             && view.record_bytes() > limits::FEED_BYTES_MAX as u64;
         let records = view.take_records(|_| is_large);
-        if pins.is_empty() && records.is_empty() {
+        if pins.is_none() && records.is_empty() {
             return Response::snapshot(view);
         }
         self.rests
@@ -79,11 +77,13 @@ impl Outgoing {
         rest.until_ms = now_ms + KEPT_MS;
         let part = match after {
             After::Record(key) => {
-                let (rows, is_last) = part_after(&rest.records, key);
-                Response::ViewRecords { rows, is_last: is_last && rest.pins.is_empty() }
+                let left = rest.records.range((Bound::Excluded(key), Bound::Unbounded));
+                let (rows, is_last) = first_part(left.map(|(_, row)| row));
+                Response::ViewRecords { rows, is_last: is_last && rest.pins.is_none() }
             }
             After::Pin(root) => {
-                let (pins, is_last) = part_after(&rest.pins, root);
+                let (pins, is_last) =
+                    first_part(rest.pins.iter().flat_map(|pins| pins.after(Some(root))));
                 Response::ViewPart { pins, is_last }
             }
         };

@@ -46,6 +46,20 @@ fn chunks<'a, K: Clone + 'a, V: Clone + 'a>(
 }
 
 impl Catalog {
+    /// A cheap copy that is good only for [`Catalog::parts`].
+    pub(in crate::remote) fn without_derived(&self) -> Self {
+        Self {
+            packs: self.packs.clone(),
+            copies: self.copies.clone(),
+            registered: self.registered.clone(),
+            extended: self.extended.clone(),
+            backup: self.backup,
+            needs_reconcile: self.needs_reconcile,
+            revision: self.revision,
+            ..Self::new(self.remote.clone())
+        }
+    }
+
     pub(in crate::remote) fn parts(&self) -> impl Iterator<Item = CatalogPart> {
         let head = CatalogPart::Head {
             remote: Box::new(self.remote.clone()),

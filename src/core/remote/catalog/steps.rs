@@ -112,7 +112,9 @@ impl Catalog {
             }
             CatalogStep::Register(roots) => {
                 for root in roots {
-                    self.registered.entry(root.clone()).or_default();
+                    if !self.registered.contains_key(root) {
+                        self.registered.insert(root.clone(), String::new());
+                    }
                     self.derive(root);
                 }
             }
