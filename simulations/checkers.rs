@@ -152,9 +152,10 @@ impl Checkers {
         self.next_store += 1;
         let Some(handle) = machine.handle() else { return };
         for root in handle.held() {
-            // What has decayed on the disk is no collection's fault; it is fetched again.
+            // What is corrupt or on a failed disk is no collection's fault; it is fetched again.
             if let Err(missing) = self.is_whole(handle.blocks(), &root)
-                && handle.blocks().damaged().is_empty()
+                && handle.blocks().is_intact()
+                && !cluster.world.host(machine.host).disk.has_failed_dir()
             {
                 let name = &cluster.world.host(machine.host).name;
                 found.push(violation("GC-2", format!("{name} holds {root} without {missing}")));

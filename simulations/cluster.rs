@@ -318,6 +318,7 @@ impl Cluster {
 
     /// Starts again, after a moment, what ended by itself, as an operator's tool does.
     pub fn tend(&mut self) {
+        self.restart_for_repaired_disks();
         self.follow_members();
         if self.profile.ignores_tokens {
             self.running().iter().for_each(|(_, handle)| handle.ignore_tokens());
@@ -368,6 +369,19 @@ impl Cluster {
         machine.newest
     }
 
+    /// A node uses a disk that has failed only after a restart.
+    fn restart_for_repaired_disks(&mut self) {
+        for (host, handle) in self.running() {
+            if let Some(reason) = handle.blocks().dir_failure()
+                && !self.world.host(host).disk.has_failed_dir()
+            {
+                self.ended.push((host, reason));
+                self.crash(host, Outage::Process);
+                self.start(host);
+            }
+        }
+    }
+
     fn launch(&mut self, host: HostId, incarnation: Incarnation) {
         let membership = self.recall(host);
         // What was committed is not told here: a node has to know its role by itself.
@@ -389,6 +403,7 @@ impl Cluster {
             replicas_max: 2,
             cache: Bounds { memory_bytes: 1 << 20, disk_bytes: 2 << 20, prefetch_bytes: 4 << 20 },
             storage_bytes_max: self.storage_bytes_max,
+            storage_dirs: self.world.host(host).disk.dirs(machine.runs),
             storage_reserve_bytes: 0,
             scrub_ms: 60_000,
             index_flush_ms: self.profile.index_flush_ms,

@@ -1,5 +1,6 @@
 //! Faults as data: what may go wrong in a run, and how it is done to a cluster.
 
+use ipfs_kit_store::disk::DirFault;
 use ipfs_kit_supervision::TaskInjection;
 
 use crate::world::HostId;
@@ -87,6 +88,13 @@ pub enum Fault {
     SyncFails {
         /// Which.
         host: HostId,
+    },
+    /// One of a machine's disks for blocks fails.
+    DiskFails {
+        /// The machine.
+        host: HostId,
+        /// `None` repairs it.
+        fault: Option<DirFault>,
     },
     /// A machine's disk takes no more data, or does again.
     FullDisk {

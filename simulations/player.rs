@@ -20,7 +20,7 @@ use crate::input::units::Text;
 use crate::outcome::{Finding, Outcome, Statistics, Verdict};
 use crate::recorder::Recorder;
 use crate::rng::Rng;
-use crate::scenarios::{convergence, crowd, jumps, story};
+use crate::scenarios::{convergence, crowd, disks, jumps, story};
 use crate::spec::event::{ActionKind, FaultKind};
 use crate::spec::{Check, Scenario};
 use crate::stage::{Broken, Stage};
@@ -101,11 +101,17 @@ async fn run(stage: &mut Stage, scenario: &Scenario, outcome: &mut Outcome) -> R
 /// Forms the cluster, and returns the preloaded roots. The built-in checks need default settings and fast links.
 async fn set_up(stage: &mut Stage, scenario: &Scenario) -> Result<Vec<Cid>, Broken> {
     stage.phase("setup");
+    if scenario.checks.contains(&Check::Disks) {
+        let added =
+            stage.cluster.borrow().world.hosts().iter().try_for_each(|host| host.disk.add_dirs());
+        added.map_err(|error| Broken::new("SETUP-1", error.to_string()))?;
+    }
     story::gather(stage).await?;
     for check in &scenario.checks {
         match check {
             Check::Demo => story::run(stage, &scenario.disable).await?,
             Check::BulkPinning => crowd::play(stage, &mut Rng::new(stage.seed, "crowd")).await?,
+            Check::Disks => disks::wipe(stage).await?,
             Check::Ttl => jumps::prepare(stage).await?,
         }
     }

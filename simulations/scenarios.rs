@@ -3,6 +3,7 @@
 pub mod client;
 pub mod convergence;
 pub mod crowd;
+pub mod disks;
 pub mod faultless;
 pub mod files;
 pub mod idle;

@@ -137,6 +137,8 @@ impl ClusterSpec {
 pub enum Check {
     /// The demo's story: add content, lose a holder and the leader, and read everything back.
     Demo,
+    /// Every node has three disks for blocks. One disk is wiped, and its replicas must be fetched again.
+    Disks,
     /// Bulk pinning must not delay single adds.
     BulkPinning,
     /// A pin with a TTL of 12 hours must outlast wrong clocks; compared during the final checks.

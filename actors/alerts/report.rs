@@ -1,4 +1,4 @@
-//! A member tells the leader about its corrupt blocks, restarts and failing garbage collection.
+//! A member tells the leader about its corrupt blocks, failed disks, restarts and failing garbage collection.
 
 use std::time::Duration;
 
@@ -44,10 +44,15 @@ fn notable_vitals(service: &Alerts, cluster: &Cluster) -> Option<Vitals> {
         _ => (None, of_process),
     };
     let damaged_blocks = service.ctx.blocks.damaged().len() as u64;
-    let is_supported = cluster.view.read(|view| view.level().has(Feature::FullHealth));
-    let gc_error = service.ctx.blocks.gc_failure().filter(|_| is_supported);
-    let gc_error = gc_error.map(|it| it[..it.floor_char_boundary(GC_ERROR_BYTES_MAX)].to_owned());
-    let vitals = Vitals { damaged_blocks, restarts, component, gc_error };
+    let level = cluster.view.read(|view| view.level());
+    let reported = |error: Option<String>, feature| {
+        error
+            .filter(|_| level.has(feature))
+            .map(|it| it[..it.floor_char_boundary(GC_ERROR_BYTES_MAX)].to_owned())
+    };
+    let gc_error = reported(service.ctx.blocks.gc_failure(), Feature::FullHealth);
+    let disk_error = reported(service.ctx.blocks.dir_failure(), Feature::DiskAlerts);
+    let vitals = Vitals { damaged_blocks, restarts, component, gc_error, disk_error };
     let is_watched = service.ctx.standing(service.ctx.local_caller()).ok()?.1 != Role::Leecher;
     (is_watched && vitals.is_notable(&config)).then_some(vitals)
 }

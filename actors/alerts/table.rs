@@ -75,18 +75,21 @@ pub fn alert_list(service: &Alerts) -> Result<AlertList, Failure> {
     Ok(AlertList { items, silences })
 }
 
-/// What is wrong with garbage collection, follows and names. What this node can see by itself needs no alert, and so
+/// What is wrong with disks, garbage collection, follows and names. What this node can see by itself needs no alert, and so
 /// no cluster.
 pub fn background_warnings(service: &Alerts) -> Vec<String> {
     let gc = service.ctx.blocks.gc_failure().and_then(|error| rules::gc("this node", &error));
     let follows = service.ctx.known_accounts(|accounts| rules::follows(accounts.0));
-    let own = gc.into_iter().chain(follows).filter_map(|finding| match finding {
+    let disk =
+        service.ctx.blocks.dir_failure().and_then(|error| rules::failed_disk("this node", &error));
+    let own = disk.into_iter().chain(gc).chain(follows).filter_map(|finding| match finding {
         Finding::Holds { cause, hint } => Some((cause, hint)),
         Finding::Unknown => None,
     });
     let node = Some(service.ctx.cluster.node);
     let alerts = alert_list(service).into_iter().flat_map(|list| list.items).filter(|it| {
-        it.kind == AlertKind::NameExpiring || (it.kind == AlertKind::GcFailing && it.node != node)
+        it.kind == AlertKind::NameExpiring
+            || (matches!(it.kind, AlertKind::GcFailing | AlertKind::DiskFailed) && it.node != node)
     });
     let all = own.chain(alerts.map(|alert| (alert.cause, alert.hint)));
     all.map(|(cause, hint)| format!("{cause}; {hint}")).collect()
@@ -172,10 +175,15 @@ impl Handles<ops::AlertsReport, Caller> for Alerts {
             let message = format!("a component's path has at most {COMPONENT_BYTES_MAX} bytes");
             return Err(failure(Code::Usage, message));
         }
-        if vitals.gc_error.as_ref().is_some_and(|error| error.len() > GC_ERROR_BYTES_MAX) {
+        if vitals
+            .gc_error
+            .iter()
+            .chain(&vitals.disk_error)
+            .any(|error| error.len() > GC_ERROR_BYTES_MAX)
+        {
             return Err(failure(
                 Code::Usage,
-                format!("gc_error has at most {GC_ERROR_BYTES_MAX} bytes"),
+                format!("gc_error and disk_error have at most {GC_ERROR_BYTES_MAX} bytes"),
             ));
         }
         // A member reports only on itself.

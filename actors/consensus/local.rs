@@ -35,8 +35,6 @@ use crate::ports::{Clock, Executor, WorkDropped, WorkLane, work};
 use crate::shared::{Shared, SharedView};
 
 const NODE: NodeId = NodeId::FIRST;
-/// What the smallest entry takes in the log.
-const PAGE_BYTES: u64 = 4096;
 /// A checkpoint is written when the log has grown by this, and by about the size of the state.
 const CHECKPOINT_BYTES_MIN: u64 = 256 << 10;
 const PIN_BYTES: u64 = 128;
@@ -167,10 +165,11 @@ impl LocalLog {
         if matches!(ops[..], [Op::Remote(_)]) && Arc::strong_count(&self.remotes_pause) > 1 {
             return Err(Refusal::Config { reason: "this node is joining a cluster".into() }.into());
         }
-        let (_proofs, items): (Vec<_>, Vec<_>) =
+        let (proofs, items): (Vec<Whole>, Vec<_>) =
             ops.iter().flat_map(claimed).filter_map(|spec| self.prove(&spec, index)).unzip();
         if !items.is_empty() {
             self.blocks.sync()?;
+            proofs.iter().try_for_each(Whole::check)?;
             ops.push(Op::Report { node: NODE, items: items.concat() });
         }
         let time = self.handle.time(NODE, self.clock.wall_ms());
@@ -281,8 +280,8 @@ impl LocalLog {
 
     fn checkpoint_if_due(&self, checkpointed: &mut u64) -> Result<(), RecoveryError> {
         let (state, index) = (&self.handle.state, self.log.last_index());
-        let grown =
-            (index - *checkpointed) * PAGE_BYTES + self.log.bytes_between(*checkpointed, index);
+        let grown = (index - *checkpointed) * super::ENTRY_BYTES_MIN
+            + self.log.bytes_between(*checkpointed, index);
         if grown
             < state
                 .read(|it| it.pins().len() as u64 * PIN_BYTES + it.records().bytes())
@@ -296,7 +295,7 @@ impl LocalLog {
             term: raft::BOOTSTRAP_TERM,
             conf_state: Bytes::new(),
         };
-        self.checkpoints.save(meta, &state.read(ClusterState::to_bytes))?;
+        super::snapshots::save(&self.checkpoints, meta, &state.read(ClusterState::snapshot))?;
         // The log reaches back to the older checkpoint, in case the newer one becomes corrupt.
         Ok(self.log.compact(
             self.checkpoints.list().iter().map(|it| it.applied_index).min().unwrap_or(0),

@@ -79,7 +79,7 @@ impl Guards {
     #[must_use]
     pub fn guard(&self, root: Cid) -> Guard {
         *self.table().entry(root.into()).or_default() += 1;
-        Guard { guards: self.clone(), root }
+        Guard { guards: Self { blocks: self.blocks.watching(), ..self.clone() }, root }
     }
 
     /// The guarded roots, for the collector. To be read before anything that outlives guards: what was let
@@ -89,10 +89,10 @@ impl Guards {
         self.table().keys().map(id::Cid::to_cid).collect()
     }
 
-    /// A proof that somebody holds now.
+    /// The newest proof that somebody holds now.
     pub fn proof(&self, root: Cid) -> Option<Whole> {
         let guard =
-            self.proofs.read(|all| all.get(&root.into())?.iter().find_map(Weak::upgrade))?;
+            self.proofs.read(|all| all.get(&root.into())?.iter().rev().find_map(Weak::upgrade))?;
         Some(Whole { guard })
     }
 
@@ -163,7 +163,14 @@ impl Guard {
 
     /// For what an import has put, which its flight has kept until now.
     #[must_use]
-    pub fn imported(self, _flight: &Flight) -> Whole {
+    pub fn imported(self, flight: &Flight) -> Whole {
+        self.written_through(&flight.blocks())
+    }
+
+    /// For what was put through an upload's handle before this guard was taken.
+    #[must_use]
+    pub fn written_through(mut self, upload: &BlockStore) -> Whole {
+        self.guards.blocks = upload.watching();
         self.whole()
     }
 
@@ -186,6 +193,14 @@ impl Guard {
 }
 
 impl Whole {
+    /// Whoever records the root calls this.
+    ///
+    /// # Errors
+    /// A disk has failed since the work began, so this proves nothing.
+    pub fn check(&self) -> Result<(), PutError> {
+        self.guard.guards.blocks.check()
+    }
+
     /// The root.
     #[must_use]
     pub fn root(&self) -> &Cid {

@@ -11,7 +11,7 @@ use actix::{Actor, AsyncContext, Handler, Message};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::ops::CollectReport;
 use ipfs_kit_core::proto::Usage;
-use ipfs_kit_store::blocks::{BlockStore, LeaseId, Stat};
+use ipfs_kit_store::blocks::{BlockStore, LeaseId};
 use ipfs_kit_store::raft_log::RaftLog;
 use tokio::time::Instant;
 
@@ -72,7 +72,7 @@ pub struct Deps {
     /// Ends the node, since nobody knows what is durable: told what failed.
     pub disk_failed: Arc<dyn Fn(String) + Send + Sync>,
     /// Hears of held roots below which something is missing.
-    pub damaged: Arc<dyn Fn(ipfs_kit_core::id::Cid) + Send + Sync>,
+    pub damaged: Arc<dyn Fn(Vec<ipfs_kit_core::id::Cid>) + Send + Sync>,
     /// Says whether an import's lease is still needed; set once the node is wired.
     pub judge_lease: Shared<Option<LeaseJudge>>,
     /// None outside the simulator.
@@ -121,6 +121,12 @@ pub struct Collect;
 #[rtype(result = "()")]
 struct Collected(Result<Outcome, String>);
 
+#[derive(Message)]
+#[rtype(result = "()")]
+struct DirsChecked {
+    has_moved: bool,
+}
+
 /// All leases were looked at.
 #[derive(Message)]
 #[rtype(result = "()")]
@@ -147,7 +153,7 @@ fn is_over(verdict: LeaseVerdict, lease: LeaseId, absent: &mut BTreeMap<LeaseId,
 fn measured(blocks: &BlockStore) -> (Usage, usize) {
     let stat = blocks.stat().unwrap_or_else(|reason| {
         tracing::warn!(%reason, "free disk space can't be measured; reporting none");
-        Stat { free_bytes: 0, ..blocks.stat_with(0) }
+        blocks.stat_unmeasured()
     });
     // The file system may have less room than the limit. 0 is what a member reports before it has measured.
     let possible = stat.used_bytes + stat.free_bytes;
@@ -158,9 +164,14 @@ fn measured(blocks: &BlockStore) -> (Usage, usize) {
 /// Marks, then sweeps: two pieces of work, so that neither keeps others from a thread for the time of both.
 async fn collect_in_steps(deps: Deps, last: Option<Kept>, now_ms: u64) -> Result<Outcome, String> {
     let executor = Arc::clone(&deps.executor);
+    let is_after_loss = deps.blocks.has_unchecked_loss();
     let marking = work(&*executor, WorkLane::Bulk, move || collect::mark_all(&deps, last, now_ms));
     match marking.await.unwrap_or_else(|error| Err(error.to_string()))? {
         Begun::Marked(marked) => {
+            // A sweep would delay their report.
+            if !marked.damaged.is_empty() && is_after_loss {
+                return Ok(Outcome::HeldUp { damaged: marked.damaged });
+            }
             let sweeping = work(&*executor, WorkLane::Bulk, move || marked.sweep());
             sweeping.await.unwrap_or_else(|error| Err(error.to_string()))
         }
@@ -248,9 +259,29 @@ impl StoreActor {
     }
 
     fn fetch_again(&self, roots: Vec<Cid>) {
-        for root in roots {
-            tracing::error!(%root, "blocks below a held root are gone; fetching them again");
-            (self.deps.damaged)(root.into());
+        if let Some(root) = roots.first() {
+            tracing::error!(%root, roots = roots.len(), "blocks below a held root are gone; fetching them again");
+            (self.deps.damaged)(roots.into_iter().map(Into::into).collect());
+        }
+    }
+
+    /// Checks the directories, and drains one segment.
+    fn check_dirs(&self, ctx: &mut Ctx<Self>) {
+        let (blocks, executor) = (self.deps.blocks.clone(), Arc::clone(&self.deps.executor));
+        let job = move || {
+            blocks.probe_dirs();
+            // The store keeps the error for `status`.
+            blocks.drain_step().unwrap_or(false)
+        };
+        ctx.task("dirs", None, async move {
+            DirsChecked { has_moved: work(&*executor, WorkLane::Bulk, job).await.unwrap_or(false) }
+        });
+    }
+
+    fn find_lost_roots(&mut self, ctx: &mut Ctx<Self>) {
+        if self.deps.blocks.has_unchecked_loss() {
+            (self.last, self.pacing) = (None, Pacing::new());
+            self.collect(ctx);
         }
     }
 
@@ -282,6 +313,9 @@ impl Actor for StoreActor {
         self.measure();
         self.look_after_disk();
         self.recall_scrub(ctx);
+        if self.deps.blocks.has_dirs() {
+            self.check_dirs(ctx);
+        }
         ctx.run_interval(MEASURE, |actor, ctx| {
             let before = actor.damaged;
             actor.measure();
@@ -346,6 +380,19 @@ impl Handler<Remove> for StoreActor {
     }
 }
 
+impl Handler<DirsChecked> for StoreActor {
+    type Result = ();
+
+    fn handle(&mut self, DirsChecked { has_moved }: DirsChecked, ctx: &mut Ctx<Self>) {
+        self.find_lost_roots(ctx);
+        // Garbage that is moved during a collection survives it.
+        self.last.take_if(|_| has_moved);
+        ctx.run_later(if has_moved { Duration::ZERO } else { MEASURE }, |actor, ctx| {
+            actor.check_dirs(ctx)
+        });
+    }
+}
+
 impl Handler<Reviewed> for StoreActor {
     type Result = ();
 
@@ -371,7 +418,9 @@ impl Handler<Collected> for StoreActor {
                 self.fetch_again(damaged);
             }
             Ok(Outcome::HeldUp { damaged }) => {
-                tracing::warn!("nothing is collected while a damaged block hides what it links to");
+                tracing::warn!(
+                    "nothing is collected while a damaged or lost block hides what it links to"
+                );
                 self.last = None;
                 self.fetch_again(damaged);
             }

@@ -69,7 +69,7 @@ impl BlockSink for Local {
 
 /// Where the blocks of a tree come from and go to. New blocks are safe from garbage collection while it lives.
 pub(crate) struct Workspace {
-    store: BlockStore,
+    pub(crate) store: BlockStore,
     remote: Blocks,
     executor: Arc<dyn Executor>,
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ipfs_kit_content::hash;
 use ipfs_kit_core::id::PeerKey;
-use ipfs_kit_store::blocks::{BlockStore, BlockStoreOptions};
+use ipfs_kit_store::blocks::{BlockStore, BlockStoreOptions, DirSpec};
 use ipfs_kit_store::disk::Disk;
 
 use crate::content::store::scrub::recall_damaged;
@@ -27,12 +27,14 @@ pub(super) fn open_blocks(
         write_behind: settings.hash_threads > 0,
         ..defaults
     };
-    open_and_report(disk, options).inspect(|blocks| recall_damaged(&**disk, blocks))
+    open_and_report(disk, Some(&settings.storage_dirs), options)
+        .inspect(|blocks| recall_damaged(&**disk, blocks))
 }
 
 /// Frees the space that a killed node has left preallocated for blocks, as a clean stop does.
 pub fn release_preallocation(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), StartError> {
-    let blocks = open_and_report(disk, BlockStoreOptions::new(identity_of(key), hash::matches))?;
+    let blocks =
+        open_and_report(disk, None, BlockStoreOptions::new(identity_of(key), hash::matches))?;
     if let Err(error) = blocks.close() {
         tracing::warn!(%error, "the preallocated space was not released");
     }
@@ -41,15 +43,17 @@ pub fn release_preallocation(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), 
 
 /// Protects all blocks of a stopped node from automatic garbage collection; durable on return.
 pub(super) fn keep_all_blocks(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), StartError> {
-    let blocks = open_and_report(disk, BlockStoreOptions::new(identity_of(key), hash::matches))?;
+    let blocks =
+        open_and_report(disk, None, BlockStoreOptions::new(identity_of(key), hash::matches))?;
     blocks.keep_all().and_then(|()| blocks.close()).map_err(StartError::KeepBlocks)
 }
 
 fn open_and_report(
     disk: &Arc<dyn Disk>,
+    dirs: Option<&[DirSpec]>,
     options: BlockStoreOptions,
 ) -> Result<BlockStore, StartError> {
-    let (blocks, report) = BlockStore::open(Arc::clone(disk), "blocks", options)?;
+    let (blocks, report) = BlockStore::open_in(Arc::clone(disk), "blocks", dirs, options)?;
     for damaged in &report.damaged {
         tracing::error!(?damaged, "a block is corrupt; another copy will be fetched");
     }

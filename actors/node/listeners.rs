@@ -13,7 +13,7 @@ use crate::consensus::ConsensusHandle;
 use crate::events::{LeadershipChanged, ViewMoved};
 use crate::node::refs::Refs;
 use crate::node::registry::registry_of;
-use crate::pins::follow::RootDamaged;
+use crate::pins::follow::RootsDamaged;
 use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
 use crate::ports::{FrameSink, Peers, Registry};
@@ -113,11 +113,11 @@ pub(super) fn frame_sink(consensus: &ConsensusHandle) -> FrameSink {
     })
 }
 
-pub(super) fn on_damaged(refs: &Refs) -> Arc<dyn Fn(ipfs_kit_core::id::Cid) + Send + Sync> {
+pub(super) fn on_damaged(refs: &Refs) -> Arc<dyn Fn(Vec<ipfs_kit_core::id::Cid>) + Send + Sync> {
     let follow = refs.follow.clone();
-    Arc::new(move |cid| {
+    Arc::new(move |roots| {
         // The next collection finds it again.
-        if let Err(reason) = follow.tell(RootDamaged { cid }) {
+        if let Err(reason) = follow.tell(RootsDamaged(roots)) {
             tracing::debug!(%reason, "a damaged root waits for the next collection");
         }
     })

@@ -4,6 +4,7 @@ use actix::Message;
 use ipfs_kit_core::id::{ClusterId, Incarnation, NodeId};
 use ipfs_kit_core::member::{Member, MemberSpec, Role};
 use ipfs_kit_core::setting::config::{self, Key};
+use ipfs_kit_store::blocks::DirSpec;
 use serde::{Deserialize, Serialize};
 
 use crate::content::tiers::Bounds;
@@ -33,6 +34,8 @@ pub struct NodeSettings {
     pub cache: Bounds,
     /// Bytes of the block store.
     pub storage_bytes_max: u64,
+    /// `storage.dirs`.
+    pub storage_dirs: Vec<DirSpec>,
     /// Bytes of the file system that new blocks leave free.
     pub storage_reserve_bytes: u64,
     /// How long it may take until every stored block was read again, in milliseconds; 0: that is left out.

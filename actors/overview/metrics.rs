@@ -88,6 +88,7 @@ impl Handles<ops::Metrics, Caller> for Monitor {
                 damaged: stat.damaged as u64,
                 in_trouble: parts.blocks.trouble().is_some(),
                 gc_failing: parts.blocks.gc_failure().is_some(),
+                disk_failed: parts.blocks.dir_failure().is_some(),
                 scrub_percent: scrub.map(|scrub| scrub.percent),
                 scrub_finished_ms: scrub.and_then(|scrub| scrub.finished_ms),
             },

@@ -126,6 +126,12 @@ fn node_warnings(ctx: &Context) -> Vec<String> {
              memory: {cause}"
         ));
     }
+    if let Some(cause) = ctx.blocks.drain_failure() {
+        warnings.push(format!("a directory of storage.dirs cannot be drained: {cause}"));
+    }
+    if let Some(hours) = ctx.scrub.read(|progress| progress.late_ms).map(|ms| ms / 3_600_000) {
+        warnings.push(format!("the scrub is {hours}h behind its schedule; if it does not catch up, the disks are too slow or too busy for storage.scrub"));
+    }
     let cluster = &ctx.cluster;
     if let Err(why) = cluster.outlook.check_quorum() {
         warnings.push(format!("the cluster can't accept changes: {why}"));

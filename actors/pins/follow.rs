@@ -130,13 +130,10 @@ enum Record {
     Released(Cid),
 }
 
-/// A block of a held root turned out to be damaged.
+/// Held roots that have turned out to be incomplete.
 #[derive(Message, Debug, Clone)]
 #[rtype(result = "()")]
-pub struct RootDamaged {
-    /// The root.
-    pub cid: Cid,
-}
+pub struct RootsDamaged(pub Vec<Cid>);
 
 /// An assignment that this node's view may not have yet.
 #[derive(Message, Debug, Clone)]
@@ -483,10 +480,7 @@ impl Handler<Fetched> for FollowActor {
                 let (blocks, mut reason) =
                     (&self.deps.transfer.blocks, error.reason(&cid.to_cid()));
                 // A replica that lacks only a damaged block is worth keeping.
-                if class == FailureClass::Full
-                    && blocks.has(cid.to_cid())
-                    && blocks.damaged().is_empty()
-                {
+                if class == FailureClass::Full && blocks.has(cid.to_cid()) && blocks.is_intact() {
                     reason.insert_str(0, ReplicaState::NO_SPACE);
                 }
                 Input::FetchFailed { cid, attempt, reason: reason.into(), class }
@@ -530,8 +524,9 @@ impl Handler<Written> for FollowActor {
         for (what, result) in written {
             match (result, what) {
                 (Ok(()), Record::Held(held)) => {
-                    self.whole.remove(&held.cid);
-                    inputs.push(Input::Recorded(held));
+                    let lost = self.whole.remove(&held.cid).filter(|it| it.check().is_err());
+                    let lost = lost.map(|_| Input::Damaged { cid: held.cid.clone() });
+                    inputs.extend([Input::Recorded(held)].into_iter().chain(lost));
                 }
                 (Ok(()), Record::Released(cid)) => inputs.push(Input::Forgotten { cid }),
                 // The tracker asks for the same record again after a while.
@@ -542,11 +537,11 @@ impl Handler<Written> for FollowActor {
     }
 }
 
-impl Handler<RootDamaged> for FollowActor {
+impl Handler<RootsDamaged> for FollowActor {
     type Result = ();
 
-    fn handle(&mut self, RootDamaged { cid }: RootDamaged, ctx: &mut Ctx<Self>) {
-        self.drive(ctx, [Input::Damaged { cid }]);
+    fn handle(&mut self, RootsDamaged(roots): RootsDamaged, ctx: &mut Ctx<Self>) {
+        self.drive(ctx, roots.into_iter().map(|cid| Input::Damaged { cid }));
     }
 }
 

@@ -85,6 +85,12 @@ groups:
         annotations:
           summary: "Garbage collection on the standalone node {{ $labels.instance }} keeps failing"
           description: Run `ipfs-kit status` there for the error.
+      - alert: IpfsKitDiskFailed
+        expr: ipfs_kit_store_disk_failed == 1 unless on (job, instance) ipfs_kit_view_index
+        labels: { severity: warning }
+        annotations:
+          summary: "A disk of the standalone node {{ $labels.instance }} has failed"
+          description: Run `ipfs-kit store dirs` there for the error.
       - alert: IpfsKitFileDescriptorsLow
         expr: process_open_fds{job=~"ipfs-kit.*"} / process_max_fds{job=~"ipfs-kit.*"} > 0.8
         for: 5m

@@ -169,6 +169,9 @@ pub fn match_faults(cluster: &Cluster) -> Result<(), String> {
             if handle.blocks().gc_failure().is_some() && state.level().has(Feature::FullHealth) {
                 faults.insert(AlertKey { kind: AlertKind::GcFailing, node });
             }
+            if handle.blocks().dir_failure().is_some() && state.level().has(Feature::DiskAlerts) {
+                faults.insert(AlertKey { kind: AlertKind::DiskFailed, node });
+            }
             if skew_ms
                 .is_some_and(|skew_ms| clock_ms(host).abs_diff(clock_ms(leader_host)) > skew_ms)
             {

@@ -46,7 +46,10 @@ impl Leases {
             let Some(handle) = machine.handle() else { continue };
             let blocks = handle.blocks();
             let leases = blocks.leases();
-            if leases.is_empty() || has_disk_fault(blocks) {
+            if leases.is_empty()
+                || has_disk_fault(blocks)
+                || cluster.world.host(machine.host).disk.has_failed_dir()
+            {
                 continue;
             }
             for lease in leases {
@@ -65,7 +68,7 @@ impl Leases {
 
 /// Whether blocks may be missing through no fault of garbage collection.
 fn has_disk_fault(blocks: &BlockStore) -> bool {
-    blocks.failure().is_some() || blocks.trouble().is_some() || !blocks.damaged().is_empty()
+    blocks.failure().is_some() || blocks.trouble().is_some() || !blocks.is_intact()
 }
 
 /// The blocks under a lease, if a user has added its root and all of them are stored; otherwise none.

@@ -42,6 +42,7 @@ pub fn inject(cluster: &Cluster, fault: &Fault) {
         Fault::ChildFails { host, which, how } => fail_child(cluster, *host, which, *how),
         Fault::TaskFails { host, nth, how } => fail_task(cluster, *host, *nth, *how),
         Fault::SyncFails { host } => world.host(*host).disk.sim().fail_sync_after(0),
+        Fault::DiskFails { host, fault } => world.host(*host).disk.fail_dir(*fault),
         Fault::FullDisk { host, is_full } => {
             world.host(*host).disk.sim().set_capacity(if *is_full { 0 } else { 1 << 50 });
         }

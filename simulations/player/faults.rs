@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ipfs_kit_store::disk::DirFault;
 use ipfs_kit_supervision::TaskInjection;
 
 use super::schedule::{Due, Missed};
@@ -47,6 +48,7 @@ fn group(kind: FaultKind) -> Group {
         FaultKind::Partition | FaultKind::CutLink => Group::Links,
         FaultKind::PacketLoss | FaultKind::Latency | FaultKind::GossipLoss => Group::Network,
         FaultKind::SlowDisk | FaultKind::SlowLog => Group::DiskLatency,
+        FaultKind::Unmount => Group::Other(FaultKind::DiskFailure),
         other => Group::Other(other),
     }
 }
@@ -183,6 +185,12 @@ fn beginning(event: &Event<FaultKind>, hosts: &[HostId]) -> Vec<Fault> {
         FaultKind::SlowLog => each(&|host| Fault::SlowLog { host, longest_ms }),
         FaultKind::FullDisk => each(&|host| Fault::FullDisk { host, is_full: true }),
         FaultKind::SyncFailure => each(&|host| Fault::SyncFails { host }),
+        FaultKind::DiskFailure => {
+            each(&|host| Fault::DiskFails { host, fault: Some(DirFault::Dead) })
+        }
+        FaultKind::Unmount => {
+            each(&|host| Fault::DiskFails { host, fault: Some(DirFault::Unmounted) })
+        }
         FaultKind::Gc => each(&|host| Fault::Collect { host }),
         FaultKind::ClockSkew => each(&|host| Fault::ClockOffset { host, offset_ms: by_ms }),
         FaultKind::ClockJump => each(&|host| Fault::ClockJump { host, jump_ms: by_ms }),
@@ -213,6 +221,9 @@ fn ending(kind: FaultKind, hosts: &[HostId], longest_ms: u64) -> Vec<Fault> {
         FaultKind::SlowDisk => each(&|host| Fault::SlowDisk { host, longest_ms }),
         FaultKind::SlowLog => each(&|host| Fault::SlowLog { host, longest_ms }),
         FaultKind::FullDisk => each(&|host| Fault::FullDisk { host, is_full: false }),
+        FaultKind::DiskFailure | FaultKind::Unmount => {
+            each(&|host| Fault::DiskFails { host, fault: None })
+        }
         FaultKind::ClockSkew => each(&|host| Fault::ClockOffset { host, offset_ms: 0 }),
         FaultKind::ClockJump => each(&|host| Fault::ClockJump { host, jump_ms: 0 }),
         FaultKind::ClockDrift => each(&|host| Fault::ClockDrift { host, drift_ppm: 0 }),

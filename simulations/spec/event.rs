@@ -58,6 +58,10 @@ pub enum FaultKind {
     SlowLog,
     /// The disk accepts no more data.
     FullDisk,
+    /// One disk for blocks gives I/O errors; it needs the `disks` check.
+    DiskFailure,
+    /// The files of one such disk are not found.
+    Unmount,
     /// The disk's next sync fails.
     SyncFailure,
     /// Garbage collection runs once.
@@ -87,9 +91,13 @@ pub enum FaultKind {
 impl Keys for FaultKind {
     fn keys(self) -> (&'static [&'static str], &'static [&'static str]) {
         match self {
-            Self::Crash | Self::PowerLoss | Self::Freeze | Self::CutLink | Self::FullDisk => {
-                (&["members"], &["for"])
-            }
+            Self::Crash
+            | Self::PowerLoss
+            | Self::Freeze
+            | Self::CutLink
+            | Self::FullDisk
+            | Self::DiskFailure
+            | Self::Unmount => (&["members"], &["for"]),
             Self::Partition => (&["members"], &["for", "direction"]),
             Self::Disconnect | Self::NetworkFailure | Self::SyncFailure | Self::Gc => {
                 (&["members"], &[])

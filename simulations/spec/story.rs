@@ -30,6 +30,8 @@ const SHARED_PINS: u32 = 400;
 const SHARED_FILES: u32 = 400;
 /// Of a thousand seeds without jumping clocks, so many have a remote.
 const REMOTE: u32 = 500;
+/// Of a thousand seeds, so many have several disks in each machine.
+const DISKS: u32 = 400;
 
 const FAILURE_MODES: [FailureMode; 5] = [
     FailureMode::Unreachable,
@@ -79,8 +81,10 @@ impl Story {
         // A generator of its own, so that the remote shifts no other draw.
         let mut remote_rng = Rng::new(seed, "remote of the story");
         let has_remote = !has_jump && remote_rng.chance(REMOTE);
+        let of_disks = disk_failures(&mut Rng::new(seed, "disks"), &layout, self.duration.0);
         let checks = [
             (Check::Demo, true),
+            (Check::Disks, !of_disks.is_empty()),
             (Check::BulkPinning, rng.chance(BULK_PINNING)),
             (Check::Ttl, has_jump),
         ];
@@ -101,6 +105,7 @@ impl Story {
             (0..count).map(move |nth| user((count > 1).then_some(nth)).into())
         });
         let mut faults = vec![Fault::new(FaultKind::Random, 0)];
+        faults.extend(of_disks);
         if has_jump {
             faults.extend(jump(&mut rng, &layout, self.duration.0));
         }
@@ -122,6 +127,21 @@ impl Story {
             final_checks: true,
         }
     }
+}
+
+/// A few failures of single disks, which end within the duration; none if the machines have only one.
+fn disk_failures(rng: &mut Rng, layout: &Layout, duration_ms: u64) -> Vec<Fault> {
+    let count = if rng.chance(DISKS) { rng.within(1..=4) } else { 0 };
+    let failure = |_| {
+        let at_ms = rng.within(0..=duration_ms);
+        let kind = if rng.chance(500) { FaultKind::DiskFailure } else { FaultKind::Unmount };
+        Fault {
+            members: Members::named(rng.pick(&layout.members()).map(|(name, _)| name.clone())),
+            lasts: Some(Time(rng.within(500..=40_000).min(duration_ms - at_ms))),
+            ..Fault::new(kind, at_ms)
+        }
+    };
+    (0..count).map(failure).collect()
 }
 
 /// A few failures of the remote, which may overlap and which end within the duration.

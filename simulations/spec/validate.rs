@@ -60,6 +60,13 @@ impl Scenario {
         require(!needs_holders || holders >= MACHINES_MIN, || {
             format!("the checks need {MACHINES_MIN} masters and workers; add some, or remove them")
         })?;
+        let needs_disks = self
+            .faults
+            .iter()
+            .any(|it| matches!(it.kind, FaultKind::DiskFailure | FaultKind::Unmount));
+        require(!needs_disks || self.checks.contains(&Check::Disks), || {
+            "a fault of a single disk needs the disks check; add it".into()
+        })?;
         require(!self.checks.contains(&Check::Demo) || self.cluster.masters != 2, || {
             "the demo check loses the leader, which two masters don't survive; use 1 or 3".into()
         })

@@ -4,7 +4,10 @@ mod late_sync;
 
 use std::sync::Arc;
 
-use ipfs_kit_store::disk::{Disk, SimDisk};
+use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_store::blocks::{DirSpec, MARKER};
+use ipfs_kit_store::disk::{DirFault, Disk, DiskError, SimDisk, create_dir_durable, join};
+use ipfs_kit_store::files::write_atomic;
 
 pub use self::late_sync::LateSync;
 use super::HostId;
@@ -12,12 +15,16 @@ use super::net::Outage;
 use crate::rng;
 use crate::trace::Trace;
 
+/// The mount points of the disks for blocks.
+const DIRS: [&str; 3] = ["disk0", "disk1", "disk2"];
+
 /// One machine's disk. It outlives the node that uses it.
 #[derive(Clone, Debug)]
 pub struct HostDisk {
     disk: SimDisk,
     host: HostId,
     trace: Trace,
+    failed_dir: Shared<Option<&'static str>>,
 }
 
 impl HostDisk {
@@ -25,7 +32,7 @@ impl HostDisk {
     #[must_use]
     pub fn new(seed: u64, host: HostId, trace: Trace) -> Self {
         let disk = SimDisk::new(rng::derive(seed, &format!("disk of {host}")));
-        Self { disk, host, trace }
+        Self { disk, host, trace, failed_dir: Shared::default() }
     }
 
     /// The port for a node's stores.
@@ -38,6 +45,58 @@ impl HostDisk {
     #[must_use]
     pub fn sim(&self) -> &SimDisk {
         &self.disk
+    }
+
+    /// Gives the machine separate disks for blocks, before its node's first start.
+    pub fn add_dirs(&self) -> Result<(), DiskError> {
+        DIRS.iter().try_for_each(|dir| create_dir_durable(&self.disk, dir))
+    }
+
+    /// `storage.dirs` for one of the node's runs. Three of four drain a disk, each another.
+    #[must_use]
+    pub fn dirs(&self, run: u64) -> Vec<DirSpec> {
+        if DIRS.iter().all(|dir| self.disk.list(dir).is_err()) {
+            return vec![DirSpec::new("blocks")];
+        }
+        let spec = |(at, dir)| DirSpec {
+            path: format!("/{dir}"),
+            max_bytes: (at == run % 4).then_some(0),
+        };
+        (0..).zip(DIRS).map(spec).collect()
+    }
+
+    /// The one that has failed already, or else the one with the newest segment.
+    fn victim(&self) -> &'static str {
+        let newest = |dir: &&str| {
+            let names = self.disk.list(dir).into_iter().flatten().map(|it| it.name);
+            names.filter(|name| name.ends_with(".seg")).max()
+        };
+        self.failed_dir.write(|it| {
+            *it.get_or_insert_with(|| DIRS.into_iter().max_by_key(newest).unwrap_or(DIRS[0]))
+        })
+    }
+
+    /// Fails one of the disks for blocks, or with `None` repairs it.
+    pub fn fail_dir(&self, fault: Option<DirFault>) {
+        self.disk.fail_dir_after(0, self.victim(), fault);
+        self.failed_dir.write(|it| it.take_if(|_| fault.is_none()));
+    }
+
+    /// Deletes all files on one of them.
+    pub fn wipe_dir(&self) -> Result<(), DiskError> {
+        let dir = self.victim();
+        self.disk.list(dir)?.iter().try_for_each(|it| self.disk.remove(&join(dir, &it.name)))
+    }
+
+    /// Accepts the wiped disk as a new one, as an operator does.
+    pub fn replace_dir(&self) -> Result<(), DiskError> {
+        write_atomic(&self.disk, &join(self.victim(), MARKER), b"").map(|()| self.fail_dir(None))
+    }
+
+    /// Whether one of them is failing or wiped now.
+    #[must_use]
+    pub fn has_failed_dir(&self) -> bool {
+        self.failed_dir.read(Option::is_some)
     }
 
     /// Ends all that the machine's process had open. A power cut loses, keeps or tears what was not synced;

@@ -62,10 +62,13 @@ impl Machine for SystemMachine {
     }
 }
 
-/// Whether the data directory is on tmpfs or ramfs, unless `storage.allow_volatile` accepts that.
+/// Whether the data directory or one for blocks is on tmpfs or ramfs, unless `storage.allow_volatile` accepts that.
 #[must_use]
 pub fn is_volatile(settings: &Settings) -> bool {
     // The type of this field differs between architectures; magic numbers have 32 bits.
-    let magic = rustix::fs::statfs(&settings.folder).map(|found| found.f_type as u32);
-    !settings.storage.allow_volatile && matches!(magic, Ok(TMPFS_MAGIC | RAMFS_MAGIC))
+    let magic = |path| rustix::fs::statfs(path).map(|found| found.f_type as u32);
+    let dirs = settings.storage.dirs.iter().map(|dir| settings.folder.join(&dir.path));
+    let mut paths = dirs.chain([settings.folder.clone()]);
+    !settings.storage.allow_volatile
+        && paths.any(|path| matches!(magic(path), Ok(TMPFS_MAGIC | RAMFS_MAGIC)))
 }

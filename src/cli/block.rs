@@ -43,6 +43,15 @@ static STORE: &[Column] = &[
     Column::shown("ALL CHECKED", "/scrub/finished_ms", Show::Time),
 ];
 
+static DIRS: &[Column] = &[
+    Column::text("DIRECTORY", "/path"),
+    Column::text("STATE", "/state"),
+    Column::shown("USED", "/used_bytes", Show::Size),
+    Column::shown("FREE", "/free_bytes", Show::Size),
+    Column::shown("MAX", "/max_bytes", Show::Size),
+    Column::text("ERROR", "/error"),
+];
+
 static COLLECTED: &[Column] = &[
     Column::text("REMOVED", "/removed_blocks"),
     Column::shown("SIZE", "/removed_bytes", Show::Size),
@@ -138,13 +147,29 @@ pub async fn store<W: Write>(session: &mut Session<W>, command: StoreCommand) ->
             }
             Ok(Done::Fully)
         }
+        StoreCommand::Dirs => {
+            let dirs = session.client.run::<StoreStat>(&Nothing {}).await?.dirs;
+            if dirs.is_empty() {
+                return Err(CliError::new(
+                    Code::Protocol,
+                    "the node runs a version without storage.dirs",
+                )
+                .into());
+            }
+            session.print_all(&dirs, DIRS)?;
+            Ok(if dirs.iter().any(|dir| dir.error.is_some()) {
+                Done::Degraded
+            } else {
+                Done::Fully
+            })
+        }
         StoreCommand::Gc => {
             let report = session.client.run::<StoreGc>(&Nothing {}).await?;
             session.print(&report, COLLECTED, "/freed_bytes")?;
             if report.held_up {
                 session.say(
-                    "nothing was deleted: the links of a corrupt block cannot be read; add the files of these \
-                     pins again, or remove the pins",
+                    "nothing was deleted: the links of a corrupt block cannot be read, or those of one on a failed disk; \
+                     add the files of these pins again, remove the pins, or see `ipfs-kit store dirs`",
                 );
             }
             let incomplete = report.held_up || !report.incomplete_roots.is_empty();

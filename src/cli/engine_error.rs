@@ -232,6 +232,7 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
             ),
         ),
         StartError::SmallFile(FileError::Disk(_)) | StartError::KeepBlocks(_) => (Code::Store, Some(WRITABLE.into())),
+        StartError::Blocks(OpenError::Dir { problem, .. }) => (Code::Config, Some(problem.remedy().into())),
         error if is_damage(error) => (
             Code::Corrupt,
             Some(

@@ -12,7 +12,9 @@ use super::address::{ApiAddress, GatewayUrl, HostPort};
 use super::log_filter::LogFilter;
 use super::quantity::count_or_auto::AUTO;
 use super::quantity::{format_duration, format_size, parse_duration, parse_size};
+use super::storage::StorageDir;
 
+const STORAGE_DIRS_MAX: usize = 256;
 /// Longest text value; the longest meaningful one is a path.
 const TEXT_LEN_BYTES_MAX: usize = 4096;
 
@@ -37,6 +39,8 @@ pub enum Form {
     Labels,
     /// A list of absolute paths.
     Paths,
+    /// A list of [`StorageDir`].
+    StorageDirs,
     /// An absolute path, or nothing.
     File,
     /// A list of texts, which these words describe.
@@ -85,7 +89,12 @@ impl Form {
                 let value = text.parse::<u64>().map_or_else(|_| Value::from(text), Value::from);
                 self.read(&value)
             }
-            Self::Addresses(_) | Self::Gateways | Self::Labels | Self::Paths | Self::Texts(_) => {
+            Self::Addresses(_)
+            | Self::Gateways
+            | Self::Labels
+            | Self::Paths
+            | Self::StorageDirs
+            | Self::Texts(_) => {
                 let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
                 self.read(&items.map(Value::from).collect())
             }
@@ -106,6 +115,11 @@ impl Form {
             (Self::Gateways, Value::Array(items)) => read_gateways(items),
             (Self::Labels, Value::Array(items)) => read_labels(items),
             (Self::Paths, Value::Array(items)) => read_paths(items),
+            (Self::StorageDirs, Value::Array(items))
+                if (1..=STORAGE_DIRS_MAX).contains(&items.len()) =>
+            {
+                read_storage_dirs(items)
+            }
             (Self::Texts(_), Value::Array(items)) if items.iter().all(Value::is_string) => {
                 Ok(value.clone())
             }
@@ -155,6 +169,9 @@ impl Form {
                 "a list of at most {LABELS_MAX} labels of letters, digits, '.', '_' and '-'"
             ),
             Self::Paths => format!("a list of at most {TASK_PROGRAMS_MAX} absolute paths"),
+            Self::StorageDirs => {
+                format!("a list of 1 to {STORAGE_DIRS_MAX} of PATH, PATH=SIZE or PATH=drain")
+            }
             Self::File => "an absolute path".to_owned(),
             Self::Texts(what) => format!("a list of {what}"),
             Self::Api => "host:port or unix:PATH".to_owned(),
@@ -198,7 +215,12 @@ impl Form {
             (Self::Name(_), Value::Number(_) | Value::Bool(_)) => " (put it in quotes)",
             (Self::Size(..) | Self::Duration(..), Value::Number(_)) => " (a unit is missing)",
             (
-                Self::Addresses(_) | Self::Gateways | Self::Labels | Self::Paths | Self::Texts(_),
+                Self::Addresses(_)
+                | Self::Gateways
+                | Self::Labels
+                | Self::Paths
+                | Self::StorageDirs
+                | Self::Texts(_),
                 Value::String(_),
             ) => " (write it as a list)",
             _ => "",
@@ -248,6 +270,19 @@ fn read_addresses(items: &[Value], purpose: AddressUse) -> Result<Value, String>
         ));
     }
     Ok(addresses.iter().map(|address| Value::from(address.to_string())).collect())
+}
+
+fn read_storage_dirs(items: &[Value]) -> Result<Value, String> {
+    let mut paths = BTreeSet::new();
+    let read = |item: &Value| {
+        let dir: StorageDir =
+            item.as_str().ok_or_else(|| Form::StorageDirs.mismatch(item))?.parse()?;
+        match paths.insert(dir.path.clone()) {
+            true => Ok(Value::from(dir.to_string())),
+            false => Err(format!("{} is listed twice", dir.path)),
+        }
+    };
+    items.iter().map(read).collect()
 }
 
 fn read_gateways(items: &[Value]) -> Result<Value, String> {

@@ -182,7 +182,18 @@ const OTHERS: &[Key] = &[
         "",
         "Key file of a private IPFS network, in Kubo's swarm.key format; it turns QUIC off.",
     ),
-    key("storage.max", Form::Size(MIB, 1024 * TIB), "100GiB", "Maximum disk space for blocks."),
+    key(
+        "storage.dirs",
+        Form::StorageDirs,
+        "blocks",
+        "Directories for blocks, one for each disk; blocks names the one in the data directory.",
+    ),
+    key(
+        "storage.max",
+        Form::Size(MIB, 1024 * TIB),
+        "100GiB",
+        "Maximum disk space for blocks, in all directories together.",
+    ),
     key(
         "storage.reserve",
         Form::Size(0, 1024 * TIB),

@@ -31,6 +31,7 @@ pub use log_filter::{LogFilter, LogLevel};
 pub use origin::Origin;
 pub use pinning::PinningSettings;
 pub use remotes::{CREDENTIALS_FILE, CREDENTIALS_PREFIX, RemoteSettings};
+pub use storage::StorageDir;
 pub use write::{file_without, help_text, initial_file};
 
 pub mod address;
@@ -50,6 +51,7 @@ mod origin;
 mod pinning;
 pub use ipfs_kit_core::quantity;
 mod remotes;
+mod storage;
 mod suggest;
 mod validate;
 mod write;
@@ -186,6 +188,8 @@ pub struct ApiSettings {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StorageSettings {
+    /// Where the blocks are stored.
+    pub dirs: Vec<StorageDir>,
     /// Maximum size of all blocks.
     #[serde(rename = "max", with = "quantity::size")]
     pub max_bytes: u64,

@@ -8,6 +8,7 @@ use ipfs_kit_config::Settings;
 use ipfs_kit_core::id::{Incarnation, PeerKey};
 use ipfs_kit_core::member::{HoldPolicy, MemberSpec, Role};
 use ipfs_kit_core::replicas::replication;
+use ipfs_kit_store::blocks::DirSpec;
 
 use super::addresses::advertised;
 
@@ -67,6 +68,13 @@ pub(super) fn node_settings(
             disk_bytes: settings.cache.disk_max_bytes,
             prefetch_bytes: settings.cache.prefetch_bytes,
         },
+        storage_dirs: Vec::from_iter(
+            settings
+                .storage
+                .dirs
+                .iter()
+                .map(|dir| DirSpec { path: dir.path.clone(), max_bytes: dir.max_bytes }),
+        ),
         storage_bytes_max: settings.storage.max_bytes,
         storage_reserve_bytes: settings.storage.reserve_bytes,
         scrub_ms: ms(settings.storage.scrub),

@@ -20,7 +20,7 @@ use ipfs_kit_core::ops::{
     Nothing, StoreFigures,
 };
 use ipfs_kit_core::pin::direct;
-use ipfs_kit_store::blocks::{BlockStore, Checked, Checker, Key, Place};
+use ipfs_kit_store::blocks::{BlockStore, Checked, Checker, DirStat, Key, Place};
 use ipfs_kit_store::disk::DiskError;
 
 use crate::completeness::first_missing;
@@ -108,10 +108,10 @@ impl Handles<ops::StoreStat, Caller> for Context {
         let (blocks, holdings) = (self.blocks.clone(), self.holdings.clone());
         let look = move || {
             let stat = blocks.stat()?;
-            Ok((stat, holdings.roots().len(), blocks.leases().len()))
+            Ok((stat, blocks.dirs()?, holdings.roots().len(), blocks.leases().len()))
         };
         let looked = work(&*self.executor, WorkLane::Bulk, look).await;
-        let (stat, roots, leases) =
+        let (stat, dirs, roots, leases) =
             looked.map_err(|_| stopping())?.map_err(|error: DiskError| {
                 failure(Code::Store, format!("can't measure the block store: {error}"))
             })?;
@@ -126,8 +126,21 @@ impl Handles<ops::StoreStat, Caller> for Context {
             roots: roots as u64,
             leases: leases as u64,
             scrub: scrub::figures(self.scrub.read(|progress| *progress), &self.blocks),
+            dirs: dirs.into_iter().map(|dir| describe_dir(dir, &self.blocks)).collect(),
         })
     }
+}
+
+fn describe_dir(dir: DirStat, blocks: &BlockStore) -> ops::StoreDir {
+    let DirStat { spec, used_bytes, free_bytes, is_empty, failure } = dir;
+    let (state, error) = match spec.is_draining() {
+        _ if failure.is_some() => ("failed", failure),
+        true if is_empty => ("drained", None),
+        true => ("draining", blocks.drain_failure()),
+        false => ("active", None),
+    };
+    let max_bytes = spec.max_bytes.filter(|_| !spec.is_draining());
+    ops::StoreDir { path: spec.path, state: state.into(), used_bytes, free_bytes, max_bytes, error }
 }
 
 impl Handles<ops::BlockRm, Caller> for Context {

@@ -170,6 +170,11 @@ fn store(page: &mut Page<'_>, store: &StoreMetrics) -> fmt::Result {
         "Whether garbage collection keeps failing",
         u64::from(store.gc_failing),
     )?;
+    page.gauge(
+        "store_disk_failed",
+        "Whether a directory of storage.dirs has failed",
+        u64::from(store.disk_failed),
+    )?;
     if let Some(percent) = store.scrub_percent {
         let part = f64::from(percent) / 100.0;
         page.gauge(

@@ -50,6 +50,8 @@ pub enum AlertKind {
     NameExpiring,
     /// A followed path cannot be resolved, or its new version cannot be pinned.
     FollowFailing,
+    /// A directory in a member's `storage.dirs` has failed or is not mounted.
+    DiskFailed,
 }
 
 /// How urgent an alert is.
@@ -66,7 +68,7 @@ pub enum Severity {
 
 impl AlertKind {
     /// Every kind. Of those with one severity, the most urgent is first.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::QuorumLost,
         Self::PinsUnavailable,
         Self::QuorumAtRisk,
@@ -84,6 +86,7 @@ impl AlertKind {
         Self::GcFailing,
         Self::NameExpiring,
         Self::FollowFailing,
+        Self::DiskFailed,
     ];
 
     /// Its name in commands, JSON and metrics.
@@ -106,6 +109,7 @@ impl AlertKind {
             Self::GcFailing => "gc-failing",
             Self::NameExpiring => "name-expiring",
             Self::FollowFailing => "follow-failing",
+            Self::DiskFailed => "disk-failed",
         }
     }
 
@@ -119,7 +123,10 @@ impl AlertKind {
 
     /// Whether every member of a cluster with this version can decode it.
     pub fn exists_at(self, level: Level) -> bool {
-        self <= Self::RemoteFailing || level.has(Feature::FullHealth)
+        match self {
+            Self::DiskFailed => level.has(Feature::DiskAlerts),
+            _ => self <= Self::RemoteFailing || level.has(Feature::FullHealth),
+        }
     }
 
     /// Whether its alerts can be about one member.

@@ -102,6 +102,8 @@ pub enum Feature {
     VerifiedSizes,
     /// Partial replicas that do not fit are released.
     DiscardedPartials,
+    /// Members report failed disks.
+    DiskAlerts,
 }
 
 impl Level {
@@ -145,7 +147,8 @@ impl Level {
             Feature::TableBudgets
             | Feature::Receipts
             | Feature::VerifiedSizes
-            | Feature::DiscardedPartials => 14,
+            | Feature::DiscardedPartials
+            | Feature::DiskAlerts => 14,
         };
         self.0 >= since
     }

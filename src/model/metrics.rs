@@ -61,6 +61,9 @@ pub struct StoreMetrics {
     /// Whether garbage collection keeps failing.
     #[serde(default)]
     pub gc_failing: bool,
+    /// Whether a directory of `storage.dirs` has failed.
+    #[serde(default)]
+    pub disk_failed: bool,
     /// Progress of the current scrub round, in percent; `None` before the first round.
     #[serde(default)]
     pub scrub_percent: Option<u8>,

@@ -12,19 +12,24 @@
 mod behind;
 mod catalog;
 mod check;
+mod dirs;
+mod drain;
 mod format;
 mod gc;
 mod index;
 mod key;
 mod lease;
 mod lookup;
+mod loss;
 mod open;
 mod ranges;
 mod reading;
 mod recent;
+mod registry;
 mod scan;
 mod scratch;
 mod segments;
+mod space;
 #[cfg(test)]
 mod tests;
 mod unpinned;
@@ -41,10 +46,13 @@ use bytes::Bytes;
 
 use self::behind::WriteBehind;
 use self::catalog::Catalog;
+use self::dirs::Dirs;
 use self::format::MAX_OVERHEAD_BYTES;
 use self::lease::Leases;
+use self::loss::Losses;
 use self::reading::Proof;
 use self::recent::Recent;
+use self::registry::Registry;
 use self::segments::Handles;
 use self::unpinned::Unpinned;
 use self::untouched::Untouched;
@@ -55,13 +63,16 @@ use crate::files::FileError;
 use crate::wal::WalError;
 
 pub use check::{Checked, Checker, SegmentLength};
+pub use dirs::{DirSpec, MARKER};
 pub use gc::{GcError, GcSession, SweepControl, SweepProgress, SweepReport};
 pub use key::{Key, Matches, Multihash, VerifiedBlock};
 pub use lease::{Lease, LeaseError, LeaseId, MAX_LEASE_REASON_BYTES, MAX_LEASED_ROOTS, MAX_LEASES};
 pub use lookup::Stored;
 pub use open::{Finding, OpenReport};
 pub use recent::CHUNK_BYTES;
+pub use registry::DirProblem;
 pub use scratch::ScratchFile;
+pub use space::DirStat;
 
 /// Where a record stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -153,6 +164,18 @@ pub enum PutError {
         /// Bytes that the block takes, with those that wait for their write.
         wanted: u64,
     },
+    /// Every directory is full, draining or has failed. The block was not written.
+    #[error("the active directories of storage.dirs have no space for {wanted} more bytes")]
+    DirsFull {
+        /// Bytes that are needed at once.
+        wanted: u64,
+    },
+    /// Blocks that this work has put or found may be gone. Begin it again.
+    #[error("a disk failed meanwhile; try again ({cause})")]
+    DirFailed {
+        /// The failed directories, each with the reason.
+        cause: String,
+    },
     /// The bytes are not what their key says. Nothing of the batch was written; whoever sent them lies or
     /// is broken.
     #[error("the bytes do not match {key}")]
@@ -187,7 +210,7 @@ impl PutError {
     #[must_use]
     pub fn is_full(&self) -> bool {
         match self {
-            Self::Full { .. } | Self::Reserved { .. } => true,
+            Self::Full { .. } | Self::Reserved { .. } | Self::DirsFull { .. } => true,
             Self::Disk(error) => error.is_full(),
             _ => false,
         }
@@ -218,6 +241,14 @@ pub enum OpenError {
     BadOptions {
         /// What is wrong.
         what: &'static str,
+    },
+    /// The directories are configured wrongly.
+    #[error("storage.dirs: {path}: {problem}")]
+    Dir {
+        /// As it is or was configured.
+        path: String,
+        /// What is wrong with it.
+        problem: DirProblem,
     },
     /// A listing or tombstone file could not be read.
     #[error(transparent)]
@@ -260,7 +291,7 @@ pub struct Stat {
     pub free_bytes: u64,
     /// Whether it is at `storage.max`, or so close to the reserve that blocks may be refused.
     pub is_full: bool,
-    /// What is free on the file system, the reserve included.
+    /// What is free on the file systems that take new blocks, the reserve included.
     pub disk_free_bytes: u64,
     /// `storage.max`.
     pub max_bytes: Option<u64>,
@@ -295,12 +326,21 @@ pub struct BlockStore {
     inner: Arc<Inner>,
     upload: Option<Arc<Upload>>,
     is_removal: bool,
+    /// The number of failed directories when it began [watching](BlockStore::watching).
+    since: Option<usize>,
 }
 
 #[derive(Debug)]
 struct Inner {
     disk: Arc<dyn Disk>,
+    /// The store's own directory, which has everything but segments in any case.
     dir: String,
+    dirs: Dirs,
+    registry: Option<Mutex<Registry>>,
+    losses: Losses,
+    /// Held while a segment is swept or drained, and while a directory is detached. It comes before all other locks.
+    compacting: Mutex<()>,
+    drain_failure: Mutex<Option<String>>,
     options: BlockStoreOptions,
     catalog: RwLock<Catalog>,
     handles: Handles,
@@ -330,7 +370,7 @@ struct Inner {
 }
 
 impl BlockStore {
-    /// Opens or creates the store in `dir`.
+    /// Opens or creates the store in `dir`, with the directories that it had last.
     ///
     /// # Errors
     /// See [`OpenError`]. Damaged blocks are no error; the report names them.
@@ -339,19 +379,32 @@ impl BlockStore {
         dir: &str,
         options: BlockStoreOptions,
     ) -> Result<(Self, OpenReport), OpenError> {
-        let (inner, report) = Inner::open(disk, dir, options)?;
+        Self::open_in(disk, dir, None, options)
+    }
+
+    /// [`BlockStore::open`], with its segments in `dirs` if they are given.
+    ///
+    /// # Errors
+    /// See [`OpenError`]. A directory that has failed is no error.
+    pub fn open_in(
+        disk: Arc<dyn Disk>,
+        dir: &str,
+        dirs: Option<&[DirSpec]>,
+        options: BlockStoreOptions,
+    ) -> Result<(Self, OpenReport), OpenError> {
+        let (inner, report) = Inner::open(disk, dir, dirs, options)?;
         let inner = Arc::new(inner);
         if let Some(behind) = options.write_behind.then(|| WriteBehind::start(&inner)).flatten() {
             inner.behind.get_or_init(|| behind);
         }
-        Ok((Self { inner, upload: None, is_removal: false }, report))
+        Ok((Self { inner, upload: None, is_removal: false, since: None }, report))
     }
 
     /// A handle for blocks that are below no root yet. What is put through it is kept by every garbage collection that
-    /// begins before its last clone is dropped.
+    /// begins before its last clone is dropped. It is [watching](BlockStore::watching).
     #[must_use]
     pub fn for_upload(&self) -> Self {
-        Self { upload: Some(Arc::default()), ..self.clone() }
+        Self { upload: Some(Arc::default()), ..self.watching() }
     }
 
     /// A handle for the directories that removing a file rewrites. A full store still takes some.
@@ -392,7 +445,8 @@ impl BlockStore {
     /// # Errors
     /// As [`BlockStore::put_many`].
     pub fn put_verified(&self, blocks: &[VerifiedBlock]) -> Result<PutReport, PutError> {
-        self.inner.check_usable()?;
+        self.inner.detach_failed();
+        self.check().and_then(|()| self.inner.check_usable())?;
         let note_failure = |error: &PutError| self.inner.unpinned.note_failure(error);
         self.inner.check_batch(blocks, self.is_removal).inspect_err(note_failure)?;
         let mut report = PutReport::default();
@@ -421,7 +475,10 @@ impl BlockStore {
     /// # Errors
     /// A full disk (retry later, nothing is lost), or a failed sync, which makes the store read-only.
     pub fn sync(&self) -> Result<(), PutError> {
+        let watching = self.watching();
+        self.inner.detach_failed();
         let synced = self.inner.sync().and_then(|()| self.inner.sync_unpinned());
+        watching.check()?;
         synced.inspect_err(|error| self.inner.unpinned.note_failure(error))
     }
 
@@ -445,7 +502,13 @@ impl BlockStore {
     fn get_with(&self, key: Key, proof: Proof) -> Result<Option<Bytes>, GetError> {
         match key.identity() {
             Some(data) => Ok(Some(Bytes::copy_from_slice(data))),
-            None => self.inner.get(&key, proof),
+            None => match self.inner.get(&key, proof) {
+                Err(GetError::Disk(_)) if self.has_dirs() => {
+                    self.probe_dirs();
+                    self.inner.get(&key, proof)
+                }
+                found => found,
+            },
         }
     }
 
@@ -468,44 +531,13 @@ impl BlockStore {
         lock(&self.inner.trouble).clone()
     }
 
-    /// Figures of the store.
-    ///
-    /// # Errors
-    /// The disk's, when its room can't be measured.
-    pub fn stat(&self) -> Result<Stat, DiskError> {
-        Ok(self.stat_with(self.inner.disk.space()?.free_bytes))
-    }
-
-    /// [`BlockStore::stat`] for a given amount of free disk space. It does not touch the disk.
-    #[must_use]
-    pub fn stat_with(&self, disk_free_bytes: u64) -> Stat {
-        let lent = self.inner.neighbour.get().map_or(0, |neighbour| neighbour.held_bytes());
-        let unreserved =
-            disk_free_bytes.saturating_add(lent).saturating_sub(self.inner.options.reserve_bytes);
-        let unreserved = unreserved.saturating_add(self.inner.preallocated_bytes());
-        let catalog = read(&self.inner.catalog);
-        let max_bytes = self.inner.options.max_bytes;
-        let bound_free = max_bytes.map_or(u64::MAX, |max| max.saturating_sub(catalog.used_bytes));
-        Stat {
-            blocks: catalog.blocks,
-            block_bytes: catalog.block_bytes,
-            used_bytes: catalog.used_bytes,
-            free_bytes: bound_free.min(unreserved),
-            is_full: !self.inner.has_room(catalog.used_bytes, 1)
-                || unreserved < self.inner.wanted_bytes(self.inner.options.frame_bytes as u64),
-            disk_free_bytes,
-            max_bytes,
-            segments: catalog.segments.len(),
-            damaged: catalog.damaged.len(),
-        }
-    }
-
     /// Syncs and seals the growing segment, so that the next opening scans nothing. Dropping the
     /// store without it is safe and forgets what was not synced.
     ///
     /// # Errors
     /// As [`BlockStore::sync`].
     pub fn close(&self) -> Result<(), PutError> {
+        self.inner.detach_failed();
         self.inner.sync()?;
         self.inner.seal_open_segment()
     }

@@ -21,7 +21,7 @@ pub(crate) use aligned::is_zero;
 pub use aligned::{ALIGN_BYTES, AlignedBuf, align_up};
 pub use real::RealDisk;
 #[cfg(any(test, feature = "testkit"))]
-pub use sim::{Aftermath, CrashReport, Full, Loss, SimDisk};
+pub use sim::{Aftermath, CrashReport, DirFault, Full, Loss, SimDisk};
 #[cfg(any(test, feature = "testkit"))]
 pub(crate) use sim::{NO_ROOM, SYNC_FAILED};
 
@@ -75,6 +75,16 @@ impl DiskError {
     #[must_use]
     pub fn is_unreadable(&self) -> bool {
         self.source.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
+    }
+
+    /// Whether space, memory or file descriptors have run out, which says nothing against the device.
+    #[must_use]
+    pub fn is_lack_of_resources(&self) -> bool {
+        use rustix::io::Errno;
+        let errno = Errno::from_io_error(&self.source);
+        let is_limit =
+            matches!(errno, Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM | Errno::FBIG));
+        self.is_full() || (is_limit && self.kind != DiskErrorKind::Sync)
     }
 
     /// Classifies an I/O error; a caller that syncs overrides the kind with `Sync`.
@@ -143,6 +153,8 @@ pub struct Space {
     pub total_bytes: u64,
     /// What an unprivileged process may still allocate.
     pub free_bytes: u64,
+    /// Tells file systems apart.
+    pub device: u64,
 }
 
 /// Files under one root folder. New files are readable by their owner only (0600, folders 0700).
@@ -164,6 +176,8 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// Takes the exclusive lock that `path` stands for, creating the file, or fails with
     /// [`DiskErrorKind::Locked`] and a source that names the holder. Ends with the guard or the process.
     fn lock(&self, path: &str) -> Result<Box<dyn DiskLock>, DiskError>;
+    /// For an absolute path on this machine: a disk that reaches that directory, and its path there. Nothing is created.
+    fn locate(&self, absolute: &str) -> (Arc<dyn Disk>, String);
 }
 
 /// When a file was last changed, as its file system says: in seconds, and nanoseconds after that.

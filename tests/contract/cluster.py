@@ -52,6 +52,10 @@ class Node(nodes.Node):
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES},mode=700", name, self.disk], check=True)
         cluster.callback(subprocess.run, ["umount", "--lazy", str(self.disk)], check=True)
         cluster.callback(self.kill)
+        # Every second node keeps its blocks in several directories.
+        self.dirs = [self.disk / it for it in "abc"] if self.port % 20 else []
+        for directory in self.dirs:
+            directory.mkdir()
         address = f"127.0.0.1:{self.port + 4}"
         self.run("init", "--name", name, "--listen", address, "--advertise", address, *init)
         self.api = Client(self.port, (self.disk / "data/api.token").read_text().strip())
@@ -68,7 +72,10 @@ class Node(nodes.Node):
 
         def attempt() -> None:
             if not self.is_running():
-                self.spawn(["up"], {})
+                # Each start drains another one.
+                self.dirs = self.dirs[1:] + self.dirs[:1]
+                dirs = ",".join(map(str, self.dirs)) + "=drain" if self.dirs else "blocks"
+                self.spawn(["up"], {"IPFS_KIT_STORAGE_DIRS": dirs})
             require((health := self.api.call("health"))["ready"], f"{self.name} is not ready: {health}")
 
         self.cluster.retry(attempt)

@@ -33,6 +33,21 @@ def full_disk(cluster: Cluster, step: Step) -> None:
     cluster.up()
 
 
+@fault(3, "one one all")
+def unmount_disk(cluster: Cluster, step: Step) -> None:
+    nodes = [node for node in cluster.nodes if node.dirs]
+    nodes = nodes if step.shape == "all" else [nodes[step.node % len(nodes)]]
+    away = [node.dirs[step.node % 2] for node in nodes]
+    for directory in away:
+        directory.rename(directory.with_name("away"))
+    time.sleep(DURATION_SECONDS)
+    cluster.collect_garbage()
+    for node, directory in zip(nodes, away, strict=True):
+        node.kill()
+        directory.with_name("away").rename(directory)
+    cluster.up()
+
+
 @fault(3, "refused dropped")
 def bucket_writes(cluster: Cluster, step: Step) -> None:
     cluster.bucket.writes = cluster.standalone_bucket.writes = step.shape

@@ -18,6 +18,7 @@ mod claims;
 mod collection;
 mod dag;
 mod describe;
+mod dirs;
 mod disk;
 mod fan_outs;
 mod faulty_peers;

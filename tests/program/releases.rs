@@ -11,6 +11,7 @@ use super::harness::{Node, Place, http_get, kit};
 
 mod bucket;
 mod features;
+mod interrupted;
 mod untyped;
 
 const FIRST: &str = "a71c4bc";

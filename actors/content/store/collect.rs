@@ -4,19 +4,22 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::id;
 use ipfs_kit_core::ops::CollectReport;
-use ipfs_kit_core::pin::direct;
+use ipfs_kit_core::pin::{Pin, direct};
 use ipfs_kit_store::blocks::{GcError, Key, SweepControl, SweepReport};
 
 use super::mark::{Below, MarkError, Marker};
 use super::pacing::Samples;
 use super::{Deps, leased_import};
 use crate::planted::Bug;
+use crate::shared::SharedView;
 
-/// Damaged roots that one collection reports; the next one goes on.
+/// Damaged roots that a user is told of.
 const DAMAGED_MAX: usize = 1_000;
-const HELD_UP: &str = "a corrupt block hides the blocks that it links to";
+const HELD_UP: &str =
+    "a corrupt block hides the blocks that it links to, or one on a failed disk may";
 
 /// Why nothing was collected or removed. Nothing was changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -75,13 +78,41 @@ pub(super) struct Marked {
     marker: Marker,
     samples: Samples,
     kept: Kept,
-    damaged: Vec<Cid>,
+    pub(super) damaged: Vec<Cid>,
+    partials: Partials,
+}
+
+/// The partial replicas that a collection leaves out because another member has their content.
+struct Partials {
+    roots: Vec<id::Cid>,
+    view: SharedView,
+    node: id::NodeId,
+}
+
+impl Partials {
+    fn may_delete(&self, view: &View, pin: &Pin) -> bool {
+        pin.may_delete_partial(self.node, |node| {
+            view.members().get(&node).is_some_and(|it| it.is_present())
+        })
+    }
+
+    /// A source may be lost while a collection runs.
+    fn control(&self) -> SweepControl {
+        let may_delete = self.view.read(|view| {
+            self.roots
+                .iter()
+                .filter_map(|root| view.pins().get(root))
+                .all(|pin| self.may_delete(view, &pin.read()))
+        });
+        if may_delete { SweepControl::Continue } else { SweepControl::Cancel }
+    }
 }
 
 /// Everything that is kept with all below it: what is about to be held, what was just added, what is held,
 /// what is to be held. What may pass from one to another is asked for in that direction, so that nothing is
 /// missed on its way.
-fn roots(deps: &Deps) -> Vec<id::Cid> {
+fn roots(deps: &Deps) -> (Vec<id::Cid>, Partials) {
+    let mut partials = Partials { roots: Vec::new(), view: deps.view.clone(), node: deps.node };
     // A sorted list of the compact form takes a quarter of the memory of a set of parsed CIDs.
     let mut roots: Vec<id::Cid> = deps.guards.roots().into_iter().map(id::Cid::from).collect();
     if !deps.bugs.has(Bug::GcLeases) {
@@ -93,8 +124,8 @@ fn roots(deps: &Deps) -> Vec<id::Cid> {
     deps.view.read(|view| {
         for (root, pin) in view.pins() {
             let pin = (!root.is_raw()).then(|| pin.read());
-            let is_present = |node| view.members().get(&node).is_some_and(|it| it.is_present());
-            if pin.as_ref().is_some_and(|pin| pin.may_delete_partial(deps.node, is_present)) {
+            if pin.as_ref().is_some_and(|pin| partials.may_delete(view, pin)) {
+                partials.roots.push(root.clone());
                 continue;
             }
             let is_direct = pin.is_some_and(|pin| direct::is_direct(&pin.spec.metadata));
@@ -106,7 +137,7 @@ fn roots(deps: &Deps) -> Vec<id::Cid> {
     });
     roots.sort_unstable();
     roots.dedup();
-    roots
+    (roots, partials)
 }
 
 fn scope(root: &id::Cid, is_direct: bool) -> id::Cid {
@@ -134,7 +165,7 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
         begun => begun.map_err(|error| error.to_string())?,
     };
     let deadlines = deps.blocks.expire_unpinned(now_ms).map_err(|error| error.to_string())?;
-    let roots = roots(deps);
+    let (roots, partials) = roots(deps);
     let mut hasher = DefaultHasher::new();
     roots.iter().for_each(|root| root.as_bytes().hash(&mut hasher));
     (&deadlines, marker.session.uploaded_blocks(), stat.garbage_percent_max()).hash(&mut hasher);
@@ -153,7 +184,7 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
         let below = marker.mark(root.to_cid(), |_| {}).map_err(|error| error.to_string())?;
         samples.note(deps, &root, marker.marked_bytes, stat.block_bytes);
         held_up |= below == Below::Hidden;
-        if below != Below::Whole && damaged.len() < DAMAGED_MAX {
+        if below != Below::Whole {
             let found = held.binary_search_by_key(&root, |(it, is_direct)| scope(it, *is_direct));
             let held = found.ok().map(|at| &held[at].0);
             damaged.extend(held.map(id::Cid::to_cid));
@@ -167,10 +198,11 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
         }
     }
     tracing::debug!(read_bytes = marker.read_bytes, "marked");
+    marker.session.note_roots_checked();
     if held_up {
         return Ok(Begun::HeldUp { damaged });
     }
-    Ok(Begun::Marked(Box::new(Marked { marker, samples, kept, damaged })))
+    Ok(Begun::Marked(Box::new(Marked { marker, samples, kept, damaged, partials })))
 }
 
 /// Records a block that is missing from a root's scope, so that the root counts as unavailable until it is back.
@@ -211,7 +243,7 @@ impl Marked {
                     return Ok(Outcome::HeldUp { damaged: self.damaged });
                 }
             }
-            match self.marker.session.sweep(&mut |_| SweepControl::Continue) {
+            match self.marker.session.sweep(&mut |_| self.partials.control()) {
                 Err(GcError::UnwalkedRoots { .. }) => {}
                 swept => break swept.map_err(|error| error.to_string())?,
             }
@@ -243,12 +275,12 @@ pub(super) fn report(result: &Result<Outcome, String>) -> Result<CollectReport, 
             moved_blocks: report.moved_blocks,
             damaged_blocks: report.damaged_blocks,
             postponed_segments: report.postponed_segments as u64,
-            incomplete_roots: damaged.iter().map(id::Cid::from).collect(),
+            incomplete_roots: damaged.iter().take(DAMAGED_MAX).map(id::Cid::from).collect(),
             held_up: false,
         }),
         Ok(Outcome::HeldUp { damaged }) => Ok(CollectReport {
             held_up: true,
-            incomplete_roots: damaged.iter().map(id::Cid::from).collect(),
+            incomplete_roots: damaged.iter().take(DAMAGED_MAX).map(id::Cid::from).collect(),
             ..CollectReport::default()
         }),
         Ok(Outcome::NothingNew) => Ok(CollectReport::default()),
@@ -279,11 +311,12 @@ pub(super) fn remove(deps: &Deps, cid: Cid) -> Result<(), CollectError> {
         }
         Ok(())
     };
-    roots(deps).iter().try_for_each(|root| check(&mut marker, root.to_cid()))?;
+    let (roots, partials) = roots(deps);
+    roots.iter().try_for_each(|root| check(&mut marker, root.to_cid()))?;
     marker.session.mark_all_but(&target).map_err(failed)?;
     loop {
         newly_leased(&marker).into_iter().try_for_each(|root| check(&mut marker, root))?;
-        match marker.session.sweep(&mut |_| SweepControl::Continue) {
+        match marker.session.sweep(&mut |_| partials.control()) {
             Err(GcError::UnwalkedRoots { .. }) => {}
             swept => break swept.map(drop).map_err(failed)?,
         }

@@ -116,8 +116,11 @@ impl Marker {
         }
         let bytes = match self.blocks.get(cid) {
             Ok(Some(bytes)) => bytes,
-            Ok(None) => return Ok(walk.missing(&cid).map(|()| Below::Gaps)?),
-            Err(GetError::Corrupt { .. }) => {
+            Ok(None) if self.blocks.dir_failure().is_none() => {
+                return Ok(walk.missing(&cid).map(|()| Below::Gaps)?);
+            }
+            // A failed disk may come back with it.
+            Ok(None) | Err(GetError::Corrupt { .. }) => {
                 return Ok(walk.missing(&cid).map(|()| Below::Hidden)?);
             }
             Err(error) => return Err(error.into()),

@@ -50,7 +50,7 @@ impl Pacing {
     /// Everything may be garbage, except what was below the pins that are left.
     pub(super) fn begins(&mut self, deps: &Deps, is_wanted: bool) -> bool {
         let left = self.samples.pins.iter().filter(|(root, _)| is_pinned(deps, root));
-        let used_bytes = deps.blocks.stat_with(0).block_bytes;
+        let used_bytes = deps.blocks.stat_unmeasured().block_bytes;
         let freeable_bytes = used_bytes.saturating_sub(left.map(|(_, bytes)| bytes).sum());
         let needs_space = is_wanted || deps.usage.read(|it| it.used_bytes > it.max_bytes / 10 * 9);
         self.pace.begins(self.now_ms(), Prospect { used_bytes, freeable_bytes, needs_space })

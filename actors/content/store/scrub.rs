@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use actix::{AsyncContext, Handler, Message};
 use ipfs_kit_core::codec::{self, Kind};
-use ipfs_kit_core::content::scrub::{
-    Effect, Findings, Input, PIECE_BYTES, Place, Progress, Scrub, Segment,
-};
+use ipfs_kit_core::content::scrub::{Effect, Findings, Input, Place, Progress, Scrub, Segment};
 use ipfs_kit_core::ops::ScrubFigures;
 use ipfs_kit_store::blocks::{self, BlockStore, Checked, Checker, Key};
 use ipfs_kit_store::disk::{Disk, DiskError};
@@ -84,6 +82,7 @@ pub fn figures(progress: Progress, blocks: &BlockStore) -> Option<ScrubFigures> 
         bytes: round.found.bytes,
         damaged: round.found.damaged,
         finished_ms: progress.finished.map(|finished| finished.at_ms),
+        late_ms: progress.late_ms,
     })
 }
 
@@ -170,10 +169,11 @@ impl StoreActor {
     }
 
     fn check(&mut self, ctx: &mut Ctx<Self>, from: Place) {
-        let checker = self.scrubbing.as_mut().and_then(|scrubbing| scrubbing.checker.take());
+        let Some(scrubbing) = &mut self.scrubbing else { return };
+        let (checker, piece_bytes) = (scrubbing.checker.take(), scrubbing.machine.piece_bytes());
         let mut checker = checker.unwrap_or_else(|| self.deps.blocks.checker());
         let from = blocks::Place { segment: from.segment, offset: from.offset };
-        let job = move || match checker.check(from, PIECE_BYTES) {
+        let job = move || match checker.check(from, piece_bytes) {
             Ok(checked) => Done::Checked(Some((checker, checked))),
             Err(reason) => {
                 tracing::warn!(%reason, "blocks can't be checked now");

@@ -88,8 +88,8 @@ impl Replica {
             holdings.first_complete(earlier).await.map_err(|_| TransferError::Stopping)?
         };
         let (scope, complete) = (direct::scope(&root, is_direct), complete.map(|it| it.to_cid()));
-        // A damaged block may be below any held root.
-        let base = complete.filter(|_| transfer.blocks.damaged().is_empty());
+        // A damaged or lost block may be below any held root.
+        let base = complete.filter(|_| transfer.blocks.is_intact());
         let mut fetched = transfer.fetch(&scope, base, &sources, purpose).await;
         // A full holder must still take a root from which files were removed.
         if let (Err(TransferError::Store { full: true, .. }), Some(earlier)) = (&fetched, complete)

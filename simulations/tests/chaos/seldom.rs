@@ -28,6 +28,7 @@ pub const TRIED: &[&str] = &[
     "checkpoint",
     "commit",
     "dial-back",
+    "dirs",
     "find-some",
     "have",
     "hold-feed",
@@ -316,6 +317,22 @@ fn a_standalone_node_reports_a_corrupt_replica_although_saving_the_damage_fails(
             has_happened(stage, host, "/node/store", "save-damaged").await
         });
     }
+}
+
+#[test]
+fn a_wiped_disk_is_found_although_a_check_of_the_disks_has_failed() {
+    play_scene(80, async |stage| {
+        let disk = stage.cluster.borrow().world.host(WORKER).disk.clone();
+        disk.add_dirs().unwrap();
+        story::gather(stage).await?;
+        arm(stage, WORKER, "/node/store", "dirs", Panic)?;
+        has_happened(stage, WORKER, "/node/store", "dirs").await?;
+        disk.wipe_dir().unwrap();
+        let failure = |cluster: &Cluster| cluster.machine(WORKER).handle()?.blocks().dir_failure();
+        stage
+            .until("it is found", SOON_MS, |cluster| failure(cluster).map(drop).ok_or("no".into()))
+            .await
+    });
 }
 
 #[test]

@@ -90,7 +90,7 @@ fn a_partial_replica_that_does_not_fit_is_deleted_although_its_holder_crashes() 
         stage
             .until("it is deleted", convergence::REST_MS, |cluster| {
                 let stat =
-                    cluster.machine(small).handle().ok_or("it is down")?.blocks().stat_with(0);
+                    cluster.machine(small).handle().ok_or("it is down")?.blocks().stat_unmeasured();
                 (stat.block_bytes < 1 << 20).then_some(()).ok_or(format!("{stat:?}"))
             })
             .await?;

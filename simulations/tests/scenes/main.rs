@@ -6,6 +6,7 @@ mod alerts;
 mod clocks;
 mod copies;
 mod crowd;
+mod disks;
 mod flood;
 mod full_disk;
 mod healthy;

@@ -44,6 +44,11 @@ impl Disk for LateSync {
         self.0.sync_dir(dir)
     }
 
+    fn locate(&self, absolute: &str) -> (Arc<dyn Disk>, String) {
+        let (disk, path) = self.0.locate(absolute);
+        (Arc::new(Self(disk)), path)
+    }
+
     fn space(&self) -> Result<Space, DiskError> {
         self.0.space()
     }

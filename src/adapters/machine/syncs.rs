@@ -111,6 +111,10 @@ impl Disk for TimedDisk {
         self.disk.sync_dir(dir)
     }
 
+    fn locate(&self, absolute: &str) -> (Arc<dyn Disk>, String) {
+        self.disk.locate(absolute)
+    }
+
     fn space(&self) -> Result<Space, DiskError> {
         self.disk.space()
     }

@@ -30,6 +30,7 @@ pub fn a_master() -> NodeMetrics {
             damaged: 108,
             in_trouble: true,
             gc_failing: true,
+            disk_failed: true,
             scrub_percent: Some(25),
             scrub_finished_ms: Some(112_500),
         },

@@ -105,6 +105,8 @@ pub struct PutArgs {
 pub enum StoreCommand {
     /// Show the size and state of the store
     Stat,
+    /// List the directories of storage.dirs with their state and usage
+    Dirs,
     /// Run garbage collection now
     Gc,
     /// Verify every block, and list corrupt ones

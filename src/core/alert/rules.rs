@@ -137,6 +137,11 @@ pub fn findings(facts: &Facts<'_>, growth: &Growth) -> BTreeMap<AlertKey, Findin
             node,
             rule(&|it| gc(&member.label(), it.vitals.gc_error.as_ref()?)),
         );
+        add(
+            AlertKind::DiskFailed,
+            node,
+            rule(&|it| failed_disk(&member.label(), it.vitals.disk_error.as_ref()?)),
+        );
         add(AlertKind::RestartLoop, node, rule(&|it| restarts(config, member, &it.vitals)));
         add(AlertKind::ClockSkew, node, rule(&|it| skew(config, member, it, masters_ahead_ms)));
         if member.raft != RaftStanding::None {
@@ -216,6 +221,13 @@ pub fn follows(records: Records<'_>) -> Option<Finding> {
 pub fn gc(node: &str, error: &str) -> Option<Finding> {
     let cause = format!("garbage collection on {node} keeps failing: {error}");
     holds(cause, "no space is freed until it succeeds; run `store.gc` there for the details")
+}
+
+/// The finding about a node that runs without one of its disks.
+pub fn failed_disk(node: &str, error: &str) -> Option<Finding> {
+    let hint =
+        "mount or repair it, or if it is lost, remove it from storage.dirs; then restart the node";
+    holds(format!("a disk of {node} has failed: {error}"), hint)
 }
 
 fn repair_paused(planner: Option<Status>) -> Option<Finding> {

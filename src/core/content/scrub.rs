@@ -10,9 +10,10 @@ use serde::{Deserialize, Serialize};
 #[cfg(test)]
 mod tests;
 
-/// What is read at once.
+/// What is read at once, unless the interval needs more: 16 MiB/s at most, a tenth of a slow disk.
 pub const PIECE_BYTES: u64 = 4 << 20;
-/// The shortest pause between two pieces: 16 MiB/s at most, a tenth of a slow disk.
+const PIECE_BYTES_MAX: u64 = 256 << 20;
+/// The shortest pause between two pieces.
 pub const PAUSE_MS: u64 = 250;
 /// The longest time between two looks at what there is.
 const LOOK_MS: u64 = 3_600_000;
@@ -81,6 +82,9 @@ pub struct Progress {
     pub round: Option<Round>,
     /// The last one that came to its end.
     pub finished: Option<Finished>,
+    /// How far the round is behind its schedule, if that is over an hour and over a tenth of the interval.
+    #[serde(skip)]
+    pub late_ms: Option<u64>,
 }
 
 /// What happens.
@@ -102,7 +106,7 @@ pub enum Input {
 /// What to do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Effect {
-    /// Check blocks from there on, about [`PIECE_BYTES`] of them.
+    /// Check blocks from there on, about [`Scrub::piece_bytes`] of them.
     Check(Place),
     /// Remember the progress.
     Save,
@@ -141,6 +145,15 @@ impl Scrub {
     #[must_use]
     pub fn progress(&self) -> Progress {
         self.progress
+    }
+
+    /// Enough to keep the interval on a disk that is busy with it for three quarters of the time.
+    #[must_use]
+    pub fn piece_bytes(&self) -> u64 {
+        let total_bytes = self.progress.round.map_or(0, |round| round.total_bytes);
+        (total_bytes / self.every_ms.max(1))
+            .saturating_mul(4 * PAUSE_MS)
+            .clamp(PIECE_BYTES, PIECE_BYTES_MAX)
     }
 
     /// Takes what happened and says what to do.
@@ -185,6 +198,8 @@ impl Scrub {
                 round.began_ms + (done * u128::from(self.every_ms) / total) as u64
             }
         };
+        self.progress.late_ms =
+            now_ms.checked_sub(due_ms).filter(|ms| *ms > LOOK_MS.max(self.every_ms / 10));
         match round.next {
             Some(next) if due_ms <= now_ms => {
                 self.checking = true;

@@ -85,6 +85,9 @@ pub struct Vitals {
     /// Why garbage collection keeps failing.
     #[serde(default)]
     pub gc_error: Option<String>,
+    /// The directories of `storage.dirs` that have failed, each with the reason.
+    #[serde(default)]
+    pub disk_error: Option<String>,
 }
 
 impl Vitals {
@@ -95,6 +98,9 @@ impl Vitals {
 
     /// Whether the leader has to know.
     pub fn is_notable(&self, config: &Config) -> bool {
-        self.damaged_blocks > 0 || self.gc_error.is_some() || self.is_restart_loop(config)
+        self.damaged_blocks > 0
+            || self.gc_error.is_some()
+            || self.disk_error.is_some()
+            || self.is_restart_loop(config)
     }
 }

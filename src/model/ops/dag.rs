@@ -74,6 +74,26 @@ pub struct StoreFigures {
     /// Progress of the background scrub; `None` before the first round.
     #[serde(default)]
     pub scrub: Option<ScrubFigures>,
+    /// The directories of `storage.dirs`.
+    #[serde(default)]
+    pub dirs: Vec<StoreDir>,
+}
+
+/// One directory of the block store.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct StoreDir {
+    /// As in `storage.dirs`.
+    pub path: String,
+    /// `active`, `draining`, `drained` or `failed`.
+    pub state: String,
+    /// Disk usage in bytes.
+    pub used_bytes: u64,
+    /// Remaining capacity in bytes, by its limit and its file system.
+    pub free_bytes: u64,
+    /// Its own limit in bytes, if it has one.
+    pub max_bytes: Option<u64>,
+    /// Why it has failed, or why draining it makes no progress.
+    pub error: Option<String>,
 }
 
 /// Progress of the background scrub, which verifies all stored blocks in rounds.
@@ -89,6 +109,9 @@ pub struct ScrubFigures {
     pub damaged: u64,
     /// When the last complete scrub finished, as Unix time in milliseconds.
     pub finished_ms: Option<u64>,
+    /// How far the round is behind `storage.scrub`, in milliseconds; `None` while it keeps up.
+    #[serde(default)]
+    pub late_ms: Option<u64>,
 }
 
 /// The result of a garbage collection.

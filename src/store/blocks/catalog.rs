@@ -128,7 +128,30 @@ impl Catalog {
         }
     }
 
-    /// The running collection keeps the block, if it is there.
+    /// Undoes [`Catalog::remove`]. The block must have no live record.
+    pub(super) fn revive(&mut self, key: &Key, slot: Slot) {
+        let Some(stat) = self.segments.get_mut(&slot.segment) else { return };
+        key.with_bytes(|key| {
+            self.index.revive(key, slot.record);
+            stat.live_record_bytes += record_bytes(key.len(), slot.len as usize);
+        });
+        stat.live_bytes += u64::from(slot.len);
+        stat.dead -= 1;
+        self.blocks += 1;
+        self.block_bytes += u64::from(slot.len);
+        self.damaged.remove(key);
+    }
+
+    /// Their blocks count as absent from now on.
+    pub(super) fn lose_segments(&mut self, segments: &[u32]) {
+        self.blocks -= self.index.lose_segments(segments);
+        for stat in segments.iter().filter_map(|segment| self.segments.remove(segment)) {
+            self.block_bytes -= stat.live_bytes;
+            self.used_bytes = self.used_bytes.saturating_sub(stat.bytes);
+        }
+    }
+
+    /// The running garbage collection keeps the block, if it is stored.
     pub(super) fn protect(&mut self, key: &Key) {
         self.index.mark_candidates(key);
         self.note_damage_in_use(key);

@@ -9,6 +9,7 @@
 //! marked block has at least one durable copy, and what a finished sweep deleted stays deleted.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use super::catalog::SegmentStat;
 use super::key::leaf_bit;
@@ -108,7 +109,7 @@ impl BlockStore {
         catalog.index.clear_marks();
         catalog.uploaded = catalog.uploads.positions();
         catalog.new_roots.clear();
-        Ok(GcSession { store: self.clone() })
+        Ok(GcSession { store: self.watching() })
     }
 
     /// Records how a garbage collection ended. The caller does the marking, so only it knows.
@@ -157,7 +158,7 @@ impl GcSession {
         std::mem::take(&mut write(&self.store.inner.catalog).new_roots)
     }
 
-    /// Keeps a block, if it is there.
+    /// Keeps a block, if it is stored.
     ///
     /// # Errors
     /// The index cannot be read, so the block's links are unknown.
@@ -174,6 +175,15 @@ impl GcSession {
             self.store.inner.look(write, |index, loaded| index.get(key, loaded))?;
         catalog.index.mark_all_but(slot.map(|slot| slot.record));
         Ok(())
+    }
+
+    /// Notes that the marking has looked at every root; see [`BlockStore::has_unchecked_loss`].
+    pub fn note_roots_checked(&self) {
+        self.store
+            .inner
+            .losses
+            .checked
+            .store(self.store.since.unwrap_or_default(), Ordering::Release);
     }
 
     /// How many blocks it keeps for the uploads that were open when it began.
@@ -239,15 +249,18 @@ impl GcSession {
             };
             measured = Some((report.removed_segments, percent));
             let merges = *is_small && small >= SMALL_SEGMENTS_MAX && percent.is_none();
-            self.store
-                .inner
-                .sweep_segment(*segment, (percent, merges), &mut report, &mut ask)
-                .inspect_err(|error| {
-                    // Whatever failed to become durable, nothing may rest on it.
-                    if let GcError::Disk(error) = error {
-                        self.store.inner.poison_if_final(error);
-                    }
-                })?;
+            let _exclusive = lock(&self.store.inner.compacting);
+            // The marking may have missed what a block on a failed disk links to.
+            self.store.check()?;
+            // It may have been drained.
+            if self.store.inner.dirs.find(*segment).is_some() {
+                self.store.inner.sweep_segment(
+                    *segment,
+                    (percent, merges),
+                    &mut report,
+                    &mut ask,
+                )?;
+            }
             if report.cancelled {
                 break;
             }
@@ -347,7 +360,8 @@ impl Inner {
             self.save_leaves(segment);
             return Ok(());
         }
-        if !self.may_copy(stat)? {
+        // Draining respects the limits of the other directories, which a compaction may exceed.
+        if self.dirs.of(segment)?.spec.is_draining() || !self.may_copy(stat)? {
             report.postponed_segments += 1;
             return Ok(());
         }
@@ -364,13 +378,13 @@ impl Inner {
 
     /// A compaction may use the reserve only if it can finish, because only then does the space come back.
     fn may_copy(&self, stat: SegmentStat) -> Result<bool, DiskError> {
-        if self.options.reserve_bytes == 0 {
+        if self.options.reserve_bytes == 0 && self.registry.is_none() {
             return Ok(true);
         }
         // An entry in the listing is shorter than a record's header and key.
         let bytes = 2 * stat.live_record_bytes - stat.live_bytes;
         let margin = bytes.min(self.options.frame_bytes as u64);
-        Ok(bytes + margin <= self.claim_room()?.saturating_add(self.preallocated_bytes()))
+        Ok(bytes + margin <= self.emptiest_dir()?.map_or(0, |dir| dir.disk_bytes()))
     }
 
     /// Takes the unmarked blocks out of the index, each atomically with every put and lease.
@@ -418,7 +432,7 @@ impl Inner {
         }
     }
 
-    fn move_living(
+    pub(super) fn move_living(
         &self,
         segment: u32,
         report: &mut SweepReport,
@@ -453,11 +467,13 @@ impl Inner {
     }
 
     fn drop_segment(&self, segment: u32, report: &mut SweepReport) -> Result<(), DiskError> {
+        let dir = self.dirs.of(segment)?;
         self.remove_segment(segment)?;
         let mut catalog = write(&self.catalog);
         catalog.index.remove_segment(segment);
         if let Some(stat) = catalog.segments.remove(&segment) {
             catalog.used_bytes = catalog.used_bytes.saturating_sub(stat.bytes);
+            dir.used_bytes.fetch_sub(stat.bytes, Ordering::Relaxed);
             let gained = stat.bytes.saturating_sub(std::mem::take(&mut catalog.copied_bytes));
             catalog.excess_bytes = catalog.excess_bytes.saturating_sub(gained);
             report.freed_bytes += stat.bytes;

@@ -232,6 +232,27 @@ impl Index {
         self.table.remove(fingerprint(key), record);
     }
 
+    /// The record must not be live. It counts as marked.
+    pub(super) fn revive(&mut self, key: &[u8], record: u32) {
+        self.pages[(record / RECORDS) as usize].live |= bit_of(record);
+        self.table.insert(fingerprint(key), record);
+        self.mark(record);
+    }
+
+    /// Removes segments whose listings cannot be read, and returns how many live records they had.
+    pub(super) fn lose_segments(&mut self, segments: &[u32]) -> u64 {
+        let (mut is_lost, mut live) = (vec![false; self.pages.len()], 0);
+        for segment in segments {
+            for page in self.pages(*segment) {
+                is_lost[page.extent.page as usize] = true;
+                live += u64::from(page.live.count_ones());
+            }
+            self.remove_segment(*segment);
+        }
+        self.table.retain(|record| !is_lost[(record / RECORDS) as usize]);
+        live
+    }
+
     /// None of its records may be live.
     pub(super) fn remove_segment(&mut self, segment: u32) {
         for number in self.by_segment.remove(&segment).unwrap_or_default() {

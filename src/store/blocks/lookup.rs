@@ -164,8 +164,7 @@ impl Inner {
 
     /// `None` if the listing is damaged or gone.
     fn read_page(&self, extent: Extent) -> Result<Option<Vec<u8>>, DiskError> {
-        let path = || self.path(extent.segment, LISTING_SUFFIX);
-        let open = || self.disk.open(&path(), Open::Read, Io::Buffered);
+        let open = || self.open_file(extent.segment, LISTING_SUFFIX, Open::Read, Io::Buffered);
         let (file, mut bytes) =
             (self.listings.get(extent.segment, open), vec![0; extent.len as usize]);
         let offset = LISTING_ENTRIES_AT + u64::from(extent.offset);
@@ -185,10 +184,12 @@ impl Inner {
         if let Some(bytes) = restored.or(self.read_page(extent)?) {
             return Ok(bytes);
         }
+        self.dirs.probe_segment(segment);
+        let dir = self.dirs.of(segment)?;
         let found = scan(&*self.segment_file(segment)?, segment, self.options.matches)?;
         tracing::warn!(segment, "a damaged listing is rebuilt from its segment");
         let cause = io::Error::other("both the listing and its segment are corrupt");
-        let error = DiskError::new("read", &self.path(segment, LISTING_SUFFIX), cause);
+        let error = DiskError::new("read", &dir.path(segment, LISTING_SUFFIX), cause);
         // The listing has corrupt blocks too, unless it came from a scan.
         let mut all = Vec::from_iter(entries(&found.good).chain(entries(&found.corrupt)));
         all.sort_by_key(|entry| entry.unit);
@@ -198,7 +199,7 @@ impl Inner {
         if listings.iter().any(|listing| write(&self.catalog).index.restore(segment, listing)) {
             self.save_listing(segment, found.end);
             self.listings.remove(segment);
-        } else {
+        } else if !self.dirs.fail(dir, &error) {
             // Only opening the store again can tell which blocks are left.
             self.poisoned.get_or_init(|| error.to_string());
         }

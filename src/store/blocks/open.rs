@@ -1,13 +1,16 @@
 //! Opening a store: listings where there are any, a scan where there are none.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
 use super::catalog::{Catalog, SegmentStat};
+use super::dirs::{Dir, DirSpec};
 use super::format::{MAX_FRAME_BYTES, position};
 use super::index::{Index, Unsorted};
 use super::lease::Leases;
+use super::loss::Losses;
+use super::registry::{DirProblem, Registry};
 use super::scan::{Bad, Scan, scan};
 use super::segments::{
     DATA_SUFFIX, Handles, LISTING_SUFFIX, ListingFile, OTHER_SUFFIXES, TOMBSTONES_SUFFIX, number_of,
@@ -66,12 +69,14 @@ struct Files {
     data: bool,
     listing: bool,
     tombstones: bool,
+    is_growing: bool,
 }
 
 impl Inner {
     pub(super) fn open(
         disk: Arc<dyn Disk>,
         dir: &str,
+        dirs: Option<&[DirSpec]>,
         options: BlockStoreOptions,
     ) -> Result<(Self, OpenReport), OpenError> {
         check_options(&options)?;
@@ -79,15 +84,22 @@ impl Inner {
         let (leases, leases_cut) =
             Leases::open(Arc::clone(&disk), &join(dir, "leases"), options.identity)?;
         let first = Frame::new(1, 1, 0, AlignedBuf::with_capacity(options.frame_bytes));
-        let inner = Self {
+        let (registry, dirs) = Registry::open(&disk, dir, dirs, options.identity)?;
+        let has_lost_dir = registry.as_ref().is_some_and(|it| it.has_lost_dir);
+        let mut inner = Self {
+            dirs,
+            registry: registry.map(Mutex::new),
+            losses: Losses {
+                checked: (if has_lost_dir { usize::MAX } else { 0 }).into(),
+                ..Losses::default()
+            },
+            compacting: Mutex::default(),
+            drain_failure: Mutex::default(),
             unpinned: Unpinned::open(&*disk, dir)?,
             disk,
             dir: dir.to_owned(),
             options,
-            catalog: RwLock::new(Catalog {
-                index: Index::new(options.index_cache_bytes),
-                ..Catalog::default()
-            }),
+            catalog: RwLock::default(),
             listings: Handles::default(),
             rebuilding: Mutex::default(),
             handles: Handles::default(),
@@ -105,29 +117,67 @@ impl Inner {
             leases: Mutex::new(leases),
             neighbour: OnceLock::new(),
         };
-        let (inner, report) = inner.load()?;
-        Ok((inner, OpenReport { leases_cut, ..report }))
+        // Again without any directory that fails on the way.
+        loop {
+            let failed = inner.dirs.failed_count();
+            let report = inner.load();
+            if inner.dirs.failed_count() == failed {
+                inner.losses.detached = failed.into();
+                return Ok((inner, OpenReport { leases_cut, ..report? }));
+            }
+        }
     }
 
-    fn load(mut self) -> Result<(Self, OpenReport), OpenError> {
-        let mut report = OpenReport::default();
-        let files = self.remove_litter()?;
-        let last = files.last_key_value().map(|(number, _)| *number);
+    /// Takes a directory out of use if that explains the error.
+    fn note_failure(&self, dir: &Dir, error: &OpenError) {
+        if let OpenError::Disk(error) = error {
+            self.dirs.fail_for(dir, error);
+        }
+    }
+
+    fn list_segments(&self) -> Result<BTreeMap<u32, Files>, OpenError> {
+        self.dirs.clear();
+        let mut all = BTreeMap::new();
+        for (at, dir) in self.dirs.all.iter().enumerate().filter(|(_, dir)| !dir.has_failed()) {
+            let mut files =
+                Self::remove_litter(dir).inspect_err(|error| self.note_failure(dir, error))?;
+            if let Some(other) = files.keys().find_map(|segment| self.dirs.find(*segment)) {
+                return Err(DirProblem::Copy(other.spec.path.clone()).of(dir));
+            }
+            files.keys().for_each(|segment| self.dirs.assign(*segment, at));
+            // A disk that was absent comes back with the segment that was growing then.
+            if let Some(last) = files.values_mut().next_back() {
+                last.is_growing = !last.listing && !last.tombstones;
+            }
+            all.append(&mut files);
+        }
+        Ok(all)
+    }
+
+    fn load(&mut self) -> Result<OpenReport, OpenError> {
+        let index = Index::new(self.options.index_cache_bytes);
+        self.catalog = RwLock::new(Catalog { index, ..Catalog::default() });
+        let (mut report, files) = (OpenReport::default(), self.list_segments()?);
+        let mut next = files.last_key_value().map_or(1, |(number, _)| number + 1);
+        if let Some(mut registry) = self.registry.as_ref().map(lock) {
+            registry.reserve(next - 1)?;
+            next = registry.unused_from;
+        }
         let listed = files.keys().filter_map(|segment| self.estimate_entries(*segment)).sum();
         let (mut open, mut unsorted) = (None, Unsorted::with_capacity(listed));
         for (&segment, files) in &files {
-            let growing = last == Some(segment) && !files.listing && !files.tombstones;
-            if growing {
-                open = self.load_growing(segment, &mut unsorted, &mut report)?;
-            } else {
-                self.load_sealed(segment, *files, &mut unsorted, &mut report)?;
-            }
+            let dir = self.dirs.of(segment)?;
+            let loaded = match files.is_growing {
+                true => self.load_growing(segment, &mut unsorted, &mut report),
+                false => {
+                    self.load_sealed(segment, *files, &mut unsorted, &mut report).map(|()| None)
+                }
+            };
+            open = loaded.inspect_err(|error| self.note_failure(dir, error))?;
+            dir.used_bytes.fetch_add(read(&self.catalog).segment(segment).bytes, Ordering::Relaxed);
         }
         self.disk.sync_dir(&self.dir)?;
-        let (segment, base) = match &open {
-            Some(open) => (open.number, open.end),
-            None => (last.unwrap_or(0) + 1, 0),
-        };
+        let (segment, base) = open.as_ref().map_or((next, 0), |open| (open.number, open.end));
         let buffer = AlignedBuf::with_capacity(self.options.frame_bytes);
         self.writer = Mutex::new(Writer::new(Frame::new(1, segment, base, buffer)));
         self.written_to = AtomicU64::new(position(segment, base));
@@ -140,7 +190,7 @@ impl Inner {
         }
         report.blocks = read(&self.catalog).blocks;
         report.segments = read(&self.catalog).segments.len();
-        Ok((self, report))
+        Ok(report)
     }
 
     /// Leaves each block with its newest copy. An interrupted compaction or a repair has left older ones.
@@ -163,9 +213,8 @@ impl Inner {
     }
 
     /// Removes what describes no segment any more, and unfinished files.
-    fn remove_litter(&self) -> Result<BTreeMap<u32, Files>, OpenError> {
-        let names: Vec<_> =
-            self.disk.list(&self.dir)?.into_iter().map(|entry| entry.name).collect();
+    fn remove_litter(dir: &Dir) -> Result<BTreeMap<u32, Files>, OpenError> {
+        let names: Vec<_> = dir.disk.list(&dir.root)?.into_iter().map(|entry| entry.name).collect();
         let mut files: BTreeMap<u32, Files> = BTreeMap::new();
         for name in &names {
             if let Some(number) = number_of(name, DATA_SUFFIX) {
@@ -175,17 +224,17 @@ impl Inner {
             } else if let Some(number) = number_of(name, TOMBSTONES_SUFFIX) {
                 files.entry(number).or_default().tombstones = true;
             } else if name.ends_with(TEMPORARY) {
-                self.disk.remove(&join(&self.dir, name))?;
+                dir.disk.remove(&join(&dir.root, name))?;
             }
         }
         for name in &names {
             let number = OTHER_SUFFIXES.iter().find_map(|suffix| number_of(name, suffix));
             if number.is_some_and(|number| !files.get(&number).is_some_and(|found| found.data)) {
-                self.disk.remove(&join(&self.dir, name))?;
+                dir.disk.remove(&join(&dir.root, name))?;
             }
         }
         // Before a number can be used again, its old tombstones must be gone for good.
-        self.disk.sync_dir(&self.dir)?;
+        dir.disk.sync_dir(&dir.root)?;
         files.retain(|_, found| found.data);
         Ok(files)
     }
@@ -242,19 +291,19 @@ impl Inner {
         if found.end == 0 {
             if clean {
                 // A creation that a crash interrupted.
-                self.disk.remove(&self.segment_path(segment))?;
+                self.remove_segment(segment)?;
                 return Ok(None);
             }
             tracing::warn!(segment, "the newest segment holds no valid block");
         }
-        let path = self.segment_path(segment);
-        let file = self.disk.open(&path, Open::Write, Io::Direct)?;
+        let file = self.open_file(segment, DATA_SUFFIX, Open::Write, Io::Direct)?;
         rewrite(&*file, found.synced_end.min(found.end), found.end)?;
         let stat = SegmentStat { bytes: found.end, ..SegmentStat::default() };
         write(&self.catalog).load((segment, stat), &found.good, &BTreeSet::new(), unsorted);
         let open = OpenSegment { number: segment, file, end: found.end, synced_end: found.end };
         let room = found.end + self.options.frame_bytes as u64 <= self.options.segment_bytes;
-        if clean && room {
+        // With a registry, the numbers after it may be those of an absent disk.
+        if clean && room && self.registry.is_none() {
             *lock(&self.allocated) = (segment, open.file.len()?);
             return Ok(Some(open));
         }
@@ -264,7 +313,7 @@ impl Inner {
     }
 
     fn scan_segment(&self, segment: u32) -> Result<Scan, OpenError> {
-        let file = self.disk.open(&self.segment_path(segment), Open::Read, Io::Buffered)?;
+        let file = self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Buffered)?;
         Ok(scan(&*file, segment, self.options.matches)?)
     }
 

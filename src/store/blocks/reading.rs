@@ -73,7 +73,7 @@ impl Inner {
         }
         match self.read_record(key, slot, proof) {
             // A sector has decayed. A copy from elsewhere gets another place.
-            Err(error) if error.is_unreadable() => {
+            Err(error) if error.is_unreadable() && !self.dirs.probe_segment(slot.segment) => {
                 tracing::error!(%key, %error, "a block can't be read");
                 Ok(None)
             }

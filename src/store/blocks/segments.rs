@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
+use super::dirs::Dir;
 use super::format::USUAL_ENTRY_BYTES;
 use super::{Inner, lock, read, write};
 use crate::codec::Fields;
-use crate::disk::{DiskError, DiskFile, Io, Open, join};
-use crate::files::{FileError, RECORD_HEADER_BYTES, read_record, write_record};
+use crate::disk::{DiskError, DiskFile, Io, Open};
+use crate::files::{FileError, RECORD_HEADER_BYTES, RecordFile, read_record, write_record};
 
 pub(super) const DATA_SUFFIX: &str = ".seg";
 pub(super) const LISTING_SUFFIX: &str = ".idx";
@@ -40,28 +41,64 @@ pub(super) struct ListingFile {
 }
 
 impl Inner {
-    pub(super) fn segment_path(&self, segment: u32) -> String {
-        self.path(segment, DATA_SUFFIX)
-    }
-
-    pub(super) fn path(&self, segment: u32, suffix: &str) -> String {
-        join(&self.dir, &format!("{segment:08x}{suffix}"))
+    pub(super) fn open_file(
+        &self,
+        segment: u32,
+        suffix: &str,
+        how: Open,
+        io: Io,
+    ) -> Result<Arc<dyn DiskFile>, DiskError> {
+        let dir = self.dirs.of(segment)?;
+        dir.disk.open(&dir.path(segment, suffix), how, io)
     }
 
     pub(super) fn segment_file(&self, segment: u32) -> Result<Arc<dyn DiskFile>, DiskError> {
-        self.handles
-            .get(segment, || self.disk.open(&self.segment_path(segment), Open::Read, Io::Direct))
+        self.handles.get(segment, || self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Direct))
+    }
+
+    /// Every write to a segment's files goes through here, so that a failure takes its directory out of use.
+    pub(super) fn change<T>(
+        &self,
+        segment: u32,
+        change: impl FnOnce(&Dir) -> Result<T, DiskError>,
+    ) -> Result<T, DiskError> {
+        let dir = self.dirs.of(segment)?;
+        change(dir).inspect_err(|error| {
+            if !self.dirs.fail_for(dir, error) {
+                self.poison_if_final(error);
+            }
+        })
+    }
+
+    fn save_file(
+        &self,
+        segment: u32,
+        suffix: &str,
+        magic: [u8; 4],
+        payload: &[u8],
+    ) -> Result<(), DiskError> {
+        self.change(segment, |dir| {
+            write_record(&*dir.disk, &dir.path(segment, suffix), magic, VERSION, payload)
+        })
+    }
+
+    fn read_file(
+        &self,
+        segment: u32,
+        suffix: &str,
+        magic: [u8; 4],
+    ) -> Result<Option<RecordFile>, FileError> {
+        let dir = self.dirs.of(segment)?;
+        read_record(&*dir.disk, &dir.path(segment, suffix), magic, MAX_LISTING_FILE_BYTES)
     }
 
     /// Segment 4, end 8, entries. If that fails, the entries stay in memory.
     pub(super) fn save_listing(&self, segment: u32, end: u64) {
         let entries = read(&self.catalog).index.listing(segment);
         let payload = [&segment.to_le_bytes()[..], &end.to_le_bytes(), &entries].concat();
-        let path = self.path(segment, LISTING_SUFFIX);
-        match write_record(&*self.disk, &path, LISTING_MAGIC, VERSION, &payload) {
+        match self.save_file(segment, LISTING_SUFFIX, LISTING_MAGIC, &payload) {
             Ok(()) => write(&self.catalog).index.release(segment),
             Err(error) => {
-                self.poison_if_final(&error);
                 tracing::warn!(%error, segment, "no listing; it will be scanned at start");
             }
         }
@@ -74,17 +111,14 @@ impl Inner {
         if stat.is_some_and(|stat| std::mem::take(&mut stat.has_unsaved_leaves)) {
             let payload = catalog.index.encode_leaves(segment);
             drop(catalog);
-            let path = self.path(segment, LEAVES_SUFFIX);
-            if let Err(error) = write_record(&*self.disk, &path, LEAVES_MAGIC, VERSION, &payload) {
-                self.poison_if_final(&error);
+            if let Err(error) = self.save_file(segment, LEAVES_SUFFIX, LEAVES_MAGIC, &payload) {
                 tracing::warn!(%error, segment, "leaf marks were not saved");
             }
         }
     }
 
     pub(super) fn load_leaves(&self, segment: u32) {
-        let path = self.path(segment, LEAVES_SUFFIX);
-        match read_record(&*self.disk, &path, LEAVES_MAGIC, MAX_LISTING_FILE_BYTES) {
+        match self.read_file(segment, LEAVES_SUFFIX, LEAVES_MAGIC) {
             Ok(Some(record)) if record.version == VERSION => {
                 write(&self.catalog).index.decode_leaves(segment, &record.payload);
             }
@@ -95,15 +129,14 @@ impl Inner {
 
     /// From the length of a listing, which is not checked yet.
     pub(super) fn estimate_entries(&self, segment: u32) -> Option<usize> {
-        let file = self.disk.open(&self.path(segment, LISTING_SUFFIX), Open::Read, Io::Buffered);
+        let file = self.open_file(segment, LISTING_SUFFIX, Open::Read, Io::Buffered);
         Some(file.ok()?.len().ok()?.min(MAX_LISTING_FILE_BYTES) as usize / USUAL_ENTRY_BYTES)
     }
 
     /// The listing; `None` where it is absent, damaged or another segment's, so that the segment has
     /// to be scanned.
     pub(super) fn read_listing(&self, segment: u32) -> Result<Option<ListingFile>, DiskError> {
-        let path = self.path(segment, LISTING_SUFFIX);
-        let record = match read_record(&*self.disk, &path, LISTING_MAGIC, MAX_LISTING_FILE_BYTES) {
+        let record = match self.read_file(segment, LISTING_SUFFIX, LISTING_MAGIC) {
             Ok(Some(record)) if record.version == VERSION => record,
             Ok(_) => return Ok(None),
             Err(FileError::Disk(error)) if !error.is_unreadable() => return Err(error),
@@ -128,16 +161,13 @@ impl Inner {
         let mut payload = Vec::with_capacity(4 + units.len() * 4);
         payload.extend_from_slice(&segment.to_le_bytes());
         units.iter().for_each(|unit| payload.extend_from_slice(&unit.to_le_bytes()));
-        let path = self.path(segment, TOMBSTONES_SUFFIX);
-        write_record(&*self.disk, &path, TOMBSTONES_MAGIC, VERSION, &payload)
+        self.save_file(segment, TOMBSTONES_SUFFIX, TOMBSTONES_MAGIC, &payload)
     }
 
     /// The deleted records of a segment, or `None` where the file that names them is damaged: then they
     /// are back, as garbage for the next collection.
     pub(super) fn read_tombstones(&self, segment: u32) -> Result<Option<BTreeSet<u32>>, DiskError> {
-        let path = self.path(segment, TOMBSTONES_SUFFIX);
-        let record = match read_record(&*self.disk, &path, TOMBSTONES_MAGIC, MAX_LISTING_FILE_BYTES)
-        {
+        let record = match self.read_file(segment, TOMBSTONES_SUFFIX, TOMBSTONES_MAGIC) {
             Ok(Some(record)) => record,
             Ok(None) => return Ok(Some(BTreeSet::new())),
             Err(FileError::Disk(error)) => return Err(error),
@@ -153,18 +183,24 @@ impl Inner {
 
     /// Deletes a segment, durably, and then what described it.
     pub(super) fn remove_segment(&self, segment: u32) -> Result<(), DiskError> {
+        self.change(segment, |dir| {
+            let remove = |suffix| match dir.disk.remove(&dir.path(segment, suffix)) {
+                Err(error) if error.is_not_found() => Ok(()),
+                removed => removed,
+            };
+            remove(DATA_SUFFIX)?;
+            dir.disk.sync_dir(&dir.root)?;
+            OTHER_SUFFIXES.into_iter().try_for_each(remove)
+        })?;
+        self.forget_segment(segment);
+        Ok(())
+    }
+
+    pub(super) fn forget_segment(&self, segment: u32) {
+        self.dirs.forget(segment);
         self.handles.remove(segment);
         self.listings.remove(segment);
         lock(&self.untouched).forget(segment);
-        self.disk.remove(&self.segment_path(segment))?;
-        self.disk.sync_dir(&self.dir)?;
-        for suffix in OTHER_SUFFIXES {
-            match self.disk.remove(&self.path(segment, suffix)) {
-                Err(error) if !error.is_not_found() => return Err(error),
-                _ => {}
-            }
-        }
-        Ok(())
     }
 }
 

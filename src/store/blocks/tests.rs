@@ -4,6 +4,7 @@ mod behind;
 mod check;
 mod collect;
 mod crash;
+mod dirs;
 mod faults;
 mod full;
 mod index;

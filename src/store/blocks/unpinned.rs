@@ -105,6 +105,8 @@ impl BlockStore {
     /// # Errors
     /// See [`PutError`].
     pub fn keep_all(&self) -> Result<(), PutError> {
+        // Those of a failed directory would come back unprotected.
+        self.inner.check_dirs(0)?;
         for segment in self.segments() {
             let pages = read(&self.inner.catalog).index.pages(segment.number).len();
             for nth in 0..pages {

@@ -11,6 +11,8 @@ use std::sync::{Arc, MutexGuard};
 
 use super::format::{self, Entry, FRAME_HEADER_BYTES, FrameHeader, RECORD_UNIT_BYTES, position};
 use super::index::Slot;
+use super::segments::DATA_SUFFIX;
+use super::space::Free;
 use super::{BlockStore, Inner, Key, PutError, lock, read, write};
 use crate::disk::{
     ALIGN_BYTES, AlignedBuf, DiskError, DiskErrorKind, DiskFile, Io, Open, align_up,
@@ -69,6 +71,18 @@ impl Writer {
     /// The newest frame with blocks in it.
     pub(super) fn newest_sequence(&self) -> u64 {
         if self.frame.has_blocks() { self.frame.sequence } else { self.frame.sequence - 1 }
+    }
+
+    /// Drops the frames of these segments. Returns the bytes of the records that were in the one that fills.
+    pub(super) fn discard(&mut self, segments: &[u32]) -> u64 {
+        self.in_flight.take_if(|frame| segments.contains(&frame.segment));
+        if !segments.contains(&self.frame.segment) {
+            return 0;
+        }
+        let Frame { sequence, segment, buffer, .. } = &self.frame;
+        let (len, capacity) = (buffer.len(), buffer.len() + buffer.room());
+        self.frame = Frame::new(*sequence, segment + 1, 0, AlignedBuf::with_capacity(capacity));
+        (len - FRAME_HEADER_BYTES) as u64
     }
 
     /// The record at this place, if it has not reached the disk yet.
@@ -133,7 +147,9 @@ impl Inner {
                 Purpose::Put(handle) => {
                     match self.check_limits(&writer.frame, record_bytes) {
                         // While a segment is created or sealed, its preallocation looks like used space.
-                        Err(PutError::Reserved { .. }) if !awaits_flusher => {
+                        Err(PutError::Reserved { .. } | PutError::DirsFull { .. })
+                            if !awaits_flusher =>
+                        {
                             awaits_flusher = true;
                             continue;
                         }
@@ -195,7 +211,8 @@ impl Inner {
         let len = frame.buffer.len() as u64;
         let bytes = align_up(len + more) - if frame.has_blocks() { align_up(len) } else { 0 };
         let is_allowed = read(&self.catalog).excess_bytes + bytes <= REMOVAL_BYTES;
-        Ok((is_allowed && self.claim_room()? >= FREE_BYTES_MIN + len + bytes).then_some(bytes))
+        let free = self.emptiest_dir()?.map_or(0, |it| it.space.free_bytes);
+        Ok((is_allowed && free >= FREE_BYTES_MIN + len + bytes).then_some(bytes))
     }
 
     /// Refuses what would exceed the bound, or use the last of the disk. Room that the growing segment was given
@@ -208,37 +225,47 @@ impl Inner {
         let reserve = self.options.reserve_bytes;
         let end = frame.base + frame.buffer.len() as u64 + more;
         let (segment, allocated) = *lock(&self.allocated);
-        if reserve == 0 || (segment == frame.segment && end <= allocated) {
+        let is_single = self.registry.is_none();
+        if (reserve == 0 && is_single) || (segment == frame.segment && end <= allocated) {
             return Ok(());
         }
-        // The previous segment is cut to its length before this frame is written.
-        let returned = if segment == frame.segment { 0 } else { self.preallocated_bytes() };
-        let free = self.claim_room()?.saturating_add(returned);
         let wanted = self.wanted_bytes(more);
-        match free < reserve.saturating_add(wanted) {
-            true => Err(PutError::Reserved { free, reserve, wanted }),
-            false => Ok(()),
+        for dir in self.claim_room() {
+            let dir = dir?;
+            // The previous segment is cut to its length before this frame is written.
+            let free =
+                if segment == frame.segment { dir.space.free_bytes } else { dir.disk_bytes() };
+            if free >= reserve.saturating_add(wanted) && dir.allowed_bytes >= wanted {
+                return Ok(());
+            } else if is_single {
+                return Err(PutError::Reserved { free, reserve, wanted });
+            }
+        }
+        Err(PutError::DirsFull { wanted })
+    }
+
+    /// How long a segment may get. With several directories it ends with its preallocation, so that another can go on.
+    fn segment_bytes_max(&self, segment: u32) -> u64 {
+        let (open, allocated) = *lock(&self.allocated);
+        match &self.registry {
+            None => self.options.segment_bytes,
+            Some(_) if open == segment => allocated,
+            Some(_) => self.emptiest_dir().ok().flatten().map_or(0, |dir| self.capacity_in(dir)),
         }
     }
 
-    /// The unwritten rest of the open segment, which the file system counts as used.
-    pub(super) fn preallocated_bytes(&self) -> u64 {
-        let (segment, allocated) = *lock(&self.allocated);
-        let open = read(&self.catalog).segments.get(&segment).copied().filter(|it| !it.sealed);
-        open.map_or(0, |it| allocated.saturating_sub(it.bytes))
+    fn capacity_in(&self, dir: Free) -> u64 {
+        let mut bytes =
+            dir.usable_bytes(self.options.reserve_bytes).min(self.options.segment_bytes);
+        if self.registry.is_none() {
+            bytes = bytes.min(self.max_bytes().saturating_sub(read(&self.catalog).used_bytes));
+        }
+        bytes
     }
 
     /// The disk space that `more` bytes need: two frames may wait in memory for their write.
     pub(super) fn wanted_bytes(&self, more: u64) -> u64 {
         more.saturating_add(2 * self.options.frame_bytes as u64)
-    }
-
-    /// What is free on the file system once the neighbour has given way.
-    pub(super) fn claim_room(&self) -> Result<u64, DiskError> {
-        if let Some(neighbour) = self.neighbour.get() {
-            neighbour.give_way();
-        }
-        Ok(self.disk.space()?.free_bytes)
     }
 
     /// Whether `more` bytes, framed, keep within the bound.
@@ -306,7 +333,7 @@ impl Inner {
         let frame_bytes = frame.buffer.len() as u64;
         let end = frame.base + frame_bytes;
         let listing_bytes = read(&self.catalog).segment(frame.segment).listing_bytes;
-        let fits = end + self.options.frame_bytes as u64 <= self.options.segment_bytes
+        let fits = end + self.options.frame_bytes as u64 <= self.segment_bytes_max(frame.segment)
             && listing_bytes < MAX_LISTING_BYTES
             && !frame.is_last;
         let (segment, base) = if fits { (frame.segment, end) } else { (frame.segment + 1, 0) };
@@ -330,7 +357,10 @@ impl Inner {
         }
         let open = flusher.open.as_mut().expect("it was just opened");
         let before = open.file.version();
-        open.file.write_at(frame.base, frame.buffer.as_slice())?;
+        self.change(frame.segment, |dir| {
+            open.file.write_at(frame.base, frame.buffer.as_slice())?;
+            Ok(dir.used_bytes.fetch_add(frame.buffer.len() as u64, Ordering::Relaxed))
+        })?;
         let now = open.file.version();
         lock(&self.untouched).wrote(frame.segment, frame.base, before, now);
         open.end = frame.base + frame.buffer.len() as u64;
@@ -346,21 +376,30 @@ impl Inner {
     }
 
     fn create_segment(&self, frame: &Frame) -> Result<OpenSegment, DiskError> {
-        let path = self.segment_path(frame.segment);
-        let used = read(&self.catalog).used_bytes;
-        let spare = self.claim_room()?.saturating_sub(self.options.reserve_bytes);
-        let room = self.max_bytes().saturating_sub(used).min(self.options.segment_bytes).min(spare);
-        let capacity = room.max(frame.buffer.len() as u64).next_multiple_of(ALIGN_BYTES as u64);
-        let file = self.disk.open(&path, Open::Create, Io::Direct)?;
-        let prepared = file.preallocate(capacity).and_then(|()| self.disk.sync_dir(&self.dir));
-        if let Err(error) = prepared {
-            self.poison_if_final(&error);
-            if error.is_full() {
-                self.disk.remove(&path)?;
-            }
-            return Err(error);
-        }
         let number = frame.segment;
+        if let Some(registry) = &self.registry {
+            lock(registry).reserve(number).inspect_err(|error| self.poison_if_final(error))?;
+        }
+        // An earlier attempt may have left the file, and no two directories may have it.
+        if self.dirs.find(number).is_some() {
+            self.remove_segment(number)?;
+        }
+        let no_dir =
+            || DiskError::new("create", "a segment", std::io::ErrorKind::StorageFull.into());
+        let free = self.emptiest_dir()?.ok_or_else(no_dir)?;
+        let capacity = align_up(self.capacity_in(free).max(frame.buffer.len() as u64));
+        self.dirs.assign(number, free.at);
+        // Nothing may be written to the mount point of a disk that has gone.
+        self.dirs.probe(&self.dirs.all[free.at], Io::Buffered);
+        let file = self.change(number, |dir| {
+            let path = dir.path(number, DATA_SUFFIX);
+            let file = dir.disk.open(&path, Open::Create, Io::Direct)?;
+            let prepared = file.preallocate(capacity).and_then(|()| dir.disk.sync_dir(&dir.root));
+            if prepared.as_ref().is_err_and(DiskError::is_full) {
+                dir.disk.remove(&path)?;
+            }
+            prepared.map(|()| file)
+        })?;
         *lock(&self.allocated) = (number, capacity);
         self.handles.insert(number, Arc::clone(&file));
         Ok(OpenSegment { number, file, end: 0, synced_end: 0 })
@@ -369,9 +408,9 @@ impl Inner {
     /// Cuts a segment to its length, makes it durable and gives it its listing.
     pub(super) fn seal(&self, open: &OpenSegment) -> Result<(), DiskError> {
         let before = open.file.version();
-        open.file.set_len(open.end)?;
+        self.change(open.number, |_| open.file.set_len(open.end))?;
         lock(&self.untouched).wrote(open.number, open.end, before, open.file.version());
-        open.file.sync().inspect_err(|error| self.poison_if_final(error))?;
+        self.sync_segment(open.number, &*open.file)?;
         self.save_listing(open.number, open.end);
         self.save_leaves(open.number);
         // Last, because a sweep may delete it from now on.
@@ -424,7 +463,7 @@ impl Inner {
             *synced = newest;
             return self.check_usable();
         };
-        file.sync().inspect_err(|error| self.poison_if_final(error))?;
+        self.sync_segment(number, &*file)?;
         // A segment that was sealed on the way was synced by that, or poisoned the store.
         self.check_usable()?;
         *synced = newest;
@@ -435,10 +474,19 @@ impl Inner {
         Ok(())
     }
 
+    fn sync_segment(&self, segment: u32, file: &dyn DiskFile) -> Result<(), DiskError> {
+        // A file that was deleted with its directory can still be synced.
+        match self.change(segment, |dir| file.sync().map(|()| self.dirs.probe(dir, Io::Buffered))) {
+            // It was sealed and swept meanwhile, or its directory has failed, which callers check.
+            Err(error) if error.is_not_found() => Ok(()),
+            synced => synced.map(drop),
+        }
+    }
+
     pub(super) fn check_usable(&self) -> Result<(), PutError> {
         match self.poisoned.get() {
             Some(cause) => Err(PutError::Poisoned { cause: cause.clone() }),
-            None => Ok(()),
+            None => self.check_dirs(self.detached()),
         }
     }
 

@@ -145,10 +145,17 @@ impl Disk for RealDisk {
         })
     }
 
+    fn locate(&self, absolute: &str) -> (Arc<dyn Disk>, String) {
+        (Arc::new(Self { root: absolute.into(), spares: Arc::clone(&self.spares) }), String::new())
+    }
+
     fn space(&self) -> Result<Space, DiskError> {
         let stat = rustix::fs::statvfs(&self.root)
             .map_err(|errno| DiskError::new("measure", "", errno.into()))?;
+        let root =
+            fs::metadata(&self.root).map_err(|source| DiskError::new("measure", "", source))?;
         Ok(Space {
+            device: root.dev(),
             total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
             free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
         })

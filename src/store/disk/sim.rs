@@ -14,7 +14,7 @@ mod tests;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-pub use self::faults::{Aftermath, CrashReport, Full, Loss};
+pub use self::faults::{Aftermath, CrashReport, DirFault, Full, Loss};
 pub(crate) use self::faults::{NO_ROOM, SYNC_FAILED};
 use self::state::{Change, Node, State, Step};
 use super::{
@@ -166,11 +166,16 @@ impl Disk for SimDisk {
         state.finish(step, "sync directory", dir)
     }
 
+    /// The other disks of a machine are subdirectories, so that a crash takes all of them at one moment.
+    fn locate(&self, absolute: &str) -> (Arc<dyn Disk>, String) {
+        (Arc::new(self.clone()), absolute.trim_start_matches('/').to_owned())
+    }
+
     fn space(&self) -> Result<Space, DiskError> {
         let state = self.state();
         state.check_up("measure", "")?;
         let free_bytes = state.free_bytes();
-        Ok(Space { total_bytes: state.capacity_bytes, free_bytes })
+        Ok(Space { total_bytes: state.capacity_bytes, free_bytes, device: 0 })
     }
 
     fn lock(&self, path: &str) -> Result<Box<dyn DiskLock>, DiskError> {

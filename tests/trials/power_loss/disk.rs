@@ -185,6 +185,8 @@ impl State {
 impl Disk for PowerLossDisk {
     fn open(&self, path: &str, how: Open, _: Io) -> Result<Arc<dyn DiskFile>, DiskError> {
         check_path("open", path)?;
+        // The names that this process remembers are gone with an unmounted disk.
+        self.real.space()?;
         let mut state = self.state();
         let file = match (self.entry(&mut state, path)?, how) {
             (Some(Entry::Folder), _) => {
@@ -295,6 +297,16 @@ impl Disk for PowerLossDisk {
             Some(Entry::Folder) | None => false,
         });
         self.real.sync_dir(&folder.real)
+    }
+
+    fn locate(&self, absolute: &str) -> (Arc<dyn Disk>, String) {
+        let real = fs::metadata(absolute).ok().and_then(|_| RealDisk::new(absolute).ok());
+        let Some(disk) = real.and_then(|real| Self::new(real, Landing::Never, 0).ok()) else {
+            // It is missing or cannot be written, so nothing there can be lost.
+            return self.real.locate(absolute);
+        };
+        disk.state().chance = self.state().chance.fork();
+        (Arc::new(disk), String::new())
     }
 
     fn space(&self) -> Result<Space, DiskError> {

@@ -4,6 +4,7 @@ use super::*;
 
 fn figures(blocks: u64, leases: u64) -> StoreFigures {
     StoreFigures {
+        dirs: Vec::new(),
         blocks,
         block_bytes: 0,
         used_bytes: 0,

@@ -127,3 +127,31 @@ fn switched_off_it_asks_for_nothing() {
     Scrub::new(0, Progress::default()).step(5, Input::Look(segments), &mut effects);
     assert_eq!(effects, []);
 }
+
+#[test]
+fn fifty_terabytes_keep_their_interval_or_are_reported_late() {
+    const MONTH_MS: u64 = 30 * 86_400_000;
+    let segment = Segment { number: 1, bytes: 50_000_000_000_000 };
+    // Returns the share that is done after a fifth of the interval.
+    let run = |disk_bytes_ms: u64| {
+        let (mut scrub, mut now_ms, mut effects) =
+            (Scrub::new(MONTH_MS, Progress::default()), 0, vec![Effect::WakeAt(0)]);
+        while now_ms < MONTH_MS / 5 {
+            let input = match std::mem::take(&mut effects).pop().unwrap() {
+                Effect::Check(from) => {
+                    now_ms += scrub.piece_bytes() / disk_bytes_ms;
+                    let next = Some(Place { offset: from.offset + scrub.piece_bytes(), ..from });
+                    Input::Checked { next, found: Findings::default() }
+                }
+                Effect::WakeAt(at_ms) => {
+                    now_ms = at_ms;
+                    Input::Look(vec![segment])
+                }
+                Effect::Save => unreachable!(),
+            };
+            scrub.step(now_ms, input, &mut effects);
+        }
+        (scrub.progress().round.unwrap().percent(&[segment]), scrub.progress().late_ms.is_some())
+    };
+    assert_eq!([run(100_000), run(5_000)], [(20, false), (4, true)]);
+}

@@ -49,7 +49,8 @@ impl PinTracker {
                 }
             }),
             Input::Damaged { cid } => self.advance(&cid, |entry| {
-                if entry.local == Local::Complete {
+                // Nothing else keeps the rest of a root that the view does not have. It is reported again.
+                if entry.local == Local::Complete && !matches!(entry.want, Want::Unknown) {
                     entry.local = Local::Forgetting { again_ms: 0 };
                     entry.report_ms = 0;
                 }

@@ -104,6 +104,16 @@ impl Table {
         }
     }
 
+    pub(super) fn retain(&mut self, is_kept: impl Fn(u32) -> bool) {
+        for shard in &mut self.0 {
+            shard
+                .buckets
+                .iter_mut()
+                .for_each(|bucket| bucket.retain(|entry| is_kept(*entry as u32)));
+            shard.len = shard.buckets.iter().map(Vec::len).sum();
+        }
+    }
+
     #[cfg(test)]
     pub(super) fn heap_bytes(&self) -> usize {
         let buckets = self.0.iter().flat_map(|shard| &shard.buckets);

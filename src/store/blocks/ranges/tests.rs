@@ -72,7 +72,7 @@ fn a_write_by_somebody_else_is_reported_as_corruption() {
     let (directory, store, key, data) = store_with(LEN);
     store.get_range(key, 0..1).unwrap();
     let slot = store.inner.find(&key).unwrap().unwrap();
-    let path = directory.path().join(store.inner.segment_path(slot.segment));
+    let path = directory.path().join(store.inner.dirs.all[0].path(slot.segment, ".seg"));
     let file = std::fs::File::options().write(true).open(path).unwrap();
     let last = slot.offset() + record_len(&key, &slot) as u64 - 1;
     // File times may be as coarse as a timer tick.

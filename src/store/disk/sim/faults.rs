@@ -47,6 +47,17 @@ pub enum Full {
     Everything,
 }
 
+/// What has happened to the disk under one directory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DirFault {
+    /// Every operation ends with an I/O error.
+    Dead,
+    /// Only reads work.
+    ReadOnly,
+    /// Its files are not found.
+    Unmounted,
+}
+
 /// What a crash did to the unsynced part.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct CrashReport {
@@ -165,6 +176,14 @@ impl SimDisk {
         Ok(())
     }
 
+    /// Fails a directory after `n` more changes, or with `None` repairs it. A crash repairs nothing.
+    pub fn fail_dir_after(&self, n: u64, dir: &str, fault: Option<DirFault>) {
+        let mut state = self.state();
+        let from = state.changes + n;
+        state.failed_dirs.remove(dir);
+        state.failed_dirs.extend(fault.map(|fault| (dir.to_owned(), (fault, from))));
+    }
+
     /// Flips one bit of a file, as a decaying medium does.
     ///
     /// # Errors
@@ -182,6 +201,20 @@ impl SimDisk {
 }
 
 impl State {
+    pub(super) fn check_dir(&self, op: &'static str, path: &str) -> Result<(), DiskError> {
+        let fault = self.failed_dirs.get(path).or_else(|| self.failed_dirs.get(parent_of(path)));
+        let errno = match fault.filter(|(_, from)| self.changes >= *from) {
+            None => return Ok(()),
+            Some((DirFault::ReadOnly, _)) if matches!(op, "open" | "read" | "stat" | "list") => {
+                return Ok(());
+            }
+            Some((DirFault::ReadOnly, _)) => rustix::io::Errno::ROFS,
+            Some((DirFault::Dead, _)) => rustix::io::Errno::IO,
+            Some((DirFault::Unmounted, _)) => rustix::io::Errno::NOENT,
+        };
+        Err(DiskError::new(op, path, errno.into()))
+    }
+
     pub(super) fn check_readable(
         &self,
         path: &str,

@@ -136,6 +136,8 @@ pub(super) struct State {
     pub(super) full_at: Option<(u64, Full)>,
     /// File and offset of a byte that the device can't give back.
     pub(super) unreadable: Option<(u64, u64)>,
+    /// By directory: its fault, and the number of changes at which that begins.
+    pub(super) failed_dirs: BTreeMap<String, (super::DirFault, u64)>,
     pub(super) locks: BTreeSet<String>,
     stopped: bool,
     writes: u64,
@@ -159,6 +161,7 @@ impl State {
             capacity_bytes: 1 << 50,
             full_at: None,
             unreadable: None,
+            failed_dirs: BTreeMap::new(),
             locks: BTreeSet::new(),
             stopped: false,
             writes: 0,
@@ -192,7 +195,7 @@ impl State {
     }
 
     pub(super) fn check_up(&self, op: &'static str, path: &str) -> Result<(), DiskError> {
-        if self.stopped { Err(Self::down(op, path)) } else { Ok(()) }
+        if self.stopped { Err(Self::down(op, path)) } else { self.check_dir(op, path) }
     }
 
     fn down(op: &'static str, path: &str) -> DiskError {

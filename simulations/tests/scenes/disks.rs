@@ -1,0 +1,49 @@
+//! A disk with part of the only replica is away for a long time.
+
+use ipfs_kit_actors::api::AddOptions;
+use ipfs_kit_simulations::checkers::at_rest;
+use ipfs_kit_simulations::cluster::Cluster;
+use ipfs_kit_simulations::content::Content;
+use ipfs_kit_simulations::runner::play_scene;
+use ipfs_kit_simulations::scenarios::{LEECHER, client, convergence, jumps, story};
+use ipfs_kit_store::disk::DirFault;
+
+#[test]
+fn the_only_replica_is_reported_at_once_and_comes_back_with_its_disk() {
+    play_scene(16, async |stage| {
+        let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
+        cluster.borrow().world.hosts().iter().for_each(|host| host.disk.add_dirs().unwrap());
+        story::gather(stage).await?;
+        let options =
+            AddOptions { replicas_min: Some(1), replicas_max: Some(1), ..AddOptions::default() };
+        let adding = client::add(
+            &cluster,
+            &ledger,
+            LEECHER,
+            Content::of_size(stage.seed, 0, 5 << 20),
+            options,
+        );
+        let client::Added::Acknowledged(root) = stage.during(adding).await? else { panic!() };
+        stage.pass(60_000).await?;
+        let holder = |cluster: &Cluster| {
+            jumps::on_leader(cluster, |state| state.pins()[&root].read().pinned_on().next())
+        };
+        let node = holder(&cluster.borrow()).unwrap().unwrap();
+        let host = cluster.borrow().host_of(node).unwrap();
+        let disk = cluster.borrow().world.host(host).disk.clone();
+        disk.fail_dir(Some(DirFault::Unmounted));
+        let reported =
+            |cluster: &Cluster| holder(cluster)?.map_or(Ok(()), |it| Err(format!("{it} has it")));
+        stage.until("it is reported", 3_000, reported).await?;
+        stage.pass(600_000).await?;
+        assert_eq!((holder(&cluster.borrow()), cluster.borrow().ended()), (Ok(None), &[][..]));
+        disk.fail_dir(None);
+        stage
+            .until("it is back", convergence::REST_MS, |cluster| {
+                holder(cluster)?.ok_or("no".into())
+            })
+            .await?;
+        stage.until("rest", convergence::REST_MS, at_rest).await?;
+        client::read_back(stage, LEECHER, &root).await
+    });
+}

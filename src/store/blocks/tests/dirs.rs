@@ -1,0 +1,220 @@
+//! Several directories: limits, failures, draining, and crashes during all of them.
+
+use std::ops::Range;
+
+use super::*;
+use crate::disk::DirFault;
+use crate::files::write_atomic;
+
+const ALL: &[&str] = &["/a", "/b", "/c"];
+const FAULTS: [DirFault; 3] = [DirFault::Dead, DirFault::ReadOnly, DirFault::Unmounted];
+
+fn machine(seed: u64) -> SimDisk {
+    let disk = SimDisk::new(seed);
+    ALL.iter().for_each(|dir| crate::disk::create_dir_durable(&disk, &dir[1..]).unwrap());
+    disk
+}
+
+/// `PATH` or `PATH=KIB`.
+fn try_open(disk: &SimDisk, dirs: &[&str]) -> Result<BlockStore, OpenError> {
+    let spec = |text: &&str| match text.split_once('=') {
+        Some((path, kib)) => {
+            DirSpec { path: path.into(), max_bytes: Some(kib.parse::<u64>().unwrap() << 10) }
+        }
+        None => DirSpec::new(text),
+    };
+    let (store, report) = BlockStore::open_in(
+        port(disk),
+        "blocks",
+        Some(&Vec::from_iter(dirs.iter().map(spec))),
+        OPTIONS,
+    )?;
+    assert_eq!(report.damaged, []);
+    Ok(store)
+}
+
+fn restart(disk: &SimDisk, dirs: &[&str]) -> BlockStore {
+    disk.crash();
+    try_open(disk, dirs).unwrap()
+}
+
+fn upload(store: &BlockStore, range: Range<u64>) -> Result<(), PutError> {
+    let upload = store.for_upload();
+    upload.put_many(&blocks(range))?;
+    upload.sync()
+}
+
+fn drain(store: &BlockStore) -> Result<(), GcError> {
+    while store.drain_step()? {}
+    Ok(())
+}
+
+fn collect(store: &BlockStore, kept: Range<u64>) {
+    let mut session = store.begin_gc().unwrap();
+    kept.for_each(|n| _ = session.mark(block(n).0).unwrap());
+    session.sweep(&mut |_| SweepControl::Continue).unwrap();
+}
+
+fn used(store: &BlockStore) -> Vec<u64> {
+    store
+        .dirs()
+        .unwrap()
+        .iter()
+        .filter(|dir| dir.failure.is_none())
+        .map(|dir| dir.used_bytes)
+        .collect()
+}
+
+#[test]
+fn directories_fill_up_to_their_limits() {
+    let disk = machine(1);
+    let store = restart(&disk, &["/a=100", "/b=300", "blocks=200"]);
+    assert_eq!(store.stat().unwrap().free_bytes, 600 << 10);
+    let count =
+        (0..1000).find(|n| upload(&store, *n..n + 1).is_err_and(|it| it.is_full())).unwrap();
+    for (used, limit) in used(&store).into_iter().zip([100, 300, 200]) {
+        assert!((limit - 48..=limit).contains(&(used >> 10)), "{used} of {limit} KiB");
+    }
+    assert!(store.stat().unwrap().is_full);
+    collect(&store, 0..count / 2);
+    upload(&store, count..count + 10).unwrap();
+    let store = restart(&disk, &["/a", "/b", "blocks"]);
+    expect_blocks(&store, 0..count / 2);
+    assert_eq!(
+        store.stat().unwrap().free_bytes,
+        disk.space().unwrap().free_bytes,
+        "one file system"
+    );
+}
+
+#[test]
+fn a_crash_at_every_change_of_adding_and_draining_loses_nothing() {
+    let dirs = ["blocks=0", "/a", "/b"];
+    for stop in 0.. {
+        let disk = machine(stop);
+        upload(&open(&disk).0, 0..50).unwrap();
+        disk.stop_after(stop);
+        let store = try_open(&disk, &dirs).ok().filter(|store| upload(store, 50..80).is_ok());
+        let is_done = store.as_ref().is_some_and(|it| drain(it).is_ok() && it.is_intact());
+        let again = restart(&disk, &dirs);
+        drain(&again).unwrap();
+        assert!(again.is_intact());
+        expect_blocks(&restart(&disk, &dirs[1..]), 0..if store.is_some() { 80 } else { 50 });
+        if is_done {
+            return assert!(stop > 50);
+        }
+    }
+}
+
+#[test]
+fn a_disk_that_fails_at_any_change_takes_only_its_blocks_and_brings_them_back() {
+    for (at, fault) in (0..90).flat_map(|at| FAULTS.map(|fault| (at, fault))) {
+        let disk = machine(at);
+        upload(&restart(&disk, ALL), 0..60).unwrap();
+        disk.crash();
+        disk.fail_dir_after(at, "b", Some(fault));
+        let store = try_open(&disk, ALL).unwrap();
+        for from in (60..240).step_by(10) {
+            if upload(&store, from..from + 10).is_err() {
+                store.probe_dirs();
+                upload(&store, from..from + 10).unwrap();
+            }
+        }
+        store.probe_dirs();
+        assert!(store.dir_failure().unwrap().starts_with("/b: ") && store.has_unchecked_loss());
+        let left = Vec::from_iter((0..240).filter_map(|n| store.get(block(n).0).unwrap()));
+        let stat = store.stat().unwrap();
+        assert!((120..240).contains(&left.len()) && store.failure().is_none());
+        assert_eq!(
+            (stat.blocks, stat.block_bytes, stat.used_bytes, stat.damaged),
+            (left.len() as u64, left.concat().len() as u64, used(&store).iter().sum(), 0)
+        );
+        // Some are fetched again, and then exist twice.
+        upload(&restart(&disk, ALL), 0..40).unwrap();
+        disk.fail_dir_after(0, "b", None);
+        collect(&restart(&disk, ALL), 0..240);
+        expect_blocks(&restart(&disk, ALL), 0..240);
+    }
+}
+
+#[test]
+fn the_numbers_of_an_absent_disk_are_not_used_again() {
+    let disk = machine(1);
+    upload(&restart(&disk, &["/a"]), 0..30).unwrap();
+    disk.fail_dir_after(0, "a", Some(DirFault::Unmounted));
+    upload(&restart(&disk, &["/b"]), 30..60).unwrap();
+    disk.fail_dir_after(0, "a", None);
+    expect_blocks(&restart(&disk, ALL), 0..60);
+}
+
+#[test]
+fn work_that_spans_a_failure_fails() {
+    let disk = machine(1);
+    let store = restart(&disk, ALL);
+    let (open, mut session) = (store.for_upload(), store.begin_gc().unwrap());
+    open.put_many(&blocks(0..90)).unwrap();
+    disk.fail_dir_after(0, "b", Some(DirFault::Dead));
+    // A reader finds out.
+    assert!((0..90).any(|n| store.get(block(n).0).unwrap().is_none()));
+    assert!(matches!(open.sync(), Err(PutError::DirFailed { .. })));
+    assert!(session.sweep(&mut |_| SweepControl::Continue).is_err() && store.keep_all().is_err());
+    session.note_roots_checked();
+    assert!(store.has_unchecked_loss());
+    upload(&store, 0..90).unwrap();
+}
+
+#[test]
+fn a_write_to_a_wiped_disk_is_not_acknowledged() {
+    let disk = machine(1);
+    let store = restart(&disk, &["/a"]);
+    upload(&store, 0..1).unwrap();
+    disk.list("a").unwrap().iter().for_each(|it| disk.remove(&format!("a/{}", it.name)).unwrap());
+    disk.sync_dir("a").unwrap();
+    assert!(upload(&store, 1..2).is_err());
+    assert!(upload(&restart(&disk, &["/a"]), 1..2).unwrap_err().is_full());
+    assert_eq!(disk.list("a").unwrap(), []);
+    write_atomic(&disk, &format!("a/{MARKER}"), b"").unwrap();
+    let store = restart(&disk, &["/a"]);
+    assert!(upload(&store, 1..2).is_ok() && store.has_unchecked_loss());
+}
+
+#[test]
+fn a_block_stays_where_it_was_if_the_disk_that_it_moves_to_fails() {
+    for at in 0..8 {
+        let disk = machine(at);
+        upload(&restart(&disk, &["/a"]), 0..15).unwrap();
+        let store = restart(&disk, &["/a=0", "/b"]);
+        disk.fail_dir_after(at + 4, "b", Some(DirFault::Dead));
+        assert!(drain(&store).is_err());
+        store.probe_dirs();
+        collect(&store, 0..15);
+        expect_blocks(&store, 0..15);
+        assert!(drain(&store).is_err() && store.drain_failure().unwrap().contains("no space"));
+    }
+}
+
+#[test]
+fn a_list_that_would_lose_or_mix_up_blocks_is_refused() {
+    let disk = machine(1);
+    let refused = |dirs: &[&str], text: &str| {
+        let error = try_open(&disk, dirs).unwrap_err().to_string();
+        assert!(error.contains(text), "{error}");
+    };
+    upload(&open(&disk).0, 0..10).unwrap();
+    refused(&["/a"], "blocks: it still has blocks");
+    upload(&restart(&disk, &["blocks", "/a"]), 10..60).unwrap();
+    refused(&["blocks"], "/a: it still has blocks");
+    refused(&["blocks", "/a", "/typo"], "/typo: it cannot be initialised");
+    refused(&["blocks", "/a", "//a"], "two paths");
+    write_atomic(&disk, "b/notes.tmp", b"mine").unwrap();
+    refused(&["blocks", "/a", "/b"], "/b: it is neither empty");
+    write_atomic(&disk, &format!("b/{MARKER}"), b"another node").unwrap();
+    refused(&["blocks", "/a", "/b"], "/b: it is neither empty");
+    expect_blocks(&open(&disk).0, 0..60);
+    for (path, bytes) in disk.dump().iter().filter(|(path, _)| path.starts_with("a/")) {
+        write_atomic(&disk, &path.replacen('a', "c", 1), bytes).unwrap();
+    }
+    refused(&["blocks", "/a", "/c"], "same segment files as /a");
+    disk.fail_dir_after(0, "a", Some(DirFault::Unmounted));
+    expect_blocks(&restart(&disk, &["blocks", "/c"]), 0..60);
+}

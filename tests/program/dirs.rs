@@ -1,0 +1,76 @@
+//! `storage.dirs`: disks are added, drained, unmounted and wiped.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::harness::{Node, Place, add, text, up_ends};
+
+const DIRS: &str = "IPFS_KIT_STORAGE_DIRS";
+
+/// The setting for two new directories.
+fn two_disks(place: &Place) -> String {
+    ["a", "b"]
+        .map(|name| {
+            fs::create_dir(place.path(name)).unwrap();
+            format!("{}=32MiB", text(&place.path(name)))
+        })
+        .join(",")
+}
+
+/// More than one of them takes.
+fn content() -> String {
+    (0..36_000).map(|line| format!("{line:999}\n")).collect()
+}
+
+#[tokio::test]
+async fn the_data_directory_is_drained_into_new_disks() {
+    let place = Place::new();
+    let (node, disks) = (place.node("n", &[]).await, two_disks(&place));
+    let root = add(&node, &place.file("file", content()), &[]).await;
+    let folder = node.stopped().await;
+    up_ends(&folder, &[(DIRS, &disks)]).await.refused(
+        2,
+        "E_CONFIG",
+        &["still has blocks", "=drain"],
+    );
+    let node = Node::up(&folder, &[(DIRS, &format!("blocks=drain,{disks}"))]).await;
+    node.until(&["store", "dirs"], |dirs| dirs[0]["state"] == "drained").await;
+    let node = Node::up(&node.folder_after_kill().await, &[(DIRS, &disks)]).await;
+    assert!(node.says(&["cat", &root]).await == content());
+}
+
+#[tokio::test]
+async fn garbage_collection_keeps_what_an_unmounted_disk_links_to() {
+    let place = Place::new();
+    let disks = two_disks(&place);
+    let mut node = place.node_with("n", &[], &[(DIRS, &disks)]).await;
+    let root = add(&node, &place.file("file", content()), &[]).await;
+    for name in ["a", "b"] {
+        fs::rename(place.path(name), place.path("away")).unwrap();
+        node.until(&["pin", "status", &root], |pin| pin["status"] == "failed").await;
+        node = Node::up(&node.folder_after_kill().await, &[(DIRS, &disks)]).await;
+        assert!(node.json(&["status"]).await["warnings"].to_string().contains("not mounted"));
+        while node.run(&["store", "gc"]).await.stderr.contains("E_BUSY") {}
+        fs::rename(place.path("away"), place.path(name)).unwrap();
+        node = Node::up(&node.folder_after_kill().await, &[(DIRS, &disks)]).await;
+        assert!(node.says(&["cat", &root]).await == content());
+        node.until(&["pin", "status", &root], |pin| pin["status"] == "pinned").await;
+    }
+}
+
+#[tokio::test]
+async fn a_worker_fetches_again_what_a_wiped_disk_had() {
+    let place = Place::new();
+    let (master, disks) = (place.master("m").await, two_disks(&place));
+    let worker =
+        Node::up(&place.worker("w", &master).await.stopped().await, &[(DIRS, &disks)]).await;
+    add(&master, &place.file("file", &content()[..5_000_000]), &["--replicas", "2"]).await;
+    let has_it =
+        |dir: &Value| dir["state"] == "active" && dir["used_bytes"].as_u64() > Some(5_000_000);
+    let dirs = worker.json(&["store", "dirs"]).await;
+    let at = usize::from(has_it(&dirs[1]));
+    fs::remove_dir_all(dirs[at]["path"].as_str().unwrap()).unwrap();
+    worker.until(&["store", "stat"], |stat| has_it(&stat["dirs"][1 - at])).await;
+    master.until(&["status"], |it| it["warnings"].to_string().contains("has failed")).await;
+}
