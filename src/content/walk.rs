@@ -16,12 +16,13 @@ mod frontier;
 #[cfg(test)]
 mod tests;
 
-/// How far a walk remembers leaves, which are raw blocks and many.
+/// How far a walk remembers leaves, which are blocks without links, and many.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LeafMemory {
     /// Every leaf is named once; about 45 bytes of memory for each.
     All,
-    /// The first so many distinct leaves are named once, later ones as often as they are linked.
+    /// The first so many distinct raw blocks, and as many other leaves, are named once,
+    /// later ones as often as they are linked.
     First(usize),
 }
 
@@ -78,6 +79,8 @@ pub struct DagWalk {
     in_flight: BTreeSet<Cid>,
     seen_nodes: BTreeSet<[u8; 32]>,
     seen_leaves: BTreeSet<[u8; 32]>,
+    /// How many visited nodes have turned out to be leaves, as those of CIDv0 files do.
+    linkless: usize,
     leaf_limit: usize,
     totals: WalkTotals,
 }
@@ -102,6 +105,7 @@ impl DagWalk {
             in_flight: BTreeSet::new(),
             seen_nodes: BTreeSet::new(),
             seen_leaves: BTreeSet::new(),
+            linkless: 0,
             leaf_limit,
             totals: WalkTotals::default(),
         };
@@ -183,6 +187,10 @@ impl DagWalk {
             self.frontier.push(cid, &links);
             self.totals.links += links.len() as u64;
             self.totals.nodes += 1;
+            self.linkless += usize::from(links.is_empty());
+            if links.is_empty() && self.linkless > self.leaf_limit {
+                self.forget(cid);
+            }
         }
         self.in_flight.remove(cid);
         self.totals.bytes += block.map_or(0, <[u8]>::len) as u64;

@@ -286,3 +286,17 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn remembers_a_limited_number_of_leaves_that_are_not_raw() {
+    let store = MemoryStore::default();
+    let params = ImportParams {
+        chunk_len_bytes: 2,
+        leaves: crate::profile::LeafFormat::DagPb,
+        ..ImportParams::default()
+    };
+    let mut tree = TreeBuilder::new(params, Hashing::Inline, &store).unwrap();
+    tree.add_file(b"f", &Vec::from_iter((0..1000_u16).flat_map(u16::to_le_bytes))[..]).unwrap();
+    let mut walk = DagWalk::new([tree.finish().unwrap().cid], LeafMemory::First(10)).unwrap();
+    assert_eq!((walk_all(&store, &mut walk, 7).len(), walk.seen_nodes.len()), (1002, 12));
+}
