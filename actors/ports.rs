@@ -141,7 +141,7 @@ pub type ApartTask = Box<dyn FnOnce() -> LocalBoxFuture<'static, ()> + Send>;
 pub enum WorkLane {
     /// The Raft log: one batch after the other.
     Log,
-    /// Small files: views, journals, checkpoints.
+    /// Small files: views, journals, manifests.
     Files,
     /// Blocks: imports, transfers, GC; several at a time.
     Bulk,

@@ -164,7 +164,13 @@ pub fn many_pins(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
                     new.json(&["call", "metrics", "{}"])?["cluster"]["raft"]["applied"].as_u64(),
                 )
             };
-            wait("the new master catches up", || Ok(applied()? >= Some(index)))?;
+            while applied().ok().flatten() < Some(index) {
+                anyhow::ensure!(
+                    begun.elapsed().as_secs() < 600,
+                    "the new master has not caught up"
+                );
+                std::thread::sleep(std::time::Duration::from_secs(1));
+            }
             anyhow::Ok((checkpoint_s, begun.elapsed().as_secs_f64(), new))
         });
         while !work.is_finished() {

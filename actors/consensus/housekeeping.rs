@@ -11,7 +11,7 @@ use ipfs_kit_core::command::{Command, Entry, Op};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::{Liveness, Member, RaftStanding, Role};
 use ipfs_kit_core::proto::Request;
-use ipfs_kit_store::checkpoint::CheckpointMeta;
+use ipfs_kit_store::checkpoint::{CheckpointMeta, CheckpointWriter};
 use ipfs_kit_store::raft_log;
 
 use super::requests::Taken;
@@ -267,8 +267,15 @@ impl Task {
         let checkpoints = Arc::clone(&self.deps.checkpoints);
         let (executor, jobs) = (Arc::clone(&self.deps.executor), self.jobs.clone());
         self.ctx.task("checkpoint", deadlines::DISK, async move {
-            let save = move || super::snapshots::save(&checkpoints, meta, &snapshot);
-            let Ok(saved) = work(&*executor, WorkLane::Bulk, save).await else { return };
+            let write = move || {
+                let mut writer = CheckpointWriter::new(checkpoints, meta)?;
+                snapshot.save(|bytes| writer.push(bytes)).map(|()| writer)
+            };
+            let Ok(written) = work(&*executor, WorkLane::Bulk, write).await else { return };
+            // A node that stops waits for this lane before it unlocks its data directory.
+            let Ok(saved) = work(&*executor, WorkLane::Files, || written?.finish()).await else {
+                return;
+            };
             let result = saved.map(|manifest| super::snapshots::to_raft(&manifest, conf, source));
             // Nobody hears it when the task has just ended; the checkpoint is found at the next start.
             let _ = jobs.send(Job::CheckpointWritten(result)).await;
@@ -277,6 +284,11 @@ impl Task {
 
     pub(super) fn finish(&mut self, job: Job) -> Result<(), ConsensusError> {
         match job {
+            // A snapshot from the leader has overtaken it.
+            Job::CheckpointWritten(Ok(manifest)) if manifest.index < self.checkpoint_index => {
+                self.checkpointing = false;
+                self.give_checkpoints();
+            }
             Job::CheckpointWritten(Ok(manifest)) => {
                 self.checkpointing = false;
                 self.checkpoint_index = manifest.index;

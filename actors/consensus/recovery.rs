@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ipfs_kit_consensus as raft;
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::state::ClusterState;
+use ipfs_kit_core::state::{ClusterState, Loader};
 use ipfs_kit_store::checkpoint::{CheckpointMeta, Checkpoints, Manifest};
 use ipfs_kit_store::raft_log::{self, RaftLog, RaftLogError};
 use tokio::sync::mpsc;
@@ -15,7 +15,7 @@ use super::housekeeping::Leadership;
 use super::log_view::StoredLog;
 use super::recovery_error::RecoveryError;
 use super::requests::Requests;
-use super::snapshots::{load, save, to_raft};
+use super::snapshots::{load_with, save, to_raft};
 use super::timekeeping::Timekeeping;
 use super::{Deps, Task, Told, raft_id};
 use crate::supervision::TaskCtx;
@@ -69,7 +69,7 @@ pub(super) fn recover(deps: Deps, ctx: TaskCtx) -> Result<Task, RecoveryError> {
     let mut applied_term = 0;
     if let Some(checkpoint) = &loaded.checkpoint {
         let manifest = checkpoint.manifest();
-        state = load(checkpoint)?;
+        state = load_with(checkpoint, deps.handle.state.read(Loader::replacing))?;
         recovered.conf = raft::ConfState::decode(manifest.conf_state.clone())?;
         recovered.applied = manifest.applied_index;
         recovered.checkpoint = Some(to_raft(manifest, recovered.conf.clone(), raft_id(deps.node)));
@@ -83,7 +83,7 @@ pub(super) fn recover(deps: Deps, ctx: TaskCtx) -> Result<Task, RecoveryError> {
     recovered.tail = if suspect { raft::LogTail::Suspect } else { raft::LogTail::Whole };
     let checkpoint_index = recovered.applied;
     let conf = recovered.conf.clone();
-    deps.handle.state.write(|shared| *shared = state);
+    drop(deps.handle.state.write(|shared| std::mem::replace(shared, state)));
     let core = raft::RaftCore::new(config(&deps), recovered, StoredLog(deps.log.clone()))?;
     let (jobs, job_results) = mpsc::channel(JOBS_MAX);
     Ok(Task {

@@ -65,7 +65,10 @@ pub fn load(checkpoint: &Checkpoint) -> Result<ClusterState, RecoveryError> {
     load_with(checkpoint, Loader::default())
 }
 
-fn load_with(checkpoint: &Checkpoint, mut loader: Loader) -> Result<ClusterState, RecoveryError> {
+pub(super) fn load_with(
+    checkpoint: &Checkpoint,
+    mut loader: Loader,
+) -> Result<ClusterState, RecoveryError> {
     let mut reader = checkpoint.reader();
     let mut buffer = vec![0; 256 * 1024];
     loop {

@@ -30,6 +30,8 @@ pub struct Loaded {
     pub unreadable: Option<(Instant, Failure)>,
     /// When it was last needed.
     pub used: Instant,
+    /// Whether a query has used it since the last flush.
+    pub is_queried: bool,
 }
 
 impl Loaded {
@@ -38,7 +40,7 @@ impl Loaded {
         let used = Instant::now();
         let unreadable = read.as_ref().err().map(|failure| (used, failure.clone()));
         let stored = read.unwrap_or_default();
-        Self { head, current: stored.clone(), stored, unreadable, used }
+        Self { head, current: stored.clone(), stored, unreadable, used, is_queried: false }
     }
 }
 

@@ -127,6 +127,8 @@ pub struct ClusterState {
     pub(crate) counters: counts::PinCounters,
     /// The slots of the pins that are known never to have had a complete replica.
     never_complete: roaring::RoaringBitmap,
+    /// Derived: the slots of the pins whose metadata names a remote, whether or not that exists.
+    naming_remotes: roaring::RoaringBitmap,
     /// Derived: pins by their end.
     pub(crate) expiries: BTreeSet<(u64, Cid)>,
     /// Derived: the latest events.

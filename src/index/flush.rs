@@ -33,7 +33,7 @@ pub struct Flush {
 }
 
 impl Flush {
-    /// Begins with a shard's segments and, from one moment of the state, their tail and their [`Shard::pending`] roots.
+    /// Begins with a shard's segments, their tail and, read no earlier than that, their [`Shard::pending`] roots.
     pub fn new(stored: Shard, tail: Tail, mut pending: Vec<Listed>) -> Self {
         pending.retain(|root| !tail.is_whole && root.stamp.version <= stored.version);
         Self { stored, tail, pending, described: BTreeMap::new(), room_bytes: 0 }

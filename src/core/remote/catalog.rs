@@ -151,6 +151,8 @@ pub struct Catalog {
     used: BTreeMap<PackId, (u64, u64)>,
     /// Derived from the pins, like those below. They are the same on every master, whether or not it has restarted.
     wanted: BTreeMap<Cid, Wanted>,
+    /// Those without a copy.
+    pending: BTreeSet<Cid>,
     /// Pins to upload.
     due: Queues,
     /// Pins whose stored copies have to be checked.
@@ -172,6 +174,7 @@ impl Catalog {
             revision: 0,
             used: BTreeMap::new(),
             wanted: BTreeMap::new(),
+            pending: BTreeSet::new(),
             due: Queues::default(),
             unchecked: Queues::default(),
             obsolete: BTreeSet::new(),
@@ -316,8 +319,7 @@ impl Catalog {
         RemoteUsage {
             remote: self.remote.clone(),
             stored_pins: (self.copies.len() - damaged_pins) as u64,
-            pending_pins: self.wanted.keys().filter(|it| !self.copies.contains_key(it)).count()
-                as u64,
+            pending_pins: self.pending.len() as u64,
             damaged_pins: damaged_pins as u64,
             packs: self.packs.len() as u64,
             bytes: self.packs.values().map(|pack| pack.files.bytes).sum(),
@@ -345,6 +347,7 @@ impl Catalog {
 
     fn derive(&mut self, root: &Cid) {
         let (wanted, copy) = (self.wanted.get(root).copied(), self.copies.get(root));
+        set_member(&mut self.pending, root, wanted.is_some() && copy.is_none());
         let is_obsolete = wanted.is_none() && copy.is_none() && self.registered.contains_key(root);
         if let Some(Wanted { class, is_ready, awaits_check }) = wanted {
             let is_outdated = |copy| self.has_pack_in(copy, |state| state != PackState::Stored);

@@ -260,7 +260,7 @@ type Place = (Constraint, u16, u16);
 #[derive(Clone, Default, Debug)]
 pub(super) struct ClaimCounters {
     /// Roots that only the index or only mutable files claim.
-    internal: RoaringBitmap,
+    pub(super) internal: RoaringBitmap,
     /// Roots that [`Visibility::Shared`] does not show.
     private: RoaringBitmap,
     /// Roots with placement constraints, once for each of their placements.

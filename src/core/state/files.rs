@@ -47,7 +47,13 @@ impl ClusterState {
     }
 
     pub(super) fn files_only_count(&self) -> usize {
-        self.claims.roots.values().filter(|claimed| is_files_only(claimed)).count()
+        let internal = self
+            .claims
+            .counters
+            .internal
+            .iter()
+            .filter_map(|slot| self.claims.roots.get(&super::Slot(slot)));
+        internal.filter(|claimed| is_files_only(claimed)).count()
     }
 
     pub(super) fn judge_stage(&self, owner: Owner, claim: &PlacedClaim) -> Result<(), Refusal> {

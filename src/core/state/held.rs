@@ -6,6 +6,7 @@ use super::pins::Slot;
 use super::{ClusterState, Pins};
 use crate::id::{Cid, NodeId};
 use crate::pin::{Pin, SharedPin};
+use crate::remote::marks;
 
 /// What one member is asked to hold.
 #[derive(Clone, Default, Debug)]
@@ -53,7 +54,7 @@ impl HeldPins {
     /// In the order of their roots.
     pub(crate) fn after(&self, root: Option<&Cid>) -> impl Iterator<Item = &SharedPin> {
         let Self(pins, Holdings(held)) = self;
-        pins.slots_after(root).filter(|slot| held.contains(slot.0)).filter_map(|slot| pins.at(slot))
+        pins.some_after(held, root)
     }
 }
 
@@ -75,6 +76,9 @@ impl ClusterState {
         for node in pin.replicas.keys() {
             self.holdings.entry(*node).or_default().0.insert(slot.0);
         }
+        if marks::remotes(&pin.spec.metadata).next().is_some() {
+            self.naming_remotes.insert(slot.0);
+        }
         if let Some(at_ms) = pin.spec.expires_ms {
             self.expiries.insert((at_ms, pin.spec.cid.clone()));
         }
@@ -93,6 +97,9 @@ impl ClusterState {
                     self.counters.forget(*node);
                 }
             }
+        }
+        if new.is_none_or(|new| marks::remotes(&new.spec.metadata).next().is_none()) {
+            self.naming_remotes.remove(slot.0);
         }
         let end_ms = |pin: &Pin| pin.spec.expires_ms;
         if let Some(at_ms) = end_ms(pin).filter(|at_ms| new.and_then(end_ms) != Some(*at_ms)) {

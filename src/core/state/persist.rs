@@ -143,6 +143,7 @@ impl ClusterState {
             never_complete: self.never_complete.clone(),
             holdings: Default::default(),
             counters: Default::default(),
+            naming_remotes: Default::default(),
             expiries: Default::default(),
             events: Default::default(),
             ..*self
@@ -323,6 +324,14 @@ impl ClusterState {
             out.extend_from_slice(bytes);
             Ok::<(), std::convert::Infallible>(())
         });
+        #[cfg(test)]
+        {
+            let mut rest = &out[..];
+            let same = self.save(|bytes| {
+                rest.split_off(..bytes.len()).filter(|it| *it == bytes).map(drop).ok_or(())
+            });
+            assert!(same.is_ok(), "the snapshot lacks something that is saved");
+        }
         out
     }
 

@@ -6,6 +6,8 @@
 use std::iter;
 use std::ops::{Bound, Index};
 
+use roaring::RoaringBitmap;
+
 use crate::cow::{CowMap, CowVec};
 use crate::id::Cid;
 use crate::pin::SharedPin;
@@ -80,7 +82,24 @@ impl Pins {
         self.slots_after(root).filter_map(|slot| self.at(slot))
     }
 
-    /// The numbers of those pins. It reads hardly any of them.
+    /// [`Pins::after`] for the pins with these numbers.
+    pub(super) fn some_after(
+        &self,
+        slots: &RoaringBitmap,
+        root: Option<&Cid>,
+    ) -> impl Iterator<Item = &SharedPin> {
+        // Sorting a few costs less than passing all the others.
+        let (mut few, are_few) = (Vec::new(), slots.len() < self.len() as u64 / 256);
+        if are_few {
+            few.extend(slots.iter().filter_map(|slot| self.at(Slot(slot))));
+            few.retain(|pin| Some(pin.root()) > root.map(Cid::as_bytes));
+            few.sort_unstable_by_key(|pin| pin.root());
+        }
+        let many = (!are_few).then(|| self.slots_after(root)).into_iter().flatten();
+        many.filter(|slot| slots.contains(slot.0)).filter_map(|slot| self.at(slot)).chain(few)
+    }
+
+    /// The numbers of the pins behind a root. It reads hardly any of them.
     pub(super) fn slots_after(&self, root: Option<&Cid>) -> impl Iterator<Item = Slot> {
         let root_of = |slot: &Slot| self.at(*slot).map(SharedPin::root);
         let from =

@@ -257,12 +257,17 @@ impl ClusterState {
         }
     }
 
-    /// After loading, and for a new remote. It reads every pin.
+    /// After loading, and for a new remote.
     pub(super) fn derive_remotes(&mut self) {
         if self.remotes.is_empty() {
             return;
         }
-        for pin in self.pins.values().map(SharedPin::read) {
+        for pin in self
+            .naming_remotes
+            .iter()
+            .filter_map(|slot| self.pins.at(super::Slot(slot)))
+            .map(SharedPin::read)
+        {
             let facts = facts(self, &pin);
             self.remotes.derive(&pin.spec.cid, Some(facts));
         }

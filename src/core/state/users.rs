@@ -1,7 +1,5 @@
 //! What named users have in the state: their quotas, their removal, and the audit log.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 
 use super::ClusterState;
@@ -34,7 +32,7 @@ impl ClusterState {
     }
 
     /// The pins behind a root that a listing has to look at, in order. For a named user these are only the user's, so
-    /// that a page neither scans the pins of others nor returns one of their roots as its cursor.
+    /// that a page neither reads the pins of others nor returns one of their roots as its cursor.
     pub fn pins_to_list(
         &self,
         visibility: Visibility,
@@ -42,15 +40,12 @@ impl ClusterState {
     ) -> impl Iterator<Item = &SharedPin> {
         let (all, own) = match visibility {
             Visibility::Only(user) => {
-                let roots = self.roots_of(Owner::User(user));
-                let behind = roots.filter(|root| after.is_none_or(|after| root > after));
-                (None, behind.collect::<BTreeSet<Cid>>())
+                let ledger = self.claims.ledgers.get(&Owner::User(user));
+                (None, ledger.map(|it| self.pins.some_after(it.slots(), after)))
             }
-            Visibility::All | Visibility::Shared => (Some(self.pins.after(after)), BTreeSet::new()),
+            Visibility::All | Visibility::Shared => (Some(self.pins.after(after)), None),
         };
-        all.into_iter()
-            .flatten()
-            .chain(own.into_iter().filter_map(move |root| self.pins.get(&root)))
+        all.into_iter().flatten().chain(own.into_iter().flatten())
     }
 
     /// The current root of a user's mutable files.

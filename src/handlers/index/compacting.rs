@@ -37,6 +37,8 @@ const DESCRIBE_FOR: Duration = Duration::from_secs(3);
 
 /// How long a holder may take for one answer.
 const ANSWER_WITHIN: Duration = DESCRIBE_WITHIN.saturating_mul(2);
+/// A larger shard stays in memory after a flush only for queries.
+const RESIDENT_BYTES_MAX: u64 = 16 << 20;
 
 /// One step; see [`ShardWork`].
 pub(crate) async fn shard_step(
@@ -54,7 +56,12 @@ pub(crate) async fn shard_step(
     if work == ShardWork::Verify {
         return verify_shard(ctx, shard, head).await;
     }
+    let is_queried =
+        ctx.shards.lock(shard).await.as_mut().is_some_and(|it| std::mem::take(&mut it.is_queried));
     let done = write_shard(ctx, shard, head, work).await;
+    if !is_queried && done.as_ref().is_ok_and(|it| it.stored_bytes > RESIDENT_BYTES_MAX) {
+        ctx.shards.lock(shard).await.take_if(|it| !it.is_queried);
+    }
     let problem = done.as_ref().err().filter(|failure| failure.code != NOT_LEADER);
     ctx.shards.problems.write(|all| all[shard.number()] = problem.map(|it| it.message.clone()));
     done
@@ -79,11 +86,15 @@ async fn write_shard(
         ShardWork::Rebuild => Shard::default(),
         _ => segments_to_extend(ctx, shard, &from, is_lost).await?,
     };
-    let (pending, stored) = index_work(ctx, move || Ok((stored.pending()?, stored))).await?;
-    let flush = state.read(|state| {
-        let pending = pending.iter().filter_map(|root| state.listed(root)).collect();
-        Flush::new(stored.clone(), state.tail(shard, stored.version), pending)
-    });
+    let (state, base) = (state.clone(), stored.clone());
+    let begin = move || {
+        let tail = state.read(|state| state.tail(shard, base.version));
+        // There may be too many to hold the lock for all.
+        let pending =
+            base.pending()?.into_iter().filter_map(|root| state.read(|it| it.listed(&root)));
+        Ok(Flush::new(base, tail, pending.collect()))
+    };
+    let flush = index_work(ctx, begin).await?;
     let flush = have_described(ctx, flush).await?;
     let compact = work == ShardWork::Compact;
     if flush.is_empty() && !is_lost && !(compact && stored.segments().count() > 1) {

@@ -48,6 +48,7 @@ pub(crate) async fn current(ctx: &Context, shard: ShardId) -> Result<Loaded, Fai
     loop {
         let head = state.read(|state| state.shard_head(shard).clone());
         let loaded = load(ctx, &mut place, head).await;
+        loaded.is_queried = true;
         let tail = state.read(|state| {
             let is_same = *state.shard_head(shard) == loaded.head;
             is_same.then(|| state.tail(shard, loaded.current.version))

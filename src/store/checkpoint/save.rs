@@ -1,6 +1,7 @@
 //! Writing a checkpoint of one's own state.
 
 use std::io;
+use std::ops::Deref;
 use std::sync::Arc;
 
 use super::manifest::{self, MAGIC};
@@ -26,22 +27,8 @@ impl Checkpoints {
     ///
     /// # Errors
     /// As [`Checkpoints::save`].
-    pub fn begin(&self, meta: CheckpointMeta) -> Result<CheckpointWriter<'_>, CheckpointError> {
-        if meta.conf_state.len() > MAX_CONF_STATE_BYTES {
-            return Err(CheckpointError::TooLarge { max_bytes: MAX_CONF_STATE_BYTES as u64 });
-        }
-        let sequence = self.take_sequence();
-        let file = self.disk.open(&self.path(sequence, DATA_SUFFIX), Open::Create, Io::Buffered)?;
-        Ok(CheckpointWriter {
-            home: self,
-            meta,
-            sequence,
-            file,
-            hashes: ChunkHashes::default(),
-            written_bytes: 0,
-            chunk: Vec::new(),
-            finished: false,
-        })
+    pub fn begin(&self, meta: CheckpointMeta) -> Result<CheckpointWriter<&Self>, CheckpointError> {
+        CheckpointWriter::new(self, meta)
     }
 
     pub(super) fn take_sequence(&self) -> u64 {
@@ -81,8 +68,8 @@ impl Checkpoints {
 
 /// Takes a state in pieces of any size. Without [`CheckpointWriter::finish`] nothing was written.
 #[derive(Debug)]
-pub struct CheckpointWriter<'a> {
-    home: &'a Checkpoints,
+pub struct CheckpointWriter<H: Deref<Target = Checkpoints>> {
+    home: H,
     meta: CheckpointMeta,
     sequence: u64,
     file: Arc<dyn DiskFile>,
@@ -92,7 +79,29 @@ pub struct CheckpointWriter<'a> {
     finished: bool,
 }
 
-impl CheckpointWriter<'_> {
+impl<H: Deref<Target = Checkpoints>> CheckpointWriter<H> {
+    /// [`Checkpoints::begin`] with any kind of reference, so that another thread can finish it.
+    ///
+    /// # Errors
+    /// As [`Checkpoints::save`].
+    pub fn new(home: H, meta: CheckpointMeta) -> Result<Self, CheckpointError> {
+        if meta.conf_state.len() > MAX_CONF_STATE_BYTES {
+            return Err(CheckpointError::TooLarge { max_bytes: MAX_CONF_STATE_BYTES as u64 });
+        }
+        let sequence = home.take_sequence();
+        let file = home.disk.open(&home.path(sequence, DATA_SUFFIX), Open::Create, Io::Buffered)?;
+        Ok(Self {
+            home,
+            meta,
+            sequence,
+            file,
+            hashes: ChunkHashes::default(),
+            written_bytes: 0,
+            chunk: Vec::new(),
+            finished: false,
+        })
+    }
+
     /// Takes the next piece of the state.
     ///
     /// # Errors
@@ -137,7 +146,7 @@ impl CheckpointWriter<'_> {
     }
 }
 
-impl io::Write for CheckpointWriter<'_> {
+impl<H: Deref<Target = Checkpoints>> io::Write for CheckpointWriter<H> {
     fn write(&mut self, buf: &[u8]) -> io::Result<usize> {
         self.push(buf).map_err(io::Error::other)?;
         Ok(buf.len())
@@ -148,7 +157,7 @@ impl io::Write for CheckpointWriter<'_> {
     }
 }
 
-impl Drop for CheckpointWriter<'_> {
+impl<H: Deref<Target = Checkpoints>> Drop for CheckpointWriter<H> {
     fn drop(&mut self) {
         if self.finished {
             return;

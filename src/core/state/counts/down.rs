@@ -1,66 +1,67 @@
-//! The replicas on members that are down, counted for each pin. The work is linear in their number, and does not grow
-//! with the number of shapes.
+//! The replicas on members that are down, counted for each pin. It works on whole bitmaps, because it runs under the
+//! state's lock.
 
 use roaring::RoaringBitmap;
 
 use super::{Holder, Shape};
 
-/// The replicas of one pin that are on members that are down.
-#[derive(Clone, Copy, Default)]
-struct Down {
-    complete: u16,
-    assigned: u16,
+/// A number for each pin: the bitmap at `n` has the slots whose number is above `n`.
+#[derive(Default)]
+struct Counts(Vec<RoaringBitmap>);
+
+impl Counts {
+    fn increment(&mut self, mut slots: RoaringBitmap) {
+        for above in &mut self.0 {
+            let carried = &slots & &*above;
+            *above |= std::mem::replace(&mut slots, carried);
+        }
+        self.0.extend((!slots.is_empty()).then_some(slots));
+    }
+
+    /// Groups pins by their number. The group of `max` has the higher ones too.
+    fn group(&self, mut rest: RoaringBitmap, max: usize) -> Vec<RoaringBitmap> {
+        let mut groups = Vec::new();
+        for above in self.0.iter().take(max) {
+            groups.push(&rest - above);
+            rest &= above;
+        }
+        groups.push(rest);
+        groups
+    }
 }
 
 /// What the members that are down hold.
+#[derive(Default)]
 pub(super) struct DownReplicas {
-    /// The slots of their pins.
-    affected: RoaringBitmap,
-    /// Indexed by slot, up to the last one in `affected`.
-    by_slot: Vec<Down>,
+    complete: Counts,
+    assigned: Counts,
 }
 
 impl DownReplicas {
     /// From the holdings and the counters of each member that is down.
     pub(super) fn of(members: &[(&RoaringBitmap, &Holder)]) -> Self {
-        let last = members.iter().filter_map(|&(held, _)| held.max()).max();
-        let mut by_slot = vec![Down::default(); last.map_or(0, |slot| slot as usize + 1)];
-        let mut affected = RoaringBitmap::new();
+        let mut down = Self::default();
         for &(held, holder) in members {
-            affected |= held;
-            for slot in held - &holder.assigned - &holder.failed {
-                let down = &mut by_slot[slot as usize];
-                down.complete = down.complete.saturating_add(1);
-            }
-            for slot in held & &holder.assigned {
-                let down = &mut by_slot[slot as usize];
-                down.assigned = down.assigned.saturating_add(1);
-            }
+            down.complete.increment(held - &holder.assigned - &holder.failed);
+            down.assigned.increment(held & &holder.assigned);
         }
-        Self { affected, by_slot }
+        down
     }
 
     /// The shapes that pins of one shape have without these replicas, each with its number of pins.
     pub(super) fn split(&self, shape: Shape, pins: &RoaringBitmap) -> Vec<(Shape, u64)> {
-        let affected = pins & &self.affected;
-        if affected.is_empty() {
-            return vec![(shape, pins.len())];
+        let mut shapes = Vec::new();
+        for (complete, pins) in
+            self.complete.group(pins.clone(), shape.live).into_iter().enumerate()
+        {
+            for (assigned, pins) in self.assigned.group(pins, shape.coming).iter().enumerate() {
+                let (live, coming) = (shape.live - complete, shape.coming - assigned);
+                shapes.push((
+                    Shape { live, coming, has_down: complete + assigned > 0, ..shape },
+                    pins.len(),
+                ));
+            }
         }
-        // A row for each number of complete replicas that are down, and a column for each number of assigned ones.
-        let columns = shape.coming + 1;
-        let mut table = vec![0u64; (shape.live + 1) * columns];
-        table[0] = pins.len() - affected.len();
-        for slot in affected {
-            let Down { complete, assigned } = self.by_slot[slot as usize];
-            let row = usize::from(complete).min(shape.live);
-            table[row * columns + usize::from(assigned).min(shape.coming)] += 1;
-        }
-        let shape_at = |cell: usize| Shape {
-            live: shape.live - cell / columns,
-            coming: shape.coming - cell % columns,
-            has_down: cell > 0,
-            ..shape
-        };
-        table.into_iter().enumerate().map(|(cell, number)| (shape_at(cell), number)).collect()
+        shapes
     }
 }

@@ -59,3 +59,20 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn few_and_many_chosen_pins_are_listed_in_the_order_of_their_roots() {
+    let mut pins = Pins::default();
+    for n in 0..3000_u16 {
+        pins.insert(pin(
+            &Cid::from_bytes(&[&[1, 0x55, 0, 2][..], &n.to_le_bytes()].concat()).unwrap(),
+            1,
+        ));
+    }
+    for step in [3, 500] {
+        let slots = RoaringBitmap::from_iter((0..3000).step_by(step));
+        let all = Vec::from_iter(pins.keys().filter(|it| slots.contains(pins.slot(it).unwrap().0)));
+        let listed = |after| Vec::from_iter(pins.some_after(&slots, after).map(SharedPin::cid));
+        assert_eq!((&listed(None), &listed(Some(&all[2]))[..]), (&all, &all[3..]));
+    }
+}

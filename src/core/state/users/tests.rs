@@ -1,5 +1,7 @@
 //! Users' claims: quotas, creation times, visibility, origins and removal.
 
+use std::collections::BTreeSet;
+
 use super::*;
 use crate::command::{FilesSwap, Measured, Op, Outcome, Placed, PlacedClaim};
 use crate::constraint::Constraint;
