@@ -164,14 +164,19 @@ impl Guard {
     /// For what an import has put, which its flight has kept until now.
     #[must_use]
     pub fn imported(self, flight: &Flight) -> Whole {
-        self.written_through(&flight.blocks())
+        self.written_through(&flight.blocks()).whole()
     }
 
     /// For what was put through an upload's handle before this guard was taken.
     #[must_use]
-    pub fn written_through(mut self, upload: &BlockStore) -> Whole {
+    pub fn written_through(mut self, upload: &BlockStore) -> Self {
         self.guards.blocks = upload.watching();
-        self.whole()
+        self
+    }
+
+    /// See [`Whole::check`].
+    pub fn check(&self) -> Result<(), PutError> {
+        self.guards.blocks.check()
     }
 
     /// The root.
@@ -198,7 +203,7 @@ impl Whole {
     /// # Errors
     /// A disk has failed since the work began, so this proves nothing.
     pub fn check(&self) -> Result<(), PutError> {
-        self.guard.guards.blocks.check()
+        self.guard.check()
     }
 
     /// The root.

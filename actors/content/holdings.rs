@@ -6,6 +6,7 @@
 //! let go.
 
 mod changes;
+mod damaged;
 mod direct;
 mod records;
 #[cfg(test)]
@@ -27,6 +28,7 @@ use crate::ports::{Executor, WorkLane};
 use crate::shared::Shared;
 use crate::shared::SharedState;
 pub use changes::Changes;
+pub use damaged::is_in_view;
 use records::{Entry, Table};
 pub use records::{Label, NEVER, WITH_THE_FILES};
 
@@ -127,6 +129,9 @@ impl Holdings {
         for held in inner.table.assigned().collect::<Vec<_>>() {
             let is_direct = inner.table.is_direct(&held.cid);
             inner.table.apply(Entry::assigned(Held { granted: Held::FORMER, ..held }, is_direct));
+        }
+        for Held { cid, .. } in inner.table.damaged().collect::<Vec<_>>() {
+            inner.table.apply(Entry::recovered(cid, false));
         }
         inner.rewrite()
     }

@@ -16,10 +16,11 @@ use ipfs_kit_store::raft_log::RaftLog;
 use tokio::time::Instant;
 
 use crate::content::guard::Guards;
-use crate::content::holdings::Holdings;
+use crate::content::holdings::{Holdings, is_in_view};
 use crate::content::leases::{Flights, LeaseJudge, LeaseVerdict, leased_import, leased_pin};
 use crate::planted::PlantedBugs;
 use crate::ports::{Executor, WorkLane, work};
+use crate::service::backoff;
 use crate::shared::{Shared, SharedView};
 use crate::supervision::{Answer, Ctx, supervised};
 
@@ -36,6 +37,7 @@ use pacing::Pacing;
 
 /// Between two measurements of what is used.
 const MEASURE: Duration = Duration::from_secs(1);
+const LOSS_CHECK_MAX: Duration = Duration::from_secs(300);
 /// Between two looks at the leases of imports.
 const REVIEW: Duration = Duration::from_secs(5);
 /// How long a root must be no pin before its lease ends: longer than any node goes on with a command
@@ -86,6 +88,8 @@ pub struct StoreActor {
     pacing: Pacing,
     /// A [`Collect`] has yet to be followed by a collection.
     is_wanted: bool,
+    /// The markings since a disk failed, and when the next may begin.
+    loss_check: (u32, Instant),
     reviewing: bool,
     /// Leases whose roots are no pins, and since when.
     absent: Rc<RefCell<BTreeMap<LeaseId, Instant>>>,
@@ -162,16 +166,17 @@ fn measured(blocks: &BlockStore) -> (Usage, usize) {
 }
 
 /// Marks, then sweeps: two pieces of work, so that neither keeps others from a thread for the time of both.
-async fn collect_in_steps(deps: Deps, last: Option<Kept>, now_ms: u64) -> Result<Outcome, String> {
+async fn collect_in_steps(
+    deps: Deps,
+    last: Option<Kept>,
+    now_ms: u64,
+    sweeps: bool,
+) -> Result<Outcome, String> {
     let executor = Arc::clone(&deps.executor);
-    let is_after_loss = deps.blocks.has_unchecked_loss();
     let marking = work(&*executor, WorkLane::Bulk, move || collect::mark_all(&deps, last, now_ms));
     match marking.await.unwrap_or_else(|error| Err(error.to_string()))? {
+        Begun::Marked(marked) if !sweeps => Ok(Outcome::Checked { damaged: marked.damaged }),
         Begun::Marked(marked) => {
-            // A sweep would delay their report.
-            if !marked.damaged.is_empty() && is_after_loss {
-                return Ok(Outcome::HeldUp { damaged: marked.damaged });
-            }
             let sweeping = work(&*executor, WorkLane::Bulk, move || marked.sweep());
             sweeping.await.unwrap_or_else(|error| Err(error.to_string()))
         }
@@ -190,6 +195,7 @@ impl StoreActor {
             pacing: Pacing::new(),
             is_wanted: false,
             reviewing: false,
+            loss_check: (0, Instant::now()),
             absent: Rc::default(),
             trouble: None,
             damaged: 0,
@@ -198,11 +204,13 @@ impl StoreActor {
         }
     }
 
-    /// Asks after the leases of imports and of pins of what is here.
+    /// Asks after the leases of imports and of pins of what is here, and after damaged replicas that are no longer assigned.
     fn review_leases(&mut self, ctx: &mut Ctx<Self>) {
         let Some(judge) = self.deps.judge_lease.read(Clone::clone) else { return };
         let leases = self.deps.blocks.leases();
-        if self.reviewing || leases.is_empty() {
+        let mut damaged = self.deps.holdings.try_damaged().unwrap_or_default();
+        self.deps.view.read(|view| damaged.retain(|it| is_in_view(view, it) == Some(false)));
+        if self.reviewing || (leases.is_empty() && damaged.is_empty()) {
             return;
         }
         // Of what is being imported there may be no pin yet, for as long as that takes.
@@ -228,6 +236,13 @@ impl StoreActor {
                 if let Ok(Err(reason)) = work(&*deps.executor, WorkLane::Files, job).await {
                     tracing::warn!(%reason, "leases stay until the next look");
                 }
+            }
+            for damaged in damaged.chunks(JUDGED_AT_ONCE) {
+                let verdicts = judge(damaged.iter().map(|it| it.cid.clone()).collect()).await;
+                let unneeded =
+                    damaged.iter().zip(verdicts).filter(|(_, it)| *it != LeaseVerdict::Needed);
+                // After a failure, the next review finds it again.
+                unneeded.for_each(|(it, _)| drop(deps.holdings.discard_damaged(&it.cid)));
             }
             Reviewed
         });
@@ -278,11 +293,24 @@ impl StoreActor {
         });
     }
 
+    /// Without a sweep, which would delay their report. It is repeated until they are all recorded as damaged.
     fn find_lost_roots(&mut self, ctx: &mut Ctx<Self>) {
-        if self.deps.blocks.has_unchecked_loss() {
-            (self.last, self.pacing) = (None, Pacing::new());
-            self.collect(ctx);
+        let (attempts, due) = self.loss_check;
+        if !self.deps.blocks.has_unchecked_loss() {
+            self.loss_check = (0, Instant::now());
+        } else if !self.collecting && due <= Instant::now() {
+            self.loss_check =
+                (attempts + 1, Instant::now() + backoff(attempts + 1, MEASURE, LOSS_CHECK_MAX));
+            self.mark(ctx, false);
         }
+    }
+
+    /// Only marking finds the roots above a damaged block, so it is not paced while a member has some to report.
+    fn has_to_report(&self, damaged: &[Cid]) -> bool {
+        self.deps
+            .holdings
+            .local
+            .read(|own| damaged.iter().any(|root| !own.pins().contains_key(&root.into())))
     }
 
     fn collect_if_due(&mut self, ctx: &mut Ctx<Self>) {
@@ -292,17 +320,19 @@ impl StoreActor {
     }
 
     fn collect(&mut self, ctx: &mut Ctx<Self>) {
+        self.mark(ctx, true);
+    }
+
+    fn mark(&mut self, ctx: &mut Ctx<Self>, sweeps: bool) {
         if self.collecting {
             return;
         }
-        (self.collecting, self.is_wanted) = (true, false);
+        (self.collecting, self.is_wanted) = (true, self.is_wanted && !sweeps);
         let (deps, last) = (self.deps.clone(), self.last);
         let now_ms = deps.scrub.clock.wall_ms();
-        ctx.task(
-            "collect",
-            None,
-            async move { Collected(collect_in_steps(deps, last, now_ms).await) },
-        );
+        ctx.task("collect", None, async move {
+            Collected(collect_in_steps(deps, last, now_ms, sweeps).await)
+        });
     }
 }
 
@@ -353,7 +383,7 @@ impl Handler<CollectNow> for StoreActor {
     fn handle(&mut self, _: CollectNow, ctx: &mut Ctx<Self>) -> Self::Result {
         let (deps, me) = (self.deps.clone(), ctx.own_ref());
         Answer::later("collect-now", async move {
-            let result = collect_in_steps(deps, None, u64::MAX).await;
+            let result = collect_in_steps(deps, None, u64::MAX, true).await;
             let answer = collect::report(&result);
             if answer.is_ok()
                 && let Err(reason) = me.tell(Collected(result))
@@ -410,9 +440,9 @@ impl Handler<Collected> for StoreActor {
             Ok(Outcome::Swept { report, kept, damaged, samples, cost }) => {
                 tracing::debug!(?report, "collected");
                 self.measure();
-                // Only marking finds the roots above a damaged block.
-                let has_damage = !damaged.is_empty() || self.damaged > kept.damaged;
-                self.pacing.swept(samples, if has_damage { 0 } else { cost }, report.removed_bytes);
+                let is_due =
+                    report.cancelled || self.has_to_report(&damaged) || self.damaged > kept.damaged;
+                self.pacing.swept(samples, if is_due { 0 } else { cost }, report.removed_bytes);
                 let whole = report.postponed_segments == 0 && !report.cancelled;
                 self.last = (whole && damaged.is_empty()).then_some(kept);
                 self.fetch_again(damaged);
@@ -422,8 +452,12 @@ impl Handler<Collected> for StoreActor {
                     "nothing is collected while a damaged or lost block hides what it links to"
                 );
                 self.last = None;
+                if self.deps.blocks.dir_failure().is_some() && !self.has_to_report(&damaged) {
+                    self.pacing.held_up(self.deps.blocks.stat_unmeasured().blocks);
+                }
                 self.fetch_again(damaged);
             }
+            Ok(Outcome::Checked { damaged }) => self.fetch_again(damaged),
             Ok(Outcome::NothingNew) if self.last.is_some() => self.pacing.found_nothing_new(),
             Ok(Outcome::NothingNew | Outcome::Busy) => {}
             Err(reason) => tracing::warn!(%reason, "the collection was given up"),

@@ -79,7 +79,7 @@ pub(crate) struct Queued {
     /// An offer is committed alone, under this ID.
     pub(crate) offer: Option<RequestId>,
     /// Keeps the content that the edit links, even if its caller stops waiting.
-    pub(crate) _content: Option<Guard>,
+    pub(crate) content: Option<Guard>,
     pub(crate) reply: oneshot::Sender<Result<FilesChanged, Failure>>,
 }
 

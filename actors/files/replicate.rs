@@ -52,7 +52,7 @@ pub(crate) async fn build_root(
         Tree::stat_cid(root?, local)
     });
     let stat = flushed.await?.1?;
-    let root = ctx.guards.guard(stat.cid).written_through(&workspace.store);
+    let root = ctx.guards.guard(stat.cid).written_through(&workspace.store).whole();
     Ok(Built { root, dag_size_bytes: stat.dag_size_bytes, results })
 }
 

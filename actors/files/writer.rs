@@ -50,7 +50,7 @@ pub(crate) async fn edit_files(
         edit,
         credential: files_caller(&service.ctx, caller).credential,
         offer: caller.offer(),
-        _content: content,
+        content,
         reply,
     };
     // Covers the batch before this edit's, and a writer that is not running.
@@ -115,8 +115,7 @@ async fn commit_batch(
             continue;
         };
         batch.retain(|queued| !queued.reply.is_closed());
-        let edits = batch.iter().map(|queued| Arc::clone(&queued.edit)).collect();
-        match attempt_commit(ctx, head, edits, Caller { request: offer, ..caller }).await {
+        match attempt_commit(ctx, head, batch, Caller { request: offer, ..caller }).await {
             Ok(Some(committed)) => return Ok(committed),
             // Its ID is used up.
             Ok(None) if offer.is_some() => break,
@@ -141,10 +140,14 @@ async fn end_turn(ctx: &Context) {
 async fn attempt_commit(
     ctx: &Context,
     head: FilesHead,
-    edits: Vec<Arc<Edit>>,
+    batch: &[Queued],
     caller: Caller,
 ) -> Result<Option<Committed>, Failure> {
     let snapshot = snapshot(ctx, head).await?;
+    // From here on, the new root's proof notices a disk that fails.
+    let mut contents = batch.iter().filter_map(|queued| queued.content.as_ref());
+    contents.try_for_each(Guard::check).map_err(|error| failure(Code::Store, error.to_string()))?;
+    let edits = batch.iter().map(|queued| Arc::clone(&queued.edit)).collect();
     let built = build_root(ctx, &snapshot, edits).await?;
     let (root, revision) = (Cid::from(built.root.root()), snapshot.head.namespace.revision());
     if built.root.root() == snapshot.root.root() {

@@ -42,9 +42,13 @@ pub fn release_preallocation(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), 
 }
 
 /// Protects all blocks of a stopped node from automatic garbage collection; durable on return.
-pub(super) fn keep_all_blocks(disk: &Arc<dyn Disk>, key: &PeerKey) -> Result<(), StartError> {
+pub(super) fn keep_all_blocks(
+    disk: &Arc<dyn Disk>,
+    dirs: &[DirSpec],
+    key: &PeerKey,
+) -> Result<(), StartError> {
     let blocks =
-        open_and_report(disk, None, BlockStoreOptions::new(identity_of(key), hash::matches))?;
+        open_and_report(disk, Some(dirs), BlockStoreOptions::new(identity_of(key), hash::matches))?;
     blocks.keep_all().and_then(|()| blocks.close()).map_err(StartError::KeepBlocks)
 }
 

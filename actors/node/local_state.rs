@@ -16,6 +16,7 @@ use ipfs_kit_core::setting::Setting;
 use ipfs_kit_core::setting::config::{Edit, Key};
 use ipfs_kit_core::state::{ClusterState, Legacy, Standing};
 use ipfs_kit_core::table::Rows;
+use ipfs_kit_store::blocks::DirSpec;
 use ipfs_kit_store::checkpoint::Checkpoints;
 use ipfs_kit_store::disk::{Disk, DiskError};
 use ipfs_kit_store::files::FileError;
@@ -73,6 +74,7 @@ pub fn files_roots(disk: &dyn Disk) -> Result<BTreeMap<String, Cid>, StartError>
 /// are the [`files_roots`] that `state` has only as pins.
 pub fn restore(
     disk: &Arc<dyn Disk>,
+    dirs: &[DirSpec],
     key: PeerKey,
     state: &ClusterState,
     replaced: &BTreeMap<String, Cid>,
@@ -92,7 +94,7 @@ pub fn restore(
     };
     if !is_used {
         // The backup knows nothing of what was pinned after it.
-        keep_all_blocks(disk, &key)?;
+        keep_all_blocks(disk, dirs, &key)?;
         for name in replaced.keys() {
             consensus::files_roots::set_aside(&**disk, name, state.epoch())
                 .map_err(FileError::from)?;

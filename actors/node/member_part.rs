@@ -101,6 +101,7 @@ impl ClusterPart {
         let (unreachable, refused) = (Shared::new(None), Shared::new(None));
         let (session, away) = (Shared::new(None), Shared::new(BTreeSet::new()));
         let auditor = Auditor {
+            blocks: stores.blocks.clone(),
             view: view.clone(),
             node,
             consensus: handle.clone(),

@@ -49,6 +49,8 @@ pub(crate) fn asked_for() -> places::Kind {
 pub struct Auditor {
     /// This node: what it holds itself it need not ask for.
     pub node: NodeId,
+    /// Its store.
+    pub blocks: ipfs_kit_store::blocks::BlockStore,
     /// The replicated state.
     pub consensus: ConsensusHandle,
     /// Commands go through it.
@@ -158,11 +160,22 @@ impl Auditor {
 
     async fn are_whole(&self, cid: &Cid, replicas: Vec<(NodeId, u64)>) -> bool {
         for (node, granted) in replicas {
-            if self.check(node, cid, granted, &[]).await != Finding::Whole {
+            if self.check(node, cid, granted, &[]).await != Finding::Whole
+                || !self.has_reported_losses(node).await
+            {
                 return false;
             }
         }
         true
+    }
+
+    /// After a disk has failed, a holder needs a while to find its incomplete replicas, and one path may well be intact.
+    async fn has_reported_losses(&self, node: NodeId) -> bool {
+        if node == self.node {
+            return !self.blocks.has_unchecked_loss();
+        }
+        let answer = self.rpc.call(node, &Request::Have { cids: Vec::new() }, BLOCK_WITHIN).await;
+        matches!(answer, Ok(Response::Have(_)))
     }
 
     /// Whether every complete replica of a root on a member that is alive passes a look.

@@ -274,7 +274,10 @@ impl FollowActor {
                     Some(whole) => holdings.hold(held.granted, whole.clone()).boxed_local(),
                     None => holdings.renew(held.clone()).boxed_local(),
                 },
-                Record::Released(cid) => holdings.release(cid).boxed_local(),
+                Record::Released(cid) if self.tracker.is_released(cid) => {
+                    holdings.release(cid).boxed_local()
+                }
+                Record::Released(cid) => holdings.mark_damaged(cid).boxed_local(),
             };
             written.map(|result| (what, result))
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::consensus::LocalLog;
-use ipfs_kit_actors::content::guard::Look;
+use ipfs_kit_actors::content::guard::{Look, Whole};
 use ipfs_kit_actors::content::store::scrub::SaveDamaged;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::service::{Runner, backoff};
@@ -57,7 +57,11 @@ fn report(pin: &Pin, state: ReplicaState) -> Option<ReplicaReport> {
     Some(ReplicaReport { cid: pin.spec.cid.clone(), granted, state })
 }
 
-async fn commit(ctx: &Context, reports: &[ReplicaReport]) -> Result<(), Failure> {
+async fn commit(ctx: &Context, reports: &[ReplicaReport], proofs: &[Whole]) -> Result<(), Failure> {
+    proofs
+        .iter()
+        .try_for_each(Whole::check)
+        .map_err(|error| failure(Code::Store, error.to_string()))?;
     let has_failure = reports.iter().any(|it| matches!(it.state, ReplicaState::Failed { .. }));
     // After a crash, a corrupt block that is not on the saved list would count as stored again.
     if has_failure && let Err(reason) = ctx.store.ask(SaveDamaged).await {
@@ -149,7 +153,7 @@ pub(crate) async fn commit_findings(ctx: &Context) -> Result<(), Failure> {
             },
         }
     }
-    commit(ctx, &reports).await
+    commit(ctx, &reports, &proofs).await
 }
 
 /// Fetches what a replica lacks, from remotes, gateways and the IPFS network.
@@ -167,7 +171,8 @@ pub(crate) async fn fetch(ctx: &Context, root: &Cid) -> Result<(), Failure> {
     let state = fetched
         .as_ref()
         .map_or_else(|error| ReplicaState::failed(&error.message), |_| ReplicaState::Pinned);
-    commit(ctx, report(&pin, state).as_slice()).await?;
+    commit(ctx, report(&pin, state).as_slice(), fetched.as_ref().map_or(&[], std::slice::from_ref))
+        .await?;
     fetched.map(drop)
 }
 

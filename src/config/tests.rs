@@ -99,7 +99,7 @@ fn sample(path: &str, variant: usize) -> &'static str {
         | "tasks.disk"
         | "transfer.max"
         | "transfer.repair_max" => ["2GiB", "3MiB", "4000000B"][variant],
-        "storage.dirs" => ["/a", "blocks=drain,/b=1TiB", "/c"][variant],
+        "storage.dirs" => ["/x", "blocks=drain,/y=1TiB", "/z"][variant],
         "index.memory" => ["0B", "1GiB", "64MiB"][variant],
         "storage.gc_interval" => ["1s", "5m", "1h"][variant],
         "storage.scrub" | "storage.gc_grace" | "index.flush" => ["0s", "7d", "1h"][variant],

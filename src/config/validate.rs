@@ -65,5 +65,23 @@ pub(super) fn check(settings: &Settings, origin_of: impl Fn(&str) -> Origin) -> 
         "tasks.readable contains remotes.credentials_file, so tasks could read it; move the file"
             .to_owned(),
     );
+    require(
+        !exposes_blocks(settings),
+        "tasks.readable",
+        "storage.dirs",
+        "tasks.readable contains a directory of storage.dirs, so tasks could read all content"
+            .to_owned(),
+    );
     problems
+}
+
+fn exposes_blocks(settings: &Settings) -> bool {
+    let resolved = |path: &std::path::Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let mut dirs = settings
+        .storage
+        .dirs
+        .iter()
+        .filter(|dir| dir.path.starts_with('/'))
+        .map(|dir| resolved(dir.path.as_ref()));
+    dirs.any(|dir| settings.tasks.readable.iter().any(|path| dir.starts_with(resolved(path))))
 }

@@ -137,7 +137,13 @@ pub fn restore_standalone(
         return Ok(None);
     };
     let key = PeerKey(read_key(&path.join(KEY_FILE))?.peer_key().into());
-    match local_state::restore(&disk, key, state, &left.files_pinned)? {
+    match local_state::restore(
+        &disk,
+        &crate::settings::storage_dirs(settings),
+        key,
+        state,
+        &left.files_pinned,
+    )? {
         true => Ok(Some(left)),
         false => Err(RecoverError::HasData.into()),
     }

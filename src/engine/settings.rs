@@ -68,13 +68,7 @@ pub(super) fn node_settings(
             disk_bytes: settings.cache.disk_max_bytes,
             prefetch_bytes: settings.cache.prefetch_bytes,
         },
-        storage_dirs: Vec::from_iter(
-            settings
-                .storage
-                .dirs
-                .iter()
-                .map(|dir| DirSpec { path: dir.path.clone(), max_bytes: dir.max_bytes }),
-        ),
+        storage_dirs: storage_dirs(settings),
         storage_bytes_max: settings.storage.max_bytes,
         storage_reserve_bytes: settings.storage.reserve_bytes,
         scrub_ms: ms(settings.storage.scrub),
@@ -104,4 +98,9 @@ pub(super) fn spec_of(settings: &Settings, key: PeerKey, role: Role) -> MemberSp
             Role::Worker | Role::Leecher => HoldPolicy::Auto,
         },
     }
+}
+
+pub(crate) fn storage_dirs(settings: &Settings) -> Vec<DirSpec> {
+    let dirs = settings.storage.dirs.iter();
+    dirs.map(|dir| DirSpec { path: dir.path.clone(), max_bytes: dir.max_bytes }).collect()
 }

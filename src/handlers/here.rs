@@ -76,7 +76,10 @@ async fn check_links(ctx: &Context, root: Cid) -> Result<(), Failure> {
 pub async fn keep_present(ctx: &Context, mut roots: Vec<(id::Cid, bool)>) -> Result<(), Failure> {
     let blocks = &ctx.blocks;
     roots.retain(|(root, _)| identity_data(&root.to_cid()).is_none());
-    roots.retain(|(root, _)| !matches!(blocks.locate(root.to_cid()), Ok(None)));
+    // A root may be on a failed disk, and its blocks on the others.
+    roots.retain(|(root, _)| {
+        !matches!(blocks.locate(root.to_cid()), Ok(None)) || blocks.dir_failure().is_some()
+    });
     if roots.is_empty() {
         return Ok(());
     }

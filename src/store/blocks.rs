@@ -171,7 +171,7 @@ pub enum PutError {
         wanted: u64,
     },
     /// Blocks that this work has put or found may be gone. Begin it again.
-    #[error("a disk failed meanwhile; try again ({cause})")]
+    #[error("a disk that this work may depend on has failed: {cause}")]
     DirFailed {
         /// The failed directories, each with the reason.
         cause: String,

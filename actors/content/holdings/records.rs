@@ -21,6 +21,8 @@ const LABELLED: u8 = 3;
 const DIRECT: u8 = 4;
 /// When a held root's pin expires, eight bytes, then the CID.
 const EXPIRY: u8 = 5;
+/// As [`HELD`], after a [`RELEASED`], which is all that an older version reads of it.
+const DAMAGED: u8 = 6;
 /// A label at its bounds, with room.
 const LABEL_BYTES_MAX: usize = 256 * 1024;
 
@@ -75,6 +77,10 @@ pub(super) enum Entry {
     Own(Cid, Label),
     /// It is not held any more.
     Released(Cid),
+    /// It was held for an assignment, and has lost blocks.
+    Damaged(Held),
+    /// What was left of it is no longer needed.
+    Discarded(Cid),
     /// It is not held for this node's own user any more.
     Disowned(Cid),
     /// Its pin expires at this time. Nothing is released by it; it shows whether a later epoch lacks an extension.
@@ -86,6 +92,8 @@ pub(super) enum Entry {
 pub(super) struct Table {
     /// With the assignment that each is held for.
     held: BTreeMap<Cid, u64>,
+    /// See [`Entry::Damaged`]. None of them is in `held`.
+    damaged: BTreeMap<Cid, u64>,
     /// Of own pins that have one.
     labels: BTreeMap<Cid, Label>,
     /// Those of which only the root block is held.
@@ -102,10 +110,17 @@ impl Entry {
         if is_direct { Self::Direct(held) } else { Self::Held(held) }
     }
 
+    pub fn recovered(cid: Cid, is_direct: bool) -> Self {
+        let metadata = direct::marked(BTreeMap::new(), is_direct);
+        Self::Own(cid, Label { name: RECOVERED.into(), metadata, created_ms: 0 })
+    }
+
     pub fn cid(&self) -> &Cid {
         match self {
             Self::Held(Held { cid, .. })
             | Self::Direct(Held { cid, .. })
+            | Self::Damaged(Held { cid, .. })
+            | Self::Discarded(cid)
             | Self::Own(cid, _)
             | Self::Expiry(cid, _)
             | Self::Released(cid)
@@ -123,7 +138,7 @@ impl Entry {
             Self::Held(held) | Self::Direct(held) => Some(held.granted),
             Self::Own(..) => Some(OWN),
             Self::Expiry(..) => now,
-            Self::Released(_) | Self::Disowned(_) => None,
+            Self::Released(_) | Self::Disowned(_) | Self::Damaged(_) | Self::Discarded(_) => None,
         }
     }
 
@@ -133,10 +148,12 @@ impl Entry {
     /// copy. It becomes an own pin, and so is offered to the cluster.
     fn over(self, now: Option<u64>, is_direct: bool) -> Option<Self> {
         match (self, now) {
-            (Self::Released(cid), Some(Held::FORMER)) => {
-                let metadata = direct::marked(BTreeMap::new(), is_direct);
-                Some(Self::Own(cid, Label { name: RECOVERED.into(), metadata, created_ms: 0 }))
+            (Self::Released(cid), Some(Held::FORMER)) => Some(Self::recovered(cid, is_direct)),
+            (Self::Damaged(_), None) => None,
+            (Self::Damaged(held), Some(granted)) if granted > Held::FORMER && !is_direct => {
+                Some(Self::Damaged(Held { granted, ..held }))
             }
+            (Self::Damaged(held), _) => Self::Released(held.cid).over(now, is_direct),
             (Self::Released(_), Some(OWN)) => None,
             (Self::Disowned(_), now) if now != Some(OWN) => None,
             (entry, _) => Some(entry),
@@ -162,7 +179,12 @@ impl Entry {
         match self {
             Self::Held(Held { cid, granted }) => vec![record(HELD, *granted, cid, &[])],
             Self::Direct(Held { cid, granted }) => vec![record(DIRECT, *granted, cid, &[])],
-            Self::Released(cid) | Self::Disowned(cid) => vec![record(RELEASED, 0, cid, &[])],
+            Self::Damaged(Held { cid, granted }) => {
+                vec![record(RELEASED, 0, cid, &[]), record(DAMAGED, *granted, cid, &[])]
+            }
+            Self::Released(cid) | Self::Disowned(cid) | Self::Discarded(cid) => {
+                vec![record(RELEASED, 0, cid, &[])]
+            }
             Self::Expiry(cid, at_ms) => vec![record(EXPIRY, *at_ms, cid, &[])],
             Self::Own(cid, label) => {
                 let mut records = vec![record(HELD, OWN, cid, &[])];
@@ -184,6 +206,7 @@ impl Entry {
             HELD if number == OWN => Some(Self::Own(cid(rest)?, Label::default())),
             HELD => Some(Self::Held(Held { cid: cid(rest)?, granted: number })),
             DIRECT => Some(Self::Direct(Held { cid: cid(rest)?, granted: number })),
+            DAMAGED => Some(Self::Damaged(Held { cid: cid(rest)?, granted: number })),
             RELEASED => Some(Self::Released(cid(rest)?)),
             EXPIRY => Some(Self::Expiry(cid(rest)?, number)),
             LABELLED => {
@@ -215,6 +238,8 @@ impl Table {
                 Entry::Released(cid).over(now, is_direct)
             }
             (entry @ Entry::Expiry(..), _) => Some(entry),
+            (Entry::Discarded(_), Some(_)) => None,
+            (Entry::Released(_), None) if self.damaged.contains_key(&cid) => None,
             (entry @ (Entry::Held(_) | Entry::Direct(_)), Some(OWN)) => {
                 self.deferred.insert(cid, entry);
                 None
@@ -234,9 +259,11 @@ impl Table {
     pub fn apply(&mut self, entry: Entry) {
         let cid = entry.cid().clone();
         match entry {
-            Entry::Expiry(_, NEVER) | Entry::Released(_) | Entry::Disowned(_) => {
-                self.expiries.remove(&cid)
-            }
+            Entry::Expiry(_, NEVER)
+            | Entry::Released(_)
+            | Entry::Disowned(_)
+            | Entry::Damaged(_)
+            | Entry::Discarded(_) => self.expiries.remove(&cid),
             Entry::Expiry(_, at_ms) => self.expiries.insert(cid.clone(), at_ms),
             // That of an own pin belongs to an earlier epoch.
             Entry::Held(_) | Entry::Direct(_) if self.granted(&cid) == Some(OWN) => {
@@ -248,6 +275,10 @@ impl Table {
             return;
         }
         self.labels.remove(&cid);
+        match &entry {
+            Entry::Damaged(held) => self.damaged.insert(cid.clone(), held.granted),
+            _ => self.damaged.remove(&cid),
+        };
         let is_direct = match &entry {
             Entry::Own(_, label) => direct::is_direct(&label.metadata),
             entry => matches!(entry, Entry::Direct(_)),
@@ -269,7 +300,7 @@ impl Table {
     }
 
     pub fn len(&self) -> usize {
-        self.held.len() + self.labels.len() + self.expiries.len()
+        self.held.len() + self.labels.len() + self.expiries.len() + self.damaged.len()
     }
 
     pub fn expiry(&self, cid: &Cid) -> u64 {
@@ -309,6 +340,10 @@ impl Table {
         self.held.keys()
     }
 
+    pub fn damaged(&self) -> impl Iterator<Item = Held> {
+        self.damaged.iter().map(|(cid, granted)| Held { cid: cid.clone(), granted: *granted })
+    }
+
     /// What is held for the cluster.
     pub fn assigned(&self) -> impl Iterator<Item = Held> {
         let assigned = self.held.iter().filter(|(_, granted)| **granted != OWN);
@@ -342,5 +377,6 @@ impl Table {
         assigned
             .chain(self.own().map(|(cid, label)| Entry::Own(cid.clone(), label)))
             .chain(expiries)
+            .chain(self.damaged().map(Entry::Damaged))
     }
 }

@@ -367,3 +367,22 @@ fn a_root_of_an_earlier_epoch_is_offered_if_it_may_now_end_sooner() {
         assert_eq!(now(holdings.label(&root)).unwrap().is_some(), is_offered, "{recorded_ms}");
     }
 }
+
+#[test]
+fn a_damaged_replica_is_remembered_until_it_is_complete_or_discarded() {
+    let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(1));
+    let open = || Holdings::open(Arc::clone(&disk), Arc::new(Inline), [7; 16]).unwrap();
+    let holdings = open();
+    for root in [1, 2, 3].map(cid) {
+        now(holdings.hold(5, whole(&root))).unwrap();
+        now(holdings.mark_damaged(&root)).unwrap();
+        now(holdings.release(&root)).unwrap();
+    }
+    now(holdings.hold(6, whole(&cid(1)))).unwrap();
+    [1, 2].into_iter().for_each(|n| now(holdings.discard_damaged(&cid(n))).unwrap());
+    lock(&open().inner).rewrite().unwrap();
+    assert_eq!(open().damaged(), [Held { cid: cid(3), granted: 5 }]);
+    assert_eq!(table(&open()), [(cid(1), 6)].into());
+    Holdings::leave_history(Arc::clone(&disk), [7; 16]).unwrap();
+    assert!(open().damaged().is_empty() && now(open().label(&cid(3))).unwrap().is_some());
+}

@@ -130,6 +130,10 @@ impl Handler<ServeHave> for IpfsActor {
             if ask.cids.len() > limits::BLOCKS_PER_REQUEST_MAX {
                 return Response::Refused { reason: "too many blocks at once".into() };
             }
+            // The leader asks so before it releases another member's replica.
+            if ask.cids.is_empty() && blocks.has_unchecked_loss() {
+                return Response::Unavailable { reason: "its replicas are being checked".into() };
+            }
             let job = move || ask.cids.iter().map(|cid| blocks.has(cid.to_cid())).collect();
             match work(&*executor, WorkLane::Bulk, job).await {
                 Ok(has) => Response::Have(has),

@@ -13,13 +13,13 @@ use ipfs_kit_store::blocks::{GcError, Key, SweepControl, SweepReport};
 use super::mark::{Below, MarkError, Marker};
 use super::pacing::Samples;
 use super::{Deps, leased_import};
+use crate::content::holdings::is_in_view;
 use crate::planted::Bug;
 use crate::shared::SharedView;
 
 /// Damaged roots that a user is told of.
 const DAMAGED_MAX: usize = 1_000;
-const HELD_UP: &str =
-    "a corrupt block hides the blocks that it links to, or one on a failed disk may";
+const HELD_UP: &str = "a corrupt block hides the blocks that it links to, or a failed disk does";
 
 /// Why nothing was collected or removed. Nothing was changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -56,8 +56,20 @@ pub(super) struct Kept {
 
 /// What became of a collection.
 pub(super) enum Outcome {
-    Swept { report: SweepReport, kept: Kept, damaged: Vec<Cid>, samples: Samples, cost: u64 },
-    HeldUp { damaged: Vec<Cid> },
+    Swept {
+        report: SweepReport,
+        kept: Kept,
+        damaged: Vec<Cid>,
+        samples: Samples,
+        cost: u64,
+    },
+    HeldUp {
+        damaged: Vec<Cid>,
+    },
+    /// It was only to find them.
+    Checked {
+        damaged: Vec<Cid>,
+    },
     NothingNew,
     Busy,
 }
@@ -87,6 +99,8 @@ struct Partials {
     roots: Vec<id::Cid>,
     view: SharedView,
     node: id::NodeId,
+    /// The log index at which they were last checked.
+    index: Option<u64>,
 }
 
 impl Partials {
@@ -97,13 +111,16 @@ impl Partials {
     }
 
     /// A source may be lost while a collection runs.
-    fn control(&self) -> SweepControl {
-        let may_delete = self.view.read(|view| {
-            self.roots
-                .iter()
-                .filter_map(|root| view.pins().get(root))
-                .all(|pin| self.may_delete(view, &pin.read()))
-        });
+    fn control(&mut self) -> SweepControl {
+        let index = Some(self.view.read(View::index));
+        let may_delete = index == self.index
+            || self.view.read(|view| {
+                self.roots
+                    .iter()
+                    .filter_map(|root| view.pins().get(root))
+                    .all(|pin| self.may_delete(view, &pin.read()))
+            });
+        self.index = index.filter(|_| may_delete);
         if may_delete { SweepControl::Continue } else { SweepControl::Cancel }
     }
 }
@@ -112,7 +129,8 @@ impl Partials {
 /// what is to be held. What may pass from one to another is asked for in that direction, so that nothing is
 /// missed on its way.
 fn roots(deps: &Deps) -> (Vec<id::Cid>, Partials) {
-    let mut partials = Partials { roots: Vec::new(), view: deps.view.clone(), node: deps.node };
+    let mut partials =
+        Partials { roots: Vec::new(), view: deps.view.clone(), node: deps.node, index: None };
     // A sorted list of the compact form takes a quarter of the memory of a set of parsed CIDs.
     let mut roots: Vec<id::Cid> = deps.guards.roots().into_iter().map(id::Cid::from).collect();
     if !deps.bugs.has(Bug::GcLeases) {
@@ -121,7 +139,11 @@ fn roots(deps: &Deps) -> (Vec<id::Cid>, Partials) {
     roots.extend(deps.holdings.scopes().iter().map(|(root, is_direct)| scope(root, *is_direct)));
     roots.sort_unstable();
     let sorted = roots.len();
+    let damaged = deps.holdings.damaged();
     deps.view.read(|view| {
+        roots.extend(
+            damaged.into_iter().filter(|it| is_in_view(view, it) != Some(true)).map(|it| it.cid),
+        );
         for (root, pin) in view.pins() {
             let pin = (!root.is_raw()).then(|| pin.read());
             if pin.as_ref().is_some_and(|pin| partials.may_delete(view, pin)) {
@@ -170,7 +192,7 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
     roots.iter().for_each(|root| root.as_bytes().hash(&mut hasher));
     (&deadlines, marker.session.uploaded_blocks(), stat.garbage_percent_max()).hash(&mut hasher);
     let kept = Kept { roots: hasher.finish(), blocks: stat.blocks, damaged: stat.damaged };
-    if last == Some(kept) {
+    if last == Some(kept) && !deps.blocks.has_unchecked_loss() {
         return Ok(Begun::NothingNew);
     }
     for until_ms in deadlines {
@@ -198,7 +220,9 @@ fn try_mark_all(deps: &Deps, last: Option<Kept>, now_ms: u64) -> Result<Begun, S
         }
     }
     tracing::debug!(read_bytes = marker.read_bytes, "marked");
-    marker.session.note_roots_checked();
+    if !damaged.iter().any(|root| deps.holdings.is_assigned(&root.into())) {
+        marker.session.note_roots_checked();
+    }
     if held_up {
         return Ok(Begun::HeldUp { damaged });
     }
@@ -283,7 +307,7 @@ pub(super) fn report(result: &Result<Outcome, String>) -> Result<CollectReport, 
             incomplete_roots: damaged.iter().take(DAMAGED_MAX).map(id::Cid::from).collect(),
             ..CollectReport::default()
         }),
-        Ok(Outcome::NothingNew) => Ok(CollectReport::default()),
+        Ok(Outcome::NothingNew | Outcome::Checked { .. }) => Ok(CollectReport::default()),
         Ok(Outcome::Busy) => Err(CollectError::Busy),
         Err(reason) => Err(CollectError::Failed(reason.clone())),
     }
@@ -311,7 +335,7 @@ pub(super) fn remove(deps: &Deps, cid: Cid) -> Result<(), CollectError> {
         }
         Ok(())
     };
-    let (roots, partials) = roots(deps);
+    let (roots, mut partials) = roots(deps);
     roots.iter().try_for_each(|root| check(&mut marker, root.to_cid()))?;
     marker.session.mark_all_but(&target).map_err(failed)?;
     loop {

@@ -61,6 +61,10 @@ impl Pacing {
         self.pace.ended(self.now_ms(), Some(lookups), removed_bytes);
     }
 
+    pub(super) fn held_up(&mut self, lookups: u64) {
+        self.pace.ended(self.now_ms(), Some(lookups), 0);
+    }
+
     pub(super) fn found_nothing_new(&mut self) {
         self.pace.ended(self.now_ms(), None, 0);
     }

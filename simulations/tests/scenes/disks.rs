@@ -6,6 +6,7 @@ use ipfs_kit_simulations::cluster::Cluster;
 use ipfs_kit_simulations::content::Content;
 use ipfs_kit_simulations::runner::play_scene;
 use ipfs_kit_simulations::scenarios::{LEECHER, client, convergence, jumps, story};
+use ipfs_kit_simulations::world::net::Outage;
 use ipfs_kit_store::disk::DirFault;
 
 #[test]
@@ -35,14 +36,22 @@ fn the_only_replica_is_reported_at_once_and_comes_back_with_its_disk() {
         let reported =
             |cluster: &Cluster| holder(cluster)?.map_or(Ok(()), |it| Err(format!("{it} has it")));
         stage.until("it is reported", 3_000, reported).await?;
-        stage.pass(600_000).await?;
+        stage.pass(120_000).await?;
         assert_eq!((holder(&cluster.borrow()), cluster.borrow().ended()), (Ok(None), &[][..]));
-        disk.fail_dir(None);
+        // It is switched off until its replica is assigned to others.
+        cluster.borrow_mut().crash(host, Outage::Power);
+        let is_assigned = |cluster: &Cluster| {
+            jumps::on_leader(cluster, |state| state.pins()[&root].is_asked_of(node))
+        };
         stage
-            .until("it is back", convergence::REST_MS, |cluster| {
-                holder(cluster)?.ok_or("no".into())
+            .until("it is replaced", convergence::REST_MS, |it| {
+                (!is_assigned(it)?).then_some(()).ok_or("no".into())
             })
             .await?;
+        stage.pass(300_000).await?;
+        disk.fail_dir(None);
+        cluster.borrow_mut().start(host);
+        stage.until("it is back", 3_600_000, |cluster| holder(cluster)?.ok_or("no".into())).await?;
         stage.until("rest", convergence::REST_MS, at_rest).await?;
         client::read_back(stage, LEECHER, &root).await
     });

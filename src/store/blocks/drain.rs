@@ -4,13 +4,12 @@
 use super::{BlockStore, GcError, PutError, SweepControl, SweepReport, lock, read, write};
 
 impl BlockStore {
-    /// Moves one segment out of a draining directory, and returns whether there was one. It may run beside a garbage
+    /// Moves one segment out of a draining directory, and returns whether there was one. It may run during a garbage
     /// collection.
     ///
     /// # Errors
     /// The other directories are full, or a disk failed. No block is lost, and the call can be repeated.
     pub fn drain_step(&self) -> Result<bool, GcError> {
-        let _exclusive = lock(&self.inner.compacting);
         let left = self.inner.dirs.segments_in(|dir| dir.spec.is_draining() && !dir.has_failed());
         let moved = left.first().map(|segment| self.move_segment(*segment)).transpose();
         *lock(&self.inner.drain_failure) = moved.as_ref().err().map(ToString::to_string);
@@ -25,7 +24,12 @@ impl BlockStore {
 
     fn move_segment(&self, segment: u32) -> Result<(), GcError> {
         let inner = &self.inner;
+        let _exclusive = lock(&inner.compacting);
         inner.check_usable()?;
+        // It may have been swept meanwhile.
+        if inner.dirs.find(segment).is_none() {
+            return Ok(());
+        }
         let spare = |free: super::space::Free| {
             free.usable_bytes(inner.options.reserve_bytes).saturating_sub(inner.wanted_bytes(0))
         };

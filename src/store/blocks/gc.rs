@@ -177,7 +177,7 @@ impl GcSession {
         Ok(())
     }
 
-    /// Notes that the marking has looked at every root; see [`BlockStore::has_unchecked_loss`].
+    /// Notes that the marking has found no root that still counts as complete but is not; see [`BlockStore::has_unchecked_loss`].
     pub fn note_roots_checked(&self) {
         self.store
             .inner

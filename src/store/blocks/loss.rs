@@ -13,7 +13,7 @@ use crate::disk::{DiskError, Io};
 pub(super) struct Losses {
     /// The failed directories whose blocks have left the index.
     pub(super) detached: AtomicUsize,
-    /// What `detached` was when the last complete marking began; `usize::MAX` if a start found blocks to be missing.
+    /// What `detached` was when the last check of all roots began; `usize::MAX` before the first.
     pub(super) checked: AtomicUsize,
 }
 
@@ -57,10 +57,10 @@ impl BlockStore {
         self.inner.dir_failure()
     }
 
-    /// Whether blocks may have gone with a directory, and no marking has looked for their roots since.
+    /// Whether blocks may have gone with a directory, and their roots have yet to be reported.
     #[must_use]
     pub fn has_unchecked_loss(&self) -> bool {
-        self.inner.losses.checked.load(Ordering::Acquire) != self.inner.detached()
+        self.inner.losses.checked.load(Ordering::Acquire) != self.inner.dirs.failed_count()
     }
 
     /// Whether what was complete here can be assumed to be complete still.
@@ -104,6 +104,8 @@ impl Inner {
             }
             self.forget_failed_segments();
             let restored = self.restore_moved();
+            // Disks fail together, as when their controller does.
+            self.dirs.all.iter().for_each(|dir| _ = self.dirs.probe(dir, Io::Direct));
             if failed == self.dirs.failed_count() {
                 if let Err(error) = restored {
                     // A sweep would delete them, and opening the store finds them again.

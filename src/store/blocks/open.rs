@@ -85,14 +85,12 @@ impl Inner {
             Leases::open(Arc::clone(&disk), &join(dir, "leases"), options.identity)?;
         let first = Frame::new(1, 1, 0, AlignedBuf::with_capacity(options.frame_bytes));
         let (registry, dirs) = Registry::open(&disk, dir, dirs, options.identity)?;
-        let has_lost_dir = registry.as_ref().is_some_and(|it| it.has_lost_dir);
+        // A disk may have been removed or replaced.
+        let checked = if registry.is_some() { usize::MAX } else { 0 };
         let mut inner = Self {
             dirs,
             registry: registry.map(Mutex::new),
-            losses: Losses {
-                checked: (if has_lost_dir { usize::MAX } else { 0 }).into(),
-                ..Losses::default()
-            },
+            losses: Losses { checked: checked.into(), ..Losses::default() },
             compacting: Mutex::default(),
             drain_failure: Mutex::default(),
             unpinned: Unpinned::open(&*disk, dir)?,

@@ -1,7 +1,7 @@
 //! The file that lists a store's directories, and how a start compares it with `storage.dirs`.
 //!
 //! A listed directory without its marker has failed; one that the file does not have yet is initialised. The file also
-//! has a bound on the segment numbers, so that none of an absent disk is used again.
+//! has an upper limit of the segment numbers, so that none of an absent disk is used again.
 
 use std::sync::Arc;
 
@@ -73,8 +73,6 @@ pub(super) struct Registry {
     paths: Vec<String>,
     /// No segment has this number or a higher one.
     pub(super) unused_from: u32,
-    /// A directory was removed or replaced at this start, perhaps with blocks on it.
-    pub(super) has_lost_dir: bool,
 }
 
 impl Registry {
@@ -116,21 +114,12 @@ impl Registry {
         Ok((Some(this), dirs))
     }
 
-    fn attach(
-        &mut self,
-        dirs: &Dirs,
-        dir: &Dir,
-        is_own: bool,
-        marker: &str,
-    ) -> Result<(), DirProblem> {
+    fn attach(&self, dirs: &Dirs, dir: &Dir, is_own: bool, marker: &str) -> Result<(), DirProblem> {
         let is_new = !self.paths.contains(&dir.spec.path);
         let mark = || write_atomic(&*dir.disk, &join(&dir.root, MARKER), marker.as_bytes());
         match dir.read_marker(Io::Buffered) {
             // The operator says that this is the right disk.
-            Ok(found) if found.is_empty() => {
-                self.has_lost_dir = true;
-                mark()?;
-            }
+            Ok(found) if found.is_empty() => mark()?,
             Ok(found) if is_new && found != marker.as_bytes() => return Err(DirProblem::NotEmpty),
             Err(error) if is_new && error.is_not_found() => {
                 let is_ignored = |name: &str| name == "lost+found" || name.starts_with(MARKER);
@@ -156,7 +145,7 @@ impl Registry {
     }
 
     /// Checks a directory that is no longer listed.
-    fn release(&mut self, dir: &Dir, marker: &str) -> Result<(), DirProblem> {
+    fn release(&self, dir: &Dir, marker: &str) -> Result<(), DirProblem> {
         let is_known = self.paths.contains(&dir.spec.path);
         if is_known && !dir.read_marker(Io::Buffered).is_ok_and(|found| found == marker.as_bytes())
         {
@@ -164,7 +153,6 @@ impl Registry {
                 dir = dir.spec.path,
                 "a missing directory was removed from storage.dirs"
             );
-            self.has_lost_dir = true;
             return Ok(());
         }
         let is_empty = dir
@@ -187,7 +175,7 @@ impl Registry {
         Ok(())
     }
 
-    /// The bound 4, then a path on each line.
+    /// `unused_from` 4, then a path on each line.
     fn save(&self, unused_from: u32) -> Result<(), DiskError> {
         let payload = [&unused_from.to_le_bytes(), self.paths.join("\n").as_bytes()].concat();
         write_record(&*self.disk, &self.file, MAGIC, VERSION, &payload)
@@ -203,6 +191,6 @@ impl Registry {
             unused_from = fields.u32().filter(|_| record.version == VERSION).ok_or_else(unknown)?;
             paths.extend(String::from_utf8_lossy(fields.rest()).lines().map(str::to_owned));
         }
-        Ok(Self { disk: Arc::clone(disk), file, paths, unused_from, has_lost_dir: false })
+        Ok(Self { disk: Arc::clone(disk), file, paths, unused_from })
     }
 }

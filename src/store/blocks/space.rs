@@ -46,10 +46,10 @@ impl Free {
 }
 
 impl BlockStore {
-    /// Figures of the store.
+    /// Statistics of the store.
     ///
     /// # Errors
-    /// The disk's, when its room can't be measured.
+    /// The disk's, when its free space can't be measured.
     pub fn stat(&self) -> Result<Stat, DiskError> {
         let (inner, stat) = (&self.inner, self.stat_unmeasured());
         let lent = inner.neighbour.get().map_or(0, |neighbour| neighbour.held_bytes());

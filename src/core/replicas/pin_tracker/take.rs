@@ -49,8 +49,7 @@ impl PinTracker {
                 }
             }),
             Input::Damaged { cid } => self.advance(&cid, |entry| {
-                // Nothing else keeps the rest of a root that the view does not have. It is reported again.
-                if entry.local == Local::Complete && !matches!(entry.want, Want::Unknown) {
+                if entry.local == Local::Complete {
                     entry.local = Local::Forgetting { again_ms: 0 };
                     entry.report_ms = 0;
                 }
@@ -122,6 +121,11 @@ impl PinTracker {
     /// Whether a root is asked for or held here: whatever happens to another is none of its business.
     pub fn is_tracking(&self, cid: &Cid) -> bool {
         self.entries.contains(cid)
+    }
+
+    /// Whether the assignment of a root is known to have ended.
+    pub fn is_released(&self, cid: &Cid) -> bool {
+        self.entries.get(cid).is_none_or(|entry| entry.want == Want::Released)
     }
 
     /// Whether the records have been read, and a root is neither held nor desired.

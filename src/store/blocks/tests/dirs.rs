@@ -95,10 +95,11 @@ fn a_crash_at_every_change_of_adding_and_draining_loses_nothing() {
         upload(&open(&disk).0, 0..50).unwrap();
         disk.stop_after(stop);
         let store = try_open(&disk, &dirs).ok().filter(|store| upload(store, 50..80).is_ok());
-        let is_done = store.as_ref().is_some_and(|it| drain(it).is_ok() && it.is_intact());
+        let is_done =
+            store.as_ref().is_some_and(|it| drain(it).is_ok() && it.dir_failure().is_none());
         let again = restart(&disk, &dirs);
         drain(&again).unwrap();
-        assert!(again.is_intact());
+        assert_eq!(again.dir_failure(), None);
         expect_blocks(&restart(&disk, &dirs[1..]), 0..if store.is_some() { 80 } else { 50 });
         if is_done {
             return assert!(stop > 50);
