@@ -89,7 +89,7 @@ impl RunningNode {
         }
         let exit = self.root.stop().await;
         let blocks = self.service.parts().blocks.clone();
-        if let Err(reason) = blocks.close() {
+        if let Err(reason) = blocks.shut_down() {
             tracing::warn!(%reason, "the block store was not closed in order");
         }
         if let Some((disk, runs)) = self.runs.take() {

@@ -186,7 +186,7 @@ class Operations:
     @forwarded
     def alerts_silence(
         self,
-        kind: Literal["quorum-lost", "pins-unavailable", "quorum-at-risk", "pins-under-replicated", "repair-paused", "member-lost", "disk-filling", "corrupt-blocks", "restart-loop", "clock-skew", "slow-raft-disk", "webhook-failing", "remote-failing", "files-unavailable", "gc-failing", "name-expiring", "follow-failing"],
+        kind: Literal["quorum-lost", "pins-unavailable", "quorum-at-risk", "pins-under-replicated", "repair-paused", "member-lost", "disk-filling", "corrupt-blocks", "restart-loop", "clock-skew", "slow-raft-disk", "webhook-failing", "remote-failing", "files-unavailable", "gc-failing", "name-expiring", "follow-failing", "disk-failed"],
         for_ms: int | None = None,
         *,
         for_: str | float | timedelta | None = None,

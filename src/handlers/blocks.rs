@@ -283,7 +283,7 @@ fn incomplete_roots(
     }
     if !found.is_empty() {
         // A root that was released during the check may have been collected.
-        let held: BTreeSet<Cid> = holdings.roots().into_iter().collect();
+        let held: BTreeSet<Cid> = holdings.scopes().into_iter().map(|(root, _)| root).collect();
         found.retain(|(root, _)| held.contains(root));
     }
     Ok(found)

@@ -541,6 +541,18 @@ impl BlockStore {
         self.inner.sync()?;
         self.inner.seal_open_segment()
     }
+
+    /// [`BlockStore::close`], after which no handle writes or deletes blocks, so that this process can open the store again.
+    ///
+    /// # Errors
+    /// As [`BlockStore::close`]; it is shut down in any case.
+    pub fn shut_down(&self) -> Result<(), PutError> {
+        let closed = self.close();
+        self.inner.poisoned.get_or_init(|| "it was shut down".into());
+        let _idle = (lock(&self.inner.compacting), lock(&self.inner.flusher));
+        self.inner.dirs.all.iter().for_each(|dir| *lock(&dir.lock) = None);
+        closed
+    }
 }
 
 impl Inner {

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::harness::{Node, Place, add, text, up_ends};
+use super::harness::{Node, Place, add, free_address, text, up_ends};
 
 const DIRS: &str = "IPFS_KIT_STORAGE_DIRS";
 
@@ -26,7 +26,7 @@ fn content() -> String {
 #[tokio::test]
 async fn the_data_directory_is_drained_into_new_disks() {
     let place = Place::new();
-    let (node, disks) = (place.node("n", &[]).await, two_disks(&place));
+    let (node, disks) = (place.node("n", &["--listen", &free_address()]).await, two_disks(&place));
     let root = add(&node, &place.file("file", content()), &[]).await;
     let folder = node.stopped().await;
     up_ends(&folder, &[(DIRS, &disks)]).await.refused(
@@ -34,9 +34,17 @@ async fn the_data_directory_is_drained_into_new_disks() {
         "E_CONFIG",
         &["still has blocks", "=drain"],
     );
+    for (wrong, why) in
+        [("blocks=drain", "draining"), ("a", "absolute"), ("/a=1MiB", "32MiB"), ("/a,/a/", "twice")]
+    {
+        up_ends(&folder, &[(DIRS, wrong)]).await.refused(2, "E_CONFIG", &[why]);
+    }
     let node = Node::up(&folder, &[(DIRS, &format!("blocks=drain,{disks}"))]).await;
     node.until(&["store", "dirs"], |dirs| dirs[0]["state"] == "drained").await;
     let node = Node::up(&node.folder_after_kill().await, &[(DIRS, &disks)]).await;
+    // This opens the store again in the same process.
+    let master = place.master("m").await;
+    node.says(&["node", "join", &master.token(&[]).await]).await;
     assert!(node.says(&["cat", &root]).await == content());
 }
 

@@ -19,7 +19,7 @@ use crate::shared::SharedView;
 
 /// Damaged roots that a user is told of.
 const DAMAGED_MAX: usize = 1_000;
-const HELD_UP: &str = "a corrupt block hides the blocks that it links to, or a failed disk does";
+const HELD_UP: &str = "a failed disk or a corrupt block hides some links between blocks";
 
 /// Why nothing was collected or removed. Nothing was changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

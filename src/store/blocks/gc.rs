@@ -251,7 +251,7 @@ impl GcSession {
             let merges = *is_small && small >= SMALL_SEGMENTS_MAX && percent.is_none();
             let _exclusive = lock(&self.store.inner.compacting);
             // The marking may have missed what a block on a failed disk links to.
-            self.store.check()?;
+            self.store.check().and_then(|()| self.store.inner.check_usable())?;
             // It may have been drained.
             if self.store.inner.dirs.find(*segment).is_some() {
                 self.store.inner.sweep_segment(

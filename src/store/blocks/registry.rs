@@ -23,7 +23,7 @@ const RESERVED: u32 = 256;
 #[derive(Debug, thiserror::Error)]
 pub enum DirProblem {
     /// A new one cannot be read or written.
-    #[error("it cannot be initialised: {0}")]
+    #[error("it cannot be initialised: {}", .0.source)]
     Unusable(#[from] DiskError),
     /// A new one has other files.
     #[error("it is neither empty nor this node's")]

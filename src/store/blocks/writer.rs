@@ -411,6 +411,7 @@ impl Inner {
         self.change(open.number, |_| open.file.set_len(open.end))?;
         lock(&self.untouched).wrote(open.number, open.end, before, open.file.version());
         self.sync_segment(open.number, &*open.file)?;
+        self.check_exists(open.number)?;
         self.save_listing(open.number, open.end);
         self.save_leaves(open.number);
         // Last, because a sweep may delete it from now on.
@@ -458,6 +459,7 @@ impl Inner {
         let flusher = self.flush_through(newest)?;
         let open =
             flusher.open.as_ref().map(|open| (Arc::clone(&open.file), open.number, open.end));
+        flusher.open.iter().try_for_each(|open| self.check_exists(open.number))?;
         drop(flusher);
         let Some((file, number, end)) = open else {
             *synced = newest;
@@ -474,8 +476,21 @@ impl Inner {
         Ok(())
     }
 
+    /// A file that somebody has deleted can still be written and synced.
+    fn check_exists(&self, segment: u32) -> Result<(), DiskError> {
+        self.change(segment, |dir| {
+            match dir.disk.open(&dir.path(segment, DATA_SUFFIX), Open::Read, Io::Buffered) {
+                Err(error) if error.is_not_found() => {
+                    // The marker may give the better reason.
+                    self.dirs.probe(dir, Io::Buffered);
+                    Err(error.with_kind(DiskErrorKind::Sync))
+                }
+                _ => Ok(()),
+            }
+        })
+    }
+
     fn sync_segment(&self, segment: u32, file: &dyn DiskFile) -> Result<(), DiskError> {
-        // A file that was deleted with its directory can still be synced.
         match self.change(segment, |dir| file.sync().map(|()| self.dirs.probe(dir, Io::Buffered))) {
             // It was sealed and swept meanwhile, or its directory has failed, which callers check.
             Err(error) if error.is_not_found() => Ok(()),

@@ -219,3 +219,25 @@ fn a_list_that_would_lose_or_mix_up_blocks_is_refused() {
     disk.fail_dir_after(0, "a", Some(DirFault::Unmounted));
     expect_blocks(&restart(&disk, &["blocks", "/c"]), 0..60);
 }
+
+#[test]
+fn a_write_to_a_deleted_segment_is_not_acknowledged() {
+    for (dir, end) in [("/a", 2), ("/a", 60), ("blocks", 2), ("blocks", 60)] {
+        let disk = machine(1);
+        let store = restart(&disk, &[dir]);
+        upload(&store, 0..1).unwrap();
+        disk.remove(&store.inner.dirs.all[0].path(1, ".seg")).unwrap();
+        assert!(upload(&store, 1..end).is_err());
+    }
+}
+
+#[test]
+fn a_store_that_was_shut_down_leaves_its_directories_to_the_next() {
+    let disk = machine(1);
+    upload(&restart(&disk, ALL), 0..60).unwrap();
+    let old = restart(&disk, &["/a=0", "/b", "/c"]);
+    old.shut_down().unwrap();
+    let new = try_open(&disk, ALL).unwrap();
+    assert!(drain(&old).is_err() && upload(&old, 60..61).is_err());
+    expect_blocks(&new, 0..60);
+}
