@@ -106,7 +106,8 @@ impl ClusterPart {
             node,
             consensus: handle.clone(),
             coordination: refs.coordination.clone(),
-            rpc: rpc.clone(),
+            // `rpc` gets a reference to the auditor below, so a clone would form a cycle and never be freed.
+            rpc: Rpc::new(Arc::clone(&peers), Arc::clone(&world.executor)),
             clock: Arc::clone(&world.clock),
             entropy: Arc::clone(&world.entropy),
             audits: Shared::new(Default::default()),
