@@ -3534,8 +3534,8 @@ class Operations:
 
         Runs ``store.stat``.
 
-        :return: A result with ``block_bytes``, ``blocks``, ``damaged``, ``free_bytes``, ``leases``, ``max_bytes``,
-            ``roots``, ``scrub``, ``segments``, ``used_bytes``.
+        :return: A result with ``block_bytes``, ``blocks``, ``damaged``, ``dirs``, ``free_bytes``, ``leases``,
+            ``max_bytes``, ``roots``, ``scrub``, ``segments``, ``used_bytes``.
         """
 
     @forwarded

@@ -98,7 +98,7 @@ impl Registry {
         let known = Vec::from_iter(this.paths.iter().map(|path| DirSpec::new(path)));
         let specs = specs.unwrap_or(&known);
         let paths = Vec::from_iter(specs.iter().map(|spec| spec.path.clone()));
-        let marker = format!("ipfs-kit blocks of node {:032x}\n", u128::from_be_bytes(identity));
+        let marker = format!("blocks of node {:032x}\n", u128::from_be_bytes(identity));
         let dirs = Dirs::new(specs.iter().map(dir_of).collect(), Some(marker.clone()));
         for dir in &dirs.all {
             this.attach(&dirs, dir, dir.spec.path == own, &marker)
