@@ -81,7 +81,15 @@ async fn answers_as_recorded(place: &Place, name: &str, node: &Node) {
             let existed = |item: &Value| then.iter().any(|it| it["name"] == item["name"]);
             now["items"].as_array_mut().unwrap().retain(existed);
         }
-        let lost = lost(&answer["output"], &now, answer["compare"] == "values");
+        let mut then = answer["output"].clone();
+        if command == ["user", "ls"] {
+            // Holders now measure the pins that the release's cluster had not. Its standalone node has the same ones.
+            now = node.until(&command, |users| users[0]["usage"]["unfinished_pins"] == 0).await;
+            let measured = recorded(place, "answers.json", "standalone");
+            let measured = measured.iter().find(|it| it["command"] == "user ls").unwrap();
+            then[0]["usage"] = measured["output"][0]["usage"].clone();
+        }
+        let lost = lost(&then, &now, answer["compare"] == "values");
         assert_eq!(lost, None, "{name}: {command:?}");
     }
 }
