@@ -273,16 +273,20 @@ fn read_addresses(items: &[Value], purpose: AddressUse) -> Result<Value, String>
 }
 
 fn read_storage_dirs(items: &[Value]) -> Result<Value, String> {
-    let mut paths = BTreeSet::new();
+    let (mut paths, mut has_active) = (BTreeSet::new(), false);
     let read = |item: &Value| {
         let dir: StorageDir =
             item.as_str().ok_or_else(|| Form::StorageDirs.mismatch(item))?.parse()?;
+        has_active |= dir.max_bytes != Some(0);
         match paths.insert(dir.path.clone()) {
             true => Ok(Value::from(dir.to_string())),
             false => Err(format!("{} is listed twice", dir.path)),
         }
     };
-    items.iter().map(read).collect()
+    let dirs = items.iter().map(read).collect::<Result<Value, _>>()?;
+    has_active
+        .then_some(dirs)
+        .ok_or_else(|| "all directories are draining; list one that takes their blocks".to_owned())
 }
 
 fn read_gateways(items: &[Value]) -> Result<Value, String> {

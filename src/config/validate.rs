@@ -72,12 +72,6 @@ pub(super) fn check(settings: &Settings, origin_of: impl Fn(&str) -> Origin) -> 
         "tasks.readable contains a directory of storage.dirs, so tasks could read all content"
             .to_owned(),
     );
-    require(
-        settings.storage.dirs.iter().any(|dir| dir.max_bytes != Some(0)),
-        "storage.dirs",
-        "storage.dirs",
-        "all directories are draining; list one that takes their blocks".to_owned(),
-    );
     problems
 }
 
