@@ -18,6 +18,7 @@ pub mod members;
 pub mod outside;
 pub mod pace;
 pub mod progress;
+pub mod scratch;
 pub mod store;
 pub mod tiers;
 pub mod transfer;

@@ -29,6 +29,7 @@ mod leveldb;
 mod pins;
 mod report;
 mod repository;
+mod scratch;
 mod settings;
 mod source;
 mod walk;

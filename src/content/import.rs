@@ -55,7 +55,7 @@ pub trait BlockSink {
     }
 }
 
-/// Temporary storage, initially empty, in which the entries of a large tree are sorted.
+/// Temporary storage, initially empty, for what does not fit into memory.
 pub trait Scratch {
     /// Writes at the end.
     ///
@@ -68,6 +68,18 @@ pub trait Scratch {
     /// # Errors
     /// An error ends the import.
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), SinkError>;
+}
+
+impl Scratch for std::cell::RefCell<Vec<u8>> {
+    fn append(&self, bytes: &[u8]) -> Result<(), SinkError> {
+        self.borrow_mut().extend(bytes);
+        Ok(())
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), SinkError> {
+        buffer.copy_from_slice(&self.borrow()[offset as usize..][..buffer.len()]);
+        Ok(())
+    }
 }
 
 /// Why a sink takes no more. What it took before stays taken; whether a retry helps, the source says.

@@ -199,6 +199,9 @@ pub enum ReadError {
     /// A selection would have to remember more blocks than it may. Selecting less helps.
     #[error("the DAG has too many blocks for one request")]
     TooManyBlocks,
+    /// Freeing disk space or selecting less helps.
+    #[error(transparent)]
+    Scratch(#[from] crate::walk::ScratchError),
     /// The path has more than [`crate::limits::MAX_RESOLVE_DEPTH`] names. Retrying does not help.
     #[error("path has {depth} names, too many to resolve")]
     PathTooDeep {

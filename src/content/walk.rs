@@ -6,7 +6,9 @@
 
 use std::collections::BTreeSet;
 
-use self::frontier::{CidStack, Frontier};
+use self::frontier::CidStack;
+pub use self::frontier::{Frontier, Stack};
+pub use self::visited::{ScratchError, Visited};
 use crate::cid::{Cid, Codec, identity_data};
 use crate::hash::SHA2_256;
 use crate::limits::MAX_WALK_IN_FLIGHT;
@@ -15,6 +17,7 @@ use crate::links::{LinksError, check_followable, links};
 mod frontier;
 #[cfg(test)]
 mod tests;
+mod visited;
 
 /// How far a walk remembers leaves, which are blocks without links, and many.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,7 +76,7 @@ pub enum WalkError {
 #[derive(Debug)]
 pub struct DagWalk {
     roots: CidStack,
-    frontier: Frontier,
+    frontier: Frontier<CidStack>,
     /// The node that is named again, and how many of its last links are still to come.
     repeat: Option<(Cid, usize)>,
     in_flight: BTreeSet<Cid>,
@@ -132,7 +135,7 @@ impl DagWalk {
         let mut named = Vec::new();
         while named.len() < max.min(room) {
             let next =
-                if self.frontier.is_empty() { self.roots.pop() } else { self.frontier.pop() };
+                if self.frontier.is_empty() { self.roots.pop() } else { self.frontier.pop_link() };
             let cid = match next {
                 Some(cid) if self.is_new(&cid) => cid,
                 Some(_) => continue,
@@ -181,16 +184,16 @@ impl DagWalk {
             let block = block.ok_or(WalkError::BytesNeeded { cid: *cid })?;
             let links = stored(links(cid, block).map_err(unreadable)?)?;
             if let Some((_, rest)) = self.repeat.take_if(|(parent, _)| parent == cid) {
-                self.frontier.push(cid, &links[links.len().saturating_sub(rest)..]);
+                self.frontier.push(*cid, links, Some(rest));
                 return self.answer(cid);
             }
-            self.frontier.push(cid, &links);
             self.totals.links += links.len() as u64;
             self.totals.nodes += 1;
             self.linkless += usize::from(links.is_empty());
             if links.is_empty() && self.linkless > self.leaf_limit {
                 self.forget(cid);
             }
+            self.frontier.push(*cid, links, None);
         }
         self.in_flight.remove(cid);
         self.totals.bytes += block.map_or(0, <[u8]>::len) as u64;

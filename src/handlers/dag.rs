@@ -1,12 +1,13 @@
 //! Values in DAGs: reading them by path, storing them as blocks.
 
 use bytes::Bytes;
-use ipfs_kit_actors::api::{Ack, Failure, Put, PutOptions};
+use ipfs_kit_actors::api::{Ack, Failure, Put, PutOptions, scratch_failure};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::fetched::checked_block;
 use ipfs_kit_actors::content::guard::Look;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::content::scratch::new_visited;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::cid::{self, Codec, Hash, hashed_cid};
 use ipfs_kit_content::hash::KNOWN;
@@ -116,14 +117,25 @@ impl Handles<ops::DagStat, Caller> for Context {
         let root = request.cid.to_cid();
         let blocks = blocks_of(self, request.cid.clone()).await;
         let mut walk =
-            DagWalk::new([root], LeafMemory::All).map_err(|error| walk_failure(&error))?;
-        let mut size_bytes = 0;
+            DagWalk::new([root], LeafMemory::First(0)).map_err(|error| walk_failure(&error))?;
+        let (mut visited, mut count, mut size_bytes) = (new_visited(&self.blocks), 0, 0);
         loop {
-            let mut wanted = walk.next(LOOK_AHEAD);
-            if wanted.is_empty() {
-                let totals = walk.totals();
-                let blocks = totals.nodes + totals.leaves;
-                return Ok(DagFigures { cid: request.cid, blocks, size_bytes });
+            tokio::task::consume_budget().await;
+            let (named, mut wanted) = (walk.next(LOOK_AHEAD), Vec::new());
+            if named.is_empty() {
+                return Ok(DagFigures { cid: request.cid, blocks: count, size_bytes });
+            }
+            for cid in named {
+                let is_new = visited
+                    .insert(&cid::Cid::new_v1(cid.codec(), *cid.hash()))
+                    .map_err(scratch_failure)?;
+                count += u64::from(is_new);
+                if is_new || walk.is_repeat(&cid) {
+                    wanted.push(cid);
+                } else {
+                    walk.skip(&cid).map_err(|error| walk_failure(&error))?;
+                    walk.forget(&cid);
+                }
             }
             // Of a leaf that is here only the size is needed.
             for cid in wanted.clone() {

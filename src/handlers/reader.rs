@@ -8,12 +8,14 @@ use futures_util::future::BoxFuture;
 use ipfs_kit_actors::api::{Failure, Reach, Reader};
 use ipfs_kit_actors::content::ipfs::read::Blocks;
 use ipfs_kit_actors::content::ipfs::stored_range;
+use ipfs_kit_actors::content::scratch::new_visited;
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::content::tiers::memory::MemoryTier;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{Cid, identity_data};
 use ipfs_kit_content::deny::Denylist;
+use ipfs_kit_content::walk::Visited;
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::cache::heat::Heat;
 use ipfs_kit_core::cache::memory::Reason;
@@ -102,6 +104,10 @@ impl Reader for NodeReader {
 
     fn note_read(&self, root: &Cid) {
         self.ctx.note_read(root);
+    }
+
+    fn new_visited(&self) -> Visited {
+        new_visited(&self.ctx.blocks)
     }
 
     fn stored_len(&self, cid: &Cid) -> Option<usize> {

@@ -1,17 +1,18 @@
 //! `refs`: the links of a DAG, depth first.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
-use ipfs_kit_actors::api::{Failure, Io, Items};
+use ipfs_kit_actors::api::{Failure, Io, Items, scratch_failure};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::content::scratch::new_visited;
 use ipfs_kit_content::cid::Codec;
 use ipfs_kit_content::dag_pb;
 use ipfs_kit_content::limits::MAX_WALK_FRONTIER;
 use ipfs_kit_content::links::links;
+use ipfs_kit_content::walk::{Frontier, Visited};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::{self, BlockRef, Opens, PathRequest, RefsOptions};
@@ -35,48 +36,60 @@ struct Refs {
     blocks: Blocks,
     depth_max: u32,
     /// With `unique`: the listed CIDs, each with the least depth at which it was found.
-    seen: Option<BTreeMap<Cid, u32>>,
-    /// Links still to list, with their depths; the next is last.
-    pending: Vec<(BlockRef, u32)>,
-    /// The block whose links come next, and its depth.
-    unread: Option<(Cid, u32)>,
+    seen: Option<Visited>,
+    /// Links still to list, with their depths.
+    pending: Frontier<Vec<(BlockRef, u32)>>,
+    /// The link to the block whose links come next.
+    unread: Option<(BlockRef, u32)>,
 }
 
 impl Refs {
     async fn next(&mut self) -> Result<Option<BlockRef>, Failure> {
         loop {
-            if let Some((cid, depth)) = self.unread.take().filter(|it| it.1 < self.depth_max) {
+            tokio::task::consume_budget().await;
+            if let Some((link, depth)) = self.unread.take().filter(|it| it.1 < self.depth_max) {
                 // Only the root has to exist if it is a leaf.
-                if depth == 0 || !cid.is_raw() {
-                    self.read(cid, depth).await?;
+                if depth == 0 || !link.cid.is_raw() {
+                    self.read(link, depth, None).await?;
                 }
             }
-            let Some((link, depth)) = self.pending.pop() else { return Ok(None) };
-            let before = self.seen.as_ref().and_then(|seen| seen.get(&link.cid).copied());
-            // With a depth limit, a block that is found higher up has more levels to list.
-            if before.is_some_and(|before| before <= depth || self.depth_max == u32::MAX) {
+            let Some(((link, depth), rest)) = self.pending.pop() else { return Ok(None) };
+            if rest.is_some() {
+                self.read(link, depth, rest).await?;
                 continue;
             }
+            let mut before = None;
             if let Some(seen) = &mut self.seen {
-                seen.insert(link.cid.clone(), depth);
+                before = seen.get(&link.cid.to_cid()).map_err(scratch_failure)?;
+                // With a depth limit, a block that is found higher up has more levels to list.
+                if before.is_some_and(|before| before <= depth.into() || self.depth_max == u32::MAX)
+                {
+                    continue;
+                }
+                seen.set(&link.cid.to_cid(), depth.into()).map_err(scratch_failure)?;
             }
-            self.unread = Some((link.cid.clone(), depth));
+            self.unread = Some((link.clone(), depth));
             if before.is_none() {
                 return Ok(Some(link));
             }
         }
     }
 
-    async fn read(&mut self, from: Cid, depth: u32) -> Result<(), Failure> {
-        let cid = from.to_cid();
+    async fn read(
+        &mut self,
+        parent: BlockRef,
+        depth: u32,
+        rest: Option<usize>,
+    ) -> Result<(), Failure> {
+        let cid = parent.cid.to_cid();
         let found = self.blocks.find(vec![cid]).await.map_err(|error| read_failure(&error))?;
         let Some((_, block)) = found.into_iter().find(|(found, _)| *found == cid) else {
             return Err(read_failure(&Error::Find(FindError::not_here(cid))));
         };
-        let below = named_links(&from, &block)?;
-        self.pending.extend(below.into_iter().rev().map(|link| (link, depth + 1)));
-        if self.pending.len() + self.seen.as_ref().map_or(0, BTreeMap::len) > MAX_WALK_FRONTIER {
-            let message = format!("more than {MAX_WALK_FRONTIER} links have to be remembered");
+        let below = named_links(&parent.cid, &block)?.into_iter().map(|link| (link, depth + 1));
+        self.pending.push((parent, depth), below.collect(), rest);
+        if self.pending.depth() > MAX_WALK_FRONTIER {
+            let message = format!("the DAG has more than {MAX_WALK_FRONTIER} levels");
             return Err(failure(Code::TooLarge, message).hint("list a part of the DAG"));
         }
         Ok(())
@@ -110,9 +123,9 @@ impl Opens<ops::Refs, Io, Caller> for Context {
         let refs = Refs {
             blocks: blocks_of(&self, root.clone()).await,
             depth_max: if options.recursive { options.max_depth.unwrap_or(u32::MAX) } else { 1 },
-            seen: options.unique.then(BTreeMap::new),
-            pending: Vec::new(),
-            unread: Some((root, 0)),
+            seen: options.unique.then(|| new_visited(&self.blocks)),
+            pending: Frontier::default(),
+            unread: Some((BlockRef { from: root.clone(), cid: root, name: String::new() }, 0)),
         };
         let links = stream::try_unfold(refs, |mut refs| async move {
             let link = refs.next().await?;

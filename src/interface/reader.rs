@@ -7,6 +7,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::deny::Denylist;
+use ipfs_kit_content::walk::{ScratchError, Visited};
+use ipfs_kit_model::error_code::Code;
 use ipfs_kit_model::proto::OperationFailure as Failure;
 
 /// How far a read may go for a block.
@@ -52,9 +54,18 @@ pub trait Reader: Send + Sync {
         reach: Reach,
     ) -> BoxFuture<'_, Result<Vec<(Cid, Bytes)>, Failure>>;
 
+    /// An empty map that overflows into the data directory.
+    fn new_visited(&self) -> Visited;
+
     /// The denylist as this node has it now.
     ///
     /// # Errors
     /// The node has not received the cluster's state yet.
     fn denylist(&self) -> Result<Arc<Denylist>, Failure>;
+}
+
+/// What a user is told when a [`Visited`] fails.
+pub fn scratch_failure(error: ScratchError) -> Failure {
+    Failure::new(Code::TooLarge, error.to_string())
+        .hint("free space in the node's data directory, or ask for a part of the DAG")
 }

@@ -61,14 +61,21 @@ async fn an_open_upload_protects_only_its_own_blocks() {
     }
 }
 
+fn node(links: Vec<Cid>, data: &str) -> (Cid, Vec<u8>) {
+    let links =
+        Vec::from_iter(links.into_iter().map(|cid| PbLink { cid, name: None, tsize: None }));
+    let block = encode(&links, Some(data.as_bytes()));
+    (sha2_256_cid(Version::V1, Codec::DagPb, &block), block)
+}
+
+fn car_of(blocks: &[(Cid, Vec<u8>)]) -> Vec<u8> {
+    let sections =
+        blocks.iter().flat_map(|(cid, block)| [car::section_head(cid, block.len()), block.clone()]);
+    [car::header(&[blocks[0].0]).unwrap(), Vec::from_iter(sections).concat()].concat()
+}
+
 /// 365 nodes of 3,000 links each, and their root, in depth-first order.
 fn wide_dag() -> Vec<(Cid, Vec<u8>)> {
-    let node = |links: Vec<Cid>, data: &str| {
-        let links =
-            Vec::from_iter(links.into_iter().map(|cid| PbLink { cid, name: None, tsize: None }));
-        let block = encode(&links, Some(data.as_bytes()));
-        (sha2_256_cid(Version::V1, Codec::DagPb, &block), block)
-    };
     let below = Vec::from_iter((0..365).flat_map(|n| {
         let leaf = node(Vec::new(), &n.to_string());
         [node(vec![leaf.0; 3000], ""), leaf]
@@ -81,11 +88,7 @@ async fn a_dag_of_a_million_links_is_imported_replicated_and_kept() {
     let (place, blocks) = (Place::new(), wide_dag());
     let master = place.master("m").await;
     let worker = place.worker("w", &master).await;
-    let mut bytes = car::header(&[blocks[0].0]).unwrap();
-    for (cid, block) in &blocks {
-        bytes.extend(car::section_head(cid, block.len()));
-        bytes.extend(block);
-    }
+    let bytes = car_of(&blocks);
     master.says(&["dag", "import", "--replicas", "2", text(&place.file("car", bytes))]).await;
     collect_garbage(&worker).await;
     master.kill().await;
@@ -111,4 +114,27 @@ async fn the_first_collection_after_a_start_reads_no_leaf() {
         collect_garbage(&node).await;
         assert!(read_bytes() - before < 12 << 20, "the leaves have 24 MiB");
     }
+}
+
+#[tokio::test]
+async fn the_refs_of_a_deep_and_wide_dag_are_listed_in_order() {
+    let shared = node(Vec::new(), "shared");
+    let mut blocks = vec![shared.clone()];
+    for level in 0..36 {
+        let last = node(Vec::new(), &level.to_string());
+        blocks.insert(
+            0,
+            node([vec![blocks[0].0], vec![shared.0; 30_000], vec![last.0]].concat(), ""),
+        );
+        blocks.push(last);
+    }
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    node.says(&["dag", "import", text(&place.file("car", car_of(&blocks)))]).await;
+    let cids = Vec::from_iter(blocks.iter().map(|it| it.0.to_string()));
+    let listed = node.says(&["refs", "--recursive", "--unique", &cids[0]]).await;
+    assert_eq!(
+        Vec::from_iter(listed.split_whitespace().filter(|it| it.starts_with("baf"))),
+        cids[1..]
+    );
 }

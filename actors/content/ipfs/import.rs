@@ -6,19 +6,20 @@ use std::num::NonZero;
 
 use ipfs_kit_content::cid::Block;
 use ipfs_kit_content::import::{
-    BlockSink, FileImporter, Hashing, ImportError as ContentError, ImportedTree, Scratch,
-    SinkError, TreeBuilder,
+    BlockSink, FileImporter, Hashing, ImportError as ContentError, ImportedTree, SinkError,
+    TreeBuilder,
 };
 use ipfs_kit_content::profile::ImportParams;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::pin::ContentKind;
-use ipfs_kit_store::blocks::{BlockStore, PutError, ScratchFile, VerifiedBlock};
+use ipfs_kit_store::blocks::{BlockStore, PutError, VerifiedBlock};
 use tokio::sync::mpsc;
 
 use crate::api::{AddEvent, Attributes, ImportError, ImportSink, ImportSource};
 use crate::causes::with_causes;
 use crate::content::fetched::{checked_block, is_full};
+use crate::content::scratch::StoreScratch;
 
 /// Bytes between two words of progress.
 const PROGRESS_BYTES: u64 = 8 * 1024 * 1024;
@@ -98,28 +99,17 @@ struct StoreSink<'a> {
     events: &'a mpsc::Sender<AddEvent>,
     full: Cell<bool>,
     keep_until_ms: Option<u64>,
-    scratch: RefCell<ScratchFile<'a>>,
+    scratch: StoreScratch,
 }
 
 impl StoreSink<'_> {
+    fn is_full(&self) -> bool {
+        self.full.get() || self.scratch.is_full.get()
+    }
+
     fn failed(&self, error: PutError) -> SinkError {
         self.full.set(is_full(&error));
         SinkError::new(error)
-    }
-}
-
-impl Scratch for StoreSink<'_> {
-    fn append(&self, bytes: &[u8]) -> Result<(), SinkError> {
-        self.scratch.borrow_mut().append(bytes).map_err(|error| self.failed(error))
-    }
-
-    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), SinkError> {
-        let read = self.scratch.borrow().read_at(offset, buffer).map_err(SinkError::new)?;
-        if read == buffer.len() {
-            Ok(())
-        } else {
-            Err(SinkError::new("a scratch file is truncated"))
-        }
     }
 }
 
@@ -146,7 +136,7 @@ pub fn import_blocking(
     events: &mpsc::Sender<AddEvent>,
 ) -> Result<Imported, ImportError> {
     let kept = (plan.blocks != ImportedBlocks::Forgotten).then_some(blocks);
-    let (keep_until_ms, scratch) = (plan.keep_until_ms, RefCell::new(ScratchFile::new(blocks)));
+    let (keep_until_ms, scratch) = (plan.keep_until_ms, StoreScratch::new(blocks));
     let sink = StoreSink { blocks: kept, events, full: Cell::new(false), keep_until_ms, scratch };
     let hashing = NonZero::new(plan.hash_threads).map_or(Hashing::Inline, Hashing::Threads);
     let progress = RefCell::new(Progress { files: 0, bytes: 0, told: (0, 0), events });
@@ -189,7 +179,7 @@ pub fn store_tree(
 fn refine(error: ImportError, sink: &StoreSink<'_>) -> ImportError {
     match error {
         _ if sink.events.is_closed() => ImportError::Cancelled,
-        ImportError::Store { reason, .. } => store_error(sink.full.get(), &reason),
+        ImportError::Store { reason, .. } => store_error(sink.is_full(), &reason),
         other => other,
     }
 }
@@ -255,7 +245,7 @@ impl<'a> Intake<'a, '_> {
         }
         if self.tree.is_none() {
             let builder = TreeBuilder::new(self.params, self.hashing, self.sink);
-            let builder = builder.map_err(import_error)?.with_scratch(self.sink);
+            let builder = builder.map_err(import_error)?.with_scratch(&self.sink.scratch);
             self.tree = Some(match self.entries {
                 None => builder,
                 Some(events) => builder.with_observer(move |entry| {

@@ -10,20 +10,26 @@ use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::unixfs::{Data, DataType};
 use ipfs_kit_content::{dag_pb, links};
+use ipfs_kit_core::id;
 
 /// Those blocks, each once and the root first. `get` returns `None` for a block that is missing.
 pub(crate) fn entities<E>(
     root: Cid,
     mut get: impl FnMut(Cid) -> Result<Option<Bytes>, E>,
-) -> Result<Vec<Cid>, E> {
-    let (mut found, mut seen) = (Vec::new(), BTreeSet::from([root]));
-    let mut open = vec![(root, true)];
-    while let Some((cid, is_entity)) = open.pop() {
-        found.extend(is_entity.then_some(cid));
+) -> Result<Vec<id::Cid>, E> {
+    // The compact form takes a quarter of the memory.
+    let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut open = vec![(id::Cid::from(root), true)];
+    while let Some((id, is_entity)) = open.pop() {
+        let cid = id.to_cid();
+        found.extend(is_entity.then_some(id));
         if Codec::of(&cid) != Some(Codec::Raw)
             && let Some(block) = get(cid)?
         {
-            open.extend(below(&cid, &block).into_iter().filter(|(cid, _)| seen.insert(*cid)));
+            let links = below(&cid, &block)
+                .into_iter()
+                .map(|(cid, is_entity)| (id::Cid::from(cid), is_entity));
+            open.extend(links.filter(|(id, _)| seen.insert(id.clone())));
         }
     }
     Ok(found)

@@ -125,7 +125,8 @@ impl<'a> Roots<'a> {
                 } else if !keys.contains(&root) {
                     let Ok(found) = entities(root.to_cid(), &get);
                     new.roots.push(swarm.position(&root.to_cid()));
-                    let found = found.iter().map(|cid| (swarm.position(cid), cid.into())).collect();
+                    let found =
+                        found.into_iter().map(|cid| (swarm.position(&cid.to_cid()), cid)).collect();
                     let below = keys.insert(root, found).into_iter();
                     new.below.extend(below.filter(|it| Some(it) != new.roots.last()));
                 }

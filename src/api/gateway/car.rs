@@ -93,7 +93,8 @@ pub async fn send(
         return Ok(reply.not_modified());
     }
     let small = car::header(&[end.cid]).map_err(|error| Refusal::unusable(error.to_string()))?;
-    let selection = Selection::new(end, wanted.scope, wanted.has_duplicates);
+    let selection =
+        Selection::new(end, wanted.scope, wanted.has_duplicates, source.reader.new_visited());
     let sections = Sections { source, selection, ahead: Vec::new(), small, large: Span::EMPTY };
     Ok(reply.send(StatusCode::OK, reply::stream(sections).await?))
 }

@@ -2,6 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use ipfs_kit_content::walk::ScratchError;
 use ipfs_kit_http::answers::json_response;
 use ipfs_kit_interface::Failure;
 use ipfs_kit_model::error_code::Code;
@@ -53,6 +54,12 @@ impl Error {
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
         Self::Node(failure)
+    }
+}
+
+impl From<ScratchError> for Error {
+    fn from(error: ScratchError) -> Self {
+        Self::Node(ipfs_kit_interface::scratch_failure(error))
     }
 }
 

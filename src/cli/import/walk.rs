@@ -4,16 +4,18 @@
 //! hashed here only in a dry run, or after the node has refused a block. A block with links is always verified before
 //! they are followed.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::io::Write;
 
 use ipfs_kit_client::Unsent;
 use ipfs_kit_content::cid::{Cid as ParsedCid, Codec, identity_data, verify};
 use ipfs_kit_content::links::{check_followable, links};
+use ipfs_kit_content::walk::Visited;
 use ipfs_kit_content::{car, dag_pb};
 use ipfs_kit_core::id::Cid;
 
 use super::checkpoint::Checkpoint;
+use super::scratch::TempScratch;
 use super::source::{Attempt, Pin, Source};
 use crate::error::CliError;
 
@@ -65,17 +67,13 @@ struct Walk {
     faults: u64,
 }
 
-/// The last visit of a block. The same bytes have other links under another codec.
-struct Visit {
-    codec: u32,
-    walk: u32,
-}
-
-/// The state of all walks of one import. It needs about 100 bytes for each block.
+/// The state of all walks of one import.
 pub struct Walker {
     source: Box<dyn Source>,
-    /// By multihash, as a raw CID.
-    visits: BTreeMap<Cid, Visit>,
+    /// By multihash, as a raw CID: the codec and, in the low half, the walk of the last visit. The same bytes have other
+    /// links under another codec.
+    visits: Visited,
+    visited_blocks: u64,
     /// Walks that did not send everything below the blocks that they visited.
     partial: BTreeSet<u32>,
     /// The node may have lost what walks before this one sent.
@@ -91,8 +89,8 @@ pub struct Walker {
     pub sent: (u64, u64),
 }
 
-fn key_of(cid: &ParsedCid) -> Cid {
-    ParsedCid::new_v1(Codec::Raw.code(), *cid.hash()).into()
+fn key_of(cid: &ParsedCid) -> ParsedCid {
+    ParsedCid::new_v1(Codec::Raw.code(), *cid.hash())
 }
 
 fn sized_links(cid: &ParsedCid, data: &[u8]) -> Result<Vec<Link>, String> {
@@ -115,7 +113,8 @@ impl Walker {
     pub fn new(source: Box<dyn Source>, verifies_leaves: bool, resume: Option<Checkpoint>) -> Self {
         Self {
             source,
-            visits: BTreeMap::new(),
+            visits: Visited::new(TempScratch::default()),
+            visited_blocks: 0,
             partial: BTreeSet::new(),
             trusted_from: 0,
             walks: 0,
@@ -180,7 +179,7 @@ impl Walker {
         self.push(present);
         self.write(&mut std::io::sink(), Limit::NONE)?;
         let stored = self.source.count().map_err(Unsent::Source)?;
-        Ok(stored.saturating_sub(self.visits.len() as u64))
+        Ok(stored.saturating_sub(self.visited_blocks))
     }
 
     /// Continues the walks until the queue is empty or the limit is reached.
@@ -225,12 +224,11 @@ impl Walker {
         self.finished.push(Walked { pin: walk.pin, fault });
     }
 
-    fn is_done(&self, cid: &ParsedCid) -> bool {
-        self.visits.get(&key_of(cid)).is_some_and(|visit| {
-            u64::from(visit.codec) == cid.codec()
-                && visit.walk >= self.trusted_from
-                && !self.partial.contains(&visit.walk)
-        })
+    fn is_done(&self, cid: &ParsedCid) -> Result<bool, CliError> {
+        Ok(self.visits.get(&key_of(cid))?.is_some_and(|visit| {
+            let (codec, walk) = (visit >> 32, visit as u32);
+            codec == cid.codec() && walk >= self.trusted_from && !self.partial.contains(&walk)
+        }))
     }
 
     fn load(&mut self, cid: &ParsedCid) -> Attempt<Vec<u8>> {
@@ -240,11 +238,13 @@ impl Walker {
         }
     }
 
-    fn mark(&mut self, cid: &ParsedCid, walk: u32) {
+    fn mark(&mut self, cid: &ParsedCid, walk: u32) -> Result<(), CliError> {
         if identity_data(cid).is_none() {
             let codec = u32::try_from(cid.codec()).unwrap_or(u32::MAX);
-            self.visits.insert(key_of(cid), Visit { codec, walk });
+            self.visited_blocks += u64::from(self.visits.get(&key_of(cid))?.is_none());
+            self.visits.set(&key_of(cid), u64::from(codec) << 32 | u64::from(walk))?;
         }
+        Ok(())
     }
 
     fn visit(
@@ -258,18 +258,18 @@ impl Walker {
         if matches!(&walk.mode, Mode::SkipThrough(last) if *last == id) {
             walk.mode = Mode::Send;
         }
-        if self.is_done(&cid) {
+        if self.is_done(&cid).map_err(Unsent::Source)? {
             return Ok(());
         }
         if sends {
             self.prefetch(&walk.stack);
         } else if self.is_leaf(&cid, dag_bytes).map_err(Unsent::Source)? {
-            self.mark(&cid, walk.number);
+            self.mark(&cid, walk.number).map_err(Unsent::Source)?;
             return Ok(());
         }
         let loaded = self.load(&cid).map_err(Unsent::Source)?;
         if loaded.is_ok() {
-            self.mark(&cid, walk.number);
+            self.mark(&cid, walk.number).map_err(Unsent::Source)?;
         }
         match loaded.and_then(|data| Ok((self.children(&cid, &data, &walk.pin)?, data))) {
             Ok((children, data)) => {
@@ -314,7 +314,7 @@ impl Walker {
     fn prefetch(&mut self, stack: &[Link]) {
         for (next, _) in stack.iter().rev().take(self.source.look_ahead()) {
             let next = next.to_cid();
-            if !self.is_done(&next) && identity_data(&next).is_none() {
+            if matches!(self.is_done(&next), Ok(false)) && identity_data(&next).is_none() {
                 self.source.prefetch(&next);
             }
         }

@@ -1,6 +1,5 @@
 //! Which blocks a partial CAR has, depth first: those of a path, then one block, one entity or a whole DAG.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::node::Node;
@@ -11,11 +10,15 @@ use crate::cid::{Cid, Codec};
 use crate::hash::IDENTITY;
 use crate::links::links;
 use crate::unixfs::DataType;
+use crate::walk::{Frontier, Visited};
 
-/// Blocks that are remembered so that none is sent twice, at about 30 bytes each.
-const SEEN_MAX: usize = 4_000_000;
-/// Links that wait for their turn, at about 200 bytes each.
-const PENDING_MAX: usize = 250_000;
+/// Levels that have links left, at about 200 bytes each.
+const DEPTH_MAX: usize = 250_000;
+
+/// The flag of a block that was selected with all that is below it.
+const WHOLE: u64 = 1;
+/// The flag of a shard. Each entry has one place, so no shard comes twice. A few that did would unfold without end.
+const SHARD: u64 = 2;
 
 /// What is selected at the end of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,68 +65,75 @@ enum Below {
 /// The blocks of a request, in order. Ask for [`Selection::upcoming`], and hand the first to [`Selection::visit`].
 #[derive(Debug)]
 pub struct Selection {
-    /// The next one last.
-    pending: Vec<(Cid, Below)>,
-    /// Blocks that were selected, and those with all that is below them; `None` if duplicates are wanted.
-    seen: Option<(BTreeSet<u128>, BTreeSet<u128>)>,
-    /// Each entry has one place, so no shard comes twice. A few that did would unfold without end.
-    shards: BTreeSet<u128>,
-}
-
-fn fingerprint(cid: &Cid) -> u128 {
-    let digest = blake3::hash(&cid.to_bytes());
-    digest.as_bytes().first_chunk().copied().map_or(0, u128::from_le_bytes)
+    /// As it came from the frontier.
+    next: Option<((Cid, Below), Option<usize>)>,
+    frontier: Frontier<Vec<(Cid, Below)>>,
+    visited: Visited,
+    has_duplicates: bool,
 }
 
 impl Selection {
     /// Selects the blocks of a path, and `scope` at its end.
-    pub fn new(path: &Terminal, scope: Scope, has_duplicates: bool) -> Self {
+    pub fn new(path: &Terminal, scope: Scope, has_duplicates: bool, visited: Visited) -> Self {
         let below = match scope {
             Scope::Block => Below::Nothing,
             Scope::Entity(span) => Below::Entity(span),
             Scope::All => Below::All,
         };
-        let passed = path.passed.iter().rev().map(|cid| (*cid, Below::Nothing));
-        let pending = [(path.cid, below)].into_iter().chain(passed).collect();
-        Self { pending, seen: (!has_duplicates).then(Default::default), shards: BTreeSet::new() }
+        let passed = path.passed.iter().map(|cid| (*cid, Below::Nothing));
+        let mut frontier = Frontier::default();
+        // Only the last of these has links to follow, so none is dropped, and their parent is never read.
+        frontier.push(
+            (path.cid, Below::Nothing),
+            passed.chain([(path.cid, below)]).collect(),
+            None,
+        );
+        Self { next: frontier.pop(), frontier, visited, has_duplicates }
     }
 
     /// The blocks that come next, as far as they are known. It is empty at the end.
     pub fn upcoming(&self) -> impl Iterator<Item = Cid> {
-        self.pending.iter().rev().map(|(cid, _)| *cid)
+        self.next.iter().map(|(link, _)| link).chain(self.frontier.upcoming()).map(|(cid, _)| *cid)
     }
 
     /// Takes the first of the upcoming blocks, and says whether it belongs in the CAR.
     ///
     /// # Errors
-    /// What is wrong with the block, or [`ReadError::TooManyBlocks`].
+    /// What is wrong with the block, [`ReadError::TooManyBlocks`] or [`ReadError::Scratch`].
     pub fn visit(&mut self, block: &[u8]) -> Result<bool, ReadError> {
-        let Some((cid, below)) = self.pending.pop() else { return Ok(false) };
-        if matches!(below, Below::Shards(_)) && !self.shards.insert(fingerprint(&cid)) {
-            return Err(ReadError::Malformed { cid, flaw: Flaw::ShardPlace });
+        let Some(((cid, below), rest)) = self.next.take() else { return Ok(false) };
+        let is_selected = rest.is_none() && self.select(cid, &below)?;
+        self.frontier.push((cid, below.clone()), children(cid, block, below)?, rest);
+        if self.frontier.depth() > DEPTH_MAX {
+            return Err(ReadError::TooManyBlocks);
+        }
+        self.next = self.frontier.pop();
+        while let Some(((cid, Below::All), None)) = &self.next
+            && !self.has_duplicates
+            && self.visited.get(cid)?.is_some_and(|flags| flags & WHOLE != 0)
+        {
+            self.next = self.frontier.pop();
         }
         // An inline block is part of the link to it.
-        let mut is_selected = cid.hash().code() != IDENTITY;
-        if let Some((selected, whole)) = &mut self.seen {
-            is_selected &= selected.insert(fingerprint(&cid));
-            if matches!(below, Below::All) && Codec::of(&cid) != Some(Codec::Raw) {
-                whole.insert(fingerprint(&cid));
-            }
-        }
-        let children = children(cid, block, below)?;
-        self.pending.extend(children.into_iter().rev());
-        let Some((selected, whole)) = &self.seen else { return self.within(0, is_selected) };
-        let is_done = |(cid, below): &mut (Cid, Below)| {
-            let done = if Codec::of(cid) == Some(Codec::Raw) { selected } else { whole };
-            matches!(below, Below::All) && done.contains(&fingerprint(cid))
-        };
-        while self.pending.pop_if(is_done).is_some() {}
-        self.within(selected.len() + whole.len(), is_selected)
+        Ok(is_selected && cid.hash().code() != IDENTITY)
     }
 
-    fn within(&self, seen: usize, is_selected: bool) -> Result<bool, ReadError> {
-        let fits = seen + self.shards.len() <= SEEN_MAX && self.pending.len() <= PENDING_MAX;
-        if fits { Ok(is_selected) } else { Err(ReadError::TooManyBlocks) }
+    /// Records a visit, and returns `false` for an unwanted duplicate.
+    fn select(&mut self, cid: Cid, below: &Below) -> Result<bool, ReadError> {
+        let flags = match below {
+            Below::Shards(_) => SHARD,
+            _ if self.has_duplicates => return Ok(true),
+            Below::All => WHOLE,
+            _ if Codec::of(&cid) == Some(Codec::Raw) => WHOLE,
+            _ => 0,
+        };
+        let before = self.visited.get(&cid)?;
+        let known = before.unwrap_or(0);
+        if known & flags & SHARD != 0 {
+            return Err(ReadError::Malformed { cid, flaw: Flaw::ShardPlace });
+        }
+        self.visited.set(&cid, known | flags)?;
+        Ok(self.has_duplicates || before.is_none())
     }
 }
 

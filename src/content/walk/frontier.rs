@@ -3,35 +3,81 @@
 use crate::cid::Cid;
 use crate::limits::MAX_WALK_FRONTIER;
 
-/// A stack of nodes with their remaining links. Beyond [`MAX_WALK_FRONTIER`], it drops the links and keeps the nodes.
+/// How a [`Frontier`] stores its items.
+pub trait Stack: Default {
+    /// A link, with whatever the walk needs to know about it.
+    type Item;
+    /// How many links take about 40 MB.
+    const LINKS_MAX: usize;
+    /// The number of items.
+    fn count(&self) -> usize;
+    /// Puts an item on top.
+    fn push(&mut self, item: Self::Item);
+    /// Takes the top item.
+    fn pop(&mut self) -> Option<Self::Item>;
+}
+
+impl<T> Stack for Vec<T> {
+    type Item = T;
+    const LINKS_MAX: usize = MAX_WALK_FRONTIER / 8;
+
+    fn count(&self) -> usize {
+        self.len()
+    }
+
+    fn push(&mut self, item: T) {
+        self.push(item);
+    }
+
+    fn pop(&mut self) -> Option<T> {
+        self.pop()
+    }
+}
+
+/// A stack of nodes with their remaining links. Beyond [`Stack::LINKS_MAX`], it drops the links and keeps the nodes.
 #[derive(Debug, Default)]
-pub(super) struct Frontier {
-    parents: CidStack,
+pub struct Frontier<S> {
+    parents: S,
     /// For each parent, how many of its last links remain; never 0.
     remaining: Vec<usize>,
     /// Those of the parents that were pushed since the last drop.
-    links: CidStack,
+    links: S,
 }
 
-impl Frontier {
-    pub(super) fn is_empty(&self) -> bool {
-        self.parents.is_empty()
+impl<S: Stack> Frontier<S> {
+    /// How many nodes have links left.
+    pub fn depth(&self) -> usize {
+        self.remaining.len()
     }
 
-    pub(super) fn push(&mut self, parent: &Cid, links: &[Cid]) {
-        if links.is_empty() {
+    pub(super) fn is_empty(&self) -> bool {
+        self.remaining.is_empty()
+    }
+
+    /// Adds a node with all its links. `rest` is what came with it from [`Frontier::pop`].
+    pub fn push(&mut self, parent: S::Item, links: Vec<S::Item>, rest: Option<usize>) {
+        let count = links.len().min(rest.unwrap_or(usize::MAX));
+        if count == 0 {
             return;
         }
-        if self.links.count + links.len() > MAX_WALK_FRONTIER {
-            self.links = CidStack::default();
+        if self.links.count() + count > S::LINKS_MAX {
+            self.links = S::default();
         }
         self.parents.push(parent);
-        self.remaining.push(links.len());
-        self.links.push_all(links);
+        self.remaining.push(count);
+        links.into_iter().rev().take(count).for_each(|link| self.links.push(link));
+    }
+
+    /// The next link; or a parent that has to be read and pushed again, with the number of its remaining links.
+    pub fn pop(&mut self) -> Option<(S::Item, Option<usize>)> {
+        match self.pop_link() {
+            Some(link) => Some((link, None)),
+            None => self.pop_dropped().map(|(parent, rest)| (parent, Some(rest))),
+        }
     }
 
     /// The next link, unless it was dropped.
-    pub(super) fn pop(&mut self) -> Option<Cid> {
+    pub(super) fn pop_link(&mut self) -> Option<S::Item> {
         let (link, remaining) = (self.links.pop()?, self.remaining.last_mut()?);
         *remaining -= 1;
         if *remaining == 0 {
@@ -41,11 +87,20 @@ impl Frontier {
         Some(link)
     }
 
-    /// Once `pop` has nothing: the next parent, and how many of its links remain.
-    pub(super) fn pop_dropped(&mut self) -> Option<(Cid, usize)> {
+    /// Once `pop_link` has nothing: the next parent, and how many of its links remain.
+    pub(super) fn pop_dropped(&mut self) -> Option<(S::Item, usize)> {
         self.parents.pop().zip(self.remaining.pop())
     }
+}
 
+impl<T> Frontier<Vec<T>> {
+    /// The next links, as far as they were not dropped.
+    pub fn upcoming(&self) -> impl Iterator<Item = &T> {
+        self.links.iter().rev()
+    }
+}
+
+impl Frontier<CidStack> {
     pub(super) fn top(&self, max: usize) -> Vec<Cid> {
         self.links.top(max)
     }
@@ -70,22 +125,7 @@ impl CidStack {
 
     /// The first ends on top.
     pub(super) fn push_all(&mut self, cids: &[Cid]) {
-        cids.iter().rev().for_each(|cid| self.push(cid));
-    }
-
-    fn push(&mut self, cid: &Cid) {
-        let start = self.bytes.len();
-        cid.write_bytes(&mut self.bytes).expect("writing to memory cannot fail");
-        let len = u8::try_from(self.bytes.len() - start);
-        self.bytes.push(len.expect("a cid has at most 128 bytes of digest and four numbers"));
-        self.count += 1;
-    }
-
-    pub(super) fn pop(&mut self) -> Option<Cid> {
-        let (start, cid) = Self::last(&self.bytes)?;
-        self.bytes.truncate(start);
-        self.count -= 1;
-        Some(cid)
+        cids.iter().rev().for_each(|cid| self.push(*cid));
     }
 
     /// Up to `max` from the top down, which stay.
@@ -106,5 +146,29 @@ impl CidStack {
         let start = bytes.len().checked_sub(1 + usize::from(*bytes.last()?))?;
         let cid = Cid::read_bytes(&bytes[start..]).expect("only whole cids are pushed");
         Some((start, cid))
+    }
+}
+
+impl Stack for CidStack {
+    type Item = Cid;
+    const LINKS_MAX: usize = MAX_WALK_FRONTIER;
+
+    fn count(&self) -> usize {
+        self.count
+    }
+
+    fn push(&mut self, cid: Cid) {
+        let start = self.bytes.len();
+        cid.write_bytes(&mut self.bytes).expect("writing to memory cannot fail");
+        let len = u8::try_from(self.bytes.len() - start);
+        self.bytes.push(len.expect("a cid has at most 128 bytes of digest and four numbers"));
+        self.count += 1;
+    }
+
+    fn pop(&mut self) -> Option<Cid> {
+        let (start, cid) = Self::last(&self.bytes)?;
+        self.bytes.truncate(start);
+        self.count -= 1;
+        Some(cid)
     }
 }

@@ -8,16 +8,16 @@ use crate::files::TEMPORARY;
 
 /// A file without a name, which is created by the first write and freed when this is dropped.
 #[derive(Debug)]
-pub struct ScratchFile<'a> {
-    store: &'a BlockStore,
+pub struct ScratchFile {
+    store: BlockStore,
     file: Option<Arc<dyn DiskFile>>,
 }
 
-impl<'a> ScratchFile<'a> {
+impl ScratchFile {
     /// An empty file. It does not count towards `storage.max`, but respects the reserve.
     #[must_use]
-    pub fn new(store: &'a BlockStore) -> Self {
-        Self { store, file: None }
+    pub fn new(store: &BlockStore) -> Self {
+        Self { store: store.clone(), file: None }
     }
 
     /// Writes at the end.

@@ -1,5 +1,6 @@
 //! Following paths and selecting blocks in a DAG of arbitrary blocks, which may have cycles.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use ipfs_kit_content::hash::{IDENTITY, SHA2_256};
 use ipfs_kit_content::ipld::{self, Ipld};
 use ipfs_kit_content::read::{ByteSpan, PathWalk, Scope, Selection, Terminal};
 use ipfs_kit_content::unixfs::{Data, DataType};
+use ipfs_kit_content::walk::Visited;
 
 /// Separates the parts of an input: the request, the path, and each block.
 const SEPARATOR: u8 = 0xfe;
@@ -71,8 +73,10 @@ impl<'a> Input<'a> {
 
     /// The selected blocks; `None` if the selection failed or was cut short.
     fn select(&self, end: &Terminal, scope: Scope, has_duplicates: bool) -> Option<Vec<Cid>> {
-        let (mut selection, mut selected) =
-            (Selection::new(end, scope, has_duplicates), Vec::new());
+        let (mut selection, mut selected) = (
+            Selection::new(end, scope, has_duplicates, Visited::new(RefCell::new(Vec::new()))),
+            Vec::new(),
+        );
         for _ in 0..VISITS_MAX {
             let Some(cid) = selection.upcoming().next() else { return Some(selected) };
             if selection.visit(&self.block(&cid)).ok()? {

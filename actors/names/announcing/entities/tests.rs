@@ -31,9 +31,9 @@ fn files_and_directories_are_listed_once_and_chunks_and_shards_are_not() {
         (large, node(DataType::File, &[("", chunk)])),
     ]);
     let mut found = entities(root, |cid| Ok::<_, ()>(blocks.get(&cid).cloned())).unwrap();
-    assert_eq!(found[0], root);
+    assert_eq!(found[0].to_cid(), root);
     found.sort();
-    let mut expected = [root, sharded, large, small, nested];
+    let mut expected = [root, sharded, large, small, nested].map(ipfs_kit_core::id::Cid::from);
     expected.sort();
     assert_eq!(found, expected);
     assert_eq!(entities(root, |_| Err("disk")), Err("disk"));

@@ -129,19 +129,19 @@ pub(crate) async fn stat(call: Call) -> Outcome {
 
 /// The number and size of the distinct blocks in several DAGs.
 async fn distinct(call: &Call, roots: Vec<Cid>) -> Result<(u64, u64), Error> {
-    let mut all = BTreeSet::new();
+    let (mut seen, mut count, mut size_bytes) = (call.node().reader()?.new_visited(), 0, 0);
     for root in roots {
         let options =
             RefsOptions { path: root.to_string(), recursive: true, unique: true, max_depth: None };
         let mut links = api::open::<ops::Refs>(call.node(), options).await?;
-        while let Some(link) = links.try_next().await? {
-            all.insert(link.cid);
+        let mut next = Some(root);
+        while let Some(cid) = next {
+            if seen.insert(&cid.to_cid())? {
+                count += 1;
+                size_bytes += call.run::<ops::BlockStat>(CidRequest { cid }).await?.size_bytes;
+            }
+            next = links.try_next().await?.map(|link| link.cid);
         }
-        all.insert(root);
-    }
-    let (count, mut size_bytes) = (all.len() as u64, 0);
-    for cid in all {
-        size_bytes += call.run::<ops::BlockStat>(CidRequest { cid }).await?.size_bytes;
     }
     Ok((count, size_bytes))
 }

@@ -1,6 +1,6 @@
 //! `pin/*`. Listings show every complete pin of the cluster; changes touch only this API's claim.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -200,7 +200,8 @@ impl Listing<'_> {
 
     async fn all(&mut self) -> Result<(), Error> {
         let walks = self.wants("indirect") && self.name_filter().is_empty();
-        let (mut pages, mut seen, mut roots) = (Pages::new(), BTreeSet::new(), Vec::new());
+        let (mut pages, mut seen, mut roots) =
+            (Pages::new(), self.call.node().reader()?.new_visited(), Vec::new());
         while let Some(pin) = pages.next(self.call).await? {
             if !is_pinned(&pin) {
                 continue;
@@ -210,14 +211,14 @@ impl Listing<'_> {
                 self.emit(&pin.cid, type_of(&pin), name).await;
             }
             if walks {
-                seen.insert(pin.cid.clone());
+                seen.insert(&pin.cid.to_cid())?;
                 roots.extend(is_walkable(&pin).then_some(pin.cid));
             }
         }
         for root in &roots {
             let mut blocks = blocks_below(self.call, root).await?;
             while let Some(block) = blocks.try_next().await? {
-                if seen.insert(block.cid.clone()) {
+                if seen.insert(&block.cid.to_cid())? {
                     self.emit(&block.cid, "indirect", "").await;
                 }
             }

@@ -1,6 +1,5 @@
 //! Reading UnixFS content by path: `cat`, `get`, `ls`, `refs` and `resolve`.
 
-use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::sync::Arc;
 
@@ -12,6 +11,7 @@ use futures_util::{StreamExt, TryStreamExt, future, stream};
 use ipfs_kit_client::pipe::pipe;
 use ipfs_kit_client::tarball::DirectoryNames;
 use ipfs_kit_content::cid::Codec;
+use ipfs_kit_content::walk::Visited;
 use ipfs_kit_http::tar_writer;
 use ipfs_kit_interface::{self as api, ByteRange, Items, OpenFile};
 use ipfs_kit_model::error_code::Code;
@@ -259,7 +259,8 @@ pub(crate) async fn refs(call: Call) -> Outcome {
     }
     Ok(Reply::lines(|out| async move {
         // The node removes duplicates below one root only.
-        let mut seen = (call.flag("unique") && roots.len() > 1).then(BTreeSet::new);
+        let mut seen =
+            (call.flag("unique") && roots.len() > 1).then_some(call.node().reader()?.new_visited());
         for root in &roots {
             if let Err(error) = refs_of(&call, root, &format, &mut seen, &out).await {
                 out.send(json!({ "Ref": "", "Err": error.to_string() })).await;
@@ -273,7 +274,7 @@ async fn refs_of(
     call: &Call,
     root: &Cid,
     format: &str,
-    seen: &mut Option<BTreeSet<Cid>>,
+    seen: &mut Option<Visited>,
     out: &Lines,
 ) -> Result<(), Error> {
     call.block(root).await?;
@@ -286,7 +287,7 @@ async fn refs_of(
     let options = RefsOptions { path: root.to_string(), recursive, unique, max_depth };
     let mut links = api::open::<ops::Refs>(call.node(), options).await?;
     while let Some(link) = links.try_next().await? {
-        if seen.as_mut().is_none_or(|seen| seen.insert(link.cid.clone())) {
+        if seen.as_mut().map_or(Ok(true), |seen| seen.insert(&link.cid.to_cid()))? {
             let text = format
                 .replace("<src>", &call.cid_text(&link.from))
                 .replace("<dst>", &call.cid_text(&link.cid))

@@ -1,9 +1,8 @@
 //! What reports on this node's blocks: `refs/local`, `repo/gc`, and `with-local` of `files/stat`.
 
-use std::collections::BTreeMap;
-
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::links::links;
+use ipfs_kit_content::walk::Frontier;
 use ipfs_kit_http::garbage;
 use ipfs_kit_model::ops::{self, BlockPageRequest};
 use serde_json::json;
@@ -47,17 +46,18 @@ pub(super) async fn stored_part(call: &Call, root: Cid) -> Result<(bool, u64), E
     let reader = call.node().reader()?;
     let (mut is_complete, mut total_bytes) = (true, 0u64);
     // The totals of finished subtrees, so that each is walked once.
-    let mut subtrees: BTreeMap<Cid, u64> = BTreeMap::new();
-    // A block is pushed again below its children, with the total before it.
-    let mut stack: Vec<(Cid, Option<u64>)> = vec![(root, None)];
-    while let Some((cid, before)) = stack.pop() {
-        if let Some(before) = before {
-            subtrees.insert(cid, total_bytes - before);
+    let mut subtrees = reader.new_visited();
+    // A block comes again after its children, with the total before it.
+    let (mut pending, mut first) =
+        (Frontier::<Vec<(Cid, Option<u64>)>>::default(), Some(((root, None), None)));
+    while let Some(((cid, before), rest)) = first.take().or_else(|| pending.pop()) {
+        if let (Some(before), None) = (before, rest) {
+            subtrees.set(&cid, total_bytes - before)?;
             continue;
         }
         let len_bytes = reader.stored_len(&cid);
         let leaf_bytes = len_bytes.filter(|_| Codec::of(&cid) == Some(Codec::Raw));
-        if let Some(known) = subtrees.get(&cid).copied().or(leaf_bytes.map(|len| len as u64)) {
+        if let Some(known) = subtrees.get(&cid)?.or(leaf_bytes.map(|len| len as u64)) {
             total_bytes = total_bytes.saturating_add(known);
             continue;
         }
@@ -70,11 +70,14 @@ pub(super) async fn stored_part(call: &Call, root: Cid) -> Result<(bool, u64), E
             is_complete = false;
             continue;
         };
-        stack.push((cid, Some(total_bytes)));
-        total_bytes = total_bytes.saturating_add(block.len() as u64);
+        let parent = (cid, before.or(Some(total_bytes)));
+        if rest.is_none() {
+            total_bytes = total_bytes.saturating_add(block.len() as u64);
+        }
         let children =
             links(&cid, &block).map_err(|error| failed(format!("cannot decode {cid}: {error}")))?;
-        stack.extend(children.into_iter().map(|child| (child, None)));
+        let children = children.into_iter().map(|child| (child, None));
+        pending.push(parent, children.chain([parent]).collect(), rest);
         // Reads from the page cache never wait, and would occupy the thread.
         tokio::task::yield_now().await;
     }

@@ -3,6 +3,7 @@
 use ipfs_kit_content::car::CarReader;
 use ipfs_kit_content::cid::{Version, cid_v1_raw, sha2_256_cid};
 use ipfs_kit_content::dag_pb::PbLink;
+use std::collections::BTreeMap;
 
 use super::*;
 

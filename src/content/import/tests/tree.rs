@@ -9,8 +9,8 @@ use proptest::prelude::*;
 use super::{Keystream, MemoryStore};
 use crate::cid::Block;
 use crate::import::{
-    BlockSink, EntryKind, FileImporter, Hashing, ImportError, ImportedTree, PathRefusal, Scratch,
-    SinkError, TreeBuilder,
+    BlockSink, EntryKind, FileImporter, Hashing, ImportError, ImportedTree, PathRefusal, SinkError,
+    TreeBuilder,
 };
 use crate::profile::{ImportParams, Inclusion, Layout, LeafFormat, Profile};
 
@@ -120,18 +120,6 @@ fn repeated_names_are_refused() {
         tree.add_file(b"a", b"1".as_slice())
     });
     assert!(matches!(both, Err(ImportError::NotADirectory { path }) if path == "a"));
-}
-
-impl Scratch for RefCell<Vec<u8>> {
-    fn append(&self, bytes: &[u8]) -> Result<(), SinkError> {
-        self.borrow_mut().extend(bytes);
-        Ok(())
-    }
-
-    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), SinkError> {
-        buffer.copy_from_slice(&self.borrow()[offset as usize..][..buffer.len()]);
-        Ok(())
-    }
 }
 
 /// In depth-first order, with each directory twice. Some names sort differently as a path than by their components.

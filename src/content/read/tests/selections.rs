@@ -1,5 +1,7 @@
 //! The blocks of partial CARs: scopes, byte spans, duplicates and inline blocks.
 
+use std::cell::RefCell;
+
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
@@ -13,6 +15,7 @@ use crate::import::tests::MemoryStore;
 use crate::ipld::{self, Ipld};
 use crate::profile::{Layout, LeafFormat};
 use crate::read::{ByteSpan, Flaw, ReadError, Scope, Selection, Terminal, file};
+use crate::walk::Visited;
 
 const ENTITY: Scope = Scope::Entity(ByteSpan::WHOLE);
 
@@ -26,7 +29,10 @@ fn select(
     scope: Scope,
     has_duplicates: bool,
 ) -> Result<Vec<Cid>, ReadError> {
-    let (mut selection, mut selected) = (Selection::new(end, scope, has_duplicates), Vec::new());
+    let (mut selection, mut selected) = (
+        Selection::new(end, scope, has_duplicates, Visited::new(RefCell::new(Vec::new()))),
+        Vec::new(),
+    );
     loop {
         let Some(cid) = selection.upcoming().next() else { return Ok(selected) };
         if selection.visit(&block(store, cid))? {
@@ -159,7 +165,12 @@ fn without_duplicates_a_shared_subtree_is_visited_once() {
     for _ in 0..40 {
         root = folder(&store, &[("a", root), ("b", root)]);
     }
-    let mut selection = Selection::new(&walk(&store, root, "").unwrap(), Scope::All, false);
+    let mut selection = Selection::new(
+        &walk(&store, root, "").unwrap(),
+        Scope::All,
+        false,
+        Visited::new(RefCell::new(Vec::new())),
+    );
     for _ in 0..=40 {
         let cid = selection.upcoming().next().unwrap();
         assert!(selection.visit(&block(&store, cid)).unwrap());
@@ -245,4 +256,20 @@ fn a_hamt_that_repeats_a_shard_or_has_another_codec_for_one_is_refused() {
     let links: Vec<(&str, Cid)> = names.iter().map(|name| (name.as_str(), raw)).collect();
     let walked = walk(&store, shard(&store, &links, &buckets), "a");
     assert!(matches!(walked, Err(ReadError::Malformed { flaw: Flaw::WrongType, .. })));
+}
+
+#[test]
+fn a_deep_and_wide_tree_is_selected_in_order() {
+    let store = MemoryStore::default();
+    let shared = Vec::from_iter((0..3000_u32).map(|n| store.put_raw(&n.to_le_bytes())));
+    let mut expected = vec![shared[0]];
+    for level in 0..100 {
+        let links = [&[expected[0]], &shared[..], &[store.put_raw(&[level])]].concat();
+        expected.insert(0, folder(&store, &Vec::from_iter(links.iter().map(|cid| ("", *cid)))));
+        expected.extend(&links[1..]);
+    }
+    assert!(repeated(&store, expected[0], "", Scope::All) == expected);
+    let mut seen = std::collections::BTreeSet::new();
+    expected.retain(|cid| seen.insert(*cid));
+    assert!(distinct(&store, expected[0], "", Scope::All) == expected);
 }
