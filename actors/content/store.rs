@@ -37,6 +37,8 @@ use pacing::Pacing;
 
 /// Between two measurements of what is used.
 const MEASURE: Duration = Duration::from_secs(1);
+/// Between two searches for deleted segments, in a store without `storage.dirs`.
+const PROBE: Duration = Duration::from_secs(5);
 const LOSS_CHECK_MAX: Duration = Duration::from_secs(300);
 /// Between two looks at the leases of imports.
 const REVIEW: Duration = Duration::from_secs(5);
@@ -343,9 +345,7 @@ impl Actor for StoreActor {
         self.measure();
         self.look_after_disk();
         self.recall_scrub(ctx);
-        if self.deps.blocks.has_dirs() {
-            self.check_dirs(ctx);
-        }
+        self.check_dirs(ctx);
         ctx.run_interval(MEASURE, |actor, ctx| {
             let before = actor.damaged;
             actor.measure();
@@ -417,7 +417,8 @@ impl Handler<DirsChecked> for StoreActor {
         self.find_lost_roots(ctx);
         // Garbage that is moved during a collection survives it.
         self.last.take_if(|_| has_moved);
-        ctx.run_later(if has_moved { Duration::ZERO } else { MEASURE }, |actor, ctx| {
+        let pause = if self.deps.blocks.has_dirs() { MEASURE } else { PROBE };
+        ctx.run_later(if has_moved { Duration::ZERO } else { pause }, |actor, ctx| {
             actor.check_dirs(ctx)
         });
     }

@@ -21,6 +21,7 @@ mod key;
 mod lease;
 mod lookup;
 mod loss;
+mod missing;
 mod open;
 mod ranges;
 mod reading;
@@ -347,6 +348,7 @@ struct Inner {
     listings: Handles,
     /// Held while a damaged listing is rebuilt.
     rebuilding: Mutex<()>,
+    creating_scratch: Mutex<()>,
     recent: Mutex<Recent>,
     untouched: Mutex<Untouched>,
     writer: Mutex<Writer>,
@@ -478,6 +480,10 @@ impl BlockStore {
         let watching = self.watching();
         self.inner.detach_failed();
         let synced = self.inner.sync().and_then(|()| self.inner.sync_unpinned());
+        self.upload
+            .iter()
+            .flat_map(|it| it.segments())
+            .for_each(|it| _ = self.inner.probe_file(it));
         watching.check()?;
         synced.inspect_err(|error| self.inner.unpinned.note_failure(error))
     }
@@ -503,7 +509,7 @@ impl BlockStore {
         match key.identity() {
             Some(data) => Ok(Some(Bytes::copy_from_slice(data))),
             None => match self.inner.get(&key, proof) {
-                Err(GetError::Disk(_)) if self.has_dirs() => {
+                Err(GetError::Disk(error)) if self.has_dirs() || error.is_not_found() => {
                     self.probe_dirs();
                     self.inner.get(&key, proof)
                 }

@@ -68,6 +68,8 @@ impl Checker {
             read(&inner.catalog).segments.range(from..).next().map(|(number, _)| *number)
         };
         let Some(segment) = first_from(from.segment) else { return Ok(checked) };
+        inner.probe_file(segment);
+        inner.detach_failed();
         let start = if segment == from.segment { from.offset } else { 0 };
         let has_begun = |page: &&Page| u64::from(page.first_unit) * RECORD_UNIT_BYTES <= start;
         let begun = read(&inner.catalog).index.pages(segment).take_while(has_begun).count();

@@ -85,11 +85,13 @@ pub(super) struct Dirs {
     pub(super) marker: Option<String>,
     /// The position in `all` of each segment that has a file.
     by_segment: RwLock<BTreeMap<u32, usize>>,
+    /// Segments whose files somebody has deleted, with their paths.
+    pub(super) missing: RwLock<BTreeMap<u32, String>>,
 }
 
 impl Dirs {
     pub(super) fn new(all: Vec<Dir>, marker: Option<String>) -> Self {
-        Self { all, marker, by_segment: RwLock::default() }
+        Self { all, marker, by_segment: RwLock::default(), missing: RwLock::default() }
     }
 
     pub(super) fn find(&self, segment: u32) -> Option<&Dir> {
@@ -133,8 +135,9 @@ impl Dirs {
         self.all.iter().for_each(|dir| dir.used_bytes.store(0, Ordering::Relaxed));
     }
 
+    /// Of directories and single segments.
     pub(super) fn failed_count(&self) -> usize {
-        self.all.iter().filter(|dir| dir.has_failed()).count()
+        self.all.iter().filter(|dir| dir.has_failed()).count() + read(&self.missing).len()
     }
 
     /// Returns whether the directory has failed, which it cannot without a registry.

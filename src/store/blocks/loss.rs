@@ -1,9 +1,9 @@
-//! Going on without a failed directory.
+//! Going on without a failed directory, or without a deleted segment, which counts as one.
 //!
 //! Any thread may mark a directory as failed. Writes and sweeps are refused from then on, until its blocks have left the
 //! index. Work that began before that may have counted on them, so it fails too.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 
 use super::dirs::Dir;
 use super::{BlockStore, Inner, Proof, PutError, lock, read, write};
@@ -15,6 +15,8 @@ pub(super) struct Losses {
     pub(super) detached: AtomicUsize,
     /// What `detached` was when the last check of all roots began; `usize::MAX` before the first.
     pub(super) checked: AtomicUsize,
+    /// The segment at which the next probe begins.
+    pub(super) next_probed: AtomicU32,
 }
 
 impl BlockStore {
@@ -43,11 +45,12 @@ impl BlockStore {
         self.inner.registry.is_some()
     }
 
-    /// Checks every directory's marker, and takes the failed ones out of use.
+    /// Checks every directory's marker and the next few segments, and takes what has failed out of use.
     pub fn probe_dirs(&self) {
         for dir in &self.inner.dirs.all {
             self.inner.dirs.probe(dir, Io::Buffered);
         }
+        self.inner.probe_next_files();
         self.inner.detach_failed();
     }
 
@@ -83,7 +86,7 @@ impl Inner {
             .all
             .iter()
             .filter_map(|it| Some(format!("{}: {}", it.spec.path, it.failure.get()?)));
-        failed.reduce(|all, one| format!("{all}; {one}"))
+        failed.chain(self.missing_segments()).reduce(|all, one| format!("{all}; {one}"))
     }
 
     /// Fails if more directories have failed than that.
@@ -118,7 +121,17 @@ impl Inner {
 
     fn forget_failed_segments(&self) {
         let (mut flusher, mut writer) = (lock(&self.flusher), lock(&self.writer));
-        let lost = self.dirs.segments_in(Dir::has_failed);
+        let mut lost = self.dirs.segments_in(Dir::has_failed);
+        let missing = Vec::from_iter(read(&self.dirs.missing).keys().copied());
+        for (segment, dir) in
+            missing.into_iter().filter_map(|it| Some((it, self.dirs.of(it).ok()?)))
+        {
+            let open = flusher.open.as_ref().filter(|open| open.number == segment);
+            let bytes =
+                open.map_or_else(|| read(&self.catalog).segment(segment).bytes, |open| open.end);
+            dir.used_bytes.fetch_sub(bytes, Ordering::Relaxed);
+            lost.push(segment);
+        }
         flusher.open.take_if(|open| lost.contains(&open.number));
         let mut catalog = write(&self.catalog);
         catalog.used_bytes -= writer.discard(&lost);

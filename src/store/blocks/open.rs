@@ -10,6 +10,7 @@ use super::format::{MAX_FRAME_BYTES, position};
 use super::index::{Index, Unsorted};
 use super::lease::Leases;
 use super::loss::Losses;
+use super::missing::MISSING_SUFFIX;
 use super::registry::{DirProblem, Registry};
 use super::scan::{Bad, Scan, scan};
 use super::segments::{
@@ -100,6 +101,7 @@ impl Inner {
             catalog: RwLock::default(),
             listings: Handles::default(),
             rebuilding: Mutex::default(),
+            creating_scratch: Mutex::default(),
             handles: Handles::default(),
             recent: Mutex::default(),
             untouched: Mutex::default(),
@@ -115,6 +117,7 @@ impl Inner {
             leases: Mutex::new(leases),
             neighbour: OnceLock::new(),
         };
+        inner.load_missing();
         // Again without any directory that fails on the way.
         loop {
             let failed = inner.dirs.failed_count();
@@ -156,7 +159,8 @@ impl Inner {
         let index = Index::new(self.options.index_cache_bytes);
         self.catalog = RwLock::new(Catalog { index, ..Catalog::default() });
         let (mut report, files) = (OpenReport::default(), self.list_segments()?);
-        let mut next = files.last_key_value().map_or(1, |(number, _)| number + 1);
+        let mut next =
+            files.keys().chain(read(&self.dirs.missing).keys()).max().map_or(1, |last| last + 1);
         if let Some(mut registry) = self.registry.as_ref().map(lock) {
             registry.reserve(next - 1)?;
             next = registry.unused_from;
@@ -227,7 +231,9 @@ impl Inner {
         }
         for name in &names {
             let number = OTHER_SUFFIXES.iter().find_map(|suffix| number_of(name, suffix));
-            if number.is_some_and(|number| !files.get(&number).is_some_and(|found| found.data)) {
+            let has_data = |number| files.get(&number).is_some_and(|found| found.data);
+            if !number.is_none_or(has_data) || number_of(name, MISSING_SUFFIX).is_some_and(has_data)
+            {
                 dir.disk.remove(&join(&dir.root, name))?;
             }
         }
@@ -301,7 +307,7 @@ impl Inner {
         let open = OpenSegment { number: segment, file, end: found.end, synced_end: found.end };
         let room = found.end + self.options.frame_bytes as u64 <= self.options.segment_bytes;
         // With a registry, the numbers after it may be those of an absent disk.
-        if clean && room && self.registry.is_none() {
+        if clean && room && self.registry.is_none() && self.dirs.failed_count() == 0 {
             *lock(&self.allocated) = (segment, open.file.len()?);
             return Ok(Some(open));
         }

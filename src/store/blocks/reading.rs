@@ -46,13 +46,11 @@ impl Inner {
                     return Err(GetError::Corrupt { key: *key, place: slot.place() });
                 }
                 // The collector deleted the segment after this read had looked the block up.
-                Err(error) if error.is_not_found() => last = Some((slot, error)),
+                Err(error) if error.is_not_found() => last = Some(error),
                 Err(error) => return Err(error.into()),
             }
         }
-        let (slot, error) = last.expect("every other outcome of an attempt returns");
-        tracing::error!(%key, segment = slot.segment, %error, "a segment is missing");
-        Err(error.into())
+        Err(last.expect("every other outcome of an attempt returns").into())
     }
 
     /// The bytes at a slot, or `None` where the record is not this block's or is damaged.

@@ -35,7 +35,7 @@ impl ScratchFile {
             Some(file) => file,
             none => {
                 // All scratch files have the same name until it is removed.
-                let _exclusive = lock(&store.writer);
+                let _exclusive = lock(&store.creating_scratch);
                 let path = join(&store.dir, &format!("scratch{TEMPORARY}"));
                 let file = store.disk.open(&path, Open::Create, Io::Buffered)?;
                 store.disk.remove(&path)?;

@@ -53,7 +53,8 @@ impl Inner {
     }
 
     pub(super) fn segment_file(&self, segment: u32) -> Result<Arc<dyn DiskFile>, DiskError> {
-        self.handles.get(segment, || self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Direct))
+        let open = || self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Direct);
+        self.handles.get(segment, open).inspect_err(|_| _ = self.probe_file(segment))
     }
 
     /// Every write to a segment's files goes through here, so that a failure takes its directory out of use.

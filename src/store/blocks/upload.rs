@@ -16,6 +16,13 @@ pub(super) struct Upload {
     pub(super) deadlines: Mutex<BTreeSet<u64>>,
 }
 
+impl Upload {
+    /// Those with a block that it has written or found.
+    pub(super) fn segments(&self) -> Vec<u32> {
+        lock(&self.positions).bitmaps().map(|(segment, _)| segment).collect()
+    }
+}
+
 /// The uploads that have put a block. They change under the catalog's write lock, together with the index.
 #[derive(Debug, Default)]
 pub(super) struct Uploads(Vec<Weak<Upload>>);

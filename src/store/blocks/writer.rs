@@ -476,20 +476,6 @@ impl Inner {
         Ok(())
     }
 
-    /// A file that somebody has deleted can still be written and synced.
-    fn check_exists(&self, segment: u32) -> Result<(), DiskError> {
-        self.change(segment, |dir| {
-            match dir.disk.open(&dir.path(segment, DATA_SUFFIX), Open::Read, Io::Buffered) {
-                Err(error) if error.is_not_found() => {
-                    // The marker may give the better reason.
-                    self.dirs.probe(dir, Io::Buffered);
-                    Err(error.with_kind(DiskErrorKind::Sync))
-                }
-                _ => Ok(()),
-            }
-        })
-    }
-
     fn sync_segment(&self, segment: u32, file: &dyn DiskFile) -> Result<(), DiskError> {
         match self.change(segment, |dir| file.sync().map(|()| self.dirs.probe(dir, Io::Buffered))) {
             // It was sealed and swept meanwhile, or its directory has failed, which callers check.

@@ -228,6 +228,9 @@ fn a_write_to_a_deleted_segment_is_not_acknowledged() {
         upload(&store, 0..1).unwrap();
         disk.remove(&store.inner.dirs.all[0].path(1, ".seg")).unwrap();
         assert!(upload(&store, 1..end).is_err());
+        store.probe_dirs();
+        upload(&store, 0..end).unwrap();
+        expect_blocks(&restart(&disk, &[dir]), 0..end);
     }
 }
 
@@ -240,4 +243,59 @@ fn a_store_that_was_shut_down_leaves_its_directories_to_the_next() {
     let new = try_open(&disk, ALL).unwrap();
     assert!(drain(&old).is_err() && upload(&old, 60..61).is_err());
     expect_blocks(&new, 0..60);
+}
+
+#[test]
+fn the_blocks_of_a_deleted_segment_count_as_absent_and_can_be_put_again() {
+    let ways: [fn(&BlockStore, u32); 4] = [
+        |store, _| {
+            assert!(upload(store, 0..60).is_err());
+            store.inner.detach_failed();
+        },
+        |store, _| store.probe_dirs(),
+        |store, segment| _ = store.checker().check(Place { segment, offset: 0 }, 1).unwrap(),
+        |store, segment| {
+            store.inner.handles.remove(segment);
+            (0..60).for_each(|n| _ = store.get(block(n).0).unwrap());
+        },
+    ];
+    let cases = [("/a", false), ("/a", true), ("blocks", false), ("blocks", true)];
+    for ((dir, is_open), notice) in cases.into_iter().flat_map(|it| ways.map(|way| (it, way))) {
+        let disk = machine(1);
+        let store = restart(&disk, &[dir]);
+        upload(&store, 0..60).unwrap();
+        let segment = if is_open { store.segments().last().unwrap().number } else { 1 };
+        let relying = store.watching();
+        disk.remove(&store.inner.dirs.all[0].path(segment, ".seg")).unwrap();
+        notice(&store, segment);
+        assert!(store.dir_failure().unwrap().starts_with(&format!("{dir}/{segment:08x}.seg")));
+        assert!(relying.check().is_err() && store.has_unchecked_loss());
+        let stat = store.stat().unwrap();
+        assert!((20..60).contains(&stat.blocks) && used(&store) == [stat.used_bytes]);
+        upload(&store, 0..60).unwrap();
+        expect_blocks(&restart(&disk, &[dir]), 0..60);
+    }
+}
+
+#[test]
+fn a_missing_segment_keeps_its_number_until_it_is_back_or_given_up() {
+    for comes_back in [true, false] {
+        let disk = machine(1);
+        let store = restart(&disk, &["blocks"]);
+        upload(&store, 0..3).unwrap();
+        disk.rename("blocks/00000001.seg", "blocks/away").unwrap();
+        store.probe_dirs();
+        let store = restart(&disk, &["blocks"]);
+        assert!(store.dir_failure().is_some() && store.has_unchecked_loss());
+        upload(&store, 3..6).unwrap();
+        match comes_back {
+            true => disk.rename("blocks/away", "blocks/00000001.seg").unwrap(),
+            false => disk.remove("blocks/00000001.missing").unwrap(),
+        }
+        disk.sync_dir("blocks").unwrap();
+        let store = restart(&disk, &["blocks"]);
+        expect_blocks(&store, if comes_back { 0..6 } else { 3..6 });
+        collect(&store, 0..0);
+        assert!(restart(&disk, &["blocks"]).is_intact());
+    }
 }
