@@ -114,7 +114,15 @@ async fn keep(
         pins.iter().map(|pin| ctx.guards.guard(pin.cid.to_cid()).imported(&flight)).collect();
     drop(flight);
     let mut kept = Vec::new();
-    for request in pins {
+    for mut request in pins {
+        // Importing content again, as to repair it, is no wish to remove the name of its only pin.
+        if request.name.is_empty()
+            && ctx.owner(caller)? == Owner::Cluster
+            && let Some(old) = ctx.consensus().state.read(|state| state.shared_claim(&request.cid))
+            && old.source == request.source
+        {
+            request.name = old.name;
+        }
         let is_archived =
             ack == Ack::Replicated && request.replicas_max.or(request.replicas_min) == Some(0);
         let (name, copies) = (request.name.clone(), u16::from(!is_archived));

@@ -82,3 +82,19 @@ async fn a_worker_fetches_again_what_a_wiped_disk_had() {
     worker.until(&["store", "stat"], |stat| has_it(&stat["dirs"][1 - at])).await;
     master.until(&["status"], |it| it["warnings"].to_string().contains("has failed")).await;
 }
+
+#[tokio::test]
+async fn a_pin_that_has_lost_a_segment_fails_until_it_is_imported_again() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    let root = add(&node, &place.file("file", "content"), &["--name", "mine"]).await;
+    let car = place.path("file.car");
+    node.says(&["dag", "export", &root, "--to", text(&car)]).await;
+    fs::remove_file(node.folder.join("blocks/00000001.seg")).unwrap();
+    node.until(&["pin", "status", &root], |pin| pin["status"] == "failed").await;
+    node.until(&["status"], |it| it["warnings"].to_string().contains("00000001.seg")).await;
+    node.says(&["dag", "import", text(&car)]).await;
+    let node = Node::up(&node.folder_after_kill().await, &[]).await;
+    assert_eq!(node.says(&["cat", &root]).await, "content");
+    assert_eq!(node.json(&["pin", "status", &root]).await["name"], "mine");
+}
