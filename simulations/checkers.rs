@@ -16,10 +16,12 @@ mod tasks;
 mod views;
 mod zones;
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use ipfs_kit_actors::consensus::RaftStatus;
+use ipfs_kit_content::cid::Codec;
 use ipfs_kit_core::cluster::delta::SetHash;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::invariant::{self, History, Violation};
@@ -36,6 +38,7 @@ use crate::cluster::node::Handle;
 use crate::ledger::Ledger;
 use crate::trace::Trace;
 use crate::world::HostId;
+use crate::world::disk::HostDisk;
 
 /// Virtual time between two looks at a supervision tree, in milliseconds; the machines take turns.
 const TREES_EVERY_MS: u64 = 120;
@@ -153,9 +156,9 @@ impl Checkers {
         let Some(handle) = machine.handle() else { return };
         for root in handle.held() {
             // What is corrupt or on a failed disk is no collection's fault; it is fetched again.
-            if let Err(missing) = self.is_whole(handle.blocks(), &root)
-                && handle.blocks().is_intact()
-                && !cluster.world.host(machine.host).disk.has_failed_dir()
+            if let Err(missing) =
+                self.is_whole(handle.blocks(), &cluster.world.host(machine.host).disk, &root)
+                && handle.blocks().damaged().is_empty()
             {
                 let name = &cluster.world.host(machine.host).name;
                 found.push(violation("GC-2", format!("{name} holds {root} without {missing}")));
@@ -163,15 +166,33 @@ impl Checkers {
         }
     }
 
-    /// An error names what is missing.
-    fn is_whole(&mut self, blocks: &BlockStore, root: &Cid) -> Result<(), String> {
+    /// An error names a missing block that was on no failed disk.
+    fn is_whole(&mut self, blocks: &BlockStore, disk: &HostDisk, root: &Cid) -> Result<(), String> {
         match self.below.entry(root.clone()) {
             Entry::Vacant(entry) => {
-                entry.insert(last::keys_below(blocks, root)?.into_iter().collect());
+                let is_lost = Cell::new(false);
+                let keys = last::keys_from(root, |cid| {
+                    match blocks.get(cid) {
+                        Ok(None) | Err(_) if disk.has_lost(blocks, &cid.into()) => {
+                            is_lost.set(true);
+                            // A block without links stands in, so that its siblings are checked.
+                            let is_unixfs =
+                                matches!(Codec::of(&cid), Some(Codec::Raw | Codec::DagPb));
+                            Ok(Some(if is_unixfs { "" } else { "0" }.into()))
+                        }
+                        found => found.map_err(|error| error.to_string()),
+                    }
+                })?;
+                if !is_lost.get() {
+                    entry.insert(keys.into_iter().collect());
+                }
                 Ok(())
             }
             Entry::Occupied(entry) => {
-                let missing = entry.get().iter().find(|key| !blocks.has(**key));
+                let missing = entry
+                    .get()
+                    .iter()
+                    .find(|key| !blocks.has(**key) && !disk.has_lost(blocks, key));
                 missing.map_or(Ok(()), |key| Err(format!("{key:?}")))
             }
         }

@@ -44,18 +44,17 @@ impl Leases {
         let mut before = std::mem::take(&mut self.kept);
         for machine in cluster.machines() {
             let Some(handle) = machine.handle() else { continue };
-            let blocks = handle.blocks();
+            let (blocks, disk) = (handle.blocks(), &cluster.world.host(machine.host).disk);
             let leases = blocks.leases();
-            if leases.is_empty()
-                || has_disk_fault(blocks)
-                || cluster.world.host(machine.host).disk.has_failed_dir()
-            {
+            if leases.is_empty() || has_disk_fault(blocks) {
                 continue;
             }
             for lease in leases {
                 let held = (machine.host, machine.runs(), lease.id);
                 let keys = before.remove(&held).unwrap_or_else(|| added(blocks, ledger, &lease));
-                if let Some(key) = keys.iter().find(|key| !blocks.has(**key)) {
+                if let Some(key) =
+                    keys.iter().find(|key| !blocks.has(**key) && !disk.has_lost(blocks, key))
+                {
                     let (name, reason) = (&cluster.world.host(machine.host).name, &lease.reason);
                     let detail = format!("{name} has deleted {key:?} under the lease `{reason}`");
                     found.push(Violation { id: "GC-3", detail });
@@ -68,7 +67,7 @@ impl Leases {
 
 /// Whether blocks may be missing through no fault of garbage collection.
 fn has_disk_fault(blocks: &BlockStore) -> bool {
-    blocks.failure().is_some() || blocks.trouble().is_some() || !blocks.is_intact()
+    blocks.failure().is_some() || blocks.trouble().is_some() || !blocks.damaged().is_empty()
 }
 
 /// The blocks under a lease, if a user has added its root and all of them are stored; otherwise none.

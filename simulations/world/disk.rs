@@ -2,10 +2,11 @@
 
 mod late_sync;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ipfs_kit_actors::shared::Shared;
-use ipfs_kit_store::blocks::{DirSpec, MARKER};
+use ipfs_kit_store::blocks::{BlockStore, BlockStoreOptions, DirSpec, Key, MARKER};
 use ipfs_kit_store::disk::{DirFault, Disk, DiskError, SimDisk, create_dir_durable, join};
 use ipfs_kit_store::files::write_atomic;
 
@@ -25,6 +26,8 @@ pub struct HostDisk {
     host: HostId,
     trace: Trace,
     failed_dir: Shared<Option<&'static str>>,
+    /// The blocks that were on a disk when it failed.
+    lost: Shared<BTreeSet<Key>>,
 }
 
 impl HostDisk {
@@ -32,7 +35,7 @@ impl HostDisk {
     #[must_use]
     pub fn new(seed: u64, host: HostId, trace: Trace) -> Self {
         let disk = SimDisk::new(rng::derive(seed, &format!("disk of {host}")));
-        Self { disk, host, trace, failed_dir: Shared::default() }
+        Self { disk, host, trace, failed_dir: Shared::default(), lost: Shared::default() }
     }
 
     /// The port for a node's stores.
@@ -76,14 +79,44 @@ impl HostDisk {
         })
     }
 
+    /// Opens a copy of the disk that is about to fail, so that the node has no say in what it may lose.
+    fn note_lost(&self) {
+        let (dir, copy) = (self.victim(), Arc::new(SimDisk::new(0)));
+        let keys = || -> Result<_, Box<dyn std::error::Error>> {
+            create_dir_durable(&*copy, dir)?;
+            // One that cannot be listed has failed before.
+            for entry in self.disk.list(dir).into_iter().flatten().filter(|it| it.name != MARKER) {
+                let path = join(dir, &entry.name);
+                if let Some(bytes) = self.disk.written(&path) {
+                    write_atomic(&*copy, &path, &bytes)?;
+                }
+            }
+            let (store, _) =
+                BlockStore::open(copy, dir, BlockStoreOptions::new([0; 16], |_, _| true))?;
+            Ok(store.page(None, usize::MAX)?)
+        };
+        let keys = keys().expect("the copy has no faults");
+        self.lost.write(|lost| lost.extend(keys.into_iter().map(|(key, _)| key)));
+    }
+
+    /// Whether a failed disk explains why this machine's store lacks a block.
+    #[must_use]
+    pub fn has_lost(&self, blocks: &BlockStore, key: &Key) -> bool {
+        (self.has_failed_dir() || !blocks.is_intact()) && self.lost.read(|lost| lost.contains(key))
+    }
+
     /// Fails one of the disks for blocks, or with `None` repairs it.
     pub fn fail_dir(&self, fault: Option<DirFault>) {
+        if fault.is_some() {
+            self.note_lost();
+        }
         self.disk.fail_dir_after(0, self.victim(), fault);
         self.failed_dir.write(|it| it.take_if(|_| fault.is_none()));
     }
 
     /// Deletes all files on one of them.
     pub fn wipe_dir(&self) -> Result<(), DiskError> {
+        self.note_lost();
         let dir = self.victim();
         self.disk.list(dir)?.iter().try_for_each(|it| self.disk.remove(&join(dir, &it.name)))
     }

@@ -52,6 +52,12 @@ impl SimDisk {
         self.state().dump()
     }
 
+    /// A file's bytes, without its preallocated end and regardless of faults.
+    #[must_use]
+    pub fn written(&self, path: &str) -> Option<Vec<u8>> {
+        self.state().written(path)
+    }
+
     fn change_name(&self, op: &'static str, path: &str, change: Change) -> Result<(), DiskError> {
         let mut state = self.state();
         let step = state.step(op, path)?;

@@ -404,6 +404,11 @@ impl State {
         files.collect()
     }
 
+    pub(super) fn written(&self, path: &str) -> Option<Vec<u8>> {
+        let Node::File(inode) = self.seen.get(path)? else { return None };
+        Some(self.inodes.get(inode)?.seen.bytes.clone())
+    }
+
     pub(super) fn kill_process(&mut self) {
         self.epoch += 1;
         self.inodes.values_mut().for_each(|file| file.handles = 0);
