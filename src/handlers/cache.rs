@@ -24,7 +24,7 @@ use crate::{Caller, Context, failure};
 /// Blocks of one step.
 const STEP_BLOCKS: usize = 16;
 
-/// Leaves that a walk remembers; beyond it a leaf that is linked often is counted often.
+/// Leaves that a walk remembers; beyond it a leaf that is linked often is read often.
 const LEAVES: LeafMemory = LeafMemory::First(1_000_000);
 
 async fn on_tiers<T: Send + 'static>(
@@ -78,12 +78,11 @@ impl Handles<ops::CacheWarm, Caller> for Context {
                 }
             }
             let mut found = blocks.find(wanted.clone()).await.map_err(|e| read_failure(&e))?;
-            let repeat = wanted.iter().copied().find(|cid| walk.is_repeat(cid));
             for (cid, block) in &found {
                 walk.visited(cid, Some(block)).map_err(broken)?;
                 wanted.retain(|other| other != cid);
             }
-            found.retain(|(cid, _)| Some(*cid) != repeat && !self.blocks.has(cid));
+            found.retain(|(cid, _)| !self.blocks.has(cid));
             let put = move |tiers: &Tiers| {
                 for (cid, block) in found {
                     placing.put(tiers, cid.into(), block)?;

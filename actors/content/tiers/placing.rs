@@ -61,6 +61,9 @@ impl Placing {
 
     /// Puts a block there, reads it back and checks it against its CID.
     pub fn put(&mut self, tiers: &Tiers, cid: Cid, bytes: Bytes) -> Result<(), PlaceError> {
+        if self.placed.contains_key(&cid) {
+            return Ok(());
+        }
         let (now_ms, len_bytes) = (tiers.now_ms(), bytes.len() as u64);
         self.cost_bytes += match self.to {
             LocalTier::Memory => len_bytes + OVERHEAD_BYTES,

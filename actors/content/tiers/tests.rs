@@ -261,3 +261,11 @@ async fn a_reader_waits_for_the_prefetcher_but_not_for_ever() {
     let _stuck = begin(true).await;
     begin(false).await;
 }
+
+#[test]
+fn a_block_that_is_placed_often_takes_its_space_once() {
+    let (tiers, (cid, bytes)) = (open(&SimDisk::new(1)), block(1));
+    let mut placing = Placing::new(LocalTier::Memory);
+    (0..10_000).for_each(|_| placing.put(&tiers, cid.clone(), bytes.clone()).unwrap());
+    assert_eq!(placing.arrived(&tiers).unwrap().blocks, 1);
+}
