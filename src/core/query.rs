@@ -22,7 +22,9 @@ pub mod tasks;
 #[cfg(test)]
 mod tests;
 
-pub use claims::{claim_list, claims_by_time, claims_on, newest_matching};
+#[cfg(test)]
+pub use claims::claims_by_time;
+pub use claims::{ClaimScan, claim_list, claims_on, newest_matching};
 pub use find::{FindError, find_member};
 pub use health::{namespace_roots, pin_summary};
 

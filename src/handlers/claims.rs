@@ -18,6 +18,7 @@ use ipfs_kit_core::{limits, query};
 use crate::claims::untyped::untyped_claims;
 use crate::here::protect_local_content;
 use crate::pins::{pin_status, pin_wait};
+use crate::refusals::not_leader;
 use crate::{Caller, Context, failure};
 
 /// Attempts of `pin.recover`, which competes with the leader's own repairs.
@@ -41,7 +42,18 @@ impl Handles<ops::ClaimLs, Caller> for Context {
             return Err(failure(Code::TooLarge, message).hint("send several requests"));
         }
         let (owner, away) = (self.owner(caller)?, self.away());
-        self.linearizable(|state| query::claims_by_time(state, &away, owner, &request)).await
+        let (mut scan, state) = (query::ClaimScan::default(), self.consensus().state.clone());
+        let index = self.linearizable(|state| state.index()).await?;
+        loop {
+            // A master that restarts or loses its role replaces the state.
+            let step = state.read(|state| {
+                (state.index() >= index).then(|| scan.step(state, &away, owner, &request))
+            });
+            match step.ok_or_else(not_leader)? {
+                Some(list) => return Ok(list),
+                None => tokio::task::yield_now().await,
+            }
+        }
     }
 }
 

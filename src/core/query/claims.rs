@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{PAGE_DEFAULT, claim_info};
 use crate::claim::{self, Claim, Owner, Source};
-use crate::id::NodeId;
+use crate::id::{Cid, NodeId};
 use crate::limits;
 use crate::ops::{
     ClaimList, ClaimLsRequest, OwnClaim, PinClaimsRequest, PinStatusKind, TextFilter,
@@ -16,6 +16,8 @@ use crate::state::claims::search::{Search, Term};
 
 /// Bytes of names and metadata in one list.
 const LIST_BYTES_MAX: usize = limits::RESPONSE_BYTES_MAX / 4;
+/// Pins that one step of a [`ClaimScan`] reads.
+const STEP_PINS: usize = if cfg!(test) { 3 } else { 4096 };
 
 fn own_claim(state: &ClusterState, away: &BTreeSet<NodeId>, pin: &Pin, claim: Claim) -> OwnClaim {
     OwnClaim {
@@ -45,27 +47,64 @@ pub fn claims_on(
     )
 }
 
-/// An owner's claims, newest first. Other pins are read only for claims that are not indexed ([`claim::is_indexed`]).
+/// An owner's claims, newest first. Claims that are not indexed ([`claim::is_indexed`]) take a scan of all pins. That goes in
+/// steps, because consensus waits while the state is read.
+#[derive(Default)]
+pub struct ClaimScan {
+    after: Option<Cid>,
+    found: ClaimList,
+}
+
+impl ClaimScan {
+    /// Returns the list after the last step.
+    pub fn step(
+        &mut self,
+        state: &ClusterState,
+        away: &BTreeSet<NodeId>,
+        owner: Owner,
+        request: &ClaimLsRequest,
+    ) -> Option<ClaimList> {
+        let claims = |pin: &SharedPin| {
+            let pin = pin.read();
+            let wanted = |it: &Claim| it.owner == owner && it.name.starts_with(&request.prefix);
+            let claims = state.claims_where(&pin, wanted).into_iter();
+            claims.map(move |claim| own_claim(state, away, &pin, claim))
+        };
+        if !request.cids.is_empty() {
+            let pins = BTreeSet::from_iter(&request.cids)
+                .into_iter()
+                .filter_map(|cid| state.pins().get(cid));
+            return Some(newest_matching(pins.flat_map(claims), request));
+        }
+        if claim::is_indexed(owner, &request.prefix) {
+            let own = |(pin, claim): (Pin, Claim)| own_claim(state, away, &pin, claim);
+            let search = state.search(owner, away);
+            return Some(
+                search.map(|search| search_index(&search, request, own)).unwrap_or_default(),
+            );
+        }
+        let (after, before) = (self.after.take(), std::mem::take(&mut self.found));
+        let pins = Vec::from_iter(state.pins().after(after.as_ref()).take(STEP_PINS));
+        self.after = pins.get(STEP_PINS - 1).map(|last| last.cid());
+        let unlisted = before.count - before.items.len() as u64;
+        self.found = newest_matching(
+            before.items.into_iter().chain(pins.into_iter().flat_map(claims)),
+            request,
+        );
+        self.found.count += unlisted;
+        self.after.is_none().then(|| std::mem::take(&mut self.found))
+    }
+}
+
+#[cfg(test)]
 pub fn claims_by_time(
     state: &ClusterState,
     away: &BTreeSet<NodeId>,
     owner: Owner,
     request: &ClaimLsRequest,
 ) -> ClaimList {
-    if request.cids.is_empty() && claim::is_indexed(owner, &request.prefix) {
-        let own = |(pin, claim): (Pin, Claim)| own_claim(state, away, &pin, claim);
-        let search = state.search(owner, away);
-        return search.map(|search| search_index(&search, request, own)).unwrap_or_default();
-    }
-    let named: BTreeSet<_> = request.cids.iter().collect();
-    let pins = named.into_iter().filter_map(|cid| state.pins().get(cid));
-    let all = request.cids.is_empty().then(|| state.pins().values());
-    let claims = pins.chain(all.into_iter().flatten()).map(SharedPin::read).flat_map(|pin| {
-        let wanted = |it: &Claim| it.owner == owner && it.name.starts_with(&request.prefix);
-        let claims = state.claims_where(&pin, wanted).into_iter();
-        claims.map(move |claim| own_claim(state, away, &pin, claim))
-    });
-    newest_matching(claims, request)
+    let mut scan = ClaimScan::default();
+    (0..).find_map(|_| scan.step(state, away, owner, request)).unwrap()
 }
 
 /// Reads only the claims that are listed, and those of which the index cannot tell whether they match.

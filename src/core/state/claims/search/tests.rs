@@ -93,7 +93,8 @@ proptest! {
         prop_assert_eq!(world.state.broken_claims(), Vec::<String>::new());
         let restored = ClusterState::from_bytes(&world.state.to_bytes()).unwrap();
         let away = is_away.then_some(NodeId(2)).into_iter().collect();
-        for request in requests() {
+        let unindexed = ClaimLsRequest { limit: Some(2), ..ClaimLsRequest::default() };
+for request in requests().into_iter().chain([unindexed]) {
             let scan = ClaimLsRequest { cids: (0..ROOTS).map(cid).collect(), ..request.clone() };
             let expected = claims_by_time(&world.state, &away, Owner::Cluster, &scan);
             for state in [&world.state, &restored] {
