@@ -93,7 +93,12 @@ pub(crate) async fn read_small(
     if file.size_bytes > max as u64 {
         return Err(failure(Code::TooLarge, format!("{path} has more than {max} bytes")));
     }
-    Ok((file.cid.clone(), bytes_of(file).await?))
+    // Not joined at the end, which would hold a large segment of the index twice.
+    let (mut pieces, mut bytes) = (file.bytes, Vec::with_capacity(file.size_bytes as usize));
+    while let Some(piece) = pieces.try_next().await? {
+        bytes.extend_from_slice(&piece);
+    }
+    Ok((file.cid, bytes.into()))
 }
 
 /// A fan-out's list or manifest, which is read once for all items that start here.

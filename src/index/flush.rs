@@ -112,8 +112,12 @@ impl Flush {
                 None => stored.described(key, &root.question),
                 new => Ok(new),
             })?;
+        drop(tail.roots);
         let from = if compact { 0 } else { shard.merge_from() };
         let new = Segment::write(format!("{}.parquet", tail.version), shard.merge(from), resident)?;
-        Shard::open(shard.segments().take(from).cloned().chain([new]), tail.version)
+        let kept = Vec::from_iter(shard.segments().take(from).cloned());
+        // Opening decodes columns, so the tail's are freed first.
+        drop(shard);
+        Shard::open(kept.into_iter().chain([new]), tail.version)
     }
 }

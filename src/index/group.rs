@@ -134,6 +134,13 @@ impl Group {
         }
     }
 
+    /// Frees its decoded columns.
+    pub fn release(&self) {
+        if let Self::Stored(stored) = self {
+            stored.slots.iter().for_each(Slot::clear);
+        }
+    }
+
     pub fn column(&self, column: usize) -> Result<ArrayRef, Error> {
         self.with(column, Arc::clone)
     }

@@ -17,6 +17,10 @@ impl Slot {
         })
     }
 
+    pub fn clear(&self) {
+        *lock(&self.0) = None;
+    }
+
     pub fn memory_bytes(&self) -> usize {
         lock(&self.0).as_ref().map_or(0, |(column, _)| column.get_array_memory_size())
     }

@@ -166,8 +166,8 @@ pub fn gather(hits: &[Hit<'_>], columns: &[usize]) -> Result<RecordBatch, Error>
     Ok(RecordBatch::try_new(schema, columns.iter().map(pick).collect::<Result<_, Error>>()?)?)
 }
 
-/// All selected rows in the order of their keys, a full group at a time.
-pub fn merged(among: Vec<Selection<'_>>) -> impl Iterator<Item = Result<RecordBatch, Error>> {
+/// All selected rows in the order of their keys, a full group at a time. The groups that it has passed are released.
+pub fn merged(mut among: Vec<Selection<'_>>) -> impl Iterator<Item = Result<RecordBatch, Error>> {
     let columns: Vec<usize> = (0..SCHEMA.fields().len()).collect();
     let mut after: Option<Vec<Value>> = None;
     let mut next = move || {
@@ -176,7 +176,12 @@ pub fn merged(among: Vec<Selection<'_>>) -> impl Iterator<Item = Result<RecordBa
         let hits = scan.run(among.iter().copied())?;
         let Some(last) = hits.last() else { return Ok(None) };
         after = Some(last.position());
-        gather(&hits, &columns).map(Some)
+        let batch = gather(&hits, &columns)?;
+        let is_passed = |(group, _): &mut Selection<'_>| {
+            Some(Cell::Text(group.roots().1)) < last.cells().next()
+        };
+        among.extract_if(.., is_passed).for_each(|(group, _)| group.release());
+        Ok(Some(batch))
     };
     std::iter::from_fn(move || next().transpose())
 }

@@ -159,3 +159,13 @@ fn tables_of_the_state_have_every_row_once() {
         }
     }
 }
+
+#[test]
+fn a_merge_does_not_keep_the_columns_that_it_has_read() {
+    let mut world = filled(60);
+    world.flush();
+    assert_eq!(world.find(query("")).len(), 60);
+    let all = decoded_bytes(&mut world);
+    world.shards().iter().flat_map(|it| it.merge(0)).for_each(|batch| drop(batch.unwrap()));
+    assert!(decoded_bytes(&mut world) < all / 4, "only the last group of each shard stays");
+}
