@@ -149,7 +149,7 @@ pub fn many_pins(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let term = view(first, "term")?;
     let bulk = cluster.load(Ask::Add, 1, scale.of(10 * BULK), UNBOUNDED)?;
     let (mut slowest, mut seed) = (f64::INFINITY, 1);
-    let (checkpoint_s, catch_up_s, new) = std::thread::scope(|scope| {
+    let (checkpoint_s, catch_up_s, peak_bytes) = std::thread::scope(|scope| {
         let work = scope.spawn(|| {
             let begun = Instant::now();
             cluster
@@ -171,7 +171,14 @@ pub fn many_pins(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
                 );
                 std::thread::sleep(std::time::Duration::from_secs(1));
             }
-            anyhow::Ok((checkpoint_s, begun.elapsed().as_secs_f64(), new))
+            // The new master ends with the thread that started it.
+            let peaks = cluster
+                .nodes
+                .iter()
+                .chain([&new])
+                .map(|node| ipfs_kit_launcher::peak_bytes(node.pid()));
+            let peak_bytes = peaks.collect::<Result<Vec<_>, _>>()?.into_iter().max().unwrap_or(0);
+            anyhow::Ok((checkpoint_s, begun.elapsed().as_secs_f64(), peak_bytes))
         });
         while !work.is_finished() {
             seed += 1;
@@ -179,9 +186,6 @@ pub fn many_pins(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
         }
         work.join().ok().context("the thread has panicked")?
     })?;
-    let peaks =
-        cluster.nodes.iter().chain([&new]).map(|node| ipfs_kit_launcher::peak_bytes(node.pid()));
-    let peak_bytes = peaks.collect::<Result<Vec<_>, _>>()?.into_iter().max().unwrap_or(0);
     Ok(vec![
         Figure::new("many_pins_elections", (view(first, "term")? - term) as f64, "")
             .goal(Goal::AtMost(0.0)),

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Fills a standalone node with blocks of 64 bytes, a million to a pin, and prints its costs at each size. With several
 # binaries, the first one fills the store, and each adds the last million. A million blocks take 210 MB in $TMPDIR.
+# With CHURN_SECONDS, it then adds and unpins a small file each second, and prints the node's share of a core. At 10
+# million blocks, 1100 seconds cover a whole pause between two garbage collections.
 #
 # Usage: benches/many_blocks.sh PROFILE "MILLIONS..." PROGRAM...
 source "$(dirname "$0")/../tests/harness/lib.sh"
@@ -66,3 +68,17 @@ for millions in $sizes; do
     kit store gc >/dev/null
   done
 done
+
+if [ -n "${CHURN_SECONDS:-}" ]; then
+  add_million
+  crash
+  unset IPFS_KIT_STORAGE_GC_INTERVAL
+  start status
+  cpu=$(cpu_ms) began=$SECONDS adds=0
+  while ((SECONDS - began < CHURN_SECONDS)); do
+    kit pin rm "$(clock_ms | kit add -)" >/dev/null
+    ((++adds <= SECONDS - began)) || sleep 1
+  done
+  awk -v ms=$(($(cpu_ms) - cpu)) -v s=$((SECONDS - began)) -v adds="$adds" \
+    'BEGIN { printf "%d adds and unpins in %d s: %.2f %% of a core\n", adds, s, ms / s / 10 }'
+fi
