@@ -132,12 +132,12 @@ impl Handles<ops::StoreStat, Caller> for Context {
 }
 
 fn describe_dir(dir: DirStat, blocks: &BlockStore) -> ops::StoreDir {
-    let DirStat { spec, used_bytes, free_bytes, is_empty, failure } = dir;
+    let DirStat { spec, used_bytes, free_bytes, is_empty, failure, missing } = dir;
     let (state, error) = match spec.is_draining() {
         _ if failure.is_some() => ("failed", failure),
-        true if is_empty => ("drained", None),
-        true => ("draining", blocks.drain_failure()),
-        false => ("active", None),
+        true if is_empty && missing.is_none() => ("drained", None),
+        true => ("draining", blocks.drain_failure().or(missing)),
+        false => ("active", missing),
     };
     let max_bytes = spec.max_bytes.filter(|_| !spec.is_draining());
     ops::StoreDir { path: spec.path, state: state.into(), used_bytes, free_bytes, max_bytes, error }

@@ -207,6 +207,10 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     fn version(&self) -> Option<FileVersion> {
         None
     }
+    /// Tells it from other open files of its file system. `None`: not known.
+    fn inode(&self) -> Option<u64> {
+        None
+    }
     /// Writes all of `bytes` at `offset`, growing the file. On failure a part may be written.
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), DiskError>;
     /// Makes all that was written durable (data and length).

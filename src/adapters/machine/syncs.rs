@@ -150,6 +150,10 @@ impl DiskFile for TimedFile {
         self.file.read_cached(offset, len)
     }
 
+    fn inode(&self) -> Option<u64> {
+        self.file.inode()
+    }
+
     fn version(&self) -> Option<FileVersion> {
         self.file.version()
     }

@@ -85,7 +85,7 @@ pub(super) struct Dirs {
     pub(super) marker: Option<String>,
     /// The position in `all` of each segment that has a file.
     by_segment: RwLock<BTreeMap<u32, usize>>,
-    /// Segments whose files somebody has deleted, with their paths.
+    /// Segments whose files somebody has deleted, with the paths of their directories.
     pub(super) missing: RwLock<BTreeMap<u32, String>>,
 }
 

@@ -81,12 +81,14 @@ impl Inner {
     }
 
     fn dir_failure(&self) -> Option<String> {
-        let failed = self
-            .dirs
-            .all
-            .iter()
-            .filter_map(|it| Some(format!("{}: {}", it.spec.path, it.failure.get()?)));
-        failed.chain(self.missing_segments()).reduce(|all, one| format!("{all}; {one}"))
+        let failed = self.dirs.all.iter().filter_map(|it| {
+            Some(format!(
+                "{}: {}",
+                it.spec.path,
+                it.failure.get().cloned().or_else(|| self.missing_segments(it))?
+            ))
+        });
+        failed.reduce(|all, one| format!("{all}; {one}"))
     }
 
     /// Fails if more directories have failed than that.

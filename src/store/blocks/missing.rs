@@ -1,6 +1,6 @@
 //! Segment files that somebody has deleted, which an open handle would hide. Each counts as a failed directory.
 //!
-//! An empty file beside its place records the loss until the segment is back, or the operator deletes that too. So its
+//! A file with its length records the loss until all of the segment is back, or the operator deletes that too. So its
 //! number is not used again, and garbage collection keeps what its blocks may link to.
 
 use std::sync::atomic::Ordering;
@@ -8,9 +8,10 @@ use std::sync::atomic::Ordering;
 use super::dirs::Dir;
 use super::format::position;
 use super::segments::{DATA_SUFFIX, number_of};
+use super::writer::OpenSegment;
 use super::{Inner, read, write};
-use crate::disk::{DiskError, Io, Open, join};
-use crate::files::write_atomic;
+use crate::disk::{DiskError, Io, Open};
+use crate::files::{check_linked, read_bounded, write_atomic};
 
 pub(super) const MISSING_SUFFIX: &str = ".missing";
 /// Segments whose files one probe looks for.
@@ -22,11 +23,12 @@ impl Inner {
         for dir in self.dirs.all.iter().filter(|dir| !dir.has_failed()) {
             let entries = dir.disk.list(&dir.root).into_iter().flatten();
             for segment in entries.filter_map(|it| number_of(&it.name, MISSING_SUFFIX)) {
-                let is_back = dir
-                    .disk
-                    .open(&dir.path(segment, DATA_SUFFIX), Open::Read, Io::Buffered)
-                    .is_ok();
-                if !is_back {
+                let record =
+                    read_bounded(&*dir.disk, &dir.path(segment, MISSING_SUFFIX), 8).ok().flatten();
+                let wanted =
+                    record.and_then(|it| it.try_into().ok()).map_or(u64::MAX, u64::from_le_bytes);
+                let file = dir.disk.open(&dir.path(segment, DATA_SUFFIX), Open::Read, Io::Buffered);
+                if !file.and_then(|file| file.len()).is_ok_and(|len| len >= wanted) {
                     self.add_missing(dir, segment);
                 }
             }
@@ -34,11 +36,12 @@ impl Inner {
     }
 
     /// What to tell the operator.
-    pub(super) fn missing_segments(&self) -> Option<String> {
+    pub(super) fn missing_segments(&self, dir: &Dir) -> Option<String> {
         let missing = read(&self.dirs.missing);
-        let (first, count) = (missing.values().next()?, missing.len());
+        let mut own = missing.iter().filter(|(_, path)| **path == dir.spec.path);
+        let (first, count) = (own.next()?.0, 1 + own.count());
         Some(format!(
-            "{first} is missing ({count} in all); put it back, or delete its {MISSING_SUFFIX} file to accept the loss"
+            "{first:08x}{DATA_SUFFIX} is missing or was replaced ({count} in all); put it back, or delete its {MISSING_SUFFIX} file to accept the loss"
         ))
     }
 
@@ -60,20 +63,16 @@ impl Inner {
     /// Returns whether the file is missing.
     pub(super) fn probe_file(&self, segment: u32) -> bool {
         self.written_to.load(Ordering::Acquire) > position(segment, 0)
-            && self.find_file(segment).is_err()
+            && self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Buffered).is_err_and(|it| it.is_not_found())
             // A sweep deletes the file only after the last block has left it.
             && read(&self.catalog).segment(segment).live_record_bytes > 0
             && self.note_missing(segment)
     }
 
-    /// For the open segment, whose deleted file could still be written and synced.
-    pub(super) fn check_exists(&self, segment: u32) -> Result<(), DiskError> {
-        self.find_file(segment).inspect_err(|_| _ = self.note_missing(segment))
-    }
-
-    fn find_file(&self, segment: u32) -> Result<(), DiskError> {
-        let opened = self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Buffered);
-        opened.err().filter(DiskError::is_not_found).map_or(Ok(()), Err)
+    pub(super) fn check_exists(&self, open: &OpenSegment) -> Result<(), DiskError> {
+        let dir = self.dirs.of(open.number)?;
+        check_linked(&*dir.disk, &dir.path(open.number, DATA_SUFFIX), &*open.file)
+            .inspect_err(|_| _ = self.note_missing(open.number))
     }
 
     /// Returns `false` if the whole directory is gone.
@@ -82,8 +81,10 @@ impl Inner {
         else {
             return false;
         };
+        let record = read(&self.catalog).segment(segment).bytes.to_le_bytes();
         if self.add_missing(dir, segment)
-            && let Err(error) = write_atomic(&*dir.disk, &dir.path(segment, MISSING_SUFFIX), b"")
+            && let Err(error) =
+                write_atomic(&*dir.disk, &dir.path(segment, MISSING_SUFFIX), &record)
         {
             tracing::warn!(%error, segment, "the next start accepts the loss of this segment");
         }
@@ -92,10 +93,14 @@ impl Inner {
 
     /// Returns whether that is news.
     fn add_missing(&self, dir: &Dir, segment: u32) -> bool {
-        let path = join(&dir.spec.path, &format!("{segment:08x}{DATA_SUFFIX}"));
+        let path = &dir.spec.path;
         let is_new = write(&self.dirs.missing).insert(segment, path.clone()).is_none();
         if is_new {
-            tracing::error!(path, "a segment is missing; its blocks count as absent");
+            tracing::error!(
+                dir = path,
+                segment,
+                "a segment is missing; its blocks count as absent"
+            );
         }
         is_new
     }

@@ -141,7 +141,7 @@ impl Inner {
         let mut all = BTreeMap::new();
         for (at, dir) in self.dirs.all.iter().enumerate().filter(|(_, dir)| !dir.has_failed()) {
             let mut files =
-                Self::remove_litter(dir).inspect_err(|error| self.note_failure(dir, error))?;
+                self.remove_litter(dir).inspect_err(|error| self.note_failure(dir, error))?;
             if let Some(other) = files.keys().find_map(|segment| self.dirs.find(*segment)) {
                 return Err(DirProblem::Copy(other.spec.path.clone()).of(dir));
             }
@@ -215,12 +215,14 @@ impl Inner {
     }
 
     /// Removes what describes no segment any more, and unfinished files.
-    fn remove_litter(dir: &Dir) -> Result<BTreeMap<u32, Files>, OpenError> {
+    fn remove_litter(&self, dir: &Dir) -> Result<BTreeMap<u32, Files>, OpenError> {
         let names: Vec<_> = dir.disk.list(&dir.root)?.into_iter().map(|entry| entry.name).collect();
         let mut files: BTreeMap<u32, Files> = BTreeMap::new();
         for name in &names {
             if let Some(number) = number_of(name, DATA_SUFFIX) {
-                files.entry(number).or_default().data = true;
+                // A partial copy is left alone, so that the rest can follow.
+                files.entry(number).or_default().data =
+                    !read(&self.dirs.missing).contains_key(&number);
             } else if let Some(number) = number_of(name, LISTING_SUFFIX) {
                 files.entry(number).or_default().listing = true;
             } else if let Some(number) = number_of(name, TOMBSTONES_SUFFIX) {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use super::dirs::{Dir, DirSpec, Dirs, MARKER};
+use super::missing::MISSING_SUFFIX;
 use super::segments::{DATA_SUFFIX, number_of};
 use super::{OpenError, lock};
 use crate::codec::Fields;
@@ -155,10 +156,11 @@ impl Registry {
             );
             return Ok(());
         }
-        let is_empty = dir
-            .disk
-            .list(&dir.root)
-            .is_ok_and(|all| all.iter().all(|it| number_of(&it.name, DATA_SUFFIX).is_none()));
+        let is_empty = dir.disk.list(&dir.root).is_ok_and(|all| {
+            all.iter().all(|it| {
+                number_of(&it.name, DATA_SUFFIX).or(number_of(&it.name, MISSING_SUFFIX)).is_none()
+            })
+        });
         // Then it is listed under another path.
         let is_locked = || {
             dir.disk.lock(&join(&dir.root, LOCK)).is_err_and(|it| it.kind == DiskErrorKind::Locked)

@@ -20,6 +20,8 @@ pub struct DirStat {
     pub is_empty: bool,
     /// Why it is out of use.
     pub failure: Option<String>,
+    /// Which of its segments are missing.
+    pub missing: Option<String>,
 }
 
 /// What a directory that takes new segments has left.
@@ -110,6 +112,7 @@ impl BlockStore {
                 .map_or(0, |it| it.usable_bytes(inner.options.reserve_bytes)),
             is_empty: inner.dirs.segments_in(|it| std::ptr::eq(it, dir)).is_empty(),
             failure: dir.failure.get().cloned(),
+            missing: inner.missing_segments(dir),
         });
         Ok(dirs.collect())
     }

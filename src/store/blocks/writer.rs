@@ -411,7 +411,7 @@ impl Inner {
         self.change(open.number, |_| open.file.set_len(open.end))?;
         lock(&self.untouched).wrote(open.number, open.end, before, open.file.version());
         self.sync_segment(open.number, &*open.file)?;
-        self.check_exists(open.number)?;
+        self.check_exists(open)?;
         self.save_listing(open.number, open.end);
         self.save_leaves(open.number);
         // Last, because a sweep may delete it from now on.
@@ -459,7 +459,7 @@ impl Inner {
         let flusher = self.flush_through(newest)?;
         let open =
             flusher.open.as_ref().map(|open| (Arc::clone(&open.file), open.number, open.end));
-        flusher.open.iter().try_for_each(|open| self.check_exists(open.number))?;
+        flusher.open.iter().try_for_each(|open| self.check_exists(open))?;
         drop(flusher);
         let Some((file, number, end)) = open else {
             *synced = newest;

@@ -259,6 +259,10 @@ impl DiskFile for RealFile {
         Ok(filled)
     }
 
+    fn inode(&self) -> Option<u64> {
+        Some(self.file.metadata().ok()?.ino())
+    }
+
     /// The time of the last change of the inode, which nobody can set.
     fn version(&self) -> Option<FileVersion> {
         let about = self.file.metadata().ok()?;

@@ -262,6 +262,10 @@ impl Drop for SimFile {
 }
 
 impl DiskFile for SimFile {
+    fn inode(&self) -> Option<u64> {
+        Some(self.inode)
+    }
+
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<usize, DiskError> {
         let state = self.alive("read")?;
         state.check_readable(&self.path, self.inode, offset..offset + buf.len() as u64)?;

@@ -325,3 +325,19 @@ fn small_batches_write_zeros_ahead_once_and_large_ones_never() {
     append(&mut wal, b"the next segment").unwrap();
     assert_eq!((wal.tail.segment, written(&wal)), (2, small + ahead));
 }
+
+#[test]
+fn an_append_to_a_deleted_or_replaced_file_is_not_acknowledged() {
+    for is_replaced in [false, true] {
+        let disk = SimDisk::new(1);
+        let (mut wal, ..) = open(&disk).unwrap();
+        append(&mut wal, b"first").unwrap();
+        for (path, bytes) in disk.dump() {
+            match is_replaced {
+                true => crate::files::write_atomic(&disk, &path, &bytes).unwrap(),
+                false => disk.remove(&path).unwrap(),
+            }
+        }
+        assert!(append(&mut wal, b"second").is_err());
+    }
+}

@@ -268,7 +268,7 @@ fn the_blocks_of_a_deleted_segment_count_as_absent_and_can_be_put_again() {
         let relying = store.watching();
         disk.remove(&store.inner.dirs.all[0].path(segment, ".seg")).unwrap();
         notice(&store, segment);
-        assert!(store.dir_failure().unwrap().starts_with(&format!("{dir}/{segment:08x}.seg")));
+        assert!(store.dir_failure().unwrap().starts_with(&format!("{dir}: {segment:08x}.seg")));
         assert!(relying.check().is_err() && store.has_unchecked_loss());
         let stat = store.stat().unwrap();
         assert!((20..60).contains(&stat.blocks) && used(&store) == [stat.used_bytes]);
@@ -288,14 +288,38 @@ fn a_missing_segment_keeps_its_number_until_it_is_back_or_given_up() {
         let store = restart(&disk, &["blocks"]);
         assert!(store.dir_failure().is_some() && store.has_unchecked_loss());
         upload(&store, 3..6).unwrap();
+        write_atomic(&disk, "blocks/00000001.seg", &disk.written("blocks/away").unwrap()[..100])
+            .unwrap();
+        let store = restart(&disk, &["blocks=0", "/a"]);
+        drain(&store).unwrap();
+        assert!(store.dirs().unwrap()[0].missing.is_some(), "a part is not enough");
+        disk.remove("blocks/00000001.seg").unwrap();
+        disk.kill_process();
+        assert!(matches!(
+            try_open(&disk, &["/a"]),
+            Err(OpenError::Dir { problem: DirProblem::NotDrained, .. })
+        ));
         match comes_back {
             true => disk.rename("blocks/away", "blocks/00000001.seg").unwrap(),
             false => disk.remove("blocks/00000001.missing").unwrap(),
         }
         disk.sync_dir("blocks").unwrap();
-        let store = restart(&disk, &["blocks"]);
+        let store = restart(&disk, &["blocks", "/a"]);
         expect_blocks(&store, if comes_back { 0..6 } else { 3..6 });
         collect(&store, 0..0);
-        assert!(restart(&disk, &["blocks"]).is_intact());
+        assert_eq!(restart(&disk, &["blocks", "/a"]).dir_failure(), None);
     }
+}
+
+#[test]
+fn a_write_to_a_file_that_a_copy_has_replaced_is_not_acknowledged() {
+    let disk = machine(1);
+    let store = restart(&disk, &["blocks"]);
+    upload(&store, 0..1).unwrap();
+    let (path, bytes) = disk.dump().into_iter().find(|(path, _)| path.ends_with(".seg")).unwrap();
+    write_atomic(&disk, &path, &bytes).unwrap();
+    assert!(upload(&store, 1..2).is_err());
+    store.probe_dirs();
+    upload(&store, 1..2).unwrap();
+    expect_blocks(&restart(&disk, &["blocks"]), 0..2);
 }
