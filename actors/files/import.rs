@@ -118,7 +118,13 @@ async fn bring_namespace(service: &Files, key: String) -> Result<(), Failure> {
 }
 
 async fn is_incomplete(ctx: &Context, root: &Cid) -> Result<bool, Failure> {
-    Ok(matches!(inspect_dag(ctx, root).await?, Look::Absent(_)))
+    match (inspect_dag(ctx, root).await?, ctx.blocks.dir_failure()) {
+        (Look::Absent(_), Some(cause)) => Err(failure(
+            Code::Unavailable,
+            format!("the files wait for a disk that has failed: {cause}"),
+        )),
+        (look, _) => Ok(matches!(look, Look::Absent(_))),
+    }
 }
 
 /// A tree that lacks a block cannot be linked. A pin keeps what is left of it, and shows that it is incomplete.

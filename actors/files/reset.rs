@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ipfs_kit_actors::api::Failure;
+use ipfs_kit_core::alert::AlertKind;
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::error_code::Code;
@@ -90,11 +91,28 @@ async fn remains_of(ctx: &Context, root: &Cid, force: bool) -> Result<Remains, F
         )
         .hint("rejoin them first; if they are permanently gone, reset with the force option"));
     }
+    if has_failed_disk(ctx).await? {
+        return Err(failure(Code::Unavailable, "a disk that has failed may have the files".into())
+            .hint(
+                "`status` names it; bring it back, or if it is lost, reset with the force option",
+            ));
+    }
     // A replica with a corrupt block still has the others.
     match content_stat(ctx, ops::PathRequest { path: root.to_string() }).await {
         Err(error) if error.code == Code::NotFound => Ok(Remains::Nothing),
         found => found.map(|_| Remains::Part),
     }
+}
+
+async fn has_failed_disk(ctx: &Context) -> Result<bool, Failure> {
+    let has_alert = ctx.standalone.is_none()
+        && ctx
+            .ask::<ops::AlertsLs>(Nothing {})
+            .await?
+            .items
+            .iter()
+            .any(|it| it.kind == AlertKind::DiskFailed);
+    Ok(has_alert || ctx.blocks.dir_failure().is_some())
 }
 
 /// The roots of a namespace that are kept for remotes, oldest first.

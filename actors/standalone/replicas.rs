@@ -104,16 +104,18 @@ pub(crate) fn recall_incomplete_files(ctx: &Context) {
     }
 }
 
-/// Notes the pins of a listing that lack even their root block.
+/// Notes the pins of a listing that lack even their root block, and failed ones, whose blocks may be back.
 pub(crate) fn check_roots(ctx: &Context, after: Option<&Cid>, count: usize) {
-    let mut missing: Vec<Cid> = ctx
-        .consensus()
-        .state
-        .read(|state| state.pins_after(after).take(count).map(SharedPin::cid).collect());
-    missing.retain(|root| !ctx.blocks.has(root.to_cid()));
-    ctx.holdings
-        .incomplete
-        .write(|known| known.extend(missing.into_iter().map(|root| (root.clone(), root))));
+    let pins: Vec<SharedPin> =
+        ctx.consensus().state.read(|state| state.pins_after(after).take(count).cloned().collect());
+    for pin in pins {
+        let root = pin.cid();
+        if !ctx.blocks.has(root.to_cid()) {
+            ctx.holdings.incomplete.write(|known| known.insert(root.clone(), root));
+        } else if has_failed(&pin.read()) {
+            ctx.holdings.incomplete.write(|known| _ = known.entry(root.clone()).or_insert(root));
+        }
+    }
 }
 
 /// Fails the replicas in which a block was found missing, and completes those whose blocks are back.

@@ -13,7 +13,7 @@ use ipfs_kit_engine::history::RecoverError;
 use ipfs_kit_engine::secrets::Exposure;
 use ipfs_kit_http::BindError;
 use ipfs_kit_net as net;
-use ipfs_kit_store::blocks::{LeaseError, OpenError};
+use ipfs_kit_store::blocks::{LeaseError, OpenError, PutError};
 use ipfs_kit_store::checkpoint::CheckpointError;
 use ipfs_kit_store::files::FileError;
 use ipfs_kit_store::folder::FolderError;
@@ -231,6 +231,9 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
                     .into(),
             ),
         ),
+        StartError::KeepBlocks(PutError::DirFailed { .. }) => {
+            (Code::Store, Some("mount the disk, or if it is lost, remove it from storage.dirs".into()))
+        }
         StartError::SmallFile(FileError::Disk(_)) | StartError::KeepBlocks(_) => (Code::Store, Some(WRITABLE.into())),
         StartError::Blocks(OpenError::Dir { problem, .. }) => (Code::Config, Some(problem.remedy().into())),
         error if is_damage(error) => (

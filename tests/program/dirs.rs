@@ -63,7 +63,7 @@ async fn garbage_collection_keeps_what_an_unmounted_disk_links_to() {
         fs::rename(place.path("away"), place.path(name)).unwrap();
         node = Node::up(&node.folder_after_kill().await, &[(DIRS, &disks)]).await;
         assert!(node.says(&["cat", &root]).await == content());
-        node.until(&["pin", "status", &root], |pin| pin["status"] == "pinned").await;
+        assert!(!node.says(&["pin", "ls"]).await.contains("failed"));
     }
 }
 
@@ -97,4 +97,30 @@ async fn a_pin_that_has_lost_a_segment_fails_until_it_is_imported_again() {
     let node = Node::up(&node.folder_after_kill().await, &[]).await;
     assert_eq!(node.says(&["cat", &root]).await, "content");
     assert_eq!(node.json(&["pin", "status", &root]).await["name"], "mine");
+}
+
+#[tokio::test]
+async fn mutable_files_wait_for_their_disk_through_a_reset_and_a_join() {
+    let place = Place::new();
+    let disks = two_disks(&place);
+    let node = place.node_with("n", &["--listen", &free_address()], &[(DIRS, &disks)]).await;
+    node.says(&["files", "write", "--create", "/file", text(&place.file("file", "mine"))]).await;
+    let used = ["a", "b"]
+        .map(|it| place.path(it))
+        .into_iter()
+        .find(|it| it.join("00000001.seg").exists())
+        .unwrap();
+    fs::rename(&used, place.path("away")).unwrap();
+    let node = Node::up(&node.folder_after_kill().await, &[(DIRS, &disks)]).await;
+    let reset = node.run(&["--yes", "files", "reset"]).await;
+    assert!(reset.stderr.contains("a disk that has failed may have"), "{reset:?}");
+    let master = place.master("m").await;
+    node.says(&["node", "join", &master.token(&[]).await]).await;
+    master.until(&["status"], |it| it["warnings"].to_string().contains("has failed")).await;
+    while node.run(&["store", "gc"]).await.stderr.contains("E_BUSY") {}
+    let folder = node.folder_after_kill().await;
+    fs::rename(place.path("away"), used).unwrap();
+    let _node = Node::up(&folder, &[(DIRS, &disks)]).await;
+    master.until(&["files", "stat", "/imported/n/file"], |_| true).await;
+    assert_eq!(master.says(&["files", "read", "/imported/n/file"]).await, "mine");
 }

@@ -381,6 +381,7 @@ fn a_damaged_replica_is_remembered_until_it_is_complete_or_discarded() {
     now(holdings.hold(6, whole(&cid(1)))).unwrap();
     [1, 2].into_iter().for_each(|n| now(holdings.discard_damaged(&cid(n))).unwrap());
     lock(&open().inner).rewrite().unwrap();
+    assert_eq!(lock(&open().inner).table.entries().count(), 2, "what a rewrite keeps");
     assert_eq!(open().damaged(), [Held { cid: cid(3), granted: 5 }]);
     assert_eq!(table(&open()), [(cid(1), 6)].into());
     Holdings::leave_history(Arc::clone(&disk), [7; 16]).unwrap();
