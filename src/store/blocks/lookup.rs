@@ -74,7 +74,7 @@ impl BlockStore {
     /// [`BlockStore::has`] without waiting for the disk; `false` does not mean that the block is absent.
     #[must_use]
     pub fn has_cached(&self, key: impl Into<Key>) -> bool {
-        matches!(read(&self.inner.catalog).index.get(&key.into(), &[]), Ok(Some(_)))
+        self.inner.find_cached(&key.into()).is_some()
     }
 
     /// Length of a block that it [has](BlockStore::has).
@@ -141,6 +141,23 @@ impl Inner {
 
     pub(super) fn find(&self, key: &Key) -> Result<Option<Slot>, DiskError> {
         Ok(self.look(read, |index, loaded| index.get(key, loaded))?.1)
+    }
+
+    /// [`Inner::find`] without waiting for the disk. `None` does not mean that the block is absent.
+    pub(super) fn find_cached(&self, key: &Key) -> Option<Slot> {
+        let extent = match read(&self.catalog).index.get(key, &[]) {
+            Ok(slot) => return slot,
+            Err(extent) => extent,
+        };
+        let (file, offset) = (
+            self.listings.already_open(extent.segment)?,
+            LISTING_ENTRIES_AT + u64::from(extent.offset),
+        );
+        let bytes =
+            file.read_cached(offset, extent.len as usize).filter(|bytes| extent.matches(bytes))?;
+        let mut catalog = write(&self.catalog);
+        catalog.index.cache(extent, bytes.into());
+        catalog.index.get(key, &[]).ok()?
     }
 
     /// [`Inner::find`], and the running garbage collection keeps the block, even after an error.

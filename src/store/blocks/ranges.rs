@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::reading::{Proof, record_len};
 use super::recent::CHUNK_BYTES;
-use super::{BlockStore, GetError, Inner, Key, lock, read};
+use super::{BlockStore, GetError, Inner, Key, lock};
 use crate::disk::DiskFile;
 
 fn clip(range: Range<usize>, len: usize) -> Range<usize> {
@@ -58,8 +58,7 @@ impl Inner {
         range: Range<usize>,
         read_at: impl FnOnce(&dyn DiskFile, u64, usize) -> Option<Bytes>,
     ) -> Option<Bytes> {
-        let slot =
-            read(&self.catalog).index.get(key, &[]).ok()?.filter(|slot| self.is_written(slot))?;
+        let slot = self.find_cached(key).filter(|slot| self.is_written(slot))?;
         let file = self.handles.already_open(slot.segment)?;
         let (len, record_len) = (slot.len as usize, record_len(key, &slot));
         let range = clip(range, len);

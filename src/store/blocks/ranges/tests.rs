@@ -90,3 +90,16 @@ fn an_absent_block_has_no_range() {
     let (_directory, store, _, _) = store_with(1);
     assert_eq!(store.get_range(Key::sha2_256(b"other"), 0..1).unwrap(), None);
 }
+
+#[test]
+fn an_index_page_in_the_page_cache_needs_no_blocking_read() {
+    let (_directory, store, _, _) = store_with(1);
+    let blocks = (0..5000).map(|n| Bytes::from(n.to_string())).map(|it| (Key::sha2_256(&it), it));
+    let blocks = Vec::from_iter(blocks);
+    store.put_many(&blocks).unwrap();
+    store.close().unwrap();
+    assert!(blocks.iter().all(|(key, _)| store.has(*key)));
+    // Some file systems have no reads that never wait.
+    let is_possible = store.inner.listings.already_open(1).unwrap().read_cached(0, 1).is_some();
+    assert_eq!(blocks.iter().all(|(key, _)| store.has_cached(*key)), is_possible);
+}
