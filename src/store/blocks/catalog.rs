@@ -14,6 +14,8 @@ use super::{Key, Place};
 pub(super) struct SegmentStat {
     /// On disk, with framing.
     pub(super) bytes: u64,
+    /// The durable part of them, until it is sealed.
+    pub(super) synced_bytes: u64,
     /// Payload of the blocks that the index finds here.
     pub(super) live_bytes: u64,
     /// The same with their headers and keys.

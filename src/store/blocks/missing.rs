@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 
 use super::dirs::Dir;
 use super::format::position;
+use super::scan::scan;
 use super::segments::{DATA_SUFFIX, number_of};
 use super::writer::OpenSegment;
 use super::{Inner, read, write};
@@ -28,7 +29,11 @@ impl Inner {
                 let wanted =
                     record.and_then(|it| it.try_into().ok()).map_or(u64::MAX, u64::from_le_bytes);
                 let file = dir.disk.open(&dir.path(segment, DATA_SUFFIX), Open::Read, Io::Buffered);
-                if !file.and_then(|file| file.len()).is_ok_and(|len| len >= wanted) {
+                // An outdated copy is as long as the segment, because of its preallocation.
+                let len = file.and_then(|file| {
+                    Ok(scan(&*file, segment, self.options.matches)?.end.min(file.len()?))
+                });
+                if !len.is_ok_and(|len| len >= wanted) {
                     self.add_missing(dir, segment);
                 }
             }
@@ -81,7 +86,8 @@ impl Inner {
         else {
             return false;
         };
-        let record = read(&self.catalog).segment(segment).bytes.to_le_bytes();
+        let stat = read(&self.catalog).segment(segment);
+        let record = if stat.sealed { stat.bytes } else { stat.synced_bytes }.to_le_bytes();
         if self.add_missing(dir, segment)
             && let Err(error) =
                 write_atomic(&*dir.disk, &dir.path(segment, MISSING_SUFFIX), &record)

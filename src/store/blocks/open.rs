@@ -304,7 +304,8 @@ impl Inner {
         }
         let file = self.open_file(segment, DATA_SUFFIX, Open::Write, Io::Direct)?;
         rewrite(&*file, found.synced_end.min(found.end), found.end)?;
-        let stat = SegmentStat { bytes: found.end, ..SegmentStat::default() };
+        let stat =
+            SegmentStat { bytes: found.end, synced_bytes: found.end, ..SegmentStat::default() };
         write(&self.catalog).load((segment, stat), &found.good, &BTreeSet::new(), unsorted);
         let open = OpenSegment { number: segment, file, end: found.end, synced_end: found.end };
         let room = found.end + self.options.frame_bytes as u64 <= self.options.segment_bytes;

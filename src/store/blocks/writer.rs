@@ -472,6 +472,10 @@ impl Inner {
         let mut flusher = lock(&self.flusher);
         if let Some(open) = flusher.open.as_mut().filter(|open| open.number == number) {
             open.synced_end = open.synced_end.max(end);
+            write(&self.catalog)
+                .segments
+                .entry(number)
+                .and_modify(|it| it.synced_bytes = open.synced_end);
         }
         Ok(())
     }

@@ -321,5 +321,11 @@ fn a_write_to_a_file_that_a_copy_has_replaced_is_not_acknowledged() {
     assert!(upload(&store, 1..2).is_err());
     store.probe_dirs();
     upload(&store, 1..2).unwrap();
-    expect_blocks(&restart(&disk, &["blocks"]), 0..2);
+    let store = restart(&disk, &["blocks"]);
+    expect_blocks(&store, 0..2);
+    let (path, outdated) =
+        disk.dump().into_iter().rfind(|(path, _)| path.ends_with(".seg")).unwrap();
+    upload(&store, 2..3).unwrap();
+    write_atomic(&disk, &path, &outdated).unwrap();
+    assert!(upload(&store, 3..4).is_err() && restart(&disk, &["blocks"]).dir_failure().is_some());
 }
