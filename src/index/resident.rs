@@ -53,8 +53,10 @@ impl Resident {
         }
         let len_bytes = column.get_array_memory_size();
         if slots.len() == slots.capacity() || *bytes + len_bytes > self.max_bytes {
-            // Columns of segments that are gone have been freed already.
-            slots.retain(|(group, ..)| group.strong_count() > 0);
+            // Columns of segments that are gone or merged have been freed already.
+            slots.retain(|(group, at, _)| {
+                group.upgrade().is_some_and(|group| lock(&group[*at].0).is_some())
+            });
             *bytes = slots.iter().map(|(.., len_bytes)| len_bytes).sum();
         }
         slots.push_back((Arc::downgrade(group), at, len_bytes));
@@ -63,7 +65,9 @@ impl Resident {
             && let Some((oldest, at, len_bytes)) = slots.pop_front()
         {
             let stays = oldest.upgrade().is_some_and(|group| {
-                lock(&group[at].0).take_if(|(_, is_used)| !std::mem::take(is_used)).is_none()
+                let mut slot = lock(&group[at].0);
+                slot.take_if(|(_, is_used)| !std::mem::take(is_used));
+                slot.is_some()
             });
             if stays { slots.push_back((oldest, at, len_bytes)) } else { *bytes -= len_bytes }
         }
