@@ -74,11 +74,12 @@ if [ -n "${CHURN_SECONDS:-}" ]; then
   crash
   unset IPFS_KIT_STORAGE_GC_INTERVAL
   start status
-  cpu=$(cpu_ms) began=$SECONDS adds=0
+  cpu=$(cpu_ms) bytes=$(read_mb) began=$SECONDS adds=0
   while ((SECONDS - began < CHURN_SECONDS)); do
     kit pin rm "$(clock_ms | kit add -)" >/dev/null
     ((++adds <= SECONDS - began)) || sleep 1
   done
   awk -v ms=$(($(cpu_ms) - cpu)) -v s=$((SECONDS - began)) -v adds="$adds" \
     'BEGIN { printf "%d adds and unpins in %d s: %.2f %% of a core\n", adds, s, ms / s / 10 }'
+  echo "$(($(read_mb) - bytes)) MB read; a collection reads ${gc[1]} MB"
 fi
