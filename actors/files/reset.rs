@@ -9,6 +9,7 @@ use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files;
 use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{
     self, CidRequest, FilesChanged, FilesResetRequest, Handles, Nothing, PinAddRequest,
     RemoteCopyState,
@@ -106,6 +107,7 @@ async fn remains_of(ctx: &Context, root: &Cid, force: bool) -> Result<Remains, F
 
 async fn has_failed_disk(ctx: &Context) -> Result<bool, Failure> {
     let has_alert = ctx.standalone.is_none()
+        && ctx.level().has(Feature::DiskAlerts)
         && ctx
             .ask::<ops::AlertsLs>(Nothing {})
             .await?

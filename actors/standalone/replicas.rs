@@ -27,6 +27,8 @@ const NODE: NodeId = NodeId::FIRST;
 const SEARCH_BYTES_MAX: u64 = 64 << 20;
 const FETCHED_AT_ONCE: usize = 8;
 const POLL: Duration = Duration::from_millis(500);
+/// A restart may have brought a disk back.
+const RETRY_AFTER_START: Duration = Duration::from_secs(3);
 const RETRY_FIRST: Duration = Duration::from_mins(1);
 const RETRY_MAX: Duration = Duration::from_hours(1);
 
@@ -104,18 +106,16 @@ pub(crate) fn recall_incomplete_files(ctx: &Context) {
     }
 }
 
-/// Notes the pins of a listing that lack even their root block, and failed ones, whose blocks may be back.
+/// Notes the pins of a listing that lack even their root block.
 pub(crate) fn check_roots(ctx: &Context, after: Option<&Cid>, count: usize) {
-    let pins: Vec<SharedPin> =
-        ctx.consensus().state.read(|state| state.pins_after(after).take(count).cloned().collect());
-    for pin in pins {
-        let root = pin.cid();
-        if !ctx.blocks.has(root.to_cid()) {
-            ctx.holdings.incomplete.write(|known| known.insert(root.clone(), root));
-        } else if has_failed(&pin.read()) {
-            ctx.holdings.incomplete.write(|known| _ = known.entry(root.clone()).or_insert(root));
-        }
-    }
+    let mut missing: Vec<Cid> = ctx
+        .consensus()
+        .state
+        .read(|state| state.pins_after(after).take(count).map(SharedPin::cid).collect());
+    missing.retain(|root| !ctx.blocks.has(root.to_cid()));
+    ctx.holdings
+        .incomplete
+        .write(|known| known.extend(missing.into_iter().map(|root| (root.clone(), root))));
 }
 
 /// Fails the replicas in which a block was found missing, and completes those whose blocks are back.
@@ -139,15 +139,18 @@ pub(crate) async fn commit_findings(ctx: &Context) -> Result<(), Failure> {
             Some(pin) if !is_affected(&pin) => drop(known.write(|known| known.remove(&root))),
             Some(pin) if is_missing && has_failed(&pin) => {}
             // The finding may be about an earlier pin of this root.
-            Some(pin) => match inspect_dag(ctx, &scope(&pin)).await? {
-                Look::Absent(block) => {
+            Some(pin) => match inspect_dag(ctx, &scope(&pin)).await {
+                // One that cannot be walked must not hold up the reports of the others.
+                Err(_) if has_failed(&pin) => drop(known.write(|known| known.remove(&root))),
+                Err(error) => return Err(error),
+                Ok(Look::Absent(block)) => {
                     known.write(|known| known.insert(root, block.into()));
                     reports.extend(report(
                         &pin,
                         ReplicaState::failed("a block is missing or corrupt"),
                     ));
                 }
-                Look::Whole(proof) => {
+                Ok(Look::Whole(proof)) => {
                     known.write(|known| known.remove(&root));
                     reports.extend(report(&pin, ReplicaState::Pinned));
                     proofs.push(proof);
@@ -190,7 +193,13 @@ pub(crate) async fn restore(ctx: &Context, log: &LocalLog, runner: &Runner) {
             )
         });
     });
-    let mut attempts: BTreeMap<Cid, (u32, Instant)> = BTreeMap::new();
+    let failed = log
+        .unfinished
+        .read(Clone::clone)
+        .into_iter()
+        .filter(|root| pin_of(ctx, root).is_some_and(|pin| has_failed(&pin)));
+    let mut attempts: BTreeMap<Cid, (u32, Instant)> =
+        failed.map(|root| (root, (1, Instant::now() + RETRY_AFTER_START))).collect();
     let next = |failures| {
         (
             failures,

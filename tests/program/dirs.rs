@@ -63,7 +63,7 @@ async fn garbage_collection_keeps_what_an_unmounted_disk_links_to() {
         fs::rename(place.path("away"), place.path(name)).unwrap();
         node = Node::up(&node.folder_after_kill().await, &[(DIRS, &disks)]).await;
         assert!(node.says(&["cat", &root]).await == content());
-        assert!(!node.says(&["pin", "ls"]).await.contains("failed"));
+        node.until(&["pin", "ls"], |pins| pins.to_string().contains(r#""status":"pinned""#)).await;
     }
 }
 
