@@ -99,6 +99,14 @@ impl DiskError {
         Self { kind, op, path: path.to_owned(), source }
     }
 
+    fn unlinked(path: &str) -> Self {
+        Self::new(
+            "sync",
+            path,
+            io::Error::other("another program has deleted or replaced the file"),
+        )
+    }
+
     /// The same, as another kind.
     #[must_use]
     pub fn with_kind(mut self, kind: DiskErrorKind) -> Self {
@@ -207,9 +215,9 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     fn version(&self) -> Option<FileVersion> {
         None
     }
-    /// Tells it from other open files of its file system. `None`: not known.
-    fn inode(&self) -> Option<u64> {
-        None
+    /// Fails if its path no longer leads to it. It could still be written and synced, but no later start would find that.
+    fn check_linked(&self) -> Result<(), DiskError> {
+        Ok(())
     }
     /// Writes all of `bytes` at `offset`, growing the file. On failure a part may be written.
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), DiskError>;

@@ -4,7 +4,7 @@
 mod tests;
 
 use crate::codec::Fields;
-use crate::disk::{Disk, DiskError, DiskFile, Io, Open, parent_of};
+use crate::disk::{Disk, DiskError, Io, Open, parent_of};
 
 /// Suffix of a file that is being written; what a crash leaves under it is overwritten next time.
 pub(crate) const TEMPORARY: &str = ".tmp";
@@ -50,21 +50,6 @@ pub fn write_atomic(disk: &dyn Disk, path: &str, bytes: &[u8]) -> Result<(), Dis
     drop(file);
     disk.rename(&temporary, path)?;
     disk.sync_dir(parent_of(path))
-}
-
-/// Fails if somebody has deleted or replaced an open file. It could still be written and synced, but no later start would
-/// find that.
-pub(crate) fn check_linked(
-    disk: &dyn Disk,
-    path: &str,
-    file: &dyn DiskFile,
-) -> Result<(), DiskError> {
-    let is_gone = match disk.open(path, Open::Read, Io::Buffered) {
-        Ok(found) => found.inode().zip(file.inode()).is_some_and(|(found, open)| found != open),
-        Err(error) => error.is_not_found(),
-    };
-    let gone = || std::io::Error::other("another program has deleted or replaced the file");
-    if is_gone { Err(DiskError::new("sync", path, gone())) } else { Ok(()) }
 }
 
 /// The whole file, or `None` where there is none.

@@ -22,7 +22,6 @@ use crate::disk::{
     ALIGN_BYTES, AlignedBuf, Disk, DiskError, DiskErrorKind, DiskFile, Io, Open, align_up,
     create_dir_durable, join,
 };
-use crate::files::check_linked;
 use frame::{FrameHeader, HEADER_BYTES, RECORD_HEADER_BYTES};
 pub use recover::{CutTail, Recovery};
 
@@ -339,7 +338,7 @@ impl Wal {
         let file = self.files.get(&segment).expect("the tail segment is open while it has room");
         file.write_at(offset, self.buffer.as_slice())?;
         file.sync()?;
-        check_linked(&*self.disk, &self.segment_path(segment), &**file)
+        file.check_linked()
     }
 
     /// Writes the buffer as the first batch of a new segment.

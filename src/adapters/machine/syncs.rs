@@ -150,8 +150,8 @@ impl DiskFile for TimedFile {
         self.file.read_cached(offset, len)
     }
 
-    fn inode(&self) -> Option<u64> {
-        self.file.inode()
+    fn check_linked(&self) -> Result<(), DiskError> {
+        self.file.check_linked()
     }
 
     fn version(&self) -> Option<FileVersion> {

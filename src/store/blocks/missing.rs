@@ -12,7 +12,7 @@ use super::segments::{DATA_SUFFIX, number_of};
 use super::writer::OpenSegment;
 use super::{Inner, read, write};
 use crate::disk::{DiskError, Io, Open};
-use crate::files::{check_linked, read_bounded, write_atomic};
+use crate::files::{read_bounded, write_atomic};
 
 pub(super) const MISSING_SUFFIX: &str = ".missing";
 /// Segments whose files one probe looks for.
@@ -75,9 +75,7 @@ impl Inner {
     }
 
     pub(super) fn check_exists(&self, open: &OpenSegment) -> Result<(), DiskError> {
-        let dir = self.dirs.of(open.number)?;
-        check_linked(&*dir.disk, &dir.path(open.number, DATA_SUFFIX), &*open.file)
-            .inspect_err(|_| _ = self.note_missing(open.number))
+        open.file.check_linked().inspect_err(|_| _ = self.note_missing(open.number))
     }
 
     /// Returns `false` if the whole directory is gone.

@@ -9,12 +9,12 @@ use std::io::{self, IoSliceMut, Read};
 use std::num::NonZero;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use rustix::fs::{Advice, FallocateFlags, FlockOperation, OFlags};
-use rustix::io::{ReadWriteFlags, preadv2};
+use rustix::fs::{Advice, AtFlags, CWD, FallocateFlags, FlockOperation, OFlags, StatxFlags, statx};
+use rustix::io::{Errno, ReadWriteFlags, preadv2};
 
 use super::{
     ALIGN_BYTES, AlignedBuf, Disk, DiskError, DiskErrorKind, DiskFile, DiskLock, FileVersion, Io,
@@ -99,6 +99,8 @@ impl Disk for RealDisk {
             direct_reads_work: AtomicBool::new(works),
             spares: Arc::clone(&self.spares),
             path: path.to_owned(),
+            full,
+            inode: OnceLock::new(),
         }))
     }
 
@@ -210,6 +212,8 @@ struct RealFile {
     direct_reads_work: AtomicBool,
     spares: Arc<Spares>,
     path: String,
+    full: PathBuf,
+    inode: OnceLock<Option<u64>>,
 }
 
 impl RealFile {
@@ -259,8 +263,15 @@ impl DiskFile for RealFile {
         Ok(filled)
     }
 
-    fn inode(&self) -> Option<u64> {
-        Some(self.file.metadata().ok()?.ino())
+    fn check_linked(&self) -> Result<(), DiskError> {
+        // Asking for its times as well would make the next write update the inode.
+        let found = statx(CWD, &self.full, AtFlags::empty(), StatxFlags::INO);
+        let own = self.inode.get_or_init(|| Some(self.file.metadata().ok()?.ino()));
+        let is_gone = match found {
+            Ok(found) => own.is_some_and(|own| own != found.stx_ino),
+            Err(error) => error == Errno::NOENT,
+        };
+        if is_gone { Err(DiskError::unlinked(&self.path)) } else { Ok(()) }
     }
 
     /// The time of the last change of the inode, which nobody can set.

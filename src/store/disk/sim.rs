@@ -262,8 +262,12 @@ impl Drop for SimFile {
 }
 
 impl DiskFile for SimFile {
-    fn inode(&self) -> Option<u64> {
-        Some(self.inode)
+    fn check_linked(&self) -> Result<(), DiskError> {
+        let Ok(state) = self.alive("sync") else { return Ok(()) };
+        match state.lookup(&self.path) {
+            Some(Node::File(inode)) if inode == self.inode => Ok(()),
+            _ => Err(DiskError::unlinked(&self.path)),
+        }
     }
 
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<usize, DiskError> {

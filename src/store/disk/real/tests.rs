@@ -31,3 +31,15 @@ fn a_refused_lock_names_the_process() {
     let refused = disk.lock("lock").unwrap_err();
     assert!(refused.to_string().contains(&std::process::id().to_string()), "{refused}");
 }
+
+#[test]
+fn a_file_notices_that_it_was_moved_or_replaced() {
+    let directory = tempfile::tempdir().unwrap();
+    let disk = RealDisk::new(directory.path()).unwrap();
+    let file = disk.open("a", Open::Create, Io::Buffered).unwrap();
+    file.check_linked().unwrap();
+    disk.rename("a", "b").unwrap();
+    assert!(file.check_linked().is_err());
+    disk.open("a", Open::Create, Io::Buffered).unwrap();
+    assert!(file.check_linked().is_err());
+}
