@@ -67,7 +67,8 @@ impl Transfer {
         purpose: Purpose,
     ) -> Result<(Transferred, Whole), TransferError> {
         let guard = self.guards.guard(*root);
-        let mut run = Run::new(self, root, sources, purpose)?;
+        let watching = self.watching();
+        let mut run = Run::new(&watching, root, sources, purpose)?;
         run.base = earlier.map(|earlier| Base::new(*root, earlier)).unwrap_or_default();
         let mut others = OtherHolders::new(&self.members, root);
         while let Some(first) = run.complete().await? {
@@ -100,6 +101,11 @@ impl Transfer {
 
 /// What transfers of DAGs and of single blocks share.
 impl Transfer {
+    /// For one fetch, which must fail if a disk takes some of its blocks away before the sync.
+    fn watching(&self) -> Self {
+        Self { blocks: self.blocks.watching(), ..self.clone() }
+    }
+
     /// Asks a member, and verifies and stores what comes: as many batches side by side as are under way.
     fn ask(&self, purpose: Purpose, question: Question) -> impl Future<Output = Answer> + use<> {
         let Transfer { members, blocks, executor, pace, .. } = self.clone();

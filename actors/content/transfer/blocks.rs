@@ -40,7 +40,7 @@ impl Transfer {
     /// As [`Transfer::fetch`], for many roots that are single blocks.
     pub async fn fetch_blocks(&self, roots: &[Cid], sources: &[NodeId], purpose: Purpose) -> Came {
         let guards: Vec<Guard> = roots.iter().map(|root| self.guards.guard(*root)).collect();
-        match self.bring(roots.to_vec(), sources, purpose).await {
+        match self.watching().bring(roots.to_vec(), sources, purpose).await {
             Ok((came, absent)) => {
                 let here = guards.into_iter().filter(|guard| !absent.contains(guard.root()));
                 Came { whole: here.map(Guard::whole).collect(), ..came }
