@@ -72,7 +72,7 @@ done
 if [ -n "${CHURN_SECONDS:-}" ]; then
   add_million
   crash
-  unset IPFS_KIT_STORAGE_GC_INTERVAL
+  IPFS_KIT_STORAGE_GC_INTERVAL=1m # The default; init has saved the other value.
   start status
   cpu=$(cpu_ms) bytes=$(read_mb) began=$SECONDS adds=0
   while ((SECONDS - began < CHURN_SECONDS)); do
