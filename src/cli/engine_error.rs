@@ -232,7 +232,7 @@ fn start_error(error: &StartError) -> (Code, Option<String>) {
             ),
         ),
         StartError::KeepBlocks(PutError::DirFailed { .. }) => {
-            (Code::Store, Some("mount the disk, or if it is lost, remove it from storage.dirs".into()))
+            (Code::Store, Some("bring it back, or if a whole disk is lost, remove it from storage.dirs".into()))
         }
         StartError::SmallFile(FileError::Disk(_)) | StartError::KeepBlocks(_) => (Code::Store, Some(WRITABLE.into())),
         StartError::Blocks(OpenError::Dir { problem, .. }) => (Code::Config, Some(problem.remedy().into())),

@@ -225,8 +225,7 @@ pub fn gc(node: &str, error: &str) -> Option<Finding> {
 
 /// The finding about a node that runs without one of its disks.
 pub fn failed_disk(node: &str, error: &str) -> Option<Finding> {
-    let hint =
-        "mount or repair it, or if it is lost, remove it from storage.dirs; then restart the node";
+    let hint = "bring it back, or if a whole disk is lost, remove it from storage.dirs; then restart the node";
     holds(format!("a disk of {node} has failed: {error}"), hint)
 }
 

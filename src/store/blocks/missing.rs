@@ -1,14 +1,16 @@
 //! Segment files that somebody has deleted, which an open handle would hide. Each counts as a failed directory.
 //!
-//! A file with its length records the loss until all of the segment is back, or the operator deletes that too. So its
-//! number is not used again, and garbage collection keeps what its blocks may link to.
+//! Every segment has an empty `.expected` file, from before its first write until just before its removal. A loss is
+//! recorded by renaming that to `.missing`, which needs no free space. The record stays until all of the segment is back,
+//! or the operator deletes it. So the number is not used again, and garbage collection keeps what its blocks may link to.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use super::dirs::Dir;
 use super::format::position;
 use super::scan::scan;
-use super::segments::{DATA_SUFFIX, number_of};
+use super::segments::{DATA_SUFFIX, EXPECTED_SUFFIX, LISTING_SUFFIX, number_of};
 use super::writer::OpenSegment;
 use super::{Inner, read, write};
 use crate::disk::{DiskError, Io, Open};
@@ -19,24 +21,52 @@ pub(super) const MISSING_SUFFIX: &str = ".missing";
 const PROBED_SEGMENTS: usize = 256;
 
 impl Inner {
-    /// Before the segments are loaded, which reports a directory that cannot be listed.
-    pub(super) fn load_missing(&self) {
-        for dir in self.dirs.all.iter().filter(|dir| !dir.has_failed()) {
-            let entries = dir.disk.list(&dir.root).into_iter().flatten();
-            for segment in entries.filter_map(|it| number_of(&it.name, MISSING_SUFFIX)) {
+    /// Before the segments are loaded.
+    pub(super) fn load_missing(&self) -> Result<(), DiskError> {
+        for (at, dir) in self.dirs.all.iter().enumerate().filter(|(_, dir)| !dir.has_failed()) {
+            let entries = match dir.disk.list(&dir.root) {
+                Err(error) if self.dirs.fail_for(dir, &error) => continue,
+                listed => listed?,
+            };
+            let with = |suffix| {
+                BTreeSet::from_iter(entries.iter().filter_map(|it| number_of(&it.name, suffix)))
+            };
+            for segment in &(&with(EXPECTED_SUFFIX) - &with(DATA_SUFFIX)) | &with(MISSING_SUFFIX) {
+                self.dirs.assign(segment, at);
                 let record =
                     read_bounded(&*dir.disk, &dir.path(segment, MISSING_SUFFIX), 8).ok().flatten();
-                let wanted =
-                    record.and_then(|it| it.try_into().ok()).map_or(u64::MAX, u64::from_le_bytes);
-                let file = dir.disk.open(&dir.path(segment, DATA_SUFFIX), Open::Read, Io::Buffered);
-                // An outdated copy is as long as the segment, because of its preallocation.
-                let len = file.and_then(|file| {
-                    Ok(scan(&*file, segment, self.options.matches)?.end.min(file.len()?))
-                });
-                if !len.is_ok_and(|len| len >= wanted) {
-                    self.add_missing(dir, segment);
+                let len = record.and_then(|it| it.try_into().ok()).map(u64::from_le_bytes);
+                let len = len.or_else(|| Some(self.read_listing(segment).ok()??.end));
+                if self.is_whole(segment, len) != Some(true) {
+                    self.leave_out(dir, segment, len);
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Whether any directory has all of a segment. One of unknown length was growing, so it ends with unused space.
+    pub(super) fn is_whole(&self, segment: u32, len: Option<u64>) -> Option<bool> {
+        let mut usable = self.dirs.all.iter().filter(|dir| !dir.has_failed());
+        let file = usable.find_map(|it| {
+            it.disk.open(&it.path(segment, DATA_SUFFIX), Open::Read, Io::Buffered).ok()
+        })?;
+        let (found, file_len) =
+            (scan(&*file, segment, self.options.matches).ok()?, file.len().ok()?);
+        Some(match len {
+            // An outdated copy is as long as the segment, because of its preallocation.
+            Some(len) => {
+                found.end.min(file_len) >= len && found.bad.iter().all(|it| it.place.offset >= len)
+            }
+            None => (1..file_len).contains(&found.end) && found.bad.is_empty(),
+        })
+    }
+
+    /// Records a loss while the store opens.
+    pub(super) fn leave_out(&self, dir: &Dir, segment: u32, len: Option<u64>) {
+        if self.add_missing(dir, segment, len) {
+            // The operator may accept a partial copy, which has to be scanned then.
+            _ = dir.disk.remove(&dir.path(segment, LISTING_SUFFIX));
         }
     }
 
@@ -46,7 +76,7 @@ impl Inner {
         let mut own = missing.iter().filter(|(_, path)| **path == dir.spec.path);
         let (first, count) = (own.next()?.0, 1 + own.count());
         Some(format!(
-            "{first:08x}{DATA_SUFFIX} is missing or was replaced ({count} in all); put it back, or delete its {MISSING_SUFFIX} file to accept the loss"
+            "{first:08x}{DATA_SUFFIX} is missing or incomplete ({count} in all); put it back, or delete its {MISSING_SUFFIX} file to accept the loss"
         ))
     }
 
@@ -85,27 +115,27 @@ impl Inner {
             return false;
         };
         let stat = read(&self.catalog).segment(segment);
-        let record = if stat.sealed { stat.bytes } else { stat.synced_bytes }.to_le_bytes();
-        if self.add_missing(dir, segment)
-            && let Err(error) =
-                write_atomic(&*dir.disk, &dir.path(segment, MISSING_SUFFIX), &record)
-        {
-            tracing::warn!(%error, segment, "the next start accepts the loss of this segment");
-        }
+        self.add_missing(
+            dir,
+            segment,
+            Some(if stat.sealed { stat.bytes } else { stat.synced_bytes }),
+        );
         true
     }
 
-    /// Returns whether that is news.
-    fn add_missing(&self, dir: &Dir, segment: u32) -> bool {
-        let path = &dir.spec.path;
-        let is_new = write(&self.dirs.missing).insert(segment, path.clone()).is_none();
-        if is_new {
-            tracing::error!(
-                dir = path,
-                segment,
-                "a segment is missing; its blocks count as absent"
-            );
+    /// Returns whether it has recorded the length.
+    fn add_missing(&self, dir: &Dir, segment: u32, len: Option<u64>) -> bool {
+        if write(&self.dirs.missing).insert(segment, dir.spec.path.clone()).is_some() {
+            return false;
         }
-        is_new
+        tracing::error!(
+            dir = dir.spec.path,
+            segment,
+            "a segment is missing; its blocks count as absent"
+        );
+        let record = dir.path(segment, MISSING_SUFFIX);
+        // If these fail, the next start finds the loss again, and its length in the listing.
+        _ = dir.disk.rename(&dir.path(segment, EXPECTED_SUFFIX), &record);
+        len.is_some_and(|len| write_atomic(&*dir.disk, &record, &len.to_le_bytes()).is_ok())
     }
 }

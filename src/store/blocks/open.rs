@@ -14,7 +14,8 @@ use super::missing::MISSING_SUFFIX;
 use super::registry::{DirProblem, Registry};
 use super::scan::{Bad, Scan, scan};
 use super::segments::{
-    DATA_SUFFIX, Handles, LISTING_SUFFIX, ListingFile, OTHER_SUFFIXES, TOMBSTONES_SUFFIX, number_of,
+    DATA_SUFFIX, EXPECTED_SUFFIX, Handles, LISTING_SUFFIX, ListingFile, OTHER_SUFFIXES,
+    TOMBSTONES_SUFFIX, expect_segments, number_of,
 };
 use super::unpinned::Unpinned;
 use super::writer::{Flusher, Frame, OpenSegment, Writer};
@@ -117,8 +118,8 @@ impl Inner {
             leases: Mutex::new(leases),
             neighbour: OnceLock::new(),
         };
-        inner.load_missing();
-        // Again without any directory that fails on the way.
+        inner.load_missing()?;
+        // Again without any directory or segment that fails on the way.
         loop {
             let failed = inner.dirs.failed_count();
             let report = inner.load();
@@ -214,7 +215,7 @@ impl Inner {
         Ok(())
     }
 
-    /// Removes what describes no segment any more, and unfinished files.
+    /// Removes what describes no segment any more, and unfinished files. The segments that remain are expected from now on.
     fn remove_litter(&self, dir: &Dir) -> Result<BTreeMap<u32, Files>, OpenError> {
         let names: Vec<_> = dir.disk.list(&dir.root)?.into_iter().map(|entry| entry.name).collect();
         let mut files: BTreeMap<u32, Files> = BTreeMap::new();
@@ -231,18 +232,28 @@ impl Inner {
                 dir.disk.remove(&join(&dir.root, name))?;
             }
         }
+        files.retain(|_, found| found.data);
         for name in &names {
-            let number = OTHER_SUFFIXES.iter().find_map(|suffix| number_of(name, suffix));
-            let has_data = |number| files.get(&number).is_some_and(|found| found.data);
-            if !number.is_none_or(has_data) || number_of(name, MISSING_SUFFIX).is_some_and(has_data)
-            {
+            let mut suffixes = OTHER_SUFFIXES.iter().chain([&EXPECTED_SUFFIX]);
+            let orphan = suffixes
+                .find_map(|suffix| number_of(name, suffix))
+                .filter(|it| !files.contains_key(it));
+            let number = orphan.or(number_of(name, MISSING_SUFFIX));
+            if number.is_some_and(|it| !read(&self.dirs.missing).contains_key(&it)) {
                 dir.disk.remove(&join(&dir.root, name))?;
             }
         }
         // Before a number can be used again, its old tombstones must be gone for good.
         dir.disk.sync_dir(&dir.root)?;
-        files.retain(|_, found| found.data);
-        Ok(files)
+        let expected =
+            BTreeSet::from_iter(names.iter().filter_map(|it| number_of(it, EXPECTED_SUFFIX)));
+        match expect_segments(
+            dir,
+            &Vec::from_iter(files.keys().copied().filter(|it| !expected.contains(it))),
+        ) {
+            Err(error) if !error.is_full() => Err(error.into()),
+            _ => Ok(files),
+        }
     }
 
     fn load_sealed(
@@ -257,6 +268,13 @@ impl Inner {
             BTreeSet::new()
         });
         let listing = if files.listing { self.read_listing(segment)? } else { None };
+        if let Some(ListingFile { end, .. }) = listing
+            && self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Buffered)?.len()? != end
+            && self.is_whole(segment, Some(end)) != Some(true)
+        {
+            self.leave_out(self.dirs.of(segment)?, segment, Some(end));
+            return Ok(());
+        }
         let is_listed = listing.is_some();
         let ListingFile { end, entries } = match listing {
             Some(listing) => listing,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::dirs::{Dir, DirSpec, Dirs, MARKER};
 use super::missing::MISSING_SUFFIX;
-use super::segments::{DATA_SUFFIX, number_of};
+use super::segments::{DATA_SUFFIX, EXPECTED_SUFFIX, number_of};
 use super::{OpenError, lock};
 use crate::codec::Fields;
 use crate::disk::{Disk, DiskError, DiskErrorKind, Io, join};
@@ -158,7 +158,9 @@ impl Registry {
         }
         let is_empty = dir.disk.list(&dir.root).is_ok_and(|all| {
             all.iter().all(|it| {
-                number_of(&it.name, DATA_SUFFIX).or(number_of(&it.name, MISSING_SUFFIX)).is_none()
+                [DATA_SUFFIX, EXPECTED_SUFFIX, MISSING_SUFFIX]
+                    .iter()
+                    .all(|suffix| number_of(&it.name, suffix).is_none())
             })
         });
         // Then it is listed under another path.

@@ -13,6 +13,7 @@ use crate::files::{FileError, RECORD_HEADER_BYTES, RecordFile, read_record, writ
 pub(super) const DATA_SUFFIX: &str = ".seg";
 pub(super) const LISTING_SUFFIX: &str = ".idx";
 pub(super) const TOMBSTONES_SUFFIX: &str = ".del";
+pub(super) const EXPECTED_SUFFIX: &str = ".expected";
 const LEAVES_SUFFIX: &str = ".leaves";
 /// The files that describe a segment.
 pub(super) const OTHER_SUFFIXES: [&str; 3] = [LISTING_SUFFIX, TOMBSTONES_SUFFIX, LEAVES_SUFFIX];
@@ -31,6 +32,14 @@ const MAX_OPEN_FILES: usize = 128;
 pub(super) fn number_of(name: &str, suffix: &str) -> Option<u32> {
     let digits = name.strip_suffix(suffix).filter(|digits| digits.len() == 8)?;
     u32::from_str_radix(digits, 16).ok()
+}
+
+/// Records that segments exist, so that a start notices their loss. The names of their data files must be durable already.
+pub(super) fn expect_segments(dir: &Dir, segments: &[u32]) -> Result<(), DiskError> {
+    for segment in segments {
+        dir.disk.open(&dir.path(*segment, EXPECTED_SUFFIX), Open::Create, Io::Buffered)?;
+    }
+    if segments.is_empty() { Ok(()) } else { dir.disk.sync_dir(&dir.root) }
 }
 
 /// What a sealed segment says it holds.
@@ -189,8 +198,10 @@ impl Inner {
                 Err(error) if error.is_not_found() => Ok(()),
                 removed => removed,
             };
-            remove(DATA_SUFFIX)?;
-            dir.disk.sync_dir(&dir.root)?;
+            for suffix in [EXPECTED_SUFFIX, DATA_SUFFIX] {
+                remove(suffix)?;
+                dir.disk.sync_dir(&dir.root)?;
+            }
             OTHER_SUFFIXES.into_iter().try_for_each(remove)
         })?;
         self.forget_segment(segment);

@@ -11,7 +11,7 @@ use std::sync::{Arc, MutexGuard};
 
 use super::format::{self, Entry, FRAME_HEADER_BYTES, FrameHeader, RECORD_UNIT_BYTES, position};
 use super::index::Slot;
-use super::segments::DATA_SUFFIX;
+use super::segments::{DATA_SUFFIX, expect_segments};
 use super::space::Free;
 use super::{BlockStore, Inner, Key, PutError, lock, read, write};
 use crate::disk::{
@@ -392,14 +392,15 @@ impl Inner {
         // Nothing may be written to the mount point of a disk that has gone.
         self.dirs.probe(&self.dirs.all[free.at], Io::Buffered);
         let file = self.change(number, |dir| {
-            let path = dir.path(number, DATA_SUFFIX);
-            let file = dir.disk.open(&path, Open::Create, Io::Direct)?;
-            let prepared = file.preallocate(capacity).and_then(|()| dir.disk.sync_dir(&dir.root));
-            if prepared.as_ref().is_err_and(DiskError::is_full) {
-                dir.disk.remove(&path)?;
-            }
-            prepared.map(|()| file)
-        })?;
+            let file = dir.disk.open(&dir.path(number, DATA_SUFFIX), Open::Create, Io::Direct)?;
+            dir.disk.sync_dir(&dir.root)?;
+            expect_segments(dir, &[number])?;
+            file.preallocate(capacity).map(|()| file)
+        });
+        if file.as_ref().is_err_and(DiskError::is_full) {
+            self.remove_segment(number)?;
+        }
+        let file = file?;
         *lock(&self.allocated) = (number, capacity);
         self.handles.insert(number, Arc::clone(&file));
         Ok(OpenSegment { number, file, end: 0, synced_end: 0 })

@@ -329,3 +329,66 @@ fn a_write_to_a_file_that_a_copy_has_replaced_is_not_acknowledged() {
     write_atomic(&disk, &path, &outdated).unwrap();
     assert!(upload(&store, 3..4).is_err() && restart(&disk, &["blocks"]).dir_failure().is_some());
 }
+
+#[test]
+fn a_segment_that_leaves_a_stopped_store_is_missing_even_on_a_full_disk() {
+    for (is_last, is_upgraded, comes_back) in (0..8).map(|n| (n & 1 > 0, n & 2 > 0, n & 4 > 0)) {
+        let disk = machine(1);
+        let store = restart(&disk, &["blocks"]);
+        upload(&store, 0..60).unwrap();
+        let segment = if is_last { store.segments().last().unwrap().number } else { 1 };
+        let path = |suffix| store.inner.dirs.all[0].path(segment, suffix);
+        let reopen = || disk.sync_dir("blocks").map(|()| restart(&disk, &["blocks"])).unwrap();
+        if is_upgraded {
+            disk.remove(&path(".expected")).unwrap();
+            reopen();
+        }
+        disk.crash();
+        disk.rename(&path(".seg"), "blocks/away").unwrap();
+        disk.fill_after(0, crate::disk::Full::Growth);
+        assert!(reopen().dir_failure().is_some());
+        disk.make_room();
+        write_atomic(
+            &disk,
+            &path(".seg"),
+            &disk.written("blocks/away").unwrap()[..if is_last { 1_000 } else { 20_000 }],
+        )
+        .unwrap();
+        assert!(reopen().dir_failure().is_some(), "a part is not enough");
+        disk.remove(&path(".seg")).unwrap();
+        match comes_back {
+            true => disk.rename("blocks/away", &path(".seg")).unwrap(),
+            false => disk.remove(&path(".missing")).unwrap(),
+        }
+        let store = reopen();
+        assert_eq!((store.dir_failure(), store.stat().unwrap().blocks == 60), (None, comes_back));
+    }
+}
+
+#[test]
+fn a_segment_may_be_moved_to_another_directory_of_a_stopped_store() {
+    let disk = machine(1);
+    upload(&restart(&disk, &["/a"]), 0..60).unwrap();
+    restart(&disk, &["/a", "/b"]);
+    write_atomic(&disk, "b/00000001.seg", &disk.written("a/00000001.seg").unwrap()).unwrap();
+    disk.remove("a/00000001.seg").and_then(|()| disk.sync_dir("a")).unwrap();
+    let store = restart(&disk, &["/a", "/b"]);
+    expect_blocks(&store, 0..60);
+    collect(&store, 0..0);
+    assert_eq!(restart(&disk, &["/a", "/b"]).dir_failure(), None);
+}
+
+#[test]
+fn a_truncated_segment_is_missing_until_its_rest_is_accepted() {
+    let disk = machine(1);
+    upload(&restart(&disk, &["blocks"]), 0..60).unwrap();
+    let path = "blocks/00000001.seg";
+    write_atomic(&disk, path, &disk.written(path).unwrap()[..OPTIONS.frame_bytes]).unwrap();
+    assert!(restart(&disk, &["blocks"]).dir_failure().is_some());
+    disk.remove("blocks/00000001.missing").and_then(|()| disk.sync_dir("blocks")).unwrap();
+    disk.crash();
+    let store = BlockStore::open(port(&disk), "blocks", OPTIONS).unwrap().0;
+    expect_blocks(&store, 0..1);
+    upload(&store, 0..60).unwrap();
+    expect_blocks(&store, 0..60);
+}

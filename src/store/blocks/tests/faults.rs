@@ -178,6 +178,7 @@ impl Subject for Blocks {
 
     fn settle(&mut self, (store, report): &Opened) {
         assert_eq!(report.damaged, [], "a crash damages nothing that was synced");
+        assert_eq!(store.dir_failure(), None);
         let mut there = 0;
         for (n, fate) in &mut self.blocks {
             let found = store.get(block(*n).0).unwrap();
