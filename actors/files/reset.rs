@@ -3,13 +3,11 @@
 use std::sync::Arc;
 
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_core::alert::AlertKind;
 use ipfs_kit_core::claim::Owner;
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files;
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::{
     self, CidRequest, FilesChanged, FilesResetRequest, Handles, Nothing, PinAddRequest,
     RemoteCopyState,
@@ -19,6 +17,7 @@ use ipfs_kit_core::remote::files::Progress;
 use ipfs_kit_core::remote::objects::Marker;
 use ipfs_kit_core::remote::rows;
 use ipfs_kit_handlers::content::content_stat;
+use ipfs_kit_handlers::reach::has_failed_disk;
 use ipfs_kit_handlers::{Caller, Context, failure};
 
 use crate::Files;
@@ -103,18 +102,6 @@ async fn remains_of(ctx: &Context, root: &Cid, force: bool) -> Result<Remains, F
         Err(error) if error.code == Code::NotFound => Ok(Remains::Nothing),
         found => found.map(|_| Remains::Part),
     }
-}
-
-async fn has_failed_disk(ctx: &Context) -> Result<bool, Failure> {
-    let has_alert = ctx.standalone.is_none()
-        && ctx.level().has(Feature::DiskAlerts)
-        && ctx
-            .ask::<ops::AlertsLs>(Nothing {})
-            .await?
-            .items
-            .iter()
-            .any(|it| it.kind == AlertKind::DiskFailed);
-    Ok(has_alert || ctx.blocks.dir_failure().is_some())
 }
 
 /// The roots of a namespace that are kept for remotes, oldest first.

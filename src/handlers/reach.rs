@@ -8,6 +8,7 @@ use ipfs_kit_actors::cluster::dial_back::{DIAL_WITHIN, dial_back};
 use ipfs_kit_actors::node::Cluster;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::member::{Member, Role};
 use ipfs_kit_core::ops::{
@@ -120,6 +121,46 @@ impl Handles<ops::NodeProbe, Caller> for Context {
 impl Handles<ops::NodeClock, Caller> for Context {
     async fn handle(&self, _: Nothing, _: Caller) -> Result<ClockAnswer, Failure> {
         Ok(ClockAnswer { wall_ms: self.clock.wall_ms() })
+    }
+}
+
+impl Handles<ops::NodeDisks, Caller> for Context {
+    async fn handle(&self, _: Nothing, _: Caller) -> Result<ops::DiskHealth, Failure> {
+        Ok(ops::DiskHealth { has_failed: self.blocks.dir_failure().is_some() })
+    }
+}
+
+/// Whether a disk of this node, a master or a worker has failed. It asks them, because the alert comes later.
+pub async fn has_failed_disk(ctx: &Context) -> Result<bool, Failure> {
+    let cluster = &ctx.cluster;
+    let is_asked = |it: &&Member| it.id != cluster.node && it.spec.role != Role::Leecher;
+    let others =
+        cluster.view.read(|view| Vec::from_iter(view.members().values().filter(is_asked).cloned()));
+    let mut answers = stream::iter(others).map(|it| ask_for_disks(ctx, it)).buffered(AT_ONCE);
+    let mut has_failed = ctx.blocks.dir_failure().is_some();
+    while let Some(answer) = answers.next().await {
+        has_failed |= answer?;
+    }
+    Ok(has_failed)
+}
+
+async fn ask_for_disks(ctx: &Context, member: Member) -> Result<bool, Failure> {
+    match ask_member::<ops::NodeDisks>(&ctx.cluster, member.id, &Nothing {}, BACK_WITHIN).await {
+        Ok(disks) => Ok(disks.has_failed),
+        // An earlier release refuses the operation by name. Its disks cannot fail separately.
+        Err(reason)
+            if reason.contains(ops::NodeDisks::NAME) && !ctx.level().has(Feature::DiskAlerts) =>
+        {
+            Ok(false)
+        }
+        Err(reason) => {
+            let message = format!(
+                "a node that may have it could not be reached: {}: {reason}",
+                member.label()
+            );
+            Err(failure(Code::Unavailable, message)
+                .hint("start it, or if it is permanently gone, run `node.rm`"))
+        }
     }
 }
 

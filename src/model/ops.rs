@@ -64,7 +64,7 @@ mod time;
 mod users;
 
 pub use alerts::{
-    AlertHistory, AlertList, EventsFollowRequest, EventsRequest, SilenceRequest, Vitals,
+    AlertHistory, AlertList, DiskHealth, EventsFollowRequest, EventsRequest, SilenceRequest, Vitals,
 };
 pub use cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, CachedBlock};
 pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::harness::{Node, Place, add, free_address, text, up_ends};
+use super::harness::{Node, Place, add, free_address, kit, text, up_ends};
 
 const DIRS: &str = "IPFS_KIT_STORAGE_DIRS";
 
@@ -123,4 +123,39 @@ async fn mutable_files_wait_for_their_disk_through_a_reset_and_a_join() {
     let _node = Node::up(&folder, &[(DIRS, &disks)]).await;
     master.until(&["files", "stat", "/imported/n/file"], |_| true).await;
     assert_eq!(master.says(&["files", "read", "/imported/n/file"]).await, "mine");
+}
+
+#[tokio::test]
+async fn a_reset_asks_the_members_for_failed_disks() {
+    let place = Place::new();
+    let master = place.master("m").await;
+    let worker = place.worker("w", &master).await;
+    master.says(&["node", "cordon", "m"]).await;
+    worker.says(&["files", "write", "--create", "/file", text(&place.file("file", "mine"))]).await;
+    fs::remove_file(worker.folder.join("blocks/00000001.seg")).unwrap();
+    for _ in 0..1000 {
+        let reset = master.run(&["--yes", "files", "reset"]).await;
+        if !reset.stderr.contains("are not lost") {
+            return assert!(reset.stderr.contains("a disk that has failed may have"), "{reset:?}");
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    panic!("the loss was not noticed");
+}
+
+#[tokio::test]
+async fn a_restore_waits_for_a_segment_that_left_while_the_node_was_stopped() {
+    let place = Place::new();
+    let (node, backup) = (place.node("n", &[]).await, place.path("backup"));
+    node.says(&["cluster", "backup", text(&backup)]).await;
+    let root = add(&node, &place.file("file", "later"), &[]).await;
+    let (folder, restore) = (node.stopped().await, ["--yes", "cluster", "restore", text(&backup)]);
+    fs::remove_dir_all(folder.join("state")).unwrap();
+    let segment = folder.join("blocks/00000001.seg");
+    fs::rename(&segment, place.path("away")).unwrap();
+    let refused = kit(&folder, &restore, &[]).await;
+    assert!(refused.stderr.contains("00000001.seg is missing"), "{refused:?}");
+    fs::rename(place.path("away"), segment).unwrap();
+    assert!(kit(&folder, &restore, &[]).await.status.success());
+    assert_eq!(Node::up(&folder, &[]).await.says(&["cat", &root]).await, "later");
 }

@@ -73,6 +73,13 @@ pub struct EventsFollowRequest {
     pub last: usize,
 }
 
+/// The state of a member's disks.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct DiskHealth {
+    /// A directory has failed or a segment is missing, so blocks that are absent may come back.
+    pub has_failed: bool,
+}
+
 /// A member's report on its own health.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Vitals {

@@ -8,6 +8,9 @@ macro_rules! rows {
                 /// read this node's wall clock
                 NodeClock = "node.clock" [Everyone, Cluster, Any, Internal]:
                     Nothing => ClockAnswer, "{}";
+                /// tell whether one of this node's disks has failed
+                NodeDisks = "node.disks" [Everyone, Cluster, Any, Internal]:
+                    Nothing => DiskHealth, "{}";
                 /// stop placing new replicas on a member; existing ones stay
                 NodeCordon = "node.cordon" [Everyone, Cluster, Leader] Nodes + Audited:
                     NodeRequest => NodeInfo, NODE;
