@@ -99,11 +99,11 @@ impl DiskError {
         Self { kind, op, path: path.to_owned(), source }
     }
 
-    fn unlinked(path: &str) -> Self {
+    pub(crate) fn unlinked(path: &str) -> Self {
         Self::new(
             "sync",
             path,
-            io::Error::other("another program has deleted or replaced the file"),
+            io::Error::other("another program has deleted, replaced or truncated the file"),
         )
     }
 

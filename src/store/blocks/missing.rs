@@ -1,6 +1,6 @@
-//! Segment files that somebody has deleted, which an open handle would hide. Each counts as a failed directory.
+//! Segment files that somebody has deleted or truncated, which an open handle would hide. Each counts as a failed directory.
 //!
-//! Every segment has an empty `.expected` file, from before its first write until just before its removal. A loss is
+//! Every segment has an `.expected` file, from before its first write until just before its removal. A loss is
 //! recorded by renaming that to `.missing`, which needs no free space. The record stays until all of the segment is back,
 //! or the operator deletes it. So the number is not used again, and garbage collection keeps what its blocks may link to.
 
@@ -10,11 +10,10 @@ use std::sync::atomic::Ordering;
 use super::dirs::Dir;
 use super::format::position;
 use super::scan::scan;
-use super::segments::{DATA_SUFFIX, EXPECTED_SUFFIX, LISTING_SUFFIX, number_of};
+use super::segments::{DATA_SUFFIX, EXPECTED_SUFFIX, LISTING_SUFFIX, Length, number_of};
 use super::writer::OpenSegment;
 use super::{Inner, read, write};
 use crate::disk::{DiskError, Io, Open};
-use crate::files::{read_bounded, write_atomic};
 
 pub(super) const MISSING_SUFFIX: &str = ".missing";
 /// Segments whose files one probe looks for.
@@ -33,10 +32,8 @@ impl Inner {
             };
             for segment in &(&with(EXPECTED_SUFFIX) - &with(DATA_SUFFIX)) | &with(MISSING_SUFFIX) {
                 self.dirs.assign(segment, at);
-                let record =
-                    read_bounded(&*dir.disk, &dir.path(segment, MISSING_SUFFIX), 8).ok().flatten();
-                let len = record.and_then(|it| it.try_into().ok()).map(u64::from_le_bytes);
-                let len = len.or_else(|| Some(self.read_listing(segment).ok()??.end));
+                let listed = || Some(Length::of_data(self.read_listing(segment).ok()??.end));
+                let len = Length::read(dir, segment, MISSING_SUFFIX).or_else(listed);
                 if self.is_whole(segment, len) != Some(true) {
                     self.leave_out(dir, segment, len);
                 }
@@ -46,7 +43,7 @@ impl Inner {
     }
 
     /// Whether any directory has all of a segment. One of unknown length was growing, so it ends with unused space.
-    pub(super) fn is_whole(&self, segment: u32, len: Option<u64>) -> Option<bool> {
+    fn is_whole(&self, segment: u32, len: Option<Length>) -> Option<bool> {
         let mut usable = self.dirs.all.iter().filter(|dir| !dir.has_failed());
         let file = usable.find_map(|it| {
             it.disk.open(&it.path(segment, DATA_SUFFIX), Open::Read, Io::Buffered).ok()
@@ -54,16 +51,17 @@ impl Inner {
         let (found, file_len) =
             (scan(&*file, segment, self.options.matches).ok()?, file.len().ok()?);
         Some(match len {
-            // An outdated copy is as long as the segment, because of its preallocation.
-            Some(len) => {
-                found.end.min(file_len) >= len && found.bad.iter().all(|it| it.place.offset >= len)
+            Some(Length { data, file }) => {
+                file_len >= file
+                    && found.end >= data
+                    && found.bad.iter().all(|it| it.place.offset >= data)
             }
             None => (1..file_len).contains(&found.end) && found.bad.is_empty(),
         })
     }
 
     /// Records a loss while the store opens.
-    pub(super) fn leave_out(&self, dir: &Dir, segment: u32, len: Option<u64>) {
+    pub(super) fn leave_out(&self, dir: &Dir, segment: u32, len: Option<Length>) {
         if self.add_missing(dir, segment, len) {
             // The operator may accept a partial copy, which has to be scanned then.
             _ = dir.disk.remove(&dir.path(segment, LISTING_SUFFIX));
@@ -76,7 +74,7 @@ impl Inner {
         let mut own = missing.iter().filter(|(_, path)| **path == dir.spec.path);
         let (first, count) = (own.next()?.0, 1 + own.count());
         Some(format!(
-            "{first:08x}{DATA_SUFFIX} is missing or incomplete ({count} in all); put it back, or delete its {MISSING_SUFFIX} file to accept the loss"
+            "{first:08x}{DATA_SUFFIX} is missing or incomplete ({count} in all); put it back, or delete its {MISSING_SUFFIX} file to go on with what is left"
         ))
     }
 
@@ -97,15 +95,21 @@ impl Inner {
 
     /// Returns whether the file is missing.
     pub(super) fn probe_file(&self, segment: u32) -> bool {
+        let wanted = self.durable_bytes(segment);
+        let len = || self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Buffered)?.len();
         self.written_to.load(Ordering::Acquire) > position(segment, 0)
-            && self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Buffered).is_err_and(|it| it.is_not_found())
+            && len().map_or_else(|error| error.is_not_found(), |len| len < wanted)
             // A sweep deletes the file only after the last block has left it.
             && read(&self.catalog).segment(segment).live_record_bytes > 0
             && self.note_missing(segment)
     }
 
     pub(super) fn check_exists(&self, open: &OpenSegment) -> Result<(), DiskError> {
-        open.file.check_linked().inspect_err(|_| _ = self.note_missing(open.number))
+        let checked = match open.file.len().is_ok_and(|len| len < open.file_bytes) {
+            true => Err(DiskError::unlinked(&format!("segment {:08x}", open.number))),
+            false => open.file.check_linked(),
+        };
+        checked.inspect_err(|_| _ = self.note_missing(open.number))
     }
 
     /// Returns `false` if the whole directory is gone.
@@ -114,17 +118,17 @@ impl Inner {
         else {
             return false;
         };
-        let stat = read(&self.catalog).segment(segment);
-        self.add_missing(
-            dir,
-            segment,
-            Some(if stat.sealed { stat.bytes } else { stat.synced_bytes }),
-        );
+        self.add_missing(dir, segment, Some(Length::of_data(self.durable_bytes(segment))));
         true
     }
 
+    fn durable_bytes(&self, segment: u32) -> u64 {
+        let stat = read(&self.catalog).segment(segment);
+        if stat.sealed { stat.bytes } else { stat.synced_bytes }
+    }
+
     /// Returns whether it has recorded the length.
-    fn add_missing(&self, dir: &Dir, segment: u32, len: Option<u64>) -> bool {
+    fn add_missing(&self, dir: &Dir, segment: u32, len: Option<Length>) -> bool {
         if write(&self.dirs.missing).insert(segment, dir.spec.path.clone()).is_some() {
             return false;
         }
@@ -136,6 +140,6 @@ impl Inner {
         let record = dir.path(segment, MISSING_SUFFIX);
         // If these fail, the next start finds the loss again, and its length in the listing.
         _ = dir.disk.rename(&dir.path(segment, EXPECTED_SUFFIX), &record);
-        len.is_some_and(|len| write_atomic(&*dir.disk, &record, &len.to_le_bytes()).is_ok())
+        len.is_some_and(|len| len.write(dir, segment, MISSING_SUFFIX).is_ok())
     }
 }

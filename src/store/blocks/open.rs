@@ -14,7 +14,7 @@ use super::missing::MISSING_SUFFIX;
 use super::registry::{DirProblem, Registry};
 use super::scan::{Bad, Scan, scan};
 use super::segments::{
-    DATA_SUFFIX, EXPECTED_SUFFIX, Handles, LISTING_SUFFIX, ListingFile, OTHER_SUFFIXES,
+    DATA_SUFFIX, EXPECTED_SUFFIX, Handles, LISTING_SUFFIX, Length, ListingFile, OTHER_SUFFIXES,
     TOMBSTONES_SUFFIX, expect_segments, number_of,
 };
 use super::unpinned::Unpinned;
@@ -267,22 +267,24 @@ impl Inner {
             report.undeleted.push(segment);
             BTreeSet::new()
         });
-        let listing = if files.listing { self.read_listing(segment)? } else { None };
-        if let Some(ListingFile { end, .. }) = listing
-            && self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Buffered)?.len()? != end
-            && self.is_whole(segment, Some(end)) != Some(true)
-        {
-            self.leave_out(self.dirs.of(segment)?, segment, Some(end));
-            return Ok(());
-        }
+        let mut listing = if files.listing { self.read_listing(segment)? } else { None };
+        let file_bytes = self.open_file(segment, DATA_SUFFIX, Open::Read, Io::Buffered)?.len()?;
+        // A longer file is a copy from before it was sealed, which may have more blocks or fewer.
+        let wanted = listing.take_if(|it| it.end != file_bytes).map_or(0, |it| it.end);
         let is_listed = listing.is_some();
         let ListingFile { end, entries } = match listing {
             Some(listing) => listing,
             None => {
                 report.scanned += 1;
                 let found = self.scan_segment(segment)?;
+                // The last frame of a partial copy is cut.
+                let end = found.end.min(file_bytes);
+                if end < wanted {
+                    self.leave_out(self.dirs.of(segment)?, segment, Some(Length::of_data(wanted)));
+                    return Ok(());
+                }
                 self.note_damage(&found.bad, &mut report.damaged);
-                ListingFile { end: found.end, entries: found.good }
+                ListingFile { end, entries: found.good }
             }
         };
         let stat = SegmentStat { bytes: end, sealed: true, ..SegmentStat::default() };
@@ -304,6 +306,15 @@ impl Inner {
         unsorted: &mut Unsorted,
         report: &mut OpenReport,
     ) -> Result<Option<OpenSegment>, OpenError> {
+        let (dir, file) = (
+            self.dirs.of(segment)?,
+            self.open_file(segment, DATA_SUFFIX, Open::Write, Io::Direct)?,
+        );
+        let (expected, file_bytes) = (Length::read(dir, segment, EXPECTED_SUFFIX), file.len()?);
+        if expected.is_some_and(|it| file_bytes < it.file) {
+            self.leave_out(dir, segment, expected);
+            return Ok(None);
+        }
         report.scanned += 1;
         let found = self.scan_segment(segment)?;
         let (damaged, torn): (Vec<&Bad>, Vec<&Bad>) =
@@ -320,12 +331,17 @@ impl Inner {
             }
             tracing::warn!(segment, "the newest segment holds no valid block");
         }
-        let file = self.open_file(segment, DATA_SUFFIX, Open::Write, Io::Direct)?;
         rewrite(&*file, found.synced_end.min(found.end), found.end)?;
         let stat =
             SegmentStat { bytes: found.end, synced_bytes: found.end, ..SegmentStat::default() };
         write(&self.catalog).load((segment, stat), &found.good, &BTreeSet::new(), unsorted);
-        let open = OpenSegment { number: segment, file, end: found.end, synced_end: found.end };
+        let mut open = OpenSegment {
+            number: segment,
+            file,
+            end: found.end,
+            synced_end: found.end,
+            file_bytes,
+        };
         let room = found.end + self.options.frame_bytes as u64 <= self.options.segment_bytes;
         // With a registry, the numbers after it may be those of an absent disk.
         if clean && room && self.registry.is_none() && self.dirs.failed_count() == 0 {
@@ -333,7 +349,7 @@ impl Inner {
             return Ok(Some(open));
         }
         // The torn part behind the end is cut off here; damage before it stays as evidence.
-        self.seal(&open)?;
+        self.seal(&mut open)?;
         Ok(None)
     }
 

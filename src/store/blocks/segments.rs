@@ -23,6 +23,7 @@ pub(super) const LISTING_ENTRIES_AT: u64 = (RECORD_HEADER_BYTES + LISTING_HEAD_B
 const LISTING_MAGIC: [u8; 4] = *b"IKBI";
 const TOMBSTONES_MAGIC: [u8; 4] = *b"IKBD";
 const LEAVES_MAGIC: [u8; 4] = *b"IKBL";
+const LENGTH_MAGIC: [u8; 4] = *b"IKBN";
 const VERSION: u16 = 1;
 /// Bounds do not follow the options: what was written under larger ones must stay readable.
 const MAX_LISTING_FILE_BYTES: u64 = 256 << 20;
@@ -40,6 +41,33 @@ pub(super) fn expect_segments(dir: &Dir, segments: &[u32]) -> Result<(), DiskErr
         dir.disk.open(&dir.path(*segment, EXPECTED_SUFFIX), Open::Create, Io::Buffered)?;
     }
     if segments.is_empty() { Ok(()) } else { dir.disk.sync_dir(&dir.root) }
+}
+
+/// What a whole copy of a segment has at least. An `.expected` file has this while its segment grows, and is empty afterwards.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Length {
+    /// Bytes of valid frames, which an outdated copy lacks.
+    pub(super) data: u64,
+    /// Bytes of the file, with its preallocation.
+    pub(super) file: u64,
+}
+
+impl Length {
+    pub(super) fn of_data(data: u64) -> Self {
+        Self { data, file: data }
+    }
+
+    pub(super) fn read(dir: &Dir, segment: u32, suffix: &str) -> Option<Self> {
+        let record =
+            read_record(&*dir.disk, &dir.path(segment, suffix), LENGTH_MAGIC, 16).ok()??;
+        let mut fields = Fields::new(&record.payload);
+        Some(Self { data: fields.u64()?, file: fields.u64()? })
+    }
+
+    pub(super) fn write(self, dir: &Dir, segment: u32, suffix: &str) -> Result<(), DiskError> {
+        let payload = [self.data.to_le_bytes(), self.file.to_le_bytes()].concat();
+        write_record(&*dir.disk, &dir.path(segment, suffix), LENGTH_MAGIC, VERSION, &payload)
+    }
 }
 
 /// What a sealed segment says it holds.

@@ -11,7 +11,7 @@ use std::sync::{Arc, MutexGuard};
 
 use super::format::{self, Entry, FRAME_HEADER_BYTES, FrameHeader, RECORD_UNIT_BYTES, position};
 use super::index::Slot;
-use super::segments::{DATA_SUFFIX, expect_segments};
+use super::segments::{DATA_SUFFIX, EXPECTED_SUFFIX, Length, expect_segments};
 use super::space::Free;
 use super::{BlockStore, Inner, Key, PutError, lock, read, write};
 use crate::disk::{
@@ -98,6 +98,8 @@ pub(super) struct OpenSegment {
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) end: u64,
     pub(super) synced_end: u64,
+    /// The file is at least this long, unless somebody has truncated it.
+    pub(super) file_bytes: u64,
 }
 
 /// What the one flushing thread owns.
@@ -348,7 +350,7 @@ impl Inner {
 
     fn write_frame(&self, flusher: &mut Flusher, frame: &Frame) -> Result<(), DiskError> {
         if flusher.open.as_ref().is_none_or(|open| open.number != frame.segment) {
-            if let Some(full) = &flusher.open {
+            if let Some(full) = &mut flusher.open {
                 self.seal(full)?;
             }
             // Only now, because an unsealed segment may hold what a later sync has to cover.
@@ -356,6 +358,11 @@ impl Inner {
             flusher.open = Some(self.create_segment(frame)?);
         }
         let open = flusher.open.as_mut().expect("it was just opened");
+        let end = frame.base + frame.buffer.len() as u64;
+        if end >= open.file_bytes {
+            // The write would hide a truncation.
+            self.check_exists(open)?;
+        }
         let before = open.file.version();
         self.change(frame.segment, |dir| {
             open.file.write_at(frame.base, frame.buffer.as_slice())?;
@@ -363,7 +370,7 @@ impl Inner {
         })?;
         let now = open.file.version();
         lock(&self.untouched).wrote(frame.segment, frame.base, before, now);
-        open.end = frame.base + frame.buffer.len() as u64;
+        (open.end, open.file_bytes) = (end, open.file_bytes.max(end));
         Ok(())
     }
 
@@ -395,21 +402,36 @@ impl Inner {
             let file = dir.disk.open(&dir.path(number, DATA_SUFFIX), Open::Create, Io::Direct)?;
             dir.disk.sync_dir(&dir.root)?;
             expect_segments(dir, &[number])?;
-            file.preallocate(capacity).map(|()| file)
+            file.preallocate(capacity).and_then(|()| file.sync())?;
+            let file_bytes = file.len()?;
+            match (Length { data: 0, file: file_bytes }).write(dir, number, EXPECTED_SUFFIX) {
+                Err(error) if !error.is_full() => Err(error),
+                _ => Ok((file, file_bytes)),
+            }
         });
         if file.as_ref().is_err_and(DiskError::is_full) {
             self.remove_segment(number)?;
         }
-        let file = file?;
+        let (file, file_bytes) = file?;
         *lock(&self.allocated) = (number, capacity);
         self.handles.insert(number, Arc::clone(&file));
-        Ok(OpenSegment { number, file, end: 0, synced_end: 0 })
+        Ok(OpenSegment { number, file, end: 0, synced_end: 0, file_bytes })
     }
 
     /// Cuts a segment to its length, makes it durable and gives it its listing.
-    pub(super) fn seal(&self, open: &OpenSegment) -> Result<(), DiskError> {
+    pub(super) fn seal(&self, open: &mut OpenSegment) -> Result<(), DiskError> {
+        self.check_exists(open)?;
+        open.file_bytes = open.file_bytes.min(open.end);
         let before = open.file.version();
-        self.change(open.number, |_| open.file.set_len(open.end))?;
+        self.change(open.number, |dir| {
+            match dir.disk.open(&dir.path(open.number, EXPECTED_SUFFIX), Open::Write, Io::Buffered)
+            {
+                Ok(record) => record.set_len(0).and_then(|()| record.sync())?,
+                Err(error) if error.is_not_found() => {}
+                Err(error) => return Err(error),
+            }
+            open.file.set_len(open.end)
+        })?;
         lock(&self.untouched).wrote(open.number, open.end, before, open.file.version());
         self.sync_segment(open.number, &*open.file)?;
         self.check_exists(open)?;
@@ -429,7 +451,7 @@ impl Inner {
             let newest = lock(&self.writer).newest_sequence();
             let mut flusher = self.flush_through(newest)?;
             let mut writer = lock(&self.writer);
-            let Some(open) = flusher.open.as_ref().filter(|open| open.number <= segment) else {
+            let Some(open) = flusher.open.as_mut().filter(|open| open.number <= segment) else {
                 return Ok(());
             };
             if writer.frame.segment == open.number {

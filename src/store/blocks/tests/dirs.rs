@@ -391,4 +391,35 @@ fn a_truncated_segment_is_missing_until_its_rest_is_accepted() {
     expect_blocks(&store, 0..1);
     upload(&store, 0..60).unwrap();
     expect_blocks(&store, 0..60);
+    assert_eq!(restart(&disk, &["blocks"]).dir_failure(), None);
+}
+
+#[test]
+fn truncation_is_noticed_and_undone_by_a_whole_copy() {
+    let ways: [fn(&BlockStore); 4] = [
+        |_| {},
+        |store| assert!(upload(store, 0..3).is_err()),
+        |store| assert!(upload(store, 3..4).is_err()),
+        |store| assert!(upload(store, 3..60).is_err()),
+    ];
+    for (notice, is_accepted) in ways.into_iter().flat_map(|it| [(it, false), (it, true)]) {
+        let (disk, path) = (machine(1), "blocks/00000001.seg");
+        let store = restart(&disk, &["blocks"]);
+        upload(&store, 0..1).unwrap();
+        let first = store.stat().unwrap().used_bytes;
+        upload(&store, 1..3).unwrap();
+        let (mut whole, file) =
+            (disk.written(path).unwrap(), disk.open(path, Open::Write, Io::Buffered).unwrap());
+        whole.resize(file.len().unwrap() as usize, 0);
+        file.set_len(first).and_then(|()| file.sync()).unwrap();
+        notice(&store);
+        assert!(restart(&disk, &["blocks"]).dir_failure().is_some());
+        if is_accepted {
+            write_atomic(&disk, path, &whole[..first as usize]).unwrap();
+            disk.remove("blocks/00000001.missing").and_then(|()| disk.sync_dir("blocks")).unwrap();
+            restart(&disk, &["blocks", "/a"]);
+        }
+        write_atomic(&disk, path, &whole).unwrap();
+        expect_blocks(&restart(&disk, &["blocks", "/a"]), 0..3);
+    }
 }
