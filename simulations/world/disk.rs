@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_store::blocks::{BlockStore, BlockStoreOptions, DirSpec, Key, MARKER};
-use ipfs_kit_store::disk::{DirFault, Disk, DiskError, SimDisk, create_dir_durable, join};
+use ipfs_kit_store::disk::{
+    DirFault, Disk, DiskError, Io, Open, SimDisk, create_dir_durable, join,
+};
 use ipfs_kit_store::files::write_atomic;
 
 pub use self::late_sync::LateSync;
@@ -89,6 +91,9 @@ impl HostDisk {
                 let path = join(dir, &entry.name);
                 if let Some(bytes) = self.disk.written(&path) {
                     write_atomic(&*copy, &path, &bytes)?;
+                    // Without its preallocation, a segment would count as truncated.
+                    let len = self.disk.open(&path, Open::Read, Io::Buffered)?.len()?;
+                    copy.open(&path, Open::Write, Io::Buffered)?.preallocate(len)?;
                 }
             }
             let (store, _) =
