@@ -38,7 +38,7 @@ use crate::cluster::node::Handle;
 use crate::ledger::Ledger;
 use crate::trace::Trace;
 use crate::world::HostId;
-use crate::world::disk::HostDisk;
+use crate::world::disk::{HostDisk, missing_segments};
 
 /// Virtual time between two looks at a supervision tree, in milliseconds; the machines take turns.
 const TREES_EVERY_MS: u64 = 120;
@@ -154,6 +154,9 @@ impl Checkers {
         let Some(machine) = machines.get(self.next_store % machines.len().max(1)) else { return };
         self.next_store += 1;
         let Some(handle) = machine.handle() else { return };
+        if let Some(missing) = missing_segments(handle.blocks()) {
+            found.push(violation("GC-2", format!("on {}, {missing}", machine.host)));
+        }
         for root in handle.held() {
             // What is corrupt or on a failed disk is no collection's fault; it is fetched again.
             if let Err(missing) =

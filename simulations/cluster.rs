@@ -33,6 +33,7 @@ pub use self::requests::Requests;
 use crate::rng::{self, Rng};
 use crate::trace::Trace;
 use crate::world::dht::SimDht;
+use crate::world::disk::missing_segments;
 use crate::world::entropy::SimEntropy;
 use crate::world::net::Outage;
 use crate::world::webhook::SimWebhook;
@@ -374,6 +375,7 @@ impl Cluster {
         for (host, handle) in self.running() {
             if let Some(reason) = handle.blocks().dir_failure()
                 && !self.world.host(host).disk.has_failed_dir()
+                && missing_segments(handle.blocks()).is_none()
             {
                 self.ended.push((host, reason));
                 self.crash(host, Outage::Process);

@@ -32,6 +32,13 @@ pub struct HostDisk {
     lost: Shared<BTreeSet<Key>>,
 }
 
+/// No simulated fault takes a single segment, so a store that misses one has lost it or raises a false alarm.
+#[must_use]
+pub fn missing_segments(blocks: &BlockStore) -> Option<String> {
+    blocks.dir_failure()?;
+    blocks.dirs().ok()?.into_iter().find_map(|dir| dir.missing)
+}
+
 impl HostDisk {
     /// An empty disk, whose losses at a power cut are drawn from the run's seed.
     #[must_use]
