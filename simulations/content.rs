@@ -80,6 +80,19 @@ impl Content {
         Self { seed, number, files: (0..count.min(CRUMBS_MAX)).map(crumb).collect() }
     }
 
+    /// 5,000 files of 4 KiB in 550 directories.
+    #[must_use]
+    pub fn of_tree(seed: u64, number: u64) -> Self {
+        let file = |at: u64| {
+            let source = CRUMBS_FIRST + number * CRUMBS_MAX + at;
+            (
+                format!("{:02}/{}/{at:04}", at / 100, at / 10 % 10),
+                FileOf { source, len_bytes: 4_096 },
+            )
+        };
+        Self { seed, number, files: (0..5_000).map(file).collect() }
+    }
+
     /// Its name.
     #[must_use]
     pub fn name(&self) -> String {

@@ -105,7 +105,9 @@ impl Rpc {
     ) -> Result<Response, RpcError> {
         let bytes = Bytes::from(codec::seal(Kind::Request, request));
         let answer = match request {
-            Request::Blocks { .. } => self.peers.call_bulk(to, bytes, deadline).await?,
+            Request::Blocks { .. } | Request::Path { .. } => {
+                self.peers.call_bulk(to, bytes, deadline).await?
+            }
             request if request.is_pulse() => self.peers.call_pulse(to, bytes, deadline).await?,
             _ => self.peers.call(to, bytes, deadline).await?,
         };

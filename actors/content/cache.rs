@@ -16,6 +16,7 @@ use crate::content::ipfs::read::Blocks;
 use crate::content::tiers::{Purpose, Tiers};
 use crate::deadlines;
 use crate::ports::{Executor, WorkLane, work};
+use crate::shared::Shared;
 use crate::supervision::{ActorRef, Ctx, supervised};
 
 mod prefetch;
@@ -106,7 +107,7 @@ impl CacheActor {
         let blocks = |pattern| Blocks {
             ipfs,
             tiers,
-            sources,
+            sources: Shared::new(sources),
             purpose: Purpose::Prefetch(pattern),
             farthest: Tier::Remote,
         };

@@ -21,7 +21,7 @@ use crate::shared::Shared;
 mod bring;
 
 /// Requests under way at once from this node.
-const REQUESTS_MAX: usize = 16;
+pub(crate) const REQUESTS_MAX: usize = 16;
 
 /// The configured gateways; clones share what is known of them.
 #[derive(Clone)]
@@ -104,9 +104,9 @@ impl Gateways {
         Err(self.ledger.read(|ledger| ledger.asked(&round)))
     }
 
-    /// Those of these blocks that a gateway has, in any order, and how the question for the first one went.
+    /// Those of the first blocks that a gateway has, in any order, and how the question for the first one went.
     pub async fn blocks(&self, cids: &[Cid]) -> (Vec<(Cid, Bytes)>, Asked) {
-        let answers = join_all(cids.iter().map(|cid| self.block(*cid))).await;
+        let answers = join_all(cids.iter().take(REQUESTS_MAX).map(|cid| self.block(*cid))).await;
         let (mut found, mut first) = (Vec::new(), None);
         for (cid, answer) in cids.iter().zip(answers) {
             match answer {

@@ -10,6 +10,8 @@ use ipfs_kit_core::content::fetch::{
 };
 use ipfs_kit_core::content::silence::Silences;
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::level::Feature;
+use ipfs_kit_core::limits::BLOCKS_PER_REQUEST_MAX;
 use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::role::probe::Samples;
 use tokio::time::Instant;
@@ -20,6 +22,9 @@ use crate::supervision::Signal;
 
 /// The smallest answer that says how fast blocks come.
 const RATED_BYTES_MIN: usize = 1 << 20;
+
+/// A root, and names below it.
+pub type DagPath = (ipfs_kit_core::id::Cid, Vec<Vec<u8>>);
 
 /// See the module; clones share what they know of who answers.
 #[derive(Clone)]
@@ -86,24 +91,46 @@ impl Members {
     }
 
     /// Asks a member, and remembers whether it gave an answer that is of use.
-    pub async fn ask(&self, question: Question) -> (Question, Result<Reply, RpcError>) {
-        let Question { node, kind, blocks, answer_ms, times_silent, .. } = &question;
+    ///
+    /// A question for one block on `path` comes back with the later blocks of the path that the member has sent too.
+    pub async fn ask(
+        &self,
+        mut question: Question,
+        path: Option<&DagPath>,
+    ) -> (Question, Result<Reply, RpcError>) {
+        let Question { node, kind, ref blocks, answer_ms, times_silent, .. } = question;
+        let path = path.filter(|_| {
+            blocks.len() == 1 && self.view.read(|it| it.level().has(Feature::PathRequests))
+        });
         let cids = blocks.iter().map(ipfs_kit_core::id::Cid::from).collect();
-        let request = match kind {
-            Kind::Blocks => Request::Blocks { cids },
-            Kind::Have => Request::Have { cids },
+        let request = match (kind, path.cloned()) {
+            (Kind::Blocks, Some((root, names))) => {
+                Request::Path { root, names, from: blocks[0].into() }
+            }
+            (Kind::Blocks, None) => Request::Blocks { cids },
+            (Kind::Have, _) => Request::Have { cids },
         };
-        let within = Duration::from_millis(*answer_ms);
+        let within = Duration::from_millis(answer_ms);
         let begun = Instant::now();
-        let answer = self.rpc.call_living(*node, &request, within, *times_silent).await;
-        let reply = answer.and_then(|answer| read(&question, answer));
+        let answer = self.rpc.call_living(node, &request, within, times_silent).await;
+        let reply = answer.and_then(|answer| match (answer, &request) {
+            (Response::Path(came), Request::Path { .. })
+                if came.len() <= BLOCKS_PER_REQUEST_MAX =>
+            {
+                question.blocks.extend(came.iter().skip(1).map(|(cid, _)| cid.to_cid()));
+                let mut came = Vec::from_iter(came.into_iter().map(|(_, block)| Some(block)));
+                came.resize(question.blocks.len(), None);
+                Ok(Reply::Blocks(came))
+            }
+            (answer, _) => read(&question, answer),
+        });
         if let Ok(Reply::Blocks(came)) = &reply {
             self.note_rate(came, begun.elapsed());
         }
         let now_ms = self.now_ms();
         self.silences.write(|silences| match &reply {
-            Ok(_) => silences.answered(*node),
-            Err(_) => silences.fell_silent(now_ms, *node, *times_silent),
+            Ok(_) => silences.answered(node),
+            Err(_) => silences.fell_silent(now_ms, node, times_silent),
         });
         (question, reply)
     }

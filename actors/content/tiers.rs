@@ -18,6 +18,7 @@ use ipfs_kit_core::id::{Cid, ParsedCid};
 use ipfs_kit_store::blocks::BlockStore;
 use ipfs_kit_store::cached::CachedFiles;
 use ipfs_kit_store::disk::{Disk, DiskError};
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::shared::Shared;
@@ -36,6 +37,7 @@ use under_way::UnderWay;
 
 /// The disk tier's folder in the node's.
 pub const FOLDER: &str = "cache";
+const READ_AHEAD_MIB: usize = 128;
 
 /// What the cache may take; 0 switches a part off.
 #[derive(Clone, Copy, Debug)]
@@ -73,6 +75,8 @@ pub struct Tiers {
     disk: Arc<DiskTier>,
     pub(crate) ahead: Shared<Ahead>,
     pub(crate) under_way: UnderWay,
+    /// Permits for what readers request ahead beyond their least window.
+    pub(crate) read_ahead_mib: Arc<Semaphore>,
     counters: [Counters; Tier::ALL.len()],
     stall_us: AtomicU64,
     /// The wall clock at the start, from which time runs evenly.
@@ -104,7 +108,19 @@ impl Tiers {
         let ahead = Shared::new(Ahead::new(bounds.prefetch_bytes));
         let (under_way, counters, stall_us) = Default::default();
         let began = (wall_ms, Instant::now());
-        Self { store, memory, disk, ahead, under_way, counters, stall_us, began, wake_writer }
+        let read_ahead_mib = Arc::new(Semaphore::new(READ_AHEAD_MIB));
+        Self {
+            store,
+            memory,
+            disk,
+            ahead,
+            read_ahead_mib,
+            under_way,
+            counters,
+            stall_us,
+            began,
+            wake_writer,
+        }
     }
 
     pub(crate) fn now_ms(&self) -> u64 {

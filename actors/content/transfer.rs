@@ -112,7 +112,7 @@ impl Transfer {
         let asked = if question.kind == Kind::Blocks { question.blocks.len() } else { 0 };
         let taken = pace.asked(purpose, asked);
         async move {
-            let (question, reply) = members.ask(question).await;
+            let (question, reply) = members.ask(question, None).await;
             let came = match &reply {
                 Ok(Reply::Blocks(came)) => came.iter().flatten().map(|b| b.len() as u64).sum(),
                 _ => 0,

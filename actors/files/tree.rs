@@ -129,7 +129,8 @@ impl Snapshot {
 pub(crate) fn workspace(ctx: &Context, sources: Vec<NodeId>) -> Workspace {
     let (ipfs, tiers) = (ctx.ipfs.clone(), ctx.tiers.clone());
     let purpose = Purpose::Read(Shared::default());
-    let remote = Blocks { ipfs, sources, tiers, purpose, farthest: Tier::Remote };
+    let remote =
+        Blocks { ipfs, sources: Shared::new(sources), tiers, purpose, farthest: Tier::Remote };
     let (store, executor) = (ctx.blocks.for_upload(), ctx.executor.clone());
     Workspace { store, remote, executor }
 }

@@ -221,7 +221,12 @@ impl Router {
             Request::ViewRecords { index, after } => {
                 self.view_part(from, index, After::Record(after)).await
             }
-            Request::Blocks { cids } => asked(self.ipfs.ask(ServeBlocks { cids }).await),
+            Request::Blocks { cids } => {
+                asked(self.ipfs.ask(ServeBlocks { cids, path: None }).await)
+            }
+            Request::Path { root, names, from } => asked(
+                self.ipfs.ask(ServeBlocks { cids: vec![from], path: Some((root, names)) }).await,
+            ),
             Request::Have { cids } => asked(self.ipfs.ask(ServeHave { cids }).await),
             Request::StateHashes { root } => {
                 self.consensus.serve_state(from, root, StatePart::Hashes).await

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::ipfs::read::Blocks;
 use ipfs_kit_actors::content::tiers::Purpose;
+use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{Cid as BlockCid, Codec};
 use ipfs_kit_content::pack::{Entry, PackWriter, Packed, section_bytes};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
@@ -188,7 +189,13 @@ impl<'a> Packer<'a> {
             .read(|state| Some(state.pins().get(root)?.read().pinned_on().collect()));
         let sources: Vec<NodeId> = holders.unwrap_or_default();
         let (ipfs, tiers) = (parts.ipfs.clone(), parts.tiers.clone());
-        Blocks { ipfs, sources, tiers, purpose: Purpose::Warm, farthest: Tier::Members }
+        Blocks {
+            ipfs,
+            sources: Shared::new(sources),
+            tiers,
+            purpose: Purpose::Warm,
+            farthest: Tier::Members,
+        }
     }
 
     /// Walks until the pin is complete or the pack is full.

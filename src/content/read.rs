@@ -18,6 +18,7 @@ use crate::unixfs::UnixfsError;
 mod directory;
 mod file;
 mod inbox;
+mod lookahead;
 pub(crate) mod node;
 mod path;
 mod resolve;
@@ -29,6 +30,7 @@ mod tests;
 
 pub use directory::{DirectoryCursor, DirectoryEntry};
 pub use file::{BlockRange, FileCursor};
+pub use lookahead::{Extent, Lookahead};
 pub use path::{PathWalk, Terminal};
 pub use resolve::{Resolved, Resolver};
 pub use select::{ByteSpan, Scope, Selection};

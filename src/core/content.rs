@@ -7,3 +7,4 @@ pub mod providing;
 pub mod scrub;
 pub mod shares;
 pub mod silence;
+pub mod window;

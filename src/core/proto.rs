@@ -121,6 +121,8 @@ pub enum Request {
     Delegated(Forwarded, Credential),
     /// The next rows of the key-value tables of a view that was begun.
     ViewRecords { index: u64, after: SettingKey },
+    /// The block `from`, and those after it on the path `names` below `root`; needs [`Feature::PathRequests`].
+    Path { root: Cid, names: Vec<Vec<u8>>, from: Cid },
 }
 
 /// What shows that a block is there: its bytes, hashed with a key that the one who asks has just drawn.
@@ -265,6 +267,8 @@ pub enum Response {
     BatchOrders(Orders, Vec<Batch>),
     /// The answer to [`Request::ViewRecords`]; the last one only if no pins follow either.
     ViewRecords { rows: Vec<Setting>, is_last: bool },
+    /// The answer to [`Request::Path`], which may stop early; empty if the first block is not here.
+    Path(Vec<(Cid, Bytes)>),
 }
 
 impl From<Orders> for Response {

@@ -170,6 +170,7 @@ pub fn authorise(
         | Request::ViewPart { .. }
         | Request::ViewRecords { .. }
         | Request::Blocks { .. }
+        | Request::Path { .. }
         | Request::Have { .. }
         | Request::Prove { .. }
         | Request::StateHashes { .. }

@@ -17,7 +17,7 @@ use ipfs_kit_core::ops::{
     self, CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, Handles, Nothing,
 };
 
-use crate::content::{blocks_of, read_failure};
+use crate::content::{blocks_of, read_failure, unstored_blocks};
 use crate::refusals::{DISK_FAILED, stopping, walk_failure};
 use crate::{Caller, Context, failure};
 
@@ -65,22 +65,21 @@ impl Handles<ops::CacheEvict, Caller> for Context {
 impl Handles<ops::CacheWarm, Caller> for Context {
     async fn handle(&self, request: CachePlaceRequest, _: Caller) -> Result<Amount, Failure> {
         let broken = |error| walk_failure(&error);
-        let mut walk = DagWalk::new([request.cid.to_cid()], LEAVES).map_err(broken)?;
+        let root = request.cid.to_cid();
+        let mut walk = DagWalk::new([root], LEAVES).map_err(broken)?;
         let blocks = Blocks { purpose: Purpose::Warm, ..blocks_of(self, request.cid).await };
         let mut placing = Placing::new(request.to.unwrap_or(LocalTier::Disk));
-        let mut wanted = Vec::new();
+        let mut dag = unstored_blocks(self, blocks, root);
         while !walk.is_done() {
-            for cid in walk.next(STEP_BLOCKS - wanted.len()) {
-                if Cid::from(&cid).is_raw() && self.blocks.has(cid) {
-                    walk.visited(&cid, None).map_err(broken)?;
-                } else {
-                    wanted.push(cid);
-                }
-            }
-            let mut found = blocks.find(wanted.clone()).await.map_err(|e| read_failure(&e))?;
-            for (cid, block) in &found {
-                walk.visited(cid, Some(block)).map_err(broken)?;
-                wanted.retain(|other| other != cid);
+            let mut found = Vec::new();
+            for _ in 0..STEP_BLOCKS {
+                let Some(cid) = walk.next(1).pop() else { break };
+                let block = match Cid::from(&cid).is_raw() && self.blocks.has(cid) {
+                    true => None,
+                    false => Some(dag.block(cid).await.map_err(|error| read_failure(&error))?),
+                };
+                walk.visited(&cid, block.as_deref()).map_err(broken)?;
+                found.extend(block.map(|block| (cid, block)));
             }
             found.retain(|(cid, _)| !self.blocks.has(cid));
             let put = move |tiers: &Tiers| {

@@ -9,11 +9,12 @@ use ipfs_kit_actors::api::{AddEvent, CarImported, CarOptions, CarRoot, Failure};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::content::fetched::{checked_block, is_full};
 use ipfs_kit_actors::content::guard::Look;
-use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader};
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_content::car::{self, CarError, CarReader};
 use ipfs_kit_content::cid::{self, Block, VerifyError};
 use ipfs_kit_content::hash::KNOWN;
+use ipfs_kit_content::read::{Extent, Lookahead};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::hint::Step;
@@ -30,12 +31,6 @@ use crate::fetching::inspect_dag;
 use crate::import_pins::ImportPins;
 use crate::refusals::{DISK_FAILED, DISK_FULL, stopping, walk_failure};
 use crate::{Caller, Context, failure};
-
-/// Blocks that an export asks for at once.
-const LOOK_AHEAD: usize = 16;
-
-/// Bytes that an export keeps of what it fetched ahead.
-const KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Bytes of a CAR that go out together.
 const CHUNK_LEN_BYTES: usize = 256 * 1024;
@@ -268,10 +263,8 @@ fn car_failure(error: &CarError) -> Failure {
 /// A DAG on its way out, depth first in the order of the links, so that the same DAG gives the same bytes
 /// on every node.
 struct Export {
-    blocks: Blocks,
+    dag: DagReader,
     walk: DagWalk,
-    ahead: BTreeMap<cid::Cid, Bytes>,
-    ahead_bytes: usize,
     out: BytesMut,
 }
 
@@ -280,7 +273,11 @@ impl Export {
         let walk = DagWalk::new([root], LEAVES).map_err(|error| walk_failure(&error))?;
         let header =
             car::header(&[root]).map_err(|error| failure(Code::TooLarge, error.to_string()))?;
-        Ok(Self { blocks, walk, ahead: BTreeMap::new(), ahead_bytes: 0, out: header[..].into() })
+        Ok(Self {
+            dag: DagReader::new(blocks, Lookahead::new(root, Extent::ALL).distinct(true)),
+            walk,
+            out: header[..].into(),
+        })
     }
 
     /// The next bytes; none at the end.
@@ -288,7 +285,7 @@ impl Export {
         while self.out.len() < CHUNK_LEN_BYTES
             && let Some(cid) = self.walk.next(1).pop()
         {
-            let block = self.block(cid).await.map_err(|error| read_failure(&error))?;
+            let block = self.dag.block(cid).await.map_err(|error| read_failure(&error))?;
             if !self.walk.is_repeat(&cid) {
                 self.out.extend_from_slice(&car::section_head(&cid, block.len()));
                 self.out.extend_from_slice(&block);
@@ -296,28 +293,5 @@ impl Export {
             self.walk.visited(&cid, Some(&block)).map_err(|error| walk_failure(&error))?;
         }
         Ok(self.out.split().freeze())
-    }
-
-    async fn block(&mut self, cid: cid::Cid) -> Result<Bytes, Error> {
-        if let Some(block) = self.ahead.remove(&cid) {
-            self.ahead_bytes -= block.len();
-            return Ok(block);
-        }
-        let mut cids = vec![cid];
-        cids.extend(self.walk.peek(LOOK_AHEAD - 1).into_iter().filter(|next| *next != cid));
-        if self.ahead_bytes > KEPT_BYTES_MAX {
-            self.ahead.clear();
-            self.ahead_bytes = 0;
-        }
-        cids.retain(|wanted| !self.ahead.contains_key(wanted));
-        let mut needed = None;
-        for (found, block) in self.blocks.find(cids).await? {
-            if found == cid {
-                needed = Some(block);
-            } else if self.ahead.insert(found, block.clone()).is_none() {
-                self.ahead_bytes += block.len();
-            }
-        }
-        needed.ok_or(Error::Find(ipfs_kit_actors::content::ipfs::FindError::not_here(cid)))
     }
 }

@@ -4,6 +4,7 @@ mod listing;
 pub(crate) mod walk;
 mod warm;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,19 +15,21 @@ use ipfs_kit_actors::content::cache::Opened;
 use ipfs_kit_actors::content::file_bytes;
 pub use ipfs_kit_actors::content::file_bytes::kind_of;
 use ipfs_kit_actors::content::ipfs::FindError;
-use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader, Error};
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_content::cid::Codec;
 use ipfs_kit_content::hash::KNOWN;
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::name;
-use ipfs_kit_content::read::{ReadError, Resolved, Resolver};
+use ipfs_kit_content::read::{Cursor, Extent, Lookahead, ReadError, Resolved, Resolver, Step};
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::cache::guess::{Folder, Part, Read};
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::{Cid, NodeId, ParsedCid};
 use ipfs_kit_core::limits;
+use ipfs_kit_core::member::Role;
 use ipfs_kit_core::ops::{
     self, CidRequest, ContentInfo, Handles, LsPage, LsRequest, PathRequest, PinInfo,
 };
@@ -41,6 +44,9 @@ use crate::{Caller, Context, failure};
 
 /// How long what was read from is asked first.
 const RECENT: Duration = Duration::from_secs(2);
+
+/// Up to this many masters and workers, a search asks them all. That takes one round trip, and finds the nearest holder.
+const ALL_ASKED_MAX: usize = 16;
 
 /// How long the masters may take to say who holds a root.
 const HOLDERS_WITHIN: Duration = Duration::from_secs(3);
@@ -84,11 +90,7 @@ pub async fn open_file(ctx: &Context, path: &str, range: ByteRange) -> Result<Op
     let blocks = Blocks { purpose, ..blocks_of(ctx, root.clone()).await };
     let (resolved, last) = match follow_cached(&ctx.blocks, &blocks, root.to_cid(), rest) {
         Some(found) => found,
-        None => {
-            let mut last = None;
-            let see = |cid, block: &Bytes| last = Some((cid, block.clone()));
-            (follow(&blocks, &root, rest, see).await?, last)
-        }
+        None => follow(&blocks, &root, rest).await?,
     };
     blocks.tiers.stalled(begun.elapsed(), &blocks.purpose);
     if resolved.kind != EntryKind::File {
@@ -103,7 +105,9 @@ pub async fn open_file(ctx: &Context, path: &str, range: ByteRange) -> Result<Op
     if !ctx.blocks.has(resolved.cid) {
         let part = Part { file: resolved.cid.into(), range: range.clone() };
         let read = Read { part, size_bytes, folder: folder_of(root, rest) };
-        if let Err(reason) = ctx.cache.tell(Opened { read, sources: blocks.sources.clone() }) {
+        if let Err(reason) =
+            ctx.cache.tell(Opened { read, sources: blocks.sources.read(Vec::clone) })
+        {
             tracing::debug!(%reason, "nothing is prefetched after this read");
         }
     }
@@ -122,7 +126,7 @@ pub async fn walk_tree(
 ) -> Result<BoxStream<'static, Result<Walked, Failure>>, Failure> {
     let (blocks, resolved) = resolve_path(ctx, path).await?;
     let (here, executor) = (ctx.blocks.clone(), ctx.executor.clone());
-    Ok(Walking::new(resolved, here, blocks, executor).entries())
+    Ok(Walking::new(resolved, Extent::Entries, here, blocks, executor).entries())
 }
 
 /// [`walk_tree`] for callers that use neither the sizes nor the bytes of files. It reads only the blocks that
@@ -134,14 +138,14 @@ pub(crate) async fn walk_names(
     let (blocks, resolved) = resolve_path(ctx, path).await?;
     let blocks = Blocks { purpose: Purpose::Warm, ..blocks };
     let (here, executor) = (ctx.blocks.clone(), ctx.executor.clone());
-    Ok(Walking::new(resolved, here, blocks, executor).skipping_raw_blocks().entries())
+    Ok(Walking::new(resolved, Extent::EntryNodes, here, blocks, executor).entries())
 }
 
 async fn resolve_path(ctx: &Context, path: &str) -> Result<(Blocks, Resolved), Failure> {
     let path = immutable_path(ctx, path).await?;
     let (root, rest) = split_path(&path)?;
     let blocks = blocks_of(ctx, root.clone()).await;
-    let resolved = follow(&blocks, &root, rest, |_, _| {}).await?;
+    let resolved = follow(&blocks, &root, rest).await?.0;
     Ok((blocks, resolved))
 }
 
@@ -149,7 +153,7 @@ async fn resolve_path(ctx: &Context, path: &str) -> Result<(Blocks, Resolved), F
 pub(crate) async fn blocks_of(ctx: &Context, root: Cid) -> Blocks {
     ctx.note_read(&root.to_cid());
     let here = ctx.blocks.has(root.to_cid());
-    let sources = if here { Vec::new() } else { sources(ctx, root).await };
+    let sources = if here { Shared::default() } else { sources(ctx, root).await };
     let (ipfs, tiers) = (ctx.ipfs.clone(), ctx.tiers.clone());
     Blocks {
         ipfs,
@@ -160,19 +164,26 @@ pub(crate) async fn blocks_of(ctx: &Context, root: Cid) -> Blocks {
     }
 }
 
+/// For a reader of a whole DAG that skips the raw blocks that are stored.
+pub(crate) fn unstored_blocks(ctx: &Context, blocks: Blocks, root: ParsedCid) -> DagReader {
+    let store = ctx.blocks.clone();
+    DagReader::new(blocks, Lookahead::new(root, Extent::ALL).distinct(true))
+        .without(Box::new(move |cid| Codec::of(cid) == Some(Codec::Raw) && store.has(cid)))
+}
+
 /// Whom to ask for what is below a root. What was just read from is asked again: the files of a
 /// folder come from where the folder came.
-pub(crate) async fn sources(ctx: &Context, root: Cid) -> Vec<NodeId> {
-    let recent = ctx.recent.read(|recent| {
-        recent.as_ref().filter(|(at, _)| at.elapsed() < RECENT).map(|(_, nodes)| nodes.clone())
-    });
-    if let Some(nodes) = recent {
-        return nodes;
+pub(crate) async fn sources(ctx: &Context, root: Cid) -> Shared<Vec<NodeId>> {
+    let (at, recent) = ctx.recent.read(|(at, nodes)| (*at, nodes.read(Vec::clone)));
+    if at.is_some_and(|at| at.elapsed() < RECENT) && !recent.is_empty() {
+        return Shared::new(recent);
     }
-    let nodes = holders(ctx, root).await;
-    if !nodes.is_empty() {
-        ctx.recent.write(|recent| *recent = Some((Instant::now(), nodes.clone())));
-    }
+    let count = ctx
+        .view()
+        .read(|view| view.members().values().filter(|it| it.spec.role != Role::Leecher).count());
+    let nodes =
+        Shared::new(if count > ALL_ASKED_MAX { holders(ctx, root).await } else { Vec::new() });
+    ctx.recent.write(|recent| *recent = (Some(Instant::now()), nodes.clone()));
     nodes
 }
 
@@ -213,20 +224,38 @@ impl Handles<ops::ContentLs, Caller> for Context {
     }
 }
 
-/// What the names below a root lead to, with a look at every block on the way.
+/// What the names below a root lead to, with the last block on the way.
 async fn follow(
     blocks: &Blocks,
     root: &Cid,
     names: &str,
-    see: impl FnMut(ParsedCid, &Bytes),
-) -> Result<Resolved, Failure> {
-    let mut resolver =
-        Resolver::new(root.to_cid(), names).map_err(|error| read_failure(&error.into()))?;
-    let resolved = blocks.next_seeing(&mut resolver, see).await;
-    let resolved = resolved.map_err(|error| read_failure(&error))?;
-    resolved.ok_or_else(|| {
-        failure(Code::NotFound, format!("{root}/{names} does not exist")).reason(Reason::NoSuchPath)
-    })
+) -> Result<(Resolved, Option<(ParsedCid, Bytes)>), Failure> {
+    let invalid = |error: ReadError| read_failure(&error.into());
+    let mut resolver = Resolver::new(root.to_cid(), names).map_err(invalid)?;
+    let path = (
+        root.clone(),
+        names.split('/').filter(|it| !it.is_empty()).map(name::parse).collect::<Vec<_>>(),
+    );
+    let (mut found, mut last) = (BTreeMap::<_, Bytes>::new(), None);
+    loop {
+        let cid = match resolver.step().map_err(invalid)? {
+            Step::Need(cids) => cids[0],
+            Step::Data(resolved) => return Ok((resolved, last)),
+            Step::Done => return Err(invalid(ReadError::NotFound { path: names.into() })),
+        };
+        last = found.remove_entry(&cid);
+        match &last {
+            Some((_, block)) => resolver.provide(cid, block.clone()).map_err(invalid)?,
+            None => {
+                found = BTreeMap::from_iter(
+                    blocks
+                        .find_on(vec![cid], Some(path.clone()), None)
+                        .await
+                        .map_err(|it| read_failure(&it))?,
+                )
+            }
+        }
+    }
 }
 
 /// The folder in which the names below a root end, if there are any.

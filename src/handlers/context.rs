@@ -108,7 +108,7 @@ pub struct Context {
     /// before the confirmation and committed after it would be early by the whole jump.
     pub time_base: RwLock<()>,
     /// Members that content was read from a moment ago.
-    pub recent: Shared<Option<(Instant, Vec<NodeId>)>>,
+    pub recent: Shared<(Option<Instant>, Shared<Vec<NodeId>>)>,
     /// Whether the leader may remove this member without asking for its leases again.
     pub(crate) is_leaving: Shared<bool>,
     /// Members that were dialled back a moment ago because they asked for it.

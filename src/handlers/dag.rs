@@ -22,15 +22,12 @@ use tokio::sync::mpsc;
 
 use crate::adding::{grace_ends_ms, lease};
 use crate::cars::put_failure;
-use crate::content::{blocks_of, read_failure};
+use crate::content::{blocks_of, read_failure, unstored_blocks};
 use crate::fetching::inspect_dag;
 use crate::import_pins::ImportPins;
 use crate::paths::{immutable_path, split_path};
 use crate::refusals::{stopping, walk_failure};
 use crate::{Caller, Context, failure};
-
-/// Blocks that a walk asks for at once.
-const LOOK_AHEAD: usize = 16;
 
 /// The value at a path; see `api::Node::value`.
 pub async fn value(ctx: &Context, path: &str, codec: &str) -> Result<Bytes, Failure> {
@@ -115,49 +112,34 @@ pub async fn put(
 impl Handles<ops::DagStat, Caller> for Context {
     async fn handle(&self, request: CidRequest, _: Caller) -> Result<DagFigures, Failure> {
         let root = request.cid.to_cid();
-        let blocks = blocks_of(self, request.cid.clone()).await;
+        let mut dag = unstored_blocks(self, blocks_of(self, request.cid.clone()).await, root);
         let mut walk =
             DagWalk::new([root], LeafMemory::First(0)).map_err(|error| walk_failure(&error))?;
         let (mut visited, mut count, mut size_bytes) = (new_visited(&self.blocks), 0, 0);
-        loop {
+        while let Some(cid) = walk.next(1).pop() {
             tokio::task::consume_budget().await;
-            let (named, mut wanted) = (walk.next(LOOK_AHEAD), Vec::new());
-            if named.is_empty() {
-                return Ok(DagFigures { cid: request.cid, blocks: count, size_bytes });
-            }
-            for cid in named {
-                let is_new = visited
-                    .insert(&cid::Cid::new_v1(cid.codec(), *cid.hash()))
-                    .map_err(scratch_failure)?;
-                count += u64::from(is_new);
-                if is_new || walk.is_repeat(&cid) {
-                    wanted.push(cid);
-                } else {
-                    walk.skip(&cid).map_err(|error| walk_failure(&error))?;
-                    walk.forget(&cid);
-                }
+            let is_new = visited
+                .insert(&cid::Cid::new_v1(cid.codec(), *cid.hash()))
+                .map_err(scratch_failure)?;
+            if !is_new && !walk.is_repeat(&cid) {
+                walk.skip(&cid).map_err(|error| walk_failure(&error))?;
+                walk.forget(&cid);
+                continue;
             }
             // Of a leaf that is here only the size is needed.
-            for cid in wanted.clone() {
-                if Codec::of(&cid) == Some(Codec::Raw)
-                    && let Some(len_bytes) = self.blocks.size(cid)
-                {
-                    size_bytes += len_bytes;
-                    walk.visited(&cid, None).map_err(|error| walk_failure(&error))?;
-                    wanted.retain(|other| *other != cid);
-                }
+            let stored =
+                (Codec::of(&cid) == Some(Codec::Raw)).then(|| self.blocks.size(cid)).flatten();
+            let block = match stored {
+                Some(_) => Bytes::new(),
+                None => dag.block(cid).await.map_err(|error| read_failure(&error))?,
+            };
+            if is_new {
+                count += 1;
+                size_bytes += stored.unwrap_or(block.len() as u64);
             }
-            while !wanted.is_empty() {
-                let found = blocks.find(wanted.clone()).await.map_err(|e| read_failure(&e))?;
-                for (cid, block) in found {
-                    if !walk.is_repeat(&cid) {
-                        size_bytes += block.len() as u64;
-                    }
-                    walk.visited(&cid, Some(&block)).map_err(|error| walk_failure(&error))?;
-                    wanted.retain(|other| *other != cid);
-                }
-            }
+            walk.visited(&cid, Some(&block)).map_err(|error| walk_failure(&error))?;
         }
+        Ok(DagFigures { cid: request.cid, blocks: count, size_bytes })
     }
 }
 

@@ -5,21 +5,22 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use ipfs_kit_actors::api::{Failure, Reach, Reader};
-use ipfs_kit_actors::content::ipfs::read::Blocks;
+use ipfs_kit_actors::api::{Failure, Reach, ReadAhead, Reader};
+use ipfs_kit_actors::content::ipfs::read::{Blocks, Fetcher};
 use ipfs_kit_actors::content::ipfs::stored_range;
 use ipfs_kit_actors::content::scratch::new_visited;
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::content::tiers::memory::MemoryTier;
 use ipfs_kit_actors::ports::{WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
-use ipfs_kit_content::cid::{Cid, identity_data};
+use ipfs_kit_content::cid::{Cid, Codec, identity_data};
 use ipfs_kit_content::deny::Denylist;
+use ipfs_kit_content::read::Lookahead;
 use ipfs_kit_content::walk::Visited;
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::cache::heat::Heat;
 use ipfs_kit_core::cache::memory::Reason;
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 
 use crate::Context;
 use crate::content::{read_failure, sources};
@@ -72,24 +73,62 @@ impl NodeReader {
         }
     }
 
-    async fn search(
-        &self,
-        root: Cid,
-        cids: Vec<Cid>,
-        reach: Reach,
-    ) -> Result<Vec<(Cid, Bytes)>, Failure> {
-        let parts = &self.ctx.parts;
-        let (ipfs, tiers) = (parts.ipfs.clone(), parts.tiers.clone());
-        let purpose = Purpose::Read(Shared::default());
-        let mut blocks = Blocks { ipfs, sources: Vec::new(), tiers, purpose, farthest: Tier::Disk };
-        let is_cached = cids.first().is_some_and(|cid| parts.tiers.is_cached(cid));
-        if reach > Reach::Node {
-            blocks.farthest = if reach == Reach::Cluster { Tier::Members } else { Tier::Remote };
-            if !is_cached {
-                blocks.sources = sources(&self.ctx, root.into()).await;
+    async fn read_whole(&self, cid: Cid) -> Result<Option<Bytes>, Failure> {
+        Ok(self.read_disk(cid, WHOLE).await?.inspect(|block| self.keep_hot(&cid, block)))
+    }
+
+    /// Where to look for a block below `root` that is not stored.
+    async fn elsewhere(&self, root: Cid, cid: Cid, reach: Reach) -> Blocks {
+        let (ipfs, tiers) = (self.ctx.ipfs.clone(), self.ctx.tiers.clone());
+        let sources = match reach == Reach::Node || tiers.is_cached(&cid) {
+            true => Shared::default(),
+            false => sources(&self.ctx, root.into()).await,
+        };
+        let farthest = match reach {
+            Reach::Node => Tier::Disk,
+            Reach::Cluster => Tier::Members,
+            Reach::Anywhere => Tier::Remote,
+        };
+        Blocks { ipfs, sources, tiers, purpose: Purpose::Read(Shared::default()), farthest }
+    }
+}
+
+struct NodeReadAhead {
+    reader: Arc<NodeReader>,
+    root: Cid,
+    reach: Reach,
+    state: Mutex<(Lookahead, Option<Fetcher>)>,
+}
+
+impl NodeReadAhead {
+    async fn fetcher(&self, cid: Cid) -> Result<Fetcher, Failure> {
+        let (denylist, store) = (self.reader.denylist()?, self.reader.ctx.blocks.clone());
+        let mut fetcher = Fetcher::new(self.reader.elsewhere(self.root, cid, self.reach).await);
+        fetcher.excluded = Box::new(move |cid| {
+            denylist.denies(cid) || (Codec::of(cid) == Some(Codec::Raw) && store.has(cid))
+        });
+        Ok(fetcher)
+    }
+}
+
+impl ReadAhead for NodeReadAhead {
+    fn block(&self, cid: Cid) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        Box::pin(async move {
+            let (ahead, fetcher) = &mut *self.state.lock().await;
+            let stored = match self.reader.at_hand(&cid) {
+                None => self.reader.read_whole(cid).await?,
+                block => block,
+            };
+            if let Some(block) = stored {
+                ahead.pass(cid, &block);
+                return Ok(block);
             }
-        }
-        blocks.find(cids).await.map_err(|error| read_failure(&error))
+            let fetcher = match fetcher {
+                Some(fetcher) => fetcher,
+                None => fetcher.insert(Box::pin(self.fetcher(cid)).await?),
+            };
+            fetcher.block(ahead, cid).await.map_err(|error| read_failure(&error))
+        })
     }
 }
 
@@ -135,19 +174,30 @@ impl Reader for NodeReader {
     fn find(
         &self,
         root: Cid,
+        names: Vec<Vec<u8>>,
         cids: Vec<Cid>,
         reach: Reach,
     ) -> BoxFuture<'_, Result<Vec<(Cid, Bytes)>, Failure>> {
         Box::pin(async move {
             let Some(first) = cids.first().copied() else { return Ok(Vec::new()) };
-            match self.read_disk(first, WHOLE).await? {
-                Some(block) => {
-                    self.keep_hot(&first, &block);
-                    Ok(vec![(first, block)])
-                }
-                None => self.search(root, cids, reach).await,
+            if let Some(block) = self.read_whole(first).await? {
+                return Ok(vec![(first, block)]);
             }
+            let blocks = self.elsewhere(root, first, reach).await;
+            blocks
+                .find_on(cids, Some((root.into(), names)), Some(self.denylist()?))
+                .await
+                .map_err(|error| read_failure(&error))
         })
+    }
+
+    fn read_ahead(
+        self: Arc<Self>,
+        root: Cid,
+        ahead: Lookahead,
+        reach: Reach,
+    ) -> Arc<dyn ReadAhead> {
+        Arc::new(NodeReadAhead { reader: self, root, reach, state: Mutex::new((ahead, None)) })
     }
 
     fn denylist(&self) -> Result<Arc<Denylist>, Failure> {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::{Failure, Io, Items, scratch_failure};
 use ipfs_kit_actors::causes::with_causes;
-use ipfs_kit_actors::content::ipfs::FindError;
-use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::content::ipfs::read::DagReader;
 use ipfs_kit_actors::content::scratch::new_visited;
 use ipfs_kit_content::cid::Codec;
 use ipfs_kit_content::dag_pb;
 use ipfs_kit_content::limits::MAX_WALK_FRONTIER;
 use ipfs_kit_content::links::links;
+use ipfs_kit_content::read::{Extent, Lookahead, Scope};
 use ipfs_kit_content::walk::{Frontier, Visited};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
@@ -33,7 +33,7 @@ pub async fn resolve_cid(ctx: &Context, path: &str) -> Result<Cid, Failure> {
 }
 
 struct Refs {
-    blocks: Blocks,
+    dag: DagReader,
     depth_max: u32,
     /// With `unique`: the listed CIDs, each with the least depth at which it was found.
     seen: Option<Visited>,
@@ -82,10 +82,7 @@ impl Refs {
         rest: Option<usize>,
     ) -> Result<(), Failure> {
         let cid = parent.cid.to_cid();
-        let found = self.blocks.find(vec![cid]).await.map_err(|error| read_failure(&error))?;
-        let Some((_, block)) = found.into_iter().find(|(found, _)| *found == cid) else {
-            return Err(read_failure(&Error::Find(FindError::not_here(cid))));
-        };
+        let block = self.dag.block(cid).await.map_err(|error| read_failure(&error))?;
         let below = named_links(&parent.cid, &block)?.into_iter().map(|link| (link, depth + 1));
         self.pending.push((parent, depth), below.collect(), rest);
         if self.pending.depth() > MAX_WALK_FRONTIER {
@@ -120,9 +117,15 @@ impl Opens<ops::Refs, Io, Caller> for Context {
         _: Caller,
     ) -> Result<Items<BlockRef>, Failure> {
         let root = resolve_cid(&self, &options.path).await?;
+        let depth_max = if options.recursive { options.max_depth.unwrap_or(u32::MAX) } else { 1 };
+        let extent =
+            if depth_max == u32::MAX { Extent::Nodes } else { Extent::Selected(Scope::Block) };
         let refs = Refs {
-            blocks: blocks_of(&self, root.clone()).await,
-            depth_max: if options.recursive { options.max_depth.unwrap_or(u32::MAX) } else { 1 },
+            dag: DagReader::new(
+                blocks_of(&self, root.clone()).await,
+                Lookahead::new(root.to_cid(), extent).distinct(options.unique),
+            ),
+            depth_max,
             seen: options.unique.then(|| new_visited(&self.blocks)),
             pending: Frontier::default(),
             unread: Some((BlockRef { from: root.clone(), cid: root, name: String::new() }, 0)),

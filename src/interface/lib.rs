@@ -27,7 +27,7 @@ pub mod shared;
 mod shortcuts;
 mod streams;
 
-pub use reader::{CHUNK_BYTES, Reach, Reader, scratch_failure};
+pub use reader::{CHUNK_BYTES, Reach, ReadAhead, Reader, scratch_failure};
 pub use streams::{Input, Io, Items, open};
 
 /// Everything that an interface may ask of a running node. Cheap to clone, usable from any thread.

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::deny::Denylist;
+use ipfs_kit_content::read::Lookahead;
 use ipfs_kit_content::walk::{ScratchError, Visited};
 use ipfs_kit_model::error_code::Code;
 use ipfs_kit_model::proto::OperationFailure as Failure;
@@ -46,13 +47,20 @@ pub trait Reader: Send + Sync {
         range: Range<usize>,
     ) -> BoxFuture<'_, Result<Option<Bytes>, Failure>>;
 
-    /// The first of these blocks below `root`, and those of the others that came along.
+    /// The first of these blocks below `root`, and those of the others that came along. For a single block on the
+    /// path `names`, those may be the later blocks of the path.
     fn find(
         &self,
         root: Cid,
+        names: Vec<Vec<u8>>,
         cids: Vec<Cid>,
         reach: Reach,
     ) -> BoxFuture<'_, Result<Vec<(Cid, Bytes)>, Failure>>;
+
+    /// For many blocks below `root`. From the first one that is not stored, it fetches what `ahead` predicts, except
+    /// denied blocks.
+    fn read_ahead(self: Arc<Self>, root: Cid, ahead: Lookahead, reach: Reach)
+    -> Arc<dyn ReadAhead>;
 
     /// An empty map that overflows into the data directory.
     fn new_visited(&self) -> Visited;
@@ -62,6 +70,12 @@ pub trait Reader: Send + Sync {
     /// # Errors
     /// The node has not received the cluster's state yet.
     fn denylist(&self) -> Result<Arc<Denylist>, Failure>;
+}
+
+/// See [`Reader::read_ahead`].
+pub trait ReadAhead: Send + Sync {
+    /// The reader's next block.
+    fn block(&self, cid: Cid) -> BoxFuture<'_, Result<Bytes, Failure>>;
 }
 
 /// What a user is told when a [`Visited`] fails.

@@ -104,6 +104,8 @@ pub enum Feature {
     DiscardedPartials,
     /// Members report failed disks.
     DiskAlerts,
+    /// A member sends all blocks of a path in one response.
+    PathRequests,
 }
 
 impl Level {
@@ -148,7 +150,8 @@ impl Level {
             | Feature::Receipts
             | Feature::VerifiedSizes
             | Feature::DiscardedPartials
-            | Feature::DiskAlerts => 14,
+            | Feature::DiskAlerts
+            | Feature::PathRequests => 14,
         };
         self.0 >= since
     }

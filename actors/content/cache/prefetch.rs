@@ -33,7 +33,7 @@ pub(super) async fn parts(blocks: Blocks, parts: Vec<Part>) -> Result<(), Error>
     for Part { file, range } in parts.into_iter().filter(|part| !part.file.is_raw()) {
         let mut reader = FileReader::new(file.to_cid(), range, blocks.clone());
         loop {
-            match reader.next().await {
+            match reader.next(None).await {
                 // Pieces that need no block would never let other actors have the thread.
                 Ok(Some(_)) => tokio::task::consume_budget().await,
                 Ok(None) | Err(Error::Content(ReadError::NotAFile { .. })) => break,

@@ -1,21 +1,25 @@
 //! Finding blocks for readers: in the store, then in one tier after the other.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use actix::{Handler, Message};
 use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, VerifyError, verifiable};
+use ipfs_kit_content::deny::Denylist;
 use ipfs_kit_core::cache::figures::Tier;
-use ipfs_kit_core::content::fetch::{Asked, Config};
+use ipfs_kit_core::content::fetch::{Asked, Config, FOUND_BYTES_MAX};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_store::blocks::{BlockStore, GetError};
 
 use super::{Deps, IpfsActor};
 use crate::causes::with_causes;
+use crate::content::members::DagPath;
 use crate::content::outside::Missed;
 use crate::content::tiers::Purpose;
 use crate::content::tiers::sources::{Found, Wanted};
 use crate::ports::{WorkLane, work};
+use crate::shared::Shared;
 use crate::supervision::{Answer, Ctx};
 
 /// A reader asks for blocks, from wherever they are. The first one is needed, the others soon.
@@ -25,7 +29,11 @@ pub struct FindBlocks {
     /// Which, the needed one first.
     pub cids: Vec<Cid>,
     /// Members that probably have them, best first.
-    pub sources: Vec<NodeId>,
+    pub sources: Shared<Vec<NodeId>>,
+    /// A path that the only one of them is on. Its later blocks may come too.
+    pub path: Option<DagPath>,
+    /// Those that it denies are neither returned nor cached.
+    pub denylist: Option<Arc<Denylist>>,
     /// For whom.
     pub purpose: Purpose,
     /// The last tier to ask.
@@ -166,7 +174,7 @@ impl Deps {
 
     /// Looks here, and then elsewhere until the first block is there.
     async fn search(&self, find: FindBlocks, config: Config) -> Result<Search, FindError> {
-        let FindBlocks { cids, sources: holders, purpose, farthest } = &find;
+        let FindBlocks { cids, sources: holders, path, denylist, purpose, farthest } = &find;
         let needed = cids.first().copied();
         let cids = cids.iter().copied().filter(|cid| verifiable(cid).is_ok()).collect();
         let (found, mut missing) = self.stored(cids).await?;
@@ -191,8 +199,15 @@ impl Deps {
             {
                 break;
             }
-            let finding = source.find(Wanted { cids: &missing, holders, config, purpose });
-            let Found { blocks, asked, missed } = finding.await.map_err(|_| FindError::Stopping)?;
+            let finding = source.find(Wanted {
+                cids: &missing,
+                holders,
+                path: path.as_ref(),
+                config,
+                purpose,
+            });
+            let Found { mut blocks, asked, missed } =
+                finding.await.map_err(|_| FindError::Stopping)?;
             match tier {
                 Tier::Members => search.members = asked,
                 Tier::Remote => {
@@ -202,6 +217,9 @@ impl Deps {
                 }
                 Tier::Memory | Tier::Disk => {}
             }
+            blocks.retain(|(cid, _)| {
+                Some(*cid) == needed || denylist.as_ref().is_none_or(|it| !it.denies(cid))
+            });
             self.tiers.came(tier, &blocks, purpose);
             let came: BTreeSet<&Cid> = blocks.iter().map(|(cid, _)| cid).collect();
             missing.retain(|cid| !came.contains(cid));
@@ -219,9 +237,12 @@ impl Deps {
         }
         let blocks = self.blocks.clone();
         let job = move || {
-            let (mut found, mut missing) = (Vec::new(), Vec::new());
+            let (mut found, mut missing, mut found_bytes) = (Vec::new(), Vec::new(), 0);
             for cid in cids {
-                match stored(&blocks, cid)? {
+                if found_bytes >= FOUND_BYTES_MAX {
+                    break;
+                }
+                match stored(&blocks, cid)?.inspect(|it| found_bytes += it.len()) {
                     Some(bytes) => found.push((cid, bytes)),
                     None => missing.push(cid),
                 }

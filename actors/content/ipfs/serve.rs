@@ -2,12 +2,15 @@
 
 use actix::{Handler, Message};
 use bytes::Bytes;
-use ipfs_kit_content::cid::Cid;
+use ipfs_kit_content::cid::{Cid, Codec, identity_data};
+use ipfs_kit_content::limits::MAX_RESOLVE_DEPTH;
+use ipfs_kit_content::read::PathWalk;
 use ipfs_kit_core::limits;
 use ipfs_kit_core::proto::{Response, proof_of};
 use ipfs_kit_store::blocks::{BlockStore, GetError};
 
 use super::IpfsActor;
+use crate::content::members::DagPath;
 use crate::ports::{WorkLane, work};
 use crate::supervision::{Answer, Ctx};
 
@@ -17,6 +20,8 @@ use crate::supervision::{Answer, Ctx};
 pub struct ServeBlocks {
     /// Which.
     pub cids: Vec<ipfs_kit_core::id::Cid>,
+    /// For a single block: the blocks after it on this path are sent too.
+    pub path: Option<DagPath>,
 }
 
 /// A member asks which blocks are here.
@@ -43,12 +48,24 @@ impl Handler<ServeBlocks> for IpfsActor {
     fn handle(&mut self, ask: ServeBlocks, _: &mut Ctx<Self>) -> Self::Result {
         let (blocks, executor) = (self.deps.blocks.clone(), self.deps.executor.clone());
         Answer::later("serve-blocks", async move {
-            if ask.cids.len() > limits::BLOCKS_PER_REQUEST_MAX {
+            if ask.cids.len() > limits::BLOCKS_PER_REQUEST_MAX
+                || ask.path.as_ref().is_some_and(|it| it.1.len() > MAX_RESOLVE_DEPTH)
+            {
                 return Response::Refused { reason: "too many blocks at once".into() };
             }
-            let job = move || collect(&blocks, &ask.cids);
+            let job = move || {
+                let Some(path) = ask.path else {
+                    return collect(&blocks, &ask.cids).map(Response::Blocks);
+                };
+                let mut cids = ask.cids;
+                let rest =
+                    blocks_of_path(&blocks, &path).into_iter().skip_while(|it| !cids.contains(it));
+                cids.extend(Vec::from_iter(rest.skip(1).take(limits::BLOCKS_PER_REQUEST_MAX - 1)));
+                let found = collect(&blocks, &cids)?.into_iter().map_while(|it| it);
+                Ok(Response::Path(cids.into_iter().zip(found).collect()))
+            };
             match work(&*executor, WorkLane::Bulk, job).await {
-                Ok(Ok(found)) => Response::Blocks(found),
+                Ok(Ok(found)) => found,
                 Ok(Err(reason)) => Response::Unavailable { reason },
                 Err(error) => Response::Unavailable { reason: error.to_string() },
             }
@@ -90,6 +107,25 @@ pub fn prove(
         Err(GetError::Disk(error)) => Err(error.to_string()),
     });
     proof.collect()
+}
+
+/// As far as it can be followed here. The receiver follows it too, and reports what is wrong with it.
+fn blocks_of_path(blocks: &BlockStore, (root, names): &DagPath) -> Vec<ipfs_kit_core::id::Cid> {
+    let (mut walk, mut cids) = (PathWalk::new(root.to_cid(), names), Vec::new());
+    let mut read_bytes = 0;
+    loop {
+        let cid = walk.needed();
+        let block = identity_data(&cid).or_else(|| {
+            cids.push(cid.into());
+            (Codec::of(&cid) != Some(Codec::Raw)).then(|| blocks.get_unverified(cid).ok())??
+        });
+        read_bytes += block.as_ref().map_or(0, Bytes::len);
+        if read_bytes > 2 * limits::BLOCKS_ANSWER_BYTES_MAX
+            || !block.is_some_and(|block| matches!(walk.visit(block), Ok(None)))
+        {
+            return cids;
+        }
+    }
 }
 
 /// Blocks in the order asked, until the answer is full; the rest is asked again.

@@ -8,8 +8,9 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::walk::DagWalk;
+use ipfs_kit_core::content::fetch::FOUND_BYTES_MAX;
 use ipfs_kit_store::blocks::BlockStore;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::api::Failure;
 use crate::content::fetched::{
@@ -24,6 +25,7 @@ use crate::shared::Shared;
 const IDLE_SESSIONS_MAX: usize = 8;
 /// How long a read waits for each further block once it has the one that it needs.
 const GRACE: Duration = Duration::from_millis(250);
+const GRACE_TOTAL: Duration = Duration::from_secs(2);
 /// The range of the number of blocks that a DAG's transfer wants at once.
 const WINDOW_MIN: usize = 8;
 const WINDOW_MAX: usize = 1024;
@@ -56,13 +58,20 @@ impl Bitswap {
     async fn read(&self, cids: Vec<Cid>, found: &mut Vec<(Cid, Bytes)>) -> Result<(), Failure> {
         let needed = cids.first().copied();
         let mut session = self.session_for(cids).await?;
-        let mut patience = self.timeout;
+        let (mut until, mut found_bytes) = (None::<Instant>, 0);
         while session.outstanding() > 0 {
+            let patience = until.map_or(self.timeout, |until| GRACE.min(until - Instant::now()));
             let Ok(block) = timeout(patience, session.next()).await else { return Ok(()) };
             let (cid, bytes) = block?;
             if Some(cid) == needed {
-                patience = GRACE;
+                until = Some(Instant::now() + GRACE_TOTAL);
+            } else if found_bytes >= FOUND_BYTES_MAX {
+                if until.is_some() {
+                    return Ok(());
+                }
+                continue;
             }
+            found_bytes += bytes.len();
             // The cache must not hold the swarm's receive memory.
             found.push((cid, Bytes::copy_from_slice(&bytes)));
         }

@@ -14,7 +14,7 @@ use ipfs_kit_content::walk::DagWalk;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::content::fetched::{LEAVES, TransferError, Transferred, invalid, sync, walk_present};
-use crate::content::gateways::{Destination, Gateways};
+use crate::content::gateways::{Destination, Gateways, REQUESTS_MAX};
 use crate::ports::{Gateway, HttpProviders, WorkLane, work};
 use crate::shared::Shared;
 
@@ -90,7 +90,7 @@ impl Providers {
         };
         let mut found = vec![(first, bytes)];
         let mut others = FuturesUnordered::new();
-        for cid in cids.into_iter().skip(1) {
+        for cid in cids.into_iter().take(REQUESTS_MAX).skip(1) {
             others.push(provider.block(cid));
         }
         while let Ok(Some(block)) = timeout(GRACE, others.next()).await {

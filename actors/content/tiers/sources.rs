@@ -7,25 +7,30 @@ use futures_util::future::{FutureExt, LocalBoxFuture, try_join_all};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::cache::figures::Tier;
-use ipfs_kit_core::content::fetch::{Asked, Config, Next};
+use ipfs_kit_core::content::fetch::{Asked, Config, FOUND_BYTES_MAX, Next};
 use ipfs_kit_core::id::NodeId;
 
 use super::{Purpose, Tiers};
-use crate::content::members::{Members, Reply, check, with_unknown};
+use crate::content::members::{DagPath, Members, Reply, check, with_unknown};
 use crate::content::outside::remotes::{FromRemotes, Remotes};
 use crate::content::outside::{Missed, Outside};
 use crate::ports::{Executor, WorkDropped, WorkLane, work};
+use crate::shared::Shared;
 
 /// Files that one job reads, one after the other; a disk is faster with several jobs side by side.
 const READ_AT_ONCE: usize = 32;
+/// From this size on, verifying a response would hold up the actors.
+const HASHED_APART_BYTES: usize = 128 << 10;
 
 /// What a tier is asked for.
 #[derive(Clone, Copy)]
 pub struct Wanted<'a> {
     /// The first one is needed, the others soon.
     pub cids: &'a [Cid],
-    /// Members that probably have them, best first.
-    pub holders: &'a [NodeId],
+    /// Members that probably have them, best first. The one that has them moves to the front.
+    pub holders: &'a Shared<Vec<NodeId>>,
+    /// A path that the only one of them is on.
+    pub path: Option<&'a DagPath>,
     /// How much effort they are worth.
     pub config: Config,
     /// For whom.
@@ -65,10 +70,10 @@ pub fn all(
     members: Option<Members>,
     outside: Outside,
 ) -> Vec<Box<dyn Source>> {
-    let disk = OnDisk { tiers: Arc::clone(tiers), executor };
+    let disk = OnDisk { tiers: Arc::clone(tiers), executor: Arc::clone(&executor) };
     let mut all: Vec<Box<dyn Source>> = vec![Box::new(InMemory(Arc::clone(tiers))), Box::new(disk)];
     if let Some(members) = members {
-        all.push(Box::new(members));
+        all.push(Box::new(OnMembers { members, executor }));
     }
     all.push(Box::new(outside.remotes.clone()));
     if outside.has_public_source() {
@@ -104,8 +109,13 @@ impl Source for OnDisk {
     fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
         Box::pin(async move {
             let disk = &self.tiers.disk;
-            let is_there = |cid: &Cid| disk.entry(&cid.into()).is_some();
-            let there: Vec<Cid> = wanted.cids.iter().copied().filter(is_there).collect();
+            let (mut there, mut bytes) = (Vec::new(), 0);
+            for cid in wanted.cids {
+                if let Some(entry) = disk.entry(&cid.into()).filter(|_| bytes < FOUND_BYTES_MAX) {
+                    bytes += entry.len_bytes as usize;
+                    there.push(*cid);
+                }
+            }
             let read = |cids: &[Cid]| {
                 let (disk, cids) = (Arc::clone(disk), cids.to_vec());
                 let get = move |cid: Cid| Some((cid, disk.get(&cid.into())?));
@@ -118,32 +128,55 @@ impl Source for OnDisk {
     }
 }
 
-impl Source for Members {
+struct OnMembers {
+    members: Members,
+    executor: Arc<dyn Executor>,
+}
+
+impl Source for OnMembers {
     fn tier(&self) -> Tier {
         Tier::Members
     }
 
     fn find<'a>(&'a self, wanted: Wanted<'a>) -> Finding<'a> {
-        ask_members(self, wanted).map(Ok).boxed_local()
+        ask_members(&self.members, &*self.executor, wanted).boxed_local()
     }
 }
 
 /// Does what the fetch wants, until the needed block is there or nobody is left.
-async fn ask_members(members: &Members, wanted: Wanted<'_>) -> Found {
+pub(crate) async fn ask_members(
+    members: &Members,
+    executor: &dyn Executor,
+    wanted: Wanted<'_>,
+) -> Result<Found, WorkDropped> {
     let knows_all = members.known().await;
-    let mut fetch = members.fetch(wanted.config, wanted.holders);
+    let mut fetch = members.fetch(wanted.config, &wanted.holders.read(Vec::clone));
     fetch.want(wanted.cids.to_vec());
     let (mut found, mut under_way) = (Found::default(), FuturesUnordered::new());
     while !found.blocks.iter().any(|(cid, _)| Some(cid) == wanted.cids.first()) {
         match members.next(&mut fetch, false) {
             Next::Ask(questions) => {
-                under_way.extend(questions.into_iter().map(|question| members.ask(question)));
+                under_way.extend(
+                    questions.into_iter().map(|question| members.ask(question, wanted.path)),
+                );
             }
             Next::Wait => match under_way.next().await {
                 Some((question, Ok(Reply::Has(has)))) => fetch.said(&question, &has),
                 Some((question, Ok(Reply::Blocks(blocks)))) => {
-                    let (came, given) = check(question.node, question.blocks, blocks);
-                    fetch.gave(question.node, given);
+                    let (node, bytes) =
+                        (question.node, blocks.iter().flatten().map(Bytes::len).sum::<usize>());
+                    let job = move || check(node, question.blocks, blocks);
+                    let (came, given) = match bytes < HASHED_APART_BYTES {
+                        true => job(),
+                        false => work(executor, WorkLane::Bulk, job).await?,
+                    };
+                    if !came.is_empty() {
+                        wanted.holders.write(|all| {
+                            all.retain(|other| *other != node);
+                            all.insert(0, node);
+                        });
+                    }
+                    fetch.gave(node, given);
                     found.blocks.extend(came);
                 }
                 Some((question, Err(reason))) => {
@@ -153,13 +186,13 @@ async fn ask_members(members: &Members, wanted: Wanted<'_>) -> Found {
                 None => break,
             },
             Next::Nobody { members: asked, .. } => {
-                return Found { asked: with_unknown(asked, knows_all), ..found };
+                return Ok(Found { asked: with_unknown(asked, knows_all), ..found });
             }
             // That is the next tier.
             Next::Outside(_) => break,
         }
     }
-    found
+    Ok(found)
 }
 
 impl Source for Remotes {

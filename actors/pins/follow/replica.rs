@@ -19,10 +19,10 @@ use crate::content::guard::{Guard, Whole};
 use crate::content::holdings::Holdings;
 use crate::content::pace::Purpose;
 use crate::content::tiers;
-use crate::content::tiers::sources::{Source, Wanted};
+use crate::content::tiers::sources::{Wanted, ask_members};
 use crate::content::transfer::Transfer;
 use crate::ports::{WorkLane, work};
-use crate::shared::SharedView;
+use crate::shared::{Shared, SharedView};
 
 /// Also how long a fetch that has received nothing keeps its slot.
 const WATCH_INTERVAL: Duration = Duration::from_millis(125);
@@ -146,11 +146,12 @@ async fn stated_bytes(transfer: &Transfer, directory: cid::Cid, holders: &[NodeI
         _ => {
             let wanted = Wanted {
                 cids: &[directory],
-                holders,
+                holders: &Shared::new(holders.to_vec()),
+                path: None,
                 config: Config::COPY,
                 purpose: &tiers::Purpose::Warm,
             };
-            transfer.members.find(wanted).await.ok()?.blocks.pop()?.1
+            ask_members(&transfer.members, &*transfer.executor, wanted).await.ok()?.blocks.pop()?.1
         }
     };
     let sizes = dag_pb::decode(&block).ok()?.links.into_iter().filter_map(|link| link.tsize);

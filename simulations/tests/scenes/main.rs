@@ -27,6 +27,7 @@ mod rebalance;
 mod remotes;
 mod removed;
 mod rights;
+mod round_trips;
 mod silent;
 #[cfg(test)]
 mod standalone;

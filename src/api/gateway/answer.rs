@@ -182,6 +182,7 @@ impl Gateway {
             root: target.root,
             is_excepted: target.is_excepted,
             last: None,
+            ahead: None,
         };
         let mut request = Resolving { asked, content_path, target, source };
         let has_rules = request.asked.site != Site::Path && negotiated.format.is_none();

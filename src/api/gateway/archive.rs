@@ -7,7 +7,7 @@ use ipfs_kit_client::tarball::{self, EntryKind as Kind};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::name;
-use ipfs_kit_content::read::{DirectoryCursor, DirectoryEntry, Resolved};
+use ipfs_kit_content::read::{DirectoryCursor, DirectoryEntry, Extent, Resolved};
 use ipfs_kit_model::limits::TREE_DEPTH_MAX;
 
 use crate::asked::Asked;
@@ -36,7 +36,7 @@ struct Archive {
 pub async fn send(
     asked: &Asked<'_>,
     mut reply: Reply,
-    source: Source,
+    mut source: Source,
     root: Cid,
 ) -> Result<Response, Refusal> {
     reply.cacheable(format!("W/\"{root}.x-tar\""));
@@ -44,6 +44,7 @@ pub async fn send(
     if reply.is_known(asked)? {
         return Ok(reply.not_modified());
     }
+    source.read_ahead(root, Extent::ALL, false);
     let mut archive = Archive {
         source,
         open: Vec::new(),

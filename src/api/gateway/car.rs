@@ -7,14 +7,14 @@ use bytes::Bytes;
 use ipfs_kit_content::car;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::hash::sha2_256;
-use ipfs_kit_content::read::{BlockRange, ByteSpan, Scope, Selection, Terminal};
+use ipfs_kit_content::read::{BlockRange, ByteSpan, Extent, Scope, Selection, Terminal};
 
 use crate::asked::Asked;
 use crate::format::{Format, Negotiated};
 use crate::names::Target;
 use crate::refusal::Refusal;
 use crate::reply::{self, PIECE_BYTES, Pieces, Reply};
-use crate::source::{LOOK_AHEAD, Source};
+use crate::source::Source;
 use crate::spans::Span;
 
 /// What a request wants in its CAR.
@@ -62,8 +62,8 @@ impl Wanted {
 struct Sections {
     source: Source,
     selection: Selection,
-    /// Blocks that came before their turn.
-    ahead: Vec<(Cid, Bytes)>,
+    /// Where the path ends and what is selected there, until it is reached.
+    end: Option<(Cid, Wanted)>,
     /// What is written and not sent yet.
     small: Vec<u8>,
     /// A block that follows it, and is too large to be copied.
@@ -95,31 +95,21 @@ pub async fn send(
     let small = car::header(&[end.cid]).map_err(|error| Refusal::unusable(error.to_string()))?;
     let selection =
         Selection::new(end, wanted.scope, wanted.has_duplicates, source.reader.new_visited());
-    let sections = Sections { source, selection, ahead: Vec::new(), small, large: Span::EMPTY };
+    let sections =
+        Sections { source, selection, end: Some((end.cid, wanted)), small, large: Span::EMPTY };
     Ok(reply.send(StatusCode::OK, reply::stream(sections).await?))
 }
 
 impl Sections {
-    async fn block(&mut self, cid: Cid) -> Result<Bytes, Refusal> {
-        let position =
-            |ahead: &[(Cid, Bytes)], cid| ahead.iter().position(|(known, _)| *known == cid);
-        if position(&self.ahead, cid).is_none() {
-            let is_new = |cid: &Cid| position(&self.ahead, *cid).is_none();
-            let upcoming = self.selection.upcoming().take(LOOK_AHEAD).filter(is_new).collect();
-            self.ahead.drain(..self.ahead.len().saturating_sub(LOOK_AHEAD));
-            self.ahead.extend(self.source.find(upcoming).await?);
-        }
-        let at = position(&self.ahead, cid)
-            .ok_or_else(|| Refusal::unusable(format!("{cid} was not read")))?;
-        Ok(self.ahead.remove(at).1)
-    }
-
     /// Writes the next block of the selection, unless it is a duplicate.
     async fn write(&mut self, cid: Cid) -> Result<(), Refusal> {
+        if let Some((_, wanted)) = self.end.take_if(|it| it.0 == cid) {
+            self.source.read_ahead(cid, Extent::Selected(wanted.scope), !wanted.has_duplicates);
+        }
         let whole = |len| BlockRange { cid, range: 0..len };
         let leaf = self.source.large_leaf(&cid);
         // A leaf has no links, so the selection does not need its bytes.
-        let block = if leaf.is_some() { Bytes::new() } else { self.block(cid).await? };
+        let block = if leaf.is_some() { Bytes::new() } else { self.source.block(cid).await? };
         if self.selection.visit(&block)? {
             let len = leaf.unwrap_or(block.len());
             self.small.extend(car::section_head(&cid, len));

@@ -211,7 +211,7 @@ impl Pieces for Parts {
                 return Ok(piece);
             }
             self.parts.pop_front();
-            self.reading = None;
+            (self.reading, self.source.ahead) = (None, None);
         }
         Ok(None)
     }

@@ -8,15 +8,12 @@ use axum::http::StatusCode;
 use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::deny::Denylist;
-use ipfs_kit_content::read::{Cursor, FileCursor, PathWalk, Step, Terminal};
-use ipfs_kit_interface::{CHUNK_BYTES, Failure, Reach, Reader};
+use ipfs_kit_content::read::{Cursor, Extent, FileCursor, Lookahead, PathWalk, Step, Terminal};
+use ipfs_kit_interface::{CHUNK_BYTES, Failure, Reach, ReadAhead, Reader};
 
 use crate::buffers::Buffers;
 use crate::media_type::Sniffed;
 use crate::refusal::Refusal;
-
-/// Blocks that are requested from another member at once. A slow client keeps them in memory.
-pub const LOOK_AHEAD: usize = 4;
 
 /// See the module.
 #[derive(Clone)]
@@ -31,9 +28,21 @@ pub struct Source {
     pub is_excepted: bool,
     /// The last block of the path, which is not read again.
     pub last: Option<(Cid, Bytes)>,
+    /// See [`Source::read_ahead`].
+    pub ahead: Option<Arc<dyn ReadAhead>>,
 }
 
 impl Source {
+    /// From now on, blocks are read in depth-first order below `top`.
+    pub fn read_ahead(&mut self, top: Cid, extent: Extent, is_distinct: bool) {
+        let mut ahead = Lookahead::new(top, extent).distinct(is_distinct);
+        self.last
+            .iter()
+            .filter(|(cid, _)| *cid == top)
+            .for_each(|(_, block)| ahead.pass(top, block));
+        self.ahead = Some(Arc::clone(&self.reader).read_ahead(self.root, ahead, self.reach));
+    }
+
     /// The first of these blocks, and perhaps others of them.
     pub async fn find(&self, mut cids: Vec<Cid>) -> Result<Vec<(Cid, Bytes)>, Refusal> {
         // A request that finds everything in memory never waits, and has to let others have its thread.
@@ -48,10 +57,13 @@ impl Source {
         if cids.first() != Some(&first) {
             return Err(Refusal::denied(&first));
         }
+        if let Some(ahead) = &self.ahead {
+            return Ok(vec![(first, self.in_time(first, ahead.block(first)).await?)]);
+        }
         if let Some(block) = self.reader.at_hand(&first) {
             return Ok(vec![(first, block)]);
         }
-        self.in_time(first, self.reader.find(self.root, cids, self.reach)).await
+        self.in_time(first, self.reader.find(self.root, Vec::new(), cids, self.reach)).await
     }
 
     fn allows(&self, denylist: &Denylist, cid: &Cid) -> bool {
@@ -98,12 +110,18 @@ impl Source {
     pub async fn follow(&mut self, root: Cid, names: &[Vec<u8>]) -> Result<Terminal, Refusal> {
         let (mut walk, denylist) = (PathWalk::new(root, names), self.reader.denylist()?);
         self.reader.note_read(&root);
+        let mut found = Vec::from_iter(self.last.clone());
         loop {
             tokio::task::consume_budget().await;
             let cid = walk.needed();
-            let block = match self.allows(&denylist, &cid).then(|| self.reader.at_hand(&cid)) {
-                Some(Some(block)) => block,
-                _ => Box::pin(self.block(cid)).await?,
+            if !self.allows(&denylist, &cid) {
+                return Err(Refusal::denied(&cid));
+            }
+            let known = found.iter().find(|it| it.0 == cid).map(|it| it.1.clone());
+            let Some(block) = known.or_else(|| self.reader.at_hand(&cid)) else {
+                let find = self.reader.find(root, names.to_vec(), vec![cid], self.reach);
+                found = Box::pin(self.in_time(cid, find)).await?;
+                continue;
             };
             if let Some(end) = walk.visit(block)? {
                 self.last = Some((end.cid, end.block.clone()));

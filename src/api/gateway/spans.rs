@@ -4,13 +4,13 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use ipfs_kit_content::cid::Cid;
-use ipfs_kit_content::read::{BlockRange, Cursor, FileCursor, Step};
+use ipfs_kit_content::read::{BlockRange, Cursor, Extent, FileCursor, Step};
 use ipfs_kit_interface::CHUNK_BYTES;
 
 use crate::refusal::Refusal;
-use crate::source::{LOOK_AHEAD, Source};
+use crate::source::Source;
 
-/// A cursor lists all the links in its range, so a file is read through one cursor for each window of this size.
+/// A cursor lists all the links in its range, so a stored file is read through one cursor for each window of this size.
 const WINDOW_BYTES: u64 = 32 << 20;
 
 /// Bytes of one block.
@@ -63,21 +63,15 @@ impl Span {
 /// A range of a file.
 pub struct FileBytes {
     file: Cid,
-    cursor: FileCursor,
-    /// What follows the cursor's window.
+    cursor: Option<FileCursor>,
+    /// What the cursor has not given out yet.
     rest: Range<u64>,
     span: Span,
 }
 
-/// A cursor over the first window of `rest`, which is shortened by it.
-fn window(file: Cid, rest: &mut Range<u64>) -> FileCursor {
-    let end = (rest.start - rest.start % WINDOW_BYTES).saturating_add(WINDOW_BYTES).min(rest.end);
-    FileCursor::with_look_ahead(file, std::mem::replace(&mut rest.start, end)..end, LOOK_AHEAD)
-}
-
 impl FileBytes {
-    pub fn new(file: Cid, mut range: Range<u64>) -> Self {
-        Self { file, cursor: window(file, &mut range), rest: range, span: Span::EMPTY }
+    pub fn new(file: Cid, range: Range<u64>) -> Self {
+        Self { file, cursor: None, rest: range, span: Span::EMPTY }
     }
 
     /// The next piece, or `None` at the end.
@@ -87,29 +81,40 @@ impl FileBytes {
                 source.last = None;
                 return Ok(Some(piece));
             }
-            match self.cursor.step()? {
+            let Range { start, mut end } = self.rest;
+            if source.ahead.is_none() {
+                end = end.min((start - start % WINDOW_BYTES).saturating_add(WINDOW_BYTES));
+            }
+            let cursor = self
+                .cursor
+                .get_or_insert_with(|| FileCursor::with_look_ahead(self.file, start..end, 1));
+            let is_stored =
+                |cid: &Cid, len| source.large_leaf(cid).is_some_and(|it| it as u64 == len);
+            match cursor.step()? {
                 Step::Data(bytes) => {
-                    self.span = Span::of(source, self.cursor.origin(), bytes);
+                    self.span = Span::of(source, cursor.origin(), bytes);
                     if matches!(self.span, Span::Stored(_)) {
-                        self.cursor.forget_origin();
+                        cursor.forget_origin();
                     }
                 }
-                Step::Done if self.rest.is_empty() => return Ok(None),
-                Step::Done => self.cursor = window(self.file, &mut self.rest),
-                Step::Need(cids) => self.provide(source, cids).await?,
+                Step::Done if start >= self.rest.end.min(cursor.size_bytes().unwrap_or(0)) => {
+                    return Ok(None);
+                }
+                Step::Done => self.cursor = None,
+                Step::Need(cids) => match (cursor.take_leaf_if(is_stored), cids[0]) {
+                    (Some(leaf), _) => self.span = Span::Stored(leaf),
+                    (None, cid)
+                        if source.ahead.is_none()
+                            && cid != self.file
+                            && source.reader.stored_len(&cid).is_none() =>
+                    {
+                        source.read_ahead(self.file, Extent::bytes(&self.rest), false);
+                        self.cursor = None;
+                    }
+                    (None, cid) => cursor.provide(cid, source.block(cid).await?)?,
+                },
             }
+            self.rest.start += self.span.len() as u64;
         }
-    }
-
-    async fn provide(&mut self, source: &Source, cids: Vec<Cid>) -> Result<(), Refusal> {
-        let is_stored = |cid: &Cid, len| source.large_leaf(cid).is_some_and(|it| it as u64 == len);
-        if let Some(leaf) = self.cursor.take_leaf_if(is_stored) {
-            self.span = Span::Stored(leaf);
-            return Ok(());
-        }
-        for (cid, block) in source.find(cids).await? {
-            self.cursor.provide(cid, block)?;
-        }
-        Ok(())
     }
 }

@@ -20,8 +20,6 @@ pub struct FileCursor {
     root: Cid,
     range: Range<u64>,
     look_ahead: usize,
-    /// By how many blocks the end of the look-ahead moves at a time.
-    batch: usize,
     inbox: Inbox,
     /// What is still to come, the next one last.
     pending: Vec<Part>,
@@ -50,7 +48,7 @@ struct Part {
 
 /// What comes next, as far as the content between here and there can be in memory: an inner node stands
 /// for more than that, so its neighbours don't take the places of what is below it.
-fn upcoming(pending: &[Part], look_ahead: usize, batch: usize) -> impl Iterator<Item = Cid> {
+fn upcoming(pending: &[Part], look_ahead: usize) -> impl Iterator<Item = Cid> {
     let bound_bytes = (look_ahead as u64).saturating_mul(MAX_BLOCK_LEN_BYTES as u64);
     let mut before_bytes = 0_u64;
     let near = move |part: &&Part| {
@@ -58,7 +56,7 @@ fn upcoming(pending: &[Part], look_ahead: usize, batch: usize) -> impl Iterator<
         before_bytes = before_bytes.saturating_add(part.len_bytes.unwrap_or(0));
         is_near
     };
-    let beyond = pending.len().saturating_sub(look_ahead.max(1)).next_multiple_of(batch);
+    let beyond = pending.len().saturating_sub(look_ahead.max(1));
     pending.iter().skip(beyond).rev().take_while(near).map(|part| part.cid)
 }
 
@@ -75,13 +73,7 @@ impl FileCursor {
         let inbox = Inbox::new(look_ahead);
         let origin = BlockRange { cid: root, range: 0..0 };
         let pending = vec![part];
-        Self { root, range, look_ahead, batch: 1, inbox, pending, size_bytes: None, origin }
-    }
-
-    /// Asks for further blocks `batch` at a time, and not for one after each item, so that they can share a request.
-    #[must_use]
-    pub fn in_batches(self, batch: usize) -> Self {
-        Self { batch: batch.min(self.look_ahead).max(1), ..self }
+        Self { root, range, look_ahead, inbox, pending, size_bytes: None, origin }
     }
 
     /// Where the last item came from, for a caller that drops it and reads it again later.
@@ -110,12 +102,6 @@ impl FileCursor {
     /// Bytes of the whole file; known once the root block was read.
     pub const fn size_bytes(&self) -> Option<u64> {
         self.size_bytes
-    }
-
-    /// Blocks that are needed soon and were not asked for yet, in the order of need. Whoever fetches them
-    /// while items are taken keeps the cursor from waiting; they may be provided in any order.
-    pub fn look_ahead(&mut self) -> Vec<Cid> {
-        self.inbox.want_more(upcoming(&self.pending, self.look_ahead, self.batch))
     }
 
     /// Reads one part: gives the bytes it contributes itself and notes its children.
@@ -208,7 +194,7 @@ impl Cursor for FileCursor {
         loop {
             let Some(part) = self.pending.last().copied() else { return Ok(Step::Done) };
             let Some(block) = self.inbox.take(&part.cid) else {
-                let upcoming = upcoming(&self.pending, self.look_ahead, self.batch);
+                let upcoming = upcoming(&self.pending, self.look_ahead);
                 return Ok(Step::Need(self.inbox.want(upcoming)));
             };
             self.pending.pop();

@@ -53,13 +53,23 @@ impl ByteSpan {
 
 /// What to select below a block.
 #[derive(Clone, Debug)]
-enum Below {
+pub(super) enum Below {
     Nothing,
     All,
     Entity(ByteSpan),
     /// These bytes of the part of a file that the block stands for.
     Bytes(Range<u64>),
     Shards(Place),
+}
+
+impl From<Scope> for Below {
+    fn from(scope: Scope) -> Self {
+        match scope {
+            Scope::Block => Self::Nothing,
+            Scope::Entity(span) => Self::Entity(span),
+            Scope::All => Self::All,
+        }
+    }
 }
 
 /// The blocks of a request, in order. Ask for [`Selection::upcoming`], and hand the first to [`Selection::visit`].
@@ -75,17 +85,12 @@ pub struct Selection {
 impl Selection {
     /// Selects the blocks of a path, and `scope` at its end.
     pub fn new(path: &Terminal, scope: Scope, has_duplicates: bool, visited: Visited) -> Self {
-        let below = match scope {
-            Scope::Block => Below::Nothing,
-            Scope::Entity(span) => Below::Entity(span),
-            Scope::All => Below::All,
-        };
         let passed = path.passed.iter().map(|cid| (*cid, Below::Nothing));
         let mut frontier = Frontier::default();
         // Only the last of these has links to follow, so none is dropped, and their parent is never read.
         frontier.push(
             (path.cid, Below::Nothing),
-            passed.chain([(path.cid, below)]).collect(),
+            passed.chain([(path.cid, scope.into())]).collect(),
             None,
         );
         Self { next: frontier.pop(), frontier, visited, has_duplicates }
@@ -137,7 +142,11 @@ impl Selection {
     }
 }
 
-fn children(cid: Cid, block: &[u8], below: Below) -> Result<Vec<(Cid, Below)>, ReadError> {
+pub(super) fn children(
+    cid: Cid,
+    block: &[u8],
+    below: Below,
+) -> Result<Vec<(Cid, Below)>, ReadError> {
     if let Below::All = below {
         let all = links(&cid, block).map_err(|error| ReadError::undecodable(cid, &error))?;
         return Ok(all.into_iter().map(|cid| (cid, Below::All)).collect());

@@ -2,6 +2,7 @@
 
 mod directories;
 mod files;
+mod lookahead;
 mod paths;
 mod selections;
 mod trees;

@@ -27,7 +27,7 @@ mod messages;
 #[cfg(test)]
 mod tests;
 
-pub use messages::{Asked, Config, Facts, Given, Kind, Next, Question, TOLD_MS};
+pub use messages::{Asked, Config, FOUND_BYTES_MAX, Facts, Given, Kind, Next, Question, TOLD_MS};
 
 /// Questions in a row that a member may leave without an answer. One that was restarted is silent to the first, which waits
 /// on the dead connection; that may break only under the second.
@@ -71,6 +71,8 @@ pub struct Fetch {
     /// How many of the first blocks had no source a moment ago. Whoever goes without hundreds of blocks, one after the
     /// other, would otherwise look at all of them again for each.
     sourceless: usize,
+    /// How many blocks an answer probably has room for.
+    fitting: usize,
 }
 
 impl Fetch {
@@ -87,6 +89,7 @@ impl Fetch {
             haves_pending: 0,
             is_nowhere: false,
             sourceless: 0,
+            fitting: config.blocks_max,
         };
         for node in holders.iter().filter(|node| Some(**node) != me) {
             fetch.source(*node).holds = true;
@@ -153,6 +156,8 @@ impl Fetch {
     /// A member gave what it has of the blocks that it was asked for.
     pub fn gave(&mut self, node: NodeId, given: Given) {
         let Given { came, lacking, has_wrong, left } = given;
+        self.fitting =
+            if left.is_empty() { self.fitting.saturating_add(came) } else { came + lacking.len() };
         self.blocks_pending -= 1;
         let source = self.source(node);
         source.busy -= 1;
@@ -272,7 +277,10 @@ impl Fetch {
     /// The next blocks for a source, as far as it may have them: ever fewer if it gave no answer in time.
     fn ask_for_blocks(&mut self, node: NodeId, facts: &Facts<'_>) -> Question {
         let failures = self.sources.get(&node).map_or(0, |source| source.failures);
-        let blocks_max = (self.config.blocks_max >> (4 * failures).min(16)).max(1);
+        // A question that took all large blocks would leave none for the other connections.
+        let share = self.wanted.len().div_ceil(self.config.questions_max - self.blocks_pending);
+        let share = share.max(self.config.share_min).min(self.fitting);
+        let blocks_max = (self.config.blocks_max >> (4 * failures).min(16)).min(share).max(1);
         let (mut blocks, mut others) = (Vec::new(), Vec::new());
         while blocks.len() < blocks_max
             && others.len() < self.config.blocks_max

@@ -105,6 +105,10 @@ fn each_request_is_for_these_roles() {
         (feed(Scope::MembersOnly), everyone),
         (feed(Scope::Holder(ME)), everyone),
         (feed(Scope::Holder(OTHER)), nobody),
+        (
+            Request::Path { root: cids[0].clone(), names: Vec::new(), from: cids[0].clone() },
+            everyone,
+        ),
         (Request::Blocks { cids: cids.clone() }, everyone),
         (Request::Have { cids }, everyone),
         (Request::StateHashes { root }, masters),

@@ -1,41 +1,31 @@
 //! Every entry at and below a path, depth first.
 //!
-//! A walk goes on in one job for as long as the blocks are here, up to a batch of entries. What is not here it asks
-//! for together with what comes soon after it.
+//! A walk goes on in one job for as long as the blocks are here, up to a batch of entries. From the first block
+//! that is not, the later ones are fetched ahead.
 
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::{Attributes, Failure, WalkEntry, WalkKind, Walked};
 use ipfs_kit_actors::causes::with_causes;
-use ipfs_kit_actors::content::ipfs::read::here::{Advance, advance};
-use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::content::ipfs::read::{Blocks, Error, Fetcher};
 use ipfs_kit_actors::content::ipfs::{FindError, stored};
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
 use ipfs_kit_content::cid::{self, Cid, Codec};
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::name;
 use ipfs_kit_content::read::{
-    Cursor, DirectoryCursor, DirectoryEntry, FileCursor, ReadError, Resolved, Step,
+    Cursor, DirectoryCursor, DirectoryEntry, Extent, FileCursor, Lookahead, ReadError, Resolved,
+    Step,
 };
 use ipfs_kit_core::limits;
 use ipfs_kit_store::blocks::BlockStore;
 
 use crate::content::read_failure;
-
-/// Entries whose root blocks a walk asks for at once.
-const AHEAD: usize = 128;
-
-/// Bytes that it asks for at once, as the directory states them: what one answer holds.
-const AHEAD_BYTES: u64 = limits::BLOCKS_ANSWER_BYTES_MAX as u64;
-
-/// Bytes that it keeps of what others sent, over all open directories.
-const KEPT_BYTES_MAX: usize = 4 * limits::BLOCKS_ANSWER_BYTES_MAX;
 
 /// Entries of one batch.
 const BATCH: usize = 1024;
@@ -49,27 +39,28 @@ const SHOWN_NAMES: usize = 8;
 /// A walk and what it needs to go on.
 pub(crate) struct Walking {
     walk: Walk,
-    blocks: Blocks,
+    fetcher: Fetcher,
     executor: Arc<dyn Executor>,
-    /// Blocks that are not here, the needed one first.
-    lacking: Vec<Cid>,
+    lacking: Option<Cid>,
+    is_fetching: bool,
 }
 
 impl Walking {
+    /// With [`Extent::EntryNodes`], the entries of raw blocks have no bytes and a size of 0.
     pub(super) fn new(
         root: Resolved,
+        extent: Extent,
         here: BlockStore,
         blocks: Blocks,
         executor: Arc<dyn Executor>,
     ) -> Self {
-        let walk = Walk { here, root: Some(root), open: Vec::new(), skips_raw: false };
-        Self { walk, blocks, executor, lacking: Vec::new() }
-    }
-
-    /// Does not read raw blocks, which can only be files. Their entries have no bytes and a size of 0.
-    pub(super) fn skipping_raw_blocks(mut self) -> Self {
-        self.walk.skips_raw = true;
-        self
+        Self {
+            walk: Walk::new(root, extent, here),
+            fetcher: Fetcher::new(blocks),
+            executor,
+            lacking: None,
+            is_fetching: false,
+        }
     }
 
     /// The entries; an error is the last item.
@@ -89,25 +80,28 @@ impl Walking {
     /// Fills a batch; gives nothing back at the end.
     async fn next(mut self, batch: &mut Batch) -> Result<Option<Self>, Error> {
         loop {
-            if let Some(needed) = self.lacking.first().copied() {
-                let came = self.blocks.find(std::mem::take(&mut self.lacking)).await?;
-                self.walk.take_in(needed, came);
+            let mut walk = self.walk;
+            if let Some(cid) = self.lacking {
+                self.is_fetching = true;
+                walk.supply.last =
+                    Some((cid, self.fetcher.block(&mut walk.supply.ahead, cid).await?));
+            } else if self.is_fetching {
+                self.fetcher.advance(&mut walk.supply.ahead);
             }
-            let Self { mut walk, blocks, executor, .. } = self;
             let job = move || {
                 let mut batch = Batch::default();
                 let pause = walk.go_on(&mut batch);
                 (walk, batch, pause)
             };
-            let went = work(&*executor, WorkLane::Bulk, job).await;
+            let went = work(&*self.executor, WorkLane::Bulk, job).await;
             let (walk, went, pause) = went.map_err(|_| FindError::Stopping)?;
             *batch = went;
-            let lacking = match pause? {
+            self.lacking = match pause? {
                 Pause::Ended => return Ok(None),
-                Pause::Full => Vec::new(),
-                Pause::Lacks(cids) => cids,
+                Pause::Full => None,
+                Pause::Lacks(cid) => Some(cid),
             };
-            self = Self { walk, blocks, executor, lacking };
+            self.walk = walk;
             // What there is goes out before anybody is asked.
             if !batch.entries.is_empty() {
                 return Ok(Some(self));
@@ -148,15 +142,33 @@ enum Pause {
     Ended,
     /// The batch is full.
     Full,
-    /// These blocks are not here, and nothing goes on without the first.
-    Lacks(Vec<Cid>),
+    /// This block is not here.
+    Lacks(Cid),
 }
 
 struct Walk {
-    here: BlockStore,
+    supply: Supply,
     root: Option<Resolved>,
     open: Vec<OpenDirectory>,
     skips_raw: bool,
+}
+
+/// The blocks that a walk can have without waiting.
+struct Supply {
+    here: BlockStore,
+    ahead: Lookahead,
+    /// One that `ahead` has given out already.
+    last: Option<(Cid, Bytes)>,
+}
+
+impl Supply {
+    fn block(&mut self, cid: Cid) -> Result<Option<Bytes>, FindError> {
+        let last = self.last.take().filter(|it| it.0 == cid).map(|it| it.1);
+        match last.or_else(|| self.ahead.take(cid)) {
+            None => Ok(stored(&self.here, cid)?.inspect(|block| self.ahead.pass(cid, block))),
+            block => Ok(block),
+        }
+    }
 }
 
 /// The root of an entry, or why the entry is left out.
@@ -165,148 +177,75 @@ type Root = Result<Cid, String>;
 struct OpenDirectory {
     name: Box<[u8]>,
     cursor: DirectoryCursor,
-    ahead: VecDeque<(Box<[u8]>, Root)>,
-    /// Bytes of those ahead, as the directory states them.
-    ahead_bytes: u64,
-    /// Whether more of them are to be looked for before the next one is taken.
-    looks_ahead: bool,
-    /// What others sent for it.
-    came: BTreeMap<Cid, Bytes>,
-    ended: bool,
-    /// Why nobody can say what else is in it.
-    broken: Option<String>,
+    next: Option<DirectoryEntry>,
 }
 
 impl OpenDirectory {
     fn new(name: Box<[u8]>, root: Cid) -> Self {
-        Self {
-            name,
-            cursor: DirectoryCursor::new(root),
-            ahead: VecDeque::new(),
-            ahead_bytes: 0,
-            looks_ahead: true,
-            came: BTreeMap::new(),
-            ended: false,
-            broken: None,
-        }
+        Self { name, cursor: DirectoryCursor::new(root), next: None }
     }
 
-    fn came_bytes(&self) -> usize {
-        self.came.values().map(Bytes::len).sum()
-    }
-
-    /// Sees to it that the next entries are known; gives the blocks that are lacking for it.
-    fn look_ahead(&mut self, here: &BlockStore, is_root: bool) -> Result<Vec<Cid>, Error> {
-        if self.ahead.is_empty() && !self.ended && !self.looks_ahead {
-            (self.looks_ahead, self.ahead_bytes) = (true, 0);
-            self.came.clear();
-        }
-        while self.looks_ahead {
-            let came = &mut self.came;
-            let at_hand =
-                |cid| came.remove(&cid).map_or_else(|| stored(here, cid), |b| Ok(Some(b)));
-            match advance(&mut self.cursor, at_hand) {
-                Ok(Advance::Item(entry)) => {
-                    self.ahead_bytes +=
-                        entry.tsize.unwrap_or(0).min(limits::BLOCK_BYTES_MAX as u64);
-                    let root = root_of(&entry);
-                    self.ahead.push_back((entry.name, root));
-                    self.looks_ahead = self.ahead.len() < AHEAD && self.ahead_bytes < AHEAD_BYTES;
-                }
-                Ok(Advance::Lacks(cids)) => return Ok(cids),
-                Ok(Advance::Done) => (self.ended, self.looks_ahead) = (true, false),
-                // What is beside the folder is none the worse for it.
-                Err(Error::Content(error)) if !is_root => {
-                    self.broken = Some(with_causes(&error));
-                    (self.ended, self.looks_ahead) = (true, false);
-                }
-                Err(error) => return Err(error),
+    /// Finds the next entry if there is one, or returns the block that is lacking for that.
+    fn advance(&mut self, supply: &mut Supply) -> Result<Option<Cid>, Error> {
+        while self.next.is_none() {
+            match self.cursor.step()? {
+                Step::Data(entry) => self.next = Some(entry),
+                Step::Done => break,
+                Step::Need(cids) => match supply.block(cids[0])? {
+                    Some(block) => self.cursor.provide(cids[0], block)?,
+                    None => return Ok(Some(cids[0])),
+                },
             }
         }
-        Ok(Vec::new())
-    }
-
-    /// Those of the root blocks ahead that are not here, each once.
-    fn lacking(&self, here: &BlockStore, skips_raw: bool) -> Vec<Cid> {
-        let mut lacking = Vec::new();
-        let roots = self.ahead.iter().filter_map(|(_, root)| root.as_ref().ok());
-        for cid in roots.filter(|cid| !(skips_raw && is_raw(cid))) {
-            if !self.came.contains_key(cid) && !here.has(*cid) && !lacking.contains(cid) {
-                lacking.push(*cid);
-            }
-        }
-        lacking
+        Ok(None)
     }
 }
 
 impl Walk {
+    fn new(root: Resolved, extent: Extent, here: BlockStore) -> Self {
+        let supply = Supply { here, ahead: Lookahead::new(root.cid, extent), last: None };
+        Self { supply, root: Some(root), open: Vec::new(), skips_raw: extent == Extent::EntryNodes }
+    }
+
     /// Goes on until the batch is full or a block is lacking.
     fn go_on(&mut self, batch: &mut Batch) -> Result<Pause, Error> {
         if let Some(root) = self.root.take() {
             batch.push(Walked::Entry(self.enter(Box::default(), &root, None)));
         }
         while !batch.is_full() {
-            let is_root = self.open.len() == 1;
             let Some(directory) = self.open.last_mut() else { return Ok(Pause::Ended) };
-            let lacking = directory.look_ahead(&self.here, is_root)?;
-            if !lacking.is_empty() {
-                return Ok(Pause::Lacks(lacking));
+            match directory.advance(&mut self.supply) {
+                Ok(Some(cid)) => return Ok(Pause::Lacks(cid)),
+                Ok(None) => check_depth(&self.open)?,
+                // What is beside the folder is none the worse for it.
+                Err(Error::Content(error)) if self.open.len() > 1 => {
+                    let path = self.open.iter().skip(1).map(|open| open.name.to_vec()).collect();
+                    batch.push(Walked::LeftOut { path, reason: with_causes(&error) });
+                }
+                Err(error) => return Err(error),
             }
-            check_depth(&self.open)?;
             let Some(directory) = self.open.last_mut() else { return Ok(Pause::Ended) };
-            let Some((_, root)) = directory.ahead.front() else {
-                match directory.broken.take() {
-                    Some(reason) => {
-                        let path = self.open.iter().skip(1).map(|open| open.name.to_vec());
-                        batch.push(Walked::LeftOut { path: path.collect(), reason });
-                    }
-                    None => drop(self.open.pop()),
+            let looked = match directory.next.as_ref().map(root_of) {
+                None => {
+                    self.open.pop();
+                    continue;
                 }
-                continue;
+                Some(Ok(cid)) if self.skips_raw && is_raw(&cid) => {
+                    look_at(cid, &Bytes::new()).map(|resolved| (resolved, None))
+                }
+                Some(Ok(cid)) => {
+                    let Some(block) = self.supply.block(cid)? else { return Ok(Pause::Lacks(cid)) };
+                    look_at(cid, &block).map(|resolved| (resolved, Some(block)))
+                }
+                Some(Err(reason)) => Err(reason),
             };
-            let looked = match root {
-                Ok(cid) if self.skips_raw && is_raw(cid) => {
-                    look_at(*cid, &Bytes::new()).map(|resolved| (resolved, None))
-                }
-                Ok(cid) => {
-                    // It stays there for the next entry with the same content.
-                    let came = directory.came.get(cid).cloned();
-                    let Some(block) =
-                        came.map_or_else(|| stored(&self.here, *cid), |b| Ok(Some(b)))?
-                    else {
-                        return Ok(Pause::Lacks(directory.lacking(&self.here, self.skips_raw)));
-                    };
-                    look_at(*cid, &block).map(|resolved| (resolved, Some(block)))
-                }
-                Err(reason) => Err(reason.clone()),
-            };
-            let Some((name, _)) = directory.ahead.pop_front() else { continue };
+            let Some(DirectoryEntry { name, .. }) = directory.next.take() else { continue };
             batch.push(match looked {
                 Ok((resolved, block)) => Walked::Entry(self.enter(name, &resolved, block)),
                 Err(reason) => Walked::LeftOut { path: self.path_of(&name), reason },
             });
         }
         Ok(Pause::Full)
-    }
-
-    /// Takes what others sent, the needed block in any case. What there is no room for is asked for again.
-    fn take_in(&mut self, needed: Cid, came: Vec<(Cid, Bytes)>) {
-        let mut kept_bytes: usize = self.open.iter().map(OpenDirectory::came_bytes).sum();
-        let Some((innermost, outer)) = self.open.split_last_mut() else { return };
-        let came_bytes: usize = came.iter().map(|(_, block)| block.len()).sum();
-        for directory in outer {
-            if kept_bytes + came_bytes <= KEPT_BYTES_MAX {
-                break;
-            }
-            kept_bytes -= directory.came_bytes();
-            directory.came.clear();
-        }
-        for (cid, block) in came {
-            if cid == needed || kept_bytes + block.len() <= KEPT_BYTES_MAX {
-                kept_bytes += block.len();
-                innermost.came.insert(cid, block);
-            }
-        }
     }
 
     /// Names from the root to an entry of the innermost directory; the root has none.
@@ -325,6 +264,7 @@ impl Walk {
                 WalkKind::File { size_bytes, bytes }
             }
             EntryKind::Directory => {
+                self.supply.last = block.map(|block| (resolved.cid, block));
                 self.open.push(OpenDirectory::new(name, resolved.cid));
                 WalkKind::Directory
             }
@@ -391,7 +331,7 @@ fn whole_file(root: Cid, size_bytes: u64, block: Bytes) -> Option<Bytes> {
 
 /// What lies too deep is an error: a tree that is left out in part would look whole.
 fn check_depth(open: &[OpenDirectory]) -> Result<(), Error> {
-    let has_more = open.last().is_some_and(|directory| !directory.ahead.is_empty());
+    let has_more = open.last().is_some_and(|directory| directory.next.is_some());
     if open.len() <= limits::TREE_DEPTH_MAX || !has_more {
         return Ok(());
     }

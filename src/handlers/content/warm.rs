@@ -80,7 +80,7 @@ impl FileBytes {
     /// The next piece, or `None` at the end.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         if let Some(general) = &mut self.general {
-            return general.next().await;
+            return general.next(None).await;
         }
         match self.read_warm() {
             Some(Step::Data(piece)) => {
@@ -94,11 +94,8 @@ impl FileBytes {
             Some(Step::Done) => return Ok(None),
             Some(Step::Need(_)) | None => {}
         }
-        let mut general = FileReader::new(self.file, self.rest.clone(), self.blocks.clone());
-        if let Some((cid, block)) = self.known.take() {
-            general.offer_root(cid, block)?;
-        }
-        self.general.insert(general).next().await
+        let general = FileReader::new(self.file, self.rest.clone(), self.blocks.clone());
+        self.general.insert(general).next(self.known.take()).await
     }
 
     fn read_warm(&mut self) -> Option<Step<Bytes>> {

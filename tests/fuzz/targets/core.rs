@@ -181,6 +181,7 @@ pub fn request_seeds() -> Vec<Vec<u8>> {
         Request::Propose { commands: commands.clone() },
         Request::ReadIndex,
         Request::Blocks { cids: vec![some_cid(), some_cid()] },
+        Request::Path { root: some_cid(), names: vec![b"a".to_vec()], from: some_cid() },
         Request::Have { cids: vec![some_cid()] },
         Request::StateChunk { root: [3; 32], chunk: 2 },
         Request::Forwarded(Forwarded {
@@ -199,6 +200,7 @@ pub fn response_seeds() -> Vec<Vec<u8>> {
     [
         Response::ReadIndex(5),
         Response::Blocks(vec![Some(b"block".to_vec().into()), None]),
+        Response::Path(vec![(some_cid(), b"block".to_vec().into())]),
         Response::Have(vec![true, false]),
         Response::StateHashes(vec![1; 64].into()),
         Response::Operation { result: Ok(Default::default()) },

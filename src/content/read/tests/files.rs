@@ -98,35 +98,6 @@ fn look_ahead_is_bounded_and_takes_blocks_in_any_order() {
 }
 
 #[test]
-fn look_ahead_advances_in_batches() {
-    let params = ImportParams { chunk_len_bytes: 10, ..ImportParams::default() };
-    let (store, root) = import(params, &counted(230));
-    let requests = |batch| {
-        let mut cursor = FileCursor::with_look_ahead(root, 0..u64::MAX, 8).in_batches(batch);
-        let (mut content, mut sizes) = (Vec::new(), Vec::new());
-        loop {
-            let cids = match cursor.step().unwrap() {
-                Step::Done => break,
-                Step::Need(cids) => cids,
-                Step::Data(piece) => {
-                    content.extend_from_slice(&piece);
-                    cursor.look_ahead()
-                }
-            };
-            sizes.extend((!cids.is_empty()).then_some(cids.len()));
-            for cid in cids {
-                cursor.provide(cid, store.blocks.borrow()[&cid].clone()).unwrap();
-            }
-        }
-        assert_eq!(content, counted(230));
-        sizes
-    };
-    assert_eq!(requests(1).len(), 17);
-    assert_eq!(requests(4), [1, 7, 4, 4, 4, 4]);
-    assert_eq!(requests(100), [1, 7, 8, 8]);
-}
-
-#[test]
 fn blocks_nobody_asked_for_are_refused() {
     let (_, root) = import(ImportParams::default(), b"content");
     let mut cursor = FileCursor::new(root, 0..7);
@@ -272,36 +243,6 @@ proptest! {
             prop_assert_eq!(content, counted(95));
         }
     }
-}
-
-#[test]
-fn what_is_needed_soon_is_named_once_and_may_come_while_pieces_are_taken() {
-    let params = ImportParams { chunk_len_bytes: 10, ..ImportParams::default() };
-    let (store, root) = import(params, &counted(1_000));
-    let mut cursor = FileCursor::with_look_ahead(root, 0..u64::MAX, 4);
-    let mut under_way = Vec::new();
-    let mut content = Vec::new();
-    loop {
-        let ahead = cursor.look_ahead();
-        assert!(ahead.iter().all(|cid| !under_way.contains(cid)), "asked for twice");
-        under_way.extend(ahead);
-        assert!(under_way.len() <= 4, "{} blocks are asked for", under_way.len());
-        match cursor.step().unwrap() {
-            Step::Done => break,
-            Step::Data(piece) => content.extend_from_slice(&piece),
-            Step::Need(cids) => {
-                let fresh = cids.into_iter().filter(|cid| !under_way.contains(cid));
-                let fresh: Vec<_> = fresh.collect();
-                under_way.extend(fresh);
-                // The last that was asked for comes first.
-                let cid = under_way.pop().unwrap();
-                let block = store.blocks.borrow()[&cid].clone();
-                cursor.provide(cid, block).unwrap();
-            }
-        }
-    }
-    assert_eq!(content, counted(1_000));
-    assert!(under_way.is_empty());
 }
 
 #[test]

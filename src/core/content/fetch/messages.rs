@@ -11,6 +11,9 @@ use crate::member::{Liveness, Member};
 /// milliseconds.
 pub const TOLD_MS: u64 = 5_000;
 
+/// A source stops with this much for a reader, which cannot trust the sizes that links state.
+pub const FOUND_BYTES_MAX: usize = 2 * limits::BLOCKS_ANSWER_BYTES_MAX;
+
 /// What differs between those who fetch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Config {
@@ -18,6 +21,8 @@ pub struct Config {
     pub questions_max: usize,
     /// Blocks in one question.
     pub blocks_max: usize,
+    /// Fewer blocks are not spread over several questions, unless they are known to be large.
+    pub share_min: usize,
     /// How long a member may take for an answer as long as it gives signs of life, in milliseconds.
     pub answer_ms: u64,
     /// Blocks that gateways are asked for together.
@@ -32,6 +37,7 @@ impl Config {
     pub const READ: Self = Self {
         questions_max: 1,
         blocks_max: limits::BLOCKS_PER_REQUEST_MAX,
+        share_min: limits::BLOCKS_PER_REQUEST_MAX,
         answer_ms: 10_000,
         outside_max: usize::MAX,
         haves_max: 1,
@@ -43,11 +49,17 @@ impl Config {
     /// For a copy of a whole DAG: as many questions as the line and the disk need to be busy all the time. Large blocks fill
     /// an answer long before there are so many, and the answers share the line, so each may take longer. A gateway gives
     /// everything below a block with it.
-    pub const COPY: Self =
-        Self { questions_max: 6, blocks_max: 256, answer_ms: 20_000, outside_max: 1, haves_max: 1 };
+    pub const COPY: Self = Self {
+        questions_max: 6,
+        blocks_max: 256,
+        share_min: 32,
+        answer_ms: 20_000,
+        outside_max: 1,
+        haves_max: 1,
+    };
 
     /// For copies of many single blocks, which may be anywhere.
-    pub const BLOCKS: Self = Self { haves_max: 256, ..Self::COPY };
+    pub const BLOCKS: Self = Self { haves_max: 256, share_min: 256, ..Self::COPY };
 }
 
 /// What is known now.

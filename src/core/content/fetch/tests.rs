@@ -304,7 +304,7 @@ fn a_copy_keeps_all_its_holders_busy() {
 
 #[test]
 fn what_did_not_come_is_asked_for_before_anything_new() {
-    let mut scene = Scene::new(Config::COPY, &[3, 2], &[]);
+    let mut scene = Scene::new(Config { share_min: 256, ..Config::COPY }, &[3, 2], &[]);
     scene.fetch.want(blocks(0..300));
     let first = scene.question();
     let (lacking, left) = (blocks(10..12), blocks(200..256));
@@ -399,7 +399,8 @@ fn a_silent_holder_is_tried_again_after_a_while() {
 
 #[test]
 fn gateways_wait_until_members_have_given_what_they_have() {
-    let mut scene = Scene::new(Config::COPY, &[3, 2], &[]).with_gateways(true);
+    let mut scene =
+        Scene::new(Config { share_min: 256, ..Config::COPY }, &[3, 2], &[]).with_gateways(true);
     scene.members.retain(|node, _| [2, 3].contains(&node.0));
     scene.fetch.want(blocks(0..257));
     let (one, other) = (scene.question(), scene.question());
@@ -426,4 +427,17 @@ fn gateways_are_asked_for_few_blocks_that_nobody_needs() {
         fetch.want(blocks(0..100));
         assert_eq!(fetch.next(&Facts::alone(true)), Next::Outside(blocks(0..expected)));
     }
+}
+
+#[test]
+fn the_leaves_of_a_large_file_keep_all_connections_busy() {
+    let mut scene = Scene::new(Config::COPY, &[2], &[]);
+    scene.fetch.want(blocks(0..240));
+    assert_eq!([(); 6].map(|()| scene.question().blocks.len()), [40; 6]);
+
+    let mut scene = Scene::new(Config::COPY, &[2], &[]);
+    scene.fetch.want(blocks(0..28));
+    let first = scene.question();
+    scene.fetch.gave(first.node, Given { came: 4, left: blocks(4..28), ..Given::default() });
+    assert_eq!([(); 6].map(|()| scene.question().blocks.len()), [4; 6]);
 }

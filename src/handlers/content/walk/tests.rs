@@ -17,8 +17,12 @@ fn directories(levels: usize, entries: usize) -> Vec<OpenDirectory> {
     let cid: Cid = CID.parse().unwrap();
     let directory = |level: usize| {
         let name = if level == 0 { String::new() } else { format!("d{level}") };
-        let ahead = std::iter::repeat_n((Box::from(*b"file"), Ok(cid)), entries).collect();
-        OpenDirectory { ahead, ..OpenDirectory::new(name.into_bytes().into(), cid) }
+        let entry =
+            DirectoryEntry { name: Box::from(*b"file"), cid: Ok(cid), tsize: None, kind: None };
+        OpenDirectory {
+            next: (entries > 0).then_some(entry),
+            ..OpenDirectory::new(name.into_bytes().into(), cid)
+        }
     };
     (0..levels).map(directory).collect()
 }
@@ -92,7 +96,8 @@ fn walk_with(root: Cid, here: &[Block], others: &[Block], skips_raw: bool) -> (V
     store.put_verified(&verified.collect::<Vec<_>>()).unwrap();
     let block = here.iter().chain(others).find(|block| block.cid == root).unwrap();
     let resolved = Resolved::of_block(root, &block.data).unwrap();
-    let mut walk = Walk { here: store, root: Some(resolved), open: Vec::new(), skips_raw };
+    let mut walk =
+        Walk::new(resolved, if skips_raw { Extent::EntryNodes } else { Extent::Entries }, store);
     let (mut entries, mut asked) = (Vec::new(), 0);
     loop {
         let mut batch = Batch::default();
@@ -101,11 +106,12 @@ fn walk_with(root: Cid, here: &[Block], others: &[Block], skips_raw: bool) -> (V
         match pause {
             Pause::Ended => return (entries, asked),
             Pause::Full => {}
-            Pause::Lacks(cids) => {
+            Pause::Lacks(_) => {
+                let cids = walk.supply.ahead.requests(4 << 20, 4 << 20, 1).concat();
                 assert!(!(skips_raw && cids.iter().any(is_raw)), "{cids:?}");
                 asked += 1;
                 let found = others.iter().filter(|block| cids.contains(&block.cid));
-                walk.take_in(cids[0], found.map(|b| (b.cid, b.data.clone())).collect());
+                walk.supply.ahead.answered(&cids, found.map(|b| (b.cid, b.data.clone())).collect());
             }
         }
     }
