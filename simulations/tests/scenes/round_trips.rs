@@ -56,9 +56,9 @@ const READS: [(&str, u64, usize, Read); 6] = [
             let root = root.to_cid();
             let ahead =
                 node.reader()?.read_ahead(root, Lookahead::new(root, Extent::ALL), Reach::Cluster);
-            let mut walk = DagWalk::new([root], LeafMemory::All).unwrap();
+            let mut walk = DagWalk::new([root], LeafMemory::All).expect("a valid root");
             while let Some(cid) = walk.next(1).pop() {
-                walk.visited(&cid, Some(&ahead.block(cid).await?)).unwrap();
+                walk.visited(&cid, Some(&ahead.block(cid).await?)).expect("a valid block");
             }
             Ok((walk.totals().nodes + walk.totals().leaves) as usize)
         })
