@@ -336,6 +336,10 @@ impl Wal {
 
     fn write(&self, segment: u64, offset: u64) -> Result<(), DiskError> {
         let file = self.files.get(&segment).expect("the tail segment is open while it has room");
+        // First, because the write may hide a truncation.
+        if file.len()? < self.tail_capacity {
+            return Err(DiskError::unlinked(&self.segment_path(segment)));
+        }
         file.write_at(offset, self.buffer.as_slice())?;
         file.sync()?;
         file.check_linked()

@@ -358,6 +358,8 @@ impl DiskFile for RealFile {
     }
 
     fn len(&self) -> Result<u64, DiskError> {
-        Ok(self.file.metadata().map_err(|error| self.error("stat", error))?.len())
+        // Unlike `fstat`, this does not make the next write update the inode. Reads and writes do not use the position.
+        std::io::Seek::seek(&mut &self.file, std::io::SeekFrom::End(0))
+            .map_err(|error| self.error("stat", error))
     }
 }

@@ -341,3 +341,15 @@ fn an_append_to_a_deleted_or_replaced_file_is_not_acknowledged() {
         assert!(append(&mut wal, b"second").is_err());
     }
 }
+
+#[test]
+fn an_append_to_a_truncated_file_is_not_acknowledged() {
+    let disk = SimDisk::new(1);
+    let (mut wal, ..) = open(&disk).unwrap();
+    append(&mut wal, b"first").unwrap();
+    for (path, _) in disk.dump() {
+        disk.open(&path, Open::Write, Io::Buffered).unwrap().set_len(0).unwrap();
+    }
+    assert!(append(&mut wal, b"second").is_err());
+    assert!(wal.failure().is_some());
+}
