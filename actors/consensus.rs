@@ -408,11 +408,11 @@ impl Task {
             self.unwritten = stored.hard_state;
             return Ok(());
         }
-        stored.hard_state = stored.hard_state.or(self.unwritten);
         if !stored.is_empty() {
+            stored.hard_state = stored.hard_state.or(self.unwritten);
             self.append(Arc::new(stored)).await?;
+            self.unwritten = None;
         }
-        self.unwritten = None;
         Ok(())
     }
 
