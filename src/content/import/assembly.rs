@@ -60,7 +60,7 @@ impl<'s, C: Consumer> Assembly<'s, C> {
         Ok(Self {
             params,
             chunker: Chunker::new(&params),
-            hasher: LeafHasher::new(&params, hashing)?,
+            hasher: LeafHasher::new(&params, hashing),
             steps: VecDeque::new(),
             layout: FileLayout::new(&params),
             out: Emitter::new(sink, params.cid_builder()),

@@ -29,19 +29,16 @@ pub(super) struct LeafHasher {
 }
 
 impl LeafHasher {
-    pub(super) fn new(params: &ImportParams, hashing: Hashing) -> Result<Self, ImportError> {
+    pub(super) fn new(params: &ImportParams, hashing: Hashing) -> Self {
         let pool = match hashing {
             Hashing::Inline => None,
-            Hashing::Threads(count) => {
-                let pool = HashPool::start(count);
-                Some(pool.map_err(|source| ImportError::Thread { source })?)
-            }
+            Hashing::Threads(count) => Some(HashPool::new(count)),
         };
         let codec = match params.leaf_format() {
             LeafFormat::Raw => Codec::Raw,
             LeafFormat::DagPb => Codec::DagPb,
         };
-        Ok(Self {
+        Self {
             builder: params.cid_builder(),
             codec,
             pool,
@@ -49,7 +46,7 @@ impl LeafHasher {
             gathered_len_bytes: 0,
             in_flight: VecDeque::new(),
             hashed: VecDeque::new(),
-        })
+        }
     }
 
     /// Takes a leaf.
@@ -88,7 +85,8 @@ impl LeafHasher {
             }
             Err(TryRecvError::Disconnected) => Err(ImportError::HasherLost),
             Err(TryRecvError::Empty) => {
-                let threads = self.pool.as_ref().map_or(0, HashPool::thread_count);
+                let threads = self.pool.as_mut().map_or(Ok(0), HashPool::start);
+                let threads = threads.map_err(|source| ImportError::Thread { source })?;
                 let full = self.in_flight.len() > BATCHES_PER_THREAD * threads;
                 if full { self.wait() } else { Ok(None) }
             }

@@ -76,23 +76,24 @@ impl Shared {
 #[derive(Debug)]
 pub(super) struct HashPool {
     shared: Arc<Shared>,
+    count: usize,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl HashPool {
-    /// Starts `count` threads. Only the product does; a simulation hashes inline.
-    pub(super) fn start(count: NonZero<usize>) -> io::Result<Self> {
-        let mut pool = Self { shared: Arc::default(), threads: Vec::with_capacity(count.get()) };
-        for _ in 0..count.get() {
-            let shared = Arc::clone(&pool.shared);
-            let work = move || std::iter::from_fn(|| shared.next_job()).for_each(Job::run);
-            pool.threads.push(Builder::new().name("leaf-hash".to_owned()).spawn(work)?);
-        }
-        Ok(pool)
+    /// Only the product has one; a simulation hashes inline.
+    pub(super) fn new(count: NonZero<usize>) -> Self {
+        Self { shared: Arc::default(), count: count.get(), threads: Vec::new() }
     }
 
-    pub(super) fn thread_count(&self) -> usize {
-        self.threads.len()
+    /// Starts the threads unless they run, and returns their number. That takes longer than hashing a small file.
+    pub(super) fn start(&mut self) -> io::Result<usize> {
+        while self.threads.len() < self.count {
+            let shared = Arc::clone(&self.shared);
+            let work = move || std::iter::from_fn(|| shared.next_job()).for_each(Job::run);
+            self.threads.push(Builder::new().name("leaf-hash".to_owned()).spawn(work)?);
+        }
+        Ok(self.count)
     }
 
     /// Queues a batch. Its blocks arrive at the receiver, which sees a hang-up if a thread dies. The
