@@ -201,9 +201,12 @@ impl NetHandle {
                 link.tls.give_back(stream);
                 return Ok(answer);
             }
-            if request.class == CallClass::Pulse
-                && let Some(mut line) = link.line.take()
-            {
+            let line = match request.class {
+                CallClass::Pulse => link.line.take(),
+                CallClass::Control => link.lines.take(),
+                CallClass::Bulk => None,
+            };
+            if let Some(mut line) = line {
                 let answer = calls::exchange(&mut line.stream, request, remaining(), stall).await?;
                 line.give_back();
                 return Ok(answer);

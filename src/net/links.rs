@@ -11,7 +11,7 @@ use crate::addr::NetAddr;
 use crate::calls::ClassGates;
 use crate::identity::PeerKey;
 use crate::streams::Opener;
-use crate::tls::line::Line;
+use crate::tls::line::{Line, Lines};
 use crate::tls::pool::TlsPool;
 
 /// A connected member.
@@ -36,6 +36,7 @@ pub(crate) struct PeerLink {
     pub(crate) served: ClassGates,
     pub(crate) tls: TlsPool,
     pub(crate) line: Line,
+    pub(crate) lines: Lines,
     pub(crate) frames: FrameSender,
     /// Who reads its frames.
     pub(crate) frame_reader: FrameReader,

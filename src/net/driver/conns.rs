@@ -23,7 +23,7 @@ use crate::links::{ConnectedPeer, FrameReader, PeerLink};
 use crate::redial::Retry;
 use crate::registry::{Link, MAX_ADDRS_PER_PEER, Registry, Rights};
 use crate::streams::{Inbound, Opener};
-use crate::tls::line::Line;
+use crate::tls::line::{Line, Lines};
 use crate::tls::pool::TlsPool;
 
 /// Streams that may come before the hello's end is known here.
@@ -186,13 +186,24 @@ impl Driver {
         let served = ClassGates::new(&self.limits);
         let tls = TlsPool::new(&self.identity, peer, self.listens_at(&about, direction));
         let (gates, frame_reader) = (served.clone(), FrameReader::default());
-        let (ended, line) = (closed.clone(), Line::default());
-        let link =
-            PeerLink { about, opener, closed, calls, served, tls, line, frames, frame_reader };
+        let (ended, line, lines) = (closed.clone(), Line::default(), Lines::default());
+        let link = PeerLink {
+            about,
+            opener,
+            closed,
+            calls,
+            served,
+            tls,
+            line,
+            lines,
+            frames,
+            frame_reader,
+        };
         let link = self.links.insert(link);
         let wire = PeerWire { link: link.clone(), losses: self.losses.0.clone() };
         self.tasks.spawn(async move {
-            link.closed.run_until_cancelled(link.line.keep(&link.tls)).await;
+            let lines = link.lines.all.iter().chain([&link.line]).map(|line| line.keep(&link.tls));
+            link.closed.run_until_cancelled(futures_util::future::join_all(lines)).await;
         });
         let stall = self.timing.stall();
         self.tasks.spawn(async move {

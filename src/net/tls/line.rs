@@ -1,10 +1,11 @@
-//! A TLS connection that stays open for one member's pulses.
+//! TLS connections that stay open for one member's pulses, and for its other small calls while they are frequent.
 //!
 //! A stream of the swarm is opened, negotiated and closed for each call, which takes a dozen packets; here a call takes
 //! one each way. The leader pays that for every member every second. A pulse never waits for the line: while that is
 //! busy, being dialled or out of reach, it takes the swarm.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use futures_util::{AsyncReadExt, FutureExt};
 use tokio::sync::Notify;
@@ -12,7 +13,30 @@ use tokio::time::{Instant, sleep};
 
 use super::pool::{Outbound, RETRY_FIRST, RETRY_MAX, REUSE_WITHIN, TlsPool};
 
-/// See the module.
+/// Calls a second from which they get connections of their own.
+const FREQUENT: u32 = 16;
+
+/// The lines for control calls. A member that is called seldom costs no connection.
+#[derive(Default)]
+pub(crate) struct Lines {
+    pub(crate) all: [Line; 4],
+    /// When a bucket that every call fills by `1 / FREQUENT` seconds is empty.
+    empty_at: Mutex<Option<Instant>>,
+}
+
+impl Lines {
+    /// A connection that is open and free.
+    pub(crate) fn take(&self) -> Option<Taken<'_>> {
+        let (now, second) = (Instant::now(), Duration::from_secs(1));
+        let mut empty_at = self.empty_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let level = empty_at.map_or(Duration::ZERO, |at| at - now) + second / FREQUENT;
+        *empty_at = Some(now + level.min(2 * second));
+        drop(empty_at);
+        self.all.iter().filter(|_| level > second).find_map(Line::take)
+    }
+}
+
+/// One of them.
 #[derive(Default)]
 pub(crate) struct Line {
     state: Mutex<State>,

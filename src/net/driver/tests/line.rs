@@ -75,3 +75,26 @@ async fn where_no_line_can_be_made_pulses_take_the_swarm() {
         is_answered(&first, &mut second).await;
     }
 }
+
+#[tokio::test]
+async fn other_calls_get_lines_only_when_they_are_frequent() {
+    let (first, mut second) = with_line().await;
+    let (link, peer) = (first.net.shared.links.get(&second.key).unwrap(), second.key);
+    let idle = || link.lines.all.iter().filter(|line| line.is_idle()).count();
+    for calls in 0..100_000 {
+        let before = idle();
+        let answer = async {
+            let call = second.until_call().await;
+            let is_on_line = idle() < before;
+            call.reply.send("yes".into()).unwrap();
+            is_on_line
+        };
+        let (answer, is_on_line) =
+            tokio::join!(first.net.call(peer, CallClass::Control, "?".into(), 9), answer);
+        assert_eq!(answer.unwrap(), "yes");
+        if is_on_line {
+            return assert!(calls > 16);
+        }
+    }
+    panic!("no call took a line");
+}
