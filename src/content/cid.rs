@@ -330,6 +330,13 @@ impl UnreadableCid {
 
 /// Reads a binary CID that must fill `bytes` exactly.
 pub(crate) fn cid_from_exact(bytes: &[u8]) -> Result<Cid, UnreadableCid> {
+    // Nearly all links have codes of one byte each. The general reader copies a CID several times.
+    if let [1, codec @ 0..0x80, hash @ 0..0x80, 32, digest @ ..] = bytes
+        && digest.len() == 32
+        && let Ok(hash) = Multihash::wrap((*hash).into(), digest)
+    {
+        return Ok(Cid::new_v1((*codec).into(), hash));
+    }
     match cid_before(bytes) {
         Ok((cid, [])) => Ok(cid),
         // What follows the digest is not part of the CID, so the field lies about its length.

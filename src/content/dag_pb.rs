@@ -148,7 +148,7 @@ fn scan<'a>(
     Ok(data)
 }
 
-fn decode_link(index: usize, bytes: &[u8]) -> Result<FoundLink<'_>, DagPbError> {
+pub(crate) fn decode_link(index: usize, bytes: &[u8]) -> Result<FoundLink<'_>, DagPbError> {
     let mut fields = Fields::new(bytes);
     let (mut cid, mut name, mut tsize) = (None, None, None);
     let mut last = 0;

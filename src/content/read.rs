@@ -24,6 +24,7 @@ mod path;
 mod resolve;
 mod select;
 pub(crate) mod shard;
+mod shard_cache;
 
 #[cfg(test)]
 mod tests;
@@ -34,6 +35,7 @@ pub use lookahead::{Extent, Lookahead};
 pub use path::{PathWalk, Terminal};
 pub use resolve::{Resolved, Resolver};
 pub use select::{ByteSpan, Scope, Selection};
+pub use shard_cache::ShardCache;
 
 /// What a cursor does next.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use ipfs_kit_content::hash::sha2_256;
 use ipfs_kit_content::import::EntryKind;
 use ipfs_kit_content::ipns::Name;
 use ipfs_kit_content::path::{ContentPath, Root};
-use ipfs_kit_content::read::{Resolved, Terminal};
+use ipfs_kit_content::read::{Resolved, ShardCache, Terminal};
 use ipfs_kit_http::proxy::Client;
 use ipfs_kit_interface::{Node, Reach, Reader};
 use percent_encoding::percent_decode_str;
@@ -39,6 +39,7 @@ pub struct Gateway {
     pub options: Options,
     pub buffers: Buffers,
     pub sniffed: Arc<Sniffed>,
+    pub shards: Arc<ShardCache>,
 }
 
 /// A request whose name is resolved.
@@ -177,6 +178,7 @@ impl Gateway {
             reader,
             buffers: self.buffers.clone(),
             sniffed: Arc::clone(&self.sniffed),
+            shards: Arc::clone(&self.shards),
             reach,
             timeout,
             root: target.root,

@@ -76,6 +76,7 @@ pub fn handler(
         options,
         buffers: Buffers::default(),
         sniffed: Arc::default(),
+        shards: Arc::default(),
     };
     let served = Arc::new(Served { gateway, routing: Routing::default(), cors, limiter });
     Ok(Arc::new(move |request| Box::pin(Arc::clone(&served).respond(request))))

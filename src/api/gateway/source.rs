@@ -8,7 +8,9 @@ use axum::http::StatusCode;
 use bytes::Bytes;
 use ipfs_kit_content::cid::{Cid, Codec};
 use ipfs_kit_content::deny::Denylist;
-use ipfs_kit_content::read::{Cursor, Extent, FileCursor, Lookahead, PathWalk, Step, Terminal};
+use ipfs_kit_content::read::{
+    Cursor, Extent, FileCursor, Lookahead, PathWalk, ShardCache, Step, Terminal,
+};
 use ipfs_kit_interface::{CHUNK_BYTES, Failure, Reach, ReadAhead, Reader};
 
 use crate::buffers::Buffers;
@@ -21,6 +23,7 @@ pub struct Source {
     pub reader: Arc<dyn Reader>,
     pub buffers: Buffers,
     pub sniffed: Arc<Sniffed>,
+    pub shards: Arc<ShardCache>,
     pub reach: Reach,
     pub timeout: Duration,
     pub root: Cid,
@@ -123,7 +126,7 @@ impl Source {
                 found = Box::pin(self.in_time(cid, find)).await?;
                 continue;
             };
-            if let Some(end) = walk.visit(block)? {
+            if let Some(end) = walk.visit_with(block, Some(&self.shards))? {
                 self.last = Some((end.cid, end.block.clone()));
                 return Ok(end);
             }

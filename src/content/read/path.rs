@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::node::Node;
 use super::resolve::look_up;
 use super::shard::Place;
+use super::shard_cache::ShardCache;
 use super::{Flaw, ReadError};
 use crate::cid::{Cid, Codec};
 use crate::import::EntryKind;
@@ -54,6 +55,18 @@ impl<'a> PathWalk<'a> {
     /// # Errors
     /// [`ReadError::NotFound`], or what is wrong with the block.
     pub fn visit(&mut self, block: Bytes) -> Result<Option<Terminal>, ReadError> {
+        self.visit_with(block, None)
+    }
+
+    /// The same, for callers that walk the same directories often.
+    ///
+    /// # Errors
+    /// As [`PathWalk::visit`].
+    pub fn visit_with(
+        &mut self,
+        block: Bytes,
+        cache: Option<&ShardCache>,
+    ) -> Result<Option<Terminal>, ReadError> {
         let (cid, rest) = (self.cid, &self.names[self.roots.len() - 1..]);
         let Some(name) = rest.first() else { return Ok(Some(self.end(block, false))) };
         let next = match Codec::of(&cid) {
@@ -61,10 +74,7 @@ impl<'a> PathWalk<'a> {
                 return Err(ReadError::Malformed { cid, flaw: Flaw::WrongType });
             }
             Some(Codec::DagPb) => {
-                let node = Node::decode(cid, &block)?;
-                let is_directory = self.place.is_some() || node.kind(cid)? == EntryKind::Directory;
-                let found =
-                    if is_directory { look_up(cid, &node, self.place, name)? } else { None };
+                let found = self.look_up(&block, name, cache)?;
                 let (next, place) = found.ok_or_else(|| self.not_found(1))?;
                 self.place = place;
                 next
@@ -94,6 +104,25 @@ impl<'a> PathWalk<'a> {
         self.roots.extend(self.place.is_none().then_some(next));
         self.cid = next;
         Ok(None)
+    }
+
+    fn look_up(
+        &self,
+        block: &[u8],
+        name: &[u8],
+        cache: Option<&ShardCache>,
+    ) -> Result<Option<(Cid, Option<Place>)>, ReadError> {
+        let Self { cid, place, .. } = *self;
+        if let Some(found) = cache.and_then(|cache| cache.look_up(&cid, block, place, name)) {
+            return Ok(Some(found));
+        }
+        let node = Node::decode(cid, block)?;
+        let is_directory = place.is_some() || node.kind(cid)? == EntryKind::Directory;
+        let found = if is_directory { look_up(cid, &node, place, name)? } else { None };
+        if let (Some(cache), Node::DagPb(node), Some(_)) = (cache, &node, &found) {
+            cache.insert(cid, block, node, place);
+        }
+        Ok(found)
     }
 
     fn end(&mut self, block: Bytes, is_inside: bool) -> Terminal {

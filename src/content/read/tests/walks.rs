@@ -9,7 +9,7 @@ use crate::hash::IDENTITY;
 use crate::import::tests::MemoryStore;
 use crate::ipld::{self, Ipld};
 use crate::links::links;
-use crate::read::{Flaw, PathWalk, ReadError, Terminal};
+use crate::read::{Flaw, PathWalk, ReadError, ShardCache, Terminal};
 use crate::unixfs::{Data, DataType};
 
 pub(super) fn block(store: &MemoryStore, cid: Cid) -> Bytes {
@@ -18,13 +18,20 @@ pub(super) fn block(store: &MemoryStore, cid: Cid) -> Bytes {
 
 pub(super) fn walk(store: &MemoryStore, root: Cid, path: &str) -> Result<Terminal, ReadError> {
     let names: Vec<Vec<u8>> = path.split_terminator('/').map(|name| name.into()).collect();
-    let mut walk = PathWalk::new(root, &names);
-    loop {
-        let needed = block(store, walk.needed());
-        if let Some(end) = walk.visit(needed)? {
-            return Ok(end);
+    let run = |cache| -> Result<Terminal, ReadError> {
+        let mut walk = PathWalk::new(root, &names);
+        loop {
+            if let Some(end) = walk.visit_with(block(store, walk.needed()), cache)? {
+                return Ok(end);
+            }
         }
+    };
+    // Shared by all tests, so that it also knows shards from other paths and places.
+    static CACHE: std::sync::LazyLock<ShardCache> = std::sync::LazyLock::new(ShardCache::default);
+    for _ in 0..2 {
+        assert_eq!(format!("{:?}", run(Some(&CACHE))), format!("{:?}", run(None)));
     }
+    run(None)
 }
 
 pub(super) fn folder(store: &MemoryStore, entries: &[(&str, Cid)]) -> Cid {
