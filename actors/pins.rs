@@ -7,4 +7,5 @@ pub mod follow;
 pub mod free_space;
 pub mod outcomes;
 pub mod pin_news;
+pub mod pusher;
 pub mod right_of_way;

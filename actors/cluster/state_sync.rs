@@ -88,6 +88,11 @@ pub struct StateSync {
 #[rtype(result = "()")]
 pub struct AppliedWaiting;
 
+/// A write is waiting for what is in the inbox, so it is not throttled.
+#[derive(Message, Debug, Clone, Copy)]
+#[rtype(result = "()")]
+pub struct AppliedAwaited;
+
 /// A gossiped delta from a member.
 #[derive(Message, Debug)]
 #[rtype(result = "()")]
@@ -333,6 +338,14 @@ impl Handler<AppliedWaiting> for StateSync {
 
     fn handle(&mut self, _: AppliedWaiting, ctx: &mut Ctx<Self>) {
         self.drive(ctx, Input::AppliedWaiting);
+    }
+}
+
+impl Handler<AppliedAwaited> for StateSync {
+    type Result = ();
+
+    fn handle(&mut self, _: AppliedAwaited, ctx: &mut Ctx<Self>) {
+        self.take_applied(ctx);
     }
 }
 

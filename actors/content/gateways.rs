@@ -9,13 +9,12 @@ use futures_util::future::join_all;
 use ipfs_kit_content::cid::{Cid, VerifyError, verify};
 use ipfs_kit_core::content::fetch::Asked;
 use ipfs_kit_core::content::fetch::gateways::{Answer, Fault, GatewayLedger, Next, Round};
-use ipfs_kit_store::blocks::BlockStore;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
 use crate::content::fetched::{TransferError, Transferred};
-use crate::content::progress::Progress;
-use crate::ports::{Executor, Gateway};
+use crate::content::incoming::Destination;
+use crate::ports::Gateway;
 use crate::shared::Shared;
 
 mod bring;
@@ -30,17 +29,6 @@ pub struct Gateways {
     ledger: Shared<GatewayLedger>,
     turns: Arc<Semaphore>,
     began: Instant,
-}
-
-/// Where whole DAGs go.
-#[derive(Clone, Copy)]
-pub struct Destination<'a> {
-    /// The block store.
-    pub blocks: &'a BlockStore,
-    /// Runs the blocking parts.
-    pub executor: &'a dyn Executor,
-    /// Counts what arrives.
-    pub progress: &'a Progress,
 }
 
 impl Default for Gateways {

@@ -66,6 +66,8 @@ pub struct Holdings {
     pub incomplete: Shared<BTreeMap<Cid, Cid>>,
     /// The state of a standalone node, whose replicas need no second record. A member has what it has yet to hand over.
     pub local: SharedState,
+    /// See [`Holdings::deferring`].
+    is_deferring: bool,
 }
 
 struct Inner {
@@ -99,6 +101,8 @@ enum Turn {
 #[derive(Default)]
 struct Waiting {
     turns: VecDeque<Turn>,
+    /// They follow `turns`, and wait for one that is not deferred.
+    deferred: Vec<Turn>,
     writing: bool,
 }
 
@@ -120,7 +124,16 @@ impl Holdings {
     ) -> Result<Self, WalError> {
         let inner = Arc::new(Mutex::new(Inner::open(bounds, disk, identity)?));
         let (waiting, failure, changes, incomplete, local) = Default::default();
-        Ok(Self { executor, inner, waiting, failure, changes, incomplete, local })
+        Ok(Self {
+            executor,
+            inner,
+            waiting,
+            failure,
+            changes,
+            incomplete,
+            local,
+            is_deferring: false,
+        })
     }
 
     /// Marks every assignment in a stopped node's folder as one of an earlier history; durable on return.
@@ -321,11 +334,31 @@ impl Holdings {
         async move { heard.await.unwrap_or_else(|_| Err(stopping())) }
     }
 
+    /// A handle whose records keep their order, but wait for the sync of another, or for [`Holdings::flush`].
+    #[must_use]
+    pub fn deferring(&self) -> Self {
+        Self { is_deferring: true, ..self.clone() }
+    }
+
+    /// Ends when all earlier records are written, deferred ones included.
+    pub async fn flushed(&self) {
+        // It fails only while the node stops.
+        let _ = self.look(|_| ()).await;
+    }
+
     fn queue(&self, turn: Turn) {
+        lock(&self.waiting).deferred.push(turn);
+        if !self.is_deferring {
+            self.flush();
+        }
+    }
+
+    /// Begins to write the deferred records. The store's actor does so every second.
+    pub fn flush(&self) {
         let first = {
-            let mut waiting = lock(&self.waiting);
-            waiting.turns.push_back(turn);
-            !std::mem::replace(&mut waiting.writing, true)
+            let Waiting { turns, deferred, writing } = &mut *lock(&self.waiting);
+            turns.extend(deferred.drain(..));
+            !turns.is_empty() && !std::mem::replace(writing, true)
         };
         if first {
             let (inner, waiting) = (Arc::clone(&self.inner), Arc::clone(&self.waiting));

@@ -9,7 +9,8 @@ use ipfs_kit_core::content::fetch::Asked;
 use tokio::time::Instant;
 
 use crate::content::fetched::{TransferError, Transferred};
-use crate::content::gateways::{Destination, Gateways};
+use crate::content::gateways::Gateways;
+use crate::content::incoming::Destination;
 use crate::content::progress::Fetches;
 use crate::ports::swarm::Swarm;
 

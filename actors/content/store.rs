@@ -351,6 +351,7 @@ impl Actor for StoreActor {
             actor.measure();
             actor.look_after_disk();
             actor.deps.holdings.retry_expiries();
+            actor.deps.holdings.flush();
             if actor.damaged > before {
                 // It finds the held roots that are not whole any more, so that they are fetched again.
                 (actor.last, actor.pacing) = (None, Pacing::new());
@@ -383,6 +384,7 @@ impl Handler<CollectNow> for StoreActor {
     fn handle(&mut self, _: CollectNow, ctx: &mut Ctx<Self>) -> Self::Result {
         let (deps, me) = (self.deps.clone(), ctx.own_ref());
         Answer::later("collect-now", async move {
+            deps.holdings.flushed().await;
             let result = collect_in_steps(deps, None, u64::MAX, true).await;
             let answer = collect::report(&result);
             if answer.is_ok()

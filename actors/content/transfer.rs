@@ -8,24 +8,20 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
+use futures_util::future::{FutureExt, LocalBoxFuture};
 use futures_util::stream::FuturesUnordered;
-use ipfs_kit_content::cid::{Cid, Codec};
-use ipfs_kit_content::walk::DagWalk;
+use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::content::fetch::{Config, Fetch, Given, Kind, Next, Question};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::ops::FetchSource;
 use ipfs_kit_store::blocks::BlockStore;
 
-use crate::content::base::Base;
-use crate::content::fetched::{
-    LEAVES, TransferError, Transferred, checked_block, invalid, put, sync, walk_changed,
-};
-use crate::content::gateways::Destination;
+use crate::content::fetched::{TransferError, Transferred, checked_block, put, sync};
 use crate::content::guard::{Guards, Whole};
+use crate::content::incoming::{Delivery, Destination, Incoming, Source};
 use crate::content::members::{Members, Reply, check};
 use crate::content::outside::Outside;
 use crate::content::pace::{Pace, Purpose};
-use crate::content::progress::Progress;
 use crate::ports::{Executor, WorkLane, work};
 
 mod blocks;
@@ -68,34 +64,44 @@ impl Transfer {
     ) -> Result<(Transferred, Whole), TransferError> {
         let guard = self.guards.guard(*root);
         let watching = self.watching();
-        let mut run = Run::new(&watching, root, sources, purpose)?;
-        run.base = earlier.map(|earlier| Base::new(*root, earlier)).unwrap_or_default();
+        let progress = &self.outside.fetches.start(*root, FetchSource::Members);
+        let to = Destination { blocks: &watching.blocks, executor: &*self.executor, progress };
+        let mut members = FromMembers {
+            transfer: &watching,
+            fetch: self.members.fetch(Config::COPY, sources),
+            under_way: FuturesUnordered::new(),
+            purpose,
+            lacking: None,
+            last: NOBODY_ELSE.to_owned(),
+        };
+        let (mut dag, mut done) = (Incoming::new(root, earlier, to)?, Transferred::default());
         let mut others = OtherHolders::new(&self.members, root);
-        while let Some(first) = run.complete().await? {
-            if others.has_fetched(&run.progress).await {
-                run.fetch.asked_outside(true);
-                run.walk = Some(walk(root)?);
-                continue;
+        loop {
+            progress.set_lacks_member(false);
+            dag = dag.fetch(&mut members, to).await?;
+            done += std::mem::take(&mut dag.came);
+            let Some(first) = members.lacking.take() else { break };
+            let mut has_more = others.has_fetched(progress).await;
+            if !has_more {
+                progress.set_source(FetchSource::Outside);
+                progress.set_lacks_member(true);
+                let (came, missed) = self.outside.bring(root, &first, others.origins(), to).await?;
+                progress.set_source(FetchSource::Members);
+                if missed.network.is_some() || missed.has_remote_failed {
+                    members.last = format!("{NOBODY_ELSE}{}", missed.network_text());
+                }
+                done += came;
+                has_more = came.blocks > 0;
             }
-            let progress = &run.progress;
-            let to = Destination { blocks: &self.blocks, executor: &*self.executor, progress };
-            progress.set_source(FetchSource::Outside);
-            progress.set_lacks_member(true);
-            let (came, missed) = self.outside.bring(root, &first, others.origins(), to).await?;
-            progress.set_source(FetchSource::Members);
-            if missed.network.is_some() || missed.has_remote_failed {
-                run.last = format!("{NOBODY_ELSE}{}", missed.network_text());
-            }
-            run.done += came;
-            run.fetch.asked_outside(came.blocks > 0);
-            if came.blocks > 0 {
+            members.fetch.asked_outside(has_more);
+            if has_more {
                 // More may have come than what is below that block.
-                run.walk = Some(walk(root)?);
+                dag = Incoming::new(root, earlier, to)?;
             }
         }
         self.outside.fetches.finish(root);
-        // Every block was looked at by `walk_changed` or put under the guard, or is below `earlier`.
-        Ok((run.done, guard.whole()))
+        // Every block was looked at by the walk or put under the guard, or is below `earlier`.
+        Ok((done, guard.whole()))
     }
 }
 
@@ -145,132 +151,64 @@ impl Transfer {
     }
 }
 
-fn walk(root: &Cid) -> Result<DagWalk, TransferError> {
-    DagWalk::new([*root], LEAVES).map_err(invalid)
-}
-
-struct Run<'a> {
+struct FromMembers<'a> {
     transfer: &'a Transfer,
-    /// `None` only while a job has it.
-    walk: Option<DagWalk>,
-    base: Base,
     fetch: Fetch,
-    done: Transferred,
-    progress: Progress,
+    under_way: FuturesUnordered<LocalBoxFuture<'static, Answer>>,
     purpose: Purpose,
+    /// The block for which it has given up, and which has to come from outside.
+    lacking: Option<Cid>,
     /// Why the last question brought nothing, for people.
     last: String,
 }
 
-impl<'a> Run<'a> {
-    fn new(
-        transfer: &'a Transfer,
-        root: &Cid,
-        sources: &[NodeId],
-        purpose: Purpose,
-    ) -> Result<Self, TransferError> {
-        Ok(Self {
-            transfer,
-            walk: Some(walk(root)?),
-            base: Base::default(),
-            fetch: transfer.members.fetch(Config::COPY, sources),
-            done: Transferred::default(),
-            progress: transfer.outside.fetches.start(*root, FetchSource::Members),
-            purpose,
-            last: NOBODY_ELSE.to_owned(),
-        })
+impl Source for FromMembers<'_> {
+    const STORES: bool = true;
+
+    fn room(&self) -> usize {
+        self.fetch.room()
     }
 
-    /// Brings all that members have; a block that has to come from outside before it can go on.
-    async fn complete(&mut self) -> Result<Option<Cid>, TransferError> {
+    async fn next(&mut self, more: Vec<Cid>) -> Delivery {
         let Transfer { members, outside, pace, .. } = self.transfer;
-        self.progress.set_lacks_member(false);
-        let mut under_way = FuturesUnordered::new();
-        loop {
-            let room = self.fetch.room();
-            if room > 0 {
-                self.look_ahead(room).await?;
-            }
-            while pace.wait(self.purpose).is_none() {
-                match members.next(&mut self.fetch, !outside.is_empty()) {
-                    Next::Ask(questions) => {
-                        let ask = |question| self.transfer.ask(self.purpose, question);
-                        under_way.extend(questions.into_iter().map(ask));
-                    }
-                    Next::Wait => break,
-                    Next::Outside(blocks) => return Ok(Some(blocks[0])),
-                    Next::Nobody { block: cid, .. } => {
-                        let last = std::mem::take(&mut self.last);
-                        return Err(TransferError::NotFound { cid, last });
-                    }
+        self.fetch.want(more);
+        while pace.wait(self.purpose).is_none() {
+            match members.next(&mut self.fetch, !outside.is_empty()) {
+                Next::Ask(questions) => {
+                    let ask = |question| self.transfer.ask(self.purpose, question).boxed_local();
+                    self.under_way.extend(questions.into_iter().map(ask));
+                }
+                Next::Wait => break,
+                Next::Outside(blocks) => {
+                    self.under_way.clear();
+                    self.lacking = Some(blocks[0]);
+                    return Ok(None);
+                }
+                Next::Nobody { block: cid, .. } => {
+                    return Err(TransferError::NotFound {
+                        cid,
+                        last: std::mem::take(&mut self.last),
+                    });
                 }
             }
-            let Some(answer) = under_way.next().await else {
-                if self.fetch.is_idle() && self.walk.as_ref().is_some_and(DagWalk::is_done) {
-                    return self.transfer.sync().await.map(|()| None);
-                }
-                pace.pause(self.purpose).await;
-                continue;
-            };
-            self.take(answer).await?;
         }
-    }
-
-    /// Walks over what is here already, and wants what is not.
-    async fn look_ahead(&mut self, room: usize) -> Result<(), TransferError> {
-        let Some(mut walk) = self.walk.take() else { return Err(TransferError::Stopping) };
-        let (blocks, mut base) = (self.transfer.blocks.clone(), std::mem::take(&mut self.base));
-        let job = move || {
-            let mut missing = Vec::new();
-            let result = walk_changed(&mut walk, &mut base, &blocks, room, &mut missing);
-            (walk, base, missing, result)
-        };
-        let (walk, base, missing, result) = self.transfer.work(job).await?;
-        (self.walk, self.base) = (Some(walk), base);
-        self.fetch.want(missing);
-        result
-    }
-
-    async fn take(&mut self, answer: Answer) -> Result<(), TransferError> {
-        match answer {
-            Answer::Has { question, has } => self.fetch.said(&question, &has),
-            Answer::Failed { question, reason } => {
+        match self.under_way.next().await {
+            None => pace.pause(self.purpose).await,
+            Some(Answer::Has { question, has }) => self.fetch.said(&question, &has),
+            Some(Answer::Failed { question, reason }) => {
                 self.last = reason;
                 self.fetch.unanswered(question);
             }
-            Answer::Blocks { node, brought } => {
-                let Brought { stored, bytes, given } = brought?;
-                self.done += Transferred { blocks: stored.len() as u64, bytes };
-                self.progress.add(bytes);
+            Some(Answer::Blocks { node, brought }) => {
+                let Brought { stored, given, .. } = brought?;
                 if let Some(reason) = shortcoming(node, &given) {
                     self.last = reason;
                 }
                 self.fetch.gave(node, given);
-                self.visit(stored).await?;
+                return Ok(Some(stored));
             }
         }
-        Ok(())
-    }
-
-    /// Walks on from what is stored now.
-    async fn visit(&mut self, stored: Vec<(Cid, Option<Bytes>)>) -> Result<(), TransferError> {
-        if stored.is_empty() {
-            return Ok(());
-        }
-        let Some(mut walk) = self.walk.take() else { return Err(TransferError::Stopping) };
-        let (blocks, mut base) = (self.transfer.blocks.clone(), std::mem::take(&mut self.base));
-        let job = move || {
-            let visited = stored.iter().try_for_each(|(cid, node)| {
-                if let Some(node) = node {
-                    base.visit(&blocks, cid, node);
-                }
-                walk.visited(cid, node.as_deref())
-            });
-            (walk, base, visited.map_err(invalid))
-        };
-        let (walk, base, visited) = self.transfer.work(job).await?;
-        (self.walk, self.base) = (Some(walk), base);
-        visited
+        Ok(Some(Vec::new()))
     }
 }
 
@@ -294,8 +232,8 @@ enum Answer {
 
 /// What came of a batch.
 struct Brought {
-    /// Verified and in the store; inner nodes with their bytes, which name what is below them.
-    stored: Vec<(Cid, Option<Bytes>)>,
+    /// Verified and in the store.
+    stored: Vec<(Cid, Bytes)>,
     /// Bytes of those.
     bytes: u64,
     /// What the fetch has to know.
@@ -311,6 +249,5 @@ fn check_and_put(
     let verified = good.iter().map(|(cid, b)| checked_block(*cid, b.clone()));
     put(blocks, &verified.collect::<Vec<_>>())?;
     let bytes = good.iter().map(|(_, block)| block.len() as u64).sum();
-    let inner = |(cid, block)| (cid, (Codec::of(&cid) != Some(Codec::Raw)).then_some(block));
-    Ok(Brought { stored: good.into_iter().map(inner).collect(), bytes, given })
+    Ok(Brought { stored: good, bytes, given })
 }

@@ -7,20 +7,22 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
 use ipfs_kit_core::accounts::Accounts;
 use ipfs_kit_core::claim::Owner;
-use ipfs_kit_core::command::{FilesSwap, Op, PlacedClaim};
+use ipfs_kit_core::command::{FilesSwap, Op, PlacedClaim, PushedWrite};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{self, NAMESPACE_KEY, Revision, STAGED_MS};
 use ipfs_kit_core::id::{Cid, NodeId};
+use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::member::{Liveness, Member};
 use ipfs_kit_core::ops::{
-    self, FilesCommitRequest, FilesHead, FilesRevision, FilesRevisions, FilesStageRequest,
-    FilesTurnResult, Handles, Nothing, PinAddRequest, PinInfo,
+    self, FilesCommitRequest, FilesHead, FilesPushRequest, FilesPushed, FilesRevision,
+    FilesRevisions, FilesStageRequest, FilesTurnResult, Handles, Nothing, PinAddRequest, PinInfo,
 };
 use ipfs_kit_core::pin::{ContentKind, PinSpec, ReplicaState, SharedPin, direct};
 use ipfs_kit_core::state::ClusterState;
 use ipfs_kit_core::{index, query};
 use ipfs_kit_handlers::pin_spec::wanted;
 use ipfs_kit_handlers::pins::{PassedOver, check_leecher_limits, passed_over, place_beside};
+use ipfs_kit_handlers::pushes::commit_pushed;
 use ipfs_kit_handlers::quotas::{limiting_leecher, measure_for, measure_for_caller};
 use ipfs_kit_handlers::refusals::not_pinned;
 use ipfs_kit_handlers::{Caller, Context, failure};
@@ -64,8 +66,7 @@ fn place_root(
     let mut metadata = index::unlisted();
     metadata.insert(NAMESPACE_KEY.to_owned(), files::key(owner));
     let is_leecher = matches!(owner, Owner::Node(_)) || leecher.is_some();
-    let has_quota = matches!(owner, Owner::User(user)
-        if Accounts(state.records()).user(user).is_some_and(|user| user.quota.bytes.is_some()));
+    let has_quota = Accounts(state.records()).measures_files(owner);
     let request = PinAddRequest {
         name: files::staged_claim(owner),
         metadata,
@@ -152,7 +153,11 @@ impl Handles<ops::FilesTurn, Caller> for Files {
                 return Ok(FilesTurnResult { head: None });
             }
         }
-        let head = files_head(&self.ctx, caller).await;
+        // From that version on, writers rely on their commit to detect a stale root.
+        let head = match self.ctx.level().has(Feature::Pushes) {
+            true => self.ctx.consensus().state.read(|state| head_of(state, owner)),
+            false => files_head(&self.ctx, caller).await,
+        };
         if head.is_err() {
             release_turn(self, caller)?;
         }
@@ -204,5 +209,29 @@ impl Handles<ops::FilesCommit, Caller> for Files {
         let committed = self.ctx.submit(Op::SwapFiles(swap), caller).await;
         release_turn(self, caller)?;
         committed.map(|_| Nothing {})
+    }
+}
+
+impl Handles<ops::FilesPush, Caller> for Files {
+    async fn handle(
+        &self,
+        request: FilesPushRequest,
+        caller: Caller,
+    ) -> Result<FilesPushed, Failure> {
+        let FilesPushRequest { commit, dag_size_bytes, blocks } = request;
+        let FilesCommitRequest { owner, from, root, commit } = commit;
+        let leecher = check_files_owner(&self.ctx, owner, caller)
+            .and_then(|()| limiting_leecher(&self.ctx, caller));
+        let plan = |state: &ClusterState, now_ms, avoid: &PassedOver| {
+            let staged = FilesStageRequest { owner, root: root.clone(), dag_size_bytes };
+            let mut claim = place_root(&self.ctx, state, staged, now_ms, avoid, leecher?)?;
+            claim.placed.spec.origin = Some(caller.member);
+            Ok(PushedWrite::Files(claim, FilesSwap { owner, from, root, commit }))
+        };
+        let committed = commit_pushed(&self.ctx, plan, blocks, caller).await;
+        if committed != Ok(false) {
+            release_turn(self, caller)?;
+        }
+        Ok(FilesPushed { is_committed: committed? })
     }
 }

@@ -46,7 +46,7 @@ pub(crate) async fn find_file(
     path: MfsPath,
     caller: Caller,
 ) -> Result<Found, Failure> {
-    let snapshot = latest_files(ctx, caller).await?;
+    let snapshot = latest_files(ctx, caller).await?.along(&path);
     let last = path.name().map(|last| name::path_text(last.as_bytes()));
     let tree = snapshot.tree()?;
     let (_, stat) =

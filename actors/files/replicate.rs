@@ -10,8 +10,11 @@ use ipfs_kit_core::claim::{Owner, Source};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::files::{STAGED_MS, staged_claim};
 use ipfs_kit_core::id::Cid;
-use ipfs_kit_core::ops::{self, FilesStageRequest};
+use ipfs_kit_core::ops::{
+    self, FilesCommitRequest, FilesHead, FilesPushRequest, FilesStageRequest, PushedBlocks,
+};
 use ipfs_kit_handlers::adding::{Awaited, wait_for_true_copies};
+use ipfs_kit_handlers::pushes::may_push;
 use ipfs_kit_handlers::{Caller, Context, failure};
 use tokio::sync::mpsc;
 
@@ -26,6 +29,8 @@ pub(crate) struct Built {
     /// Only a standalone node relies on the proof, and it has all that the new blocks link to.
     pub(crate) root: Whole,
     dag_size_bytes: u64,
+    /// The new blocks, if they are few.
+    pub(crate) blocks: Option<PushedBlocks>,
     /// The result of each edit, in order.
     pub(crate) results: Vec<Result<(), Failure>>,
 }
@@ -53,7 +58,24 @@ pub(crate) async fn build_root(
     });
     let stat = flushed.await?.1?;
     let root = ctx.guards.guard(stat.cid).written_through(&workspace.store).whole();
-    Ok(Built { root, dag_size_bytes: stat.dag_size_bytes, results })
+    let blocks = workspace.written.write(Option::take);
+    Ok(Built { root, blocks, dag_size_bytes: stat.dag_size_bytes, results })
+}
+
+/// Replicates and commits a small change in one request. `false` if nothing was done.
+pub(crate) async fn push_root(
+    ctx: &Context,
+    head: &FilesHead,
+    built: &Built,
+    commit: FilesCommitRequest,
+    caller: Caller,
+) -> Result<bool, Failure> {
+    let may_push = may_push(ctx, caller)
+        && head.namespace.retained().all(|root| *root != commit.root)
+        && !ctx.known_accounts(|accounts| accounts.measures_files(head.owner));
+    let Some(blocks) = built.blocks.clone().filter(|_| may_push) else { return Ok(false) };
+    let request = FilesPushRequest { commit, dag_size_bytes: built.dag_size_bytes, blocks };
+    Ok(ctx.ask_for::<ops::FilesPush>(request, caller).await?.is_committed)
 }
 
 /// Stages a root, and waits for as long as its holders keep fetching.

@@ -10,6 +10,7 @@ use ipfs_kit_actors::content::fetched::checked_block;
 use ipfs_kit_actors::content::guard::Guard;
 use ipfs_kit_actors::content::ipfs::FindError;
 use ipfs_kit_actors::content::ipfs::read::{Blocks, Error};
+use ipfs_kit_actors::content::members::DagPath;
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::ports::{Executor, WorkLane, work};
 use ipfs_kit_actors::shared::Shared;
@@ -20,7 +21,7 @@ use ipfs_kit_content::read::{BlockSource, SourceError};
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::error_code::{Code, Reason};
 use ipfs_kit_core::id::NodeId;
-use ipfs_kit_core::ops::{self, FilesHead, Nothing};
+use ipfs_kit_core::ops::{self, FilesHead, Nothing, PushedBlocks};
 use ipfs_kit_handlers::cars::put_failure;
 use ipfs_kit_handlers::content::read_failure;
 use ipfs_kit_handlers::refusals::stopping;
@@ -29,16 +30,24 @@ use ipfs_kit_store::blocks::{BlockStore, GetError, PutError, VerifiedBlock};
 
 use crate::edit::PARAMS;
 
+/// The blocks that were written, until they are too many to push.
+type Written = Shared<Option<PushedBlocks>>;
+
 /// This node's store, and the blocks that were fetched for one step.
 pub(crate) struct Local {
     store: BlockStore,
     fetched: BTreeMap<Cid, Bytes>,
+    written: Written,
 }
 
 impl Local {
     /// See [`BlockStore::for_removal`].
     pub(crate) fn for_removal(&self) -> Self {
-        Self { store: self.store.for_removal(), fetched: self.fetched.clone() }
+        Self {
+            store: self.store.for_removal(),
+            fetched: self.fetched.clone(),
+            written: self.written.clone(),
+        }
     }
 }
 
@@ -61,6 +70,12 @@ impl BlockSink for Local {
     }
 
     fn put_many(&self, blocks: Vec<Block>) -> Result<(), SinkError> {
+        self.written.write(|written| {
+            written.take_if(|written| {
+                written.0.extend(blocks.iter().map(|it| (it.cid.into(), it.data.clone())));
+                !written.is_small()
+            })
+        });
         let verified = |block: Block| checked_block(block.cid, block.data);
         let blocks: Vec<VerifiedBlock> = blocks.into_iter().map(verified).collect();
         self.store.put_verified(&blocks).map(drop).map_err(SinkError::new)
@@ -70,7 +85,10 @@ impl BlockSink for Local {
 /// Where the blocks of a tree come from and go to. New blocks are safe from garbage collection while it lives.
 pub(crate) struct Workspace {
     pub(crate) store: BlockStore,
+    pub(crate) written: Written,
     remote: Blocks,
+    /// Its blocks are fetched in one request.
+    path: Option<DagPath>,
     executor: Arc<dyn Executor>,
 }
 
@@ -87,8 +105,15 @@ impl Workspace {
         R: Send + 'static,
         F: Fn(&mut S, &Local) -> Result<R, MfsError> + Send + 'static,
     {
-        let mut moved =
-            (state, step, Local { store: self.store.clone(), fetched: BTreeMap::new() });
+        let mut moved = (
+            state,
+            step,
+            Local {
+                store: self.store.clone(),
+                fetched: BTreeMap::new(),
+                written: self.written.clone(),
+            },
+        );
         loop {
             let (mut state, step, local) = moved;
             let job = move || {
@@ -101,7 +126,7 @@ impl Workspace {
                 Err(MfsError::Missing { cid }) if !local.fetched.contains_key(&cid) => cid,
                 result => return Ok((state, result.map_err(tree_failure))),
             };
-            match self.remote.find(vec![cid]).await {
+            match self.remote.find_on(vec![cid], self.path.clone(), None).await {
                 Ok(found) => local.fetched.extend(found),
                 Err(error) => return Ok((state, Err(read_failure(&error)))),
             }
@@ -121,6 +146,13 @@ pub(crate) struct Snapshot {
 }
 
 impl Snapshot {
+    /// For a reader of this path alone.
+    pub(crate) fn along(mut self, path: &MfsPath) -> Self {
+        let names = path.names().iter().map(|name| name.clone().into_bytes());
+        self.workspace.path = Some((self.root.root().into(), names.collect()));
+        self
+    }
+
     pub(crate) fn tree(&self) -> Result<Tree, Failure> {
         Tree::open(*self.root.root(), PARAMS).map_err(tree_failure)
     }
@@ -132,7 +164,13 @@ pub(crate) fn workspace(ctx: &Context, sources: Vec<NodeId>) -> Workspace {
     let remote =
         Blocks { ipfs, sources: Shared::new(sources), tiers, purpose, farthest: Tier::Remote };
     let (store, executor) = (ctx.blocks.for_upload(), ctx.executor.clone());
-    Workspace { store, remote, executor }
+    Workspace {
+        store,
+        written: Shared::new(Some(PushedBlocks::default())),
+        remote,
+        path: None,
+        executor,
+    }
 }
 
 /// The caller's namespace, with every acknowledged change.

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use crate::Files;
 use crate::edit::{Edit, Queued, files_caller};
-use crate::replicate::{Built, build_root, replicate_root};
+use crate::replicate::{Built, build_root, push_root, replicate_root};
 use crate::tree::snapshot;
 
 /// Edits in one commit.
@@ -148,16 +148,24 @@ async fn attempt_commit(
     let mut contents = batch.iter().filter_map(|queued| queued.content.as_ref());
     contents.try_for_each(Guard::check).map_err(|error| failure(Code::Store, error.to_string()))?;
     let edits = batch.iter().map(|queued| Arc::clone(&queued.edit)).collect();
-    let built = build_root(ctx, &snapshot, edits).await?;
+    let mut built = build_root(ctx, &snapshot, edits).await?;
+    built.blocks.take_if(|_| batch.iter().any(|queued| queued.content.is_some()));
     let (root, revision) = (Cid::from(built.root.root()), snapshot.head.namespace.revision());
     if built.root.root() == snapshot.root.root() {
+        let is_current = is_current(ctx, &snapshot.head, caller).await?;
         end_turn(ctx).await;
-        return Ok(Some((FilesChanged { root, revision }, built.results)));
+        return Ok(is_current.then_some((FilesChanged { root, revision }, built.results)));
     }
     if !commit_replicated(ctx, &snapshot.head, &built, caller).await? {
         return Ok(None);
     }
     Ok(Some((FilesChanged { root, revision: revision + 1 }, built.results)))
+}
+
+/// A turn may have come from a former leader.
+async fn is_current(ctx: &Context, head: &FilesHead, caller: Caller) -> Result<bool, Failure> {
+    let now = ctx.ask_for::<ops::FilesHeadShow>(Nothing {}, caller.anew()).await?;
+    Ok(now.namespace.revision() == head.namespace.revision())
 }
 
 /// Whether the root was committed; `false` if it never can be.
@@ -168,19 +176,25 @@ pub(crate) async fn commit_replicated(
     caller: Caller,
 ) -> Result<bool, Failure> {
     let (owner, from) = (head.owner, head.namespace.revision());
-    let replicated =
-        tokio::time::timeout(WAIT_MAX, replicate_root(ctx, owner, built, caller.anew())).await;
-    replicated.map_err(|_| {
-        failure(Code::Unavailable, "the change did not get its replicas in time".into())
-            .hint("nothing was changed; `node.ls` shows whether the holders are up")
-    })??;
     let mut random = [0; 8];
     ctx.entropy.fill(&mut random);
     let (root, commit) = (Cid::from(built.root.root()), u64::from_le_bytes(random));
     let request = FilesCommitRequest { owner, from, root, commit };
-    let Err(error) = ctx.ask_for::<ops::FilesCommit>(request, caller).await else {
-        return Ok(true);
+    let committed = match push_root(ctx, head, built, request.clone(), caller).await {
+        Ok(false) if !is_current(ctx, head, caller).await? => return Ok(false),
+        Ok(false) => {
+            let replicated =
+                tokio::time::timeout(WAIT_MAX, replicate_root(ctx, owner, built, caller.anew()))
+                    .await;
+            replicated.map_err(|_| {
+                failure(Code::Unavailable, "the change did not get its replicas in time".into())
+                    .hint("nothing was changed; `node.ls` shows whether the holders are up")
+            })??;
+            ctx.ask_for::<ops::FilesCommit>(request, caller).await.map(drop)
+        }
+        pushed => pushed.map(drop),
     };
+    let Err(error) = committed else { return Ok(true) };
     if [Code::Quota, Code::Usage, Code::Full].into_iter().any(|code| error.code == code) {
         // The revision is compared first, so this is not the answer to a repetition.
         return Err(error);

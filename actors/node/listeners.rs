@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use ipfs_kit_core::cluster::follow::View;
-use ipfs_kit_core::cluster::sync::Applied;
+use ipfs_kit_core::cluster::sync::{Applied, AppliedEntry};
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::proto::Gossip;
 
 use crate::cluster::rpc::OwnWord;
-use crate::cluster::state_sync::{AppliedWaiting, Inbox};
+use crate::cluster::state_sync::{AppliedAwaited, AppliedWaiting, Inbox};
 use crate::consensus::ConsensusHandle;
 use crate::events::{LeadershipChanged, ViewMoved};
 use crate::node::refs::Refs;
@@ -126,10 +126,15 @@ pub(super) fn on_damaged(refs: &Refs) -> Arc<dyn Fn(Vec<ipfs_kit_core::id::Cid>)
 pub(super) fn on_applied(refs: &Refs, inbox: Inbox) -> Arc<dyn Fn(Applied) + Send + Sync> {
     let state_sync = refs.state_sync.clone();
     Arc::new(move |applied| {
+        let is_awaited = applied.entries.iter().any(AppliedEntry::is_awaited);
         inbox.put(applied, || {
             let told = state_sync.tell(AppliedWaiting);
             told.inspect_err(|reason| tracing::debug!(%reason, "state-sync is told later")).is_ok()
         });
+        if is_awaited {
+            // Otherwise it is taken in its turn.
+            let _ = state_sync.tell(AppliedAwaited);
+        }
     })
 }
 

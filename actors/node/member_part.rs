@@ -257,6 +257,8 @@ impl ClusterPart {
             holdings: stores.holdings.clone(),
             rpc: rpc.clone(),
             monitoring: refs.monitoring.clone(),
+            guide: guide.clone(),
+            coordination: refs.coordination.clone(),
             status: making.clone(),
             right_of_way: right_of_way.clone(),
         };
@@ -276,6 +278,7 @@ impl ClusterPart {
             pin_news,
             right_of_way,
             follow: refs.follow.clone(),
+            pusher: refs.pusher.clone(),
             scheduler: refs.scheduler.clone(),
             runner: refs.runner.clone(),
             heard,

@@ -43,6 +43,7 @@ use crate::pins::auditor::Auditor;
 use crate::pins::follow::FollowActor;
 use crate::pins::outcomes::Outcomes;
 use crate::pins::pin_news::PinNews;
+use crate::pins::pusher::Pusher;
 use crate::pins::right_of_way::RightOfWay;
 use crate::planted::PlantedBugs;
 use crate::ports::jobs::Jobs;
@@ -158,6 +159,7 @@ pub struct Cluster {
     pub right_of_way: RightOfWay,
     /// Makes what this node holds match what it is asked to hold; it runs on masters and workers.
     pub follow: ActorRef<FollowActor>,
+    pub pusher: ActorRef<Pusher>,
     /// Hands out tasks while this node leads.
     pub scheduler: ActorRef<SchedulerActor>,
     /// Runs this node's jobs.

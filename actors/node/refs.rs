@@ -12,6 +12,7 @@ use crate::content::store::StoreActor;
 use crate::index::IndexActor;
 use crate::pins::cluster_ctl::ClusterCtlActor;
 use crate::pins::follow::FollowActor;
+use crate::pins::pusher::Pusher;
 use crate::supervision::ActorRef;
 use crate::tasks::messages::TaskGossip;
 use crate::tasks::runner::RunnerActor;
@@ -28,6 +29,7 @@ pub(crate) struct Refs {
     pub dynamic_role: ActorRef<DynamicRole>,
     pub cluster_ctl: ActorRef<ClusterCtlActor>,
     pub follow: ActorRef<FollowActor>,
+    pub pusher: ActorRef<Pusher>,
     pub scheduler: ActorRef<SchedulerActor>,
     pub runner: ActorRef<RunnerActor>,
     pub index: ActorRef<IndexActor>,

@@ -10,6 +10,7 @@ use crate::index::{self, IndexActor};
 use crate::node::refs::Refs;
 use crate::pins::cluster_ctl::{self, ClusterCtlActor};
 use crate::pins::follow::{self, FollowActor};
+use crate::pins::pusher::Pusher;
 use crate::supervision::{ChildSpec, Strategy, SupervisorSpec};
 use crate::tasks::runner::{self, RunnerActor};
 use crate::tasks::scheduler::{self, SchedulerActor};
@@ -51,6 +52,14 @@ pub(crate) fn role_spec(role: Role, deps: &RoleDeps) -> ChildSpec {
             })
             .capacity(CHANGES_MAILBOX),
         );
+    }
+    if let Some(follow::Deps { node, rpc, .. }) =
+        deps.follow.clone().filter(|_| Part::ClusterCtl.is_in(role))
+    {
+        let follow = deps.refs.follow.clone();
+        let new = move |_: &mut _| Pusher::new(node, rpc.clone(), follow.clone());
+        spec = spec
+            .child(ChildSpec::actor("pusher", &deps.refs.pusher, new).capacity(CHANGES_MAILBOX));
     }
     if let Some(scheduler) = deps.scheduler.clone().filter(|_| Part::Scheduler.is_in(role)) {
         spec = spec.child(

@@ -31,6 +31,7 @@ use crate::deadlines;
 use crate::events::{BeaconHeard, ConnectionChanged};
 use crate::node::service::NodeService;
 use crate::node::settings::Newer;
+use crate::pins::follow::{FollowActor, StorePushes, commit_void};
 use crate::ports::{Inbound, Verdict};
 use crate::shared::SharedView;
 use crate::supervision::{ActorRef, AskError, TaskCtx};
@@ -54,6 +55,8 @@ pub struct Router {
     pub consensus: ConsensusHandle,
     /// Serves blocks.
     pub ipfs: ActorRef<IpfsActor>,
+    /// Stores pushed replicas.
+    pub follow: ActorRef<FollowActor>,
     /// Serves the feed, follows deltas and beacons.
     pub state_sync: ActorRef<StateSync>,
     /// Judges heartbeats.
@@ -249,6 +252,10 @@ impl Router {
             Request::Summon(notice) => told(self.runner.tell(NoticeCame(notice))),
             Request::JobLog { lease, offset } => {
                 asked(self.runner.ask(ServeLog { lease, offset }).await)
+            }
+            Request::Store(pushes) => asked(self.follow.ask(StorePushes(pushes)).await),
+            Request::VoidReceipts { through } => {
+                commit_void(&self.admissions.coordination, from, through).await
             }
             Request::Alive => Response::Ok,
             Request::Program => Response::Program(Program::own()),

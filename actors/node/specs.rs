@@ -77,6 +77,7 @@ impl ClusterPart {
             view: self.cluster.view.clone(),
             consensus: self.cluster.consensus.clone(),
             ipfs: refs.ipfs.clone(),
+            follow: refs.follow.clone(),
             state_sync: refs.state_sync.clone(),
             monitoring: refs.monitoring.clone(),
             admissions: Admissions {

@@ -6,24 +6,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use actix::{Actor, AsyncContext, Handler, Message, SpawnHandle};
+use actix::{Actor, AsyncContext, Handler, SpawnHandle};
 use futures_util::future::{join_all, try_join3};
 use futures_util::{FutureExt, TryFutureExt};
 use ipfs_kit_core::cluster::delta::Change;
 use ipfs_kit_core::id::{Cid, Incarnation, NodeId};
-use ipfs_kit_core::limits;
-use ipfs_kit_core::pin::{ReplicaReport, ReplicaState, SharedPin};
-use ipfs_kit_core::proto::{Gossip, Topic};
+use ipfs_kit_core::pin::{ReplicaState, SharedPin};
+use ipfs_kit_core::proto::Response;
 use ipfs_kit_core::replicas::pin_tracker::{
-    self, Config, Desire, Effect, FailureClass, Held, Input, PinTracker, Status,
+    self, Config, Desire, Effect, Held, Input, PinTracker, Status,
 };
-use ipfs_kit_core::throttle::Throttle;
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use self::expiries::Expiries;
-use crate::cluster::monitoring::{Monitoring, ReportByHeartbeat};
+use crate::cluster::coordination::Coordination;
+use crate::cluster::guide::Guide;
+use crate::cluster::monitoring::Monitoring;
 use crate::cluster::rpc::Rpc;
-use crate::content::fetched::{TransferError, Transferred};
+use crate::content::fetched::Transferred;
 use crate::content::guard::Whole;
 use crate::content::holdings::Holdings;
 use crate::content::pace::Purpose;
@@ -33,21 +34,26 @@ use crate::deadlines;
 use crate::events::ViewMoved;
 use crate::pins::right_of_way::RightOfWay;
 use crate::shared::{Shared, SharedView};
-use crate::supervision::{ActorRef, Ctx, TaskHandle, supervised};
+use crate::supervision::{ActorRef, Answer, Ctx, TaskHandle, supervised};
 
 mod expiries;
+mod messages;
+mod receipts;
 mod replica;
+mod reports;
 
+use messages::{Fetched, FetchedBlocks, Observed, Record, Restored, Stored, Voided, Written};
+pub use messages::{RootAssigned, RootAwaited, RootsDamaged, StorePushes};
+pub(crate) use receipts::commit_void;
 use replica::{Replica, earlier_roots};
+use reports::{Reports, send_by_heartbeat};
 
 /// Longest sleep between two looks.
 const WAKE_MAX: Duration = Duration::from_secs(60);
 /// Shortest sleep, so that a tracker that wants to go on at once lets others have the thread.
 const WAKE_MIN: Duration = Duration::from_millis(1);
-/// How often a second reports are said, where there are many: then many outcomes make one message.
-const SAID_A_SECOND: u64 = 100;
-/// What a report takes in a message beside its reason, in bytes; some more than it does.
-const REPORT_BYTES: usize = 64;
+/// How long after a pushed file write the next one is expected.
+const NEXT_WRITE_MS: u64 = 1_000;
 
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
@@ -70,6 +76,8 @@ pub struct Deps {
     pub store: ActorRef<StoreActor>,
     /// Gossip.
     pub rpc: Rpc,
+    pub guide: Guide,
+    pub coordination: ActorRef<Coordination>,
     /// Heartbeats.
     pub monitoring: ActorRef<Monitoring>,
     /// What the tracker is at; shown to users.
@@ -90,64 +98,15 @@ pub struct FollowActor {
     /// Guards what was fetched until it is recorded.
     whole: BTreeMap<Cid, Whole>,
     expiries: Expiries,
-    reports: Vec<ReplicaReport>,
-    gathering: bool,
-    saying: Throttle,
+    reports: Reports,
+    /// Who waits for the record of a pushed root.
+    receipts: BTreeMap<Cid, oneshot::Sender<()>>,
+    /// Pushed roots whose receipts are to be voided.
+    unused: BTreeSet<Cid>,
+    is_voiding: bool,
+    /// Until then, releases wait for the sync of the next file write.
+    defers_until_ms: u64,
     wake: Option<SpawnHandle>,
-}
-
-#[derive(Message)]
-#[rtype(result = "()")]
-struct Restored(Result<(Vec<Held>, BTreeSet<Cid>, Expiries), String>);
-
-#[derive(Message)]
-#[rtype(result = "()")]
-struct Observed(Input);
-
-#[derive(Message)]
-#[rtype(result = "()")]
-struct Fetched {
-    cid: Cid,
-    attempt: u64,
-    result: Result<(Transferred, Whole), TransferError>,
-}
-
-#[derive(Message)]
-#[rtype(result = "()")]
-struct FetchedBlocks {
-    attempt: u64,
-    first: Option<NodeId>,
-    came: Came,
-}
-
-#[derive(Message)]
-#[rtype(result = "()")]
-struct Written(Vec<(Record, Result<(), String>)>);
-
-#[derive(Clone, Debug)]
-enum Record {
-    Held(Held),
-    Released(Cid),
-}
-
-/// Held roots that have turned out to be incomplete.
-#[derive(Message, Debug, Clone)]
-#[rtype(result = "()")]
-pub struct RootsDamaged(pub Vec<Cid>);
-
-/// An assignment that this node's view may not have yet.
-#[derive(Message, Debug, Clone)]
-#[rtype(result = "()")]
-pub struct RootAssigned(pub Desire);
-
-/// Somebody waits for this node's copy of a root.
-#[derive(Message, Debug, Clone)]
-#[rtype(result = "()")]
-pub struct RootAwaited {
-    /// The root.
-    pub cid: Cid,
-    /// The member whose user it is.
-    pub by: NodeId,
 }
 
 impl FollowActor {
@@ -162,9 +121,11 @@ impl FollowActor {
             givers: BTreeMap::new(),
             whole: BTreeMap::new(),
             expiries: Expiries::default(),
-            reports: Vec::new(),
-            gathering: false,
-            saying: Throttle::new(SAID_A_SECOND),
+            reports: Reports::new(),
+            receipts: BTreeMap::new(),
+            unused: BTreeSet::new(),
+            is_voiding: false,
+            defers_until_ms: 0,
             wake: None,
         }
     }
@@ -175,8 +136,11 @@ impl FollowActor {
 
     fn drive(&mut self, ctx: &mut Ctx<Self>, inputs: impl IntoIterator<Item = Input>) {
         let mut effects = Vec::new();
-        let (mut records, mut repeated) = (Vec::new(), Vec::new());
+        let (mut records, mut reports, mut repeated) = (Vec::new(), Vec::new(), Vec::new());
+        let mut wake_ms = None;
         let now_ms = self.now_ms();
+        let inputs = Vec::from_iter(inputs);
+        receipts::announce_committed(&self.deps, &self.tracker, &inputs);
         self.tracker.step(now_ms, inputs, &mut effects);
         for effect in effects {
             match effect {
@@ -193,15 +157,19 @@ impl FollowActor {
                 }
                 Effect::Record(held) => records.push(Record::Held(held)),
                 Effect::Forget { cid } => records.push(Record::Released(cid)),
-                Effect::Report(report) => self.gather(ctx, report),
+                Effect::Report(report) => reports.push(report),
+                Effect::Void { cid } => _ = self.unused.insert(cid),
                 Effect::Repeat(report) => repeated.push(report),
-                Effect::WakeAt(at_ms) => self.wake_at(ctx, now_ms, at_ms),
+                Effect::WakeAt(at_ms) => wake_ms = at_ms,
             }
         }
         if !records.is_empty() {
             self.write(ctx, records);
         }
-        self.say_by_heartbeat(repeated);
+        send_by_heartbeat(&self.deps, repeated);
+        let send_ms = self.reports.send(&self.deps, now_ms, reports);
+        self.wake_at(ctx, now_ms, wake_ms.into_iter().chain(send_ms).min());
+        self.void(ctx);
         let status = self.tracker.status();
         self.deps.status.write(|shown| *shown = status);
     }
@@ -256,7 +224,10 @@ impl FollowActor {
 
     /// Writes down together what was decided together.
     fn write(&self, ctx: &mut Ctx<Self>, records: Vec<Record>) {
-        let holdings = &self.deps.holdings;
+        let holdings = self.deps.holdings.deferring();
+        let is_release =
+            |it: &Record| matches!(it, Record::Released(cid) if self.tracker.is_released(cid));
+        let may_wait = self.now_ms() < self.defers_until_ms && records.iter().all(is_release);
         // Said here and not in the task, so that a successor of this actor asks after it.
         let write = |what: Record| {
             if let Record::Held(Held { cid, .. }) = &what
@@ -282,40 +253,27 @@ impl FollowActor {
             written.map(|result| (what, result))
         };
         let written = join_all(records.into_iter().map(write));
+        if !may_wait {
+            holdings.flush();
+        }
         ctx.task("write", deadlines::DISK, async move { Written(written.await) });
     }
 
-    fn gather(&mut self, ctx: &mut Ctx<Self>, report: ReplicaReport) {
-        self.reports.push(report);
-        if !std::mem::replace(&mut self.gathering, true) {
-            let wait = Duration::from_millis(self.saying.wait_ms(self.now_ms()));
-            // After this message, so that all of its outcomes go together.
-            ctx.run_later(wait, |actor, _| actor.say());
+    /// One request at a time.
+    fn void(&mut self, ctx: &mut Ctx<Self>) {
+        if self.is_voiding {
+            return;
         }
-    }
-
-    /// What gossip does not take goes by heartbeat.
-    fn say(&mut self) {
-        self.gathering = false;
-        self.saying.take(self.now_ms(), 1);
-        let mut direct = Vec::new();
-        for reports in messages(&std::mem::take(&mut self.reports)) {
-            let (node, incarnation) = (self.deps.node, self.deps.incarnation);
-            let message = Gossip::Outcomes { node, incarnation, reports: reports.to_vec() };
-            if let Err(reason) = self.deps.rpc.publish(Topic::Status, &message) {
-                tracing::debug!(%reason, "outcomes not gossiped");
-                direct.extend_from_slice(reports);
-            }
-        }
-        self.say_by_heartbeat(direct);
-    }
-
-    fn say_by_heartbeat(&self, reports: Vec<ReplicaReport>) {
-        if !reports.is_empty()
-            && let Err(reason) = self.deps.monitoring.tell(ReportByHeartbeat { reports })
-        {
-            tracing::debug!(%reason, "outcomes wait for the next repetition");
-        }
+        let roots = std::mem::take(&mut self.unused);
+        let Some(through) = roots.iter().filter_map(|it| self.tracker.pushed_after(it)).max()
+        else {
+            return;
+        };
+        self.is_voiding = true;
+        let deps = self.deps.clone();
+        ctx.task("void", deadlines::MEMBERS, async move {
+            Voided { index: receipts::void(&deps, through).await, through, roots }
+        });
     }
 
     fn wake_at(&mut self, ctx: &mut Ctx<Self>, now_ms: u64, at_ms: Option<u64>) {
@@ -334,7 +292,9 @@ impl FollowActor {
         let me = self.deps.node;
         self.deps.view.read(|view| {
             let index = view.tells_pins_of(me).then(|| view.index())?;
-            self.expiries.0.retain(|cid, _| view.pins().contains_key(cid));
+            self.expiries.0.retain(|cid, _| {
+                view.pins().contains_key(cid) || self.tracker.pushed_after(cid).is_some()
+            });
             let desire = |pin: &SharedPin| self.expiries.desire(&self.deps, &pin.read());
             let desires = view.pins().values().filter_map(desire).collect();
             Some(Input::View { index, desires })
@@ -342,49 +302,25 @@ impl FollowActor {
     }
 
     /// What the view as it is now asks for each of some pins: a change on the way may be history already.
-    fn wishes(&mut self, changes: &[Change]) -> Vec<Input> {
+    fn wishes<'a>(&mut self, roots: impl Iterator<Item = &'a Cid>) -> Vec<Input> {
         let me = self.deps.node;
         self.deps.view.read(|view| {
             if !view.tells_pins_of(me) {
                 return Vec::new();
             }
             let index = view.index();
-            let wish = |change: &Change| {
-                let Change::Pin(edit) = change else { return None };
-                let cid = &edit.key;
+            let wish = |cid: &Cid| {
                 let pin = view.pins().get(cid);
                 let desire = pin.and_then(|pin| self.expiries.desire(&self.deps, &pin.read()));
-                if desire.is_none() {
+                if desire.is_none() && self.tracker.pushed_after(cid).is_none() {
                     self.expiries.0.remove(cid);
                 }
                 let not_desired = || Input::NotDesired { index, cid: cid.clone() };
-                Some(desire.map_or_else(not_desired, Input::Desired))
+                desire.map_or_else(not_desired, Input::Desired)
             };
-            changes.iter().filter_map(wish).collect()
+            roots.map(wish).collect()
         })
     }
-}
-
-/// Reports in as few messages as they fit into.
-fn messages(mut reports: &[ReplicaReport]) -> Vec<&[ReplicaReport]> {
-    let len_bytes = |report: &ReplicaReport| match &report.state {
-        ReplicaState::Failed { reason } => REPORT_BYTES + reason.len(),
-        ReplicaState::Assigned | ReplicaState::Pinned => REPORT_BYTES,
-    };
-    let mut messages = Vec::new();
-    while !reports.is_empty() {
-        let mut room = limits::GOSSIP_BYTES_MAX - REPORT_BYTES;
-        let fits = |report: &&ReplicaReport| {
-            let left = room.checked_sub(len_bytes(report));
-            room = left.unwrap_or(0);
-            left.is_some()
-        };
-        let count = reports.iter().take(limits::REPORTS_MAX).take_while(fits).count();
-        let (message, rest) = reports.split_at(count.max(1));
-        messages.push(message);
-        reports = rest;
-    }
-    messages
 }
 
 fn purpose(is_further: bool) -> Purpose {
@@ -402,6 +338,10 @@ impl Actor for FollowActor {
             holdings.expiries(..).map_ok(Expiries),
         );
         ctx.task("restore", deadlines::DISK, async move { Restored(restored.await) });
+    }
+
+    fn stopped(&mut self, _: &mut Ctx<Self>) {
+        self.deps.holdings.flush();
     }
 }
 
@@ -432,7 +372,25 @@ impl Handler<ViewMoved> for FollowActor {
             let view = self.whole_view();
             return self.drive(ctx, view);
         };
-        let mut wishes = self.wishes(&changes);
+        let edits = changes
+            .iter()
+            .filter_map(|it| if let Change::Pin(edit) = it { Some(edit) } else { None });
+        // The pin of a receipt may be gone again already.
+        let pushed = edits.clone().filter(|edit| self.tracker.pushed_after(&edit.key).is_some());
+        let assigned =
+            pushed.filter_map(|edit| Desire::of(&edit.new.as_ref()?.read(), self.deps.node));
+        let assigned: Vec<Input> = assigned.map(Input::Desired).collect();
+        if !assigned.is_empty() {
+            self.drive(ctx, assigned);
+        }
+        let mut wishes = self.wishes(edits.map(|edit| &edit.key));
+        if wishes
+            .iter()
+            .any(|it| matches!(it, Input::Desired(it) if it.committed != ReplicaState::Pinned))
+        {
+            // It may be waiting for its own release.
+            self.deps.holdings.flush();
+        }
         wishes.retain(|wish| match wish {
             Input::NotDesired { cid, .. } => self.tracker.is_tracking(cid),
             _ => true,
@@ -472,20 +430,7 @@ impl Handler<Fetched> for FollowActor {
             }
             Err(error) => {
                 tracing::debug!(%cid, reason = %error, "a fetch failed");
-                let class = match &error {
-                    TransferError::NotFound { .. } => FailureClass::NotFound,
-                    TransferError::Store { full: true, .. } => FailureClass::Full,
-                    TransferError::Store { full: false, .. } | TransferError::Stopping => {
-                        FailureClass::Transient
-                    }
-                    TransferError::Invalid { .. } => FailureClass::Permanent,
-                };
-                let (blocks, mut reason) =
-                    (&self.deps.transfer.blocks, error.reason(&cid.to_cid()));
-                // A replica that lacks only a damaged block is worth keeping.
-                if class == FailureClass::Full && blocks.has(cid.to_cid()) && blocks.is_intact() {
-                    reason.insert_str(0, ReplicaState::NO_SPACE);
-                }
+                let (class, reason) = replica::classify(&self.deps.transfer, &cid, &error);
                 Input::FetchFailed { cid, attempt, reason: reason.into(), class }
             }
         };
@@ -523,12 +468,20 @@ impl Handler<Written> for FollowActor {
     type Result = ();
 
     fn handle(&mut self, Written(written): Written, ctx: &mut Ctx<Self>) {
-        let mut inputs = Vec::with_capacity(written.len());
+        let (mut inputs, mut voided) = (Vec::with_capacity(written.len()), Vec::new());
         for (what, result) in written {
+            let receipt =
+                if let Record::Held(it) = &what { self.receipts.remove(&it.cid) } else { None };
             match (result, what) {
                 (Ok(()), Record::Held(held)) => {
                     let lost = self.whole.remove(&held.cid).filter(|it| it.check().is_err());
                     let lost = lost.map(|_| Input::Damaged { cid: held.cid.clone() });
+                    if let Some(receipt) = receipt.filter(|_| lost.is_none()) {
+                        // The leader may have stopped waiting.
+                        let _ = receipt.send(());
+                    } else if self.tracker.pushed_after(&held.cid).is_some() {
+                        voided.push(held.cid.clone());
+                    }
                     inputs.extend([Input::Recorded(held)].into_iter().chain(lost));
                 }
                 (Ok(()), Record::Released(cid)) => inputs.push(Input::Forgotten { cid }),
@@ -537,6 +490,61 @@ impl Handler<Written> for FollowActor {
             }
         }
         self.drive(ctx, inputs);
+        if !voided.is_empty() {
+            let wishes = self.wishes(voided.iter());
+            self.drive(ctx, wishes);
+        }
+    }
+}
+
+impl Handler<StorePushes> for FollowActor {
+    type Result = Answer<Response>;
+
+    fn handle(&mut self, StorePushes(pushes): StorePushes, ctx: &mut Ctx<Self>) -> Self::Result {
+        self.deps.right_of_way.note_waiter();
+        let (me, storing) =
+            (ctx.own_ref(), receipts::store(&self.deps.transfer, &self.tracker, pushes));
+        Answer::later("store", async move {
+            let stored = storing.await;
+            let (senders, receipts): (_, Vec<_>) =
+                stored.iter().map(|_| oneshot::channel()).unzip();
+            // A sender that is dropped is a refusal.
+            let _ = me.tell(Stored(stored, senders));
+            Response::Have(join_all(receipts).await.iter().map(Result::is_ok).collect())
+        })
+    }
+}
+
+impl Handler<Stored> for FollowActor {
+    type Result = ();
+
+    fn handle(&mut self, Stored(stored, senders): Stored, ctx: &mut Ctx<Self>) {
+        let mut inputs = Vec::new();
+        for ((push, whole), receipt) in
+            stored.into_iter().zip(senders).filter_map(|(it, to)| Some((it?, to)))
+        {
+            if self.tracker.is_unknown(&push.root) && !self.receipts.contains_key(&push.root) {
+                if push.is_files {
+                    self.defers_until_ms = self.now_ms() + NEXT_WRITE_MS;
+                }
+                self.expiries.set(&push.root, push.is_files, push.expires_ms);
+                self.whole.insert(push.root.clone(), whole);
+                self.receipts.insert(push.root.clone(), receipt);
+                inputs.push(Input::Pushed { cid: push.root, after: push.after });
+            }
+        }
+        self.drive(ctx, inputs);
+    }
+}
+
+impl Handler<Voided> for FollowActor {
+    type Result = ();
+
+    fn handle(&mut self, Voided { roots, through, index }: Voided, ctx: &mut Ctx<Self>) {
+        self.is_voiding = false;
+        let is_void = |cid: &Cid| self.tracker.pushed_after(cid).is_some_and(|it| it <= through);
+        let record = |cid| Some(Record::Held(Held { cid, granted: index? }));
+        self.write(ctx, roots.into_iter().filter(is_void).filter_map(record).collect());
     }
 }
 

@@ -9,6 +9,7 @@ use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::limits;
 use ipfs_kit_core::pin::{ReplicaReport, ReplicaState, SharedPin};
 use ipfs_kit_core::replicas::audit::Finding;
+use tokio::time::Instant;
 
 use crate::cluster::coordination::{Coordination, Submit};
 use crate::consensus::ConsensusHandle;
@@ -21,6 +22,9 @@ use crate::supervision::{ActorRef, task};
 const UNDER_WAY_MAX: u64 = 64 * 1024;
 /// How long a commit may take before a repetition is let through.
 const WITHIN: Duration = Duration::from_secs(5);
+
+/// How long reports that nobody waits for are collected, so that several holders share a log entry.
+const COLLECT_FOR: Duration = Duration::from_millis(10);
 
 /// How outcomes came first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,6 +55,8 @@ pub struct Outcomes {
 struct UnderWay {
     reports: BTreeMap<(NodeId, Cid), u64>,
     room: Shares<NodeId>,
+    /// When the collected reports are proposed.
+    due: Instant,
 }
 
 /// Reports of a member on their way into the log: their repetitions are held back until this is dropped.
@@ -87,6 +93,7 @@ impl Outcomes {
             under_way: Shared::new(UnderWay {
                 reports: BTreeMap::new(),
                 room: Shares::new(UNDER_WAY_MAX),
+                due: Instant::now(),
             }),
         }
     }
@@ -126,6 +133,7 @@ impl Outcomes {
             let _committing = committing;
             let items = this.believed(node, items).await;
             if !items.is_empty() {
+                this.wait_for_others(&items).await;
                 let submit = Submit::new(Op::Report { node, items }, WITHIN).of(node);
                 match this.coordination.ask_within(submit, WITHIN * 2).await {
                     Ok(Ok(_)) => {}
@@ -134,6 +142,23 @@ impl Outcomes {
                 }
             }
         });
+    }
+
+    async fn wait_for_others(&self, items: &[ReplicaReport]) {
+        let is_awaited = self.consensus.state.read(|state| {
+            items
+                .iter()
+                .any(|it| state.pins().get(&it.cid).is_some_and(|pin| pin.read().is_awaited()))
+        });
+        if !is_awaited {
+            let due = self.under_way.write(|it| {
+                if it.due <= Instant::now() {
+                    it.due = Instant::now() + COLLECT_FOR;
+                }
+                it.due
+            });
+            tokio::time::sleep_until(due).await;
+        }
     }
 
     /// What may be committed at the member's word, and those copies that were looked at where that is not enough:

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use bytes::Bytes;
 use ipfs_kit_actors::causes::with_causes;
-use ipfs_kit_actors::content::ipfs::read::Blocks;
+use ipfs_kit_actors::content::ipfs::read::{Blocks, DagReader};
 use ipfs_kit_actors::content::tiers::Purpose;
 use ipfs_kit_actors::shared::Shared;
 use ipfs_kit_content::cid::{Cid as BlockCid, Codec};
 use ipfs_kit_content::pack::{Entry, PackWriter, Packed, section_bytes};
+use ipfs_kit_content::read::{Extent, Lookahead};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::cache::figures::Tier;
 use ipfs_kit_core::id::{Cid, NodeId};
@@ -24,12 +24,6 @@ use crate::memory::RemoteMemory;
 
 /// Packs of one upload that are in memory: being built, sent or read back.
 pub(crate) const PACKS_AT_ONCE: usize = 3;
-
-/// Blocks that are read together.
-const LOOK_AHEAD: usize = 16;
-
-/// Bytes of blocks that were read ahead, above which they are dropped.
-const AHEAD_BYTES_MAX: usize = 48 << 20;
 
 /// Leaves that a walk remembers. A later one that repeats is counted twice, but not stored twice.
 const LEAVES: LeafMemory = LeafMemory::First(65_536);
@@ -65,8 +59,7 @@ struct Current {
     walk: DagWalk,
     /// Whether the root block is written even if the remote has it.
     records_root: bool,
-    blocks: Blocks,
-    ahead: BTreeMap<BlockCid, Bytes>,
+    blocks: DagReader,
 }
 
 /// See the module.
@@ -159,13 +152,7 @@ impl<'a> Packer<'a> {
                         entries: BTreeMap::new(),
                         extension,
                     };
-                    return Some(Current {
-                        pin,
-                        walk,
-                        records_root,
-                        blocks,
-                        ahead: BTreeMap::new(),
-                    });
+                    return Some(Current { pin, walk, records_root, blocks });
                 }
                 Err(error) => self.fail(&root, with_causes(&error)),
             }
@@ -181,7 +168,7 @@ impl<'a> Packer<'a> {
     }
 
     /// It neither fills the cache nor asks the IPFS network.
-    fn blocks_of(&self, root: &Cid) -> Blocks {
+    fn blocks_of(&self, root: &Cid) -> DagReader {
         let parts = &self.service.ctx.parts;
         let holders = parts
             .consensus()
@@ -189,13 +176,29 @@ impl<'a> Packer<'a> {
             .read(|state| Some(state.pins().get(root)?.read().pinned_on().collect()));
         let sources: Vec<NodeId> = holders.unwrap_or_default();
         let (ipfs, tiers) = (parts.ipfs.clone(), parts.tiers.clone());
-        Blocks {
+        let blocks = Blocks {
             ipfs,
             sources: Shared::new(sources),
             tiers,
             purpose: Purpose::Warm,
             farthest: Tier::Members,
-        }
+        };
+        let (ctx, remote, memory) =
+            (Arc::clone(&self.service.ctx), self.remote.clone(), Arc::clone(&self.memory));
+        let is_packed = move |cid: &BlockCid| {
+            Codec::of(cid) == Some(Codec::Raw)
+                && read_catalog(&ctx, &remote, |catalog| {
+                    let is_stored = |at: Place| {
+                        catalog
+                            .packs()
+                            .get(&at.pack)
+                            .is_some_and(|it| it.state == PackState::Stored)
+                    };
+                    memory.locator.read(|it| it.find(BlockKey::of(cid)).any(is_stored))
+                }) == Some(true)
+        };
+        DagReader::new(blocks, Lookahead::new(root.to_cid(), Extent::ALL).distinct(true))
+            .without(Box::new(is_packed))
     }
 
     /// Walks until the pin is complete or the pack is full.
@@ -213,7 +216,7 @@ impl<'a> Packer<'a> {
             let known = self.find(&cid).filter(|_| !(is_root && current.records_root));
             let block = match known {
                 Some(_) if Codec::of(&cid) == Some(Codec::Raw) => None,
-                _ => Some(self.read(current, cid).await?),
+                _ => Some(current.blocks.block(cid).await.map_err(|error| with_causes(&error))?),
             };
             let is_repeat = current.walk.is_repeat(&cid);
             current.walk.visited(&cid, block.as_deref()).map_err(|error| with_causes(&error))?;
@@ -269,27 +272,5 @@ impl<'a> Packer<'a> {
                 self.memory.locator.read(|locator| locator.find(key).find(is_usable))
             })?
         })
-    }
-
-    async fn read(&mut self, current: &mut Current, cid: BlockCid) -> Result<Bytes, String> {
-        if let Some(block) = current.ahead.remove(&cid) {
-            return Ok(block);
-        }
-        if current.ahead.values().map(Bytes::len).sum::<usize>() > AHEAD_BYTES_MAX {
-            current.ahead.clear();
-        }
-        let is_needed = |next: &BlockCid| {
-            let mut is_skipped =
-                || Codec::of(next) == Some(Codec::Raw) && self.find(next).is_some();
-            *next != cid && !current.ahead.contains_key(next) && !is_skipped()
-        };
-        let mut cids = vec![cid];
-        for next in current.walk.peek(LOOK_AHEAD - 1).into_iter().filter(is_needed) {
-            if !cids.contains(&next) {
-                cids.push(next);
-            }
-        }
-        current.ahead.extend(current.blocks.find(cids).await.map_err(|error| with_causes(&error))?);
-        current.ahead.remove(&cid).ok_or_else(|| format!("{cid} was not found"))
     }
 }

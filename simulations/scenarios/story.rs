@@ -21,7 +21,7 @@ use crate::layout::MACHINES_MAX;
 use crate::rng::Rng;
 use crate::stage::{Broken, Stage};
 use crate::world::HostId;
-use crate::world::net::Outage;
+use crate::world::net::{Conditions, Outage};
 
 /// How long an election or a first start may take, in milliseconds.
 const ELECT_MS: u64 = 20_000;
@@ -67,6 +67,34 @@ pub async fn run(stage: &mut Stage, sabotage: &BTreeSet<Sabotage>) -> Result<(),
         client::read_back(stage, reader, tree).await?;
     }
     Ok(())
+}
+
+/// Kills the leader between the receipts of its own small add and the commit. Returns the root.
+pub async fn abandon_push(stage: &mut Stage) -> Result<Cid, Broken> {
+    let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
+    let (leader, _) =
+        stage.until("a leader", ELECT_MS, |c| c.leader().ok_or("nobody leads".into())).await?;
+    // The receipts take longer than a step.
+    let slow = Conditions { delay_min_ms: 100, delay_max_ms: 100, ..Conditions::healthy() };
+    cluster.borrow().world.net.set_conditions(slow);
+    let content = Content::small(stage.seed, stage.now_ms());
+    let stored = |cluster: &Cluster| {
+        let mut held = cluster.running().into_iter().flat_map(|(_, node)| node.held());
+        let is_it =
+            |root: &Cid| ledger.borrow().items().get(root).is_some_and(|it| it.content == content);
+        held.find(is_it).ok_or("nobody holds it".into())
+    };
+    let root = tokio::select! {
+        biased;
+        root = stage.until("a receipt", ELECT_MS, stored) => root?,
+        _ = client::add(&cluster, &ledger, leader, content.clone(), AddOptions::default()) => {
+            return Err(Broken::new("STORY-3", "the add has ended before its first receipt".into()));
+        }
+    };
+    cluster.borrow_mut().crash(leader, Outage::Process);
+    cluster.borrow_mut().start(leader);
+    cluster.borrow().world.net.set_conditions(Conditions::healthy());
+    Ok(root)
 }
 
 /// Whether somebody asks a master what happened.

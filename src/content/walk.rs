@@ -153,12 +153,6 @@ impl DagWalk {
         named
     }
 
-    /// What [`next`](Self::next) will probably name, so that it can be fetched ahead. Nothing is asked
-    /// for, and some of it may be known already.
-    pub fn peek(&self, max: usize) -> Vec<Cid> {
-        if self.frontier.is_empty() { self.roots.top(max) } else { self.frontier.top(max) }
-    }
-
     /// Whether an outstanding node was visited before, and is named again only for its links. Callers that count or
     /// write blocks must leave it out.
     pub fn is_repeat(&self, cid: &Cid) -> bool {

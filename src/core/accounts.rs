@@ -97,6 +97,11 @@ pub enum NotAdded {
 pub struct Accounts<'a>(pub Records<'a>);
 
 impl<'a> Accounts<'a> {
+    /// Whether a holder has to measure each new root of an owner's files before it is committed.
+    pub fn measures_files(&self, owner: crate::claim::Owner) -> bool {
+        matches!(owner, crate::claim::Owner::User(user) if self.user(user).is_some_and(|it| it.quota.bytes.is_some()))
+    }
+
     fn get<T: DeserializeOwned>(self, key: &str) -> Option<T> {
         serde_json::from_slice(&self.0.get(TableId::ACCOUNTS, key)?.value).ok()
     }

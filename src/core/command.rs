@@ -22,10 +22,12 @@ use crate::task::{TaskId, TaskRefusal};
 
 mod attributed;
 mod deny;
+mod pushed;
 mod words;
 
 pub use attributed::{Author, ClientOp};
 pub use deny::DenyOp;
+pub use pushed::{Pushed, PushedWrite};
 
 /// One log entry: commands in order, and the leader's clock.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -303,6 +305,10 @@ pub enum Op {
     Deny(DenyOp),
     /// [`Op::Measure`] that also corrects the sizes and kinds that callers have stated.
     VerifySizes(Vec<Verified>),
+    /// A small write that has its replicas already.
+    Pushed(Box<Pushed>),
+    /// Keeps the pushes up to a log index from being committed, so that their holders may delete them.
+    VoidReceipts { through: u64 },
 }
 
 /// A holder's count of a pin.

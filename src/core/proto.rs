@@ -16,6 +16,7 @@ use crate::error_code::{AnyCode, Reason};
 use crate::id::{Cid, ClusterId, Incarnation, NodeId};
 use crate::level::{Feature, Level, Program};
 use crate::member::{Member, MemberSpec};
+use crate::ops::PushedBlocks;
 use crate::pin::{ReplicaReport, SharedPin};
 use crate::role::probe::Probe;
 use crate::setting::{Setting, SettingKey};
@@ -123,6 +124,24 @@ pub enum Request {
     ViewRecords { index: u64, after: SettingKey },
     /// The block `from`, and those after it on the path `names` below `root`; needs [`Feature::PathRequests`].
     Path { root: Cid, names: Vec<Vec<u8>>, from: Cid },
+    /// Replicas to store, at most [`crate::limits::PUSHES_MAX`]. [`Response::Have`] is the receipt for the durable ones.
+    Store(Vec<Push>),
+    /// Asks a master to commit [`crate::command::Op::VoidReceipts`].
+    VoidReceipts { through: u64 },
+}
+
+/// A replica whose pin the leader is about to commit.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct Push {
+    pub root: Cid,
+    /// See [`crate::command::Pushed::after`].
+    pub after: u64,
+    /// A root that has the rest of its blocks.
+    pub earlier: Option<Cid>,
+    /// Whether it is a root of mutable files.
+    pub is_files: bool,
+    pub expires_ms: Option<u64>,
+    pub blocks: PushedBlocks,
 }
 
 /// What shows that a block is there: its bytes, hashed with a key that the one who asks has just drawn.

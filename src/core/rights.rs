@@ -75,6 +75,9 @@ pub enum Refusal {
         /// Its role.
         role: Role,
     },
+    /// A replica to store.
+    #[error("only masters assign replicas, {from} is a {role}")]
+    PushesForMasters { from: NodeId, role: Role },
     /// An operation that there is not, or that the role may not run.
     #[error(transparent)]
     Operation(#[from] ops::Refusal),
@@ -123,6 +126,9 @@ pub fn authorise(
         Request::Propose { .. } | Request::ReadIndex if role != Role::Master => {
             Err(Refusal::LogForMasters { from, role })
         }
+        Request::VoidReceipts { .. } if role == Role::Leecher => {
+            Err(Refusal::LogForMasters { from, role })
+        }
         Request::Propose { commands } => {
             let mut owners = commands.iter().map(|command| command.request.node);
             match owners.find(|owner| *owner != from) {
@@ -145,6 +151,7 @@ pub fn authorise(
         Request::StateHashes { .. } | Request::StateChunk { .. } if role != Role::Master => {
             Err(Refusal::StateForMasters { from, role })
         }
+        Request::Store(_) if role != Role::Master => Err(Refusal::PushesForMasters { from, role }),
         Request::CheckIn(check_in) => own_name(from, check_in.reports.runner.node),
         Request::Summon(_) | Request::JobLog { .. } if !may_order_runners(role) => {
             Err(Refusal::RunnersForMasters { from, role })
@@ -171,6 +178,8 @@ pub fn authorise(
         | Request::ViewRecords { .. }
         | Request::Blocks { .. }
         | Request::Path { .. }
+        | Request::Store(_)
+        | Request::VoidReceipts { .. }
         | Request::Have { .. }
         | Request::Prove { .. }
         | Request::StateHashes { .. }

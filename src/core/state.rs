@@ -33,6 +33,7 @@ mod history;
 mod judge;
 mod persist;
 mod pins;
+mod pushed;
 mod rebalance;
 mod release;
 mod remote_files;
@@ -127,6 +128,8 @@ pub struct ClusterState {
     pub(crate) counters: counts::PinCounters,
     /// The slots of the pins that are known never to have had a complete replica.
     never_complete: roaring::RoaringBitmap,
+    /// Receipts that name a lower log index are void.
+    receipts_from: u64,
     /// Derived: the slots of the pins whose metadata names a remote, whether or not that exists.
     naming_remotes: roaring::RoaringBitmap,
     /// Derived: pins by their end.

@@ -8,7 +8,7 @@ use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
-use ipfs_kit_actors::content::ipfs::{Import, Imported};
+use ipfs_kit_actors::content::ipfs::{Import, Imported, ImportedBlocks, sync_import};
 use ipfs_kit_actors::content::leases::{Flight, LeaseVerdict, grace_deadline, lease_import};
 use ipfs_kit_actors::pins::pin_news::Waiting;
 use ipfs_kit_actors::ports::{WorkLane, work};
@@ -31,7 +31,8 @@ use crate::claims::put_claim;
 use crate::import_pins::{ImportPins, Kept};
 use crate::pins::pin_change;
 use crate::proofs::{Shown, holders_show};
-use crate::refusals::{DISK_FAILED, busy, check_reserved, lease_failure};
+use crate::pushes::{may_push, push_pin};
+use crate::refusals::{DISK_FAILED, busy, check_reserved, lease_failure, stopping};
 use crate::remote_claims::{check_remotes_of_add, wait_until_archived};
 use crate::replica_progress::{Estimate, report_transfer};
 use crate::{Caller, Context, failure};
@@ -56,7 +57,14 @@ pub async fn add(
     events: mpsc::Sender<AddEvent>,
     caller: Caller,
 ) -> Result<Added, Failure> {
-    let (imported, flight) = import(ctx, source, &options, &events).await?;
+    let (imported, flight) = import_for(
+        ctx,
+        source,
+        &options,
+        &events,
+        may_push(ctx, caller) && options.pin != Some(false),
+    )
+    .await?;
     if options.only_hash {
         return Ok(added(&imported, &Kept::default()));
     }
@@ -75,8 +83,21 @@ pub(crate) async fn import(
     options: &AddOptions,
     events: &mpsc::Sender<AddEvent>,
 ) -> Result<(Imported, Flight), Failure> {
+    import_for(ctx, source, options, events, false).await
+}
+
+async fn import_for(
+    ctx: &Context,
+    source: Box<dyn ImportSource>,
+    options: &AddOptions,
+    events: &mpsc::Sender<AddEvent>,
+    may_push: bool,
+) -> Result<(Imported, Flight), Failure> {
     check_unpinned(options)?;
-    let (plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
+    let (mut plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
+    if may_push && !options.only_hash {
+        plan.blocks = ImportedBlocks::Unsynced;
+    }
     ctx.holders
         .check_placement(options.replicas_max.or(options.replicas_min), &options.constraint)?;
     if !options.only_hash && options.pin != Some(false) {
@@ -123,31 +144,62 @@ pub(crate) async fn keep_imported(
     Ok(added(imported, &kept))
 }
 
-/// Pins roots whose blocks are all here and durable. All of them are leased before the first is
-/// pinned, and a lease ends when its pin can do without. After an error the pins that are committed
-/// stay, and the store's shell looks after the leases.
+/// Pins roots whose blocks are all here. A single small one is pushed. Otherwise all of them are leased before the first
+/// is pinned, and a lease ends when its pin can do without. After an error the pins that are committed stay, and the
+/// store's shell looks after the leases.
 pub(crate) async fn keep(
     ctx: &Context,
-    ImportPins { pins: wishes, ack, flight, events, caller }: ImportPins<'_>,
+    ImportPins { pins: mut wishes, ack, flight, events, caller }: ImportPins<'_>,
 ) -> Result<Vec<Kept>, Failure> {
+    let is_archived = |wish: &PinAddRequest| wish.replicas_max.or(wish.replicas_min) == Some(0);
+    wishes.iter_mut().for_each(|wish| wish.origin = Some(ctx.cluster.node));
+    let mut pushed = match &wishes[..] {
+        [wish] if ack == Ack::Replicated && !is_archived(wish) => {
+            push_pin(ctx, wish, caller).await?
+        }
+        _ => None,
+    };
+    // It has too few only if a holder has gone since its receipt.
+    if let Some(pin) = pushed.take_if(|pin| pin.durable_copies() >= pin.replicas_min) {
+        let (copies, needed, index) = (pin.durable_copies(), pin.replicas_min, pin.revision);
+        let _ = events.try_send(AddEvent::Committed { index });
+        let _ = events.try_send(AddEvent::Replicated {
+            copies,
+            needed,
+            bytes: None,
+            total_bytes: None,
+        });
+        let claims_beside = pin.claim_count.saturating_sub(1);
+        return Ok(vec![Kept {
+            copies,
+            needed,
+            index: Some(index),
+            claims_beside,
+            ..Kept::default()
+        }]);
+    }
+    let blocks = flight.blocks();
+    let synced = work(&*ctx.executor, WorkLane::Bulk, move || sync_import(&blocks)).await;
+    synced.map_err(|_| stopping())?.map_err(|error| import_failure(&error))?;
     let mut leases = Vec::new();
     for wish in &wishes {
         leases.push(lease(ctx, &wish.cid).await?);
     }
-    let cluster = &ctx.cluster;
     let mut pins = Vec::new();
     for wish in wishes {
         // Before the first copies can be there.
-        let news = cluster.pin_news.wait_for(&wish.cid);
+        let news = ctx.cluster.pin_news.wait_for(&wish.cid);
         let claim = Awaited {
             owner: ctx.owner(caller)?,
             source: wish.source,
             name: wish.name.clone(),
             news,
         };
-        let is_archived = wish.replicas_max.or(wish.replicas_min) == Some(0);
-        let pin =
-            put_claim(ctx, PinAddRequest { origin: Some(cluster.node), ..wish }, caller).await?;
+        let is_archived = is_archived(&wish);
+        let pin = match pushed.take() {
+            Some(pin) => pin,
+            None => put_claim(ctx, wish, caller).await?,
+        };
         claim.news.knows(pin.revision);
         // A slow listener misses a step, not the result.
         let _ = events.try_send(AddEvent::Committed { index: pin.revision });

@@ -282,12 +282,17 @@ impl Context {
     /// Commits one command, and waits until this master's state has it. What is seen there then shows at least what
     /// the command did, so that no majority has to confirm it.
     pub async fn submit_to_see(&self, op: Op, caller: Caller) -> Result<(), Failure> {
+        self.outcome_of(op, caller).await.map(drop)
+    }
+
+    /// The same with its outcome.
+    pub(crate) async fn outcome_of(&self, op: Op, caller: Caller) -> Result<Outcome, Failure> {
         let consensus = self.consensus();
         let outcome = self.submit(op, caller).await?;
-        let Some(index) = outcome.index() else { return Ok(()) };
+        let Some(index) = outcome.index() else { return Ok(outcome) };
         // At once, unless the leadership has moved meanwhile. Then whoever leads knows what became of the command.
         match tokio::time::timeout(WITHIN, consensus.reach(index)).await {
-            Ok(Ok(())) => Ok(()),
+            Ok(Ok(())) => Ok(outcome),
             Ok(Err(_)) | Err(_) => Err(not_leader()),
         }
     }

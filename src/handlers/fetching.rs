@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::content::fetched::{TransferError, is_full};
-use ipfs_kit_actors::content::gateways::Destination;
 use ipfs_kit_actors::content::guard::{Look, LookError, Whole};
+use ipfs_kit_actors::content::incoming::Destination;
 use ipfs_kit_actors::content::outside::Missed;
 use ipfs_kit_actors::node::Parts;
 use ipfs_kit_actors::ports::{WorkLane, work};

@@ -36,6 +36,7 @@ mod pin_progress;
 pub mod pin_spec;
 pub mod pins;
 mod proofs;
+pub mod pushes;
 pub mod quotas;
 mod raft;
 pub mod reach;

@@ -64,11 +64,17 @@ pub struct PassedOver {
     away: BTreeSet<NodeId>,
     /// Tells who is short of space.
     usage: BTreeMap<NodeId, Usage>,
+    /// [`Bug::Zones`].
+    ignores_zones: bool,
 }
 
 impl PassedOver {
     pub fn fleet<'a>(&self, state: &'a ClusterState) -> Fleet<'a> {
-        Fleet::with_usage(state, &self.usage)
+        let mut fleet = Fleet::with_usage(state, &self.usage);
+        if self.ignores_zones {
+            fleet.ignore_zones();
+        }
+        fleet
     }
 
     pub fn contains(&self, node: NodeId) -> bool {
@@ -111,6 +117,7 @@ pub fn passed_over(ctx: &Context) -> PassedOver {
         distrusted: distrusted(ctx),
         away: ctx.away(),
         usage: free_space::usage(&ctx.cluster.heard),
+        ignores_zones: ctx.bugs.has(Bug::Zones),
     }
 }
 
@@ -397,10 +404,7 @@ impl Handles<ops::PinAdd, Caller> for Context {
         let is_marked_later = request.metadata.contains_key(PUBLIC_KEY)
             && consensus.state.read(|state| state.pins().contains_key(&cid));
         let (op, dropped) = consensus.state.read(|state| {
-            let mut fleet = avoid.fleet(state);
-            if self.bugs.has(Bug::Zones) {
-                fleet.ignore_zones();
-            }
+            let fleet = avoid.fleet(state);
             let upsert =
                 plan_upsert(self, request, (owner, leecher), (state, &fleet), (now_ms, &avoid))?;
             let dropped = state.dropped_by(owner, &upsert);
@@ -412,16 +416,22 @@ impl Handles<ops::PinAdd, Caller> for Context {
             }
             _ => error,
         })?;
-        let away = self.away();
-        let pin =
-            consensus.state.read(|state| pin_of(state, &away, &cid, caller.principal.visibility()));
-        // Ended by somebody else meanwhile.
-        let pin = pin.ok_or_else(|| not_pinned(&cid))?;
+        let pin = committed_pin(self, &cid, caller)?;
         if is_marked_later {
             tell_holders(self, &pin).await;
         }
         Ok(PinInfo { dropped, ..pin })
     }
+}
+
+/// A pin that this master has just committed. Somebody else may have removed it meanwhile.
+pub(crate) fn committed_pin(ctx: &Context, cid: &Cid, caller: Caller) -> Result<PinInfo, Failure> {
+    let away = ctx.away();
+    let pin = ctx
+        .consensus()
+        .state
+        .read(|state| pin_of(state, &away, cid, caller.principal.visibility()));
+    pin.ok_or_else(|| not_pinned(cid))
 }
 
 /// See [`limiting_leecher`].

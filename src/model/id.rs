@@ -188,8 +188,9 @@ pub type ParsedCid = cid::CidGeneric<CID_DIGEST_LEN_BYTES_MAX>;
 impl Cid {
     /// Checks and takes a binary CID.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, ParseError> {
-        // Nearly all are of version 1, with codes of one byte each; every pin that is read has one.
-        if matches!(bytes, [1, 0..0x80, 0..0x80, 32, digest @ ..] if digest.len() == 32) {
+        // Nearly all are of version 0, or have codes of one byte each; every pin that is read has one.
+        if matches!(bytes, [1, 0..0x80, 0..0x80, 32, digest @ ..] | [0x12, 32, digest @ ..] if digest.len() == 32)
+        {
             return Ok(Self::of(bytes));
         }
         if bytes.len() > CID_LEN_BYTES_MAX {

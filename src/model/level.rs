@@ -106,6 +106,8 @@ pub enum Feature {
     DiskAlerts,
     /// A member sends all blocks of a path in one response.
     PathRequests,
+    /// Small writes are pushed to their holders, and committed with the receipts.
+    Pushes,
 }
 
 impl Level {
@@ -151,7 +153,8 @@ impl Level {
             | Feature::VerifiedSizes
             | Feature::DiscardedPartials
             | Feature::DiskAlerts
-            | Feature::PathRequests => 14,
+            | Feature::PathRequests
+            | Feature::Pushes => 14,
         };
         self.0 >= since
     }

@@ -14,6 +14,12 @@ pub const ENTRY_BYTES_MAX: usize = MIB - 64 * KIB;
 pub const ENTRY_COMMANDS_MAX: usize = 4096;
 /// Largest unary request between members.
 pub const REQUEST_BYTES_MAX: usize = MIB;
+/// Bytes of a write that passes through the leader: a directory that is about to be sharded, and a small file.
+pub const PUSH_BYTES_MAX: usize = 384 * 1024;
+/// Its blocks.
+pub const PUSH_BLOCKS_MAX: usize = 256;
+/// Such writes in one request to a holder.
+pub const PUSHES_MAX: usize = 128;
 /// Largest unary request that tells of a member's life or asks for it.
 pub const PULSE_BYTES_MAX: usize = 256 * KIB;
 /// Largest unary answer between members.

@@ -48,6 +48,7 @@ mod pin_summary;
 mod pin_wait;
 mod pins;
 mod programs;
+mod pushes;
 mod raft;
 mod reach;
 mod rebalance;
@@ -135,6 +136,7 @@ pub use pins::{
     PinRmRequest, PinStatusKind, PinsAdopted, ReplicaInfo,
 };
 pub use programs::{MemberProgram, ProgramList};
+pub use pushes::{FilesPushRequest, FilesPushed, PinPushRequest, PinPushed, PushedBlocks};
 pub use raft::{
     LeaderInfo, LeaderTransferRequest, RaftLogEntry, RaftLogPage, RaftLogRequest, RaftPeer,
     RaftPeers, RaftSnapshot,

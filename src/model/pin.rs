@@ -145,6 +145,11 @@ pub struct Pin {
 }
 
 impl Pin {
+    /// Whether the add or file write that made it is still waiting for replicas.
+    pub fn is_awaited(&self) -> bool {
+        self.spec.origin.is_some() && self.pinned_on().count() < self.spec.replicas_min.into()
+    }
+
     /// Whether a holder's partial replica was released, and the source that allowed that still exists.
     pub fn may_delete_partial(&self, node: NodeId, is_present: impl Fn(NodeId) -> bool) -> bool {
         self.replicas.get(&node).is_some_and(|Replica { state, .. }| {

@@ -93,7 +93,7 @@ unary! {
         NodeMoving NodeProbe NodeReach NodeReceipt NodeRm NodeRole NodeShow NodeUnassigned NodeUncordon
         PinAdd PinAdopt
         PinAssigned PinCheck PinClaims PinExplain PinFetching PinHurry PinKnown PinLs PinMeasure PinProgress
-        PinRecover PinRm PinSet PinSizes
+        PinPush PinRecover PinRm PinSet PinSizes
         PinStatus PinUpdate PinWait PinsAdd PinsStatus PubsubLs PubsubPeers PubsubPub
         RaftLog RaftPeersShow RaftSnapshotTake RoleAdvised RoleShow RolesDecided RolesPlanned RoutingClosest
         RoutingFindPeer RoutingFindProviders RoutingProvide StoreGc StoreLs StoreStat SwarmConnect
@@ -102,7 +102,7 @@ unary! {
         TokenCreate TokenLs TokenRevoke Whoami;
     files, direct: FilesChcid FilesChmod FilesCp FilesFlush FilesHeadShow FilesHistory FilesLs FilesMkdir
         FilesMv FilesRm FilesStat FilesTouch;
-    files, queued: FilesCommit FilesRelease FilesReset FilesStage FilesTurn;
+    files, queued: FilesCommit FilesPush FilesRelease FilesReset FilesStage FilesTurn;
     follows, direct: PinFollowResolve PinFollows;
     follows, queued: PinFollow PinFollowImport PinFollowStart PinUnfollow;
     joining, direct: PinLocalLs PinLocalRm;

@@ -151,7 +151,10 @@ impl Entry {
             (Self::Released(cid), Some(Held::FORMER)) => Some(Self::recovered(cid, is_direct)),
             (Self::Damaged(_), None) => None,
             (Self::Damaged(held), Some(granted)) if granted > Held::FORMER && !is_direct => {
-                Some(Self::Damaged(Held { granted, ..held }))
+                Some(Self::Damaged(Held {
+                    granted: Held::pushed_after(granted).unwrap_or(granted),
+                    ..held
+                }))
             }
             (Self::Damaged(held), _) => Self::Released(held.cid).over(now, is_direct),
             (Self::Released(_), Some(OWN)) => None,

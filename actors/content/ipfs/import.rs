@@ -152,7 +152,7 @@ pub fn import_blocking(
     let imported = source.drive(&mut intake).and_then(|()| intake.finish());
     let imported = imported.map_err(|error| refine(error, &sink))?;
     if plan.blocks == ImportedBlocks::Stored {
-        blocks.sync().map_err(|error| store_error(is_full(&error), &error))?;
+        sync_import(blocks)?;
     }
     let event = AddEvent::Imported {
         root: imported.root.clone(),
@@ -164,6 +164,11 @@ pub fn import_blocking(
     Ok(imported)
 }
 
+/// Makes what was imported durable. Blocks.
+pub fn sync_import(blocks: &BlockStore) -> Result<(), ImportError> {
+    blocks.sync().map_err(|error| store_error(is_full(&error), &error))
+}
+
 /// Stores the blocks of a tree of links, and makes them and all earlier blocks durable. Blocks.
 pub fn store_tree(
     tree: &ImportedTree,
@@ -171,7 +176,7 @@ pub fn store_tree(
     store: &BlockStore,
 ) -> Result<Imported, ImportError> {
     store.put_verified(&verified(blocks)).map_err(|error| store_error(is_full(&error), &error))?;
-    store.sync().map_err(|error| store_error(is_full(&error), &error))?;
+    sync_import(store)?;
     Ok(Imported { bytes: tree.dag_size_bytes, ..Imported::of_tree(tree) })
 }
 

@@ -7,18 +7,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use ipfs_kit_content::cid::Cid;
-use ipfs_kit_content::walk::DagWalk;
 use ipfs_kit_core::content::fetch::FOUND_BYTES_MAX;
-use ipfs_kit_store::blocks::BlockStore;
 use tokio::time::{Instant, timeout};
 
 use crate::api::Failure;
-use crate::content::fetched::{
-    LEAVES, TransferError, Transferred, checked_block, invalid, put, sync, walk_present,
-};
-use crate::content::gateways::Destination;
+use crate::content::fetched::{TransferError, Transferred};
+use crate::content::incoming::{Delivery, Destination, Incoming, Source};
 use crate::ports::swarm::{Session, Swarm};
-use crate::ports::{WorkLane, work};
 use crate::shared::Shared;
 
 /// Sessions that are kept between reads, because they know which peers to ask.
@@ -98,72 +93,56 @@ impl Bitswap {
         origins: Vec<String>,
         to: Destination<'_>,
     ) -> Result<Transferred, TransferError> {
-        let unavailable =
-            |failure: Failure| TransferError::NotFound { cid: *root, last: failure.message };
-        let walk = DagWalk::new([*root], LEAVES).map_err(invalid)?;
-        let (blocks, came) = (to.blocks.clone(), Transferred::default());
-        let mut dag = Incoming { walk, blocks, missing: VecDeque::new(), came };
-        let mut session = self.swarm.session(origins).await.map_err(unavailable)?;
-        let (mut window, mut batch) = (WINDOW_MIN, Vec::new());
-        loop {
-            let job = move || dag.take(batch).map(|()| dag);
-            dag = work(to.executor, WorkLane::Bulk, job)
-                .await
-                .map_err(|_| TransferError::Stopping)??;
-            let more = window.saturating_sub(session.outstanding()).min(dag.missing.len());
-            session.want(dag.missing.drain(..more).collect()).await.map_err(unavailable)?;
-            batch = self.next_batch(&mut *session).await.map_err(unavailable)?;
-            to.progress.add(batch.iter().map(|(_, bytes)| bytes.len() as u64).sum());
-            let Some(largest) = batch.iter().map(|(_, bytes)| bytes.len().max(1)).max() else {
-                break;
-            };
-            window =
-                (window + batch.len()).min(WINDOW_BYTES / largest).clamp(WINDOW_MIN, WINDOW_MAX);
-        }
-        let blocks = to.blocks.clone();
-        let synced = work(to.executor, WorkLane::Bulk, move || sync(&blocks)).await;
-        synced.map_err(|_| TransferError::Stopping)??;
-        Ok(dag.came)
+        let dag = Incoming::new(root, None, to)?;
+        let session = self.swarm.session(origins).await.map_err(unavailable(*root))?;
+        let mut peers = Peers {
+            root: *root,
+            session,
+            timeout: self.timeout,
+            unsent: VecDeque::new(),
+            window: WINDOW_MIN,
+        };
+        Ok(dag.fetch(&mut peers, to).await?.came)
+    }
+}
+
+fn unavailable(root: Cid) -> impl Fn(Failure) -> TransferError {
+    move |failure| TransferError::NotFound { cid: root, last: failure.message }
+}
+
+/// The session of one DAG.
+struct Peers {
+    root: Cid,
+    session: Box<dyn Session>,
+    timeout: Duration,
+    unsent: VecDeque<Cid>,
+    window: usize,
+}
+
+impl Source for Peers {
+    fn room(&self) -> usize {
+        WINDOW_MAX.saturating_sub(self.unsent.len())
     }
 
-    /// The blocks that have arrived; none if nothing is wanted, or nothing has come in time.
-    async fn next_batch(&self, session: &mut dyn Session) -> Result<Vec<(Cid, Bytes)>, Failure> {
+    async fn next(&mut self, more: Vec<Cid>) -> Delivery {
+        let Self { root, session, unsent, window, .. } = self;
+        unsent.extend(more);
+        let count = window.saturating_sub(session.outstanding()).min(unsent.len());
+        session.want(unsent.drain(..count).collect()).await.map_err(unavailable(*root))?;
         let (mut batch, mut batch_bytes) = (Vec::new(), 0);
         while session.outstanding() > 0 && batch_bytes < BATCH_BYTES {
             let next = match batch.is_empty() {
                 true => timeout(self.timeout, session.next()).await.ok(),
                 false => session.next().now_or_never(),
             };
-            let Some(block) = next.transpose()? else { break };
+            let Some(block) = next.transpose().map_err(unavailable(*root))? else { break };
             batch_bytes += block.1.len();
             batch.push(block);
         }
-        Ok(batch)
-    }
-}
-
-/// A DAG on its way in.
-struct Incoming {
-    walk: DagWalk,
-    blocks: BlockStore,
-    /// Blocks that are not stored and not wanted yet, in the order of the walk.
-    missing: VecDeque<Cid>,
-    came: Transferred,
-}
-
-impl Incoming {
-    /// Stores verified blocks, and walks on over what is stored.
-    fn take(&mut self, batch: Vec<(Cid, Bytes)>) -> Result<(), TransferError> {
-        let mut verified = Vec::new();
-        for (cid, bytes) in batch {
-            self.walk.visited(&cid, Some(&bytes)).map_err(invalid)?;
-            self.came += Transferred { blocks: 1, bytes: bytes.len() as u64 };
-            verified.push(checked_block(cid, bytes));
-        }
-        put(&self.blocks, &verified)?;
-        let (room, mut missing) = (WINDOW_MAX.saturating_sub(self.missing.len()), Vec::new());
-        walk_present(&mut self.walk, &self.blocks, room, &mut missing)?;
-        self.missing.extend(missing);
-        Ok(())
+        let Some(largest) = batch.iter().map(|(_, bytes)| bytes.len().max(1)).max() else {
+            return Ok(None);
+        };
+        *window = (*window + batch.len()).min(WINDOW_BYTES / largest).clamp(WINDOW_MIN, WINDOW_MAX);
+        Ok(Some(batch))
     }
 }

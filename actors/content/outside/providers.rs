@@ -14,7 +14,8 @@ use ipfs_kit_content::walk::DagWalk;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::content::fetched::{LEAVES, TransferError, Transferred, invalid, sync, walk_present};
-use crate::content::gateways::{Destination, Gateways, REQUESTS_MAX};
+use crate::content::gateways::{Gateways, REQUESTS_MAX};
+use crate::content::incoming::Destination;
 use crate::ports::{Gateway, HttpProviders, WorkLane, work};
 use crate::shared::Shared;
 

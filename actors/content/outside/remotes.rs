@@ -6,13 +6,9 @@ use std::sync::Weak;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_content::cid::Cid;
-use ipfs_kit_content::walk::DagWalk;
 
-use crate::content::fetched::{
-    LEAVES, TransferError, Transferred, checked_block, invalid, put, sync, walk_present,
-};
-use crate::content::gateways::Destination;
-use crate::ports::{WorkLane, work};
+use crate::content::fetched::{TransferError, Transferred};
+use crate::content::incoming::{Delivery, Destination, Incoming, Source};
 use crate::shared::Shared;
 
 /// Missing blocks that are requested together, so that neighbours in a pack share a request.
@@ -68,57 +64,39 @@ impl Remotes {
         first: &Cid,
         to: Destination<'_>,
     ) -> Result<(Transferred, bool), TransferError> {
-        let mut came = Transferred::default();
         // A standalone node names the root, whichever block is missing.
         let wanted = if first == root && to.blocks.has(*first) { Vec::new() } else { vec![*first] };
-        let FromRemotes { blocks, mut has_failed } = self.blocks(&wanted).await;
-        if blocks.is_empty() && !wanted.is_empty() {
-            return Ok((came, has_failed));
+        let FromRemotes { blocks, has_failed } = self.blocks(&wanted).await;
+        if self.is_empty() || blocks.is_empty() && !wanted.is_empty() {
+            return Ok((Transferred::default(), has_failed));
         }
-        let mut walk = DagWalk::new([*root], LEAVES).map_err(invalid)?;
-        let (mut arrived, mut missing) = (blocks, Vec::new());
-        while !self.is_empty() {
-            let bytes = arrived.iter().map(|(_, block)| block.len() as u64).sum();
-            came += Transferred { blocks: arrived.len() as u64, bytes };
-            to.progress.add(bytes);
-            (walk, missing) = advance(walk, missing, arrived, to).await?;
-            if missing.is_empty() {
-                break;
-            }
-            FromRemotes { blocks: arrived, has_failed } = self.blocks(&missing).await;
-            if arrived.is_empty() {
-                break;
-            }
-        }
-        if came.blocks > 0 {
-            let blocks = to.blocks.clone();
-            let synced = work(to.executor, WorkLane::Bulk, move || sync(&blocks)).await;
-            synced.map_err(|_| TransferError::Stopping)??;
-        }
-        Ok((came, has_failed))
+        let store = move |dag: &mut Incoming| {
+            blocks.iter().try_for_each(|(cid, block)| dag.accept(cid, block).map(drop))?;
+            dag.store(blocks)
+        };
+        let (dag, ()) = Incoming::new(root, None, to)?.blocking(to, store).await?;
+        let mut packs = Packs { remotes: self, wanted: Vec::new(), has_failed };
+        Ok((dag.fetch(&mut packs, to).await?.came, packs.has_failed))
     }
 }
 
-/// Stores the blocks that have arrived, and walks on until a batch is missing again.
-async fn advance(
-    mut walk: DagWalk,
-    mut missing: Vec<Cid>,
-    arrived: Vec<(Cid, Bytes)>,
-    to: Destination<'_>,
-) -> Result<(DagWalk, Vec<Cid>), TransferError> {
-    let blocks = to.blocks.clone();
-    let job = move || {
-        let verified = arrived.iter().map(|(cid, it)| checked_block(*cid, it.clone()));
-        put(&blocks, &verified.collect::<Vec<_>>())?;
-        let mut outstanding: BTreeSet<Cid> = missing.iter().copied().collect();
-        for (cid, block) in &arrived {
-            if outstanding.remove(cid) {
-                walk.visited(cid, Some(block)).map_err(invalid)?;
-            }
-        }
-        missing.retain(|cid| outstanding.contains(cid));
-        walk_present(&mut walk, &blocks, BATCH_BLOCKS, &mut missing)?;
-        Ok((walk, missing))
-    };
-    work(to.executor, WorkLane::Bulk, job).await.map_err(|_| TransferError::Stopping)?
+struct Packs<'a> {
+    remotes: &'a Remotes,
+    wanted: Vec<Cid>,
+    has_failed: bool,
+}
+
+impl Source for Packs<'_> {
+    fn room(&self) -> usize {
+        BATCH_BLOCKS.saturating_sub(self.wanted.len())
+    }
+
+    async fn next(&mut self, more: Vec<Cid>) -> Delivery {
+        self.wanted.extend(more);
+        let FromRemotes { blocks, has_failed } = self.remotes.blocks(&self.wanted).await;
+        let came: BTreeSet<&Cid> = blocks.iter().map(|(cid, _)| cid).collect();
+        self.wanted.retain(|cid| !came.contains(cid));
+        self.has_failed = has_failed;
+        Ok(Some(blocks).filter(|blocks| !blocks.is_empty()))
+    }
 }

@@ -21,18 +21,27 @@ impl Expiries {
         let desire = Desire::of(pin, deps.node)?;
         let cid = &pin.spec.cid;
         // A pin has the metadata of the files' claim only while no user has one.
-        let expires_ms = match pin.spec.metadata.contains_key(NAMESPACE_KEY) {
-            true => Some(pin.spec.expires_ms.map_or(WITH_THE_FILES, |_| 0)),
-            false => pin.spec.expires_ms,
-        };
+        if let Some(at_ms) =
+            self.set(cid, pin.spec.metadata.contains_key(NAMESPACE_KEY), pin.spec.expires_ms)
+        {
+            // The holdings retry a failed write. A root that is not held yet gets its expiry with its assignment.
+            drop(deps.holdings.deferring().set_expiry(cid, at_ms, None));
+            // If it is lost that a root of files was replaced, a restore only keeps more.
+            if at_ms != 0 {
+                deps.holdings.flush();
+            }
+        }
+        Some(desire)
+    }
+
+    /// Returns what to record, if that has changed.
+    pub fn set(&mut self, cid: &Cid, is_files: bool, expires_ms: Option<u64>) -> Option<u64> {
+        let expires_ms =
+            if is_files { Some(expires_ms.map_or(WITH_THE_FILES, |_| 0)) } else { expires_ms };
         let before = match expires_ms {
             Some(at_ms) => self.0.insert(cid.clone(), at_ms),
             None => self.0.remove(cid),
         };
-        if before != expires_ms {
-            // The holdings retry a failed write. A root that is not held yet gets its expiry with its assignment.
-            drop(deps.holdings.set_expiry(cid, expires_ms.unwrap_or(NEVER), None));
-        }
-        Some(desire)
+        (before != expires_ms).then_some(expires_ms.unwrap_or(NEVER))
     }
 }

@@ -10,8 +10,9 @@ use ipfs_kit_core::content::fetch::Config;
 use ipfs_kit_core::files::read_namespace;
 use ipfs_kit_core::files::{self, NAMESPACE_KEY};
 use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::pin::{SharedPin, direct};
+use ipfs_kit_core::pin::{ReplicaState, SharedPin, direct};
 use ipfs_kit_core::quantity::display_size;
+use ipfs_kit_core::replicas::pin_tracker::FailureClass;
 use tokio::time::Instant;
 
 use crate::content::fetched::{TransferError, Transferred};
@@ -169,4 +170,26 @@ pub(super) fn earlier_roots(view: &View, me: NodeId, root: &Cid) -> Vec<Cid> {
     };
     let namespace = key.and_then(|key| read_namespace(view.records(), &key).ok());
     namespace.unwrap_or_default().retained().cloned().collect()
+}
+
+/// What a failed fetch means, and the reason to report.
+pub(super) fn classify(
+    transfer: &Transfer,
+    cid: &Cid,
+    error: &TransferError,
+) -> (FailureClass, String) {
+    let class = match error {
+        TransferError::NotFound { .. } => FailureClass::NotFound,
+        TransferError::Store { full: true, .. } => FailureClass::Full,
+        TransferError::Store { full: false, .. } | TransferError::Stopping => {
+            FailureClass::Transient
+        }
+        TransferError::Invalid { .. } => FailureClass::Permanent,
+    };
+    let (blocks, mut reason) = (&transfer.blocks, error.reason(&cid.to_cid()));
+    // A replica that lacks only a damaged block is worth keeping.
+    if class == FailureClass::Full && blocks.has(cid.to_cid()) && blocks.is_intact() {
+        reason.insert_str(0, ReplicaState::NO_SPACE);
+    }
+    (class, reason)
 }

@@ -93,6 +93,7 @@ const MASTER: &[&str] = &[
     "consensus/raft",
     "role/cluster-ctl",
     "role/follow",
+    "role/pusher",
     "role/scheduler",
     "role/runner",
     "role/index",

@@ -19,12 +19,14 @@ use ipfs_kit_actors::events::ViewMoved;
 use ipfs_kit_actors::index::{Describe, IndexActor};
 use ipfs_kit_actors::pins::cluster_ctl::ClusterCtlActor;
 use ipfs_kit_actors::pins::follow::FollowActor;
+use ipfs_kit_actors::pins::pusher::{PushTo, Pusher};
 use ipfs_kit_actors::service::{Request, ServiceActor};
 use ipfs_kit_actors::tasks::messages::NoticeCame;
 use ipfs_kit_actors::tasks::runner::RunnerActor;
 use ipfs_kit_actors::tasks::scheduler::{SchedulerActor, TasksChanged};
 use ipfs_kit_core::cluster::follow::Scope;
 use ipfs_kit_core::id::NodeId;
+use ipfs_kit_core::proto::Push;
 use ipfs_kit_simulations::cluster::Cluster;
 use ipfs_kit_simulations::stage::{Broken, Stage};
 use ipfs_kit_simulations::world::HostId;
@@ -135,10 +137,29 @@ fn question(tree: &Tree, path: &ActorPath) -> Option<Answer> {
         "dynamic-role" => ask!(DynamicRole, nothing_moved()),
         "cluster-ctl" => ask!(ClusterCtlActor, nothing_moved()),
         "follow" => ask!(FollowActor, nothing_moved()),
+        "pusher" => ask!(Pusher, push_to_nobody()),
         "scheduler" => ask!(SchedulerActor, TasksChanged),
         "runner" => ask!(RunnerActor, NoticeCame(Default::default())),
         "index" => ask!(IndexActor, Describe(Vec::new())),
         "cache" => ask!(CacheActor, WriteCache),
         _ => ask!(ServiceActor, Request(async {}.boxed())),
+    }
+}
+
+fn push_to_nobody() -> PushTo {
+    let root = ipfs_kit_content::cid::cid_v1_raw(b"").into();
+    let push = Push {
+        root,
+        after: 0,
+        earlier: None,
+        is_files: false,
+        expires_ms: None,
+        blocks: Default::default(),
+    };
+    PushTo {
+        holders: Vec::new(),
+        origin: ipfs_kit_core::id::NodeId::FIRST,
+        push,
+        receipts: tokio::sync::mpsc::channel(1).0,
     }
 }

@@ -39,6 +39,7 @@ pub const TRIED: &[&str] = &[
     "review-leases",
     "save-damaged",
     "swap",
+    "void",
 ];
 
 /// How long a task may be waited for, in virtual milliseconds.
@@ -382,4 +383,21 @@ fn a_block_is_pinned_although_its_only_source_fails_to_say_that_it_has_it() {
         assert!(cluster.borrow().machine(OTHER_WORKER).handle().unwrap().held().contains(&cid));
         Ok(())
     });
+}
+
+#[test]
+fn an_unused_receipt_is_voided_at_the_second_try() {
+    for how in [Panic, Hang] {
+        play_scene(80, async |stage| {
+            begin(stage).await?;
+            arm(stage, WORKER, "/node/role/follow", "void", how)?;
+            let root = story::abandon_push(stage).await?;
+            has_happened(stage, WORKER, "/node/role/follow", "void").await?;
+            let is_released = |cluster: &Cluster| {
+                let worker = cluster.machine(WORKER).handle().ok_or("it is down")?;
+                if worker.held().contains(&root) { Err("it is held".into()) } else { Ok(()) }
+            };
+            stage.until("the release", SOON_MS, is_released).await
+        });
+    }
 }

@@ -27,9 +27,10 @@ const SHOWN_MS: u64 = 5_000;
 const BEGINNINGS: [&str; 2] = ["restore", "scrub"];
 
 /// What runs every day at least, on the node that most depends on it.
-const LEADERS: &[&str] = &["audit", "report", "submit"];
+const LEADERS: &[&str] = &["audit", "push", "report", "submit"];
 const FOLLOWERS: &[&str] = &["read-barrier", "restore", "serve"];
-const WORKERS: &[&str] = &["feed", "fetch", "fetch-blocks", "prove", "serve-blocks", "write"];
+const WORKERS: &[&str] =
+    &["feed", "fetch", "fetch-blocks", "prove", "serve-blocks", "store", "write"];
 const LEECHERS: &[&str] =
     &["beat", "collect", "collect-now", "find", "forward", "import", "measure", "remove", "scrub"];
 

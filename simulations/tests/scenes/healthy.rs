@@ -224,7 +224,7 @@ fn a_pin_costs_one_commit_and_no_round_besides() {
         story::gather(stage).await?;
         let before = read_rounds(stage);
         let cid = add(stage, WORKER, 0, None).await?;
-        assert_eq!(read_rounds(stage) - before, 1, "one look when the copies are there");
+        assert_eq!(read_rounds(stage) - before, 0, "the copies are committed with the pin");
         let (leader, _) = stage.cluster.borrow().leader().expect("somebody leads");
         for (at, name) in [(leader, "at the leader"), (WORKER, "passed on by a worker")] {
             let before = read_rounds(stage);

@@ -29,6 +29,7 @@ mod removed;
 mod rights;
 mod round_trips;
 mod silent;
+mod small_writes;
 #[cfg(test)]
 mod standalone;
 mod tokens;

@@ -101,10 +101,6 @@ impl<T> Frontier<Vec<T>> {
 }
 
 impl Frontier<CidStack> {
-    pub(super) fn top(&self, max: usize) -> Vec<Cid> {
-        self.links.top(max)
-    }
-
     #[cfg(test)]
     pub(super) fn held_bytes(&self) -> usize {
         self.parents.bytes.len() + size_of_val(&self.remaining[..]) + self.links.bytes.len()
@@ -126,19 +122,6 @@ impl CidStack {
     /// The first ends on top.
     pub(super) fn push_all(&mut self, cids: &[Cid]) {
         cids.iter().rev().for_each(|cid| self.push(*cid));
-    }
-
-    /// Up to `max` from the top down, which stay.
-    pub(super) fn top(&self, max: usize) -> Vec<Cid> {
-        let mut rest = &self.bytes[..];
-        let mut cids = Vec::new();
-        while cids.len() < max
-            && let Some((start, cid)) = Self::last(rest)
-        {
-            cids.push(cid);
-            rest = &rest[..start];
-        }
-        cids
     }
 
     /// The last CID in a buffer, and where it starts.

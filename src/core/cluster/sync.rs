@@ -300,7 +300,8 @@ impl Syncer {
         applied: Applied,
         out: &mut Vec<Effect>,
     ) {
-        self.telling.take(now_ms, 1);
+        // What overtakes the throttle does not delay the rest.
+        self.telling.take(now_ms, u64::from(self.telling.wait_ms(now_ms) == 0));
         if !mem::replace(&mut self.saved.raft_used, true) {
             out.push(Effect::SaveRaftUsed);
         }

@@ -1,7 +1,7 @@
 //! Commands in words, for who looks at the log.
 
 use crate::claim::{Owner, Which};
-use crate::command::{Op, PlacedClaim};
+use crate::command::{Op, PlacedClaim, Pushed, PushedWrite};
 use crate::id::NodeId;
 
 #[cfg(test)]
@@ -61,6 +61,8 @@ impl Op {
                 format!("{}, by the token {}", op.to_op().in_words(), author.token)
             }
             Self::VerifySizes(sizes) => format!("verify the sizes of {} pins", sizes.len()),
+            Self::Pushed(pushed) => stored(pushed),
+            Self::VoidReceipts { through } => format!("void the receipts up to {through}"),
             Self::Deny(_) => "change the denylist".to_owned(),
             Self::Task(op) => op.in_words(),
             Self::Rebalance(step) => step.in_words(),
@@ -90,4 +92,13 @@ fn claimed<'a>(owner: Owner, mut claims: impl ExactSizeIterator<Item = &'a Place
 fn on(nodes: &[NodeId]) -> String {
     let nodes: Vec<String> = nodes.iter().map(ToString::to_string).collect();
     if nodes.is_empty() { String::new() } else { format!(" on {}", nodes.join(", ")) }
+}
+
+fn stored(pushed: &Pushed) -> String {
+    let op = match pushed.write.clone() {
+        PushedWrite::Pin(owner, upsert) => Op::Upsert(owner, vec![upsert]),
+        PushedWrite::Files(_, swap) => Op::SwapFiles(Box::new(swap)),
+    };
+    let op = pushed.author.iter().cloned().fold(op, Op::attributed_to);
+    format!("{}, with {} receipts", op.in_words(), pushed.receipts.len())
 }

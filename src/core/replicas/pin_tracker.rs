@@ -10,7 +10,7 @@
 //! - Nothing is forgotten merely because it is not known to be desired: only an explicit word, or a
 //!   whole view that does not contain it, releases content. A word older than the assignment under which
 //!   content was recorded says nothing of it: after a restart, or from a master that lags, a view may be
-//!   one that did not know of it yet.
+//!   one that did not know of it yet. A [receipt](Held::receipt) is newer than every view.
 //!
 //! What somebody waits for goes first, in turns of those who wait; the others' bulks fill the other places. Single blocks
 //! are fetched together, for a bounded time. Slow content has a queue of its own, and whatever holds a place for too long
@@ -179,6 +179,8 @@ pub struct PinTracker {
     config: Config,
     random: ChaCha8Rng,
     restored: bool,
+    /// Without a view, every replica that was ever pushed looks like an unused receipt.
+    has_view: bool,
     entries: Entries,
     queues: Queues,
     last_attempt: u64,
@@ -195,6 +197,7 @@ impl PinTracker {
             config,
             random: ChaCha8Rng::seed_from_u64(seed),
             restored: false,
+            has_view: false,
             entries: Entries::default(),
             queues: Queues::default(),
             last_attempt: 0,

@@ -108,10 +108,7 @@ impl ClusterState {
             Op::Expire => self.expire(out),
             Op::PinMany { pins } => self.pin_many(pins, out),
             Op::Set { setting } => self.set(setting.clone(), out),
-            Op::Configure { by, edit } => {
-                let config = self.edited(*by, edit)?;
-                self.set(Setting::Config(config), out)
-            }
+            Op::Configure { by, edit } => self.set(Setting::Config(self.edited(*by, edit)?), out),
             Op::Decide { decision } => self.decide(decision, out),
             Op::CreateSharedToken { token, secret_hash, role_cap, expires_ms, uses } => {
                 self.tokens.insert(*token, unused_token(*secret_hash, *role_cap, *expires_ms));
@@ -135,6 +132,8 @@ impl ClusterState {
             Op::SwapFiles(swap) => self.swap_files(swap, out),
             Op::Measure { sizes } => self.record_sizes(sizes),
             Op::VerifySizes(sizes) => self.verify_sizes(sizes, out),
+            Op::Pushed(pushed) => self.apply_pushed(pushed, out),
+            Op::VoidReceipts { through } => self.void_receipts(*through),
             Op::RemoveUser { user } => self.remove_user(*user, out),
             Op::Rebalance(step) => self.rebalance(step, out),
             Op::Remote(op) => self.execute_remote(op, out),
@@ -366,6 +365,7 @@ impl ClusterState {
         self.note_remotes(cid, new.as_ref());
         if let Some(before) = &before {
             self.unindex(slot, before, new.as_ref());
+            self.note_released(before, new.as_ref());
         }
         if let Some(new) = &new {
             self.index_pin(slot, new);

@@ -175,6 +175,7 @@ impl ClusterState {
     fn begin_history(&mut self, epoch: u64) {
         // They may have been completed in entries that are lost.
         self.never_complete.clear();
+        self.receipts_from = 0;
         self.epoch = epoch;
         self.index += 1;
         self.tokens.clear();

@@ -85,6 +85,7 @@ pub(crate) enum Piece {
     VerifiedSizes(Vec<(u32, u64)>),
     /// The positions of the pins that have never had a complete replica.
     NeverComplete(Vec<u32>),
+    ReceiptsFrom(u64),
 }
 
 /// Why a saved state could not be read. Nothing was changed; take an older checkpoint or a snapshot.
@@ -202,6 +203,9 @@ impl ClusterState {
         self.save_versions(&slots, &mut put)?;
         put_chunks(self.activity.0.iter().cloned(), PIECE_ITEMS_MAX, Piece::Activity, &mut put)?;
         self.remotes.parts().try_for_each(|part| put(&Piece::Remote(part)))?;
+        if self.receipts_from > 0 {
+            put(&Piece::ReceiptsFrom(self.receipts_from))?;
+        }
         let end = Piece::End { digest: *hasher.finalize().as_bytes() };
         write_piece(&codec::seal(Kind::State, &end), &mut sink)
     }
@@ -505,6 +509,7 @@ fn take(Loader { state, older, claimed, sources, sizes, .. }: &mut Loader, piece
         Piece::Activity(items) => items.into_iter().for_each(|entry| state.activity.push(entry)),
         Piece::Remote(part) => state.remotes.load(part),
         Piece::Stranded(slots) => state.counters.stranded.extend(slots),
+        Piece::ReceiptsFrom(index) => state.receipts_from = index,
         Piece::NeverComplete(slots) => state.never_complete.extend(slots),
         Piece::Sources(items) => sources.extend(items),
         Piece::Replaced(items) => {

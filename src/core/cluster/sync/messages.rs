@@ -22,6 +22,20 @@ pub struct AppliedEntry {
 }
 
 impl AppliedEntry {
+    /// Whether it assigns or completes the replicas that a write is waiting for. A bulk is not searched.
+    pub fn is_awaited(&self) -> bool {
+        let is_awaited = |change: &Change| {
+            let Change::Pin(crate::table::Edit { new: Some(pin), .. }) = change else {
+                return false;
+            };
+            let pin = pin.read();
+            let is_report = pin.spec.origin.is_some() && pin.revision < self.index;
+            pin.is_awaited()
+                || is_report && pin.pinned_on().count() == usize::from(pin.spec.replicas_min)
+        };
+        self.changes.len() <= 64 && self.changes.iter().any(is_awaited)
+    }
+
     pub(super) fn into_delta(self, epoch: u64) -> Delta {
         let Self { index, hash, clock_ms, changes } = self;
         Delta { epoch, from: index, to: index, clock_ms, changes, hash }

@@ -53,6 +53,7 @@ fn current() -> Samples {
         command::Entry,
         command::Op,
         command::Outcome,
+        command::PushedWrite,
         command::Refusal,
         delta::Change,
         error_code::Reason,

@@ -15,13 +15,14 @@ const FIRST_SEARCH_LEAD_MS: u64 = 3_600_000;
 
 impl PinTracker {
     pub(super) fn reconcile(&mut self, now_ms: u64, cid: &Cid, out: &mut Vec<Effect>) {
-        let Self { config, entries, queues, timeline, .. } = self;
+        let Self { config, entries, queues, timeline, has_view, .. } = self;
         let Some(entry) = entries.get_mut(cid) else { return };
         entry.is_dirty = false;
         if let Some(due_ms) = entry.due_ms.take() {
             timeline.remove(&(due_ms, cid.clone()));
         }
-        let mut due_ms = act(config, queues, now_ms, cid, entry, out);
+        let mut due_ms = act(config, queues, now_ms, cid, entry, out)
+            .or_else(|| has_view.then(|| void_if_unused(config, now_ms, cid, entry, out))?);
         match entry.news() {
             Some(report) => {
                 if entry.report_ms <= now_ms {
@@ -41,7 +42,7 @@ impl PinTracker {
             timeline.insert((due_ms, cid.clone()));
         }
         entry.due_ms = due_ms;
-        if entry.want == Want::Released && entry.local == Local::Absent {
+        if !matches!(entry.want, Want::Held(_)) && entry.local == Local::Absent {
             entries.remove(cid);
         }
     }
@@ -250,8 +251,10 @@ fn act(
         }
         (want, Local::Recording { again_ms: due_ms }) => {
             if *due_ms <= now_ms {
-                let granted =
-                    if let Want::Held(desire) = want { desire.granted } else { Held::ENDED };
+                let granted = match want {
+                    Want::Held(desire) => desire.granted,
+                    _ => entry.recorded.max(Held::ENDED),
+                };
                 out.push(Effect::Record(Held { cid: cid.clone(), granted }));
                 *due_ms = again_ms;
             }
@@ -273,4 +276,20 @@ fn act(
         }
         _ => None,
     }
+}
+
+/// Returns when a receipt is looked at again.
+fn void_if_unused(
+    config: &Config,
+    now_ms: u64,
+    cid: &Cid,
+    entry: &mut Entry,
+    out: &mut Vec<Effect>,
+) -> Option<u64> {
+    Held::pushed_after(entry.recorded)?;
+    if entry.record_ms <= now_ms {
+        out.extend((entry.record_ms > 0).then(|| Effect::Void { cid: cid.clone() }));
+        entry.record_ms = now_ms.saturating_add(config.repeat_ms);
+    }
+    Some(entry.record_ms)
 }

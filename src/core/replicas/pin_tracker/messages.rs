@@ -81,7 +81,7 @@ pub enum FailureClass {
 pub struct Held {
     /// The root.
     pub cid: Cid,
-    /// The newest assignment that it was recorded under, or one of the two stand-ins.
+    /// The newest assignment that it was recorded under, or a stand-in.
     pub granted: u64,
 }
 
@@ -91,6 +91,17 @@ impl Held {
     pub const FORMER: u64 = 1;
     /// In place of an assignment that ended while its record was being written.
     pub const ENDED: u64 = 2;
+    const RECEIPT: u64 = 1 << 63;
+
+    /// In place of an assignment that may be committed at any index after this one.
+    pub fn receipt(after: u64) -> u64 {
+        Self::RECEIPT | after
+    }
+
+    /// The inverse of [`Held::receipt`].
+    pub fn pushed_after(granted: u64) -> Option<u64> {
+        granted.checked_sub(Self::RECEIPT)
+    }
 }
 
 /// What became of blocks that were fetched together.
@@ -157,6 +168,8 @@ pub enum Input {
         /// `false` if blocks are arriving again.
         is_stalled: bool,
     },
+    /// The leader has pushed an unknown root, and its blocks are durable here.
+    Pushed { cid: Cid, after: u64 },
     /// A fetch of many blocks has ended.
     Came(Came),
     /// A fetch ended without success; what it got stays for the next one.
@@ -228,6 +241,8 @@ pub enum Effect {
         /// The root.
         cid: Cid,
     },
+    /// No assignment has followed a receipt. Have it voided, and record the root under the index of that command.
+    Void { cid: Cid },
     /// Tell the cluster.
     Report(ReplicaReport),
     /// Tell it again, by another way: what was said of the root is still not committed.

@@ -28,6 +28,11 @@ impl PinTracker {
                 }
             }
             Input::FetchDone { cid, attempt } => self.finish_fetch(&cid, attempt),
+            Input::Pushed { cid, after } => {
+                let new = Entry::new(Want::Unknown, Local::Recording { again_ms: 0 });
+                let new = Entry { recorded: Held::receipt(after), is_awaited: true, ..new };
+                self.entries.of(&cid, || new).touch(&cid, &mut self.dirty);
+            }
             Input::Came(came) => self.take_blocks(now_ms, &came),
             Input::FetchFailed { cid, attempt, reason, class } => {
                 self.fail(now_ms, &cid, attempt, reason, class);
@@ -36,8 +41,9 @@ impl PinTracker {
                 if matches!(entry.local, Local::Recording { .. }) {
                     entry.local = Local::Complete;
                 }
-                if entry.local == Local::Complete {
-                    entry.recorded = entry.recorded.max(granted);
+                if entry.local == Local::Complete && Held::pushed_after(granted).is_none() {
+                    entry.recorded =
+                        Held::pushed_after(entry.recorded).unwrap_or(entry.recorded).max(granted);
                     entry.record_ms = 0;
                 }
             }),
@@ -64,6 +70,10 @@ impl PinTracker {
             let entry = self.entries.of(&cid, || Entry::new(Want::Unknown, Local::Absent));
             entry.local = Local::Complete;
             entry.recorded = granted;
+            // The view that follows says it again.
+            if Held::pushed_after(granted).is_some() {
+                entry.want = Want::Unknown;
+            }
         }
         for (cid, entry) in self.entries.sorted() {
             entry.touch(cid, &mut self.dirty);
@@ -71,6 +81,7 @@ impl PinTracker {
     }
 
     fn take_view(&mut self, now_ms: u64, index: u64, desires: Vec<Desire>) {
+        self.has_view = true;
         let named: BTreeSet<&Cid> = desires.iter().map(|desire| &desire.cid).collect();
         let entries = self.entries.sorted().into_iter();
         let unnamed = entries.map(|(cid, _)| cid).filter(|cid| !named.contains(cid));
@@ -82,6 +93,14 @@ impl PinTracker {
     fn desire(&mut self, now_ms: u64, desire: Desire) {
         let cid = desire.cid.clone();
         let entry = self.entries.of(&cid, || Entry::new(Want::Released, Local::Absent));
+        match Held::pushed_after(entry.recorded) {
+            // That assignment had ended before the push.
+            Some(after) if desire.granted <= after => return,
+            // The receipt was committed, and its record stands for the assignment.
+            Some(_) if desire.committed == ReplicaState::Pinned => entry.recorded = desire.granted,
+            Some(after) => entry.recorded = after,
+            None => {}
+        }
         let (anew, grew) = match &entry.want {
             Want::Held(old) if desire.granted < old.granted => return,
             Want::Held(old) if desire.granted == old.granted => {
@@ -126,6 +145,11 @@ impl PinTracker {
     /// Whether the assignment of a root is known to have ended.
     pub fn is_released(&self, cid: &Cid) -> bool {
         self.entries.get(cid).is_none_or(|entry| entry.want == Want::Released)
+    }
+
+    /// The log index that a root was pushed after, while it is kept only for its receipt.
+    pub fn pushed_after(&self, cid: &Cid) -> Option<u64> {
+        Held::pushed_after(self.entries.get(cid)?.recorded)
     }
 
     /// Whether the records have been read, and a root is neither held nor desired.

@@ -13,6 +13,7 @@ use crate::pin::ReplicaState;
 
 mod dead;
 mod histories;
+mod receipts;
 mod together;
 
 fn desire(n: u64, granted: u64) -> Desire {

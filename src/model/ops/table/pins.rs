@@ -68,6 +68,9 @@ macro_rules! rows {
                 /// show the bytes that the incomplete replicas of a pin have fetched
                 PinProgress = "pin.progress" [Everyone, Ipfs, Local] Read:
                     CidRequest => ProgressList, CID;
+                /// replicate small content, and then pin it
+                PinPush = "pin.push" [Everyone, Cluster, Leader, Internal] Pin:
+                    PinPushRequest => PinPushed, r#"{"pin":{"cid":"bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e"},"blocks":[]}"#;
                 /// make a holder check again whether it should announce a root
                 PinRecheck = "pin.recheck" [Everyone, Cluster, Any, Internal]:
                     CidRequest => Nothing, CID;

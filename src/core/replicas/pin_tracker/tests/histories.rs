@@ -93,6 +93,7 @@ impl Model {
                     Effect::Report(report) | Effect::Repeat(report) => {
                         inputs.extend(self.commit(report))
                     }
+                    Effect::Void { .. } => panic!("nothing was pushed"),
                     Effect::Forget { ref cid } => {
                         let is_wanted = self.desired.get(cid).is_some_and(|desire| {
                             desire.committed == ReplicaState::Pinned
