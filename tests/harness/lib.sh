@@ -68,6 +68,13 @@ need_network_namespace() {
   "${isolation[@]}" true 2>/dev/null || skip "needs a network namespace"
 }
 
+# The same, with what sites.py needs.
+need_sites() {
+  need_network_namespace
+  need_command nsenter
+  "${isolation[@]}" ip tuntap add mode tun 2>/dev/null || skip "needs TUN devices"
+}
+
 # Makes the cases run in new mount and network namespaces. They bring up loopback themselves.
 need_mount_namespace() {
   need_command unshare

@@ -3,6 +3,7 @@
 import hashlib
 import hmac
 import json
+import os
 import secrets
 import time
 from contextlib import suppress
@@ -90,9 +91,24 @@ class Server(Node):
         """Starts the server, and creates the bucket."""
         raise NotImplementedError
 
+    def rclone(self, binary: Path, directory: Path, endpoint: str) -> Node:
+        """rclone with its defaults, and this server as `server:`."""
+        rclone = Node([str(binary), "--config", os.devnull, "--cache-dir", str(directory)], directory)
+        settings = {
+            "TYPE": "s3",
+            "PROVIDER": "Other",
+            "ENDPOINT": endpoint,
+            "REGION": REGION,
+            "ACCESS_KEY_ID": self.key.id,
+            "SECRET_ACCESS_KEY": self.key.secret,
+            "NO_CHECK_BUCKET": "true",
+        }
+        rclone.environment |= {f"RCLONE_CONFIG_SERVER_{name}": value for name, value in settings.items()}
+        return rclone
+
 
 class Garage(Server):
-    def __init__(self, binary: Path, directory: Path) -> None:
+    def __init__(self, binary: Path, directory: Path, address: str = "127.0.0.1") -> None:
         port, rpc_port = free_ports(2)
         config = directory / "garage.toml"
         super().__init__([str(binary), "--config", str(config)], directory, port)
@@ -108,7 +124,7 @@ class Garage(Server):
 
             [s3_api]
             s3_region = "{REGION}"
-            api_bind_addr = "127.0.0.1:{port}"
+            api_bind_addr = "{address}:{port}"
         """)
 
     def up(self) -> None:
