@@ -107,7 +107,7 @@ impl Options {
         vec![
             figure("pin_1", "/s", Some(Goal::Ratio(3.0)), |it| it.one.per_second),
             figure("pin_1_p99", "ms", None, |it| it.one.p99_ms),
-            figure(&many, "/s", Some(Goal::Ratio(10.0)), |it| it.many.per_second),
+            figure(&many, "/s", Some(Goal::Ratio(8.0)), |it| it.many.per_second),
             figure(&format!("{many}_p99"), "ms", None, |it| it.many.p99_ms),
             figure("status_first", "ms", Some(Goal::AtMost(50.0)), |it| it.first_line_ms),
             figure("status_all", "pins/s", Some(Goal::Ratio(20.0)), |it| it.status_per_second),

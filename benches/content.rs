@@ -44,7 +44,7 @@ pub fn large(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     read_back()?;
     let read = read_back()?;
     Ok(vec![
-        Figure::new("import_large", import, "MB/s").limit(write_limit).goal(Goal::Ratio(0.5)),
+        Figure::new("import_large", import, "MB/s").limit(write_limit).goal(Goal::Ratio(0.9)),
         Figure::new("read_back", read, "MB/s").limit(read_limit).goal(Goal::Ratio(0.5)),
         // For the first time: the bytes were written past the page cache, and so they come from the disk.
         Figure::new("read_back_disk", from_disk, "MB/s").limit(disk_limit).goal(Goal::Ratio(0.5)),

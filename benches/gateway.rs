@@ -82,9 +82,9 @@ pub fn gateway(program: &Program, scale: &Scale) -> Result<Vec<Figure>> {
     let (stream, car) = (urls(&dag, Some("dag"), "/first"), urls(&dag, None, "?format=car"));
     let case = |name, workload, goals| Case { name, workload, goals };
     let cases = [
-        (case("small", Workload::File, [Some(0.6), Some(3.0)]), &small),
+        (case("small", Workload::File, [Some(0.8), Some(3.0)]), &small),
         (case("cat", Workload::File, [None, None]), &cat),
-        (case("random", Workload::RandomFiles(files), [None, Some(3.0)]), &random),
+        (case("random", Workload::RandomFiles(files), [Some(0.5), Some(3.0)]), &random),
         (case("stream", Workload::Streams(stream_bytes), [Some(0.7), None]), &stream),
         (case("stream_1", Workload::Download(stream_bytes), [None, None]), &stream),
         (case("car", Workload::Streams(2 * stream_bytes), [None, Some(3.0)]), &car),

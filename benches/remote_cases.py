@@ -3,13 +3,12 @@
 import hashlib
 import os
 import re
-import subprocess
 import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness.nodes import Node
+from compare_far import seconds
 from remote_nodes import KIB, MIB, REMOTE, URL, Member, Site, run_once, site_parser
 from remote_proxy import count
 from remote_servers import BUCKET, REGION
@@ -19,30 +18,6 @@ SMALL_BYTES = 4 * KIB
 
 # What was measured, the result, and the target.
 Row = tuple[str, str, str]
-
-
-def rclone_of(site: Site) -> Node:
-    """rclone with its defaults. Its remote `server:` bypasses the proxy."""
-    directory = site.network.path()
-    rclone = Node([str(site.network.options.rclone), "--config", os.devnull, "--cache-dir", str(directory)], directory)
-    settings = {
-        "TYPE": "s3",
-        "PROVIDER": "Other",
-        "ENDPOINT": site.server.url,
-        "REGION": REGION,
-        "ACCESS_KEY_ID": site.server.key.id,
-        "SECRET_ACCESS_KEY": site.server.key.secret,
-        "NO_CHECK_BUCKET": "true",
-    }
-    rclone.environment |= {f"RCLONE_CONFIG_SERVER_{name}": value for name, value in settings.items()}
-    return rclone
-
-
-def seconds_of(node: Node, *arguments: object) -> float:
-    """Runs a command, and discards its output."""
-    command, started = [*node.command, *map(str, arguments)], time.monotonic()
-    subprocess.run(command, stdout=subprocess.DEVNULL, env=node.environment, timeout=STEP_SECONDS_MAX, check=True)
-    return time.monotonic() - started
 
 
 def peak_memory(node: Member) -> str:
@@ -95,7 +70,8 @@ def small_files(site: Site) -> Iterator[Row]:
 
 
 def large_file(site: Site, mib: int) -> Iterator[Row]:
-    master, rclone, file, digest = start(site, site.server.url), rclone_of(site), site.network.path(), hashlib.sha256()
+    master, file, digest = start(site, site.server.url), site.network.path(), hashlib.sha256()
+    rclone = site.server.rclone(site.network.options.rclone, site.network.path(), site.server.url)
     with file.open("wb") as output:
         for _ in range(mib):
             digest.update(chunk := os.urandom(MIB))
@@ -111,14 +87,14 @@ def large_file(site: Site, mib: int) -> Iterator[Row]:
         yield "  ratio", f"{theirs / ours:.2f}", "at least 0.7 for 1024 MiB"
         yield "  the leader's peak memory so far", peak_memory(master), "the same for both sizes"
 
-    theirs = seconds_of(rclone, "copyto", file, name := f"server:{BUCKET}/rclone/{mib}")
+    theirs = seconds(rclone, "copyto", file, name := f"server:{BUCKET}/rclone/{mib}")
     started = time.monotonic()
     master.run("pin", "add", cid, "--name", "large", "--remote", REMOTE)
     master.wait_until_stored(cid)
     yield from speeds("Upload and verification", time.monotonic() - started, theirs)
 
     archive(site, master, cid)
-    yield from speeds("Sequential read", seconds_of(master, "cat", cid), seconds_of(rclone, "cat", name))
+    yield from speeds("Sequential read", seconds(master, "cat", cid), seconds(rclone, "cat", name))
     site.evict()
     with master.background("cat", cid) as process:
         assert process.stdout
