@@ -103,6 +103,13 @@ fn a_receipt_keeps_its_blocks_through_a_power_loss_and_garbage_collection() {
         let adding =
             client::add(&cluster, &ledger, leader, Content::small(2, 0), AddOptions::default());
         let client::Added::Acknowledged(root) = stage.during(adding).await? else { panic!() };
+        let holders = || {
+            let holds =
+                |host| cluster.borrow().machine(host).handle().unwrap().blocks().has(root.to_cid());
+            Vec::from_iter(WORKERS.into_iter().filter(|host| holds(*host)))
+        };
+        let before = holders();
+        assert!(before.len() >= 2, "{before:?}");
         for worker in WORKERS {
             let has_heard = cluster
                 .borrow()
@@ -122,8 +129,8 @@ fn a_receipt_keeps_its_blocks_through_a_power_loss_and_garbage_collection() {
         for host in WORKERS.into_iter().chain([leader]) {
             let handle = cluster.borrow().machine(host).handle().unwrap();
             stage.during(handle.operate::<StoreGc>(Nothing {})).await?.unwrap();
-            assert!(host == leader || handle.blocks().has(root.to_cid()));
         }
+        assert_eq!(holders(), before);
         cluster.borrow().world.net.heal();
         stage.until("rest", convergence::REST_MS, at_rest).await?;
         client::read_back(stage, LEECHER, &root).await
