@@ -6,7 +6,7 @@ use ipfs_kit_content::cid::{Cid, verify};
 use ipfs_kit_content::walk::{DagWalk, LeafMemory};
 use ipfs_kit_core::limits::{PUSH_BLOCKS_MAX, PUSH_BYTES_MAX};
 use ipfs_kit_core::ops::PushedBlocks;
-use ipfs_kit_store::blocks::BlockStore;
+use ipfs_kit_store::blocks::{BlockStore, GetError};
 
 use crate::content::base::Base;
 use crate::content::fetched::checked_block;
@@ -23,37 +23,61 @@ pub fn read(blocks: &BlockStore, root: Cid) -> Option<PushedBlocks> {
     found.is_small().then_some(found)
 }
 
-/// Stores the pushed blocks below `root`, if the DAG is complete with them. The caller guards `root` and `earlier`, which
-/// must be complete, and syncs. It blocks, and gives up rather than read much.
-pub(crate) fn store(
-    blocks: &BlockStore,
-    root: Cid,
-    earlier: Option<Cid>,
-    pushed: PushedBlocks,
-) -> Option<()> {
-    let mut pushed: BTreeMap<_, _> =
-        pushed.0.into_iter().map(|(cid, block)| (cid.to_cid(), block)).collect();
-    let mut base = earlier.map(|earlier| Base::new(root, earlier)).unwrap_or_default();
-    let mut walk = DagWalk::new([root], LeafMemory::All).ok()?;
-    let (mut new, mut reads, mut read_bytes) = (Vec::new(), PUSH_BLOCKS_MAX, 4 * PUSH_BYTES_MAX);
-    while let Some(cid) = walk.next(1).pop() {
-        if base.covers(&cid) {
-            walk.skip(&cid).ok()?;
-            continue;
-        }
-        let block = if let Some(block) = pushed.remove(&cid) {
-            verify(&cid, &block).ok()?;
-            new.push(checked_block(cid, block.clone()));
-            block
-        } else {
-            let block = blocks.keep(cid).ok()?.then(|| blocks.get(cid))?.ok()??;
-            (reads, read_bytes) = (reads.checked_sub(1)?, read_bytes.checked_sub(block.len())?);
-            block
-        };
-        base.visit(blocks, &cid, &block);
-        walk.visited(&cid, Some(&block)).ok()?;
+/// Pushes that share one sync. Its methods block.
+pub(crate) struct Batch(BlockStore);
+
+impl Batch {
+    pub(crate) fn new(blocks: &BlockStore) -> Self {
+        // The sync of an upload also checks that the files of the blocks that it has found still exist.
+        Self(blocks.for_upload())
     }
-    // A block that is here already is not written again, so it must be read to find damage.
-    new.iter().for_each(|block| drop(blocks.get(*block.key())));
-    blocks.put_verified(&new).ok().map(drop)
+
+    /// Whether all that it has stored is durable.
+    pub(crate) fn sync(self) -> bool {
+        self.0.sync().is_ok()
+    }
+
+    /// Stores the pushed blocks below `root`, if the DAG is complete with them. The caller guards `root` and `earlier`,
+    /// which must be complete. It gives up rather than read much.
+    pub(crate) fn store(
+        &self,
+        root: Cid,
+        earlier: Option<Cid>,
+        pushed: PushedBlocks,
+    ) -> Option<()> {
+        let blocks = &self.0;
+        // A damaged or lost block may be below any held root.
+        let earlier = earlier.filter(|_| blocks.is_intact());
+        let mut pushed: BTreeMap<_, _> =
+            pushed.0.into_iter().map(|(cid, block)| (cid.to_cid(), block)).collect();
+        let mut base = earlier.map(|earlier| Base::new(root, earlier)).unwrap_or_default();
+        let mut walk = DagWalk::new([root], LeafMemory::All).ok()?;
+        let (mut all, mut reads, mut read_bytes) =
+            (Vec::new(), PUSH_BLOCKS_MAX, 4 * PUSH_BYTES_MAX);
+        while let Some(cid) = walk.next(1).pop() {
+            if base.covers(&cid) {
+                walk.skip(&cid).ok()?;
+                continue;
+            }
+            let block = if let Some(block) = pushed.remove(&cid) {
+                verify(&cid, &block).ok()?;
+                // A stored block is not written again, unless a read has found it corrupt.
+                if let Err(GetError::Disk(_)) = blocks.get(cid) {
+                    return None;
+                }
+                block
+            } else {
+                let block = blocks.keep(cid).ok()?.then(|| blocks.get(cid))?.ok()??;
+                (reads, read_bytes) = (reads.checked_sub(1)?, read_bytes.checked_sub(block.len())?);
+                block
+            };
+            base.visit(blocks, &cid, &block);
+            walk.visited(&cid, Some(&block)).ok()?;
+            all.push(checked_block(cid, block));
+        }
+        blocks.put_verified(&all).ok().map(drop)
+    }
 }
+
+#[cfg(test)]
+mod tests;

@@ -8,7 +8,7 @@ use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::{Ack, AddEvent, AddOptions, Added, Failure, ImportError, ImportSource};
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::cluster::coordination::refusal_failure;
-use ipfs_kit_actors::content::ipfs::{Import, Imported, ImportedBlocks, sync_import};
+use ipfs_kit_actors::content::ipfs::{Import, Imported};
 use ipfs_kit_actors::content::leases::{Flight, LeaseVerdict, grace_deadline, lease_import};
 use ipfs_kit_actors::pins::pin_news::Waiting;
 use ipfs_kit_actors::ports::{WorkLane, work};
@@ -31,8 +31,8 @@ use crate::claims::put_claim;
 use crate::import_pins::{ImportPins, Kept};
 use crate::pins::pin_change;
 use crate::proofs::{Shown, holders_show};
-use crate::pushes::{may_push, push_pin};
-use crate::refusals::{DISK_FAILED, busy, check_reserved, lease_failure, stopping};
+use crate::pushes::push_pin;
+use crate::refusals::{DISK_FAILED, busy, check_reserved, lease_failure};
 use crate::remote_claims::{check_remotes_of_add, wait_until_archived};
 use crate::replica_progress::{Estimate, report_transfer};
 use crate::{Caller, Context, failure};
@@ -57,14 +57,7 @@ pub async fn add(
     events: mpsc::Sender<AddEvent>,
     caller: Caller,
 ) -> Result<Added, Failure> {
-    let (imported, flight) = import_for(
-        ctx,
-        source,
-        &options,
-        &events,
-        may_push(ctx, caller) && options.pin != Some(false),
-    )
-    .await?;
+    let (imported, flight) = import(ctx, source, &options, &events).await?;
     if options.only_hash {
         return Ok(added(&imported, &Kept::default()));
     }
@@ -83,21 +76,8 @@ pub(crate) async fn import(
     options: &AddOptions,
     events: &mpsc::Sender<AddEvent>,
 ) -> Result<(Imported, Flight), Failure> {
-    import_for(ctx, source, options, events, false).await
-}
-
-async fn import_for(
-    ctx: &Context,
-    source: Box<dyn ImportSource>,
-    options: &AddOptions,
-    events: &mpsc::Sender<AddEvent>,
-    may_push: bool,
-) -> Result<(Imported, Flight), Failure> {
     check_unpinned(options)?;
-    let (mut plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
-    if may_push && !options.only_hash {
-        plan.blocks = ImportedBlocks::Unsynced;
-    }
+    let (plan, source) = (plan(ctx, options)?, wrapped(source, options)?);
     ctx.holders
         .check_placement(options.replicas_max.or(options.replicas_min), &options.constraint)?;
     if !options.only_hash && options.pin != Some(false) {
@@ -144,9 +124,9 @@ pub(crate) async fn keep_imported(
     Ok(added(imported, &kept))
 }
 
-/// Pins roots whose blocks are all here. A single small one is pushed. Otherwise all of them are leased before the first
-/// is pinned, and a lease ends when its pin can do without. After an error the pins that are committed stay, and the
-/// store's shell looks after the leases.
+/// Pins roots whose blocks are all durable here. A single small one is pushed. Otherwise all of them are leased before
+/// the first is pinned, and a lease ends when its pin can do without. After an error the pins that are committed stay,
+/// and the store's shell looks after the leases.
 pub(crate) async fn keep(
     ctx: &Context,
     ImportPins { pins: mut wishes, ack, flight, events, caller }: ImportPins<'_>,
@@ -178,9 +158,6 @@ pub(crate) async fn keep(
             ..Kept::default()
         }]);
     }
-    let blocks = flight.blocks();
-    let synced = work(&*ctx.executor, WorkLane::Bulk, move || sync_import(&blocks)).await;
-    synced.map_err(|_| stopping())?.map_err(|error| import_failure(&error))?;
     let mut leases = Vec::new();
     for wish in &wishes {
         leases.push(lease(ctx, &wish.cid).await?);

@@ -7,7 +7,7 @@ use tokio::sync::mpsc;
 
 use crate::Caller;
 
-/// Roots whose blocks are all stored. Only on a member may they be unsynced.
+/// Roots whose blocks are all stored and durable.
 pub struct ImportPins<'a> {
     pub pins: Vec<PinAddRequest>,
     pub ack: Ack,

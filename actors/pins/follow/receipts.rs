@@ -13,7 +13,7 @@ use super::Deps;
 use crate::cluster::coordination::{Coordination, Submit};
 use crate::content::guard::{Guard, Whole};
 use crate::content::pace::Purpose;
-use crate::content::pushed;
+use crate::content::pushed::Batch;
 use crate::content::transfer::Transfer;
 use crate::ports::{WorkLane, work};
 use crate::supervision::ActorRef;
@@ -42,16 +42,15 @@ pub(super) fn store(
         Some((guards.guard(push.root.to_cid()), earlier, push))
     };
     let accepted: Vec<_> = pushes.into_iter().take(PUSHES_MAX).map(accept).collect();
-    let (blocks, executor) = (blocks.watching(), executor.clone());
+    let (batch, executor) = (Batch::new(blocks), executor.clone());
     let job = move || {
         let put = |(guard, earlier, mut push): (Guard, Option<Guard>, Push)| {
-            // A damaged or lost block may be below any held root.
-            let base = earlier.as_ref().map(|it| *it.root()).filter(|_| blocks.is_intact());
-            pushed::store(&blocks, *guard.root(), base, std::mem::take(&mut push.blocks))?;
+            let base = earlier.as_ref().map(|it| *it.root());
+            batch.store(*guard.root(), base, std::mem::take(&mut push.blocks))?;
             Some((push, guard))
         };
         let stored: Vec<_> = accepted.into_iter().map(|it| put(it?)).collect();
-        let is_synced = blocks.sync().is_ok();
+        let is_synced = batch.sync();
         let whole = |(push, guard): (Push, Guard)| is_synced.then(|| (push, guard.whole()));
         stored.into_iter().map(|it| whole(it?)).collect()
     };
