@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use crate::Files;
 use crate::edit::{Edit, Queued, files_caller};
 use crate::replicate::{Built, build_root, push_root, replicate_root};
-use crate::tree::snapshot;
+use crate::tree::{Snapshot, snapshot};
 
 /// Edits in one commit.
 const BATCH_MAX: usize = 256;
@@ -143,13 +143,11 @@ async fn attempt_commit(
     batch: &[Queued],
     caller: Caller,
 ) -> Result<Option<Committed>, Failure> {
-    let snapshot = snapshot(ctx, head).await?;
-    // From here on, the new root's proof notices a disk that fails.
-    let mut contents = batch.iter().filter_map(|queued| queued.content.as_ref());
-    contents.try_for_each(Guard::check).map_err(|error| failure(Code::Store, error.to_string()))?;
-    let edits = batch.iter().map(|queued| Arc::clone(&queued.edit)).collect();
-    let mut built = build_root(ctx, &snapshot, edits).await?;
-    built.blocks.take_if(|_| batch.iter().any(|queued| queued.content.is_some()));
+    let (snapshot, built) = match apply(ctx, head.clone(), batch).await {
+        // An old root may have been collected.
+        Err(_) if matches!(is_current(ctx, &head, caller).await, Ok(false)) => return Ok(None),
+        applied => applied?,
+    };
     let (root, revision) = (Cid::from(built.root.root()), snapshot.head.namespace.revision());
     if built.root.root() == snapshot.root.root() {
         let is_current = is_current(ctx, &snapshot.head, caller).await?;
@@ -160,6 +158,21 @@ async fn attempt_commit(
         return Ok(None);
     }
     Ok(Some((FilesChanged { root, revision: revision + 1 }, built.results)))
+}
+
+async fn apply(
+    ctx: &Context,
+    head: FilesHead,
+    batch: &[Queued],
+) -> Result<(Snapshot, Built), Failure> {
+    let snapshot = snapshot(ctx, head).await?;
+    // From here on, the new root's proof notices a disk that fails.
+    let mut contents = batch.iter().filter_map(|queued| queued.content.as_ref());
+    contents.try_for_each(Guard::check).map_err(|error| failure(Code::Store, error.to_string()))?;
+    let edits = batch.iter().map(|queued| Arc::clone(&queued.edit)).collect();
+    let mut built = build_root(ctx, &snapshot, edits).await?;
+    built.blocks.take_if(|_| batch.iter().any(|queued| queued.content.is_some()));
+    Ok((snapshot, built))
 }
 
 /// A turn may have come from a former leader.
