@@ -38,6 +38,8 @@ pub struct FindBlocks {
     pub purpose: Purpose,
     /// The last tier to ask.
     pub farthest: Tier,
+    /// No further block is returned after so many bytes. What else has come is only cached.
+    pub bytes_max: usize,
 }
 
 /// A reader could use blocks and can do without them: those that can be had are the answer.
@@ -160,6 +162,17 @@ impl Search {
     }
 }
 
+/// Keeps the blocks that were requested first.
+fn truncate(found: &mut Vec<(Cid, Bytes)>, requested: &[Cid], bytes_max: usize) {
+    let mut bytes: usize = found.iter().map(|(_, block)| block.len()).sum();
+    if bytes > bytes_max {
+        found.sort_by_cached_key(|(cid, _)| requested.iter().take_while(|it| *it != cid).count());
+        while let Some((_, last)) = found.pop_if(|(_, last)| bytes - last.len() >= bytes_max) {
+            bytes -= last.len();
+        }
+    }
+}
+
 impl Deps {
     async fn find(&self, find: FindBlocks) -> Result<Vec<(Cid, Bytes)>, FindError> {
         let Some(cid) = find.cids.first().copied() else { return Ok(Vec::new()) };
@@ -174,10 +187,11 @@ impl Deps {
 
     /// Looks here, and then elsewhere until the first block is there.
     async fn search(&self, find: FindBlocks, config: Config) -> Result<Search, FindError> {
-        let FindBlocks { cids, sources: holders, path, denylist, purpose, farthest } = &find;
+        let FindBlocks { cids, sources: holders, path, denylist, purpose, farthest, bytes_max } =
+            &find;
         let needed = cids.first().copied();
         let cids = cids.iter().copied().filter(|cid| verifiable(cid).is_ok()).collect();
-        let (found, mut missing) = self.stored(cids).await?;
+        let (found, mut missing) = self.stored(cids, FOUND_BYTES_MAX.min(*bytes_max)).await?;
         if let Purpose::Read(figures) = purpose {
             let sizes = found.iter().map(|(_, bytes)| bytes.len() as u64);
             figures.write(|figures| sizes.for_each(|size| figures.store.add(size)));
@@ -228,10 +242,15 @@ impl Deps {
         if !search.is_over() {
             self.tiers.nowhere(purpose);
         }
+        truncate(&mut search.found, &find.cids, *bytes_max);
         Ok(search)
     }
 
-    async fn stored(&self, cids: Vec<Cid>) -> Result<(Vec<(Cid, Bytes)>, Vec<Cid>), FindError> {
+    async fn stored(
+        &self,
+        cids: Vec<Cid>,
+        bytes_max: usize,
+    ) -> Result<(Vec<(Cid, Bytes)>, Vec<Cid>), FindError> {
         if !cids.iter().any(|cid| self.blocks.has(cid)) {
             return Ok((Vec::new(), cids));
         }
@@ -239,7 +258,7 @@ impl Deps {
         let job = move || {
             let (mut found, mut missing, mut found_bytes) = (Vec::new(), Vec::new(), 0);
             for cid in cids {
-                if found_bytes >= FOUND_BYTES_MAX {
+                if found_bytes >= bytes_max {
                     break;
                 }
                 match stored(&blocks, cid)?.inspect(|it| found_bytes += it.len()) {
@@ -252,3 +271,6 @@ impl Deps {
         work(&*self.executor, WorkLane::Bulk, job).await.unwrap_or(Err(FindError::Stopping))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -71,24 +71,32 @@ impl Blocks {
         path: Option<DagPath>,
         denylist: Option<Arc<Denylist>>,
     ) -> Result<Vec<(Cid, Bytes)>, Error> {
-        // A reader that finds everything in memory never waits, and has to let others have its thread all the same.
-        tokio::task::consume_budget().await;
-        if let Some(found) = self.tiers.all_in_memory(&cids, &self.purpose) {
-            return Ok(found);
-        }
-        let deadline = Duration::from_secs(60);
         let has_links = cids.iter().any(|cid| Codec::of(cid) != Some(Codec::Raw));
         let path =
             path.filter(|(_, names)| has_links && (1..=MAX_RESOLVE_DEPTH).contains(&names.len()));
-        Ok(self
-            .ipfs
-            .ask_within(FindBlocks { path, denylist, ..self.question(cids) }, deadline)
-            .await??)
+        self.ask(FindBlocks { path, denylist, ..self.question(cids) }).await
+    }
+
+    async fn ask(&self, find: FindBlocks) -> Result<Vec<(Cid, Bytes)>, Error> {
+        // A reader that finds everything in memory never waits, and has to let others have its thread all the same.
+        tokio::task::consume_budget().await;
+        if let Some(found) = self.tiers.all_in_memory(&find.cids, &self.purpose) {
+            return Ok(found);
+        }
+        Ok(self.ipfs.ask_within(find, Duration::from_secs(60)).await??)
     }
 
     fn question(&self, cids: Vec<Cid>) -> FindBlocks {
         let (sources, purpose) = (self.sources.clone(), self.purpose.clone());
-        FindBlocks { cids, sources, path: None, denylist: None, purpose, farthest: self.farthest }
+        FindBlocks {
+            cids,
+            sources,
+            path: None,
+            denylist: None,
+            purpose,
+            farthest: self.farthest,
+            bytes_max: usize::MAX,
+        }
     }
 
     /// Those of these blocks that can be had within a time. Others may be had later.

@@ -129,7 +129,7 @@ impl Pieces for Sections {
             return Ok(Some(piece));
         }
         while self.small.len() < PIECE_BYTES && self.large.len() == 0 {
-            let Some(cid) = self.selection.upcoming().next() else { break };
+            let Some(cid) = self.selection.needed() else { break };
             self.write(cid).await?;
         }
         self.source.last = None;

@@ -72,7 +72,7 @@ impl From<Scope> for Below {
     }
 }
 
-/// The blocks of a request, in order. Ask for [`Selection::upcoming`], and hand the first to [`Selection::visit`].
+/// The blocks of a request, in order. Ask for [`Selection::needed`], and hand it to [`Selection::visit`].
 #[derive(Debug)]
 pub struct Selection {
     /// As it came from the frontier.
@@ -96,12 +96,12 @@ impl Selection {
         Self { next: frontier.pop(), frontier, visited, has_duplicates }
     }
 
-    /// The blocks that come next, as far as they are known. It is empty at the end.
-    pub fn upcoming(&self) -> impl Iterator<Item = Cid> {
-        self.next.iter().map(|(link, _)| link).chain(self.frontier.upcoming()).map(|(cid, _)| *cid)
+    /// The next block; `None` at the end.
+    pub fn needed(&self) -> Option<Cid> {
+        self.next.as_ref().map(|((cid, _), _)| *cid)
     }
 
-    /// Takes the first of the upcoming blocks, and says whether it belongs in the CAR.
+    /// Takes the needed block, and says whether it belongs in the CAR.
     ///
     /// # Errors
     /// What is wrong with the block, [`ReadError::TooManyBlocks`] or [`ReadError::Scratch`].

@@ -93,13 +93,6 @@ impl<S: Stack> Frontier<S> {
     }
 }
 
-impl<T> Frontier<Vec<T>> {
-    /// The next links, as far as they were not dropped.
-    pub fn upcoming(&self) -> impl Iterator<Item = &T> {
-        self.links.iter().rev()
-    }
-}
-
 impl Frontier<CidStack> {
     #[cfg(test)]
     pub(super) fn held_bytes(&self) -> usize {

@@ -78,7 +78,7 @@ impl<'a> Input<'a> {
             Vec::new(),
         );
         for _ in 0..VISITS_MAX {
-            let Some(cid) = selection.upcoming().next() else { return Some(selected) };
+            let Some(cid) = selection.needed() else { return Some(selected) };
             if selection.visit(&self.block(&cid)).ok()? {
                 assert_ne!(cid.hash().code(), IDENTITY, "an inline block was selected");
                 assert!(has_duplicates || !selected.contains(&cid), "{cid} was selected twice");

@@ -12,7 +12,7 @@ use ipfs_kit_core::content::window::{BYTES_MIN, REQUESTS, Sent, Window};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
-use super::{Blocks, Error};
+use super::{Blocks, Error, FindBlocks};
 
 type Filter = Box<dyn Fn(&Cid) -> bool + Send + Sync>;
 type Response = (Vec<Cid>, Sent, Result<Vec<(Cid, Bytes)>, Error>);
@@ -99,8 +99,10 @@ impl Fetcher {
             }
             let (blocks, sent) =
                 (self.blocks.clone(), self.window.sent(self.blocks.tiers.now_ms()));
-            self.in_flight
-                .push(async move { (cids.clone(), sent, blocks.find(cids).await) }.boxed());
+            // Links may understate sizes, and a response stays in memory while its reader stalls.
+            let bytes_max = 2 * bytes as usize / REQUESTS;
+            let find = FindBlocks { bytes_max, ..blocks.question(cids.clone()) };
+            self.in_flight.push(async move { (cids, sent, blocks.ask(find).await) }.boxed());
         }
     }
 

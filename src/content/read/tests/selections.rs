@@ -34,7 +34,7 @@ fn select(
         Vec::new(),
     );
     loop {
-        let Some(cid) = selection.upcoming().next() else { return Ok(selected) };
+        let Some(cid) = selection.needed() else { return Ok(selected) };
         if selection.visit(&block(store, cid))? {
             selected.push(cid);
         }
@@ -172,10 +172,10 @@ fn without_duplicates_a_shared_subtree_is_visited_once() {
         Visited::new(RefCell::new(Vec::new())),
     );
     for _ in 0..=40 {
-        let cid = selection.upcoming().next().unwrap();
+        let cid = selection.needed().unwrap();
         assert!(selection.visit(&block(&store, cid)).unwrap());
     }
-    assert_eq!(selection.upcoming().count(), 0);
+    assert_eq!(selection.needed(), None);
     assert!(!selection.visit(b"").unwrap());
 }
 
