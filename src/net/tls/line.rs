@@ -51,6 +51,8 @@ struct State {
     idle: Option<Outbound>,
     /// Whether a pulse was answered since the last look.
     has_served: bool,
+    /// Calls that this connection has carried.
+    calls: u32,
 }
 
 /// The connection, for one call. Unless it is given back it is closed, which cancels the call at the other end.
@@ -83,8 +85,9 @@ impl Line {
                 self.offer(stream).await;
             }
             // Where connections keep breaking, handshakes would cost more than they save.
-            pause =
-                if begun.elapsed() > RETRY_MAX { RETRY_FIRST } else { RETRY_MAX.min(pause * 2) };
+            let calls = std::mem::take(&mut self.state().calls);
+            let was_useful = calls > FREQUENT || begun.elapsed() > RETRY_MAX;
+            pause = if was_useful { RETRY_FIRST } else { RETRY_MAX.min(pause * 2) };
             sleep(pause).await;
         }
     }
@@ -124,7 +127,12 @@ impl Taken<'_> {
     /// The call was answered.
     pub(crate) fn give_back(mut self) {
         if let Some(line) = self.loan.0.take() {
-            *line.state() = State { idle: Some(self.stream), has_served: true };
+            let mut state = line.state();
+            *state = State {
+                idle: Some(self.stream),
+                has_served: true,
+                calls: state.calls.saturating_add(1),
+            };
         }
     }
 }
