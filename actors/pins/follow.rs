@@ -571,6 +571,7 @@ impl Handler<RootAwaited> for FollowActor {
     type Result = ();
 
     fn handle(&mut self, RootAwaited { cid, by }: RootAwaited, ctx: &mut Ctx<Self>) {
+        self.reports.hurry();
         if self.tracker.is_tracking(&cid) {
             self.drive(ctx, [Input::Awaited { cid, by }]);
         }

@@ -8,8 +8,8 @@ use ipfs_kit_core::throttle::Throttle;
 use super::Deps;
 use crate::cluster::monitoring::ReportByHeartbeat;
 
-/// How often a second reports are said, where there are many: then many outcomes make one message.
-const SAID_A_SECOND: u64 = 100;
+/// Messages a second for which nobody waits. Every member checks the signature of each, and it costs a log entry.
+const SAID_A_SECOND: u64 = 20;
 /// What a report takes in a message beside its reason, in bytes; some more than it does.
 const REPORT_BYTES: usize = 64;
 /// More reports than this at once belong to a bulk, for which nobody waits.
@@ -23,6 +23,11 @@ pub(super) struct Reports {
 impl Reports {
     pub fn new() -> Self {
         Self { unsent: Vec::new(), throttle: Throttle::new(SAID_A_SECOND) }
+    }
+
+    /// Lifts the throttle for a moment, because a user waits for one of the next reports.
+    pub fn hurry(&mut self) {
+        self.throttle = Throttle::new(SAID_A_SECOND);
     }
 
     /// Sends these and earlier ones, or returns when to call again.
