@@ -17,7 +17,7 @@ use ipfs_kit_content::cid::{Cid, Codec, identity_data};
 use ipfs_kit_content::deny::Denylist;
 use ipfs_kit_content::read::Lookahead;
 use ipfs_kit_content::walk::Visited;
-use ipfs_kit_core::cache::figures::Tier;
+use ipfs_kit_core::cache::figures::{LocalTier, Tier};
 use ipfs_kit_core::cache::heat::Heat;
 use ipfs_kit_core::cache::memory::Reason;
 use tokio::sync::{Mutex, Semaphore};
@@ -29,8 +29,8 @@ use crate::refusals::stopping;
 
 const _: () = assert!(ipfs_kit_actors::api::CHUNK_BYTES == ipfs_kit_store::blocks::CHUNK_BYTES);
 
-/// Memory for stored blocks that were verified a moment ago.
-const HOT_BYTES: u64 = 32 << 20;
+/// Stored blocks that were verified a moment ago get half as much memory as the cache, and at least this.
+const HOT_BYTES_MIN: u64 = 32 << 20;
 
 /// Larger blocks are read from the store each time, which does not hash them again.
 const HOT_BLOCK_BYTES_MAX: usize = 256 << 10;
@@ -48,8 +48,9 @@ pub struct NodeReader {
 
 impl NodeReader {
     pub fn new(ctx: Arc<Context>) -> Self {
-        let (hot, disk_reads) = (MemoryTier::new(HOT_BYTES), Semaphore::new(DISK_READS_MAX));
-        Self { ctx, hot, disk_reads }
+        let hot =
+            MemoryTier::new(HOT_BYTES_MIN.max(ctx.tiers.held(LocalTier::Memory).max_bytes / 2));
+        Self { ctx, hot, disk_reads: Semaphore::new(DISK_READS_MAX) }
     }
 
     async fn read_disk(&self, cid: Cid, range: Range<usize>) -> Result<Option<Bytes>, Failure> {
