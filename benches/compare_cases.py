@@ -47,6 +47,9 @@ HEADLINES = {"rpc_add", "rpc_add_tree", "gateway_small_nginx", "gateway_small_ku
 
 def bench(arguments: str, network: Network) -> Iterator[Row]:
     command = [network.options.bench, *arguments.split(), "--json", "--binary", network.options.program]
+    if arguments.startswith("gateway"):
+        # As root, nginx gives its files to a user that this namespace does not have.
+        command = ["unshare", "--map-user=1000", "--map-group=1000", *command]
     # It also exits with 1 for a missed goal. After an error, a figure is missing.
     output = subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout
     figures = {figure["name"]: figure for figure in map(json.loads, output.splitlines())}
