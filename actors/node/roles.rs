@@ -45,7 +45,8 @@ pub(crate) fn role_spec(role: Role, deps: &RoleDeps) -> ChildSpec {
             .capacity(CHANGES_MAILBOX),
         );
     }
-    if let Some(follow) = deps.follow.clone().filter(|_| Part::Follow.is_in(role)) {
+    // A leecher is assigned nothing, but a former holder has to release its replicas.
+    if let Some(follow) = deps.follow.clone() {
         spec = spec.child(
             ChildSpec::actor("follow", &deps.refs.follow, move |_| {
                 FollowActor::new(follow.clone())

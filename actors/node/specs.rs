@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipfs_kit_core::cluster::follow::{Scope, View};
-use ipfs_kit_core::cluster::sync::scope_of;
 use ipfs_kit_core::member::Role;
 use ipfs_kit_core::role::Part;
 use tokio::sync::oneshot;
@@ -183,7 +182,7 @@ impl ClusterPart {
                     let replaced = control.replace(place, spec).await;
                     replaced.map_err(|error| error.to_string())?;
                 }
-                let scope = scope_of(node, to);
+                let scope = Scope::Holder(node);
                 if view.read(View::scope) != scope {
                     rescope(&state_sync, scope).await?;
                 }

@@ -144,7 +144,7 @@ fn open_view(
     settings: &NodeSettings,
 ) -> Result<(View, Option<Taken>), StartError> {
     let (taken, epoch) = (journal::load_role(disk)?, membership.epoch);
-    let scope = scope_of(membership.node, taken.map_or(settings.spec.role, |taken| taken.role));
+    let scope = scope_of(membership.node, settings.spec.role, taken.is_some());
     // A view that has lost trust in itself has no epoch, and still knows the members.
     let is_of_use = |view: &View| view.scope() == scope && [0, epoch].contains(&view.epoch());
     let known = journal::load_view(disk).filter(is_of_use);

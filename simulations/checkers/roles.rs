@@ -103,11 +103,13 @@ pub(super) fn one_role(name: &str, nodes: &[&NodeView], found: &mut Vec<Violatio
 /// Whether a node does what its role is, and nothing else.
 pub(super) fn plays(name: &str, handle: &Handle, role: Role) -> Result<(), String> {
     let alive: Vec<String> = handle.tree().alive().iter().map(ToString::to_string).collect();
-    for (part, path) in
-        [(Part::Consensus, RAFT), (Part::ClusterCtl, PLANNER), (Part::Follow, FOLLOWER)]
-    {
+    for (is_due, path) in [
+        (Part::Consensus.is_in(role), RAFT),
+        (Part::ClusterCtl.is_in(role), PLANNER),
+        (true, FOLLOWER),
+    ] {
         let is_there = alive.iter().any(|alive| alive == path);
-        if is_there != part.is_in(role) {
+        if is_there != is_due {
             let verb = if is_there { "has" } else { "lacks" };
             return Err(format!("{name} is a {role} and {verb} {path}"));
         }

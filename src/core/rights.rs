@@ -126,9 +126,6 @@ pub fn authorise(
         Request::Propose { .. } | Request::ReadIndex if role != Role::Master => {
             Err(Refusal::LogForMasters { from, role })
         }
-        Request::VoidReceipts { .. } if role == Role::Leecher => {
-            Err(Refusal::LogForMasters { from, role })
-        }
         Request::Propose { commands } => {
             let mut owners = commands.iter().map(|command| command.request.node);
             match owners.find(|owner| *owner != from) {

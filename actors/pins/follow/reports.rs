@@ -3,6 +3,7 @@
 use ipfs_kit_core::limits;
 use ipfs_kit_core::pin::{ReplicaReport, ReplicaState};
 use ipfs_kit_core::proto::{Gossip, Topic};
+use ipfs_kit_core::rights::may_author;
 use ipfs_kit_core::throttle::Throttle;
 
 use super::Deps;
@@ -44,6 +45,10 @@ impl Reports {
             return self.unsent.first().map(|_| now_ms + wait_ms);
         }
         self.throttle.take(now_ms, u64::from(wait_ms == 0));
+        let role = deps.view.read(|view| view.members().get(&deps.node).map(|it| it.spec.role));
+        if role.is_some_and(|role| !may_author(role, Topic::Status)) {
+            send_by_heartbeat(deps, std::mem::take(&mut self.unsent));
+        }
         for reports in messages(&std::mem::take(&mut self.unsent)) {
             let message = Gossip::Outcomes {
                 node: deps.node,

@@ -100,7 +100,7 @@ const MASTER: &[&str] = &[
     "role/cache",
 ];
 const WORKERS: &[&str] = &["role/follow", "role/runner", "role/index", "role/cache"];
-const LEECHERS: &[&str] = &["role/runner", "role/cache"];
+const LEECHERS: &[&str] = &["role/follow", "role/runner", "role/cache"];
 
 /// Whoever changed its role runs another tree than its node began with.
 #[test]

@@ -186,6 +186,37 @@ fn a_worker_keeps_its_copies_while_it_is_a_leecher_for_a_moment() {
     });
 }
 
+#[test]
+fn a_former_worker_releases_a_replica_once_another_member_has_taken_it() {
+    let members =
+        [("m1", Role::Master), ("w1", Role::Worker), ("w2", Role::Worker), ("w3", Role::Worker)];
+    for restarts in [false, true] {
+        play_scene_with(&members, 58, async |stage| {
+            story::gather(stage).await?;
+            let root = story::add(stage, MASTER, 0).await?;
+            stage.until("rest", A_WHILE_MS, at_rest).await?;
+            let holders = |stage: &Stage| {
+                let running = stage.cluster.borrow().running().into_iter();
+                Vec::from_iter(running.filter(|it| it.1.held().contains(&root)).map(|it| it.0))
+            };
+            let before = holders(stage);
+            let former = *before.last().unwrap();
+            demand(stage, former, Role::Leecher).await?;
+            if restarts {
+                stage.pass(100).await?;
+                restart(stage, &[former], Outage::Power);
+            }
+            stage.pass(3 * A_WHILE_MS).await?;
+            let after = holders(stage);
+            assert!(
+                after.len() == before.len() && !after.contains(&former),
+                "{before:?} {after:?}"
+            );
+            story::add(stage, former, 1).await.map(drop)
+        });
+    }
+}
+
 /// Its consensus task may be stopped before it has seen its successor.
 #[test]
 fn a_slow_leader_that_is_demoted_is_not_declared_lost() {

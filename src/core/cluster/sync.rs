@@ -48,12 +48,12 @@ const SAVE_VIEW_MS: u64 = 5_000;
 /// wait while it is copied, and records of copies while it is written.
 const SAVE_PIN_MS: u64 = 1;
 
-/// What a node keeps of the pins: holders keep their own.
+/// What a node keeps of the pins. A leecher that had another role must hear when its replicas are released.
 #[must_use]
-pub fn scope_of(node: NodeId, role: Role) -> Scope {
-    match role {
-        Role::Leecher => Scope::MembersOnly,
-        Role::Worker | Role::Master => Scope::Holder(node),
+pub fn scope_of(node: NodeId, first_role: Role, has_changed_role: bool) -> Scope {
+    match first_role == Role::Leecher && !has_changed_role {
+        true => Scope::MembersOnly,
+        false => Scope::Holder(node),
     }
 }
 
@@ -160,7 +160,7 @@ impl Syncer {
 
     fn start(&mut self, now_ms: u64, view: &View, out: &mut Vec<Effect>) {
         if self.has_state {
-            self.read_state(view, out);
+            self.read_state(out);
         } else {
             out.push(Effect::Moved { index: view.index(), changes: None });
         }
@@ -218,7 +218,7 @@ impl Syncer {
         self.follower.begin(view);
         *view = View::seed(scope, members);
         if self.has_state {
-            self.read_state(view, out);
+            self.read_state(out);
         }
         self.follow(now_ms, view, out);
     }
@@ -307,7 +307,7 @@ impl Syncer {
         }
         self.follower.note_raft(applied.entries.last().map(|entry| entry.index));
         if applied.entries.is_empty() {
-            self.read_state(view, out);
+            self.read_state(out);
             return;
         }
         let index = view.index();
@@ -315,7 +315,7 @@ impl Syncer {
         let Some(first) = fresh.next() else { return };
         if first.index != index + 1 || applied.epoch != view.epoch() {
             // Missed something (a restart, a snapshot): the state itself has it all.
-            self.read_state(view, out);
+            self.read_state(out);
             return;
         }
         let mut changes = Vec::new();
@@ -323,7 +323,7 @@ impl Syncer {
             let delta = entry.into_delta(applied.epoch);
             if let Err(reason) = view.apply_own(&delta) {
                 out.push(Effect::Note(Note::OwnRefused(reason)));
-                self.read_state(view, out);
+                self.read_state(out);
                 return;
             }
             changes.extend_from_slice(&delta.changes);
@@ -336,9 +336,8 @@ impl Syncer {
         self.feed.wake_held(now_ms);
     }
 
-    fn read_state(&self, view: &View, out: &mut Vec<Effect>) {
-        let role = view.members().get(&self.node).map(|member| member.spec.role);
-        out.push(Effect::ReadState(scope_of(self.node, role.unwrap_or_default())));
+    fn read_state(&self, out: &mut Vec<Effect>) {
+        out.push(Effect::ReadState(Scope::Holder(self.node)));
     }
 
     fn take_state(&mut self, now_ms: u64, view: &mut View, state: View, out: &mut Vec<Effect>) {

@@ -112,7 +112,7 @@ fn each_request_is_for_these_roles() {
         (Request::Blocks { cids: cids.clone() }, everyone),
         (Request::Have { cids }, everyone),
         (Request::Store(Vec::new()), masters),
-        (Request::VoidReceipts { through: 1 }, &[Master, Worker]),
+        (Request::VoidReceipts { through: 1 }, everyone),
         (Request::StateHashes { root }, masters),
         (Request::StateChunk { root, chunk: 0 }, masters),
         (propose(ME, []), masters),

@@ -9,8 +9,6 @@ pub enum Part {
     Consensus,
     /// The planner.
     ClusterCtl,
-    /// Holds what the node is asked to hold.
-    Follow,
     /// The index of what was added.
     Index,
     /// Hands out tasks.
@@ -23,7 +21,7 @@ impl Part {
     pub const fn roles(self) -> &'static [Role] {
         match self {
             Self::Consensus | Self::ClusterCtl | Self::Scheduler => &[Role::Master],
-            Self::Follow | Self::Index => &[Role::Master, Role::Worker],
+            Self::Index => &[Role::Master, Role::Worker],
         }
     }
 
