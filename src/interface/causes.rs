@@ -5,8 +5,11 @@ pub fn with_causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(inner) = cause {
-        text.push_str(": ");
-        text.push_str(&inner.to_string());
+        let next = format!(": {inner}");
+        // Some errors show their cause themselves.
+        if !text.ends_with(&next) {
+            text.push_str(&next);
+        }
         cause = inner.source();
     }
     text
