@@ -1,3 +1,5 @@
+//! What a holder checks before it gives a receipt.
+
 use std::sync::Arc;
 
 use ipfs_kit_content::cid::Codec;
@@ -13,7 +15,7 @@ fn a_block_in_a_deleted_segment_gets_no_receipt() {
     for is_origin in [true, false] {
         let disk = Arc::new(SimDisk::new(1));
         let options = BlockStoreOptions {
-            segment_bytes: 4 << 20,
+            segment_bytes: 5 << 20,
             ..BlockStoreOptions::new([7; 16], matches)
         };
         let blocks = BlockStore::open(disk.clone(), "blocks", options).unwrap().0;

@@ -1,3 +1,5 @@
+//! The size limit of a response.
+
 use ipfs_kit_content::cid::{Codec, Version, sha2_256_cid};
 
 use super::*;
