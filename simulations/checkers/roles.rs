@@ -20,6 +20,7 @@ const UNNOTICED_MS: u64 = 10_000;
 
 const RAFT: &str = "/node/consensus/raft";
 const PLANNER: &str = "/node/role/cluster-ctl";
+const INDEX: &str = "/node/role/index";
 const FOLLOWER: &str = "/node/role/follow";
 
 /// What has been seen of the masters.
@@ -106,6 +107,7 @@ pub(super) fn plays(name: &str, handle: &Handle, role: Role) -> Result<(), Strin
     for (is_due, path) in [
         (Part::Consensus.is_in(role), RAFT),
         (Part::ClusterCtl.is_in(role), PLANNER),
+        (Part::Index.is_in(role), INDEX),
         (true, FOLLOWER),
     ] {
         let is_there = alive.iter().any(|alive| alive == path);
