@@ -97,6 +97,8 @@ fn a_small_write_takes_one_entry_ten_syncs_and_four_round_trips() {
 fn a_receipt_keeps_its_blocks_through_a_power_loss_and_garbage_collection() {
     play_scene(2, async |stage| {
         story::gather(stage).await?;
+        // So that the workers restart with a saved view, which lacks the pin.
+        stage.pass(10_000).await?;
         let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
         set_delay(stage, ONE_WAY_MS);
         let (leader, _) = cluster.borrow().leader().unwrap();
