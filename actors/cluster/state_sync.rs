@@ -42,6 +42,8 @@ const BETWEEN_DELTAS: Duration = Duration::from_millis(1);
 pub struct Deps {
     /// This node.
     pub node: NodeId,
+    /// Whether it had changed its role before this run.
+    pub has_changed_role: bool,
     /// Typed calls and gossip.
     pub rpc: Rpc,
     /// This node's view; this actor alone writes it.
@@ -156,8 +158,12 @@ impl StateSync {
             leader: status.leader,
             leading: status.leading,
         });
+        let mut machine = Syncer::new(deps.node, leadership);
+        if deps.has_changed_role {
+            deps.view.read(|view| machine.note_holder(view));
+        }
         Self {
-            machine: Syncer::new(deps.node, leadership),
+            machine,
             deps,
             started: Instant::now(),
             wake: None,

@@ -139,6 +139,7 @@ impl ClusterPart {
         let told = Signal::default();
         let state_sync = state_sync::Deps {
             node,
+            has_changed_role: stores.taken.is_some(),
             rpc: rpc.clone(),
             view: view.clone(),
             consensus: handle.clone(),

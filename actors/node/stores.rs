@@ -145,8 +145,11 @@ fn open_view(
 ) -> Result<(View, Option<Taken>), StartError> {
     let (taken, epoch) = (journal::load_role(disk)?, membership.epoch);
     let scope = scope_of(membership.node, settings.spec.role, taken.is_some());
+    // A former holder's view from an earlier release has no pins. It serves reads until state-sync has replaced it.
+    let is_leecher = taken.is_some_and(|taken| taken.role == Role::Leecher);
     // A view that has lost trust in itself has no epoch, and still knows the members.
-    let is_of_use = |view: &View| view.scope() == scope && [0, epoch].contains(&view.epoch());
+    let is_of_use =
+        |view: &View| (is_leecher || view.scope() == scope) && [0, epoch].contains(&view.epoch());
     let known = journal::load_view(disk).filter(is_of_use);
     let view = match known {
         Some(view) if knows(&view, membership) => view,

@@ -115,6 +115,13 @@ impl Syncer {
         self.has_state = is_here;
     }
 
+    /// Before the start of a node that has changed its role. Earlier releases saved a former holder's view without pins.
+    pub fn note_holder(&mut self, view: &View) {
+        if view.scope() == Scope::MembersOnly {
+            self.follower.widen(view, Scope::Holder(self.node));
+        }
+    }
+
     /// Takes one input; the view is as the last step has left it.
     pub fn step(&mut self, now_ms: u64, view: &mut View, input: Input, out: &mut Vec<Effect>) {
         let before = out.len();

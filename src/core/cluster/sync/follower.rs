@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::feed::HOLD_MS_MAX;
 use super::messages::{Effect, Note, Way};
 use crate::cluster::delta::{Beacon, Delta};
-use crate::cluster::follow::{Refused, View};
+use crate::cluster::follow::{Refused, Scope, View};
 use crate::id::NodeId;
 use crate::proto::{Request, Response};
 
@@ -39,6 +39,8 @@ pub(super) struct Follower {
     /// When the patience with a gap ends.
     look_ms: Option<u64>,
     question: Question,
+    /// The scope of the view that is to replace the current one, which serves reads until then.
+    wider: Option<Scope>,
     distrust_until_ms: u64,
     /// Epoch and index of the view that was there before it was begun.
     known: (u64, u64),
@@ -126,6 +128,12 @@ impl Follower {
         }
     }
 
+    /// Asks for a whole view of another scope, without discarding this one.
+    pub fn widen(&mut self, view: &View, scope: Scope) {
+        self.begin(view);
+        self.wider = Some(scope);
+    }
+
     /// Whether a whole view is older than what this node knew before. A view never goes back: consensus that starts again
     /// has the state of its checkpoint first, and what was held since then would be taken for released; and a master that
     /// lags does not know yet which role this node has.
@@ -146,7 +154,8 @@ impl Follower {
         if now_ms >= self.tried_ms + FORGIVE_MS {
             self.tries = 0;
         }
-        let (from, epoch, scope) = (view.index(), view.epoch(), view.scope());
+        let (from, epoch, scope) =
+            self.wider.map_or((view.index(), view.epoch(), view.scope()), |scope| (0, 0, scope));
         let wait_ms = if lags || self.caught_up_ms.is_none() { 0 } else { HOLD_MS_MAX };
         self.question = Question::Asked { index: from };
         out.push(Effect::Ask {
@@ -211,7 +220,7 @@ impl Follower {
         delta: Delta,
         out: &mut Vec<Effect>,
     ) {
-        if self.advance(now_ms, view, delta, out) == Step::Moved {
+        if self.wider.is_none() && self.advance(now_ms, view, delta, out) == Step::Moved {
             self.count(Way::Gossip, out);
             self.advance_early(now_ms, view, out);
         }
@@ -263,7 +272,9 @@ impl Follower {
                 view.distrust();
                 Note::Useless { master, index }
             }
-            Response::Snapshot(new) | Response::View(new) if new.scope() != view.scope() => {
+            Response::Snapshot(new) | Response::View(new)
+                if new.scope() != self.wider.unwrap_or(view.scope()) =>
+            {
                 Note::Unfit { master, what: "a view of another scope" }
             }
             Response::Snapshot(new) | Response::View(new) if self.is_past(view, &new) => {
@@ -327,7 +338,7 @@ impl Follower {
     /// Takes a whole view that is no older.
     pub fn replace(&mut self, view: &mut View, new: View, out: &mut Vec<Effect>) {
         let index = new.index();
-        *view = new;
+        (*view, self.wider) = (new, None);
         self.early.retain(|from, _| *from > index);
         out.push(Effect::Moved { index, changes: None });
     }

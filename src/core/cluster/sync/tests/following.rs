@@ -291,3 +291,18 @@ fn a_master_whose_whole_view_brings_nothing_is_not_asked_for_ever() {
         "{effects:?}"
     );
 }
+
+#[test]
+fn a_former_holder_keeps_a_view_without_pins_until_a_master_has_sent_them() {
+    let mut world = World::with_workers(1);
+    pins(&mut world, 1);
+    let saved = View::of(&world.state, Scope::MembersOnly);
+    let mut node = Node::new(WORKER, saved.clone());
+    node.machine.note_holder(&saved);
+    assert_eq!(asked(&node.at(0, Input::Started)), Some((0, 0)));
+    assert_eq!(node.view, saved);
+    let whole = View::of(&world.state, Scope::Holder(WORKER));
+    let answer = Response::View(Box::new(whole.clone()));
+    let effects = node.at(1, Input::Answered { master: MASTER, answer });
+    assert_eq!((asked(&effects), &node.view), (Some((whole.index(), 0)), &whole));
+}
