@@ -6,9 +6,9 @@
 //! let go.
 
 mod changes;
-mod damaged;
 mod direct;
 mod records;
+mod retained;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -28,9 +28,9 @@ use crate::ports::{Executor, WorkLane};
 use crate::shared::Shared;
 use crate::shared::SharedState;
 pub use changes::Changes;
-pub use damaged::is_in_view;
 use records::{Entry, Table};
 pub use records::{Label, NEVER, WITH_THE_FILES};
+pub use retained::is_in_view;
 
 const DIR: &str = "holdings";
 const BATCH_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -143,8 +143,8 @@ impl Holdings {
             let is_direct = inner.table.is_direct(&held.cid);
             inner.table.apply(Entry::assigned(Held { granted: Held::FORMER, ..held }, is_direct));
         }
-        for Held { cid, .. } in inner.table.damaged().collect::<Vec<_>>() {
-            inner.table.apply(Entry::recovered(cid, false));
+        for (Held { cid, .. }, is_direct) in inner.table.retained().collect::<Vec<_>>() {
+            inner.table.apply(Entry::recovered(cid, is_direct));
         }
         inner.rewrite()
     }

@@ -47,6 +47,7 @@ const REVIEW: Duration = Duration::from_secs(5);
 const ABSENT_FOR: Duration = Duration::from_secs(90);
 /// Leases whose roots are asked after together.
 const JUDGED_AT_ONCE: usize = 256;
+const RETAINED_PER_REVIEW: usize = 8_192;
 
 /// What the actor is made of; everything in it survives its restarts.
 #[derive(Clone)]
@@ -93,6 +94,8 @@ pub struct StoreActor {
     /// The markings since a disk failed, and when the next may begin.
     loss_check: (u32, Instant),
     reviewing: bool,
+    /// The last retained root that was reviewed.
+    reviewed_to: Option<ipfs_kit_core::id::Cid>,
     /// Leases whose roots are no pins, and since when.
     absent: Rc<RefCell<BTreeMap<LeaseId, Instant>>>,
     /// Why the disk took no blocks at the last look.
@@ -197,6 +200,7 @@ impl StoreActor {
             pacing: Pacing::new(),
             is_wanted: false,
             reviewing: false,
+            reviewed_to: None,
             loss_check: (0, Instant::now()),
             absent: Rc::default(),
             trouble: None,
@@ -206,13 +210,19 @@ impl StoreActor {
         }
     }
 
-    /// Asks after the leases of imports and of pins of what is here, and after damaged replicas that are no longer assigned.
+    /// Asks after the leases of imports and of pins of what is here, and after retained replicas that are no longer assigned.
     fn review_leases(&mut self, ctx: &mut Ctx<Self>) {
-        let Some(judge) = self.deps.judge_lease.read(Clone::clone) else { return };
+        let judge = self.deps.judge_lease.read(Clone::clone);
+        let Some(judge) = judge.filter(|_| !self.reviewing) else { return };
         let leases = self.deps.blocks.leases();
-        let mut damaged = self.deps.holdings.try_damaged().unwrap_or_default();
-        self.deps.view.read(|view| damaged.retain(|it| is_in_view(view, it) == Some(false)));
-        if self.reviewing || (leases.is_empty() && damaged.is_empty()) {
+        let mut retained = self.deps.holdings.try_retained().unwrap_or_default();
+        self.deps.view.read(|view| retained.retain(|it| is_in_view(view, it) == Some(false)));
+        // In turns, so that leases do not wait behind very many.
+        let start = retained.partition_point(|it| Some(&it.cid) <= self.reviewed_to.as_ref());
+        retained.rotate_left(start);
+        retained.truncate(RETAINED_PER_REVIEW);
+        self.reviewed_to = retained.last().map(|it| it.cid.clone()).or(self.reviewed_to.take());
+        if leases.is_empty() && retained.is_empty() {
             return;
         }
         // Of what is being imported there may be no pin yet, for as long as that takes.
@@ -239,12 +249,12 @@ impl StoreActor {
                     tracing::warn!(%reason, "leases stay until the next look");
                 }
             }
-            for damaged in damaged.chunks(JUDGED_AT_ONCE) {
-                let verdicts = judge(damaged.iter().map(|it| it.cid.clone()).collect()).await;
+            for retained in retained.chunks(JUDGED_AT_ONCE) {
+                let verdicts = judge(retained.iter().map(|it| it.cid.clone()).collect()).await;
                 let unneeded =
-                    damaged.iter().zip(verdicts).filter(|(_, it)| *it != LeaseVerdict::Needed);
+                    retained.iter().zip(verdicts).filter(|(_, it)| *it != LeaseVerdict::Needed);
                 // After a failure, the next review finds it again.
-                unneeded.for_each(|(it, _)| drop(deps.holdings.discard_damaged(&it.cid)));
+                unneeded.for_each(|(it, _)| drop(deps.holdings.discard_retained(it.clone())));
             }
             Reviewed
         });

@@ -170,7 +170,7 @@ impl Auditor {
     }
 
     /// After a disk has failed, a holder needs a while to find its incomplete replicas, and one path may well be intact.
-    async fn has_reported_losses(&self, node: NodeId) -> bool {
+    pub async fn has_reported_losses(&self, node: NodeId) -> bool {
         if node == self.node {
             return !self.blocks.has_unchecked_loss();
         }

@@ -226,7 +226,7 @@ impl FollowActor {
     fn write(&self, ctx: &mut Ctx<Self>, records: Vec<Record>) {
         let holdings = self.deps.holdings.deferring();
         let is_release =
-            |it: &Record| matches!(it, Record::Released(cid) if self.tracker.is_released(cid));
+            |it: &Record| matches!(it, Record::Released(cid) if self.tracker.is_unneeded(cid));
         let may_wait = self.now_ms() < self.defers_until_ms && records.iter().all(is_release);
         // Said here and not in the task, so that a successor of this actor asks after it.
         let write = |what: Record| {
@@ -245,10 +245,10 @@ impl FollowActor {
                     Some(whole) => holdings.hold(held.granted, whole.clone()).boxed_local(),
                     None => holdings.renew(held.clone()).boxed_local(),
                 },
-                Record::Released(cid) if self.tracker.is_released(cid) => {
+                Record::Released(cid) if self.tracker.is_unneeded(cid) => {
                     holdings.release(cid).boxed_local()
                 }
-                Record::Released(cid) => holdings.mark_damaged(cid).boxed_local(),
+                Record::Released(cid) => holdings.retain(cid).boxed_local(),
             };
             written.map(|result| (what, result))
         };
@@ -383,7 +383,7 @@ impl Handler<ViewMoved> for FollowActor {
         if !assigned.is_empty() {
             self.drive(ctx, assigned);
         }
-        let mut wishes = self.wishes(edits.map(|edit| &edit.key));
+        let mut wishes = self.wishes(edits.clone().map(|edit| &edit.key));
         if wishes
             .iter()
             .any(|it| matches!(it, Input::Desired(it) if it.committed != ReplicaState::Pinned))
@@ -391,9 +391,14 @@ impl Handler<ViewMoved> for FollowActor {
             // It may be waiting for its own release.
             self.deps.holdings.flush();
         }
-        wishes.retain(|wish| match wish {
-            Input::NotDesired { cid, .. } => self.tracker.is_tracking(cid),
-            _ => true,
+        wishes.retain(|wish| matches!(wish, Input::Desired(_)));
+        let me = self.deps.node;
+        self.deps.view.read(|view| {
+            let has_left = |cid: &Cid| view.tells_pins_of(me) && !view.pins().contains_key(cid);
+            for edit in edits.filter(|it| self.tracker.is_tracking(&it.key) && has_left(&it.key)) {
+                let (cid, pin) = (edit.key.clone(), edit.new.as_ref());
+                wishes.push(pin_tracker::read_change(view, me, moved.index, cid, pin));
+            }
         });
         if wishes.iter().any(|it| matches!(it, Input::Desired(it) if it.committed.is_discarded())) {
             // Otherwise the next regular garbage collection deletes it.

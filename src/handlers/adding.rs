@@ -30,7 +30,7 @@ use crate::adding::options::{check_unpinned, plan, wrapped};
 use crate::claims::put_claim;
 use crate::import_pins::{ImportPins, Kept};
 use crate::pins::pin_change;
-use crate::proofs::{Shown, holders_show};
+use crate::proofs::{Shown, holders_show, may_rely_on_holders};
 use crate::pushes::push_pin;
 use crate::refusals::{DISK_FAILED, busy, check_reserved, lease_failure};
 use crate::remote_claims::{check_remotes_of_add, wait_until_archived};
@@ -245,10 +245,7 @@ pub async fn judge(ctx: &Context, roots: Vec<Cid>) -> Vec<LeaseVerdict> {
 
 async fn judge_lease(ctx: &Context, line: Line<PinInfo>) -> LeaseVerdict {
     match line {
-        Line::Done(pin)
-            if pin.durable_copies() >= pin.replicas_min
-                && holders_show(ctx, &pin).await == Shown::All =>
-        {
+        Line::Done(pin) if may_rely_on_holders(ctx, &pin).await => {
             // The replicas of a direct pin lack the children, for which a recursive claim may still be committed.
             if pin.direct { LeaseVerdict::NoPin } else { LeaseVerdict::Done }
         }

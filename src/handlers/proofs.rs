@@ -13,7 +13,7 @@ use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::{Cid, NodeId};
 use ipfs_kit_core::limits::PROOF_BLOCKS_MAX;
 use ipfs_kit_core::ops::{self, CopyChecked, Handles, PinCheckRequest, PinInfo};
-use ipfs_kit_core::pin::{ReplicaState, direct};
+use ipfs_kit_core::pin::direct;
 use ipfs_kit_core::proto::{Request, Response};
 use ipfs_kit_core::replicas::audit::Finding;
 use ipfs_kit_store::blocks::BlockStore;
@@ -48,15 +48,12 @@ pub enum Shown {
 
 /// Has the holders of a pin whose content is here show that they have it.
 pub(crate) async fn holders_show(ctx: &Context, pin: &PinInfo) -> Shown {
-    let cluster = &ctx.cluster;
-    let pinned = pin.replicas.iter().filter(|replica| replica.state == ReplicaState::Pinned);
-    let holders: Vec<NodeId> =
-        pinned.map(|replica| replica.node).filter(|node| *node != cluster.node).collect();
+    let holders = Vec::from_iter(pin.durable_on().filter(|node| *node != ctx.cluster.node));
     if holders.is_empty() {
         return Shown::All;
     }
     let Some(questions) = questions(ctx, direct::scope(&pin.cid, pin.direct)).await else {
-        return unproven(pin, &holders);
+        return Shown::NotAll(holders.len() as u16);
     };
     let asked = holders.iter().map(|node| ask_for_proof(ctx, *node, &questions));
     let mut doubted = Vec::new();
@@ -83,7 +80,7 @@ pub(crate) async fn holders_show(ctx: &Context, pin: &PinInfo) -> Shown {
             }
         }
     }
-    if doubted.is_empty() { Shown::All } else { unproven(pin, &doubted) }
+    if doubted.is_empty() { Shown::All } else { Shown::NotAll(doubted.len() as u16) }
 }
 
 async fn questions(ctx: &Context, root: ContentCid) -> Option<Questions> {
@@ -146,11 +143,13 @@ impl Handles<ops::PinCheck, Caller> for Context {
     }
 }
 
-/// The result when these holders gave no proof. Replicas on lost members do not count as durable in the first place.
-fn unproven(pin: &PinInfo, holders: &[NodeId]) -> Shown {
-    let mut theirs = pin.clone();
-    theirs.replicas.retain(|replica| holders.contains(&replica.node));
-    Shown::NotAll(theirs.durable_copies())
+/// Whether this node may delete its own copy. A holder whose disk has just failed may still pass a sample.
+pub(crate) async fn may_rely_on_holders(ctx: &Context, pin: &PinInfo) -> bool {
+    let settled =
+        Vec::from_iter(pin.durable_on().map(|node| ctx.cluster.auditor.has_reported_losses(node)));
+    pin.durable_copies() >= pin.replicas_min
+        && holders_show(ctx, pin).await == Shown::All
+        && !futures_util::future::join_all(settled).await.contains(&false)
 }
 
 /// Ways from a root to blocks chosen at random, as far as they are here; the first one is the root alone.

@@ -22,7 +22,9 @@ const DIRECT: u8 = 4;
 /// When a held root's pin expires, eight bytes, then the CID.
 const EXPIRY: u8 = 5;
 /// As [`HELD`], after a [`RELEASED`], which is all that an older version reads of it.
-const DAMAGED: u8 = 6;
+const RETAINED: u8 = 6;
+/// As [`RETAINED`], for the root block alone.
+const RETAINED_DIRECT: u8 = 7;
 /// A label at its bounds, with room.
 const LABEL_BYTES_MAX: usize = 256 * 1024;
 
@@ -77,10 +79,10 @@ pub(super) enum Entry {
     Own(Cid, Label),
     /// It is not held any more.
     Released(Cid),
-    /// It was held for an assignment, and has lost blocks.
-    Damaged(Held),
+    /// It was held for an assignment, directly or not, and its blocks may still be needed.
+    Retained(Held, bool),
     /// What was left of it is no longer needed.
-    Discarded(Cid),
+    Discarded(Held),
     /// It is not held for this node's own user any more.
     Disowned(Cid),
     /// Its pin expires at this time. Nothing is released by it; it shows whether a later epoch lacks an extension.
@@ -92,8 +94,8 @@ pub(super) enum Entry {
 pub(super) struct Table {
     /// With the assignment that each is held for.
     held: BTreeMap<Cid, u64>,
-    /// See [`Entry::Damaged`]. None of them is in `held`.
-    damaged: BTreeMap<Cid, u64>,
+    /// See [`Entry::Retained`]. None of them is in `held`.
+    retained: BTreeMap<Cid, (u64, bool)>,
     /// Of own pins that have one.
     labels: BTreeMap<Cid, Label>,
     /// Those of which only the root block is held.
@@ -119,8 +121,8 @@ impl Entry {
         match self {
             Self::Held(Held { cid, .. })
             | Self::Direct(Held { cid, .. })
-            | Self::Damaged(Held { cid, .. })
-            | Self::Discarded(cid)
+            | Self::Retained(Held { cid, .. }, _)
+            | Self::Discarded(Held { cid, .. })
             | Self::Own(cid, _)
             | Self::Expiry(cid, _)
             | Self::Released(cid)
@@ -138,7 +140,7 @@ impl Entry {
             Self::Held(held) | Self::Direct(held) => Some(held.granted),
             Self::Own(..) => Some(OWN),
             Self::Expiry(..) => now,
-            Self::Released(_) | Self::Disowned(_) | Self::Damaged(_) | Self::Discarded(_) => None,
+            Self::Released(_) | Self::Disowned(_) | Self::Retained(..) | Self::Discarded(_) => None,
         }
     }
 
@@ -149,14 +151,12 @@ impl Entry {
     fn over(self, now: Option<u64>, is_direct: bool) -> Option<Self> {
         match (self, now) {
             (Self::Released(cid), Some(Held::FORMER)) => Some(Self::recovered(cid, is_direct)),
-            (Self::Damaged(_), None) => None,
-            (Self::Damaged(held), Some(granted)) if granted > Held::FORMER && !is_direct => {
-                Some(Self::Damaged(Held {
-                    granted: Held::pushed_after(granted).unwrap_or(granted),
-                    ..held
-                }))
+            (Self::Retained(..), None) => None,
+            (Self::Retained(held, _), Some(granted)) if granted > Held::FORMER => {
+                let granted = Held::pushed_after(granted).unwrap_or(granted);
+                Some(Self::Retained(Held { granted, ..held }, is_direct))
             }
-            (Self::Damaged(held), _) => Self::Released(held.cid).over(now, is_direct),
+            (Self::Retained(held, _), _) => Self::Released(held.cid).over(now, is_direct),
             (Self::Released(_), Some(OWN)) => None,
             (Self::Disowned(_), now) if now != Some(OWN) => None,
             (entry, _) => Some(entry),
@@ -182,10 +182,11 @@ impl Entry {
         match self {
             Self::Held(Held { cid, granted }) => vec![record(HELD, *granted, cid, &[])],
             Self::Direct(Held { cid, granted }) => vec![record(DIRECT, *granted, cid, &[])],
-            Self::Damaged(Held { cid, granted }) => {
-                vec![record(RELEASED, 0, cid, &[]), record(DAMAGED, *granted, cid, &[])]
+            Self::Retained(Held { cid, granted }, is_direct) => {
+                let kind = if *is_direct { RETAINED_DIRECT } else { RETAINED };
+                vec![record(RELEASED, 0, cid, &[]), record(kind, *granted, cid, &[])]
             }
-            Self::Released(cid) | Self::Disowned(cid) | Self::Discarded(cid) => {
+            Self::Released(cid) | Self::Disowned(cid) | Self::Discarded(Held { cid, .. }) => {
                 vec![record(RELEASED, 0, cid, &[])]
             }
             Self::Expiry(cid, at_ms) => vec![record(EXPIRY, *at_ms, cid, &[])],
@@ -209,7 +210,10 @@ impl Entry {
             HELD if number == OWN => Some(Self::Own(cid(rest)?, Label::default())),
             HELD => Some(Self::Held(Held { cid: cid(rest)?, granted: number })),
             DIRECT => Some(Self::Direct(Held { cid: cid(rest)?, granted: number })),
-            DAMAGED => Some(Self::Damaged(Held { cid: cid(rest)?, granted: number })),
+            RETAINED | RETAINED_DIRECT => {
+                let held = Held { cid: cid(rest)?, granted: number };
+                Some(Self::Retained(held, record.kind == RETAINED_DIRECT))
+            }
             RELEASED => Some(Self::Released(cid(rest)?)),
             EXPIRY => Some(Self::Expiry(cid(rest)?, number)),
             LABELLED => {
@@ -242,7 +246,12 @@ impl Table {
             }
             (entry @ Entry::Expiry(..), _) => Some(entry),
             (Entry::Discarded(_), Some(_)) => None,
-            (Entry::Released(_), None) if self.damaged.contains_key(&cid) => None,
+            (Entry::Discarded(held), _)
+                if self.retained.get(&cid).is_none_or(|it| it.0 != held.granted) =>
+            {
+                None
+            }
+            (Entry::Released(_), None) if self.retained.contains_key(&cid) => None,
             (entry @ (Entry::Held(_) | Entry::Direct(_)), Some(OWN)) => {
                 self.deferred.insert(cid, entry);
                 None
@@ -265,7 +274,7 @@ impl Table {
             Entry::Expiry(_, NEVER)
             | Entry::Released(_)
             | Entry::Disowned(_)
-            | Entry::Damaged(_)
+            | Entry::Retained(..)
             | Entry::Discarded(_) => self.expiries.remove(&cid),
             Entry::Expiry(_, at_ms) => self.expiries.insert(cid.clone(), at_ms),
             // That of an own pin belongs to an earlier epoch.
@@ -279,8 +288,10 @@ impl Table {
         }
         self.labels.remove(&cid);
         match &entry {
-            Entry::Damaged(held) => self.damaged.insert(cid.clone(), held.granted),
-            _ => self.damaged.remove(&cid),
+            Entry::Retained(held, is_direct) => {
+                self.retained.insert(cid.clone(), (held.granted, *is_direct))
+            }
+            _ => self.retained.remove(&cid),
         };
         let is_direct = match &entry {
             Entry::Own(_, label) => direct::is_direct(&label.metadata),
@@ -303,7 +314,7 @@ impl Table {
     }
 
     pub fn len(&self) -> usize {
-        self.held.len() + self.labels.len() + self.expiries.len() + self.damaged.len()
+        self.held.len() + self.labels.len() + self.expiries.len() + self.retained.len()
     }
 
     pub fn expiry(&self, cid: &Cid) -> u64 {
@@ -343,8 +354,11 @@ impl Table {
         self.held.keys()
     }
 
-    pub fn damaged(&self) -> impl Iterator<Item = Held> {
-        self.damaged.iter().map(|(cid, granted)| Held { cid: cid.clone(), granted: *granted })
+    /// Each with whether it was direct.
+    pub fn retained(&self) -> impl Iterator<Item = (Held, bool)> {
+        self.retained
+            .iter()
+            .map(|(cid, &(granted, is_direct))| (Held { cid: cid.clone(), granted }, is_direct))
     }
 
     /// What is held for the cluster.
@@ -380,6 +394,6 @@ impl Table {
         assigned
             .chain(self.own().map(|(cid, label)| Entry::Own(cid.clone(), label)))
             .chain(expiries)
-            .chain(self.damaged().map(Entry::Damaged))
+            .chain(self.retained().map(|(held, is_direct)| Entry::Retained(held, is_direct)))
     }
 }

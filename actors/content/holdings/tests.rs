@@ -369,21 +369,35 @@ fn a_root_of_an_earlier_epoch_is_offered_if_it_may_now_end_sooner() {
 }
 
 #[test]
-fn a_damaged_replica_is_remembered_until_it_is_complete_or_discarded() {
+fn a_retained_replica_is_remembered_until_it_is_complete_or_discarded() {
     let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(1));
     let open = || Holdings::open(Arc::clone(&disk), Arc::new(Inline), [7; 16]).unwrap();
     let holdings = open();
     for root in [1, 2, 3].map(cid) {
         now(holdings.hold(5, whole(&root))).unwrap();
-        now(holdings.mark_damaged(&root)).unwrap();
+        now(holdings.retain(&root)).unwrap();
         now(holdings.release(&root)).unwrap();
     }
     now(holdings.hold(6, whole(&cid(1)))).unwrap();
-    [1, 2].into_iter().for_each(|n| now(holdings.discard_damaged(&cid(n))).unwrap());
+    for (n, granted) in [(1, 5), (2, 5), (3, 4)] {
+        now(holdings.discard_retained(Held { cid: cid(n), granted })).unwrap();
+    }
     lock(&open().inner).rewrite().unwrap();
     assert_eq!(lock(&open().inner).table.entries().count(), 2, "what a rewrite keeps");
-    assert_eq!(open().damaged(), [Held { cid: cid(3), granted: 5 }]);
+    assert_eq!(open().retained(), [Held { cid: cid(3), granted: 5 }]);
     assert_eq!(table(&open()), [(cid(1), 6)].into());
     Holdings::leave_history(Arc::clone(&disk), [7; 16]).unwrap();
-    assert!(open().damaged().is_empty() && now(open().label(&cid(3))).unwrap().is_some());
+    assert!(open().retained().is_empty() && now(open().label(&cid(3))).unwrap().is_some());
+}
+
+#[test]
+fn a_direct_replica_is_retained_too_and_recovered_as_direct() {
+    let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(1));
+    let open = || Holdings::open(Arc::clone(&disk), Arc::new(Inline), [7; 16]).unwrap();
+    let held = Held { cid: cid(1), granted: 5 };
+    now(open().hold_direct(held.clone(), Some(whole(&cid(1))))).unwrap();
+    now(open().retain(&cid(1))).unwrap();
+    assert_eq!(open().retained(), [held]);
+    Holdings::leave_history(Arc::clone(&disk), [7; 16]).unwrap();
+    assert_eq!(open().scopes(), [(cid(1), true)]);
 }

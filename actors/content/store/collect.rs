@@ -139,10 +139,10 @@ fn roots(deps: &Deps) -> (Vec<id::Cid>, Partials) {
     roots.extend(deps.holdings.scopes().iter().map(|(root, is_direct)| scope(root, *is_direct)));
     roots.sort_unstable();
     let sorted = roots.len();
-    let damaged = deps.holdings.damaged();
+    let retained = deps.holdings.retained();
     deps.view.read(|view| {
         roots.extend(
-            damaged.into_iter().filter(|it| is_in_view(view, it) != Some(true)).map(|it| it.cid),
+            retained.into_iter().filter(|it| is_in_view(view, it) != Some(true)).map(|it| it.cid),
         );
         for (root, pin) in view.pins() {
             let pin = (!root.is_raw()).then(|| pin.read());

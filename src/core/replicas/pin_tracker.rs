@@ -31,12 +31,14 @@ mod act;
 mod entries;
 mod messages;
 mod queues;
+mod releases;
 mod take;
 mod together;
 
 use entries::Entries;
 pub use messages::{Came, Config, Effect, FailureClass, Held, Input, Status};
 use queues::{Line, Place, Queue, Queues};
+pub use releases::read_change;
 use together::{Kind, Source};
 
 /// Entries looked at in one step, for each of two reasons.
@@ -47,7 +49,10 @@ enum Want {
     /// Recorded here, and no view that is new enough has said anything of it yet.
     Unknown,
     Held(Desire),
+    /// No longer assigned. The leader may have taken it for incomplete, so it may still be the only copy.
     Released,
+    /// Released because the pin is gone, or after an audit of the replicas that stay.
+    Unneeded,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

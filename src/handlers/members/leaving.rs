@@ -44,9 +44,15 @@ fn unassigned(ctx: &Context, is_final: bool) -> Unassigned {
     }) == Some(true)
         || parts.holdings.has_to_offer();
     ctx.is_leaving.write(|it| *it |= is_final && !has_own_content);
-    let damaged = parts.holdings.damaged().into_iter().map(|it| it.cid);
-    let leased =
-        parts.blocks.leases().iter().filter_map(leased_pin).map(Cid::from).chain(damaged).collect();
+    let retained = parts.holdings.retained().into_iter().map(|it| it.cid);
+    let leased = parts
+        .blocks
+        .leases()
+        .iter()
+        .filter_map(leased_pin)
+        .map(Cid::from)
+        .chain(retained)
+        .collect();
     Unassigned { has_own_content, leased }
 }
 

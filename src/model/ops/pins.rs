@@ -271,11 +271,16 @@ impl PinInfo {
 
     /// Copies that a member has durably, whether it is heard of now or not; lost members don't count.
     pub fn durable_copies(&self) -> u16 {
+        self.durable_on().count() as u16
+    }
+
+    /// The members with those copies.
+    pub fn durable_on(&self) -> impl Iterator<Item = NodeId> {
         let is_durable = |replica: &&ReplicaInfo| {
             replica.state == ReplicaState::Pinned
                 && replica.liveness.is_some_and(|liveness| liveness != Liveness::Lost)
         };
-        self.replicas.iter().filter(is_durable).count().try_into().unwrap_or(u16::MAX)
+        self.replicas.iter().filter(is_durable).map(|replica| replica.node)
     }
 
     /// An owner's claim of this name, as far as it is shown.

@@ -206,6 +206,7 @@ fn act(
 ) -> Option<u64> {
     let again_ms = now_ms.saturating_add(config.repeat_ms);
     let line = entry.line(config);
+    let has_ended = matches!(entry.want, Want::Released | Want::Unneeded);
     match (&entry.want, &mut entry.local) {
         (Want::Held(desire), Local::Absent) => {
             entry.local = match &desire.committed {
@@ -222,23 +223,23 @@ fn act(
             entry.local = Local::Queued(queues.enqueue(cid, line, now_ms));
             None
         }
-        (Want::Released, Local::Queued(place)) => {
+        (_, Local::Queued(place)) if has_ended => {
             queues.dequeue(cid, place);
             entry.local = Local::Absent;
             None
         }
-        (Want::Released, Local::Fetching { attempt, queue, .. }) => {
+        (_, Local::Fetching { attempt, queue, .. }) if has_ended => {
             queues.leave(cid, *queue);
             out.push(Effect::Cancel { cid: cid.clone(), attempt: *attempt });
             entry.local = Local::Absent;
             None
         }
         // Those that are fetched with it go on.
-        (Want::Released, Local::GivenUp { .. } | Local::Undone | Local::Together { .. }) => {
+        (_, Local::GivenUp { .. } | Local::Undone | Local::Together { .. }) if has_ended => {
             entry.local = Local::Absent;
             None
         }
-        (Want::Released, Local::Complete) => {
+        (_, Local::Complete) if has_ended => {
             out.push(Effect::Forget { cid: cid.clone() });
             entry.local = Local::Forgetting { again_ms };
             Some(again_ms)

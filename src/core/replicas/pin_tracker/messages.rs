@@ -145,6 +145,8 @@ pub enum Input {
         /// The root.
         cid: Cid,
     },
+    /// [`Input::NotDesired`], and the pin is gone or lists enough other replicas.
+    Unneeded { index: u64, cid: Cid, relies_on_others: bool },
     /// Somebody waits for this node's copy.
     Awaited {
         /// The root.

@@ -18,6 +18,9 @@ impl PinTracker {
             Input::View { index, desires } => self.take_view(now_ms, index, desires),
             Input::Desired(desire) => self.desire(now_ms, desire),
             Input::NotDesired { index, cid } => self.release(index, &cid),
+            Input::Unneeded { index, cid, relies_on_others } => {
+                self.release_unneeded(index, &cid, relies_on_others)
+            }
             Input::Awaited { cid, by } => self.prefer(now_ms, &cid, by),
             Input::Stalled { cid, attempt, is_stalled } => {
                 if let Some(entry) = self.entries.get(&cid)
@@ -142,9 +145,9 @@ impl PinTracker {
         self.entries.contains(cid)
     }
 
-    /// Whether the assignment of a root is known to have ended.
-    pub fn is_released(&self, cid: &Cid) -> bool {
-        self.entries.get(cid).is_none_or(|entry| entry.want == Want::Released)
+    /// Whether the blocks of a root that is being forgotten may be deleted without asking a master.
+    pub fn is_unneeded(&self, cid: &Cid) -> bool {
+        self.entries.get(cid).is_some_and(|entry| entry.want == Want::Unneeded)
     }
 
     /// The log index that a root was pushed after, while it is kept only for its receipt.
@@ -161,6 +164,20 @@ impl PinTracker {
         self.advance(cid, |entry| {
             let is_old = index < entry.recorded;
             entry.want = if is_old { Want::Unknown } else { Want::Released };
+        });
+    }
+
+    /// The leader audits the other replicas only before it removes one that it takes for complete.
+    fn release_unneeded(&mut self, index: u64, cid: &Cid, relies_on_others: bool) {
+        self.advance(cid, |entry| {
+            entry.want = match &entry.want {
+                _ if index < entry.recorded => Want::Unknown,
+                Want::Held(desire) if desire.committed == ReplicaState::Pinned => Want::Unneeded,
+                Want::Held(_) | Want::Unknown | Want::Released if relies_on_others => {
+                    Want::Released
+                }
+                _ => Want::Unneeded,
+            };
         });
     }
 

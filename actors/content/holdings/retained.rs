@@ -1,0 +1,42 @@
+//! Former replicas whose blocks may exist nowhere else: those that have lost some, and those whose assignment ended without
+//! proof of other copies. They are kept until they are held again, or until a master shows that they are not needed.
+
+use ipfs_kit_core::cluster::follow::View;
+use ipfs_kit_core::id::Cid;
+use ipfs_kit_core::replicas::pin_tracker::Held;
+
+use super::records::Entry;
+use super::{Holdings, lock};
+
+impl Holdings {
+    /// [`Holdings::release`], after which garbage collection still keeps what is left.
+    pub fn retain(&self, cid: &Cid) -> impl Future<Output = Result<(), String>> + use<> {
+        // The table knows the assignment and its scope.
+        self.write(Entry::Retained(Held { cid: cid.clone(), granted: 0 }, false), None)
+    }
+
+    /// Ends that protection, unless it is by now for another assignment; durable when the future is done.
+    pub fn discard_retained(&self, held: Held) -> impl Future<Output = Result<(), String>> + use<> {
+        self.write(Entry::Discarded(held), None)
+    }
+
+    /// Each with the assignment under which it was complete.
+    pub fn retained(&self) -> Vec<Held> {
+        lock(&self.inner).table.retained().map(|(held, _)| held).collect()
+    }
+
+    /// [`Holdings::retained`] for a thread that must not wait; `None` while records are being written.
+    pub fn try_retained(&self) -> Option<Vec<Held>> {
+        Some(self.inner.try_lock().ok()?.table.retained().map(|(held, _)| held).collect())
+    }
+
+    /// Whether a record says that this root is a complete replica of the cluster's.
+    pub fn is_assigned(&self, cid: &Cid) -> bool {
+        lock(&self.inner).table.granted(cid).is_some_and(|granted| granted >= Held::FORMER)
+    }
+}
+
+/// Whether a replica is still assigned to this node; `None` if the view is too old to tell.
+pub fn is_in_view(view: &View, replica: &Held) -> Option<bool> {
+    (view.index() >= replica.granted).then(|| view.pins().contains_key(&replica.cid))
+}
