@@ -165,6 +165,8 @@ pub async fn drain<W: Write>(
     let (moving, is_late) = until_moved(session, &request, deadline).await?;
     watching.done();
     if is_late {
+        // It may have been lost meanwhile.
+        let found = find(session, found.peer.clone()).await.unwrap_or(found);
         let what = format!("{} is not drained yet: {}", whom(&found), remaining(&moving));
         let hint = format!(
             "the drain continues; ipfs-kit node drain {node} waits again, and ipfs-kit task cancel N stops a task"

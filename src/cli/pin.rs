@@ -334,7 +334,7 @@ fn report<W: Write>(session: &mut Session<W>, info: &PinInfo, done: Done) -> Ver
         let cid = &info.cid;
         session.say(&match info.replicas_max {
             0 => format!("{cid} is archived, and has no intact remote copy"),
-            _ => format!("pinning {cid} failed on every holder; see the reasons above"),
+            _ => format!("pinning {cid} failed on too many holders; see the reasons above"),
         });
     } else if let Some(note) = remotes::pending_note(info) {
         session.say(&note);
