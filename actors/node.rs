@@ -34,6 +34,7 @@ pub mod service;
 pub mod settings;
 mod specs;
 mod stores;
+mod unrecorded;
 mod wiring;
 mod world;
 

@@ -47,8 +47,13 @@ impl Guide {
         // Raft may have dropped a master without a vote, so its silence says nothing about who leads.
         let is_voter = || self.consensus.status.read(|now| now.voters.contains(&self.node));
         if leader.is_some() || is_voter() {
-            self.learn(|whom| whom.elected(term, leader));
+            self.learn(|whom| whom.elected(self.now_ms(), term, leader));
         }
+    }
+
+    /// See [`Whom::elected_ms`].
+    pub fn elected_at(&self) -> Option<Instant> {
+        self.whom.read(Whom::elected_ms).map(|at_ms| self.since + Duration::from_millis(at_ms))
     }
 
     /// A member does not lead.

@@ -11,9 +11,13 @@ use ipfs_kit_core::member::RaftStanding;
 use ipfs_kit_core::quorum::{Facts, NoQuorum, is_recent, judge};
 use tokio::time::Instant;
 
+use crate::cluster::guide::Guide;
 use crate::consensus::ConsensusHandle;
 use crate::ports::Peers;
 use crate::shared::{Shared, SharedView};
+
+/// Longer than an election.
+const OUTAGE: Duration = Duration::from_secs(5);
 
 /// What a node knows beyond the committed state. Clones share it.
 #[derive(Clone)]
@@ -24,6 +28,8 @@ pub struct Outlook {
     pub view: SharedView,
     /// Consensus, where it runs here.
     pub consensus: ConsensusHandle,
+    /// Knows of elections.
+    pub guide: Guide,
     /// Who is connected.
     pub peers: Arc<dyn Peers>,
     /// The last answer of a leader to this node.
@@ -43,6 +49,8 @@ impl Outlook {
             return Ok(());
         }
         let heard = self.session.read(|session| session.map(|session| session.at));
+        // A new leader is announced up to a heartbeat before it first answers this node.
+        let heard = heard.max(self.guide.elected_at());
         let unled_ms = heard.unwrap_or(self.since).elapsed().as_millis() as u64;
         let interval_ms = self.interval.as_millis() as u64;
         // Saves reading every member and connection.
@@ -76,4 +84,22 @@ pub struct Session {
     pub at: Instant,
     /// The log index that the leader was at.
     pub index: u64,
+    /// That of the first answer since the start, or since the last outage.
+    first_index: u64,
+    /// Without another answer by then, there is an outage.
+    ends: Instant,
+}
+
+impl Session {
+    /// After an answer that has just come.
+    pub(crate) fn renewed(last: Option<Self>, index: u64, interval: Duration) -> Self {
+        let at = Instant::now();
+        let first_index = last.filter(|it| at <= it.ends).map_or(index, |it| it.first_index);
+        Self { at, index, first_index, ends: at + interval + OUTAGE }
+    }
+
+    /// Whether this node was in contact with a leader for all changes after this index.
+    pub(crate) fn covers(&self, index: u64) -> bool {
+        self.first_index <= index && Instant::now() <= self.ends
+    }
 }

@@ -75,6 +75,8 @@ struct Inner {
     table: Table,
     records: usize,
     slack_records: usize,
+    /// Roots that are retained in the table, but not yet in the log.
+    unwritten_retained: Vec<Cid>,
     /// Expiries that the disk refused. Nobody asks for them again, so they go ahead of the next turns.
     unwritten: BTreeMap<Cid, u64>,
 }
@@ -298,9 +300,13 @@ impl Holdings {
         self.write(Entry::Expiry(cid.clone(), at_ms), whole)
     }
 
-    /// Writes the expiries that the disk has refused, as any other call would.
-    pub fn retry_expiries(&self) {
-        if self.inner.try_lock().is_ok_and(|inner| !inner.unwritten.is_empty()) {
+    /// Writes what the disk has refused, as any other call would.
+    pub fn retry_refused(&self) {
+        if self
+            .inner
+            .try_lock()
+            .is_ok_and(|inner| !inner.unwritten_retained.is_empty() || !inner.unwritten.is_empty())
+        {
             drop(self.look(|_| ()));
         }
     }
@@ -407,7 +413,14 @@ impl Inner {
             // What it said of a root is found out again: the tracker compares with what is asked.
             tracing::warn!(segment, offset, "cut the end off the records of held roots");
         }
-        Ok(Self { wal, table, records, slack_records, unwritten: BTreeMap::new() })
+        Ok(Self {
+            wal,
+            table,
+            records,
+            slack_records,
+            unwritten_retained: Vec::new(),
+            unwritten: BTreeMap::new(),
+        })
     }
 
     fn take_turns(&mut self, waiting: &Mutex<Waiting>, failure: &OnceLock<String>) {
@@ -458,11 +471,25 @@ impl Inner {
             }
             self.write_batch(batch, failure);
         }
+        self.write_retained();
         if self.records > 2 * self.table.len() + self.slack_records
             && let Err(reason) = self.rewrite()
         {
-            tracing::warn!(%reason, "the records of held roots stay long");
+            tracing::warn!(%reason, "cannot rewrite the records of held roots");
         }
+    }
+
+    /// Returns whether none is left.
+    fn write_retained(&mut self) -> bool {
+        while let Some(roots) = self.unwritten_retained.rchunks(BATCH_ENTRIES).next() {
+            let batch = Vec::from_iter(roots.iter().filter_map(|it| self.table.retained_entry(it)));
+            if !batch.is_empty() && append(&mut self.wal, batch.iter()).is_err() {
+                return false;
+            }
+            self.records += batch.len();
+            self.unwritten_retained.truncate(self.unwritten_retained.len() - roots.len());
+        }
+        true
     }
 
     fn retries(&self) -> Vec<Turn> {

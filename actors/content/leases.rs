@@ -23,6 +23,9 @@ pub type LeaseJudge =
 pub enum LeaseVerdict {
     /// Nothing: the pin has its minimum of copies.
     Done,
+    /// The pin has a proven replica, but too few. Only said while garbage collection fails, which a damaged former
+    /// replica may cause: that is discarded, and a lease stays.
+    BelowMinimum,
     /// Nothing so far: the root is no pin.
     NoPin,
     /// The copies are made from it, or nobody could be asked.

@@ -11,6 +11,7 @@ use actix::{Actor, AsyncContext, Handler, Message};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::ops::CollectReport;
 use ipfs_kit_core::proto::Usage;
+use ipfs_kit_core::replicas::pin_tracker::Held;
 use ipfs_kit_store::blocks::{BlockStore, LeaseId};
 use ipfs_kit_store::raft_log::RaftLog;
 use tokio::time::Instant;
@@ -136,10 +137,42 @@ struct DirsChecked {
     has_moved: bool,
 }
 
-/// All leases were looked at.
+/// All leases were looked at, and the retained roots up to this one.
 #[derive(Message)]
 #[rtype(result = "()")]
-struct Reviewed;
+struct Reviewed(Option<ipfs_kit_core::id::Cid>);
+
+/// Discards the retained roots that are not needed, for a limited time. Returns the last one that it looked at.
+async fn review_retained(
+    deps: &Deps,
+    judge: &LeaseJudge,
+    retained: &[Held],
+) -> Option<ipfs_kit_core::id::Cid> {
+    let (begun, mut last) = (Instant::now(), None);
+    for retained in retained.chunks(JUDGED_AT_ONCE).take_while(|_| begun.elapsed() < REVIEW) {
+        let roots = Vec::from_iter(retained.iter().map(|it| it.cid.clone()));
+        last = roots.last().cloned();
+        let (verdicts, blocks) = (judge(roots.clone()).await, deps.blocks.clone());
+        let job = move || Vec::from_iter(roots.iter().map(|it| is_gone(&blocks, &it.to_cid())));
+        let gone = work(&*deps.executor, WorkLane::Files, job).await.unwrap_or_default();
+        for ((held, verdict), is_gone) in retained.iter().zip(verdicts).zip(gone) {
+            if is_gone || verdict != LeaseVerdict::Needed {
+                // After a failure, the next review finds it again.
+                drop(deps.holdings.discard_retained(held.clone()));
+            }
+        }
+    }
+    last
+}
+
+/// Whether a root block is absent and no disk can bring it back, so that retaining it keeps nothing. A disk may fail or
+/// return during the read.
+pub(crate) fn is_gone(blocks: &BlockStore, root: &Cid) -> bool {
+    !blocks.has(*root)
+        && blocks.dir_failure().is_none()
+        && matches!(blocks.get(*root), Ok(None))
+        && blocks.dir_failure().is_none()
+}
 
 /// Whether a lease has done its duty. That there is no pin is believed only after a while: a command
 /// whose outcome nobody knows may be committed late.
@@ -149,7 +182,7 @@ fn is_over(verdict: LeaseVerdict, lease: LeaseId, absent: &mut BTreeMap<LeaseId,
         LeaseVerdict::NoPin => {
             absent.entry(lease).or_insert_with(Instant::now).elapsed() >= ABSENT_FOR
         }
-        LeaseVerdict::Needed => false,
+        LeaseVerdict::Needed | LeaseVerdict::BelowMinimum => false,
     };
     if over || verdict != LeaseVerdict::NoPin {
         absent.remove(&lease);
@@ -221,7 +254,6 @@ impl StoreActor {
         let start = retained.partition_point(|it| Some(&it.cid) <= self.reviewed_to.as_ref());
         retained.rotate_left(start);
         retained.truncate(RETAINED_PER_REVIEW);
-        self.reviewed_to = retained.last().map(|it| it.cid.clone()).or(self.reviewed_to.take());
         if leases.is_empty() && retained.is_empty() {
             return;
         }
@@ -249,14 +281,7 @@ impl StoreActor {
                     tracing::warn!(%reason, "leases stay until the next look");
                 }
             }
-            for retained in retained.chunks(JUDGED_AT_ONCE) {
-                let verdicts = judge(retained.iter().map(|it| it.cid.clone()).collect()).await;
-                let unneeded =
-                    retained.iter().zip(verdicts).filter(|(_, it)| *it != LeaseVerdict::Needed);
-                // After a failure, the next review finds it again.
-                unneeded.for_each(|(it, _)| drop(deps.holdings.discard_retained(it.clone())));
-            }
-            Reviewed
+            Reviewed(review_retained(&deps, &judge, &retained).await)
         });
     }
 
@@ -360,7 +385,7 @@ impl Actor for StoreActor {
             let before = actor.damaged;
             actor.measure();
             actor.look_after_disk();
-            actor.deps.holdings.retry_expiries();
+            actor.deps.holdings.retry_refused();
             actor.deps.holdings.flush();
             if actor.damaged > before {
                 // It finds the held roots that are not whole any more, so that they are fetched again.
@@ -439,7 +464,8 @@ impl Handler<DirsChecked> for StoreActor {
 impl Handler<Reviewed> for StoreActor {
     type Result = ();
 
-    fn handle(&mut self, _: Reviewed, _: &mut Ctx<Self>) {
+    fn handle(&mut self, Reviewed(last): Reviewed, _: &mut Ctx<Self>) {
+        self.reviewed_to = last.or(self.reviewed_to.take());
         self.reviewing = false;
     }
 }

@@ -27,6 +27,8 @@ const VIEW_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// The view's hashed denylist rules, which are large and seldom change.
 const HASHES_FILE: &str = "view.denylist";
 const RAFT_USED_MAGIC: [u8; 4] = *b"IKRU";
+const CHECKED_FILE: &str = "holdings.checked";
+const CHECKED_MAGIC: [u8; 4] = *b"IKHC";
 const ROLE_FILE: &str = "role";
 const ROLE_MAGIC: [u8; 4] = *b"IKRO";
 const ROLE_BYTES_MAX: u64 = 1024;
@@ -207,6 +209,16 @@ pub fn save_raft_used(disk: &dyn Disk, epoch: u64) -> Result<(), DiskError> {
 /// Whether Raft has had something of a history here.
 pub fn is_raft_used(disk: &dyn Disk, epoch: u64) -> Result<bool, FileError> {
     Ok(read_record(disk, &raft_used_file(epoch), RAFT_USED_MAGIC, 0)?.is_some())
+}
+
+/// Remembers that the holdings have a record of every damaged replica; durable on return.
+pub(super) fn save_holdings_checked(disk: &dyn Disk) -> Result<(), DiskError> {
+    write_record(disk, CHECKED_FILE, CHECKED_MAGIC, RECORD_VERSION, &[])
+}
+
+/// False if the file is unreadable, since checking again does no harm.
+pub(super) fn are_holdings_checked(disk: &dyn Disk) -> bool {
+    matches!(read_record(disk, CHECKED_FILE, CHECKED_MAGIC, 0), Ok(Some(_)))
 }
 
 /// Where Raft keeps what it has of a history.

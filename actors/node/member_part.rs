@@ -101,6 +101,7 @@ impl ClusterPart {
         let (unreachable, refused) = (Shared::new(None), Shared::new(None));
         let (session, away) = (Shared::new(None), Shared::new(BTreeSet::new()));
         let auditor = Auditor {
+            executor: Arc::clone(&world.executor),
             blocks: stores.blocks.clone(),
             view: view.clone(),
             node,
@@ -121,6 +122,7 @@ impl ClusterPart {
             node,
             view: view.clone(),
             consensus: handle.clone(),
+            guide: guide.clone(),
             peers: Arc::clone(&peers),
             session: session.clone(),
             away: away.clone(),
@@ -260,6 +262,7 @@ impl ClusterPart {
             monitoring: refs.monitoring.clone(),
             guide: guide.clone(),
             coordination: refs.coordination.clone(),
+            session: outlook.session.clone(),
             status: making.clone(),
             right_of_way: right_of_way.clone(),
         };

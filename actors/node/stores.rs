@@ -24,7 +24,7 @@ use crate::node::history::{identity_of, open_raft};
 use crate::node::journal::{self, Journal};
 use crate::node::settings::{Membership, NodeSettings};
 use crate::node::world::{StartError, World};
-use crate::node::{local_state, membership};
+use crate::node::{local_state, membership, unrecorded};
 use crate::shared::{Shared, SharedView};
 
 /// The stores of a node's folder.
@@ -68,6 +68,7 @@ pub(super) fn open_stores(settings: &NodeSettings, world: &World) -> Result<Stor
     let (log, consensus, view, taken, runs) = match (membership, &local) {
         (Some(membership), _) => {
             let log = open_raft_log(membership, settings, world)?;
+            unrecorded::retain_once(&**disk, &log, &blocks, &holdings, membership.node);
             let (view, taken) = open_view(&**disk, membership, settings)?;
             (
                 log,

@@ -23,7 +23,7 @@ use crate::cluster::coordination::{Coordination, Submit};
 use crate::cluster::places::{self, Place};
 use crate::cluster::rpc::Rpc;
 use crate::consensus::ConsensusHandle;
-use crate::ports::{Clock, Entropy};
+use crate::ports::{Clock, Entropy, Executor, WorkLane, work};
 use crate::shared::{Shared, SharedView};
 use crate::supervision::ActorRef;
 
@@ -51,6 +51,8 @@ pub struct Auditor {
     pub node: NodeId,
     /// Its store.
     pub blocks: ipfs_kit_store::blocks::BlockStore,
+    /// Reads that store.
+    pub executor: Arc<dyn Executor>,
     /// The replicated state.
     pub consensus: ConsensusHandle,
     /// Commands go through it.
@@ -105,10 +107,11 @@ impl Auditor {
     /// Looks at a copy, along `path` as far as that leads below the root, and has it count as none if something is
     /// missing. What was found.
     pub async fn check(&self, node: NodeId, cid: &Cid, granted: u64, path: &[Cid]) -> Finding {
-        if node == self.node {
-            return Finding::Whole;
-        }
         let finding = self.look(node, cid, path).await;
+        if node == self.node {
+            // The store reports its own damage.
+            return if finding == Finding::Whole { finding } else { Finding::Silent };
+        }
         if finding != Finding::Whole && self.granted(node, cid) != Some(granted) {
             // It was released meanwhile, and the holder has let go of it as it should.
             return Finding::Silent;
@@ -249,6 +252,11 @@ impl Auditor {
 
     /// A block as a member has it; `None` if it has not, or something else.
     async fn block(&self, node: NodeId, cid: &ContentCid) -> Result<Option<bytes::Bytes>, ()> {
+        if node == self.node {
+            let (blocks, cid) = (self.blocks.clone(), *cid);
+            let read = move || blocks.get(cid).ok().flatten();
+            return work(&*self.executor, WorkLane::Bulk, read).await.map_err(drop);
+        }
         let request = Request::Blocks { cids: vec![Cid::from(cid)] };
         match self.rpc.call(node, &request, BLOCK_WITHIN).await {
             Ok(Response::Blocks(blocks)) => {

@@ -10,6 +10,7 @@ use actix::{Actor, AsyncContext, Handler, SpawnHandle};
 use futures_util::future::{join_all, try_join3};
 use futures_util::{FutureExt, TryFutureExt};
 use ipfs_kit_core::cluster::delta::Change;
+use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::id::{Cid, Incarnation, NodeId};
 use ipfs_kit_core::pin::{ReplicaState, SharedPin};
 use ipfs_kit_core::proto::Response;
@@ -23,6 +24,7 @@ use self::expiries::Expiries;
 use crate::cluster::coordination::Coordination;
 use crate::cluster::guide::Guide;
 use crate::cluster::monitoring::Monitoring;
+use crate::cluster::outlook::Session;
 use crate::cluster::rpc::Rpc;
 use crate::content::fetched::Transferred;
 use crate::content::guard::Whole;
@@ -77,6 +79,7 @@ pub struct Deps {
     /// Gossip.
     pub rpc: Rpc,
     pub guide: Guide,
+    pub session: Shared<Option<Session>>,
     pub coordination: ActorRef<Coordination>,
     /// Heartbeats.
     pub monitoring: ActorRef<Monitoring>,
@@ -106,6 +109,8 @@ pub struct FollowActor {
     is_voiding: bool,
     /// Until then, releases wait for the sync of the next file write.
     defers_until_ms: u64,
+    /// The log index of the last change of the view.
+    seen: u64,
     wake: Option<SpawnHandle>,
 }
 
@@ -114,6 +119,7 @@ impl FollowActor {
     pub fn new(deps: Deps) -> Self {
         let tracker = PinTracker::new(deps.config, deps.seed);
         Self {
+            seen: deps.view.read(View::index),
             deps,
             tracker,
             started: Instant::now(),
@@ -368,6 +374,8 @@ impl Handler<ViewMoved> for FollowActor {
     type Result = ();
 
     fn handle(&mut self, moved: ViewMoved, ctx: &mut Ctx<Self>) {
+        let seen = std::mem::replace(&mut self.seen, moved.index);
+        let is_recent = self.deps.session.read(|it| it.is_some_and(|it| it.covers(seen)));
         let Some(changes) = moved.changes else {
             let view = self.whole_view();
             return self.drive(ctx, view);
@@ -397,7 +405,7 @@ impl Handler<ViewMoved> for FollowActor {
             let has_left = |cid: &Cid| view.tells_pins_of(me) && !view.pins().contains_key(cid);
             for edit in edits.filter(|it| self.tracker.is_tracking(&it.key) && has_left(&it.key)) {
                 let (cid, pin) = (edit.key.clone(), edit.new.as_ref());
-                wishes.push(pin_tracker::read_change(view, me, moved.index, cid, pin));
+                wishes.push(pin_tracker::read_change(view, me, moved.index, is_recent, cid, pin));
             }
         });
         if wishes.iter().any(|it| matches!(it, Input::Desired(it) if it.committed.is_discarded())) {

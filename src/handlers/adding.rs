@@ -245,6 +245,13 @@ pub async fn judge(ctx: &Context, roots: Vec<Cid>) -> Vec<LeaseVerdict> {
 
 async fn judge_lease(ctx: &Context, line: Line<PinInfo>) -> LeaseVerdict {
     match line {
+        Line::Done(pin) if pin.durable_copies() < pin.replicas_min => {
+            let is_urgent = pin.durable_copies() > 0 && ctx.blocks.gc_failure().is_some();
+            match is_urgent && may_rely_on_holders(ctx, &pin).await {
+                true => LeaseVerdict::BelowMinimum,
+                false => LeaseVerdict::Needed,
+            }
+        }
         Line::Done(pin) if may_rely_on_holders(ctx, &pin).await => {
             // The replicas of a direct pin lack the children, for which a recursive claim may still be committed.
             if pin.direct { LeaseVerdict::NoPin } else { LeaseVerdict::Done }
@@ -382,7 +389,7 @@ fn replication_failure(pin: &PinInfo) -> Failure {
         })
         .collect();
     let message = format!(
-        "the pin is committed, but replication failed on every holder; {} of {} \
+        "the pin is committed, but replication failed on the remaining holders; {} of {} \
          replicas exist ({})",
         pin.durable_copies(),
         pin.replicas_min,

@@ -34,6 +34,14 @@ struct Questions {
     answers: Vec<Option<[u8; 32]>>,
 }
 
+impl Questions {
+    /// A block that both sides lack is not proven.
+    fn first_unproven(&self, proof: &[Option<[u8; 32]>]) -> Option<usize> {
+        (0..self.answers.len())
+            .find(|&at| proof.get(at) != Some(&self.answers[at]) || self.answers[at].is_none())
+    }
+}
+
 /// Whether the holders of a pin have what they report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Shown {
@@ -62,11 +70,7 @@ pub(crate) async fn holders_show(ctx: &Context, pin: &PinInfo) -> Shown {
             doubted.push(*node);
             continue;
         };
-        let Some(wrong) =
-            (0..questions.answers.len()).find(|at| proof.get(*at) != Some(&questions.answers[*at]))
-        else {
-            continue;
-        };
+        let Some(wrong) = questions.first_unproven(&proof) else { continue };
         let path = questions.paths[wrong].iter().map(Cid::from).collect();
         let check = PinCheckRequest { cid: pin.cid.clone(), node: *node, path };
         match ctx.ask::<ops::PinCheck>(check).await {
@@ -143,11 +147,13 @@ impl Handles<ops::PinCheck, Caller> for Context {
     }
 }
 
-/// Whether this node may delete its own copy. A holder whose disk has just failed may still pass a sample.
+/// Whether the copies that a pin counts exist. A holder whose disk has just failed may still pass a sample.
 pub(crate) async fn may_rely_on_holders(ctx: &Context, pin: &PinInfo) -> bool {
     let settled =
         Vec::from_iter(pin.durable_on().map(|node| ctx.cluster.auditor.has_reported_losses(node)));
-    pin.durable_copies() >= pin.replicas_min
+    let away = ctx.away();
+    !pin.unavailable
+        && !pin.durable_on().any(|node| away.contains(&node))
         && holders_show(ctx, pin).await == Shown::All
         && !futures_util::future::join_all(settled).await.contains(&false)
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use actix::{AsyncContext, Handler};
 use ipfs_kit_core::pin::ReplicaReport;
 use ipfs_kit_core::proto::HeartbeatReply;
-use tokio::time::Instant;
 
 use super::{Answered, Expelled, Monitoring, REPORTS_WAITING_MAX};
 use crate::cluster::outlook::Session;
@@ -31,8 +30,10 @@ impl Handler<Answered> for Monitoring {
         match answered.answer {
             Ok(HeartbeatReply::Welcome { beacon, unreachable, refused, away }) => {
                 self.tries = 0;
-                let session = Session { at: Instant::now(), index: beacon.index };
-                self.deps.session.write(|shown| *shown = Some(session));
+                let interval = self.deps.heartbeat;
+                self.deps
+                    .session
+                    .write(|it| *it = Some(Session::renewed(*it, beacon.index, interval)));
                 self.deps.away.write(|shown| *shown = away.into_iter().collect());
                 if answered.master != self.deps.node {
                     self.note_accepted();

@@ -361,6 +361,11 @@ impl Table {
             .map(|(cid, &(granted, is_direct))| (Held { cid: cid.clone(), granted }, is_direct))
     }
 
+    pub fn retained_entry(&self, cid: &Cid) -> Option<Entry> {
+        let &(granted, is_direct) = self.retained.get(cid)?;
+        Some(Entry::Retained(Held { cid: cid.clone(), granted }, is_direct))
+    }
+
     /// What is held for the cluster.
     pub fn assigned(&self) -> impl Iterator<Item = Held> {
         let assigned = self.held.iter().filter(|(_, granted)| **granted != OWN);

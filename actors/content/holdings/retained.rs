@@ -1,5 +1,7 @@
 //! Former replicas whose blocks may exist nowhere else: those that have lost some, and those whose assignment ended without
 //! proof of other copies. They are kept until they are held again, or until a master shows that they are not needed.
+//!
+//! They have no expiry, because this node would not hear of an extension. After a restore they count as permanent.
 
 use ipfs_kit_core::cluster::follow::View;
 use ipfs_kit_core::id::Cid;
@@ -15,19 +17,36 @@ impl Holdings {
         self.write(Entry::Retained(Held { cid: cid.clone(), granted: 0 }, false), None)
     }
 
+    /// Retains those of these assignments that are not held, at once. It blocks, and returns whether that is durable yet.
+    pub(crate) fn retain_unheld(&self, assigned: impl Iterator<Item = (Held, bool)>) -> bool {
+        let mut inner = lock(&self.inner);
+        for (held, is_direct) in assigned {
+            if inner.table.granted(&held.cid).is_none() {
+                inner.unwritten_retained.push(held.cid.clone());
+                inner.table.apply(Entry::Retained(held, is_direct));
+            }
+        }
+        inner.write_retained()
+    }
+
     /// Ends that protection, unless it is by now for another assignment; durable when the future is done.
     pub fn discard_retained(&self, held: Held) -> impl Future<Output = Result<(), String>> + use<> {
         self.write(Entry::Discarded(held), None)
     }
 
-    /// Each with the assignment under which it was complete.
-    pub fn retained(&self) -> Vec<Held> {
-        lock(&self.inner).table.retained().map(|(held, _)| held).collect()
+    /// Each with the assignment under which it was complete, and whether that was direct.
+    pub fn retained(&self) -> Vec<(Held, bool)> {
+        lock(&self.inner).table.retained().collect()
     }
 
     /// [`Holdings::retained`] for a thread that must not wait; `None` while records are being written.
     pub fn try_retained(&self) -> Option<Vec<Held>> {
         Some(self.inner.try_lock().ok()?.table.retained().map(|(held, _)| held).collect())
+    }
+
+    /// Whether anything is held for the cluster, after all earlier records; true while the node stops.
+    pub async fn has_replicas(&self) -> bool {
+        self.look(|table| table.assigned().next().is_some()).await.unwrap_or(true)
     }
 
     /// Whether a record says that this root is a complete replica of the cluster's.

@@ -348,7 +348,7 @@ fn expiries_that_a_full_disk_refused_are_written_later() {
         .unwrap();
     assert!(now(holdings.set_expiry(&former, 5, None)).is_err());
     disk.set_capacity(u64::MAX);
-    holdings.retry_expiries();
+    holdings.retry_refused();
     drop(holdings);
     let holdings = open();
     assert_eq!(now(holdings.expiries(..)).unwrap(), [(extended, refused_ms)].into());
@@ -384,7 +384,7 @@ fn a_retained_replica_is_remembered_until_it_is_complete_or_discarded() {
     }
     lock(&open().inner).rewrite().unwrap();
     assert_eq!(lock(&open().inner).table.entries().count(), 2, "what a rewrite keeps");
-    assert_eq!(open().retained(), [Held { cid: cid(3), granted: 5 }]);
+    assert_eq!(open().retained(), [(Held { cid: cid(3), granted: 5 }, false)]);
     assert_eq!(table(&open()), [(cid(1), 6)].into());
     Holdings::leave_history(Arc::clone(&disk), [7; 16]).unwrap();
     assert!(open().retained().is_empty() && now(open().label(&cid(3))).unwrap().is_some());
@@ -397,7 +397,22 @@ fn a_direct_replica_is_retained_too_and_recovered_as_direct() {
     let held = Held { cid: cid(1), granted: 5 };
     now(open().hold_direct(held.clone(), Some(whole(&cid(1))))).unwrap();
     now(open().retain(&cid(1))).unwrap();
-    assert_eq!(open().retained(), [held]);
+    assert_eq!(open().retained(), [(held, true)]);
     Holdings::leave_history(Arc::clone(&disk), [7; 16]).unwrap();
     assert_eq!(open().scopes(), [(cid(1), true)]);
+}
+
+#[test]
+fn unheld_assignments_are_retained_at_once_and_written_when_the_disk_has_room() {
+    let disk = Arc::new(SimDisk::new(1));
+    let open = || Holdings::open(disk.clone(), Arc::new(Inline), [7; 16]).unwrap();
+    let (holdings, assigned) = (open(), [1, 2].map(|n| (Held { cid: cid(n), granted: 5 }, false)));
+    now(holdings.hold(5, whole(&cid(1)))).unwrap();
+    disk.fill_after(0, ipfs_kit_store::disk::Full::Everything);
+    assert!(!holdings.retain_unheld(assigned.iter().cloned()));
+    assert_eq!(holdings.retained(), assigned[1..]);
+    disk.make_room();
+    holdings.retry_refused();
+    assert_eq!(open().retained(), assigned[1..]);
+    assert_eq!(table(&open()), [(cid(1), 5)].into());
 }

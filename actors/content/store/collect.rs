@@ -141,9 +141,8 @@ fn roots(deps: &Deps) -> (Vec<id::Cid>, Partials) {
     let sorted = roots.len();
     let retained = deps.holdings.retained();
     deps.view.read(|view| {
-        roots.extend(
-            retained.into_iter().filter(|it| is_in_view(view, it) != Some(true)).map(|it| it.cid),
-        );
+        let unassigned = retained.into_iter().filter(|(it, _)| is_in_view(view, it) != Some(true));
+        roots.extend(unassigned.map(|(it, is_direct)| scope(&it.cid, is_direct)));
         for (root, pin) in view.pins() {
             let pin = (!root.is_raw()).then(|| pin.read());
             if pin.as_ref().is_some_and(|pin| partials.may_delete(view, pin)) {

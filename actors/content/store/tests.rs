@@ -1,4 +1,4 @@
-//! The usage that a node reports.
+//! The usage that a node reports, and the former replicas that it keeps.
 
 use ipfs_kit_content::cid::{Codec, Version, sha2_256_cid};
 use ipfs_kit_content::hash::matches;
@@ -40,4 +40,18 @@ fn the_reported_limit_is_what_the_file_system_leaves_above_the_reserve() {
     assert_eq!(reported(1 << 30), 100 << 20);
     assert!((19 << 20..=20 << 20).contains(&reported(30 << 20)));
     assert_eq!(reported(5 << 20), 1);
+}
+
+#[test]
+fn a_corrupt_root_is_not_gone() {
+    let (disk, segment) = (Arc::new(SimDisk::new(1)), "blocks/00000001.seg");
+    let options = BlockStoreOptions::new([7; 16], matches);
+    let blocks = BlockStore::open(disk.clone(), "blocks", options).unwrap().0;
+    let root = crate::content::fixture::put(&blocks, Codec::Raw, b"small");
+    blocks.sync().unwrap();
+    assert!(!is_gone(&blocks, &root));
+    let offset = disk.written(segment).unwrap().windows(5).position(|it| it == b"small").unwrap();
+    disk.flip_bit(segment, offset as u64, 0).unwrap();
+    assert!(blocks.get(root).is_err() && !is_gone(&blocks, &root));
+    assert!(is_gone(&blocks, &sha2_256_cid(Version::V1, Codec::Raw, b"other")));
 }

@@ -3,16 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ipfs_kit_actors::api::{self, Node};
+use ipfs_kit_actors::api::{self, AddOptions, Node};
 use ipfs_kit_core::id::{Cid, NodeId};
-use ipfs_kit_core::ops::{ContentLs, LsRequest, PinAdd, PinAddRequest};
+use ipfs_kit_core::ops::{
+    ContentLs, LsRequest, NodeDrain, NodeRequest, PinAdd, PinAddRequest, PinCheck, PinCheckRequest,
+};
 use ipfs_kit_core::pin::ReplicaState;
 use ipfs_kit_simulations::checkers::at_rest;
 use ipfs_kit_simulations::cluster::Cluster;
 use ipfs_kit_simulations::content::Content;
+use ipfs_kit_simulations::faults::{Cut, Fault};
 use ipfs_kit_simulations::ledger::Ends;
-use ipfs_kit_simulations::runner::play_scene;
-use ipfs_kit_simulations::scenarios::{LEECHER, client, convergence, story};
+use ipfs_kit_simulations::runner::{play_scene, play_scene_with};
+use ipfs_kit_simulations::scenarios::{LEECHER, MEMBERS, WORKERS, client, convergence, story};
 use ipfs_kit_simulations::stage::{Broken, Stage};
 use ipfs_kit_simulations::world::HostId;
 use ipfs_kit_simulations::world::net::Outage;
@@ -51,6 +54,102 @@ fn a_holder_whose_block_decays_fetches_it_again() {
         assert_eq!(stage.cluster.borrow().ended(), [], "no node gave up");
         Ok(())
     });
+}
+
+#[test]
+fn the_leader_audits_its_own_replica_too() {
+    play_scene_with(&MEMBERS[..3], 11, async |stage| {
+        story::gather(stage).await?;
+        let cid = add_three_copies(stage).await?;
+        let (host, leader) = stage.cluster.borrow().leader().unwrap();
+        let node = stage.cluster.borrow().machine(host).node().unwrap();
+        let check = || {
+            leader.operate::<PinCheck>(PinCheckRequest { cid: cid.clone(), node, path: Vec::new() })
+        };
+        assert_eq!(stage.during(check()).await?.unwrap().whole, Some(true));
+        flip(&stage.cluster.borrow(), host, &leader.blocks().get(cid.to_cid()).unwrap().unwrap());
+        assert_eq!(stage.during(check()).await?.unwrap().whole, None);
+        Ok(())
+    });
+}
+
+/// Nobody can take its place, so the pin stays below its minimum.
+#[test]
+fn a_damaged_former_replica_does_not_block_garbage_collection() {
+    play_scene(11, async |stage| {
+        story::gather(stage).await?;
+        let (cid, host) = (add_three_copies(stage).await?, WORKERS[0]);
+        let blocks = stage.cluster.borrow().machine(host).handle().unwrap().blocks().clone();
+        let (_, leader) = stage.cluster.borrow().leader().unwrap();
+        let node = stage.cluster.borrow().machine(host).node().unwrap();
+        for host in [HostId(0), HostId(1), HostId(2), host] {
+            let node = stage.cluster.borrow().machine(host).node().unwrap().to_string();
+            stage.during(leader.operate::<NodeDrain>(NodeRequest { node })).await?.unwrap();
+        }
+        // It cannot repair the block in time.
+        WORKERS[1..].iter().for_each(|&other| stage.apply(&Fault::Sever { one: host, other }));
+        flip(&stage.cluster.borrow(), host, &blocks.get(cid.to_cid()).unwrap().unwrap());
+        assert!(blocks.get(cid.to_cid()).is_err());
+        stage.pass(HEAL_MS).await?;
+        assert_eq!(leader.state(|it| it.pins()[&cid].is_asked_of(node)), Some(false));
+        assert!(blocks.gc_failure().is_some());
+        stage.apply(&Fault::Heal);
+        stage
+            .until("it collects", 10 * HEAL_MS, |_| {
+                blocks.gc_failure().map_or(Ok(()), |it| Err(format!("{it:?}")))
+            })
+            .await?;
+        assert_eq!(holders(&stage.cluster.borrow(), &cid).len(), 2);
+        Ok(())
+    });
+}
+
+#[test]
+fn a_holder_that_hears_of_its_release_late_keeps_the_last_reachable_copy() {
+    for is_restarted in [true, false] {
+        play_scene(11, async |stage| {
+            story::gather(stage).await?;
+            let cid = story::add(stage, HostId(0), 0).await?;
+            stage.pass(HEAL_MS).await?;
+            let host = holder(&stage.cluster.borrow(), &cid);
+            let node = stage.cluster.borrow().machine(host).node().unwrap();
+            let (_, leader) = stage.cluster.borrow().leader().unwrap();
+            let (outage, end) = match is_restarted {
+                true => (Fault::Crash { host, outage: Outage::Process }, Fault::Restart { host }),
+                false => (Fault::Partition { side: vec![host], cut: Cut::Both }, Fault::Heal),
+            };
+            stage.apply(&outage);
+            stage
+                .during(leader.operate::<NodeDrain>(NodeRequest { node: node.to_string() }))
+                .await?
+                .unwrap();
+            stage.pass(8_000).await?;
+            assert!(!holders(&stage.cluster.borrow(), &cid).contains(&node));
+            for host in WORKERS.into_iter().filter(|it| *it != host) {
+                stage.apply(&Fault::Crash { host, outage: Outage::Process });
+            }
+            stage.apply(&end);
+            let is_released = |it: &Cluster| {
+                let held = it.machine(host).handle().ok_or("it is down")?.held();
+                held.is_empty().then_some(()).ok_or("it is held".to_owned())
+            };
+            stage.until("it is released", HEAL_MS, is_released).await?;
+            stage.apply(&Fault::Collect { host });
+            stage.pass(1_000).await?;
+            client::read_back(stage, host, &cid).await
+        });
+    }
+}
+
+async fn add_three_copies(stage: &mut Stage) -> Result<Cid, Broken> {
+    let options =
+        AddOptions { replicas_min: Some(3), replicas_max: Some(3), ..AddOptions::default() };
+    let (cluster, ledger) = (stage.cluster.clone(), stage.ledger.clone());
+    let adding = client::add(&cluster, &ledger, HostId(0), Content::of(stage.seed, 0), options);
+    let client::Added::Acknowledged(cid) = stage.during(adding).await? else { panic!() };
+    // Until the origin has collected its copy.
+    stage.pass(HEAL_MS).await?;
+    Ok(cid)
 }
 
 /// Nobody reads it: the node reads everything itself now and then.

@@ -180,6 +180,30 @@ fn masters_that_do_not_reach_each_other_serve_by_way_of_the_third() {
 }
 
 #[test]
+fn a_member_that_reaches_only_the_new_leader_is_served_as_soon_as_it_hears_of_it() {
+    for seed in 46..49 {
+        play_scene(seed, async |stage| {
+            story::gather(stage).await?;
+            let (old, followers) = masters(stage);
+            for (one, other) in WORKERS.into_iter().zip(followers.clone()) {
+                stage.apply(&Fault::Sever { one, other });
+                stage.apply(&Fault::Disconnect { host: one });
+            }
+            stage.pass(10_000).await?;
+            // The election takes longer than two heartbeats.
+            stage.apply(&Fault::Freeze { host: followers[0] });
+            stage.cluster.borrow_mut().crash(old, Outage::Process);
+            stage.pass(3_000).await?;
+            stage.apply(&Fault::Thaw { host: followers[0] });
+            let leader = |it: &Cluster| Ok(it.leader().ok_or("nobody leads")?.0);
+            let new = stage.until("another leader", ELECT_MS, leader).await?;
+            stage.pass(100).await?;
+            story::add(stage, WORKERS[usize::from(new == followers[0])], 0).await.map(drop)
+        });
+    }
+}
+
+#[test]
 fn a_reader_is_told_who_did_not_answer() {
     play_scene(45, async |stage| {
         story::gather(stage).await?;

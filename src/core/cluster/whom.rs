@@ -20,6 +20,8 @@ pub struct Whom {
     /// The last election heard of.
     elected: (u64, Option<NodeId>),
     leader: Option<NodeId>,
+    /// The newest term known to have had a leader, and when this node learned that.
+    won: Option<(u64, u64)>,
     /// Members that gave no sign of life.
     silences: Silences,
 }
@@ -27,7 +29,10 @@ pub struct Whom {
 impl Whom {
     /// Word of an election, or that a leader of the same term is not followed any more. What is older, or
     /// known already, changes nothing, however often it is said.
-    pub fn elected(&mut self, term: u64, leader: Option<NodeId>) {
+    pub fn elected(&mut self, now_ms: u64, term: u64, leader: Option<NodeId>) {
+        if leader.is_some() && self.won.is_none_or(|(won, _)| won < term) {
+            self.won = Some((term, now_ms));
+        }
         let is_news = term >= self.elected.0 && (term, leader) != self.elected;
         if is_news || (self.leader.is_none() && (term, leader) == self.elected) {
             self.elected = (term, leader);
@@ -67,6 +72,11 @@ impl Whom {
     /// The newest term heard of.
     pub fn term(&self) -> u64 {
         self.elected.0
+    }
+
+    /// When this node first heard the result of the last election, which took a quorum.
+    pub fn elected_ms(&self) -> Option<u64> {
+        self.won.map(|(_, at_ms)| at_ms)
     }
 
     /// The leader, if one is known.

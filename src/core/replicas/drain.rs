@@ -64,6 +64,12 @@ pub enum LeaveBlocker {
     /// The member ends the lease once it has verified the replicas.
     #[error("keeps {0} until its replicas are verified")]
     Leased(Cid),
+    /// Any of those that it did not list may be the only copy.
+    #[error("is still checking that other members have its former replicas")]
+    Unlisted,
+    /// It has not seen its assignments end, so it has yet to list them.
+    #[error("has not released its replicas yet")]
+    Releasing,
     /// Only the member knows what it keeps.
     #[error("does not answer, and may have content that no other member has")]
     NoAnswer,
@@ -75,7 +81,7 @@ pub fn leave_blocker(
     node: NodeId,
     answer: Option<Unassigned>,
 ) -> Option<LeaveBlocker> {
-    let Some(Unassigned { has_own_content, leased }) = answer else {
+    let Some(Unassigned { has_own_content, leased, has_more, has_replicas }) = answer else {
         // Earlier releases cannot answer.
         return state.level().has(Feature::ConfirmedLeave).then_some(LeaveBlocker::NoAnswer);
     };
@@ -91,7 +97,10 @@ pub fn leave_blocker(
         }
     };
     let pins = leased.iter().filter_map(|root| state.pins().get(root));
-    pins.map(|pin| blocker(pin.read())).min_by_key(|it| matches!(it, LeaveBlocker::Leased(_)))
+    pins.map(|pin| blocker(pin.read()))
+        .chain(has_more.then_some(LeaveBlocker::Unlisted))
+        .min_by_key(|it| matches!(it, LeaveBlocker::Leased(_)))
+        .or((has_replicas && state.holding_count(node) == 0).then_some(LeaveBlocker::Releasing))
 }
 
 /// What keeps a drained member from being stopped. One that is down or `away` has nothing to hand over.

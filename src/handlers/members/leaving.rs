@@ -23,6 +23,12 @@ const KEYS_WITHIN: Duration = Duration::from_secs(2);
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
+/// The leader asks as soon as the last assignment ends, and only much later again.
+const RELEASE_WITHIN: Duration = Duration::from_millis(250);
+
+/// Former replicas that one answer lists, so that it fits a message.
+const RETAINED_MAX: usize = 16_384;
+
 impl Handles<ops::NodeUnassigned, Caller> for Context {
     async fn handle(
         &self,
@@ -32,33 +38,39 @@ impl Handles<ops::NodeUnassigned, Caller> for Context {
         if request.is_final {
             self.check_right(Right::LetOthersLeave, caller)?;
         }
-        Ok(unassigned(self, request.is_final && caller.is_elsewhere))
+        Ok(unassigned(self, request.is_final && caller.is_elsewhere).await)
     }
 }
 
-/// Content passes from users to own pins and then to leases, so it is looked for in that order.
-fn unassigned(ctx: &Context, is_final: bool) -> Unassigned {
+/// Content passes from users to own pins and then to leases, and from held to retained, so it is looked for in that
+/// order.
+async fn unassigned(ctx: &Context, is_final: bool) -> Unassigned {
     let parts = &ctx.parts;
+    let mut has_replicas = parts.holdings.has_replicas().await;
+    if has_replicas && is_final {
+        tokio::time::sleep(RELEASE_WITHIN).await;
+        has_replicas = parts.holdings.has_replicas().await;
+    }
     let has_own_content = ctx.former_state(|state| {
         !state.pins().is_empty() || !Accounts(state.records()).users().is_empty()
     }) == Some(true)
         || parts.holdings.has_to_offer();
     ctx.is_leaving.write(|it| *it |= is_final && !has_own_content);
-    let retained = parts.holdings.retained().into_iter().map(|it| it.cid);
+    let mut retained = parts.holdings.retained().into_iter().map(|(it, _)| it.cid);
     let leased = parts
         .blocks
         .leases()
         .iter()
         .filter_map(leased_pin)
         .map(Cid::from)
-        .chain(retained)
+        .chain(retained.by_ref().take(RETAINED_MAX))
         .collect();
-    Unassigned { has_own_content, leased }
+    Unassigned { has_own_content, leased, has_more: retained.next().is_some(), has_replicas }
 }
 
 async fn unassigned_of(ctx: &Context, cluster: &Cluster, node: NodeId) -> Option<Unassigned> {
     if node == cluster.node {
-        return Some(unassigned(ctx, false));
+        return Some(unassigned(ctx, false).await);
     }
     let request = UnassignedRequest { is_final: false };
     ask_member::<ops::NodeUnassigned>(cluster, node, &request, ANSWER_WITHIN).await.ok()
@@ -81,7 +93,9 @@ pub(crate) async fn check_may_leave(
     let kept = unassigned_of(ctx, cluster, node).await;
     let is_silent = kept.is_none();
     match cluster.consensus.state.read(|state| leave_blocker(state, node, kept)) {
-        Some(reason @ LeaveBlocker::Leased(_)) => Ok(Some(format!("{node} {reason}"))),
+        Some(reason @ (LeaveBlocker::Leased(_) | LeaveBlocker::Releasing)) => {
+            Ok(Some(format!("{node} {reason}")))
+        }
         Some(reason @ LeaveBlocker::OnlyCopy(_)) => {
             Err(failure(Code::Conflict, format!("{node} {reason}")).hint(
                 "try again later, or give up that content with `pin.rm`; `node.rm` removes the member regardless",

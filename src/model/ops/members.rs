@@ -24,6 +24,12 @@ pub struct Unassigned {
     pub has_own_content: bool,
     /// The roots that it keeps until their pins have replicas.
     pub leased: Vec<Cid>,
+    /// It keeps more roots than are listed.
+    #[serde(default)]
+    pub has_more: bool,
+    /// It has replicas that it has not released.
+    #[serde(default)]
+    pub has_replicas: bool,
 }
 
 /// All members.

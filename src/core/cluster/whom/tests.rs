@@ -22,7 +22,7 @@ fn whom(heard: &[Heard]) -> Whom {
     let mut whom = Whom::default();
     for word in heard {
         match word {
-            Elected(term, leader) => whom.elected(*term, *leader),
+            Elected(term, leader) => whom.elected(0, *term, *leader),
             Denied(node, named) => whom.denied(*node, *named),
             Silent(node) => whom.fell_silent(0, *node, whom.times_silent(0, *node)),
             Answered(node) => whom.answered(*node),
@@ -94,7 +94,23 @@ fn silence_is_forgotten_after_a_while() {
 fn a_master_alone_asks_itself_once_it_leads() {
     let mut whom = Whom::default();
     assert_eq!(whom.for_leader(0, &[], 0), None);
-    whom.elected(1, Some(A));
+    whom.elected(0, 1, Some(A));
     assert!((0..6).all(|tries| whom.for_leader(0, &[], tries) == Some(A)));
     assert_eq!(whom.for_master(0, &[], 0), None);
+}
+
+#[test]
+fn only_the_first_report_of_a_new_leader_shows_a_quorum() {
+    let mut whom = Whom::default();
+    for (now_ms, term, leader, expected) in [
+        (1, 2, None, None),
+        (2, 2, Some(A), Some(2)),
+        (3, 2, None, Some(2)),
+        (4, 2, Some(A), Some(2)),
+        (5, 1, Some(B), Some(2)),
+        (6, 3, Some(A), Some(6)),
+    ] {
+        whom.elected(now_ms, term, leader);
+        assert_eq!(whom.elected_ms(), expected, "at {now_ms}");
+    }
 }

@@ -71,3 +71,31 @@ fn a_copy_on_its_way_is_waited_for_and_one_that_was_given_up_is_the_reason() {
     let moving = drained(&world, 2);
     assert!(moving.stuck[0].reason.contains("(n3 failed: its disk is full, n1 is"), "{moving:?}");
 }
+
+#[test]
+fn a_truncated_answer_blocks_a_leave_even_if_the_listed_roots_are_unpinned() {
+    let blocker = |root, has_more| {
+        let answer = Unassigned {
+            has_own_content: false,
+            leased: vec![cid(root)],
+            has_more,
+            has_replicas: false,
+        };
+        leave_blocker(&world().state, NodeId(3), Some(answer))
+    };
+    assert_eq!(blocker(99, false), None);
+    assert_eq!(blocker(99, true), Some(LeaveBlocker::Unlisted));
+    assert_eq!(blocker(1, true), Some(LeaveBlocker::Unlisted));
+}
+
+#[test]
+fn a_member_stays_until_it_has_seen_its_last_assignment_end() {
+    let answer = Unassigned {
+        has_own_content: false,
+        leased: Vec::new(),
+        has_more: false,
+        has_replicas: true,
+    };
+    let blocker = |node| leave_blocker(&world().state, NodeId(node), Some(answer.clone()));
+    assert_eq!([2, 3].map(blocker), [None, Some(LeaveBlocker::Releasing)]);
+}

@@ -26,8 +26,8 @@ fn a_replica_is_unneeded_without_a_pin_or_if_it_and_enough_others_counted() {
         let after = (!is_unpinned).then(|| SharedPin::from(&after));
         let mut tracker = PinTracker::new(Config::default(), 1);
         let restored = Input::Restored { complete: vec![Held { cid: cid(1), granted }] };
-        let changes =
-            [Some(before), after.as_ref()].map(|pin| read_change(&view, holder, 99, cid(1), pin));
+        let changes = [Some(before), after.as_ref()]
+            .map(|pin| read_change(&view, holder, 99, true, cid(1), pin));
         tracker.step(0, [restored].into_iter().chain(changes), &mut Vec::new());
         assert!(!tracker.is_complete(&cid(1)));
         assert_eq!(tracker.is_unneeded(&cid(1)), expected);
