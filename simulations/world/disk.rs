@@ -88,9 +88,9 @@ impl HostDisk {
         })
     }
 
-    /// Opens a copy of the disk that is about to fail, so that the node has no say in what it may lose.
-    fn note_lost(&self) {
-        let (dir, copy) = (self.victim(), Arc::new(SimDisk::new(0)));
+    /// Opens a copy of a failing disk, so that the node has no say in what it may lose.
+    fn note_lost(&self, dir: &str) {
+        let copy = Arc::new(SimDisk::new(0));
         let keys = || -> Result<_, Box<dyn std::error::Error>> {
             create_dir_durable(&*copy, dir)?;
             // One that cannot be listed has failed before.
@@ -114,13 +114,22 @@ impl HostDisk {
     /// Whether a failed disk explains why this machine's store lacks a block.
     #[must_use]
     pub fn has_lost(&self, blocks: &BlockStore, key: &Key) -> bool {
+        // Which disk an injected sync failure takes is known only afterwards. The block must still be on it.
+        if blocks.dir_failure().is_some() && !self.lost.read(|lost| lost.contains(key)) {
+            for dir in blocks.dirs().into_iter().flatten() {
+                if dir.failure.is_some_and(|it| it.contains("injected: the device failed to sync"))
+                {
+                    self.note_lost(dir.spec.path.trim_start_matches('/'));
+                }
+            }
+        }
         (self.has_failed_dir() || !blocks.is_intact()) && self.lost.read(|lost| lost.contains(key))
     }
 
     /// Fails one of the disks for blocks, or with `None` repairs it.
     pub fn fail_dir(&self, fault: Option<DirFault>) {
         if fault.is_some() {
-            self.note_lost();
+            self.note_lost(self.victim());
         }
         self.disk.fail_dir_after(0, self.victim(), fault);
         self.failed_dir.write(|it| it.take_if(|_| fault.is_none()));
@@ -128,7 +137,7 @@ impl HostDisk {
 
     /// Deletes all files on one of them.
     pub fn wipe_dir(&self) -> Result<(), DiskError> {
-        self.note_lost();
+        self.note_lost(self.victim());
         let dir = self.victim();
         self.disk.list(dir)?.iter().try_for_each(|it| self.disk.remove(&join(dir, &it.name)))
     }
