@@ -23,8 +23,8 @@ pub type LeaseJudge =
 pub enum LeaseVerdict {
     /// Nothing: the pin has its minimum of copies.
     Done,
-    /// The pin has a proven replica, but too few. Only said while garbage collection fails, which a damaged former
-    /// replica may cause: that is discarded, and a lease stays.
+    /// The pin has proven replicas, but too few. A lease stays. A retained replica goes: nothing counts or repairs it,
+    /// so it could block a drain or garbage collection for ever.
     BelowMinimum,
     /// Nothing so far: the root is no pin.
     NoPin,

@@ -246,8 +246,8 @@ pub async fn judge(ctx: &Context, roots: Vec<Cid>) -> Vec<LeaseVerdict> {
 async fn judge_lease(ctx: &Context, line: Line<PinInfo>) -> LeaseVerdict {
     match line {
         Line::Done(pin) if pin.durable_copies() < pin.replicas_min => {
-            let is_urgent = pin.durable_copies() > 0 && ctx.blocks.gc_failure().is_some();
-            match is_urgent && may_rely_on_holders(ctx, &pin).await {
+            let may_discard = pin.durable_copies() > 0 && ctx.parts.holdings.is_retained(&pin.cid);
+            match may_discard && may_rely_on_holders(ctx, &pin).await {
                 true => LeaseVerdict::BelowMinimum,
                 false => LeaseVerdict::Needed,
             }

@@ -44,6 +44,11 @@ impl Holdings {
         Some(self.inner.try_lock().ok()?.table.retained().map(|(held, _)| held).collect())
     }
 
+    /// Whether a root is retained; false while records are being written.
+    pub fn is_retained(&self, cid: &Cid) -> bool {
+        self.inner.try_lock().is_ok_and(|inner| inner.table.retained_entry(cid).is_some())
+    }
+
     /// Whether anything is held for the cluster, after all earlier records; true while the node stops.
     pub async fn has_replicas(&self) -> bool {
         self.look(|table| table.assigned().next().is_some()).await.unwrap_or(true)
