@@ -78,7 +78,10 @@ async fn a_worker_fetches_again_what_a_wiped_disk_had() {
         |dir: &Value| dir["state"] == "active" && dir["used_bytes"].as_u64() > Some(5_000_000);
     let dirs = worker.json(&["store", "dirs"]).await;
     let at = usize::from(has_it(&dirs[1]));
-    fs::remove_dir_all(dirs[at]["path"].as_str().unwrap()).unwrap();
+    // The running node may create a file there meanwhile.
+    while let Err(error) = fs::remove_dir_all(dirs[at]["path"].as_str().unwrap()) {
+        assert_eq!(error.kind(), std::io::ErrorKind::DirectoryNotEmpty);
+    }
     worker.until(&["store", "stat"], |stat| has_it(&stat["dirs"][1 - at])).await;
     master.until(&["status"], |it| it["warnings"].to_string().contains("has failed")).await;
 }
