@@ -14,6 +14,7 @@ use ipfs_kit_core::proto::Usage;
 use ipfs_kit_core::replicas::pin_tracker::Held;
 use ipfs_kit_store::blocks::{BlockStore, LeaseId};
 use ipfs_kit_store::raft_log::RaftLog;
+use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::content::guard::Guards;
@@ -89,6 +90,9 @@ pub struct Deps {
 pub struct StoreActor {
     deps: Deps,
     collecting: bool,
+    /// Queues collections and removals, since the store allows one at a time. Blocking jobs hold it, because they outlive
+    /// a cancelled request.
+    gc_lock: Arc<Mutex<()>>,
     pacing: Pacing,
     /// A [`Collect`] has yet to be followed by a collection.
     is_wanted: bool,
@@ -206,17 +210,21 @@ fn measured(blocks: &BlockStore) -> (Usage, usize) {
 /// Marks, then sweeps: two pieces of work, so that neither keeps others from a thread for the time of both.
 async fn collect_in_steps(
     deps: Deps,
+    gc_lock: Arc<Mutex<()>>,
     last: Option<Kept>,
     now_ms: u64,
     sweeps: bool,
 ) -> Result<Outcome, String> {
     let executor = Arc::clone(&deps.executor);
-    let marking = work(&*executor, WorkLane::Bulk, move || collect::mark_all(&deps, last, now_ms));
-    match marking.await.unwrap_or_else(|error| Err(error.to_string()))? {
+    let locked = gc_lock.lock_owned().await;
+    let mark = move || (collect::mark_all(&deps, last, now_ms), locked);
+    let (begun, locked) =
+        work(&*executor, WorkLane::Bulk, mark).await.map_err(|error| error.to_string())?;
+    match begun? {
         Begun::Marked(marked) if !sweeps => Ok(Outcome::Checked { damaged: marked.damaged }),
         Begun::Marked(marked) => {
-            let sweeping = work(&*executor, WorkLane::Bulk, move || marked.sweep());
-            sweeping.await.unwrap_or_else(|error| Err(error.to_string()))
+            let sweeping = work(&*executor, WorkLane::Bulk, move || (marked.sweep(), locked));
+            sweeping.await.map_err(|error| error.to_string())?.0
         }
         Begun::HeldUp { damaged } => Ok(Outcome::HeldUp { damaged }),
         Begun::NothingNew => Ok(Outcome::NothingNew),
@@ -230,6 +238,7 @@ impl StoreActor {
         Self {
             deps,
             collecting: false,
+            gc_lock: Arc::default(),
             pacing: Pacing::new(),
             is_wanted: false,
             reviewing: false,
@@ -365,10 +374,10 @@ impl StoreActor {
             return;
         }
         (self.collecting, self.is_wanted) = (true, self.is_wanted && !sweeps);
-        let (deps, last) = (self.deps.clone(), self.last);
+        let (deps, gc_lock, last) = (self.deps.clone(), Arc::clone(&self.gc_lock), self.last);
         let now_ms = deps.scrub.clock.wall_ms();
         ctx.task("collect", None, async move {
-            Collected(collect_in_steps(deps, last, now_ms, sweeps).await)
+            Collected(collect_in_steps(deps, gc_lock, last, now_ms, sweeps).await)
         });
     }
 }
@@ -417,10 +426,10 @@ impl Handler<CollectNow> for StoreActor {
     type Result = Answer<Result<CollectReport, CollectError>>;
 
     fn handle(&mut self, _: CollectNow, ctx: &mut Ctx<Self>) -> Self::Result {
-        let (deps, me) = (self.deps.clone(), ctx.own_ref());
+        let (deps, gc_lock, me) = (self.deps.clone(), Arc::clone(&self.gc_lock), ctx.own_ref());
         Answer::later("collect-now", async move {
             deps.holdings.flushed().await;
-            let result = collect_in_steps(deps, None, u64::MAX, true).await;
+            let result = collect_in_steps(deps, gc_lock, None, u64::MAX, true).await;
             let answer = collect::report(&result);
             if answer.is_ok()
                 && let Err(reason) = me.tell(Collected(result))
@@ -436,13 +445,14 @@ impl Handler<Remove> for StoreActor {
     type Result = Answer<Result<(), CollectError>>;
 
     fn handle(&mut self, Remove { cid }: Remove, _: &mut Ctx<Self>) -> Self::Result {
-        let deps = self.deps.clone();
+        let (deps, gc_lock) = (self.deps.clone(), Arc::clone(&self.gc_lock));
         self.last = None;
         Answer::later("remove", async move {
             let executor = Arc::clone(&deps.executor);
-            let job = move || collect::remove(&deps, cid);
+            let locked = gc_lock.lock_owned().await;
+            let job = move || (collect::remove(&deps, cid), locked);
             let removed = work(&*executor, WorkLane::Bulk, job).await;
-            removed.unwrap_or_else(|error| Err(CollectError::Failed(error.to_string())))
+            removed.map_err(|error| CollectError::Failed(error.to_string()))?.0
         })
     }
 }

@@ -59,7 +59,7 @@ async fn garbage_collection_keeps_what_an_unmounted_disk_links_to() {
         node.until(&["pin", "status", &root], |pin| pin["status"] == "failed").await;
         node = Node::up(&node.folder_after_kill().await, &[(DIRS, &disks)]).await;
         assert!(node.json(&["status"]).await["warnings"].to_string().contains("not mounted"));
-        while node.run(&["store", "gc"]).await.stderr.contains("E_BUSY") {}
+        assert!(!node.run(&["store", "gc"]).await.stderr.contains("E_BUSY"));
         fs::rename(place.path("away"), place.path(name)).unwrap();
         node = Node::up(&node.folder_after_kill().await, &[(DIRS, &disks)]).await;
         assert!(node.says(&["cat", &root]).await == content());
@@ -120,7 +120,7 @@ async fn mutable_files_wait_for_their_disk_through_a_reset_and_a_join() {
     let master = place.master("m").await;
     node.says(&["node", "join", &master.token(&[]).await]).await;
     master.until(&["status"], |it| it["warnings"].to_string().contains("has failed")).await;
-    while node.run(&["store", "gc"]).await.stderr.contains("E_BUSY") {}
+    assert!(!node.run(&["store", "gc"]).await.stderr.contains("E_BUSY"));
     let folder = node.folder_after_kill().await;
     fs::rename(place.path("away"), used).unwrap();
     let _node = Node::up(&folder, &[(DIRS, &disks)]).await;

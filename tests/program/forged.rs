@@ -133,6 +133,23 @@ async fn what_only_a_damaged_block_links_to_is_not_collected() {
     assert!(!node.json(&["status"]).await.to_string().contains("keeps failing"));
 }
 
+/// Damage starts a collection of the node's own at any moment.
+#[tokio::test]
+async fn collections_and_removals_wait_for_each_other() {
+    let place = Place::new();
+    let node = place.node("n", &[]).await;
+    let client = async |n: usize| {
+        for round in 0..5 {
+            let name = format!("{n}-{round}");
+            let root = add(&node, &place.file(&name, &name), &[]).await;
+            node.run(&["block", "rm", &root]).await.refused(8, "E_CONFLICT", &[]);
+            node.says(&["pin", "rm", &root]).await;
+            node.says(&["store", "gc"]).await;
+        }
+    };
+    futures_util::future::join_all((0..8).map(client)).await;
+}
+
 #[tokio::test]
 async fn a_standalone_node_counts_the_mutable_files_that_it_finds_incomplete() {
     let place = Place::new();
