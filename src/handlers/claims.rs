@@ -230,7 +230,8 @@ async fn wait_for_minimum(
             return Ok(());
         }
         if status == PinStatusKind::Failed {
-            let message = format!("{} is pinned, but every holder has failed", pin.cid);
+            let message =
+                format!("the pin of {} has failed with {replicas} of {needed} replicas", pin.cid);
             return Err(failure(Code::Replication, message)
                 .hint("the old pin was kept; `pin.status` shows the reasons"));
         }

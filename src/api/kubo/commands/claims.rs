@@ -103,9 +103,8 @@ pub(super) async fn wait(call: &Call, mut pin: PinInfo, name: &str) -> Result<()
             return Ok(());
         }
         if status == PinStatusKind::Failed {
-            let message = format!(
-                "the pin of {cid} has {replicas} of {needed} replicas, and every holder has failed"
-            );
+            let message =
+                format!("the pin of {cid} has failed with {replicas} of {needed} replicas");
             let hint = "the pin stays and is retried; `ipfs-kit pin status` shows the reasons";
             return Err(Failure::new(Code::Replication, message).hint(hint).into());
         }
