@@ -30,7 +30,7 @@ use crate::shared::SharedState;
 pub use changes::Changes;
 use records::{Entry, Table};
 pub use records::{Label, NEVER, WITH_THE_FILES};
-pub use retained::is_in_view;
+pub use retained::{SavedAssignments, is_in_view};
 
 const DIR: &str = "holdings";
 const BATCH_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -139,8 +139,13 @@ impl Holdings {
     }
 
     /// Marks every assignment in a stopped node's folder as one of an earlier history; durable on return.
-    pub fn leave_history(disk: Arc<dyn Disk>, identity: [u8; 16]) -> Result<(), WalError> {
+    pub fn leave_history(
+        disk: Arc<dyn Disk>,
+        identity: [u8; 16],
+        unchecked: Option<SavedAssignments>,
+    ) -> Result<(), WalError> {
         let mut inner = Inner::open(BOUNDS, disk, identity)?;
+        inner.table.retain_unheld(unchecked, |_| true);
         for held in inner.table.assigned().collect::<Vec<_>>() {
             let is_direct = inner.table.is_direct(&held.cid);
             inner.table.apply(Entry::assigned(Held { granted: Held::FORMER, ..held }, is_direct));
@@ -399,7 +404,7 @@ impl Inner {
         let (wal, recovery) = Wal::open(disk, DIR, options, &mut |record: Replayed<'_>| {
             records += 1;
             match Entry::read(&record) {
-                Some(entry) => table.apply(entry),
+                Some(entry) => table.replay(entry),
                 // Written by a newer program; what it says of a root is fetched or released again.
                 None => unreadable += 1,
             }

@@ -19,6 +19,7 @@ use crate::consensus::{self, RecoveryError, Replayed};
 use crate::content::holdings::Holdings;
 use crate::node::journal::{self, JournalError, raft_dir};
 use crate::node::settings::{Membership, Newer};
+use crate::node::unrecorded;
 use crate::node::world::StartError;
 
 #[cfg(test)]
@@ -139,9 +140,16 @@ pub fn enter(
     key: &PeerKey,
     membership: &Membership,
 ) -> Result<(), HistoryError> {
-    Holdings::leave_history(Arc::clone(disk), identity_of(key)).map_err(StartError::from)?;
-    let is_other_cluster =
-        journal::load_membership(&**disk)?.is_some_and(|it| it.cluster != membership.cluster);
+    let before = journal::load_membership(&**disk)?;
+    let unchecked = before.as_ref().filter(|_| !journal::are_holdings_checked(&**disk)).map(|it| {
+        // A damaged log is one reason to rejoin.
+        let replayed = read_state(disk, key, it).ok().flatten();
+        unrecorded::assignments(&**disk, replayed.as_ref(), it.node)
+    });
+    Holdings::leave_history(Arc::clone(disk), identity_of(key), unchecked)
+        .map_err(StartError::from)?;
+    journal::save_holdings_checked(&**disk)?;
+    let is_other_cluster = before.is_some_and(|it| it.cluster != membership.cluster);
     journal::forget_history(&**disk, is_other_cluster)?;
     Ok(journal::save_membership(&**disk, membership)?)
 }

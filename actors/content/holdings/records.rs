@@ -10,6 +10,8 @@ use ipfs_kit_core::replicas::pin_tracker::Held;
 use ipfs_kit_store::wal::Replayed;
 use serde::{Deserialize, Serialize};
 
+use super::SavedAssignments;
+
 /// The assignment, eight bytes, then the CID.
 const HELD: u8 = 1;
 /// Eight bytes of nothing, then the CID.
@@ -92,6 +94,8 @@ pub(super) enum Entry {
 /// What is held.
 #[derive(Debug, Default)]
 pub(super) struct Table {
+    /// The assignments that ended in the replayed log, as they would be retained.
+    released: Vec<Entry>,
     /// With the assignment that each is held for.
     held: BTreeMap<Cid, u64>,
     /// See [`Entry::Retained`]. None of them is in `held`.
@@ -266,6 +270,34 @@ impl Table {
                 entry.over(now, is_direct)
             }
         }
+    }
+
+    pub fn replay(&mut self, entry: Entry) {
+        if let Entry::Released(cid) = &entry {
+            let retained = Entry::Retained(Held { cid: cid.clone(), granted: 0 }, false);
+            self.released.extend(retained.over(self.granted(cid), self.is_direct(cid)));
+        }
+        self.apply(entry);
+    }
+
+    /// Retains the unheld roots of `saved`, and those that were assigned and released after it. Returns them.
+    pub fn retain_unheld(
+        &mut self,
+        saved: Option<SavedAssignments>,
+        may_exist: impl Fn(&Cid) -> bool,
+    ) -> Vec<Cid> {
+        let mut newer = std::mem::take(&mut self.released);
+        let Some(SavedAssignments { index, roots }) = saved else { return Vec::new() };
+        newer.retain(|it| matches!(it, Entry::Retained(held, _) if held.granted > index));
+        let saved = roots.into_iter().map(|(held, is_direct)| Entry::Retained(held, is_direct));
+        let mut retained = Vec::new();
+        for entry in saved.chain(newer) {
+            if self.granted(entry.cid()).is_none() && may_exist(entry.cid()) {
+                retained.push(entry.cid().clone());
+                self.apply(entry);
+            }
+        }
+        retained
     }
 
     pub fn apply(&mut self, entry: Entry) {

@@ -10,6 +10,14 @@ use ipfs_kit_core::replicas::pin_tracker::Held;
 use super::records::Entry;
 use super::{Holdings, lock};
 
+/// A node's assignments, as far as its data directory shows them.
+pub struct SavedAssignments {
+    /// The log index up to which they are known.
+    pub index: u64,
+    /// Each with whether it is direct.
+    pub roots: Vec<(Held, bool)>,
+}
+
 impl Holdings {
     /// [`Holdings::release`], after which garbage collection still keeps what is left.
     pub fn retain(&self, cid: &Cid) -> impl Future<Output = Result<(), String>> + use<> {
@@ -17,15 +25,15 @@ impl Holdings {
         self.write(Entry::Retained(Held { cid: cid.clone(), granted: 0 }, false), None)
     }
 
-    /// Retains those of these assignments that are not held, at once. It blocks, and returns whether that is durable yet.
-    pub(crate) fn retain_unheld(&self, assigned: impl Iterator<Item = (Held, bool)>) -> bool {
+    /// Retains the unheld roots of `saved` and of later assignments. It blocks, and returns whether that is durable yet.
+    pub(crate) fn retain_unheld(
+        &self,
+        saved: Option<SavedAssignments>,
+        may_exist: impl Fn(&Cid) -> bool,
+    ) -> bool {
         let mut inner = lock(&self.inner);
-        for (held, is_direct) in assigned {
-            if inner.table.granted(&held.cid).is_none() {
-                inner.unwritten_retained.push(held.cid.clone());
-                inner.table.apply(Entry::Retained(held, is_direct));
-            }
-        }
+        let roots = inner.table.retain_unheld(saved, may_exist);
+        inner.unwritten_retained.extend(roots);
         inner.write_retained()
     }
 

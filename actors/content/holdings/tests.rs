@@ -386,7 +386,7 @@ fn a_retained_replica_is_remembered_until_it_is_complete_or_discarded() {
     assert_eq!(lock(&open().inner).table.entries().count(), 2, "what a rewrite keeps");
     assert_eq!(open().retained(), [(Held { cid: cid(3), granted: 5 }, false)]);
     assert_eq!(table(&open()), [(cid(1), 6)].into());
-    Holdings::leave_history(Arc::clone(&disk), [7; 16]).unwrap();
+    Holdings::leave_history(Arc::clone(&disk), [7; 16], None).unwrap();
     assert!(open().retained().is_empty() && now(open().label(&cid(3))).unwrap().is_some());
 }
 
@@ -398,7 +398,7 @@ fn a_direct_replica_is_retained_too_and_recovered_as_direct() {
     now(open().hold_direct(held.clone(), Some(whole(&cid(1))))).unwrap();
     now(open().retain(&cid(1))).unwrap();
     assert_eq!(open().retained(), [(held, true)]);
-    Holdings::leave_history(Arc::clone(&disk), [7; 16]).unwrap();
+    Holdings::leave_history(Arc::clone(&disk), [7; 16], None).unwrap();
     assert_eq!(open().scopes(), [(cid(1), true)]);
 }
 
@@ -409,10 +409,33 @@ fn unheld_assignments_are_retained_at_once_and_written_when_the_disk_has_room() 
     let (holdings, assigned) = (open(), [1, 2].map(|n| (Held { cid: cid(n), granted: 5 }, false)));
     now(holdings.hold(5, whole(&cid(1)))).unwrap();
     disk.fill_after(0, ipfs_kit_store::disk::Full::Everything);
-    assert!(!holdings.retain_unheld(assigned.iter().cloned()));
+    let saved = SavedAssignments { index: u64::MAX, roots: assigned.to_vec() };
+    assert!(!holdings.retain_unheld(Some(saved), |_| true));
     assert_eq!(holdings.retained(), assigned[1..]);
     disk.make_room();
     holdings.retry_refused();
     assert_eq!(open().retained(), assigned[1..]);
     assert_eq!(table(&open()), [(cid(1), 5)].into());
+}
+
+#[test]
+fn an_upgrade_keeps_released_replicas_that_are_newer_than_the_saved_view() {
+    for rejoins in [false, true] {
+        let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(1));
+        let open = || Holdings::open(Arc::clone(&disk), Arc::new(Inline), [7; 16]).unwrap();
+        for granted in [10, 11] {
+            now(open().hold(granted, whole(&cid(granted)))).unwrap();
+            now(open().release(&cid(granted))).unwrap();
+        }
+        let roots = vec![(Held { cid: cid(9), granted: 9 }, false)];
+        let saved = Some(SavedAssignments { index: 10, roots });
+        let kept = if rejoins {
+            Holdings::leave_history(Arc::clone(&disk), [7; 16], saved).unwrap();
+            open().roots()
+        } else {
+            assert!(open().retain_unheld(saved, |_| true));
+            open().retained().into_iter().map(|(held, _)| held.cid).collect()
+        };
+        assert_eq!(kept, [cid(9), cid(11)]);
+    }
 }

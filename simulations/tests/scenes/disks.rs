@@ -40,10 +40,10 @@ enum Return {
 }
 
 fn drop_holdings(disk: &dyn Disk) {
-    for file in disk.list("holdings").expect("it is there") {
+    for file in disk.list("holdings").expect("the first start wrote it") {
         disk.remove(&format!("holdings/{}", file.name)).expect("it was listed");
     }
-    disk.remove("holdings.checked").expect("it is there");
+    disk.remove("holdings.checked").expect("the first start wrote it");
 }
 
 fn lose_disk_of_only_replica(members: &[(&str, Role)], returns: Return) {
