@@ -145,7 +145,6 @@ impl Holdings {
         unchecked: Option<SavedAssignments>,
     ) -> Result<(), WalError> {
         let mut inner = Inner::open(BOUNDS, disk, identity)?;
-        inner.table.retain_unheld(unchecked, |_| true);
         for held in inner.table.assigned().collect::<Vec<_>>() {
             let is_direct = inner.table.is_direct(&held.cid);
             inner.table.apply(Entry::assigned(Held { granted: Held::FORMER, ..held }, is_direct));
@@ -153,6 +152,7 @@ impl Holdings {
         for (Held { cid, .. }, is_direct) in inner.table.retained().collect::<Vec<_>>() {
             inner.table.apply(Entry::recovered(cid, is_direct));
         }
+        inner.table.retain_former(unchecked);
         inner.rewrite()
     }
 

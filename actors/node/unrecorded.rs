@@ -26,7 +26,7 @@ pub(super) fn retain_once(
 ) {
     let may_exist = |root: &Cid| !is_gone(blocks, &root.to_cid());
     if journal::are_holdings_checked(disk) {
-        // Frees what the replay has collected.
+        // Completes the check of a rejoin, and frees what the replay has collected.
         holdings.retain_unheld(None, may_exist);
         return;
     }

@@ -300,6 +300,26 @@ impl Table {
         retained
     }
 
+    /// [`Table::retain_unheld`] at the end of an epoch, while the block store is closed.
+    pub fn retain_former(&mut self, saved: Option<SavedAssignments>) {
+        for cid in self.retain_unheld(saved, |_| true) {
+            self.retained.entry(cid).and_modify(|it| it.0 = Held::FORMER);
+        }
+    }
+
+    /// Makes own pins of those roots if they have blocks. It is not logged, because every start repeats it.
+    pub fn recover_former(&mut self, may_exist: impl Fn(&Cid) -> bool) {
+        for (held, is_direct) in
+            Vec::from_iter(self.retained().filter(|it| it.0.granted == Held::FORMER))
+        {
+            self.apply(if may_exist(&held.cid) {
+                Entry::recovered(held.cid, is_direct)
+            } else {
+                Entry::Discarded(held)
+            });
+        }
+    }
+
     pub fn apply(&mut self, entry: Entry) {
         let cid = entry.cid().clone();
         match entry {

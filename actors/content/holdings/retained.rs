@@ -32,6 +32,7 @@ impl Holdings {
         may_exist: impl Fn(&Cid) -> bool,
     ) -> bool {
         let mut inner = lock(&self.inner);
+        inner.table.recover_former(&may_exist);
         let roots = inner.table.retain_unheld(saved, may_exist);
         inner.unwritten_retained.extend(roots);
         inner.write_retained()

@@ -423,7 +423,7 @@ fn an_upgrade_keeps_released_replicas_that_are_newer_than_the_saved_view() {
     for rejoins in [false, true] {
         let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(1));
         let open = || Holdings::open(Arc::clone(&disk), Arc::new(Inline), [7; 16]).unwrap();
-        for granted in [10, 11] {
+        for granted in [10, 11, 12] {
             now(open().hold(granted, whole(&cid(granted)))).unwrap();
             now(open().release(&cid(granted))).unwrap();
         }
@@ -431,9 +431,11 @@ fn an_upgrade_keeps_released_replicas_that_are_newer_than_the_saved_view() {
         let saved = Some(SavedAssignments { index: 10, roots });
         let kept = if rejoins {
             Holdings::leave_history(Arc::clone(&disk), [7; 16], saved).unwrap();
-            open().roots()
+            let holdings = open();
+            holdings.retain_unheld(None, |it| *it != cid(12));
+            holdings.roots()
         } else {
-            assert!(open().retain_unheld(saved, |_| true));
+            assert!(open().retain_unheld(saved, |it| *it != cid(12)));
             open().retained().into_iter().map(|(held, _)| held.cid).collect()
         };
         assert_eq!(kept, [cid(9), cid(11)]);
