@@ -21,6 +21,7 @@ seaweedfs 4.18 weed
 rclone 1.73.3 rclone
 nodejs 22.22.3 node
 ipfshttpclient 0.8.0a2 __init__.py
+aioipfs 0.7.1 __init__.py
 '
 kubo_module_version=v0.42.0
 

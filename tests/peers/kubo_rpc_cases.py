@@ -1,4 +1,4 @@
-"""The case of kubo_rpc.sh. kubo_rpc_commands.txt describes its own syntax."""
+"""The cases of kubo_rpc.sh. kubo_rpc_commands.txt describes its own syntax."""
 
 import hashlib
 import json
@@ -160,5 +160,19 @@ def ipfs_command(network):
     print(f"        {len(script)} invocations agree")
 
 
+def options_of(command, path=""):
+    yield path, {name for option in command["Options"] for name in option["Names"]}
+    for below in command["Subcommands"]:
+        yield from options_of(below, f"{path}/{below['Name']}")
+
+
+def every_option_of_kubo_is_declared(network):
+    """An undeclared option is ignored, which is right only if Kubo ignores it too."""
+    kubo, own = on_both(network, lambda rpc: dict(options_of(json.loads(rpc.post("commands")[1]))))
+    leaves = [path for path in own if not any(other.startswith(f"{path}/") for other in own)]
+    missing = {path: names for path in leaves if (names := kubo[path] - own[path])}
+    assert len(leaves) > 70 and not missing, missing
+
+
 if __name__ == "__main__":
-    sys.exit(run(parser_of("kubo_rpc.sh", "--kubo"), [ipfs_command]))
+    sys.exit(run(parser_of("kubo_rpc.sh", "--kubo"), [ipfs_command, every_option_of_kubo_is_declared]))

@@ -189,7 +189,7 @@ type Query = (Vec<String>, BTreeMap<&'static str, String>);
 
 fn parse_query(command: &Command, in_path: Option<String>, query: &str) -> Result<Query, Error> {
     let mut arguments: Vec<String> = in_path.into_iter().collect();
-    let (mut options, mut copies) = (BTreeMap::new(), BTreeMap::new());
+    let mut options = BTreeMap::new();
     let declared = || command.options.iter().chain(GLOBAL);
     for (key, given) in url::form_urlencoded::parse(query.as_bytes()) {
         if key == "arg" {
@@ -203,7 +203,8 @@ fn parse_query(command: &Command, in_path: Option<String>, query: &str) -> Resul
             ))
         };
         let option = declared().find(|option| option.names().any(|name| key == name));
-        let option = option.ok_or_else(|| unsupported(""))?;
+        // The table has all of Kubo's options, and Kubo ignores others. Clients send their own, and those of old releases.
+        let Some(option) = option else { continue };
         let value = convert(option, &given)?;
         match option.support {
             Support::Refused => return Err(unsupported("")),
@@ -211,9 +212,6 @@ fn parse_query(command: &Command, in_path: Option<String>, query: &str) -> Resul
                 return Err(unsupported(&format!(" with any value but {only}")));
             }
             Support::Only(_) | Support::Accepted => {}
-            Support::CopyOf(original) => {
-                copies.insert(original, unsupported(&format!(" without {original:?}")));
-            }
             Support::Used => {
                 if options.insert(option.name(), value).is_some() {
                     let message =
@@ -221,13 +219,6 @@ fn parse_query(command: &Command, in_path: Option<String>, query: &str) -> Resul
                     return Err(Error::Request(message));
                 }
             }
-        }
-    }
-    for (original, refusal) in copies {
-        let is_given =
-            if original == "arg" { !arguments.is_empty() } else { options.contains_key(original) };
-        if !is_given {
-            return Err(refusal);
         }
     }
     for option in declared() {

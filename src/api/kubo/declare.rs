@@ -49,8 +49,6 @@ pub(crate) enum Support {
     Used,
     /// There is nothing left to do: the client acts on it and sends it along, or the result satisfies any value.
     Accepted,
-    /// The client sends its value again as this option, or as `arg`. It is refused without that.
-    CopyOf(&'static str),
     /// Only this value is supported.
     Only(&'static str),
     Refused,
@@ -84,10 +82,6 @@ impl Parameter {
 
     pub(crate) const fn accepted(self) -> Self {
         Self { support: Support::Accepted, ..self }
-    }
-
-    pub(crate) const fn copy_of(self, name: &'static str) -> Self {
-        Self { support: Support::CopyOf(name), ..self }
     }
 
     pub(crate) const fn only(self, value: &'static str) -> Self {
@@ -124,7 +118,4 @@ pub(crate) static GLOBAL: &[Parameter] = &[
     text("encoding enc").only("json"),
     flag("stream-channels").accepted(),
     text("timeout"),
-    // kubo-rpc-client copies its own options into the query.
-    text("headers").accepted(),
-    flag("preload").only("false"),
 ];

@@ -68,8 +68,10 @@ impl IntoResponse for Error {
         let status = match self {
             Self::Unknown => return plain(StatusCode::NOT_FOUND, &self.to_string()),
             Self::Request(_) => return plain(StatusCode::BAD_REQUEST, &self.to_string()),
-            Self::Absent { .. } => StatusCode::NOT_IMPLEMENTED,
-            Self::Command(_) | Self::Node(_) => StatusCode::INTERNAL_SERVER_ERROR,
+            // Clients take a status that Kubo never sends for success.
+            Self::Absent { .. } | Self::Command(_) | Self::Node(_) => {
+                StatusCode::INTERNAL_SERVER_ERROR
+            }
         };
         json_response(status, &self.to_json())
     }

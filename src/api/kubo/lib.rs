@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use axum::extract::Request;
 use axum::http::HeaderValue;
-use axum::http::header::{CONNECTION, ORIGIN};
+use axum::http::header::{CONNECTION, ORIGIN, RETRY_AFTER};
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use ipfs_kit_client::address::ApiAddress;
@@ -98,6 +98,14 @@ impl Served {
         };
         let client = proxy::client_of(&head, &[]);
         let mut response = self.limiter.run(&head, &client, answer).await;
+        if matches!(response.status().as_u16(), 429 | 503) {
+            // Clients take a status that Kubo never sends for success.
+            let text =
+                axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap_or_default();
+            response = failed(format!("{} (E_BUSY)", String::from_utf8_lossy(&text).trim()))
+                .into_response();
+            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
+        }
         if !is_read.load(Ordering::Relaxed) {
             // The rest of the body must not be taken for the next request.
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

@@ -33,9 +33,10 @@ const BIG_BLOCK: Parameter = flag("allow-big-block").accepted();
 const PROVIDE_ROOT: Parameter = flag("fast-provide-root").only("false");
 const PROVIDE_WAIT: Parameter = flag("fast-provide-wait").only("false");
 const DELEGATED: Parameter = flag("allow-delegated").only("false");
+/// A lookup waits for 16 records or 15 s, and returns the best.
+const RECORD_COUNT: Parameter = int("dht-record-count dhtrc").accepted();
+const DHT_TIMEOUT: Parameter = text("dht-timeout dhtt").accepted();
 const EXPAND_AUTO: Parameter = flag("expand-auto").accepted();
-/// kubo-rpc-client sends it to commands that always answer in the same form.
-const STREAM: Parameter = flag("stream").accepted();
 
 commands! {
     "add" => add::add, [file("path")], [
@@ -53,8 +54,7 @@ commands! {
     ];
     "bitswap/stat" | "stats/bitswap" => network::bitswap_stat, [], [VERBOSE, flag("human").accepted()];
     "bitswap/wantlist" => network::wantlist, [], [text("peer p")];
-    // kubo-rpc-client follows `path` itself, and passes its options on to each read.
-    "block/get" => blocks::get, [arg("cid").stdin()], [text("path").accepted(), flag("local-resolve").accepted()];
+    "block/get" => blocks::get, [arg("cid").stdin()], [];
     "block/put" => blocks::put, [file("data")], [
         text("cid-codec").or("raw"), text("mhtype").or("sha2-256"), int("mhlen"), flag("pin"), BIG_BLOCK,
         text("format f"), int("version"),
@@ -76,20 +76,19 @@ commands! {
     ];
     "dag/put" => dag::put, [file("object data")], [
         text("store-codec").or("dag-cbor"), text("input-codec").or("dag-json"), flag("pin"),
-        text("hash").or("sha2-256"), BIG_BLOCK, int("version").only("1"),
+        text("hash").or("sha2-256"), BIG_BLOCK,
     ];
-    "dag/resolve" => dag::resolve, [arg("ref").stdin()], [text("path").accepted()];
+    "dag/resolve" => dag::resolve, [arg("ref").stdin()], [];
     "dag/stat" => dag::stat, [arg("root").repeated().stdin()], [PROGRESS];
     "dht/query" => network::query, [arg("peerID")], [VERBOSE];
     "files/chcid" => files::chcid, [arg("path").optional()], [CID_VERSION, text("hash"), FLUSH];
     "files/chmod" => files::chmod, [arg("mode"), arg("path")], [FLUSH];
     "files/cp" => files::cp, [arg("source"), arg("dest")], [flag("force"), flag("parents p"), FLUSH];
     "files/flush" => files::flush, [arg("path").optional()], [FLUSH];
-    "files/ls" => files::ls, [arg("path").optional()], [flag("long l"), flag("U").accepted(), STREAM, FLUSH];
+    "files/ls" => files::ls, [arg("path").optional()], [flag("long l"), flag("U").accepted(), FLUSH];
     "files/mkdir" => files::mkdir, [arg("path")], [flag("parents p"), CID_VERSION, text("hash"), FLUSH];
     "files/mv" => files::mv, [arg("source"), arg("dest")], [FLUSH];
-    // kubo-rpc-client sends its `length` as `count` too.
-    "files/read" => files::read, [arg("path")], [int("offset o"), int("count n"), int("length").copy_of("count"), FLUSH];
+    "files/read" => files::read, [arg("path")], [int("offset o"), int("count n"), FLUSH];
     "files/rm" => files::rm, [arg("path").repeated()], [
         flag("recursive r"), flag("force"), flag("flush f").or("true"),
     ];
@@ -99,15 +98,15 @@ commands! {
     "files/touch" => files::touch, [arg("path")], [int("mtime"), int("mtime-nsecs"), FLUSH];
     "files/write" => files::write, [arg("path"), file("data")], [
         int("offset o"), flag("create e"), flag("parents p"), flag("truncate t"), int("count n"),
-        int("length").copy_of("count"), flag("raw-leaves"), CID_VERSION, text("hash"), FLUSH,
+        flag("raw-leaves"), CID_VERSION, text("hash"), FLUSH,
     ];
     "get" => read::get, [PATH], [
         text("output o").accepted(), flag("archive a"), flag("compress C"), int("compression-level l"), PROGRESS,
     ];
     "id" => network::id, [arg("peerid").optional()], [
-        text("format f").accepted(), text("peerid-base").or("b58mh"), text("peer-id").copy_of("arg"),
+        text("format f").accepted(), text("peerid-base").or("b58mh"),
     ];
-    "key/gen" => names::key_gen, [arg("name")], [text("type t").only("ed25519"), int("size s").refused(), IPNS_BASE];
+    "key/gen" => names::key_gen, [arg("name")], [text("type t").only("ed25519"), int("size s").accepted(), IPNS_BASE];
     "key/import" => names::key_import, [arg("name"), file("key")], [
         text("format f").or("libp2p-protobuf-cleartext"), flag("allow-any-key-type").only("false"), IPNS_BASE,
     ];
@@ -129,13 +128,11 @@ commands! {
     ];
     "name/resolve" => names::resolve, [arg("name").optional()], [
         flag("recursive r").or("true"), flag("nocache n"), flag("stream s").accepted(),
-        int("dht-record-count dhtrc").only("16"), text("dht-timeout dhtt").only("1m0s"),
+        RECORD_COUNT, DHT_TIMEOUT,
     ];
-    "pin/add" => pins::add, [PATHS], [flag("recursive r").or("true"), text("name n"), flag("progress"), STREAM];
-    // kubo-rpc-client sends its `paths` as arguments too.
+    "pin/add" => pins::add, [PATHS], [flag("recursive r").or("true"), text("name n"), flag("progress")];
     "pin/ls" => pins::ls, [arg("ipfs-path").optional().repeated()], [
         text("type t").or("all"), flag("quiet q").accepted(), text("name n"), flag("stream s"), flag("names"),
-        text("paths").copy_of("arg"),
     ];
     "pin/rm" => pins::rm, [PATHS], [flag("recursive r").or("true")];
     "pin/update" => pins::update, [arg("from-path"), arg("to-path")], [flag("unpin").or("true")];
@@ -144,7 +141,7 @@ commands! {
     "pubsub/ls" => pubsub::ls, [], [];
     "pubsub/peers" => pubsub::peers, [arg("topic").optional()], [];
     "pubsub/pub" => pubsub::publish, [arg("topic"), file("data")], [];
-    "pubsub/sub" => pubsub::subscribe, [arg("topic")], [text("on-error").accepted()];
+    "pubsub/sub" => pubsub::subscribe, [arg("topic")], [];
     "refs" => read::refs, [PATHS], [
         text("format").or("<dst>"), flag("edges e"), flag("unique u"), flag("recursive r"), int("max-depth"),
     ];
@@ -154,17 +151,17 @@ commands! {
     ];
     "repo/stat" | "stats/repo" => node::repo_stat, [], [flag("size-only s"), flag("human H").accepted()];
     "repo/verify" => node::repo_verify, [], [
-        flag("drop").only("false"), flag("heal").only("false"), text("heal-timeout").only("30s"),
+        flag("drop").only("false"), flag("heal").only("false"), text("heal-timeout").accepted(),
     ];
     "repo/version" => node::repo_version, [], [flag("quiet q").accepted()];
     "resolve" => read::resolve, [arg("name").stdin()], [
-        flag("recursive r").or("true"), int("dht-record-count dhtrc").refused(), text("dht-timeout dhtt").refused(),
+        flag("recursive r").or("true"), RECORD_COUNT, DHT_TIMEOUT,
     ];
-    "routing/findpeer" => network::find_peer, [arg("peerID")], [VERBOSE, STREAM];
-    "routing/findprovs" => network::find_providers, [arg("key")], [int("num-providers n").or("20"), VERBOSE, STREAM];
+    "routing/findpeer" => network::find_peer, [arg("peerID")], [VERBOSE];
+    "routing/findprovs" => network::find_providers, [arg("key")], [int("num-providers n").or("20"), VERBOSE];
     "routing/get" => names::routing_get, [arg("key")], [];
     "routing/provide" => network::provide, [arg("key").repeated().stdin()], [VERBOSE, flag("recursive r")];
-    "routing/put" => names::routing_put, [arg("key"), file("value-file")], [flag("allow-offline"), VERBOSE, STREAM];
+    "routing/put" => names::routing_put, [arg("key"), file("value-file")], [flag("allow-offline"), VERBOSE];
     "shutdown" => shutdown::shutdown, [], [];
     "stats/bw" => network::bandwidth, [], [
         text("peer p"), flag("poll"), text("interval i").or("1s"), text("proto t").refused(),

@@ -209,7 +209,7 @@ pub(super) const LISTENERS: &[Key] = &[
         "kubo.requests",
         Form::Count(1, 1 << 20),
         "256",
-        "Kubo RPC requests in progress; more get status 429.",
+        "Kubo RPC requests in progress; more fail with E_BUSY.",
     ),
     key(
         "cluster_api.listen",

@@ -32,7 +32,8 @@ async fn only_the_kubo_and_cluster_apis_serve_a_caller_without_a_token_and_only_
     let response = client.send(&write, "").await;
     assert!(response.status == 500 && response.body.contains("read-only"), "{response:?}");
     let export = Case::new(Api::Kubo, "POST /api/v0/key/export?arg=self", "");
-    assert_eq!(client.send(&export, "").await.status, 501);
+    let response = client.send(&export, "").await;
+    assert!(response.status == 500 && response.body.contains("does not support"), "{response:?}");
 
     cases.sort_by_key(|case| case.is(Api::Kubo, SHUTDOWN));
     for case in &cases {

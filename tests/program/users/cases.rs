@@ -283,9 +283,10 @@ async fn declared(client: &Client<'_>, api: Api) -> BTreeSet<String> {
             for path in &paths {
                 let is_group = paths.iter().any(|it| it.starts_with(&format!("{path}/")));
                 // A group may be a command too.
-                if !is_group
-                    || ![404, 501].contains(&send(&format!("POST /api/v0{path}")).await.status)
-                {
+                if !is_group || {
+                    let sent = send(&format!("POST /api/v0{path}")).await;
+                    sent.status != 404 && !sent.body.contains("does not support")
+                } {
                     routes.insert(format!("POST {path}"));
                 }
             }

@@ -16,12 +16,12 @@ use ipfs_kit_model::ops::{
 };
 use serde_json::{Value, json};
 
+use super::node::{KUBO_VERSION, PROGRAM};
 use crate::call::Call;
 use crate::error::{Error, failed};
 use crate::formats::{self, PeerStyle};
 use crate::reply::{Outcome, Reply};
 
-const AGENT: &str = concat!("ipfs-kit/", env!("CARGO_PKG_VERSION"));
 /// Types of routing events.
 const PEER_RESPONSE_EVENT: u8 = 1;
 const FINAL_PEER_EVENT: u8 = 2;
@@ -71,9 +71,14 @@ pub(crate) async fn id(call: Call) -> Outcome {
         None => own.clone(),
     };
     if peer == own {
-        return Ok(Reply::Value(identity(&own, style, addresses, AGENT)));
+        // aioipfs chooses its wire format by the second part.
+        let agent = format!("ipfs-kit/{KUBO_VERSION}/{PROGRAM}");
+        return Ok(Reply::Value(identity(&own, style, addresses, &agent)));
     }
-    let found = call.run::<ops::SwarmConnect>(PeerRequest { peer: peer.clone() }).await?;
+    let bare = call.run::<ops::SwarmConnect>(PeerRequest { peer: peer.clone() }).await?;
+    // A peer that does not listen has no addresses.
+    let found =
+        call.run::<ops::RoutingFindPeer>(PeerRequest { peer: peer.clone() }).await.unwrap_or(bare);
     let agent =
         connected(&call).await?.into_iter().find(|it| it.peer == peer).and_then(|it| it.agent);
     let addresses = found.addrs.iter().map(|address| format!("{address}/p2p/{peer}")).collect();

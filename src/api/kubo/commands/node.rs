@@ -13,8 +13,8 @@ use crate::error::failed;
 use crate::reply::{Outcome, Reply};
 
 /// The release of Kubo whose API this is. Clients choose their wire format by it.
-const KUBO_VERSION: &str = "0.40.1";
-const PROGRAM: &str = concat!("ipfs-kit-", env!("CARGO_PKG_VERSION"));
+pub(super) const KUBO_VERSION: &str = "0.40.1";
+pub(super) const PROGRAM: &str = concat!("ipfs-kit-", env!("CARGO_PKG_VERSION"));
 
 pub(crate) async fn version(_: Call) -> Outcome {
     let system = format!("{}/{}", std::env::consts::ARCH, std::env::consts::OS);

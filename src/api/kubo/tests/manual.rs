@@ -29,7 +29,7 @@ fn every_endpoint_has_its_row() {
         let limited = command.options.iter().filter_map(|option| match option.support {
             Support::Refused => Some(format!("`{}`", option.name())),
             Support::Only(value) => Some(format!("`{}` (except {value})", option.name())),
-            Support::Used | Support::Accepted | Support::CopyOf(_) => None,
+            Support::Used | Support::Accepted => None,
         });
         assert_eq!(row[3], limited.collect::<Vec<_>>().join(", "), "{row:?}");
     }
@@ -46,8 +46,7 @@ fn no_name_is_declared_twice() {
         assert!(command.paths.iter().all(|path| paths.insert(*path)), "{:?}", command.paths);
         let mut names = BTreeSet::new();
         for name in command.options.iter().chain(GLOBAL).flat_map(|option| option.names()) {
-            // `ls` has an option of its own by this name.
-            assert!(names.insert(name) || name == "headers", "{name} of {:?}", command.paths);
+            assert!(names.insert(name), "{name} of {:?}", command.paths);
         }
     }
 }
