@@ -11,6 +11,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
 use futures_util::stream::BoxStream;
 use ipfs_kit_content::cid::Cid;
+use ipfs_kit_core::alert::webhook::Notification;
 use ipfs_kit_core::cluster::token::JoinToken;
 use ipfs_kit_core::id::NodeId;
 use ipfs_kit_core::member::Role;
@@ -72,8 +73,11 @@ pub trait Webhook: Send + Sync {
     /// Its name in the log, without any secret.
     fn name(&self) -> &str;
 
+    /// Whether it forgets alerts that are not sent again, as Alertmanager does.
+    fn needs_repeats(&self) -> bool;
+
     /// Sends one notification, within a limited time. An error says why it may not have been accepted.
-    fn post(&self, json: Bytes) -> BoxFuture<'static, Result<(), String>>;
+    fn post(&self, notification: &Notification) -> BoxFuture<'static, Result<(), String>>;
 }
 
 /// The name servers.

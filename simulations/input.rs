@@ -58,19 +58,8 @@ pub fn read(path: &Path) -> Result<String, Mistake> {
         let message = format!("it is over the limit of {} MiB", BYTES_MAX >> 20);
         return Err(Mistake::of_file(Code::TooLarge, message));
     }
-    decode(&bytes).ok_or_else(|| Mistake::at(0, "it is not Unicode text; save it as UTF-8"))
-}
-
-fn decode(bytes: &[u8]) -> Option<String> {
-    let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, []) = rest.as_chunks() else { return None };
-        String::from_utf16(&pairs.iter().copied().map(unit).collect::<Vec<u16>>()).ok()
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
-    }
+    ipfs_kit_content::text::decode(bytes)
+        .ok_or_else(|| Mistake::at(0, "it is not Unicode text; save it as UTF-8"))
 }
 
 /// Parses YAML or JSON.

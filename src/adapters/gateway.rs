@@ -7,7 +7,7 @@ use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::ports::{Gateway, GatewayError};
@@ -16,21 +16,19 @@ use ipfs_kit_config::GatewayUrl;
 use ipfs_kit_content::cid::{Cid, verify};
 use ipfs_kit_core::content::fetch::gateways::Fault;
 use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
-use reqwest::header::{ACCEPT, CONTENT_TYPE, DATE, HeaderMap, RETRY_AFTER};
+use reqwest::header::{ACCEPT, CONTENT_TYPE};
 use reqwest::{Client, Response, StatusCode, redirect};
 
-use super::http_client;
+use super::http_client::{self, Download, retry_after};
 
 /// How long a connection may take.
 pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(5);
 /// How long nothing may come: public gateways look for a block themselves first.
 pub(crate) const QUIET_MAX: Duration = Duration::from_secs(20);
-/// How long one block may take.
-const BLOCK_MAX: Duration = Duration::from_secs(30);
 /// Gateways that give each CID an origin of its own redirect to it.
 const REDIRECTS_MAX: usize = 4;
-/// The slowest CAR that is taken from a provider, in bytes a second. Otherwise one could hold a pin and a thread forever.
-const PROVIDER_RATE_MIN: u32 = 32 << 10;
+/// Bytes a second below which a block, or a CAR from a provider, is left to other sources.
+const RATE_MIN: u32 = 8 << 10;
 
 const RAW: (&str, &str) = ("format=raw", "application/vnd.ipld.raw");
 /// Depth first, so that a block's parent is known when it comes, and each block once.
@@ -51,7 +49,7 @@ pub struct HttpGateway {
 
 /// A gateway that a router has named. The client decides which addresses it may have.
 pub(crate) fn provider(url: GatewayUrl, http: Client) -> Arc<dyn Gateway> {
-    Arc::new(HttpGateway { name: url.to_string(), url, http, rate_min: Some(PROVIDER_RATE_MIN) })
+    Arc::new(HttpGateway { name: url.to_string(), url, http, rate_min: Some(RATE_MIN) })
 }
 
 /// The gateways at these URLs; they share connections.
@@ -79,21 +77,17 @@ impl Gateway for HttpGateway {
     fn block(&self, cid: Cid) -> BoxFuture<'static, Result<Option<Bytes>, GatewayError>> {
         let asked = self.ask(cid, RAW);
         Box::pin(async move {
-            let within = tokio::time::timeout(BLOCK_MAX, async {
-                match asked.await? {
-                    None => Ok(None),
-                    Some(response) => {
-                        let typed = check_type(&response, RAW.1);
-                        let block = bounded(response).await?;
-                        // A static server may give the right bytes any type.
-                        typed.or_else(|error| verify(&cid, &block).map_err(|_| error))?;
-                        Ok(Some(block))
-                    }
-                }
-            });
-            within.await.unwrap_or_else(|_| {
-                Err(failed(format!("no complete block received within {} s", BLOCK_MAX.as_secs())))
-            })
+            let Some(response) = asked.await? else { return Ok(None) };
+            let typed = check_type(&response, RAW.1);
+            let block =
+                Download::new(response).at_least(Some(RATE_MIN)).whole(BLOCK_BYTES_MAX).await;
+            let block = block.map_err(|error| GatewayError {
+                fault: Fault::Request,
+                reason: error.to_string(),
+            })?;
+            // A static server may give the right bytes any type.
+            typed.or_else(|error| verify(&cid, &block).map_err(|_| error))?;
+            Ok(Some(block))
         })
     }
 
@@ -107,7 +101,7 @@ impl Gateway for HttpGateway {
             let response = asked.await?.filter(|response| check_type(response, CAR.1).is_ok());
             let Some(response) = response else { return Ok(None) };
             let (sender, receiver) = pipe();
-            tokio::spawn(pump(response, sender, rate_min));
+            tokio::spawn(pump(Download::new(response).at_least(rate_min), sender));
             Ok(Some(Box::new(receiver.into_blocking()) as Box<dyn Read + Send>))
         })
     }
@@ -123,7 +117,9 @@ impl HttpGateway {
         let request = self.http.get(self.url.of(&cid.to_string(), query)).header(ACCEPT, accept);
         async move {
             let response = request.send().await.map_err(trouble)?;
-            let (status, retry_after_ms) = (response.status(), retry_after_ms(response.headers()));
+            let status = response.status();
+            let retry_after_ms = retry_after(response.headers())
+                .map(|it| it.as_millis().try_into().unwrap_or(u64::MAX));
             let fault = match status {
                 StatusCode::OK => return Ok(Some(response)),
                 StatusCode::NOT_FOUND
@@ -140,16 +136,6 @@ impl HttpGateway {
     }
 }
 
-/// `Retry-After` is a number of seconds, or a date on the server's own clock.
-fn retry_after_ms(headers: &HeaderMap) -> Option<u64> {
-    let text = |name| headers.get(name)?.to_str().ok();
-    let date = |name| httpdate::parse_http_date(text(name)?).ok();
-    let until_date =
-        || Some(date(RETRY_AFTER)?.duration_since(date(DATE)?).unwrap_or_default().as_secs());
-    let seconds: u64 = text(RETRY_AFTER)?.trim().parse().ok().or_else(until_date)?;
-    Some(seconds.saturating_mul(1000))
-}
-
 /// A login or error page with status 200 is not a wrong block. Static servers name no type, or the generic one.
 fn check_type(response: &Response, asked: &str) -> Result<(), GatewayError> {
     let essence = |text: &str| text.split(';').next().unwrap_or_default().trim().to_lowercase();
@@ -163,36 +149,12 @@ fn check_type(response: &Response, asked: &str) -> Result<(), GatewayError> {
     }
 }
 
-async fn bounded(mut response: Response) -> Result<Bytes, GatewayError> {
-    let mut block = BytesMut::new();
-    while let Some(chunk) = response.chunk().await.map_err(trouble)? {
-        if block.len() + chunk.len() > BLOCK_BYTES_MAX {
-            return Err(failed(format!(
-                "the gateway sent a block larger than {BLOCK_BYTES_MAX} bytes"
-            )));
-        }
-        block.extend_from_slice(&chunk);
-    }
-    Ok(block.freeze())
-}
-
 /// Hands an answer on until it ends or nobody reads it. An answer that breaks off leaves the pipe without
 /// its end, and the reader notices.
-async fn pump(mut response: Response, sender: PipeSender, rate_min: Option<u32>) {
-    // Only the time spent waiting for the server counts, not that for the reader.
-    let (mut waited, mut allowed) = (Duration::ZERO, QUIET_MAX);
+async fn pump(mut download: Download, sender: PipeSender) {
     loop {
-        let begun = tokio::time::Instant::now();
-        match response.chunk().await {
+        match download.chunk().await {
             Ok(Some(chunk)) => {
-                if let Some(rate_min) = rate_min {
-                    waited += begun.elapsed();
-                    allowed += Duration::from_secs(chunk.len() as u64) / rate_min;
-                    if waited > allowed {
-                        tracing::debug!("a provider's response was too slow");
-                        return;
-                    }
-                }
                 if sender.send(chunk).await.is_err() {
                     return;
                 }
@@ -211,10 +173,6 @@ async fn pump(mut response: Response, sender: PipeSender, rate_min: Option<u32>)
             }
         }
     }
-}
-
-fn failed(reason: String) -> GatewayError {
-    GatewayError { fault: Fault::Request, reason }
 }
 
 fn trouble(error: reqwest::Error) -> GatewayError {

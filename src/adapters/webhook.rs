@@ -6,18 +6,24 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ipfs_kit_actors::causes::with_causes;
 use ipfs_kit_actors::ports::Webhook;
-use ipfs_kit_core::alert::webhook::receiver_id;
-use reqwest::header::CONTENT_TYPE;
+use ipfs_kit_core::alert::webhook::{Notification, receiver_id};
 use reqwest::{Client, Url, redirect};
 
-use super::http_client;
+use super::http_client::{self, Download, RetryPolicy};
+
+mod format;
+
+use format::Format;
 
 const WEBHOOKS_MAX: usize = 8;
 const FILE_BYTES_MAX: u64 = 64 * 1024;
+const ERROR_BYTES_MAX: usize = 16 << 10;
+const REASON_CHARS_MAX: usize = 200;
+/// A longer word in a response may be an encoded secret.
+const WORD_BYTES_MAX: usize = 24;
 /// How long one notification may take.
 const WITHIN: Duration = Duration::from_secs(10);
 
@@ -33,6 +39,9 @@ pub enum WebhookError {
     /// The line with this number is not valid.
     #[error("line {0} is not an http or https URL")]
     NoUrl(usize),
+    /// The line with this number has something else before its URL.
+    #[error("line {} names an unknown format; use one of {}", .0, Format::ALL.map(Format::name).join(", "))]
+    UnknownFormat(usize),
     /// The machine has no certificates, for example.
     #[error("no HTTP client can be created: {0}")]
     Client(String),
@@ -42,47 +51,72 @@ struct HttpWebhook {
     id: String,
     name: String,
     url: Url,
+    format: Format,
     http: Client,
+    policy: RetryPolicy,
 }
 
 /// The distinct URLs of a file, each with the number of its line.
-fn parse(text: &str) -> Result<Vec<(usize, Url)>, WebhookError> {
-    let mut urls: Vec<(usize, Url)> = Vec::new();
-    for (line, text) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+fn parse(text: &str) -> Result<Vec<(usize, Url, Format)>, WebhookError> {
+    let mut urls: Vec<(usize, Url, Format)> = Vec::new();
+    for (line, text) in (1..).zip(text.lines().map(str::trim)) {
         if text.is_empty() || text.starts_with('#') {
             continue;
         }
+        let (format, text) = match text.split_once(char::is_whitespace) {
+            Some((name, url)) if !name.contains('/') => {
+                let format =
+                    Format::ALL.into_iter().find(|it| name.eq_ignore_ascii_case(it.name()));
+                (Some(format.ok_or(WebhookError::UnknownFormat(line))?), url)
+            }
+            _ => (None, text),
+        };
+        // Neither a comment nor a fragment is sent, but the space before it would be.
+        let text = text
+            .split_once('#')
+            .map(|it| it.0)
+            .filter(|it| it.ends_with([' ', '\t']))
+            .unwrap_or(text);
         let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
         let url = url.ok_or(WebhookError::NoUrl(line))?;
-        if urls.iter().all(|(_, known)| *known != url) {
-            urls.push((line, url));
+        if urls.iter().all(|(_, known, _)| *known != url) {
+            let format = format.unwrap_or_else(|| Format::of(&url));
+            urls.push((line, url, format));
         }
     }
     if urls.len() > WEBHOOKS_MAX { Err(WebhookError::TooLarge) } else { Ok(urls) }
 }
 
-/// The webhooks in a file, which has one URL per line; none if the path is empty.
+/// The webhooks in a file, which has `[FORMAT] URL` on each line; none if the path is empty.
 pub fn webhooks(path: &Path) -> Result<Vec<Arc<dyn Webhook>>, WebhookError> {
     if path.as_os_str().is_empty() {
         return Ok(Vec::new());
     }
-    let mut text = String::new();
+    let mut bytes = Vec::new();
     let read =
-        File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
+        File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
     if read.map_err(WebhookError::Unreadable)? as u64 > FILE_BYTES_MAX {
         return Err(WebhookError::TooLarge);
     }
-    let urls = parse(&text)?;
-    let needs_https = urls.iter().any(|(_, url)| url.scheme() == "https");
+    let not_text = || WebhookError::Unreadable(io::Error::other("it is not UTF-8 or UTF-16 text"));
+    let urls = parse(&ipfs_kit_content::text::decode(bytes).ok_or_else(not_text)?)?;
+    let needs_https = urls.iter().any(|(_, url, _)| url.scheme() == "https");
     // A redirect would turn the POST into a GET, which then looks like a delivery.
     let http = http_client::of_internet(needs_https, |client| {
         client.timeout(WITHIN).redirect(redirect::Policy::none())
     });
     let http = http.map_err(|error| WebhookError::Client(with_causes(&error)))?;
-    let webhook = |(line, url): (usize, Url)| {
-        let name = format!("line {line} of alerts.webhooks_file");
+    let webhook = |(line, url, format): (usize, Url, Format)| {
+        let name = format!("line {line} of alerts.webhooks_file ({})", format.name());
         let id = receiver_id(url.as_str());
-        Arc::new(HttpWebhook { id, name, url, http: http.clone() }) as Arc<dyn Webhook>
+        Arc::new(HttpWebhook {
+            id,
+            name,
+            url,
+            format,
+            http: http.clone(),
+            policy: RetryPolicy::default(),
+        }) as Arc<dyn Webhook>
     };
     Ok(urls.into_iter().map(webhook).collect())
 }
@@ -90,6 +124,27 @@ pub fn webhooks(path: &Path) -> Result<Vec<Arc<dyn Webhook>>, WebhookError> {
 /// Some services put the secret in the host name, which errors about certificates repeat.
 fn without_host(reason: &str, url: &Url) -> String {
     url.host_str().map_or_else(|| reason.to_owned(), |host| reason.replace(host, "HOST"))
+}
+
+/// The start of an error response, without the words of the URL, which servers repeat.
+fn without_secrets(body: &str, url: &Url) -> String {
+    let is_separator = |character: char| !character.is_alphanumeric();
+    let decoded =
+        |text: &str| percent_encoding::percent_decode_str(text).decode_utf8_lossy().into_owned();
+    let basic = decoded(&format!("{}:{}", url.username(), url.password().unwrap_or_default()));
+    let forms = format!(
+        "{url} {} {}",
+        decoded(url.as_str()),
+        data_encoding::BASE64.encode(basic.as_bytes())
+    );
+    let secrets = Vec::from_iter(forms.split(is_separator).filter(|it| it.len() > 2));
+    let words = body.split_inclusive(is_separator).map(|piece| {
+        let word = piece.trim_end_matches(is_separator);
+        let is_secret = word.len() > WORD_BYTES_MAX || secrets.iter().any(|it| word.contains(it));
+        if is_secret { piece.replace(word, "*") } else { piece.to_owned() }
+    });
+    let text = words.collect::<String>().replace(char::is_control, " ");
+    text.trim().chars().take(REASON_CHARS_MAX).collect()
 }
 
 impl Webhook for HttpWebhook {
@@ -101,18 +156,26 @@ impl Webhook for HttpWebhook {
         &self.name
     }
 
-    fn post(&self, json: Bytes) -> BoxFuture<'static, Result<(), String>> {
-        let request =
-            self.http.post(self.url.clone()).header(CONTENT_TYPE, "application/json").body(json);
-        let url = self.url.clone();
+    fn needs_repeats(&self) -> bool {
+        self.format == Format::Alertmanager
+    }
+
+    fn post(&self, notification: &Notification) -> BoxFuture<'static, Result<(), String>> {
+        let request = self.http.post(self.url.clone()).json(&self.format.body(notification));
+        let (url, policy) = (self.url.clone(), self.policy.clone());
         Box::pin(async move {
-            let sent = request.send().await;
-            let response =
-                sent.map_err(|error| without_host(&with_causes(&error.without_url()), &url))?;
-            match response.status() {
-                status if status.is_success() => Ok(()),
-                status => Err(format!("the server returned {status}")),
+            let response = policy
+                .send(request)
+                .await
+                .map_err(|error| without_host(&error.to_string(), &url))?;
+            let status = response.status();
+            if status.is_success() {
+                return Ok(());
             }
+            let body = Download::new(response).whole(ERROR_BYTES_MAX).await.unwrap_or_default();
+            let reason = without_secrets(&String::from_utf8_lossy(&body), &url);
+            let separator = if reason.is_empty() { "" } else { ": " };
+            Err(format!("the server returned {status}{separator}{reason}"))
         })
     }
 }

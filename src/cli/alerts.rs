@@ -4,13 +4,14 @@ use std::io::Write;
 use std::pin::pin;
 
 use futures_util::StreamExt;
+use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::event::{Event, EventId};
 use ipfs_kit_core::limits::PAGE_MAX;
 use ipfs_kit_core::ops::{self, EventsFollowRequest, EventsRequest, Nothing, SilenceRequest};
 use serde_json::Value;
 
 use super::args::{AlertsCommand, EventsArgs, millis};
-use super::error::{Done, Halt, VerbResult};
+use super::error::{CliError, Done, Halt, VerbResult};
 use super::hint::with_commands;
 use super::output::{Column, Format, Show, display_time, text};
 use super::plain::{printable_json, say};
@@ -39,6 +40,11 @@ static SILENCES: &[Column] = &[
     Column::text("COMMENT", "/comment"),
 ];
 
+static TESTS: &[Column] = &[
+    Column::text("WEBHOOK", "/webhook"),
+    Column::shown("RESULT", "/error", Show::Custom(delivery)),
+];
+
 static EVENTS: &[Column] = &[
     Column::shown("TIME", "/at_ms", Show::Time),
     Column::text("ID", "/id"),
@@ -58,6 +64,10 @@ fn severity(alert: &Value) -> String {
 
 fn next_step(alert: &Value) -> String {
     with_commands(&text(&alert["hint"]))
+}
+
+fn delivery(test: &Value) -> String {
+    test["error"].as_str().unwrap_or("delivered").to_owned()
 }
 
 fn subject(silence: &Value) -> String {
@@ -84,6 +94,18 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: AlertsCommand) -> 
         AlertsCommand::History => {
             let history = session.client.run::<ops::AlertsHistory>(&Nothing {}).await?;
             session.print_all(&history.items, CLEARED)?;
+        }
+        AlertsCommand::Test => {
+            let tests = session.client.run::<ops::AlertsTest>(&Nothing {}).await?.items;
+            session.print_all(&tests, TESTS)?;
+            let failed = tests.iter().filter(|test| test.error.is_some()).count();
+            if failed > 0 {
+                let message =
+                    format!("{failed} of {} webhooks did not accept the test", tests.len());
+                let hint =
+                    "check their URLs and formats in alerts.webhooks_file, and restart the node";
+                return Err(CliError::new(Code::Unavailable, message).hint(hint).into());
+            }
         }
         AlertsCommand::Silence { kind, node, period, comment } => {
             let (for_ms, comment) = (millis(period), comment.unwrap_or_default());

@@ -25,6 +25,7 @@ pub mod printable;
 pub mod profile;
 pub mod protobuf;
 pub mod read;
+pub mod text;
 pub mod unixfs;
 pub mod walk;
 

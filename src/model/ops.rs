@@ -65,7 +65,8 @@ mod time;
 mod users;
 
 pub use alerts::{
-    AlertHistory, AlertList, DiskHealth, EventsFollowRequest, EventsRequest, SilenceRequest, Vitals,
+    AlertHistory, AlertList, DiskHealth, EventsFollowRequest, EventsRequest, SilenceRequest,
+    Vitals, WebhookTest, WebhookTests,
 };
 pub use cache::{CacheEvictRequest, CacheList, CacheLsRequest, CachePlaceRequest, CachedBlock};
 pub use cars::{CarImported, CarOptions, CarRoot, Put, PutOptions, VerifyLine};

@@ -79,7 +79,7 @@ macro_rules! unary {
 }
 
 unary! {
-    alerts, direct: AlertsHistory AlertsLs EventsLs;
+    alerts, direct: AlertsHistory AlertsLs AlertsTest EventsLs;
     alerts, queued: AlertsReport AlertsSilence;
     announcer, direct: PinAnnounced PinRecheck;
     ctx, inline: BitswapStat BitswapWantlist BlockRm BlockStat CacheEvict CacheLs CacheMove CacheStats

@@ -16,7 +16,7 @@ NOT_DRAWN = {
     """,
     "it changes no claim, replica or pack": """
         alerts.silence cluster.token.revoke key.import key.rename key.rm name.rm pubsub.pub remote.check routing.provide
-        swarm.connect swarm.disconnect name.local.rm
+        swarm.connect swarm.disconnect name.local.rm alerts.test
     """,
     "it sets defaults and limits for later requests": """
         cluster.config.set cluster.config.rollback cluster.limits.set user.quota

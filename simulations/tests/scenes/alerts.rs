@@ -165,3 +165,22 @@ fn restarts_a_wrong_clock_and_a_slow_disk_are_raised_and_cleared() {
         Ok(())
     });
 }
+
+#[test]
+fn a_receiver_that_forgets_gets_active_alerts_every_minute_until_they_clear() {
+    play_scene(81, async |stage| {
+        let hook = begin(stage, &[("alerts.after", "1h")]).await?;
+        hook.needs_repeats.write(|it| *it = true);
+        stage.cluster.borrow_mut().crash(WORKERS[0], Outage::Process);
+        until_active(stage, &[AlertKind::MemberLost]).await?;
+        stage.pass(3_000).await?;
+        hook.received.write(Vec::clear);
+        stage.pass(125_000).await?;
+        assert!((2..=3).contains(&received(&hook, AlertKind::MemberLost).len()));
+        stage.cluster.borrow_mut().start(WORKERS[0]);
+        until_active(stage, &[]).await?;
+        stage.pass(70_000).await?;
+        assert_eq!(received(&hook, AlertKind::MemberLost).last(), Some(&"cleared"));
+        Ok(())
+    });
+}

@@ -23,6 +23,7 @@ use super::records::{
     parse_providers,
 };
 use crate::clock::SystemClock;
+use crate::http_client::{RequestError, RetryPolicy};
 
 /// For a provider lookup, including its body. The swarm gives up after 30 s.
 pub(super) const LOOKUP_TIMEOUT: Duration = Duration::from_secs(25);
@@ -39,6 +40,8 @@ const IPNS_RECORD: &str = "application/vnd.ipfs.ipns-record";
 pub(super) enum RouterError {
     #[error(transparent)]
     Http(#[from] reqwest::Error),
+    #[error(transparent)]
+    Request(#[from] RequestError),
     #[error("it returned {0}")]
     Status(StatusCode),
     #[error("{REQUESTS_MAX} earlier requests are still in progress")]
@@ -60,6 +63,8 @@ pub(super) struct Endpoint {
     /// Ends in `/routing/v1`.
     base: String,
     http: Client,
+    /// Its callers repeat their lookups, so only `Retry-After` applies.
+    policy: RetryPolicy,
     slots: Arc<Semaphore>,
 }
 
@@ -94,10 +99,18 @@ impl Endpoint {
     pub(super) fn new(url: &GatewayUrl, http: Client) -> Self {
         // Other programs' settings include the prefix.
         let base = format!("{}/routing/v1", url.to_string().trim_end_matches("/routing/v1"));
-        Self { base, http, slots: Arc::new(Semaphore::new(REQUESTS_MAX)) }
+        Self {
+            base,
+            http,
+            policy: RetryPolicy::default(),
+            slots: Arc::new(Semaphore::new(REQUESTS_MAX)),
+        }
     }
 
     fn log(&self, error: &RouterError) {
+        if matches!(error, RouterError::Request(RequestError::Paused(_))) {
+            return;
+        }
         let (router, error) = (self.base.as_str(), with_causes(error));
         tracing::warn!(router, error, "a request to a router failed");
     }
@@ -111,7 +124,7 @@ impl Endpoint {
         let begun = Instant::now();
         let slot = timeout(within, Arc::clone(&self.slots).acquire_owned()).await;
         let slot = slot.ok().and_then(Result::ok).ok_or(RouterError::Busy)?;
-        Ok((request.timeout(within.saturating_sub(begun.elapsed())).send().await?, slot))
+        Ok((self.policy.send(request.timeout(within.saturating_sub(begun.elapsed()))).await?, slot))
     }
 
     /// Providers as they arrive. An error is the last item.

@@ -161,3 +161,13 @@ async fn only_a_record_that_the_name_has_signed_is_taken_or_sent() {
     assert_eq!(routers.put_name(key(1).name(), signed.clone().into()).await, 1);
     assert_eq!(routers.put_name(key(2).name(), signed.into()).await, 0);
 }
+
+#[tokio::test]
+async fn a_router_that_asks_for_a_pause_gets_no_request_and_counts_as_failed() {
+    let (url, requests) = http_client::tests::server("429 X\r\nretry-after: 200", "").await;
+    let (routers, cid) = (routers(&[url.parse().unwrap()]), cid_v1_raw(b"a"));
+    for _ in 0..5 {
+        assert!(routers.find_providers(cid).await.is_empty() && !routers.has_answered(&cid));
+    }
+    assert_eq!(requests.read(|it| *it), 1);
+}

@@ -37,6 +37,8 @@ pub enum AlertsCommand {
     },
     /// List the alerts that have cleared
     History,
+    /// Send a test notification to each of this node's webhooks
+    Test,
     /// Stop sending a kind of alert to webhooks for a while
     Silence {
         /// The kind of alert, such as disk-filling

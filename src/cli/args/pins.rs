@@ -232,7 +232,7 @@ pub enum PinState {
     Pinning,
     /// More replicas than the target number; the extra ones are being removed
     Surplus,
-    /// Fewer replicas than the minimum, and pinning failed on every holder
+    /// Fewer replicas than the minimum, and no holder is still fetching one
     Failed,
 }
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::table::{AlertTable, Progress};
-use super::{Alert, AlertKind};
-use crate::id::ClusterId;
+use super::{Alert, AlertKey, AlertKind};
+use crate::id::{ClusterId, NodeId};
 
 /// The pause after the first failure, in milliseconds; it doubles with each further one.
 const RETRY_FIRST_MS: u64 = 1_000;
@@ -64,12 +64,51 @@ pub fn next(table: &AlertTable, id: &str, now_ms: u64) -> Option<Delivery> {
     Some(Delivery { alert: Some(alert), progress })
 }
 
-/// The JSON body of a notification. Chat services show the field `text`.
-pub fn body(cluster: ClusterId, alert: &Alert) -> String {
-    let text = match alert.cleared_ms {
-        Some(_) => alert.summary(),
-        None => format!("{}. Next step: {}", alert.summary(), alert.hint),
-    };
-    json!({ "status": alert.status(), "cluster": cluster.to_string(), "text": text, "alert": alert })
-        .to_string()
+/// The alerts that a webhook has received as raised, and that are still active.
+pub fn open<'a>(table: &'a AlertTable, id: &str) -> impl Iterator<Item = &'a Alert> {
+    let known = table.receivers.get(id);
+    table.active.values().filter(move |alert| known.is_some_and(|it| it.open.contains(&alert.id)))
+}
+
+/// What a webhook is told.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Notification {
+    /// The cluster that sends it.
+    pub cluster: ClusterId,
+    /// Raised or cleared. In a test, its kind only gives the severity.
+    pub alert: Alert,
+    /// Whether it comes from `alerts.test`.
+    pub is_test: bool,
+}
+
+impl Notification {
+    /// One that says that nothing is wrong.
+    pub fn test(cluster: ClusterId, node: NodeId, now_ms: u64) -> Self {
+        let key = AlertKey { kind: AlertKind::WebhookFailing, node: Some(node) };
+        let cause = format!("an operator has sent this test from {node}");
+        Self { cluster, alert: Alert::new(key, cause, "none".into(), now_ms), is_test: true }
+    }
+
+    /// The name of the alert's kind, or `test`.
+    pub fn kind(&self) -> &'static str {
+        if self.is_test { "test" } else { self.alert.kind.name() }
+    }
+
+    /// One line for people.
+    pub fn text(&self) -> String {
+        match self.alert.cleared_ms {
+            Some(_) => self.alert.summary(),
+            None => {
+                format!("{}: {}. Next step: {}", self.kind(), self.alert.cause, self.alert.hint)
+            }
+        }
+    }
+
+    /// The body in the format `json`.
+    pub fn json(&self) -> Value {
+        let Self { cluster, alert, .. } = self;
+        let mut body = json!({ "status": alert.status(), "cluster": cluster.to_string(), "text": self.text(), "alert": alert });
+        body["alert"]["kind"] = self.kind().into();
+        body
+    }
 }

@@ -24,6 +24,22 @@ pub struct AlertHistory {
     pub items: Vec<Alert>,
 }
 
+/// The results of a test notification.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct WebhookTests {
+    /// One for each webhook of this node.
+    pub items: Vec<WebhookTest>,
+}
+
+/// Whether one webhook accepted a test notification.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct WebhookTest {
+    /// Its line and format, without its URL.
+    pub webhook: String,
+    /// Why the delivery failed; `None` if it succeeded.
+    pub error: Option<String>,
+}
+
 /// A silence to set, replace or end.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

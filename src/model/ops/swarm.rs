@@ -74,9 +74,9 @@ impl SwarmInfo {
             (NetworkMode::Public, Some(false)) => {
                 Some("no IPFS bootstrap peer has answered; check ipfs.bootstrap and the firewall")
             }
-            (NetworkMode::Public, None) if self.peers == 0 => {
-                Some("this node has no IPFS peer; list some in ipfs.bootstrap")
-            }
+            (NetworkMode::Public, None) if self.peers == 0 => Some(
+                "this node has no IPFS peer; list some in ipfs.bootstrap, or set it to auto for the well-known ones",
+            ),
             _ => None,
         }
     }

@@ -20,6 +20,9 @@ macro_rules! rows {
                 /// stop sending a kind of alert to webhooks for a while
                 AlertsSilence = "alerts.silence" [Masters, Cluster, Leader] Nodes + Audited:
                     SilenceRequest => AlertList, r#"{"kind":"disk-filling","for_ms":3600000}"#;
+                /// send a test notification to each of this node's webhooks
+                AlertsTest = "alerts.test" [Everyone, Node, Local] Nodes:
+                    Nothing => WebhookTests, "{}";
                 /// show health, members, pins, space, transfers and the last hour
                 ClusterOverview = "cluster.overview" [Everyone, Node, Local] Read:
                     Nothing => Overview, "{}";
