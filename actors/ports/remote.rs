@@ -1,13 +1,13 @@
 //! Storage outside the cluster: S3, pinning services and Storacha.
 //!
-//! Every request is limited in time and in the size of its response, and is retried only briefly. Nothing that a remote
+//! Every request times out without progress, has a limit on the size of its response, and is retried only briefly. Nothing that a remote
 //! returns is trusted: the caller verifies it. The futures may be polled on any thread, and dropping one cancels it.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::future::{BoxFuture, FutureExt, ready};
+use futures_util::future::{BoxFuture, FutureExt, join_all, ready};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_content::pack::Entry;
 use ipfs_kit_core::remote::objects::RemoteObject;
@@ -15,6 +15,9 @@ use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault};
 
 /// Objects in one page of a listing.
 pub const LISTED_MAX: usize = 1000;
+
+/// Roots that a pinning service can look up with one request: it takes ten CIDs, and a root may have two versions.
+pub const ROOTS_PER_REQUEST: usize = 5;
 
 /// The result of a request to a remote.
 pub type Reply<'a, T> = BoxFuture<'a, Result<T, RemoteError>>;
@@ -99,6 +102,14 @@ pub trait RemoteClient: Send + Sync {
     /// content, its entry is removed and the fault is [`RemoteFault::Refused`].
     fn register(&self, _registration: Registration) -> Reply<'_, Registered> {
         unsupported("list roots")
+    }
+
+    /// [`RemoteClient::register`] for at most [`ROOTS_PER_REQUEST`] roots, with a result for each.
+    fn register_all(
+        &self,
+        registrations: Vec<Registration>,
+    ) -> Reply<'_, Vec<Result<Registered, RemoteError>>> {
+        join_all(registrations.into_iter().map(|it| self.register(it))).map(Ok).boxed()
     }
 
     /// Whether a pinning service reports a root as pinned. It changes nothing.

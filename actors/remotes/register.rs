@@ -2,10 +2,11 @@
 //! removed there even if the leader fails in between.
 
 use std::ops::Bound;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::{StreamExt, stream};
 use ipfs_kit_actors::api::Failure;
-use ipfs_kit_actors::ports::remote::{Registered, Registration, RemoteClient};
+use ipfs_kit_actors::ports::remote::{ROOTS_PER_REQUEST, Registered, Registration, RemoteClient};
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::level::Feature;
 use ipfs_kit_core::ops::RemoteVerified;
@@ -25,7 +26,7 @@ use crate::packer::PackedPin;
 const REQUESTS_AT_ONCE: usize = 4;
 
 /// Roots between two commits.
-const ROOTS_AT_ONCE: usize = 64;
+const ROOTS_AT_ONCE: usize = 12 * ROOTS_PER_REQUEST;
 
 async fn intend_to_register(ctx: &Context, remote: &Remote, roots: &[Cid]) -> Result<(), Stopped> {
     let new = read_catalog(ctx, remote, |catalog| {
@@ -42,28 +43,42 @@ pub(crate) async fn pin_at_service(
     service: &Remotes,
     remote: &Remote,
     client: &dyn RemoteClient,
-    roots: Vec<Cid>,
+    mut roots: Vec<Cid>,
 ) -> Result<(), Stopped> {
     let (memory, mut addresses) = (service.of(remote), Addresses::new());
+    // Services limit their requests. New roots come first, and then those that have waited longest.
+    memory
+        .retries
+        .read(|retries| roots.sort_by_cached_key(|root| retries.get(root).map(|it| it.due)));
     for some in roots.chunks(ROOTS_AT_ONCE) {
         let mut requests = Vec::new();
         for root in some {
             match origins(&service.ctx, root, &mut addresses).await {
-                Ok(origins) => requests.push((root.clone(), origins)),
+                Ok(origins) => {
+                    requests.push(Registration { root: root.to_cid(), origins, shards: Vec::new() })
+                }
                 Err(reason) => memory.retry_later(root, Some(reason)),
             }
         }
         let _exclusive = memory.registering.lock().await;
         intend_to_register(&service.ctx, remote, some).await?;
-        let register = |(root, origins): (Cid, Vec<String>)| async move {
-            let registration = Registration { root: root.to_cid(), origins, shards: Vec::new() };
-            (client.register(registration).await, root)
+        let register = |batch: Vec<Registration>| async move {
+            let roots = Vec::from_iter(batch.iter().map(|it| Cid::from(it.root)));
+            let replies = client
+                .register_all(batch)
+                .await
+                .unwrap_or_else(|error| vec![Err(error); roots.len()]);
+            stream::iter(replies.into_iter().zip(roots))
         };
-        let mut replies = stream::iter(requests).map(register).buffered(REQUESTS_AT_ONCE);
+        let has_failed = AtomicBool::new(false);
+        let requests = requests.into_iter().take_while(|_| !has_failed.load(Ordering::Relaxed));
+        let mut replies = stream::iter(requests)
+            .chunks(ROOTS_PER_REQUEST)
+            .map(register)
+            .buffered(REQUESTS_AT_ONCE)
+            .flatten();
         let (mut copies, mut failed) = (Vec::new(), Ok(()));
-        while failed.is_ok()
-            && let Some((reply, root)) = replies.next().await
-        {
+        while let Some((reply, root)) = replies.next().await {
             match reply {
                 Ok(Registered::Done { handle }) => {
                     copies.push((StoredCopy { root, packs: Vec::new(), handle }, None))
@@ -72,7 +87,14 @@ pub(crate) async fn pin_at_service(
                 Err(error) if error.fault == RemoteFault::Refused => {
                     memory.retry_later(&root, Some(error.reason));
                 }
-                Err(error) => failed = Err(error),
+                Err(error) => {
+                    // Otherwise it would come first again, and keep the others from being polled.
+                    if error.fault != RemoteFault::Throttled {
+                        memory.retry_later(&root, None);
+                    }
+                    has_failed.store(true, Ordering::Relaxed);
+                    failed = Err(error);
+                }
             }
         }
         store_copies(service, remote, copies).await?;

@@ -100,7 +100,14 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: RemoteCommand) -> 
 
 async fn add<W: Write>(session: &mut Session<W>, args: RemoteAddArgs) -> VerbResult {
     let RemoteAddArgs { name, url, kind, service_did, options } = args;
-    let (kind, options) = (Some(kind.into()), options.into());
+    let (kind, mut options) = (Some(kind.into()), RemoteOptions::from(options));
+    if kind == Some(RemoteKind::S3) {
+        let (endpoint, region) = ipfs_kit_remote::s3::default_location().map_err(|error| {
+            CliError::new(Code::Config, error.reason).hint("correct the file, or unset AWS_PROFILE")
+        })?;
+        (options.endpoint, options.region) =
+            (options.endpoint.or(endpoint), options.region.or(region));
+    }
     let request = RemoteAddRequest { name, url, kind, service_did, options };
     let remote = session.client.run::<RemoteAdd>(&request).await?;
     session.print(&remote, FIELDS, "/name")?;

@@ -21,7 +21,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::credentials::Credentials;
 use crate::http::endpoint_error;
 use crate::pinning::Pinning;
-use crate::s3::S3;
+use crate::s3::{self, S3};
 use crate::storacha::Storacha;
 
 /// How long credentials are used before they are read again.
@@ -55,6 +55,8 @@ struct Entry {
 struct Inputs {
     remote: Remote,
     credentials: Credentials,
+    /// They follow the keys of an AWS profile too.
+    s3: Option<s3::Options>,
     delegation_modified: Option<SystemTime>,
 }
 
@@ -97,7 +99,8 @@ impl Cache {
         let delegation_modified = credentials
             .get("delegation_file")
             .and_then(|path| std::fs::metadata(path).ok()?.modified().ok());
-        let inputs = Inputs { remote, credentials, delegation_modified };
+        let s3 = if remote.kind == RemoteKind::S3 { s3::options(&credentials)? } else { None };
+        let inputs = Inputs { remote, credentials, s3, delegation_modified };
         let unchanged = lock(&self.entries)
             .get(&name)
             .filter(|entry| entry.inputs == inputs)
@@ -113,9 +116,11 @@ impl Cache {
     }
 
     fn create(&self, inputs: &Inputs) -> Result<Opened, RemoteError> {
-        let Inputs { remote, credentials, .. } = inputs;
+        let Inputs { remote, credentials, s3, .. } = inputs;
         Ok(match remote.kind {
-            RemoteKind::S3 => S3::new(remote, credentials)?.map(|it| self.spawned(it)),
+            RemoteKind::S3 => {
+                s3.as_ref().map(|it| S3::new(remote, it)).transpose()?.map(|it| self.spawned(it))
+            }
             RemoteKind::Pinning => Pinning::new(remote, credentials)?.map(|it| self.spawned(it)),
             RemoteKind::Storacha => Storacha::new(remote, credentials)?.map(|it| self.spawned(it)),
         })
@@ -188,6 +193,14 @@ impl RemoteClient for Spawned {
     fn register(&self, registration: Registration) -> Reply<'_, Registered> {
         let client = Arc::clone(&self.client);
         self.run(async move { client.register(registration).await })
+    }
+
+    fn register_all(
+        &self,
+        registrations: Vec<Registration>,
+    ) -> Reply<'_, Vec<Result<Registered, RemoteError>>> {
+        let client = Arc::clone(&self.client);
+        self.run(async move { client.register_all(registrations).await })
     }
 
     fn is_pinned(&self, root: Cid) -> Reply<'_, bool> {

@@ -1,20 +1,30 @@
 //! The credentials of one remote, from an INI file and the environment. No error or `Debug` output contains a value.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::fs::{self, File};
-use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use ipfs_kit_config::CREDENTIALS_PREFIX;
-use ipfs_kit_core::remote::{RemoteError, RemoteFault};
+use ipfs_kit_core::remote::{RemoteError, RemoteFault, is_name};
 
-const FILE_BYTES_MAX: u64 = 1 << 20;
+use crate::ini;
+
 /// The permission bits of the group and of other users.
 const OTHERS: u32 = 0o077;
 /// The keys of S3. Each is also accepted with the prefix `aws_`, as in AWS's own files.
 pub(crate) const S3_KEYS: [&str; 3] = ["access_key_id", "secret_access_key", "session_token"];
+/// The keys of S3 that are not secret, and that a command takes as arguments.
+pub const S3_OPTIONS: [&str; 8] = [
+    "auth",
+    "profile",
+    "addressing_style",
+    "storage_class",
+    "server_side_encryption",
+    "sse_kms_key_id",
+    "request_payer",
+    "ca_bundle",
+];
 const OTHER_KEYS: [&str; 4] = ["token", "key", "delegation", "delegation_file"];
 
 /// Secrets by their keys, such as `access_key_id` or `token`.
@@ -52,12 +62,25 @@ impl Credentials {
         self.0.get(key).map(String::as_str).filter(|value| !value.is_empty())
     }
 
+    /// Replaces the value of a key.
+    pub fn set(&mut self, key: &str, value: &str) {
+        self.0.insert(key.to_owned(), value.to_owned());
+    }
+
+    /// The names of the remotes that have S3 credentials in the file or in variables. It blocks.
+    pub fn s3_names(file: &Path) -> BTreeSet<String> {
+        let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+        let variables = variables.filter(|name| variable(name).is_some());
+        // `load` reports an unusable file.
+        s3_names_in(&read(file).unwrap_or_default(), variables)
+    }
+
     fn with_variables(mut self, remote: &str, variable: impl Fn(&str) -> Option<String>) -> Self {
         let value_of = |key: &str| {
             let name = format!("{CREDENTIALS_PREFIX}{remote}_{key}");
             variable(&name.to_ascii_uppercase().replace('-', "_"))
         };
-        for key in S3_KEYS.into_iter().chain(OTHER_KEYS) {
+        for key in S3_KEYS.into_iter().chain(S3_OPTIONS).chain(OTHER_KEYS) {
             let prefixed = S3_KEYS.contains(&key).then(|| format!("aws_{key}"));
             if let Some(value) = value_of(key).or_else(|| value_of(&prefixed?)) {
                 self.0.insert(key.to_owned(), value);
@@ -73,64 +96,56 @@ pub(crate) fn variable(name: &str) -> Option<String> {
     (!value.is_empty()).then_some(value)
 }
 
+fn s3_names_in(text: &str, variables: impl Iterator<Item = String>) -> BTreeSet<String> {
+    let keys = ["aws_access_key_id", "access_key_id", "auth", "profile"];
+    let entries = ini::entries(text).unwrap_or_default();
+    let in_file = entries
+        .iter()
+        .filter(|it| !it.value.is_empty() && keys.contains(&&*it.key.to_ascii_lowercase()));
+    let named = variables.filter_map(|variable| {
+        let rest = variable.strip_prefix(CREDENTIALS_PREFIX)?.to_ascii_lowercase();
+        Some(
+            keys.iter()
+                .find_map(|key| rest.strip_suffix(key)?.strip_suffix('_'))?
+                .replace('_', "-"),
+        )
+    });
+    in_file.map(|it| it.section.to_owned()).chain(named).filter(|name| is_name(name)).collect()
+}
+
 /// The text of the file. An error continues a sentence about the file.
 fn read(file: &Path) -> Result<String, String> {
-    let unreadable = |error: io::Error| format!("cannot be read: {error}");
-    // Before opening, which would block on a named pipe.
-    let metadata = match fs::metadata(file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(String::new()),
-        metadata => metadata.map_err(unreadable)?,
-    };
-    if !metadata.is_file() {
-        return Err("is not a regular file".to_owned());
+    ini::read(file, |metadata| check_mode(metadata.mode() & 0o777, metadata.uid()))
+}
+
+fn check_mode(mode: u32, owner: u32) -> Result<(), String> {
+    // The latter is how Kubernetes and systemd hand a secret to a service.
+    if mode & OTHERS == 0 || (mode, owner) == (0o440, 0) {
+        return Ok(());
     }
-    if metadata.mode() & OTHERS != 0 {
-        let mode = metadata.mode() & 0o777;
-        return Err(format!("has mode {mode:03o}, so other users can access it; use chmod 600"));
-    }
-    let mut bytes = Vec::new();
-    let opened = File::open(file).map_err(unreadable)?;
-    if opened.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)? as u64
-        > FILE_BYTES_MAX
-    {
-        return Err(format!("has more than {FILE_BYTES_MAX} bytes"));
-    }
-    String::from_utf8(bytes).map_err(|_| "is not valid UTF-8".to_owned())
+    Err(format!(
+        "has mode {mode:03o}, so other users can access it; use chmod 600, or 440 if root owns it"
+    ))
 }
 
 /// The section of one remote. Unknown keys are ignored, because AWS's files also hold settings.
-fn parse(text: &str, remote: &str) -> Result<Credentials, String> {
+pub(crate) fn parse(text: &str, remote: &str) -> Result<Credentials, String> {
     let mut values = BTreeMap::new();
-    let mut section = None;
-    for (number, line) in (1u32..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
-        if line.is_empty() || line.starts_with(['#', ';']) {
-            continue;
-        }
-        if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
-            section = Some(name.trim());
-            continue;
-        }
-        let Some((key, value)) = line.split_once('=') else {
-            return Err(format!("has neither [NAME] nor KEY = VALUE in line {number}"));
-        };
-        let Some(section) = section else {
-            return Err(format!("has a key before the first [NAME], in line {number}"));
-        };
-        if section == remote
-            && let Some(key) = known_key(key.trim())
-            && values.insert(key.to_owned(), value.trim().to_owned()).is_some()
+    for entry in ini::entries(text)?.iter().filter(|entry| entry.section == remote) {
+        if let Some(key) = known_key(entry.key)
+            && values.insert(key.to_owned(), entry.value.to_owned()).is_some()
         {
-            return Err(format!("repeats {key} in line {number}"));
+            return Err(format!("repeats {key} in line {}", entry.line));
         }
     }
     Ok(Credentials(values))
 }
 
 fn known_key(key: &str) -> Option<&'static str> {
-    let key = key.to_ascii_lowercase();
+    let key = key.to_ascii_lowercase().replace('-', "_");
     match key.strip_prefix("aws_") {
         Some(key) => S3_KEYS.into_iter().find(|known| *known == key),
-        None => S3_KEYS.into_iter().chain(OTHER_KEYS).find(|known| *known == key),
+        None => S3_KEYS.into_iter().chain(S3_OPTIONS).chain(OTHER_KEYS).find(|known| *known == key),
     }
 }
 

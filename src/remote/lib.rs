@@ -9,6 +9,7 @@
 mod clients;
 pub mod credentials;
 mod http;
+mod ini;
 mod pinning;
 pub mod s3;
 mod storacha;

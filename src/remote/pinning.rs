@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::FutureExt;
+use futures_util::{FutureExt, TryFutureExt};
 use ipfs_kit_actors::ports::remote::{Registered, Registration, RemoteClient, Reply};
 use ipfs_kit_content::cid::{Cid, Codec, Multihash};
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault};
@@ -49,11 +49,11 @@ struct Found {
 }
 
 impl Found {
-    fn insert(&mut self, request: PinStatus) {
+    fn insert(&mut self, request: &PinStatus) {
         if request.status == Status::Failed {
-            self.failure = request.info.and_then(|info| info.status_details);
+            self.failure = request.info.as_ref().and_then(|info| info.status_details.clone());
         }
-        self.own.insert(request.requestid, request.status);
+        self.own.insert(request.requestid.clone(), request.status);
     }
 
     fn has(&self, status: Status) -> bool {
@@ -71,22 +71,30 @@ impl Pinning {
         Ok(Some(Self { service: Service::new(&remote.url, token)?, name: remote.prefix.clone() }))
     }
 
+    async fn find(&self, root: Cid) -> Result<Found, RemoteError> {
+        Ok(self.find_all(&[root]).await?.pop().unwrap_or_default())
+    }
+
     /// Reads the whole listing. Every result is checked, because services ignore filters: ipfs-cluster ignores all
     /// others when it is given a CID.
-    async fn find(&self, root: Cid) -> Result<Found, RemoteError> {
-        let (mut found, mut before) = (Found::default(), None::<String>);
-        let cids = versions(root);
+    async fn find_all(&self, roots: &[Cid]) -> Result<Vec<Found>, RemoteError> {
+        let mut found = Vec::from_iter(roots.iter().map(|_| Found::default()));
+        let cids =
+            Vec::from_iter(BTreeSet::from_iter(roots.iter().copied().map(versions))).join(",");
+        let mut before = None::<String>;
         for _ in 0..PAGES_MAX {
             let page = self.service.list(&cids, &self.name, before.as_deref()).await?;
             let results = page.results.unwrap_or_default();
             let is_last = results.len() as u64 >= page.count;
             let oldest = results.last().map(|request| request.created.clone());
-            for request in results {
-                if self.owns(&request, root) {
-                    found.insert(request);
-                } else {
-                    // ipfs-cluster keeps one pin for each CID, and uses the CID as its ID.
-                    found.is_taken |= parse_cid(&request.requestid) == Some(root);
+            for (found, &root) in found.iter_mut().zip(roots) {
+                for request in &results {
+                    if self.owns(request, root) {
+                        found.insert(request);
+                    } else {
+                        // ipfs-cluster keeps one pin for each CID, and uses the CID as its ID.
+                        found.is_taken |= parse_cid(&request.requestid) == Some(root);
+                    }
                 }
             }
             // Some services count the matches of earlier pages too, and end with an empty one.
@@ -99,7 +107,7 @@ impl Pinning {
             }
             before = oldest;
         }
-        let reason = format!("the service's listing for {root} has more than {PAGES_MAX} pages");
+        let reason = format!("the service's listing has more than {PAGES_MAX} pages");
         Err(RemoteError::new(RemoteFault::Endpoint, reason))
     }
 
@@ -127,17 +135,17 @@ impl Pinning {
         Ok(())
     }
 
-    async fn pin(&self, registration: Registration) -> Result<Registered, RemoteError> {
+    async fn pin(
+        &self,
+        registration: Registration,
+        mut found: Found,
+    ) -> Result<Registered, RemoteError> {
         let Registration { root, origins, .. } = registration;
-        let mut found = self.find(root).await?;
         if found.own.is_empty() {
             if found.is_taken {
-                let reason = format!(
-                    "the service keeps one pin for each CID, and has {root} under another name"
-                );
-                return Err(RemoteError::new(RemoteFault::Refused, reason));
+                return Err(taken(&root.to_string(), &self.name));
             }
-            found.insert(self.add(root, origins).await?);
+            found.insert(&self.add(root, origins).await?);
         }
         for (id, status) in &found.own {
             if *status == Status::Failed {
@@ -163,7 +171,7 @@ impl Pinning {
     async fn probe(&self) -> Result<(), RemoteError> {
         let root = probe_cid();
         let mut found = self.find(root).await?;
-        found.insert(self.add(root, Vec::new()).await?);
+        found.insert(&self.add(root, Vec::new()).await?);
         self.remove_all(found).await
     }
 }
@@ -174,7 +182,28 @@ impl RemoteClient for Pinning {
     }
 
     fn register(&self, registration: Registration) -> Reply<'_, Registered> {
-        self.pin(registration).boxed()
+        self.find(registration.root).and_then(|found| self.pin(registration, found)).boxed()
+    }
+
+    fn register_all(
+        &self,
+        registrations: Vec<Registration>,
+    ) -> Reply<'_, Vec<Result<Registered, RemoteError>>> {
+        Box::pin(async move {
+            let roots = Vec::from_iter(registrations.iter().map(|it| it.root));
+            let (mut replies, mut failure) = (Vec::new(), None::<RemoteError>);
+            for (found, registration) in self.find_all(&roots).await?.into_iter().zip(registrations)
+            {
+                let reply = match &failure {
+                    Some(error) if !found.has(Status::Pinned) => Err(error.clone()),
+                    _ => self.pin(registration, found).await,
+                };
+                failure =
+                    failure.or(reply.clone().err().filter(|it| it.fault != RemoteFault::Refused));
+                replies.push(reply);
+            }
+            Ok(replies)
+        })
     }
 
     fn is_pinned(&self, root: Cid) -> Reply<'_, bool> {
@@ -184,6 +213,14 @@ impl RemoteClient for Pinning {
     fn unregister<'a>(&'a self, root: Cid, _handle: &'a str) -> Reply<'a, ()> {
         async move { self.remove_all(self.find(root).await?).await }.boxed()
     }
+}
+
+/// The other pin is not adopted, because we would later remove it.
+fn taken(root: &str, name: &str) -> RemoteError {
+    let reason = format!(
+        "the service keeps one pin for each CID, and has {root} under another name; rename that pin to {name}, or remove it"
+    );
+    RemoteError::new(RemoteFault::Refused, reason)
 }
 
 fn parse_cid(text: &str) -> Option<Cid> {

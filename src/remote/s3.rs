@@ -1,43 +1,49 @@
 //! S3, through `object_store`.
 //!
-//! [`S3`] is the client of a remote. [`open`] gives access to the ordinary objects of a bucket, and [`error`] translates
+//! `S3` is the client of a remote. [`open`] gives access to the ordinary objects of a bucket, and [`error`] translates
 //! the errors of that access.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use futures_util::{TryFutureExt, TryStreamExt};
+use futures_util::{FutureExt, TryFutureExt, TryStreamExt};
 use ipfs_kit_actors::ports::Entropy;
 use ipfs_kit_actors::ports::remote::{LISTED_MAX, ListedObject, RemoteClient, Reply};
 use ipfs_kit_adapters::entropy::SystemEntropy;
+use ipfs_kit_adapters::http_client::Retries;
 use ipfs_kit_content::pack::PACK_BYTES_MAX;
 use ipfs_kit_core::remote::objects::RemoteObject;
 use ipfs_kit_core::remote::{Remote, RemoteError, RemoteFault, split_s3_url};
 use object_store::aws::AmazonS3;
 use object_store::list::{PaginatedListOptions, PaginatedListStore};
 use object_store::path::Path;
-use object_store::{GetOptions, ObjectStore, ObjectStoreExt, PutOptions};
+use object_store::{Attributes, GetOptions, ObjectStore, ObjectStoreExt};
 
 use crate::credentials::{Credentials, variable};
-use crate::http::{deadline, endpoint_error, within};
+use crate::http::endpoint_error;
 
+mod auth;
 mod connector;
+mod environment;
 mod keys;
+mod options;
 mod responses;
 mod store;
 #[cfg(test)]
 mod tests;
 
-use keys::Keys;
+use environment::{Environment, Variables};
+pub(crate) use options::Options;
+pub use store::Store;
 
 /// The directory of the objects that `check` writes.
 const PROBES: &str = "probes";
 /// Requests for one listing. A server may return short or empty pages.
 const PAGES_MAX: usize = LISTED_MAX;
 
-/// A bucket, on AWS unless there is an endpoint. Without S3 keys in `credentials`, those in `AWS_ACCESS_KEY_ID`,
-/// `AWS_SECRET_ACCESS_KEY` and `AWS_SESSION_TOKEN` are used. Objects are streamed, so the caller limits their size.
+/// A bucket for a command. AWS's variables and profiles supply what the arguments do not. Objects are streamed, so the
+/// caller limits their size.
 ///
 /// # Errors
 /// There are no credentials, or an argument is malformed. No request is made.
@@ -46,12 +52,51 @@ pub fn open(
     endpoint: Option<&str>,
     region: Option<&str>,
     credentials: &Credentials,
-) -> Result<Arc<dyn ObjectStore>, RemoteError> {
-    let keys = Keys::find(credentials, variable)?.ok_or_else(|| {
-        let reason = "there are no S3 credentials in the credentials file, or in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+) -> Result<Store, RemoteError> {
+    open_in(bucket, endpoint, region, credentials, &variable)
+}
+
+fn open_in(
+    bucket: &str,
+    endpoint: Option<&str>,
+    region: Option<&str>,
+    credentials: &Credentials,
+    variable: Variables<'_>,
+) -> Result<Store, RemoteError> {
+    let environment = Environment::load(credentials, variable, Some("default"))?;
+    let options = Options::find(credentials, &environment)?.ok_or_else(|| {
+        let reason = "there are no S3 credentials in the credentials file, in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in the AWS profile";
         RemoteError::new(RemoteFault::Credentials, reason)
     })?;
-    Ok(Arc::new(store::build(bucket, endpoint, region, keys)?))
+    // The variables describe their own keys' server, which must not get those of a remote.
+    let defaults = match credentials.get("access_key_id") {
+        Some(_) => (None, None),
+        None => (environment.endpoint(), environment.region()),
+    };
+    let (endpoint, region) = (endpoint.or(defaults.0.as_deref()), region.or(defaults.1.as_deref()));
+    Ok(store::build(bucket, endpoint, region, &options, Retries::Long)?.0)
+}
+
+/// The endpoint and the region that AWS's variables or `AWS_PROFILE` give a new remote. Nodes never read them, so
+/// that a remote cannot move.
+///
+/// # Errors
+/// A file of profiles is malformed.
+pub fn default_location() -> Result<(Option<String>, Option<String>), RemoteError> {
+    Environment::load(&Credentials::default(), &variable, None)
+        .map(|it| (it.endpoint(), it.region()))
+}
+
+/// The options of a node; `None` if it has no credentials. Its user's default profile is not meant for any remote.
+pub(crate) fn options(credentials: &Credentials) -> Result<Option<Options>, RemoteError> {
+    Options::find(credentials, &Environment::load(credentials, &variable, None)?)
+}
+
+/// Whether a failed read may concern only this object, which is in cold storage, denied or transcoded.
+pub fn is_about_object(error: &RemoteError) -> bool {
+    error.fault == RemoteFault::Permission
+        || error.reason.contains("InvalidObjectState")
+        || error.reason == connector::NO_LENGTH
 }
 
 /// What went wrong in a request to a bucket from [`open`].
@@ -78,24 +123,32 @@ pub fn error(error: &object_store::Error) -> RemoteError {
 }
 
 /// The objects below a remote's prefix.
-pub struct S3 {
+pub(crate) struct S3 {
     store: AmazonS3,
+    writer: Store,
     /// The URL's path and the remote's prefix, each followed by a slash.
     root: String,
 }
 
 impl S3 {
-    /// A client with credentials as for [`open`]; `None` if there are none.
-    ///
-    /// # Errors
-    /// The credentials are incomplete, or the remote is malformed. No request is made.
-    pub fn new(remote: &Remote, credentials: &Credentials) -> Result<Option<Self>, RemoteError> {
-        let Some(keys) = Keys::find(credentials, variable)? else { return Ok(None) };
+    /// No request is made.
+    pub(crate) fn new(remote: &Remote, options: &Options) -> Result<Self, RemoteError> {
+        if let Some(class @ ("GLACIER" | "DEEP_ARCHIVE")) = options.storage_class.as_deref() {
+            let reason = format!(
+                "a remote cannot have the storage_class {class}, because its packs are read back"
+            );
+            return Err(RemoteError::new(RemoteFault::Credentials, reason));
+        }
         let (bucket, path) = split_s3_url(&remote.url)
             .ok_or_else(|| endpoint_error("an S3 URL is s3://BUCKET or s3://BUCKET/PATH"))?;
-        let store =
-            store::build(bucket, remote.endpoint.as_deref(), remote.region.as_deref(), keys)?;
-        Ok(Some(Self { store, root: with_slash(path) + with_slash(&remote.prefix).as_str() }))
+        let (writer, store) = store::build(
+            bucket,
+            remote.endpoint.as_deref(),
+            remote.region.as_deref(),
+            options,
+            Retries::Brief,
+        )?;
+        Ok(Self { store, writer, root: with_slash(path) + with_slash(&remote.prefix).as_str() })
     }
 
     fn path(&self, object: &RemoteObject) -> Result<Path, RemoteError> {
@@ -220,30 +273,31 @@ impl RemoteClient for S3 {
 
     fn put<'a>(&'a self, object: &'a RemoteObject, bytes: Bytes) -> Reply<'a, Option<String>> {
         Box::pin(async move {
-            let (path, limit) = (self.path(object)?, deadline(bytes.len() as u64));
-            let put = self.store.put_opts(&path, bytes.into(), PutOptions::default());
-            within(limit, put.map_err(|it| error(&it))).await?;
+            let (path, bytes) = (&self.path(object)?, &bytes);
+            let put = |store: Arc<dyn ObjectStore>, attributes: Attributes| {
+                async move { store.put_opts(path, bytes.clone().into(), attributes.into()).await }
+                    .boxed()
+            };
+            self.writer.write(put).await.map_err(|it| error(&it))?;
             Ok(None)
         })
     }
 
     fn get<'a>(&'a self, object: &'a RemoteObject, range: Range<u64>) -> Reply<'a, Bytes> {
-        let limit = deadline(range.end.saturating_sub(range.start));
-        Box::pin(within(limit, self.read(object, range)))
+        Box::pin(self.read(object, range))
     }
 
     fn list<'a>(&'a self, directory: &'a str, after: &'a str) -> Reply<'a, Vec<ListedObject>> {
-        let limit = deadline(connector::DOCUMENT_BYTES_MAX as u64);
-        Box::pin(within(limit, self.list_pages(directory, after)))
+        Box::pin(self.list_pages(directory, after))
     }
 
     fn delete<'a>(&'a self, object: &'a RemoteObject) -> Reply<'a, ()> {
-        Box::pin(within(deadline(0), async move {
+        Box::pin(async move {
             let path = self.path(object)?;
             match self.store.delete(&path).await {
                 Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
                 Err(other) => Err(error(&other)),
             }
-        }))
+        })
     }
 }

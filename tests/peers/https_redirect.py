@@ -22,7 +22,6 @@ def make_certificate(directory, name, *options):
 
 
 def tls_context(directory):
-    # rustls does not accept the certificate of an authority as that of a server, so there are two.
     make_certificate(directory, "ca")
     extensions = ["-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"]
     make_certificate(directory, "server", "-CA", "ca.pem", "-CAkey", "ca.key", *extensions)

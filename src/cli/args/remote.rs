@@ -97,10 +97,10 @@ pub struct RemoteSetArgs {
 /// The options that `remote add` and `remote set` share.
 #[derive(Clone, Debug, Args)]
 pub struct RemoteOptionArgs {
-    /// URL of the S3 server; AWS unless set
+    /// URL of the S3 server; for a new remote AWS_ENDPOINT_URL, or AWS, unless set
     #[arg(long, value_name = "URL")]
     endpoint: Option<String>,
-    /// Region of the bucket; us-east-1 unless set
+    /// Region of the bucket; for a new remote AWS_REGION, or us-east-1, unless set
     #[arg(long)]
     region: Option<String>,
     /// Copy new pins that name no remote to this one; on S3, copy the mutable files too

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use ipfs_kit_config::ImportProfile;
+use ipfs_kit_remote::credentials::S3_OPTIONS;
 
 use super::files::AckArg;
 use super::values::{MetadataArgs, PlaceArgs, Replicas, duration, profile, replicas_or_zero};
@@ -11,15 +12,28 @@ use super::values::{MetadataArgs, PlaceArgs, Replicas, duration, profile, replic
 /// How a command reaches a bucket itself, rather than through the node.
 #[derive(Clone, Debug, Default, Args)]
 pub struct BucketArgs {
-    /// URL of the S3 server [default: AWS]
+    /// URL of the S3 server [default: AWS_ENDPOINT_URL, the AWS profile, or AWS]
     #[arg(long, value_name = "URL")]
     pub endpoint: Option<String>,
-    /// Region of the bucket [default: us-east-1]
+    /// Region of the bucket [default: AWS_REGION, the AWS profile, or us-east-1]
     #[arg(long)]
     pub region: Option<String>,
     /// Use the credentials that are stored under this remote name, in remotes.credentials_file or the environment
     #[arg(long, value_name = "NAME")]
     pub credentials: Option<String>,
+    /// Send requests without credentials, for a public bucket
+    #[arg(long, conflicts_with = "credentials")]
+    pub anonymous: bool,
+    /// Set an S3 option of the credentials file, such as storage_class=STANDARD_IA or auth=role; can be repeated
+    #[arg(long = "s3-option", value_name = "KEY=VALUE", value_parser = s3_option)]
+    pub s3_options: Vec<(String, String)>,
+}
+
+fn s3_option(text: &str) -> Result<(String, String), String> {
+    let pair = text.split_once('=').map(|(key, value)| (key.replace('-', "_"), value.to_owned()));
+    pair.filter(|(key, _)| S3_OPTIONS.contains(&&**key)).ok_or_else(|| {
+        format!("expected KEY=VALUE, with one of the keys {}", S3_OPTIONS.join(", "))
+    })
 }
 
 /// Arguments of `remote import`.

@@ -119,7 +119,8 @@ fn read(file: &Path) -> Result<Vec<Pin>, CliError> {
         CliError::new(Code::Usage, format!("{} is not an export of pins", file.display()))
             .hint("write it again with ipfs-cluster-service state export, version 1.0 or newer")
     };
-    let pins = parse(&bytes).map_err(|error| unusable().because(&error))?;
+    let text = ipfs_kit_content::text::decode(bytes).ok_or_else(unusable)?;
+    let pins = parse(text.as_bytes()).map_err(|error| unusable().because(&error))?;
     // The export leaves an empty file if it fails, as it does while the peer runs.
     if pins.is_empty() { Err(unusable()) } else { Ok(pins) }
 }

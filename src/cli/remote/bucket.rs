@@ -1,13 +1,11 @@
 //! A bucket that a command accesses itself, and what `remote import` and `remote export` share.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use ipfs_kit_client::Client;
 use ipfs_kit_client::left_out::LeftOut;
-use ipfs_kit_config::{CREDENTIALS_PREFIX, Settings};
+use ipfs_kit_config::Settings;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::ops::ByteRange;
@@ -16,17 +14,13 @@ use ipfs_kit_core::remote::{RemoteError, RemoteFault, is_http_url, is_name, spli
 use ipfs_kit_remote::credentials::Credentials;
 use ipfs_kit_remote::s3;
 use object_store::path::Path;
-use object_store::{GetOptions, GetResult, ObjectStore};
+use object_store::{GetOptions, GetResult};
 
 use crate::args::BucketArgs;
 use crate::error::{CliError, Done, VerbResult};
-use crate::source::Source;
 
 #[cfg(test)]
 pub(super) mod tests;
-
-/// Bytes of the credentials file that are searched for names.
-const CREDENTIALS_BYTES_MAX: u64 = 1 << 20;
 
 /// A parsed `s3://BUCKET[/PATH]`.
 #[derive(Clone, Debug)]
@@ -70,7 +64,7 @@ impl Location {
 /// A location, and a client for its bucket.
 pub(super) struct Bucket {
     /// Takes full keys.
-    pub(super) store: Arc<dyn ObjectStore>,
+    pub(super) store: s3::Store,
     /// What the user has named.
     pub(super) location: Location,
 }
@@ -82,7 +76,7 @@ impl Bucket {
         location: Location,
         args: &BucketArgs,
     ) -> Result<Self, CliError> {
-        let BucketArgs { endpoint, region, credentials: name } = args;
+        let BucketArgs { endpoint, region, credentials: name, anonymous, s3_options } = args;
         if !endpoint.as_deref().is_none_or(is_http_url) {
             let message = "--endpoint must begin with https:// or http://, and have no user, password or query";
             return Err(CliError::new(Code::Usage, message));
@@ -96,7 +90,12 @@ impl Bucket {
             |error: RemoteError| remote_error(format!("cannot open {}", location.url()), &error);
         // No remote has the name `none`, which leaves the AWS variables.
         let name = name.as_deref().unwrap_or(NO_REMOTE);
-        let credentials = Credentials::load(&settings.credentials_file(), name).map_err(failed)?;
+        let mut credentials =
+            Credentials::load(&settings.credentials_file(), name).map_err(failed)?;
+        s3_options.iter().for_each(|(key, value)| credentials.set(key, value));
+        if *anonymous {
+            credentials.set("auth", "anonymous");
+        }
         let store =
             s3::open(&location.bucket, endpoint.as_deref(), region.as_deref(), &credentials)
                 .map_err(failed)?;
@@ -104,37 +103,28 @@ impl Bucket {
     }
 
     /// An object's size and attributes; `None` if it does not exist.
-    pub(super) async fn head(&self, key: &Path) -> Result<Option<GetResult>, CliError> {
-        match self.store.get_opts(key, GetOptions::new().with_head(true)).await {
+    pub(super) async fn head(&self, key: &Path) -> object_store::Result<Option<GetResult>> {
+        match self.store.objects.get_opts(key, GetOptions::new().with_head(true)).await {
             Ok(found) => Ok(Some(found)),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
-            Err(error) => Err(self.error("inspect", key, &error)),
+            Err(error) => Err(error),
         }
     }
 
     /// The failure to `verb` the object or directory at `key`.
     pub(super) fn error(&self, verb: &str, key: &Path, error: &object_store::Error) -> CliError {
-        let what = format!("cannot {verb} {}", self.location.url_of(key));
-        match error {
-            // The whole page of the listing is lost, so the key cannot be left out.
-            object_store::Error::InvalidPath { source } => {
-                CliError::new(Code::Content, what).because(source).hint(
-                    "a key cannot have an empty component, `.`, `..` or a control character; rename that object, or use a prefix without it",
-                )
-            }
-            _ => remote_error(what, &s3::error(error)),
-        }
+        remote_error(format!("cannot {verb} {}", self.location.url_of(key)), &s3::error(error))
     }
 }
 
 /// The faults' own hints are about configured remotes, not about flags.
-fn remote_error(what: String, error: &RemoteError) -> CliError {
+pub(super) fn remote_error(what: String, error: &RemoteError) -> CliError {
     let hint = match error.fault {
         RemoteFault::Endpoint | RemoteFault::Missing => {
             "check the URL and --endpoint, and that the service is up"
         }
         RemoteFault::Credentials => {
-            "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or select a section of remotes.credentials_file with --credentials"
+            "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, select a section of remotes.credentials_file with --credentials, or pass --anonymous"
         }
         RemoteFault::Region => "pass the bucket's region with --region",
         RemoteFault::Permission => "check what these credentials may do in the bucket",
@@ -142,32 +132,6 @@ fn remote_error(what: String, error: &RemoteError) -> CliError {
         RemoteFault::Clock | RemoteFault::Refused => error.fault.hint(),
     };
     CliError::new(Code::Remote, what).because(error).hint(hint)
-}
-
-/// The names of the remotes for which this machine has S3 credentials.
-pub(super) fn credential_names(settings: &Settings) -> BTreeSet<String> {
-    let file = &settings.credentials_file();
-    // An absent file has none, and `Bucket::open` reports an unusable one.
-    let bytes = Source::open(file)
-        .and_then(|source| source.read_bounded(CREDENTIALS_BYTES_MAX, "a credentials file"))
-        .unwrap_or_default();
-    let variables = std::env::vars_os().filter_map(|(variable, _)| variable.into_string().ok());
-    let mut names = names_in(&String::from_utf8_lossy(&bytes), variables);
-    names.retain(|name| {
-        Credentials::load(file, name).is_ok_and(|loaded| loaded.get("access_key_id").is_some())
-    });
-    names
-}
-
-/// The remotes that have a section in `file`, or a variable for an access key.
-fn names_in(file: &str, variables: impl Iterator<Item = String>) -> BTreeSet<String> {
-    let sections = file.lines().filter_map(|line| line.trim().strip_prefix('[')?.strip_suffix(']'));
-    let named = variables.filter_map(|variable| {
-        let name = variable.strip_prefix(CREDENTIALS_PREFIX)?.strip_suffix("_ACCESS_KEY_ID")?;
-        let name = name.strip_suffix("_AWS").unwrap_or(name);
-        Some(name.to_ascii_lowercase().replace('_', "-"))
-    });
-    sections.map(|name| name.trim().to_owned()).chain(named).filter(|name| is_name(name)).collect()
 }
 
 /// Consecutive ranges of `step_bytes` that cover `size_bytes`; the last may be shorter.

@@ -52,7 +52,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: RemoteImportArgs) -> 
     let mut staging = Staging::load(client.clone(), &bucket.location, &options).await?;
 
     let progress = session.progress(format!("listing {}", args.url), None);
-    let listing = Listing::read(&bucket).await?;
+    let mut listing = Listing::read(&bucket).await?;
     progress.finish();
     let name = staging.name();
     session.say(&format!("until the import is complete, downloads are kept in pins named {name}"));
@@ -60,6 +60,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: RemoteImportArgs) -> 
     let mut progress = session.progress("downloading", Some(listing.bytes()));
     let downloaded_bytes = staging.download(&bucket, &listing, &mut progress).await?;
     progress.finish();
+    listing.remove_unreadable(&bucket).await?;
 
     let mut progress = session.progress("adding", Some(listing.bytes()));
     let watch = Watch::adding(&options.metadata, options.replicas_max);

@@ -6,9 +6,10 @@ use ipfs_kit_core::cluster::backup::BACKUP_BYTES_MAX;
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::remote::name_in_prefix;
 use ipfs_kit_core::remote::objects::{BACKUPS, backup_time_ms};
+use ipfs_kit_remote::credentials::Credentials;
 use object_store::GetOptions;
 
-use super::bucket::{Bucket, Location, credential_names};
+use super::bucket::{Bucket, Location};
 use crate::args::{BucketArgs, RestoreArgs};
 use crate::error::CliError;
 
@@ -35,7 +36,7 @@ pub async fn download_backup(
     args: &RestoreArgs,
 ) -> Result<Backup, CliError> {
     let location = Location::parse(url)?;
-    let names = credential_names(settings);
+    let names = Credentials::s3_names(&settings.credentials_file());
     let open = |name: Option<&String>| {
         let credentials = args.bucket.credentials.as_ref().or(name).cloned();
         Bucket::open(settings, location.clone(), &BucketArgs { credentials, ..args.bucket.clone() })
@@ -57,7 +58,7 @@ pub async fn download_backup(
 /// The only prefix below the bucket's path.
 async fn find_prefix(bucket: &Bucket) -> Result<String, CliError> {
     let (path, url) = (&bucket.location.path, bucket.location.url());
-    let listed = bucket.store.list_with_delimiter(Some(path)).await;
+    let listed = bucket.store.objects.list_with_delimiter(Some(path)).await;
     let listed = listed.map_err(|error| bucket.error("list", path, &error))?;
     let directories = listed.common_prefixes.iter().filter_map(|directory| directory.filename());
     let prefixes: Vec<&str> = directories.filter(|name| name_in_prefix(name).is_some()).collect();
@@ -80,7 +81,7 @@ async fn fetch(
     wanted: Option<&str>,
 ) -> Result<Backup, CliError> {
     let directory = bucket.location.key(&format!("{prefix}/{BACKUPS}"))?;
-    let listed = bucket.store.list_with_delimiter(Some(&directory)).await;
+    let listed = bucket.store.objects.list_with_delimiter(Some(&directory)).await;
     let listed = listed.map_err(|error| bucket.error("list", &directory, &error))?;
     let mut names: Vec<&str> =
         listed.objects.iter().filter_map(|object| object.location.filename()).collect();
@@ -108,7 +109,7 @@ async fn fetch(
     let key = directory.join(wanted);
     let url = bucket.location.url_of(&key);
     let failed = |error: object_store::Error| bucket.error("read", &key, &error);
-    let response = bucket.store.get_opts(&key, GetOptions::new()).await.map_err(failed)?;
+    let response = bucket.store.objects.get_opts(&key, GetOptions::new()).await.map_err(failed)?;
     if response.meta.size > BACKUP_BYTES_MAX {
         let message = format!("{url} exceeds the limit of {BACKUP_BYTES_MAX} bytes for a backup");
         return Err(CliError::new(Code::TooLarge, message).hint(hint));

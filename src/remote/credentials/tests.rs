@@ -1,5 +1,6 @@
 //! Reading credentials, and keeping them out of messages.
 
+use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use super::*;
@@ -52,14 +53,47 @@ fn a_credentials_file_is_absent_or_private_and_small() {
     };
     assert_eq!(Credentials::load(&file, "unit-test").unwrap(), Credentials::default());
     assert_eq!(load(b"[unit-test]\ntoken = t", 0o600).unwrap().get("token"), Some("t"));
+    let wide = Vec::from_iter(
+        "\u{feff}[unit-test]\r\ntoken = t".encode_utf16().flat_map(u16::to_le_bytes),
+    );
+    assert_eq!(load(&wide, 0o600).unwrap().get("token"), Some("t"));
     for (result, expected) in [
         (load(b"", 0o640), "mode 640"),
         (load(b"\xff", 0o600), "UTF-8"),
-        (load(&vec![b'\n'; FILE_BYTES_MAX as usize + 1], 0o600), "more than"),
+        (load(&vec![b'\n'; ini::FILE_BYTES_MAX as usize + 1], 0o600), "more than"),
         (Credentials::load(directory.path(), "unit-test"), "not a regular file"),
     ] {
         let error = result.unwrap_err();
         assert_eq!(error.fault, RemoteFault::Credentials);
         assert!(error.reason.contains(expected), "{error}");
     }
+}
+
+#[test]
+fn quotes_and_comments_are_not_part_of_a_value() {
+    for (written, value) in [
+        ("\"a\"", "a"),
+        ("'a # b'; c", "a # b"),
+        ("a  # b", "a"),
+        ("#a;b", "#a;b"),
+        ("'a'b", "'a'b"),
+    ] {
+        let parsed = parse(&format!("[r] # remote\ntoken = {written}"), "r").unwrap();
+        assert_eq!(parsed.get("token"), Some(value));
+    }
+}
+
+#[test]
+fn only_root_may_let_a_group_read_the_file() {
+    let accepted = [(0o440, 0), (0o440, 1000), (0o444, 0), (0o460, 0)]
+        .map(|it| check_mode(it.0, it.1).is_ok());
+    assert_eq!(accepted, [true, false, false, false]);
+}
+
+#[test]
+fn names_come_from_sections_and_variables() {
+    let variables = ["IPFS_KIT_REMOTE_OFF_SITE_ACCESS_KEY_ID", "IPFS_KIT_REMOTE_PINS_TOKEN"];
+    let file = "[cold]\naccess_key_id = [x]\n[Not a name]\nauth=role\n[hot] # a\nauth=role\n[pins]\ntoken=t";
+    let names = s3_names_in(file, variables.into_iter().map(str::to_owned));
+    assert_eq!(Vec::from_iter(names), ["cold", "hot", "off-site"]);
 }

@@ -43,9 +43,3 @@ async fn a_transport_error_names_only_the_origin() {
     assert_eq!(error.fault, RemoteFault::Endpoint);
     assert!(error.reason.starts_with(&url) && !error.reason.contains("hunter2"), "{error}");
 }
-
-#[tokio::test(start_paused = true)]
-async fn the_deadline_grows_with_the_size() {
-    let error = within::<()>(deadline(32 << 20), std::future::pending()).await.unwrap_err();
-    assert_eq!(error, endpoint_error("the request timed out after 158 s"));
-}

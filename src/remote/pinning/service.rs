@@ -1,9 +1,8 @@
 //! The HTTP requests to a pinning service, their limits and their errors.
 
-use std::time::Duration;
-
+use ipfs_kit_adapters::http_client::RetryPolicy;
 use ipfs_kit_core::remote::{RemoteError, RemoteFault};
-use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
+use reqwest::{Client, Method, Response, StatusCode, Url};
 use serde::de::DeserializeOwned;
 
 use super::objects::{Failure, NewPin, PinResults, PinStatus};
@@ -15,8 +14,6 @@ const RESULTS_MAX: usize = 1000;
 pub(super) const BODY_BYTES_MAX: usize = 8 << 20;
 const FAILURE_BYTES_MAX: usize = 16 << 10;
 const ID_BYTES_MAX: usize = 512;
-/// For a whole request, so that a response that trickles in ends too.
-const TIMEOUT: Duration = Duration::from_secs(120);
 /// Without this filter, a service lists only what is pinned.
 const ALL_STATUSES: &str = "queued,pinning,pinned,failed";
 /// Responses to a new pin that concern its content or the account's quota, and not the endpoint.
@@ -32,6 +29,7 @@ const REFUSALS: [StatusCode; 6] = [
 /// An endpoint and its token. It has no `Debug`, which would print the token.
 pub(super) struct Service {
     client: Client,
+    policy: RetryPolicy,
     /// The URL of `/pins`.
     pins: Url,
     token: String,
@@ -47,7 +45,12 @@ impl Service {
         let pins = Url::parse(&format!("{}/pins", url.trim_end_matches('/'))).map_err(|error| {
             RemoteError::new(RemoteFault::Endpoint, format!("the URL is not valid: {error}"))
         })?;
-        Ok(Self { client: http::client(url)?, pins, token: token.to_owned() })
+        Ok(Self {
+            client: http::client(url)?,
+            policy: RetryPolicy::default(),
+            pins,
+            token: token.to_owned(),
+        })
     }
 
     /// One page of the requests in every status. `cids` is separated by commas.
@@ -64,7 +67,7 @@ impl Service {
             .append_pair("status", ALL_STATUSES)
             .append_pair("limit", &RESULTS_MAX.to_string())
             .extend_pairs(before.map(|before| ("before", before)));
-        let response = self.send(self.client.get(url)).await?;
+        let response = self.fetch(Method::GET, url).await?;
         let page: PinResults = self.parse(response).await?;
         let results = page.results.as_deref().unwrap_or_default();
         if results.len() > RESULTS_MAX {
@@ -76,9 +79,14 @@ impl Service {
     }
 
     pub(super) async fn add(&self, pin: &NewPin<'_>) -> Result<PinStatus, RemoteError> {
-        let response = self.send(self.client.post(self.pins.clone()).json(pin)).await?;
+        let request = self.client.post(self.pins.clone()).bearer_auth(&self.token).json(pin);
+        // Only once, because a repetition could make a second request.
+        let response = self.policy.send(request).await.map_err(http::transport_error)?;
         if REFUSALS.contains(&response.status()) {
             let error = self.failure(response).await;
+            if error.reason.contains("DUPLICATE_OBJECT") {
+                return Err(super::taken(&pin.cid, pin.name));
+            }
             return Err(RemoteError { fault: RemoteFault::Refused, ..error });
         }
         let added: PinStatus = self.parse(response).await?;
@@ -92,7 +100,7 @@ impl Service {
         url.path_segments_mut()
             .map_err(|()| RemoteError::new(RemoteFault::Endpoint, "the URL is not for HTTP"))?
             .push(id);
-        let response = self.send(self.client.delete(url)).await?;
+        let response = self.fetch(Method::DELETE, url).await?;
         if response.status().is_success() || response.status() == StatusCode::NOT_FOUND {
             return Ok(());
         }
@@ -109,9 +117,9 @@ impl Service {
         text.replace(self.token.as_str(), "[token]")
     }
 
-    async fn send(&self, request: RequestBuilder) -> Result<Response, RemoteError> {
-        let request = request.bearer_auth(&self.token).timeout(TIMEOUT);
-        request.send().await.map_err(http::transport_error)
+    async fn fetch(&self, method: Method, url: Url) -> Result<Response, RemoteError> {
+        let request = || self.client.request(method.clone(), url.clone()).bearer_auth(&self.token);
+        self.policy.fetch(request).await.map_err(http::transport_error)
     }
 
     /// Accepts any status of success: ipfs-cluster answers a new pin with 200 instead of 202.

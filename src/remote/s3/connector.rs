@@ -6,23 +6,41 @@ use std::fmt;
 use async_trait::async_trait;
 use futures_util::stream;
 use http_body_util::BodyExt;
+use ipfs_kit_actors::shared::Shared;
+use ipfs_kit_adapters::http_client::{Download, RequestError, Retries, RetryPolicy};
+use ipfs_kit_client::left_out::LeftOut;
 use ipfs_kit_core::remote::{RemoteError, RemoteFault};
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
     HttpResponseBody, HttpService,
 };
-use reqwest::header::RANGE;
-use reqwest::{Body, Client, Method, Request, Response, StatusCode};
+use reqwest::header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderValue, RANGE};
+use reqwest::{Body, Client, Method, Request, RequestBuilder, Response, StatusCode};
 
 use super::keys::Keys;
-use super::responses::{Rejection, check_listing};
-use crate::http::{deadline, endpoint_error, read_body, read_chunk, transport_error, within};
+use super::responses::{Rejection, check_listing, without_odd_keys};
+use crate::http::{endpoint_error, read_body, transport_error};
 
 /// The limit of a body that is not an object. It allows for a listing of 1,000 keys of 1,024 escaped bytes.
 pub(super) const DOCUMENT_BYTES_MAX: usize = 8 << 20;
 const ERROR_BYTES_MAX: usize = 64 << 10;
+pub(super) const NO_LENGTH: &str = "the server sent an object without its length";
 const REGION_HEADER: &str = "x-amz-bucket-region";
+
+/// What responses have shown that `object_store` cannot pass on.
+#[derive(Default)]
+pub(super) struct Observed {
+    /// Requests that were rejected as [`Rejection::is_not_understood`].
+    pub not_understood: u64,
+    pub unlisted: LeftOut,
+}
+
+/// Why an attempt failed.
+struct Failed {
+    error: RemoteError,
+    is_transient: bool,
+}
 
 /// Sends the requests of one bucket.
 #[derive(Clone)]
@@ -32,6 +50,10 @@ pub(super) struct Connector {
     region: String,
     /// Only to keep them out of errors.
     keys: Keys,
+    policy: RetryPolicy,
+    /// Whether the server issues a role's keys, and is not the bucket's.
+    is_issuer: bool,
+    pub observed: Shared<Observed>,
 }
 
 impl fmt::Debug for Connector {
@@ -68,93 +90,30 @@ impl Purpose {
 }
 
 impl Connector {
-    pub fn new(client: Client, region: &str, keys: Keys) -> Self {
-        Self { client, region: region.to_owned(), keys }
+    pub fn new(client: Client, region: &str, keys: Keys, retries: Retries) -> Self {
+        let (region, policy) = (region.to_owned(), RetryPolicy::new(retries));
+        Self { client, region, keys, policy, is_issuer: false, observed: Shared::default() }
     }
 
-    async fn send(&self, request: Request, bytes: usize) -> Result<Response, HttpError> {
-        let sent = within(deadline(bytes as u64), async { Ok(self.client.execute(request).await) });
-        sent.await.map_err(permanent)?.map_err(|error| {
-            let retry = if error.is_timeout() { permanent } else { transient };
-            retry(transport_error(error))
-        })
+    pub fn of_role(client: Client) -> Self {
+        Self { is_issuer: true, ..Self::new(client, "", Keys::default(), Retries::Brief) }
     }
 
-    /// The error for an unsuccessful response. It is `Ok` for those that `object_store` has an error of its own for.
-    async fn reject(&self, response: Response, purpose: &Purpose) -> Result<(), HttpError> {
-        let status = response.status();
-        let region = response.headers().get(REGION_HEADER).cloned();
-        // Without its body, the status still describes the failure.
-        let body = read_body(response, ERROR_BYTES_MAX).await.unwrap_or_default();
-        let region = region.as_ref().and_then(|value| value.to_str().ok());
-        let rejection = Rejection::new(status, &String::from_utf8_lossy(&body), region);
-        match (status.as_u16(), purpose) {
-            (304 | 412, _) | (404, Purpose::Head) => Ok(()),
-            (404, Purpose::Read { .. } | Purpose::Delete) if rejection.is_absent_object() => Ok(()),
-            (416, Purpose::Read { is_range: true }) => Err(permanent(RemoteError::new(
-                RemoteFault::Corrupt,
-                "the object ends before the range",
-            ))),
-            (408 | 429 | 500.., _) => Err(transient(rejection.error(&self.region, &self.keys))),
-            _ => Err(permanent(rejection.error(&self.region, &self.keys))),
-        }
-    }
-
-    /// The body of a successful response that is not an object.
-    async fn document(
-        &self,
-        response: Response,
-        purpose: &Purpose,
-    ) -> Result<HttpResponseBody, HttpError> {
-        let status = response.status();
-        let body = read_body(response, DOCUMENT_BYTES_MAX).await.map_err(permanent)?;
-        let text = String::from_utf8_lossy(&body).into_owned();
-        // A slow operation sends its status before it can fail.
-        if text.contains("<Error>") {
-            let rejection = Rejection::new(status, &text, None);
-            return Err(transient(rejection.error(&self.region, &self.keys)));
-        }
-        if let Purpose::List { token } = purpose {
-            check_listing(&text, token.as_deref()).map_err(permanent)?;
-        }
-        Ok(body.into())
-    }
-}
-
-/// The body of an object, as a stream that ends at its declared length.
-fn object(response: Response, is_range: bool) -> Result<HttpResponseBody, HttpError> {
-    if is_range && response.status() != StatusCode::PARTIAL_CONTENT {
-        return Err(permanent(endpoint_error("the server ignores the Range header")));
-    }
-    if response.content_length().is_none() {
-        return Err(permanent(endpoint_error("the server sent an object without its length")));
-    }
-    let chunks = stream::try_unfold(response, |mut response| async move {
-        let chunk = read_chunk(&mut response).await?;
-        Ok::<_, RemoteError>(chunk.map(|chunk| (chunk, response)))
-    });
-    let interrupted = |error: reqwest::Error| HttpError::new(HttpErrorKind::Interrupted, error);
-    Ok(HttpResponseBody::new(Body::wrap_stream(chunks).map_err(interrupted)))
-}
-
-/// An error that `object_store` retries.
-fn transient(error: RemoteError) -> HttpError {
-    HttpError::new(HttpErrorKind::Request, error)
-}
-
-/// An error that `object_store` does not retry.
-fn permanent(error: RemoteError) -> HttpError {
-    HttpError::new(HttpErrorKind::Unknown, error)
-}
-
-#[async_trait]
-impl HttpService for Connector {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let bytes = request.body().content_length();
+    async fn send(&self, request: HttpRequest) -> Result<(Purpose, Response), Failed> {
         let request = Request::try_from(request.map(Body::wrap))
             .map_err(|error| permanent(transport_error(error)))?;
-        let purpose = Purpose::of(&request);
-        let response = self.send(request, bytes).await?;
+        let purpose = if self.is_issuer { Purpose::Write } else { Purpose::of(&request) };
+        let sent = self.policy.send(RequestBuilder::from_parts(self.client.clone(), request)).await;
+        Ok((purpose, sent.map_err(interrupted)?))
+    }
+
+    async fn attempt(&self, mut request: HttpRequest) -> Result<HttpResponse, Failed> {
+        let (purpose, mut response) = self.send(request.clone()).await?;
+        if matches!(purpose, Purpose::Read { .. }) && is_decompressed(&response) {
+            // Not at first, because other servers would then compress what was stored uncompressed.
+            request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
+            response = self.send(request).await?.1;
+        }
         let (status, headers) = (response.status(), response.headers().clone());
         let body = if !status.is_success() {
             self.reject(response, &purpose).await?;
@@ -168,6 +127,111 @@ impl HttpService for Connector {
         *response.status_mut() = status;
         *response.headers_mut() = headers;
         Ok(response)
+    }
+
+    /// The error for an unsuccessful response. It is `Ok` for those that `object_store` has an error of its own for.
+    async fn reject(&self, response: Response, purpose: &Purpose) -> Result<(), Failed> {
+        let status = response.status();
+        let region = response.headers().get(REGION_HEADER).cloned();
+        // Without its body, the status still describes the failure.
+        let body = read_body(response, ERROR_BYTES_MAX).await.unwrap_or_default();
+        let region = region.as_ref().and_then(|value| value.to_str().ok());
+        let rejection = Rejection::new(status, &String::from_utf8_lossy(&body), region);
+        match (status.as_u16(), purpose) {
+            (304 | 412, _) | (404, Purpose::Head) => Ok(()),
+            (404, Purpose::Read { .. } | Purpose::Delete) if rejection.is_absent_object() => Ok(()),
+            (416, Purpose::Read { is_range: true }) => Err(permanent(RemoteError::new(
+                RemoteFault::Corrupt,
+                "the object ends before the range",
+            ))),
+            _ => {
+                self.observed
+                    .write(|it| it.not_understood += u64::from(rejection.is_not_understood()));
+                Err(Failed {
+                    error: rejection.error(&self.region, &self.keys),
+                    is_transient: rejection.is_transient(),
+                })
+            }
+        }
+    }
+
+    /// The body of a successful response that is not an object.
+    async fn document(
+        &self,
+        response: Response,
+        purpose: &Purpose,
+    ) -> Result<HttpResponseBody, Failed> {
+        let status = response.status();
+        let body = Download::new(response).whole(DOCUMENT_BYTES_MAX).await.map_err(interrupted)?;
+        let text = String::from_utf8_lossy(&body).into_owned();
+        // A slow operation sends its status before it can fail.
+        if text.contains("<Error>") {
+            let rejection = Rejection::new(status, &text, None);
+            return Err(Failed {
+                error: rejection.error(&self.region, &self.keys),
+                is_transient: true,
+            });
+        }
+        if let Purpose::List { token } = purpose {
+            check_listing(&text, token.as_deref()).map_err(permanent)?;
+            return Ok(self.observed.write(|it| without_odd_keys(&text, &mut it.unlisted)).into());
+        }
+        Ok(body.into())
+    }
+}
+
+/// GCS and R2 decompress an object that was stored with `Content-Encoding: gzip`, unless the client accepts that.
+fn is_decompressed(response: &Response) -> bool {
+    let stored = response.headers().get("x-goog-stored-content-encoding");
+    response.status() == StatusCode::OK
+        && !response.headers().contains_key(CONTENT_ENCODING)
+        && (response.content_length().is_none() || stored.is_some_and(|it| it == "gzip"))
+}
+
+/// The body of an object, as a stream that ends at its declared length.
+fn object(response: Response, is_range: bool) -> Result<HttpResponseBody, Failed> {
+    if response.content_length().is_none() {
+        return Err(permanent(endpoint_error(NO_LENGTH)));
+    }
+    if is_range && response.status() != StatusCode::PARTIAL_CONTENT {
+        return Err(permanent(endpoint_error("the server ignores the Range header")));
+    }
+    let chunks = stream::try_unfold(Download::new(response), |mut response| async move {
+        let chunk = response.chunk().await.map_err(transport_error)?;
+        Ok::<_, RemoteError>(chunk.map(|chunk| (chunk, response)))
+    });
+    let interrupted = |error: reqwest::Error| HttpError::new(HttpErrorKind::Interrupted, error);
+    Ok(HttpResponseBody::new(Body::wrap_stream(chunks).map_err(interrupted)))
+}
+
+fn interrupted(error: RequestError) -> Failed {
+    Failed {
+        is_transient: !matches!(error, RequestError::TooLarge(_)),
+        error: transport_error(error),
+    }
+}
+
+fn permanent(error: RemoteError) -> Failed {
+    Failed { error, is_transient: false }
+}
+
+#[async_trait]
+impl HttpService for Connector {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let attempts = self.policy.retry(
+            || self.attempt(request.clone()),
+            |it| it.as_ref().is_err_and(|it| it.is_transient),
+        );
+        attempts.await.map_err(|Failed { mut error, .. }| {
+            if self.is_issuer {
+                error = RemoteError::new(
+                    RemoteFault::Credentials,
+                    format!("cannot get the role's keys: {error}"),
+                );
+            }
+            // `object_store` does not retry this kind.
+            HttpError::new(HttpErrorKind::Unknown, error)
+        })
     }
 }
 

@@ -1,6 +1,10 @@
 //! Reads S3's XML responses: what an error means, and whether a listing is complete.
 
+use ipfs_kit_adapters::http_client::is_transient;
+use ipfs_kit_client::left_out::LeftOut;
 use ipfs_kit_core::remote::{RemoteError, RemoteFault};
+use object_store::path::Path;
+use quick_xml::escape::unescape;
 use reqwest::StatusCode;
 
 use super::keys::Keys;
@@ -31,6 +35,22 @@ impl Rejection {
     /// A 404 may also be for the bucket, or from a server of another kind.
     pub fn is_absent_object(&self) -> bool {
         self.code == "NoSuchKey"
+    }
+
+    /// The codes are those of a body that stalled or was changed on its way.
+    pub fn is_transient(&self) -> bool {
+        is_transient(self.status)
+            || matches!(
+                &*self.code,
+                "RequestTimeout" | "IncompleteBody" | "BadDigest" | "XAmzContentSHA256Mismatch"
+            )
+    }
+
+    /// Whether the server may not know a header. Servers have no common code for that.
+    pub fn is_not_understood(&self) -> bool {
+        matches!(self.status.as_u16(), 400 | 501)
+            && !self.is_transient()
+            && self.fault("").is_none()
     }
 
     /// The error of a request that was signed for `region` with `keys`. Its fault is never one of damage.
@@ -102,20 +122,48 @@ pub(super) fn check_listing(body: &str, token: Option<&str>) -> Result<(), Remot
     }
 }
 
+/// A listing without the entries that are not paths. `object_store` would refuse the whole page, or change their keys.
+pub(super) fn without_odd_keys(listing: &str, unlisted: &mut LeftOut) -> String {
+    let is_path = |key: &str| !key.starts_with('/') && Path::parse(key).is_ok();
+    let objects = retain(listing, "Contents", |entry| {
+        let key = untrimmed(entry, "Key").unwrap_or_default();
+        let reason = match is_path(&key) {
+            false => "the key has an empty component, . or .. as one, or a control character",
+            true if key.ends_with('/') && element(entry, "Size").is_some_and(|it| it != "0") => {
+                "a folder marker cannot have content"
+            }
+            true => return true,
+        };
+        unlisted.push(&key.escape_debug().to_string(), reason);
+        false
+    });
+    retain(&objects, "CommonPrefixes", |entry| {
+        untrimmed(entry, "Prefix").is_none_or(|it| is_path(&it))
+    })
+}
+
+/// Keeps only those elements with this name whose content `is_kept`.
+fn retain(xml: &str, name: &str, mut is_kept: impl FnMut(&str) -> bool) -> String {
+    let (start, end) = (format!("<{name}>"), format!("</{name}>"));
+    xml.split_inclusive(&end)
+        .map(|piece| match piece.split_once(&start) {
+            Some((before, content)) if !is_kept(content) => before,
+            _ => piece,
+        })
+        .collect()
+}
+
 /// The text of the first element with this name, which has neither attributes nor children.
-fn element(xml: &str, name: &str) -> Option<String> {
-    const ENTITIES: [(&str, &str); 7] = [
-        ("&lt;", "<"),
-        ("&gt;", ">"),
-        ("&quot;", "\""),
-        ("&#34;", "\""),
-        ("&apos;", "'"),
-        ("&#39;", "'"),
-        ("&amp;", "&"),
-    ];
+fn untrimmed(xml: &str, name: &str) -> Option<String> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     let (text, _) = rest.split_once('<')?;
-    Some(ENTITIES.iter().fold(text.trim().to_owned(), |text, (from, to)| text.replace(from, to)))
+    // XML has no entity for NUL, but S3 writes one.
+    let text = text.replace("&#x0;", "\0").replace("&#0;", "\0");
+    Some(unescape(&text).map_or_else(|_| text.clone(), Into::into))
+}
+
+fn element(xml: &str, name: &str) -> Option<String> {
+    Some(untrimmed(xml, name)?.trim().to_owned())
 }
 
 /// The first words of a text from the server, without credentials and signatures.

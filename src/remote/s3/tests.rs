@@ -12,6 +12,7 @@ use super::*;
 
 mod errors;
 mod objects;
+mod options;
 
 const ID: &str = "GK0123456789abcdef01234567";
 const SECRET: &str = "hunter2";
@@ -68,7 +69,7 @@ impl Server {
             prefix: "cold-0000000000000000".to_owned(),
             policy: RemotePolicy::of(RemoteKind::S3),
         };
-        S3::new(&remote, &credentials()).unwrap().unwrap()
+        S3::new(&remote, &super::options(&credentials()).unwrap().unwrap()).unwrap()
     }
 
     fn requests(&self) -> Vec<Received> {
@@ -105,24 +106,8 @@ fn listing(keys: &[String], next: Option<&str>) -> String {
 }
 
 #[test]
-fn aws_variables_are_used_only_without_other_keys() {
-    let id_of = |pairs: &[(&str, &str)], has_variables: bool| {
-        let variable = |name: &str| has_variables.then(|| name.to_owned());
-        let found = Keys::find(&Credentials::of(pairs), variable);
-        found.map(|keys| keys.map(|keys| keys.id)).map_err(|error| error.fault)
-    };
-    let (id, secret) = (("access_key_id", "a"), ("secret_access_key", "b"));
-    assert_eq!(id_of(&[], false), Ok(None));
-    assert_eq!(id_of(&[], true), Ok(Some("AWS_ACCESS_KEY_ID".to_owned())));
-    assert_eq!(id_of(&[id, secret], true), Ok(Some("a".to_owned())));
-    for pairs in [&[id][..], &[secret], &[id, secret, ("session_token", "a\nb")]] {
-        assert_eq!(id_of(pairs, true), Err(RemoteFault::Credentials));
-    }
-}
-
-#[test]
 fn a_bucket_is_in_the_path_except_on_aws() {
-    let url = |bucket, endpoint| store::bucket_url(bucket, endpoint, "eu-west-1");
+    let url = |bucket, endpoint| store::bucket_url(bucket, endpoint, "eu-west-1", None);
     assert_eq!(url("b", Some("http://host:9/s3/")).unwrap(), "http://host:9/s3/b");
     assert_eq!(url("b", None).unwrap(), "https://b.s3.eu-west-1.amazonaws.com");
     assert_eq!(url("b.c", None).unwrap(), "https://s3.eu-west-1.amazonaws.com/b.c");
@@ -130,5 +115,5 @@ fn a_bucket_is_in_the_path_except_on_aws() {
         assert!(url("b", Some(endpoint)).is_err(), "{endpoint}");
     }
     assert!(url("..", None).is_err());
-    assert!(store::bucket_url("b", None, "host/").is_err());
+    assert!(store::bucket_url("b", None, "host/", None).is_err());
 }

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 
 use bytes::Bytes;
+use ipfs_kit_adapters::http_client::{Download, RetryPolicy};
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::remote::{RemoteError, RemoteFault, TEXT_BYTES_MAX};
 use reqwest::header::{ACCEPT, CONTENT_RANGE, CONTENT_TYPE, RANGE, TRANSFER_ENCODING};
-use reqwest::{Client, StatusCode, Url, Version};
+use reqwest::{Client, RequestBuilder, StatusCode, Url, Version};
 
 use super::receipt::Response;
 use super::ucan::Request;
@@ -22,7 +22,6 @@ const CAR_TYPE: &str = "application/vnd.ipld.car";
 /// Bytes of an agent message. A response repeats the invocation and its proofs.
 const MESSAGE_BYTES_MAX: usize = 4 << 20;
 const ERROR_BYTES_MAX: usize = 4 << 10;
-const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(500)];
 /// Origins to which connections are kept.
 const CLIENTS_MAX: usize = 32;
 
@@ -31,7 +30,7 @@ pub(super) struct Transport {
     /// Without a slash at the end.
     service_url: String,
     /// By origin.
-    clients: Mutex<BTreeMap<String, Client>>,
+    clients: Mutex<BTreeMap<String, (Client, RetryPolicy)>>,
 }
 
 impl Transport {
@@ -40,7 +39,7 @@ impl Transport {
         Self { service_url, clients: Mutex::default() }
     }
 
-    fn client(&self, url: &str) -> Result<Client, RemoteError> {
+    fn client(&self, url: &str) -> Result<(Client, RetryPolicy), RemoteError> {
         let url = Url::parse(url).map_err(|_| endpoint_error("the URL is not valid"))?;
         let origin = url.origin().ascii_serialization();
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
@@ -50,7 +49,7 @@ impl Transport {
         if clients.len() == CLIENTS_MAX {
             clients.clear();
         }
-        let client = http::client(&origin)?;
+        let client = (http::client(&origin)?, RetryPolicy::default());
         clients.insert(origin, client.clone());
         Ok(client)
     }
@@ -73,30 +72,41 @@ impl Transport {
         ))
     }
 
+    /// Sends a request to the server of a URL, and reads its response.
+    async fn exchange<T, F: Future<Output = Result<T, RemoteError>>>(
+        &self,
+        url: &str,
+        request: impl Fn(&Client) -> RequestBuilder,
+        read: impl Fn(reqwest::Response) -> F,
+    ) -> Result<T, RemoteError> {
+        let (client, policy) = self.client(url)?;
+        let attempt = || async {
+            read(policy.send(request(&client)).await.map_err(http::transport_error)?).await
+        };
+        let is_transient = |error: &RemoteError| {
+            matches!(error.fault, RemoteFault::Endpoint | RemoteFault::Throttled)
+        };
+        policy.retry(attempt, |result| result.as_ref().is_err_and(is_transient)).await
+    }
+
     pub(super) async fn send(&self, request: &Request) -> Result<Response, RemoteError> {
-        let client = self.client(&self.service_url)?;
-        let body = retried(MESSAGE_BYTES_MAX as u64, || {
-            let post = client.post(self.service_url.as_str()).body(request.body.clone());
-            let post = post.header(CONTENT_TYPE, CAR_TYPE).header(ACCEPT, CAR_TYPE);
-            async move { read_message(post.send().await.map_err(http::transport_error)?).await }
-        });
-        Response::read(&body.await?, request.task)
+        let post = |client: &Client| {
+            let post = client.post(&self.service_url).body(request.body.clone());
+            post.header(CONTENT_TYPE, CAR_TYPE).header(ACCEPT, CAR_TYPE)
+        };
+        Response::read(&self.exchange(&self.service_url, post, read_message).await?, request.task)
     }
 
     /// `None` while the task has no receipt.
     pub(super) async fn receipt(&self, task: Cid) -> Result<Option<Response>, RemoteError> {
         let url = format!("{}/receipt/{task}", self.service_url);
-        let client = self.client(&url)?;
-        let body = retried(0, || {
-            let get = client.get(url.as_str());
-            async move {
-                let response = get.send().await.map_err(http::transport_error)?;
-                if response.status() == StatusCode::NOT_FOUND {
-                    return Ok(None);
-                }
-                read_message(response).await.map(Some)
+        let read = |response: reqwest::Response| async move {
+            if response.status() == StatusCode::NOT_FOUND {
+                return Ok(None);
             }
-        });
+            read_message(response).await.map(Some)
+        };
+        let body = self.exchange(&url, |client| client.get(&url), read);
         body.await?.map(|body| Response::read(&body, task)).transpose()
     }
 
@@ -107,53 +117,25 @@ impl Transport {
         bytes: Bytes,
     ) -> Result<(), RemoteError> {
         self.check_scheme(url)?;
-        let client = self.client(url)?;
-        retried(bytes.len() as u64, || {
-            let mut put = client.put(url).body(bytes.clone());
-            for (name, value) in headers {
-                put = put.header(name.as_str(), value.as_str());
+        let put = |client: &Client| {
+            headers.iter().fold(client.put(url).body(bytes.clone()), |put, (name, value)| {
+                put.header(name, value)
+            })
+        };
+        let check = |response: reqwest::Response| async move {
+            match response.status() {
+                status if status.is_success() => Ok(()),
+                status => Err(http::status_error(status, "a storage node refused a blob")),
             }
-            async move {
-                let status = put.send().await.map_err(http::transport_error)?.status();
-                if !status.is_success() {
-                    return Err(http::status_error(status, "a storage node refused a blob"));
-                }
-                Ok(())
-            }
-        })
-        .await
+        };
+        self.exchange(url, put, check).await
     }
 
     pub(super) async fn get(&self, url: &str, range: Range<u64>) -> Result<Bytes, RemoteError> {
-        let client = self.client(url)?;
         let header = format!("bytes={}-{}", range.start, range.end.saturating_sub(1));
-        // A node that ignores the range also sends all bytes before it.
-        retried(range.end, || {
-            let (get, range) = (client.get(url).header(RANGE, header.as_str()), range.clone());
-            async move { read_range(get.send().await.map_err(http::transport_error)?, range).await }
-        })
-        .await
+        let get = |client: &Client| client.get(url).header(RANGE, &header);
+        self.exchange(url, get, |response| read_range(response, range.clone())).await
     }
-}
-
-/// All attempts share the deadline of a transfer of `bytes`.
-async fn retried<T, F>(bytes: u64, attempt: impl Fn() -> F) -> Result<T, RemoteError>
-where
-    F: Future<Output = Result<T, RemoteError>>,
-{
-    let attempts = async move {
-        for pause in RETRY_PAUSES {
-            match attempt().await {
-                Err(RemoteError {
-                    fault: RemoteFault::Endpoint | RemoteFault::Throttled, ..
-                }) => {}
-                result => return result,
-            }
-            tokio::time::sleep(pause).await;
-        }
-        attempt().await
-    };
-    http::within(http::deadline(bytes), attempts).await
 }
 
 async fn read_message(response: reqwest::Response) -> Result<Bytes, RemoteError> {
@@ -194,10 +176,7 @@ fn bytes_before(response: &reqwest::Response, range: &Range<u64>) -> Result<u64,
 }
 
 /// Keeps only the bytes of `range`, and stops reading after them.
-async fn read_range(
-    mut response: reqwest::Response,
-    range: Range<u64>,
-) -> Result<Bytes, RemoteError> {
+async fn read_range(response: reqwest::Response, range: Range<u64>) -> Result<Bytes, RemoteError> {
     let mut skip = bytes_before(&response, &range)?;
     // Without framing, the end of the body cannot be told from a lost connection.
     let is_framed = response.content_length().is_some()
@@ -205,9 +184,9 @@ async fn read_range(
         || response.version() == Version::HTTP_2;
     let is_whole_blob = is_framed && response.status() == StatusCode::OK;
     let len = range.end.saturating_sub(range.start) as usize;
-    let mut bytes = Vec::with_capacity(len);
+    let (mut bytes, mut download) = (Vec::with_capacity(len), Download::new(response));
     while bytes.len() < len {
-        let Some(chunk) = http::read_chunk(&mut response).await? else {
+        let Some(chunk) = download.chunk().await.map_err(http::transport_error)? else {
             return Err(if is_whole_blob {
                 too_short()
             } else {

@@ -63,3 +63,12 @@ fn origins_are_dropped_before_a_pin_is_lost() {
     assert_eq!(json!(request.unwrap().metadata), json!(metadata));
     assert_eq!(left_out.iter().map(|item| item.lost).collect::<Vec<_>>(), [false]);
 }
+
+#[test]
+fn an_export_is_read_as_windows_saves_it() {
+    let (file, text) = (tempfile::NamedTempFile::new().unwrap(), format!("\u{feff}{LINE}\r\n"));
+    for bytes in [text.encode_utf16().flat_map(u16::to_le_bytes).collect(), text.into_bytes()] {
+        std::fs::write(&file, bytes).unwrap();
+        assert_eq!(read(file.path()).unwrap().len(), 1);
+    }
+}

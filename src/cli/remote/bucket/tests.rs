@@ -7,7 +7,7 @@ use super::*;
 
 /// A bucket at `url` that has these objects, by their full keys.
 pub(in crate::remote) async fn bucket_with(url: &str, objects: &[(&str, &str)]) -> Bucket {
-    let store = Arc::new(InMemory::new());
+    let store = s3::Store::of(std::sync::Arc::new(InMemory::new()));
     let bucket = Bucket { store, location: Location::parse(url).unwrap() };
     for (key, content) in objects {
         put(&bucket, key, content.as_bytes()).await;
@@ -17,7 +17,7 @@ pub(in crate::remote) async fn bucket_with(url: &str, objects: &[(&str, &str)]) 
 
 /// Creates or replaces an object.
 pub(in crate::remote) async fn put(bucket: &Bucket, key: &str, content: &[u8]) {
-    bucket.store.put(&Path::parse(key).unwrap(), content.to_vec().into()).await.unwrap();
+    bucket.store.objects.put(&Path::parse(key).unwrap(), content.to_vec().into()).await.unwrap();
 }
 
 #[test]
@@ -41,12 +41,4 @@ fn ranges_cover_the_size() {
     assert_eq!(ranges(0, 4).count(), 0);
     assert_eq!(Vec::from_iter(ranges(8, 4)), [0..4, 4..8]);
     assert_eq!(Vec::from_iter(ranges(9, 4)), [0..4, 4..8, 8..9]);
-}
-
-#[test]
-fn names_come_from_sections_and_variables() {
-    let variables = ["IPFS_KIT_REMOTE_OFF_SITE_ACCESS_KEY_ID", "IPFS_KIT_REMOTE_PINS_TOKEN"];
-    let file = "[cold]\naccess_key_id = [x]\n[Not a name]\n";
-    let names = names_in(file, variables.into_iter().map(str::to_owned));
-    assert_eq!(Vec::from_iter(names), ["cold", "off-site"]);
 }

@@ -2,11 +2,12 @@
 
 use std::borrow::Cow;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_core::error_code::Code;
-use object_store::{Attribute, Attributes, MultipartUpload};
+use object_store::{Attribute, Attributes, MultipartUpload, ObjectStore};
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 use tokio::task::{JoinSet, block_in_place};
@@ -60,7 +61,9 @@ impl<'a> Uploader<'a> {
         read: impl Fn(Range<u64>) -> F,
     ) -> Result<Outcome, CliError> {
         let (key, cid) = (&file.key, file.cid.to_string());
-        if let Some(found) = self.bucket.head(key).await? {
+        if let Some(found) =
+            self.bucket.head(key).await.map_err(|it| self.bucket.error("inspect", key, &it))?
+        {
             let has_cid = found.attributes.get(&CID_ATTRIBUTE).is_some_and(|it| **it == *cid);
             if has_cid && found.meta.size == file.size_bytes {
                 return Ok(Outcome::Unchanged);
@@ -71,19 +74,27 @@ impl<'a> Uploader<'a> {
                     .hint("export to another prefix, or pass --overwrite to replace it"));
             }
         }
-        let attributes = Attributes::from_iter([(CID_ATTRIBUTE, cid)]);
-        if file.size_bytes > PART_BYTES {
-            self.upload_parts(file, attributes, read).await?;
-        } else {
+        let media_type = mime_guess::from_path(key.as_ref() as &str)
+            .first_raw()
+            .unwrap_or("application/octet-stream");
+        let (cid, read) = (&cid, &read);
+        let write = |store: Arc<dyn ObjectStore>, mut attributes: Attributes| async move {
+            attributes.insert(CID_ATTRIBUTE, cid.clone().into());
+            attributes.insert(Attribute::ContentType, media_type.into());
+            if file.size_bytes > PART_BYTES {
+                return self.upload_parts(&*store, file, attributes, read).await;
+            }
             let bytes = read(0..file.size_bytes).await?;
-            let written = self.bucket.store.put_opts(key, bytes.into(), attributes.into()).await;
-            written.map_err(|error| self.bucket.error("write", key, &error))?;
-        }
+            let written = store.put_opts(key, bytes.into(), attributes.into()).await;
+            written.map(drop).map_err(|error| self.bucket.error("write", key, &error))
+        };
+        self.bucket.store.write(write).await?;
         Ok(Outcome::Written)
     }
 
     async fn upload_parts<F: Future<Output = Result<Bytes, CliError>>>(
         &self,
+        store: &dyn ObjectStore,
         file: &File,
         attributes: Attributes,
         read: impl Fn(Range<u64>) -> F,
@@ -95,7 +106,7 @@ impl<'a> Uploader<'a> {
         }
         let failed = |error: object_store::Error| self.bucket.error("write", &file.key, &error);
         let _exclusive = self.multipart.lock().await;
-        let begun = self.bucket.store.put_multipart_opts(&file.key, attributes.into()).await;
+        let begun = store.put_multipart_opts(&file.key, attributes.into()).await;
         let mut guard = AbortOnDrop { upload: begun.map_err(failed)?, url, is_complete: false };
         // Declared after the guard, so that the parts are cancelled before the abort.
         let mut parts = JoinSet::new();

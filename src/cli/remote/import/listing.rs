@@ -1,6 +1,7 @@
 //! The objects below a prefix as a tree, and their files as chunks.
 
 use std::ops::Range;
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -8,10 +9,12 @@ use ipfs_kit_client::left_out::LeftOut;
 use ipfs_kit_client::tarball::DEPTH_MAX;
 use ipfs_kit_content::hash::sha2_256;
 use ipfs_kit_core::error_code::Code;
+use ipfs_kit_core::remote::{RemoteError, RemoteFault};
+use ipfs_kit_remote::s3;
 use object_store::{Attribute, GetOptions, ObjectMeta};
 
 use crate::error::CliError;
-use crate::remote::bucket::{Bucket, ranges};
+use crate::remote::bucket::{Bucket, ranges, remote_error};
 
 /// Bytes of one request. It is a multiple of each profile's block size, so a chunk shares its blocks with its file.
 pub(super) const CHUNK_BYTES: u64 = 4 << 20;
@@ -30,6 +33,8 @@ pub(super) struct Entry {
     /// Whether it is a folder marker.
     pub(super) is_directory: bool,
     version: Version,
+    /// Why the server does not send it, although it sends others.
+    unreadable: OnceLock<Box<RemoteError>>,
 }
 
 /// What changes when an object is replaced.
@@ -44,6 +49,18 @@ impl Entry {
     /// The consecutive chunks of a file; none if it is empty.
     pub(super) fn chunks(&self) -> impl Iterator<Item = Chunk<'_>> {
         ranges(self.size_bytes, CHUNK_BYTES).map(move |range| Chunk { entry: self, range })
+    }
+
+    /// Records an error that concerns only this object, and returns whether it does.
+    fn skips(&self, error: &object_store::Error) -> bool {
+        let error = s3::error(error);
+        // Servers list this character in place of those that XML lacks.
+        let is_misnamed =
+            error.fault == RemoteFault::Missing && self.path.contains(char::REPLACEMENT_CHARACTER);
+        if is_misnamed || s3::is_about_object(&error) {
+            self.unreadable.get_or_init(|| Box::new(error));
+        }
+        self.unreadable.get().is_some()
     }
 
     /// Whether a response is of the listed version. Servers differ in whether they quote an ETag.
@@ -80,24 +97,27 @@ impl Chunk<'_> {
         short_hash(&format!("{import}\0{path}\0{version}\0{size_bytes}\0{start}\0{end}"))
     }
 
-    /// Fails if the object has changed since it was listed.
-    pub(super) async fn download(&self, bucket: &Bucket) -> Result<Bytes, CliError> {
+    /// Fails if the object has changed since it was listed. `None` if it is to be left out.
+    pub(super) async fn download(&self, bucket: &Bucket) -> Result<Option<Bytes>, CliError> {
+        if self.entry.unreadable.get().is_some() {
+            return Ok(None);
+        }
         let key = bucket.location.key(&self.entry.path)?;
         let changed = || {
             let url = bucket.location.url_of(&key);
-            CliError::new(Code::Conflict, format!("{url} is not as it was listed")).hint(
-                "if it has changed, run the command again; a key that begins or ends with / cannot be imported as a file",
-            )
+            CliError::new(Code::Conflict, format!("{url} is not as it was listed"))
+                .hint("if it has changed, run the command again")
         };
         let is_part = self.len_bytes() < self.entry.size_bytes;
         let options = GetOptions::new().with_range(is_part.then(|| self.range.clone()));
-        let response = match bucket.store.get_opts(&key, options).await {
+        let response = match bucket.store.objects.get_opts(&key, options).await {
             Ok(response) if self.entry.matches(&response.meta) => response,
+            Err(error) if self.entry.skips(&error) => return Ok(None),
             Ok(_) | Err(object_store::Error::NotFound { .. }) => return Err(changed()),
             Err(error) => return Err(bucket.error("read", &key, &error)),
         };
         let bytes = response.bytes().await.map_err(|error| bucket.error("read", &key, &error))?;
-        if bytes.len() as u64 == self.len_bytes() { Ok(bytes) } else { Err(changed()) }
+        if bytes.len() as u64 == self.len_bytes() { Ok(Some(bytes)) } else { Err(changed()) }
     }
 }
 
@@ -118,8 +138,11 @@ pub(super) struct Listing {
 impl Listing {
     /// Lists every page. Fails if there is nothing to import.
     pub(super) async fn read(bucket: &Bucket) -> Result<Self, CliError> {
-        let mut listing = Self::default();
-        let mut entries = listing.list(bucket).await?;
+        let mut entries = list(bucket).await?;
+        let mut listing = Self { entries: Vec::new(), left_out: bucket.store.take_unlisted() };
+        for entry in entries.extract_if(.., |it| it.path.split('/').count() > DEPTH_MAX) {
+            listing.left_out.push(&entry.path, "the path has too many components");
+        }
         let empty = entries.iter_mut().filter(|entry| entry.size_bytes == 0);
         stream::iter(empty)
             .map(|entry| detect_marker(bucket, entry))
@@ -129,7 +152,8 @@ impl Listing {
         listing.arrange(entries);
         if listing.entries.is_empty() {
             let url = bucket.location.url();
-            return Err(CliError::new(Code::NotFound, format!("{url} has no objects to import"))
+            let lines = [vec![format!("{url} has no objects to import")], listing.left_out.lines()];
+            return Err(CliError::new(Code::NotFound, lines.concat().join("\n"))
                 .hint("check the URL; PREFIX must be a directory, not an object or the beginning of a name"));
         }
         Ok(listing)
@@ -140,43 +164,25 @@ impl Listing {
         self.entries.iter().fold(0, |sum, entry| sum.saturating_add(entry.size_bytes))
     }
 
-    async fn list(&mut self, bucket: &Bucket) -> Result<Vec<Entry>, CliError> {
-        let prefix = &bucket.location.path;
-        let (mut entries, mut memory_bytes) = (Vec::new(), 0);
-        let mut objects = bucket.store.list(Some(prefix));
-        while let Some(object) =
-            objects.try_next().await.map_err(|error| bucket.error("list", prefix, &error))?
-        {
-            let key: &str = object.location.as_ref();
-            memory_bytes +=
-                size_of::<Entry>() + key.len() + object.e_tag.as_ref().map_or(0, String::len);
-            if memory_bytes > LISTING_BYTES_MAX {
-                let message = format!("the listing exceeds the limit of {LISTING_BYTES_MAX} bytes");
-                return Err(CliError::new(Code::TooLarge, message)
-                    .hint("import the directories below this prefix separately"));
-            }
-            let Some(names) = object.location.prefix_match(prefix) else {
-                let message = format!("the server listed {key}, which is not below the prefix");
-                return Err(CliError::new(Code::Remote, message));
-            };
-            let path = object_store::path::Path::from_iter(names);
-            if path.is_root() {
-                // The marker of the prefix itself.
-                if object.size > 0 {
-                    self.left_out.push(&format!("{key}/"), "a folder marker cannot have content");
-                }
-            } else if path.parts_count() > DEPTH_MAX {
-                self.left_out.push(path.as_ref(), "the path has too many components");
-            } else {
-                let version = match &object.e_tag {
-                    Some(tag) => Version::ETag(tag.trim_matches('"').into()),
-                    None => Version::ModifiedMs(object.last_modified.timestamp_millis()),
-                };
-                let path = String::from(path).into();
-                entries.push(Entry { path, size_bytes: object.size, is_directory: false, version });
-            }
-        }
-        Ok(entries)
+    /// Leaves out the objects that could not be read. Fails unless another one still can be, because the whole account may
+    /// have been refused.
+    pub(super) async fn remove_unreadable(&mut self, bucket: &Bucket) -> Result<(), CliError> {
+        let Some(error) = self.entries.iter().find_map(|it| it.unreadable.get()) else {
+            return Ok(());
+        };
+        let refused =
+            || remote_error(format!("cannot read the objects of {}", bucket.location.url()), error);
+        let other =
+            self.entries.iter().find(|it| it.size_bytes > 0 && it.unreadable.get().is_none());
+        Chunk { entry: other.ok_or_else(refused)?, range: 0..1 }
+            .download(bucket)
+            .await?
+            .ok_or_else(refused)?;
+        self.entries.retain(|entry| {
+            let error = entry.unreadable.get().filter(|_| !entry.is_directory);
+            error.inspect(|it| self.left_out.push(&entry.path, &it.reason)).is_none()
+        });
+        Ok(())
     }
 
     /// Sorts the entries, and leaves out each file that has the path of a directory.
@@ -201,9 +207,52 @@ impl Listing {
     }
 }
 
+async fn list(bucket: &Bucket) -> Result<Vec<Entry>, CliError> {
+    let prefix = &bucket.location.path;
+    let (mut entries, mut memory_bytes) = (Vec::new(), 0);
+    let mut objects = bucket.store.objects.list(Some(prefix));
+    while let Some(object) =
+        objects.try_next().await.map_err(|error| bucket.error("list", prefix, &error))?
+    {
+        let key: &str = object.location.as_ref();
+        memory_bytes +=
+            size_of::<Entry>() + key.len() + object.e_tag.as_ref().map_or(0, String::len);
+        if memory_bytes > LISTING_BYTES_MAX {
+            let message = format!("the listing exceeds the limit of {LISTING_BYTES_MAX} bytes");
+            return Err(CliError::new(Code::TooLarge, message)
+                .hint("import the directories below this prefix separately"));
+        }
+        let Some(names) = object.location.prefix_match(prefix) else {
+            let message = format!("the server listed {key}, which is not below the prefix");
+            return Err(CliError::new(Code::Remote, message));
+        };
+        let path = object_store::path::Path::from_iter(names);
+        // The prefix itself may have a marker.
+        if !path.is_root() {
+            let version = match &object.e_tag {
+                Some(tag) => Version::ETag(tag.trim_matches('"').into()),
+                None => Version::ModifiedMs(object.last_modified.timestamp_millis()),
+            };
+            let path = String::from(path).into();
+            entries.push(Entry {
+                path,
+                size_bytes: object.size,
+                is_directory: false,
+                version,
+                unreadable: OnceLock::new(),
+            });
+        }
+    }
+    Ok(entries)
+}
+
 /// `object_store` drops the slash that ends a marker's key, so only a request tells it from an empty file.
 async fn detect_marker(bucket: &Bucket, entry: &mut Entry) -> Result<(), CliError> {
-    let found = bucket.head(&bucket.location.key(&entry.path)?).await?;
+    let key = bucket.location.key(&entry.path)?;
+    let found = match bucket.head(&key).await {
+        Err(error) if entry.skips(&error) => return Ok(()),
+        found => found.map_err(|error| bucket.error("inspect", &key, &error))?,
+    };
     // Servers that are backed by a file system also respond for the directory itself.
     entry.is_directory = found.is_none_or(|found| {
         let content_type = found.attributes.get(&Attribute::ContentType);

@@ -129,7 +129,8 @@ impl Staging {
         };
         let missing_bytes =
             missing().fold(0, |sum: u64, (_, chunk)| sum.saturating_add(chunk.len_bytes()));
-        let mut done_bytes = listing.bytes() - missing_bytes;
+        let staged_bytes = listing.bytes() - missing_bytes;
+        let mut done_bytes = staged_bytes;
         progress.set(done_bytes);
         let on_bytes = |bytes: u64| {
             done_bytes += bytes;
@@ -144,7 +145,7 @@ impl Staging {
             self.index(&batch).await?;
             self.batches.push(batch);
         }
-        Ok(missing_bytes)
+        Ok(done_bytes - staged_bytes)
     }
 
     /// Pins batches until the channel is closed, and returns their roots.
@@ -202,12 +203,17 @@ async fn fetch<'a>(
     chunks: impl Iterator<Item = (u128, Chunk<'a>)>,
     sender: mpsc::Sender<Downloaded>,
 ) -> Result<(), CliError> {
-    let mut downloads = stream::iter(chunks)
-        .map(|(id, chunk)| async move { chunk.download(bucket).await.map(|bytes| (id, bytes)) })
-        .buffer_unordered(REQUESTS_MAX);
+    let mut downloads =
+        stream::iter(chunks)
+            .map(|(id, chunk)| async move {
+                chunk.download(bucket).await.map(|bytes| Some(id).zip(bytes))
+            })
+            .buffer_unordered(REQUESTS_MAX);
     // The receiver is dropped early only by an error of its own.
     while let Some(downloaded) = downloads.next().await {
-        if sender.send(downloaded?).await.is_err() {
+        if let Some(chunk) = downloaded?
+            && sender.send(chunk).await.is_err()
+        {
             break;
         }
     }

@@ -67,7 +67,7 @@ async fn echoed_credentials_reach_no_error() {
     })
     .await;
     let store = open("bucket", Some(server.url.as_str()), None, &credentials()).unwrap();
-    let failure = store.get(&Path::from("a")).await.unwrap_err();
+    let failure = store.objects.get(&Path::from("a")).await.unwrap_err();
     let requests = server.requests();
     let header = requests[0].headers["authorization"].to_str().unwrap();
     let (_, signature) = header.rsplit_once("Signature=").unwrap();

@@ -57,7 +57,10 @@ async fn each_operation_is_one_plain_request() {
     assert_eq!(requests[0].headers["content-length"], "3000000");
     for request in requests {
         assert_eq!(request.path, "/bucket/a%20b/cold-0000000000000000/packs/1.car");
-        assert_eq!(request.headers["x-amz-content-sha256"], "UNSIGNED-PAYLOAD");
+        assert_eq!(
+            request.headers["x-amz-content-sha256"],
+            hex::encode(ipfs_kit_content::hash::sha2_256(&request.body))
+        );
         assert!(!request.headers.contains_key("transfer-encoding"));
     }
 }

@@ -23,7 +23,7 @@ async fn upload(uploader: &Uploader<'_>, cid: &str, content: &[u8]) -> Result<Ou
 }
 
 async fn stored(bucket: &Bucket) -> Vec<u8> {
-    bucket.store.get(&Path::from("file")).await.unwrap().bytes().await.unwrap().to_vec()
+    bucket.store.objects.get(&Path::from("file")).await.unwrap().bytes().await.unwrap().to_vec()
 }
 
 #[tokio::test(flavor = "multi_thread")]

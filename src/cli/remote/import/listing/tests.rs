@@ -10,7 +10,13 @@ fn tree(listing: &Listing) -> Vec<String> {
 }
 
 fn empty(path: &str, is_directory: bool) -> Entry {
-    Entry { path: path.into(), size_bytes: 0, is_directory, version: Version::ModifiedMs(0) }
+    Entry {
+        path: path.into(),
+        size_bytes: 0,
+        is_directory,
+        version: Version::ModifiedMs(0),
+        unreadable: OnceLock::new(),
+    }
 }
 
 #[tokio::test]
@@ -68,7 +74,7 @@ async fn chunks_add_up_to_the_object() {
     assert_ne!(chunks[0].id("import"), chunks[1].id("import"));
     let mut downloaded = Vec::new();
     for chunk in chunks {
-        downloaded.extend_from_slice(&chunk.download(&bucket).await.unwrap());
+        downloaded.extend_from_slice(&chunk.download(&bucket).await.unwrap().unwrap());
     }
     assert!(downloaded == content);
 }
