@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::content::fetch::Asked;
+use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
 use tokio::time::Instant;
 
 use crate::content::fetched::{TransferError, Transferred};
@@ -43,6 +44,8 @@ pub struct Missed {
     pub network: Option<Duration>,
     /// Whether a remote that may have it could not be read.
     pub has_remote_failed: bool,
+    /// Whether a peer has sent it, and it is over the limit of a block.
+    pub is_too_large: bool,
 }
 
 impl Missed {
@@ -109,6 +112,9 @@ impl Outside {
             let begun = Instant::now();
             found.extend(self.providers.blocks(rest, |rest| bitswap.blocks(rest)).await);
             missed.network = Some(begun.elapsed().min(bitswap.timeout));
+            for (cid, _) in found.extract_if(.., |(_, bytes)| bytes.len() > BLOCK_BYTES_MAX) {
+                missed.is_too_large |= Some(&cid) == cids.first();
+            }
         }
         (found, missed)
     }
@@ -131,7 +137,7 @@ impl Outside {
         }
         let (mut came, gateways) = self.gateways.bring(first, to).await?;
         came += from_remotes;
-        let mut missed = Missed { gateways, network: None, has_remote_failed };
+        let mut missed = Missed { gateways, has_remote_failed, ..Missed::default() };
         let has_failed = self.gateways.is_empty() || gateways.total() > 0;
         if let Some(bitswap) = self.bitswap.as_ref().filter(|_| has_failed) {
             // From the root, because one session for all that is missing is much faster than one for each block.

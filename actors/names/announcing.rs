@@ -14,7 +14,9 @@ use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::swarm::Swarm;
 use ipfs_kit_actors::service::{Runner, Service, ServiceRef};
 use ipfs_kit_actors::shared::Shared;
-use ipfs_kit_core::content::providing::{DEFAULT_INTERVAL_MS, Effect, Input, Providing};
+use ipfs_kit_core::content::providing::{
+    DEFAULT_INTERVAL_MS, Effect, Input, MAX_QUEUED_KEYS, Providing,
+};
 use ipfs_kit_core::error_code::Code;
 use ipfs_kit_core::id::Cid;
 use ipfs_kit_core::limits::PAGE_MAX;
@@ -65,8 +67,8 @@ impl Service for Announcer {
 
 enum Event {
     Listed(Update),
-    /// With a key of the batch, if the public DHT should have got it and did not.
-    Done(Input<u64>, Option<Cid>),
+    /// With a key of the batch, if the public DHT should have got it and did not, and with the keys to announce again.
+    Done(Input<u64>, Option<Cid>, Vec<u64>),
     ReachedPublic,
 }
 
@@ -99,10 +101,10 @@ impl Sweeper<'_> {
                 match effect {
                     Effect::Save(cursor) => next.cursor = cursor,
                     Effect::WakeAt(at_ms) => wake_ms = at_ms,
-                    Effect::Sweep(region) => {
+                    Effect::Sweep(slices) => {
                         let swept = |keys| Input::Swept { keys };
                         running.push(self.provide(
-                            self.roots.within(region),
+                            self.roots.within(slices),
                             swept,
                             Input::SweepFailed,
                         ));
@@ -130,9 +132,9 @@ impl Sweeper<'_> {
                     inputs.extend([Input::Added(update.roots), Input::Added(update.below)]);
                     running.push(self.roots.next().map(Event::Listed).boxed());
                 }
-                Ok(Some(Event::Done(input, lan_only))) => {
+                Ok(Some(Event::Done(input, lan_only, missed))) => {
                     status.record(!matches!(input, Input::SweepFailed | Input::AnnounceFailed));
-                    inputs.push(input);
+                    inputs.extend([input, Input::Added(missed)]);
                     if let Some(key) = lan_only.filter(|_| !awaits_public) {
                         awaits_public = true;
                         running.push(self.reach_public(key).boxed());
@@ -162,15 +164,24 @@ impl Sweeper<'_> {
             let mut keys = keys.await?;
             let denylist = denylist(self.ctx)?;
             keys.retain(|key| !denylist.denies(&key.to_cid()));
-            let Some(first) = keys.first() else { return Ok(Event::Done(done(0), None)) };
-            let is_public = self.swarm.provide_all(keys.iter().map(Cid::to_cid).collect()).await?;
+            let Some(first) = keys.first() else {
+                return Ok(Event::Done(done(0), None, Vec::new()));
+            };
+            let (is_public, missed) =
+                self.swarm.provide_all(keys.iter().map(Cid::to_cid).collect()).await?;
+            if missed.len() > MAX_QUEUED_KEYS {
+                return Err(failure(
+                    Code::Unavailable,
+                    format!("{} keys reached no DHT peer", missed.len()),
+                ));
+            }
             let lan_only = (network == NetworkMode::Public && !is_public).then(|| first.clone());
-            Ok(Event::Done(done(keys.len()), lan_only))
+            Ok(Event::Done(done(keys.len()), lan_only, missed))
         };
         Box::pin(provided.map(|event: Result<Event, Failure>| {
             event.unwrap_or_else(|error| {
                 tracing::warn!(reason = error.message, "pins were not announced; retrying");
-                Event::Done(failed, None)
+                Event::Done(failed, None, Vec::new())
             })
         }))
     }
@@ -194,7 +205,7 @@ impl Sweeper<'_> {
             }
             let listed = self.roots.at(vec![self.swarm.position(&key)]).await;
             if listed.is_ok_and(|keys| keys.is_empty())
-                || matches!(self.swarm.provide_all(vec![key]).await, Ok(true))
+                || matches!(self.swarm.provide_all(vec![key]).await, Ok((true, _)))
             {
                 return Event::ReachedPublic;
             }

@@ -97,6 +97,13 @@ async fn resolve_name(service: &Names, path: &str, nocache: bool) -> Result<Name
 
 /// The newest valid record. The DHT is asked once per TTL, unless this node publishes the name.
 async fn look_up_name(service: &Names, name: Name, nocache: bool) -> Result<Signed, Failure> {
+    if name.is_secp256k1() {
+        return Err(failure(
+            Code::Content,
+            format!("{name} has a secp256k1 key, which is not supported"),
+        )
+        .hint("its owner can publish with an Ed25519, RSA or ECDSA P-256 key"));
+    }
     let key = name.to_string();
     let keystore = service.ctx.naming.keystore.as_ref();
     let own = keystore.and_then(|it| it.published(&name)).map(|it| it.encoded);

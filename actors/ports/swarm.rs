@@ -46,7 +46,8 @@ pub trait Swarm: Send + Sync {
     /// Announces a block; an error if no peer got that.
     fn provide(&self, cid: Cid) -> Answer<'_, Announced>;
     /// Announces many blocks with few lookups; an error if no peer got any. Returns whether the public DHT got some.
-    fn provide_all(&self, cids: Vec<Cid>) -> Answer<'_, bool>;
+    /// Also returns the positions of the keys that were not delivered.
+    fn provide_all(&self, cids: Vec<Cid>) -> Answer<'_, (bool, Vec<u64>)>;
     /// Where a block lies in the DHT's key space.
     fn position(&self, cid: &Cid) -> u64;
     /// The best valid IPNS record that the DHT and the routers yield in time; an error if there is none and nobody to ask.

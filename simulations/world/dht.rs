@@ -78,10 +78,10 @@ impl Swarm for SimDht {
         })))
     }
 
-    fn provide_all(&self, cids: Vec<Cid>) -> Answer<'_, bool> {
+    fn provide_all(&self, cids: Vec<Cid>) -> Answer<'_, (bool, Vec<u64>)> {
         self.query(|dht| {
             dht.provided.extend(cids);
-            true
+            (true, Vec::new())
         })
     }
 

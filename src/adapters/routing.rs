@@ -46,6 +46,8 @@ pub struct Routers {
     private: Client,
     /// Whether any router answered the swarm's latest lookups, newest first. Its port can't report a failure.
     outcomes: Shared<VecDeque<(Cid, bool)>>,
+    /// The providers that routers on private addresses have named, newest first.
+    named_privately: Shared<VecDeque<PeerAddr>>,
 }
 
 impl Routers {
@@ -72,6 +74,7 @@ impl Routers {
             public: for_providers(Scope::Public)?,
             private: for_providers(Scope::Private)?,
             outcomes: Shared::default(),
+            named_privately: Shared::default(),
         }))
     }
 
@@ -101,6 +104,10 @@ impl Routers {
 }
 
 impl Router for Routers {
+    fn is_private(&self, provider: &PeerAddr) -> bool {
+        self.named_privately.read(|all| all.contains(provider))
+    }
+
     fn find_providers(&self, cid: Cid) -> BoxFuture<'static, Vec<PeerAddr>> {
         let routers = self.clone();
         Box::pin(async move {
@@ -112,7 +119,15 @@ impl Router for Routers {
                 match timeout_at(deadline, arriving.next()).await {
                     Ok(Some(Ok(named))) => {
                         deadline = deadline.min(Instant::now() + GRACE);
-                        found.push(addresses::peer(&named.record, named.scope));
+                        let peer = addresses::peer(&named.record, named.scope);
+                        if named.scope == Scope::Private {
+                            routers.named_privately.write(|all| {
+                                all.retain(|it| *it != peer);
+                                all.truncate(OUTCOMES_MAX - 1);
+                                all.push_front(peer.clone());
+                            });
+                        }
+                        found.push(peer);
                     }
                     Ok(Some(Err(_))) => working = working.saturating_sub(1),
                     Ok(None) => break working > 0 || !found.is_empty(),

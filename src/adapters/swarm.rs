@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use data_encoding::BASE64;
-use futures_util::future::join;
+use futures_util::future::{join, join_all};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use ipfs_kit_actors::api::Failure;
 use ipfs_kit_actors::ports::swarm::{Answer, NameLookup, Session, Swarm};
@@ -95,7 +95,7 @@ fn connected(info: PeerInfo) -> SwarmPeer {
 
 fn no_dht_peer(what: &str) -> Failure {
     Failure::new(Code::Unavailable, format!("{what}: no DHT peer could be reached"))
-        .hint("connect to one with `swarm.connect`, or list some in ipfs.bootstrap")
+        .hint("connect to one with `swarm.connect`, or set ipfs.bootstrap, for example to auto")
 }
 
 fn dht_key(name: &Name) -> Vec<u8> {
@@ -159,9 +159,20 @@ impl Swarm for Libp2pSwarm {
 
     fn connect(&self, peer: String) -> Answer<'_, PeerAddrs> {
         self.ask(|handle| async move {
-            let peer = parse(&peer)?;
-            handle.connect(peer.clone()).await.map_err(failure)?;
-            Ok(described(&peer))
+            let unlisted = |reason| {
+                Failure::new(Code::Unavailable, format!("the name lists no peer: {reason}"))
+                    .hint("check its TXT records below _dnsaddr")
+            };
+            let peers = match peer.strip_prefix("/dnsaddr/").filter(|name| !name.contains('/')) {
+                Some(name) => handle.listed_peers(name).await.map_err(unlisted)?,
+                None => vec![parse(&peer)?],
+            };
+            let dials = Vec::from_iter(peers.iter().map(|peer| handle.connect(peer.clone())));
+            let results = join_all(dials).await.into_iter().zip(&peers);
+            let (result, peer) = results
+                .min_by_key(|it| it.0.is_err())
+                .ok_or_else(|| unlisted("no record has a peer ID".into()))?;
+            result.map(|()| described(peer)).map_err(failure)
         })
     }
 
@@ -241,12 +252,12 @@ impl Swarm for Libp2pSwarm {
         })
     }
 
-    fn provide_all(&self, cids: Vec<Cid>) -> Answer<'_, bool> {
+    fn provide_all(&self, cids: Vec<Cid>) -> Answer<'_, (bool, Vec<u64>)> {
         self.ask(|handle| async move {
             let provided = handle.provide(cids).await.map_err(failure)?;
             match provided.keys > 0 && provided.public + provided.lan == 0 {
                 true => Err(no_dht_peer("nothing was announced")),
-                false => Ok(provided.public > 0),
+                false => Ok((provided.public > 0, provided.missed)),
             }
         })
     }

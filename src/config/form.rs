@@ -35,6 +35,8 @@ pub enum Form {
     Api,
     /// A list of URLs of gateways.
     Gateways,
+    /// Such a list that may have `auto` among its items, or `auto` alone.
+    OrAuto(&'static Form),
     /// A list of short names.
     Labels,
     /// A list of absolute paths.
@@ -91,6 +93,7 @@ impl Form {
             }
             Self::Addresses(_)
             | Self::Gateways
+            | Self::OrAuto(_)
             | Self::Labels
             | Self::Paths
             | Self::StorageDirs
@@ -113,6 +116,15 @@ impl Form {
             (Self::Folder, Value::String(text)) => read_folder(text),
             (Self::Addresses(purpose), Value::Array(items)) => read_addresses(items, *purpose),
             (Self::Gateways, Value::Array(items)) => read_gateways(items),
+            (Self::OrAuto(_), Value::String(text)) if text == AUTO => Ok(Value::from_iter([AUTO])),
+            (Self::OrAuto(list), Value::Array(items)) => {
+                let mut read =
+                    list.read(&items.iter().filter(|it| *it != AUTO).cloned().collect())?;
+                if let Value::Array(read) = &mut read {
+                    read.extend(items.iter().find(|it| *it == AUTO).cloned());
+                }
+                Ok(read)
+            }
             (Self::Labels, Value::Array(items)) => read_labels(items),
             (Self::Paths, Value::Array(items)) => read_paths(items),
             (Self::StorageDirs, Value::Array(items))
@@ -165,6 +177,7 @@ impl Form {
             Self::Folder => "a directory".to_owned(),
             Self::Addresses(_) => "a list of host:port".to_owned(),
             Self::Gateways => "a list of http or https URLs".to_owned(),
+            Self::OrAuto(list) => format!("{}, or auto", list.describe()),
             Self::Labels => format!(
                 "a list of at most {LABELS_MAX} labels of letters, digits, '.', '_' and '-'"
             ),
@@ -217,6 +230,7 @@ impl Form {
             (
                 Self::Addresses(_)
                 | Self::Gateways
+                | Self::OrAuto(_)
                 | Self::Labels
                 | Self::Paths
                 | Self::StorageDirs

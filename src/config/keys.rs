@@ -118,9 +118,9 @@ const OTHERS: &[Key] = &[
     ),
     key(
         "ipfs.bootstrap",
-        Form::Texts("multiaddrs"),
+        Form::OrAuto(&Form::Texts("multiaddrs")),
         "",
-        "IPFS peers through which a public node enters the network; each ends in /p2p/PEER_ID.",
+        "IPFS peers through which a public node enters the network; each ends in /p2p/PEER_ID, and auto means the well-known ones.",
     ),
     key(
         "ipfs.peering",
@@ -130,9 +130,9 @@ const OTHERS: &[Key] = &[
     ),
     key(
         "ipfs.routers",
-        Form::Gateways,
+        Form::OrAuto(&Form::Gateways),
         "",
-        "Delegated routers (/routing/v1) that are asked for providers and IPNS records, in addition to the DHT.",
+        "Delegated routers (/routing/v1) that are asked for providers and IPNS records, in addition to the DHT; auto means delegated-ipfs.dev.",
     ),
     key(
         "ipfs.serve",
@@ -403,7 +403,7 @@ const OTHERS: &[Key] = &[
         "alerts.webhooks_file",
         Form::File,
         "",
-        "File with one URL per line, to which this node posts alerts; give every master the same list.",
+        "File with one URL per line, optionally after its format, to which this node posts alerts; give every master the same list.",
     ),
     key(
         "remotes.credentials_file",

@@ -212,3 +212,18 @@ fn environment_names_are_unique_and_follow_the_rule() {
     }
     assert!(names.contains("IPFS_KIT_CLUSTER_REPAIR_GRACE"));
 }
+
+#[test]
+fn only_auto_stands_for_the_well_known_peers_and_router() {
+    let folder = tempfile::tempdir().unwrap();
+    for (text, counts) in [
+        ("network: public", Some((0, 0))),
+        ("bootstrap: auto, routers: auto", Some((7, 1))),
+        ("bootstrap: [auto, a], routers: [auto, 'http://127.0.0.1']", Some((8, 2))),
+        ("routers: [auto, a]", None),
+    ] {
+        let loaded = load(&with_file(folder.path(), "a.yaml", &format!("ipfs: {{{text}}}")));
+        let ipfs = loaded.ok().map(|it| it.settings.ipfs);
+        assert_eq!(ipfs.map(|it| (it.bootstrap_peers().len(), it.router_urls().len())), counts);
+    }
+}

@@ -66,7 +66,10 @@ pub fn help_text() -> String {
     let mut text = String::new();
     for key in KEYS {
         let default = key.default.describe();
-        let list = if matches!(key.form, Form::Addresses(_) | Form::Gateways | Form::Labels) {
+        let list = if matches!(
+            key.form,
+            Form::Addresses(_) | Form::Gateways | Form::OrAuto(_) | Form::Labels
+        ) {
             ", comma-separated"
         } else {
             ""

@@ -69,6 +69,12 @@ pub enum RecordError {
 }
 
 impl Name {
+    /// Whether it contains a secp256k1 key, whose records can't be verified.
+    pub fn is_secp256k1(&self) -> bool {
+        self.0.code() == IDENTITY
+            && Message::decode(self.0.digest(), "public key").is_ok_and(|key| key.numbers[1] == 2)
+    }
+
     /// Reads a peer ID in base58, or a CID with the codec of keys in any multibase.
     pub fn parse(text: &str) -> Option<Self> {
         if text.len() > NAME_TEXT_LEN_MAX || text.contains('/') {
@@ -186,7 +192,10 @@ impl Record {
         }
         let expires_ms = (kind == 0).then(|| time_ms(validity)).flatten();
         let expires_ms = expires_ms.ok_or(RecordError::Malformed("Validity"))?;
-        Ok(Self { value: value.to_vec(), sequence, ttl_ms: ttl_ns / 1_000_000, expires_ms })
+        // Early publishers wrote a binary CID.
+        let cid = Cid::try_from(value).ok().filter(|cid| cid.encoded_len() == value.len());
+        let value = cid.map_or_else(|| value.to_vec(), |cid| format!("/ipfs/{cid}").into());
+        Ok(Self { value, sequence, ttl_ms: ttl_ns / 1_000_000, expires_ms })
     }
 
     /// Of two records for one name, the one with the greater rank counts.
@@ -207,8 +216,23 @@ fn envelope(encoded: &[u8]) -> Result<Message<'_>, RecordError> {
 }
 
 fn time_ms(text: &[u8]) -> Option<u64> {
-    let time = humantime::parse_rfc3339(str::from_utf8(text).ok()?).ok()?;
-    time.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok()
+    let text = str::from_utf8(text).ok()?;
+    let (local, zone) = text.split_at(text.rfind(['Z', '+', '-'])?);
+    // humantime reads only UTC.
+    let utc_ms = |text: String| {
+        u64::try_from(
+            humantime::parse_rfc3339(&text).ok()?.duration_since(UNIX_EPOCH).ok()?.as_millis(),
+        )
+        .ok()
+    };
+    let (local_ms, offset_ms) =
+        (utc_ms(format!("{local}Z"))?, utc_ms(format!("1970-01-01T{}:00Z", &zone[1..])));
+    match zone.split_at(1) {
+        ("Z", "") => Some(local_ms),
+        ("+", _) => local_ms.checked_sub(offset_ms?),
+        ("-", _) => local_ms.checked_add(offset_ms?),
+        _ => None,
+    }
 }
 
 /// Checks a signature with a key in libp2p's encoding.

@@ -49,8 +49,8 @@ impl Swarm {
         if settings.network == NetworkMode::Off {
             return Ok(None);
         }
-        let routers =
-            Routers::new(&settings.routers).map_err(|error| config::wrong("routers", &error))?;
+        let routers = Routers::new(&config::parse_all("routers", &settings.router_urls())?)
+            .map_err(|error| config::wrong("routers", &error))?;
         let swarm = Self {
             port: Libp2pSwarm::new(settings.network, settings.serve, routers.clone()),
             routers,

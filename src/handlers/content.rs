@@ -298,6 +298,10 @@ pub fn kind_name(kind: EntryKind) -> &'static str {
 pub fn read_failure(error: &Error) -> Failure {
     let text = with_causes(error);
     match error {
+        Error::Find(FindError::NotFound { cid, outside, .. }) if outside.is_too_large => {
+            failure(Code::TooLarge, format!("{cid} is larger than 2 MiB, the limit of a block"))
+                .hint("its publisher must split it into smaller blocks")
+        }
         Error::Find(FindError::NotFound { outside, .. }) if outside.has_remote_failed => {
             failure(Code::Unavailable, text).hint("try again; `remote.status` shows what is wrong")
         }

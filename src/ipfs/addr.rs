@@ -10,7 +10,7 @@ use libp2p::{Multiaddr, PeerId};
 #[cfg(test)]
 mod tests;
 
-/// Addresses that are kept per peer. Kubo lists about five for each of its IP addresses, and we can dial two of them.
+/// Addresses that are kept per peer. Kubo lists about five for each of its IP addresses, and we can dial three of them.
 pub(crate) const MAX_ADDRS: usize = 16;
 /// Enough for a relayed address with a long DNS name.
 const MAX_ADDR_BYTES: usize = 384;
@@ -80,10 +80,12 @@ pub(crate) fn merged(entries: impl IntoIterator<Item = PeerAddr>) -> Vec<PeerAdd
     peers
 }
 
-/// At most [`MAX_ADDRS`] distinct addresses, without their final `/p2p/ID`.
+/// At most [`MAX_ADDRS`] distinct addresses, without their final `/p2p/ID`. Those that we can dial come first.
 pub(crate) fn normalized<'a>(addrs: impl IntoIterator<Item = &'a Multiaddr>) -> Vec<Multiaddr> {
     let mut kept = Vec::new();
-    for addr in addrs.into_iter().filter(|addr| addr.len() <= MAX_ADDR_BYTES) {
+    let short = addrs.into_iter().filter(|addr| addr.len() <= MAX_ADDR_BYTES);
+    let (dialable, others): (Vec<_>, Vec<_>) = short.partition(|addr| is_dialable(addr));
+    for addr in dialable.into_iter().chain(others) {
         let mut addr = addr.clone();
         if matches!(addr.iter().last(), Some(Protocol::P2p(_))) {
             addr.pop();
@@ -96,6 +98,22 @@ pub(crate) fn normalized<'a>(addrs: impl IntoIterator<Item = &'a Multiaddr>) -> 
         }
     }
     kept
+}
+
+/// Whether we have the transport of an address, or may find one behind its `/dnsaddr`.
+pub(crate) fn is_dialable(addr: &Multiaddr) -> bool {
+    use Protocol::{Dnsaddr, P2p, QuicV1, Tcp, Ws, Wss};
+    let last = addr.iter().take_while(|part| !matches!(part, P2p(_))).last();
+    matches!(last, Some(Dnsaddr(_) | QuicV1 | Tcp(_) | Ws(_) | Wss(_)))
+}
+
+/// The DNS name with which an address begins.
+pub(crate) fn name_of(addr: &Multiaddr) -> Option<String> {
+    use Protocol::{Dns, Dns4, Dns6, Dnsaddr};
+    let (Dns(name) | Dns4(name) | Dns6(name) | Dnsaddr(name)) = addr.iter().next()? else {
+        return None;
+    };
+    Some(name.into_owned())
 }
 
 pub(crate) fn is_relayed(addr: &Multiaddr) -> bool {
@@ -119,13 +137,7 @@ impl Reach {
             Some(Protocol::Ip6(ip)) => {
                 ip.to_ipv4_mapped().map_or_else(|| Self::of_v6(ip), Self::of_v4)
             }
-            Some(
-                Protocol::Dns(name)
-                | Protocol::Dns4(name)
-                | Protocol::Dns6(name)
-                | Protocol::Dnsaddr(name),
-            ) => Self::of_name(&name),
-            _ => Self::Unroutable,
+            _ => name_of(addr).map_or(Self::Unroutable, |name| Self::of_name(&name)),
         }
     }
 

@@ -12,6 +12,7 @@ use crate::config::{Config, Mode};
 use crate::dht::Dht;
 use crate::error::StartError;
 use crate::gate::Gate;
+use crate::resolver::Resolver;
 use crate::streams::Streams;
 use crate::transport::traffic::Traffic;
 use crate::{bitswap, pubsub, transport};
@@ -54,7 +55,11 @@ impl Protocols {
     }
 }
 
-pub(crate) fn swarm(config: &Config, traffic: Traffic) -> Result<Swarm<Protocols>, StartError> {
+pub(crate) fn swarm(
+    config: &Config,
+    resolver: &Resolver,
+    traffic: Traffic,
+) -> Result<Swarm<Protocols>, StartError> {
     let local = config.key.public().to_peer_id();
     let is_public = config.mode == Mode::Public;
     let (relay_transport, relay) = relay::client::new(local);
@@ -68,11 +73,11 @@ pub(crate) fn swarm(config: &Config, traffic: Traffic) -> Result<Swarm<Protocols
     let protocols = Protocols {
         gate: Gate::new(config.mode),
         limits: limits(config),
-        bitswap: bitswap::Behaviour::new(config.bitswap.clone()),
+        bitswap: bitswap::Behaviour::new(config.bitswap.clone()).after_restart(),
         identify: identify::Behaviour::new(identify),
         ping: ping::Behaviour::new(ping::Config::new()),
-        public_dht: Toggle::from(Dht::new(Scope::Public, config)),
-        lan_dht: Toggle::from(Dht::new(Scope::Lan, config)),
+        public_dht: Toggle::from(Dht::new(Scope::Public, config, resolver)),
+        lan_dht: Toggle::from(Dht::new(Scope::Lan, config, resolver)),
         streams: Streams::default(),
         pubsub: Toggle::from(config.pubsub.then(|| pubsub::behaviour(&config.key)).transpose()?),
         relay,
@@ -84,7 +89,12 @@ pub(crate) fn swarm(config: &Config, traffic: Traffic) -> Result<Swarm<Protocols
     let settings = libp2p::swarm::Config::with_tokio_executor()
         .with_notify_handler_buffer_size(CONNECTION_QUEUE)
         .with_per_connection_event_buffer_size(CONNECTION_QUEUE.get());
-    Ok(Swarm::new(transport::build(config, relay_transport, traffic)?, protocols, local, settings))
+    Ok(Swarm::new(
+        transport::build(config, relay_transport, resolver.clone(), traffic)?,
+        protocols,
+        local,
+        settings,
+    ))
 }
 
 fn limits(config: &Config) -> connection_limits::Behaviour {

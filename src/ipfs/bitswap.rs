@@ -164,6 +164,12 @@ impl Behaviour {
         }
     }
 
+    /// See [`Client::after_restart`].
+    #[must_use]
+    pub fn after_restart(self) -> Self {
+        Self { client: Client::after_restart(), ..self }
+    }
+
     /// Fetches blocks, the most urgent first, and opens the session on first use.
     ///
     /// A want never fails, so the caller limits how many are open and for how long. A few hundred keep a fast peer busy.

@@ -10,11 +10,12 @@ use crate::config::{Config, DhtMode, Mode};
 use crate::dht::query::{Progress, Request};
 use crate::error::Error;
 use crate::ports::{Router, Validator};
+use crate::resolver::Resolver;
 use crate::state::{Source, State};
 
 const COMMAND_QUEUE: usize = 256;
 /// Concurrent DHT queries. Each has up to ten requests in flight.
-const MAX_QUERIES: usize = 48;
+const MAX_QUERIES: usize = 96;
 const QUERY_QUEUE: usize = 256;
 
 pub(crate) type Command = Box<dyn FnOnce(&mut State) + Send>;
@@ -26,6 +27,7 @@ pub(crate) struct Client {
     pub(crate) has_dht: bool,
     pub(crate) validator: Arc<dyn Validator>,
     pub(crate) router: Option<Arc<dyn Router>>,
+    pub(crate) resolver: Resolver,
     /// Tells the driver that an [`Inbox`] was dropped. Unlike a command, this works while the queue is full.
     pub(crate) abandoned: Arc<Notify>,
     commands: mpsc::Sender<Command>,
@@ -57,7 +59,7 @@ impl<T> Drop for Inbox<T> {
 }
 
 impl Client {
-    pub(crate) fn new(config: &Config) -> (Self, mpsc::Receiver<Command>) {
+    pub(crate) fn new(config: &Config, resolver: Resolver) -> (Self, mpsc::Receiver<Command>) {
         let (commands, receiver) = mpsc::channel(COMMAND_QUEUE);
         let client = Self {
             id: config.key.public().to_peer_id(),
@@ -65,6 +67,7 @@ impl Client {
             has_dht: config.dht != DhtMode::Off,
             validator: config.validator.clone(),
             router: config.router.clone(),
+            resolver,
             abandoned: Arc::new(Notify::new()),
             commands,
             query_slots: Arc::new(Semaphore::new(MAX_QUERIES)),

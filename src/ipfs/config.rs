@@ -101,6 +101,8 @@ pub struct Config {
     pub validator: Arc<dyn Validator>,
     /// Delegated routing.
     pub router: Option<Arc<dyn Router>>,
+    /// Verifies secure WebSocket servers.
+    pub tls: Option<Arc<rustls::ClientConfig>>,
 }
 
 impl Config {
@@ -129,6 +131,7 @@ impl Config {
             bitswap,
             validator,
             router: None,
+            tls: None,
         }
     }
 }

@@ -25,6 +25,7 @@ use self::query::{Progress, Query, Request, progress_of};
 use self::store::Store;
 use crate::addr::{Filter, PeerAddr, Scope, is_relayed, normalized};
 use crate::config::{Config, DhtMode};
+use crate::resolver::{Resolver, Trust};
 
 pub(crate) mod query;
 pub(crate) mod store;
@@ -36,6 +37,7 @@ const MAX_MESSAGE_BYTES: usize = 256 << 10;
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Peers that are taken from one response.
 const MAX_RESPONSE_PEERS: usize = 64;
+const MAX_FOUND_PEERS: usize = 1024;
 /// Entries of the public routing table from one network, which makes the table expensive to take over.
 const MAX_PEERS_PER_IP_GROUP: usize = 3;
 /// A peer that waits for a slot in a full bucket counts as an entry for this long. libp2p-kad decides after a minute.
@@ -58,6 +60,7 @@ pub(crate) fn protocol(scope: Scope) -> StreamProtocol {
 pub(crate) struct Dht {
     kad: Kademlia,
     pub(crate) filter: Filter,
+    resolver: Resolver,
     queries: Vec<Query>,
     /// The addresses of connected peers. DHT clients are in no routing table, and are found only through these.
     connected: BTreeMap<PeerId, Vec<Multiaddr>>,
@@ -71,7 +74,7 @@ pub(crate) struct Dht {
 
 impl Dht {
     /// `None` if the DHT is off.
-    pub(crate) fn new(scope: Scope, config: &Config) -> Option<Self> {
+    pub(crate) fn new(scope: Scope, config: &Config, resolver: &Resolver) -> Option<Self> {
         let mode = match (config.dht, scope) {
             (DhtMode::Off, _) => return None,
             (DhtMode::Client, _) | (DhtMode::Auto, Scope::Public) => kad::Mode::Client,
@@ -97,7 +100,16 @@ impl Dht {
         kad.set_mode(Some(mode));
         let (queries, connected, responses) = (Vec::new(), BTreeMap::new(), VecDeque::new());
         let (groups, unreachable) = (BTreeMap::new(), BTreeSet::new());
-        Some(Self { kad, filter, queries, connected, groups, unreachable, responses })
+        Some(Self {
+            kad,
+            filter,
+            resolver: resolver.clone(),
+            queries,
+            connected,
+            groups,
+            unreachable,
+            responses,
+        })
     }
 
     pub(crate) fn is_server(&self) -> bool {
@@ -131,6 +143,7 @@ impl Dht {
         if !self.filter.admits(remote) {
             return;
         }
+        self.trust(&addrs);
         // Replacing the entry drops stale addresses, and peers that have become clients.
         self.kad.remove_peer(&peer);
         self.groups.remove(&peer);
@@ -148,6 +161,13 @@ impl Dht {
                 kad::RoutingUpdate::Failed => continue,
             };
             self.groups.extend(group.map(|group| (peer, (group, pending_until))));
+        }
+    }
+
+    /// For addresses that a member of this DHT has sent.
+    fn trust(&self, addrs: &[Multiaddr]) {
+        if self.filter.scope == Scope::Lan {
+            self.resolver.trust(addrs, Trust::Private);
         }
     }
 
@@ -198,7 +218,7 @@ impl Dht {
                 id
             }
         };
-        self.queries.push(Query { id, request, results, reports_answer });
+        self.queries.push(Query { id, request, results, reports_answer, found: BTreeMap::new() });
     }
 
     /// Ends the queries whose callers are gone.
@@ -246,7 +266,13 @@ impl Dht {
             peer.multiaddrs = self.filter.apply(&peer.multiaddrs);
             !peer.multiaddrs.is_empty()
         });
+        for peer in closer.iter().chain(providers.iter().take(MAX_RESPONSE_PEERS)) {
+            self.trust(&normalized(&peer.multiaddrs));
+        }
         let Some(query) = self.queries.iter_mut().find(|query| query.id == id) else { return };
+        if matches!(query.request, Request::PutRecord(..)) && query.found.len() < MAX_FOUND_PEERS {
+            query.found.extend(closer.iter().map(|peer| (peer.node_id, peer.multiaddrs.clone())));
+        }
         if std::mem::take(&mut query.reports_answer) {
             query.report(Progress::Answered);
         }
@@ -310,7 +336,11 @@ impl NetworkBehaviour for Dht {
         addrs: &[Multiaddr],
         role: Endpoint,
     ) -> Result<Vec<Multiaddr>, ConnectionDenied> {
-        self.kad.handle_pending_outbound_connection(id, peer, addrs, role)
+        let mut known = self.kad.handle_pending_outbound_connection(id, peer, addrs, role)?;
+        known.extend(
+            self.queries.iter().filter_map(|query| query.found.get(&peer?)).flatten().cloned(),
+        );
+        Ok(known)
     }
 
     fn handle_established_outbound_connection(

@@ -15,6 +15,7 @@ use crate::client::{Client, Command};
 use crate::config::Config;
 use crate::error::{Error, StartError};
 use crate::handle::Handle;
+use crate::resolver::Resolver;
 use crate::state::State;
 use crate::{listen, search};
 
@@ -40,13 +41,14 @@ pub fn start(config: Config) -> BoxFuture<'static, Result<(Handle, Driver), Star
 }
 
 async fn open(config: Config) -> Result<(Handle, Driver), StartError> {
-    let mut state = State::new(&config)?;
+    let resolver = Resolver::new(&config)?;
+    let mut state = State::new(&config, &resolver)?;
     state.listeners = listen::open(&mut state.swarm, &config).await?;
     if let Ok(Err(error)) = tokio::time::timeout(ADDRESS_TIMEOUT, learn_addresses(&mut state)).await
     {
         return Err(StartError::setup("the listeners", error));
     }
-    let (client, commands) = Client::new(&config);
+    let (client, commands) = Client::new(&config, resolver);
     let stop = CancellationToken::new();
     let handle = Handle::new(client.clone(), stop.clone().drop_guard());
     let driver: Driver = Box::pin(run(state, client, commands, stop));
@@ -75,7 +77,8 @@ async fn run(
     let mut tick = tokio::time::interval(TICK);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut searches: JoinSet<()> = JoinSet::new();
-    let search_slots = Arc::new(Semaphore::new(search::MAX_SEARCHES));
+    let [first_slots, later_slots] = [search::MAX_FIRST_SEARCHES, search::MAX_LATER_SEARCHES]
+        .map(|it| Arc::new(Semaphore::new(it)));
     loop {
         // The swarm comes last, so that a flood from peers cannot starve callers.
         tokio::select! {
@@ -93,7 +96,8 @@ async fn run(
             event = state.swarm.select_next_some() => state.on_event(event)?,
         }
         for wanted in state.searches.drain(..) {
-            searches.spawn(search::run(client.clone(), search_slots.clone(), wanted));
+            let slots = if wanted.session.has_searched { &later_slots } else { &first_slots };
+            searches.spawn(search::run(client.clone(), Arc::clone(slots), wanted));
         }
         // The swarm's channels are not Tokio's, so a busy swarm would never yield.
         tokio::task::coop::consume_budget().await;

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_content::cid::Cid;
+use libp2p::multiaddr::Protocol;
 use libp2p::{PeerId, gossipsub};
 use tokio_util::sync::DropGuard;
 
-use crate::addr::PeerAddr;
+use crate::addr::{MAX_ADDRS, PeerAddr, merged};
 use crate::client::{Client, Inbox};
 use crate::error::Error;
 use crate::provide::{self, Provided};
@@ -58,7 +59,13 @@ impl Handle {
 
     /// Connects to a peer, unless it is connected. In public mode, a peer without addresses is looked up in the DHT.
     pub async fn connect(&self, peer: PeerAddr) -> Result<(), Error> {
-        routing::connect(&self.client, peer, Source::Named).await
+        routing::connect(&self.client, peer, Source::Named, false).await
+    }
+
+    /// The peers that `/dnsaddr/NAME` lists, or why it can't be looked up.
+    pub async fn listed_peers(&self, name: &str) -> Result<Vec<PeerAddr>, String> {
+        let listed = self.client.resolver.look_up(Protocol::Dnsaddr(name.into()).into()).await?;
+        Ok(merged(listed.iter().take(MAX_ADDRS).filter_map(|addr| addr.to_string().parse().ok())))
     }
 
     /// Starts closing all connections to a peer, and returns whether there were any. A peering peer is dialled again.

@@ -34,6 +34,7 @@ mod ports;
 mod provide;
 mod pubsub;
 mod redial;
+mod resolver;
 mod routing;
 mod search;
 mod session;

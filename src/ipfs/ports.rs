@@ -24,4 +24,9 @@ pub trait Validator: Send + Sync + 'static {
 pub trait Router: Send + Sync + 'static {
     /// The providers of `cid`; none on failure. The future is dropped when the search is cancelled or times out.
     fn find_providers(&self, cid: Cid) -> BoxFuture<'static, Vec<PeerAddr>>;
+
+    /// Whether a server on a private address has just named this provider, whose names may then lead to such addresses.
+    fn is_private(&self, _provider: &PeerAddr) -> bool {
+        false
+    }
 }

@@ -3,7 +3,7 @@
 //! The keys are sorted by position. A lookup of the first one shows how large its region is, and a survey finds all
 //! peers in it. Each of those peers then gets its keys on a single stream.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 const IDENTITY_HASH: u64 = 0;
 
 /// The outcome of announcing a batch.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Provided {
     /// Distinct multihashes in the batch, without inline ones and those that are too long for the DHT.
     pub keys: usize,
@@ -51,6 +51,8 @@ pub struct Provided {
     pub public: usize,
     /// Keys that reached at least one peer of the LAN DHT.
     pub lan: usize,
+    /// The positions of the keys that did not reach the public DHT, or the LAN DHT if none reached the former.
+    pub missed: Vec<u64>,
     /// DHT lookups that it took.
     pub lookups: usize,
 }
@@ -83,9 +85,10 @@ struct Key {
     multihash: Vec<u8>,
 }
 
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 struct Tally {
-    delivered: usize,
+    /// Positions of keys.
+    delivered: BTreeSet<u64>,
     lookups: usize,
 }
 
@@ -98,7 +101,16 @@ pub(crate) async fn provide(client: &Client, cids: Vec<Cid>) -> Result<Provided,
     .await?;
     client.check_running()?;
     let lookups = public.lookups + lan.lookups;
-    Ok(Provided { keys: keys.len(), public: public.delivered, lan: lan.delivered, lookups })
+    let reached = if public.delivered.is_empty() { &lan } else { &public };
+    let missed =
+        keys.iter().map(|key| key.position).filter(|it| !reached.delivered.contains(it)).collect();
+    Ok(Provided {
+        keys: keys.len(),
+        public: public.delivered.len(),
+        lan: lan.delivered.len(),
+        missed,
+        lookups,
+    })
 }
 
 fn sorted_keys(cids: Vec<Cid>) -> Vec<Key> {
@@ -141,7 +153,7 @@ async fn provide_to(client: &Client, scope: Scope, keys: &[Key]) -> Result<Tally
     }
     for tally in concurrently(groups, CONCURRENT_REGIONS).await {
         let tally = tally?;
-        total.delivered += tally.delivered;
+        total.delivered.extend(tally.delivered);
         total.lookups += tally.lookups;
     }
     Ok(total)
@@ -219,7 +231,7 @@ impl Announcer<'_> {
                 survey.record(gap, position_of(&target), &found);
             }
         }
-        tally.delivered += self.distribute(&keys[..count], peers).await;
+        tally.delivered.extend(self.distribute(&keys[..count], peers).await);
         Ok(Some((count, survey.region())))
     }
 
@@ -244,8 +256,8 @@ impl Announcer<'_> {
         Ok((positions, timed_out))
     }
 
-    /// Sends each key to its closest peers, and returns how many reached at least one.
-    async fn distribute(&self, keys: &[Key], peers: BTreeMap<u64, PeerAddr>) -> usize {
+    /// Sends each key to its closest peers, and returns the positions of those that reached at least one.
+    async fn distribute(&self, keys: &[Key], peers: BTreeMap<u64, PeerAddr>) -> BTreeSet<u64> {
         let shares = shares(keys, &peers);
         let mut sends = Vec::new();
         for (peer, share) in peers.into_values().zip(shares) {
@@ -253,11 +265,8 @@ impl Announcer<'_> {
                 sends.push(self.send(peer, keys, share).boxed());
             }
         }
-        let mut is_delivered = vec![false; keys.len()];
-        for index in concurrently(sends, CONCURRENT_PEERS).await.concat() {
-            is_delivered[index] = true;
-        }
-        is_delivered.into_iter().filter(|is_delivered| *is_delivered).count()
+        let delivered = concurrently(sends, CONCURRENT_PEERS).await;
+        delivered.into_iter().flatten().map(|index| keys[index].position).collect()
     }
 
     /// Sends the keys at the indexes in `share`, and returns those that arrived: all or none.

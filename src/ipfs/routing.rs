@@ -14,24 +14,30 @@ use crate::config::Mode;
 use crate::dht::query::{Progress, Request};
 use crate::dht::store::validate;
 use crate::error::Error;
+use crate::resolver::Trust;
 use crate::state::Source;
 
 const ROUTER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Dials a peer. In public mode, one without addresses is looked up first.
+/// Dials a peer. In public mode it is then looked up, if it has no addresses or `may_have_moved`.
 pub(crate) async fn connect(
     client: &Client,
     target: PeerAddr,
     source: Source,
+    may_have_moved: bool,
 ) -> Result<(), Error> {
-    let (peer, may_look_up) = (target.peer, target.addrs.is_empty() && client.mode == Mode::Public);
+    if source == Source::Named {
+        client.resolver.trust(&target.addrs, Trust::User);
+    }
+    let may_look_up = client.mode == Mode::Public && (may_have_moved || target.addrs.is_empty());
+    let (peer, tried) = (target.peer, target.addrs.clone());
     let dialled = client.dial(target, source).await;
     if dialled.is_ok() || !may_look_up {
         return dialled;
     }
     match find_peer(client, peer).await {
-        Ok(Some(found)) => client.dial(found, Source::Discovered).await,
-        Ok(None) | Err(Error::Unanswered) => dialled,
+        Ok(Some(found)) if found.addrs != tried => client.dial(found, Source::Discovered).await,
+        Ok(_) | Err(Error::Unanswered) => dialled,
         Err(error) => Err(error),
     }
 }
@@ -77,12 +83,19 @@ pub(crate) async fn providers(
             results,
             |mut results| async move { Some((results.next().await?, results)) },
         );
-    let Some(router) = &client.router else { return Ok(from_dht.boxed()) };
+    let Some(router) = client.router.clone() else { return Ok(from_dht.boxed()) };
+    let resolver = client.resolver.clone();
     let from_router = tokio::time::timeout(ROUTER_TIMEOUT, router.find_providers(cid))
         .map(|found| stream::iter(found.unwrap_or_default()))
         .flatten_stream()
-        .map(|found: PeerAddr| PeerAddr { peer: found.peer, addrs: normalized(&found.addrs) })
-        .map(Progress::Peer);
+        .inspect(move |found| {
+            if router.is_private(found) {
+                resolver.trust(&found.addrs, Trust::Private);
+            }
+        })
+        .map(|found| {
+            Progress::Peer(PeerAddr { peer: found.peer, addrs: normalized(&found.addrs) })
+        });
     Ok(stream::select(from_dht, from_router).boxed())
 }
 

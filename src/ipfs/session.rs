@@ -81,7 +81,8 @@ impl Session {
         Ok(())
     }
 
-    /// The next wanted block to arrive. It has no timeout, and dropping the future loses no block.
+    /// The next wanted block to arrive. It has no timeout, and dropping the future loses no block. Only the size of a
+    /// message limits that of a block.
     ///
     /// # Errors
     /// [`Error::Stopped`] if the driver ended, or if the blocks of more than [`MAX_WANTS`] cancelled wants piled up.

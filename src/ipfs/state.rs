@@ -21,6 +21,7 @@ use crate::nat::Nat;
 use crate::peers::Peers;
 use crate::pubsub::Topics;
 use crate::redial::Redial;
+use crate::resolver::Resolver;
 use crate::status::{DhtStatus, Status};
 use crate::transport::traffic::Traffic;
 
@@ -52,6 +53,7 @@ pub(crate) struct OpenSession {
     /// Closed when the session is dropped.
     pub(crate) blocks: mpsc::Sender<Block>,
     pub(crate) search_slots: Arc<Semaphore>,
+    pub(crate) has_searched: bool,
 }
 
 /// Work for a task of the driver: dial the session's origins, and the providers of `cid`.
@@ -76,9 +78,9 @@ pub(crate) struct State {
 }
 
 impl State {
-    pub(crate) fn new(config: &Config) -> Result<Self, StartError> {
+    pub(crate) fn new(config: &Config, resolver: &Resolver) -> Result<Self, StartError> {
         let traffic = Traffic::default();
-        let mut swarm = behaviour::swarm(config, traffic.clone())?;
+        let mut swarm = behaviour::swarm(config, resolver, traffic.clone())?;
         for addr in &config.announce {
             swarm.add_external_address(addr.clone());
         }
@@ -194,7 +196,7 @@ impl State {
             bitswap.add_provider(id, origin.peer);
         }
         let search_slots = Arc::new(Semaphore::new(MAX_SEARCHES_PER_SESSION));
-        let session = OpenSession { id, origins, blocks, search_slots };
+        let session = OpenSession { id, origins, blocks, search_slots, has_searched: false };
         if !session.origins.is_empty() {
             self.searches.push(Search { session: session.clone(), cid: None });
         }
@@ -303,8 +305,11 @@ impl State {
             }
             ProtocolsEvent::Ping(ping::Event { peer, connection, result }) => match result {
                 Ok(latency) => self.peers.pinged(peer, latency),
-                // A ping can also time out behind a large transfer.
-                Err(ping::Failure::Timeout) if self.peers.is_idle(peer, Instant::now()) => {
+                // A ping can also time out behind a large transfer. libp2p-ping hides the first timeout, and reports the
+                // next as `Other`.
+                Err(ping::Failure::Timeout | ping::Failure::Other { .. })
+                    if self.peers.is_idle(peer, Instant::now()) =>
+                {
                     self.swarm.close_connection(connection);
                 }
                 Err(_) => {}
@@ -337,8 +342,9 @@ impl State {
                 }
             }
             bitswap::Event::FindProviders { session, cid } => {
-                if let Some(session) = self.sessions.get(&session).cloned() {
-                    self.searches.push(Search { session, cid: Some(cid) });
+                if let Some(session) = self.sessions.get_mut(&session) {
+                    self.searches.push(Search { session: session.clone(), cid: Some(cid) });
+                    session.has_searched = true;
                 }
             }
             bitswap::Event::Misbehaved { peer, reason } => {

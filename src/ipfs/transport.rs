@@ -1,4 +1,4 @@
-//! The transport stack: relayed connections, and QUIC and TCP behind DNS.
+//! The transport stack: relayed connections, and QUIC, TCP and WebSocket behind DNS.
 //!
 //! QUIC and the Yamux adapter are our own. libp2p-quic requires aws-lc, and libp2p-yamux fixes the frame size at 16 KiB.
 
@@ -9,24 +9,29 @@ use libp2p::core::transport::Boxed;
 use libp2p::core::transport::timeout::TransportTimeout;
 use libp2p::core::upgrade::Version;
 use libp2p::pnet::PnetConfig;
-use libp2p::{PeerId, Transport, dns, relay, tcp};
+use libp2p::{PeerId, Transport, relay, tcp};
 
 use self::multiplex::Yamux;
+use self::named::Named;
 use self::quic::Quic;
 use self::security::Security;
 use self::traffic::Traffic;
+use self::websocket::WebSocket;
 use crate::config::Config;
 use crate::error::StartError;
+use crate::resolver::Resolver;
 
 mod buffers;
 pub mod certificate;
 mod frames;
 mod multiplex;
+mod named;
 mod quic;
 mod quic_connection;
 mod security;
 mod tls;
 pub(crate) mod traffic;
+mod websocket;
 
 /// For name resolution, connecting and the handshakes together.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -36,23 +41,12 @@ type Connections = Boxed<(PeerId, StreamMuxerBox)>;
 pub(crate) fn build(
     config: &Config,
     relay: relay::client::Transport,
+    resolver: Resolver,
     traffic: Traffic,
 ) -> Result<Connections, StartError> {
     let yamux = Yamux::default();
     let relay = relay.map(|socket, _| SubstreamBox::new(socket)).boxed();
-    let named = match dns::tokio::Transport::system(direct(config, &yamux)?) {
-        Ok(named) => named,
-        Err(error) => {
-            tracing::warn!(%error, "no DNS configuration, names resolve by the hosts file only");
-            let no_servers = dns::ResolverConfig::from_parts(None, Vec::new(), Vec::new());
-            dns::tokio::Transport::custom(
-                direct(config, &yamux)?,
-                no_servers,
-                dns::ResolverOpts::default(),
-            )
-        }
-    };
-    // The DNS transport accepts every address, so it comes last.
+    let named = Named::new(direct(config, &yamux)?, resolver);
     let all = either(upgraded(relay, config, &yamux)?, named.boxed());
     Ok(TransportTimeout::new(all, CONNECT_TIMEOUT)
         .map(move |(peer, muxer), _| (peer, traffic.meter(peer, muxer)))
@@ -61,7 +55,9 @@ pub(crate) fn build(
 
 fn direct(config: &Config, yamux: &Yamux) -> Result<Connections, StartError> {
     let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true));
-    let tcp = upgraded(tcp.map(|socket, _| SubstreamBox::new(socket)).boxed(), config, yamux)?;
+    let tcp = tcp.map(|socket, _| SubstreamBox::new(socket));
+    let sockets = WebSocket { tls: config.tls.clone() }.or_transport(tcp);
+    let tcp = upgraded(sockets.map(|socket, _| socket.into_inner()).boxed(), config, yamux)?;
     if config.swarm_key.is_some() {
         return Ok(tcp);
     }

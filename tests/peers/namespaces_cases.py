@@ -1,8 +1,12 @@
 """The cases of namespaces.sh. Each gets a `Network`, and builds the switches and hosts that it needs."""
 
+import signal
+import socket
 import sys
+import threading
 
-from harness.nodes import wait_for
+from clients_dns import serve
+from harness.nodes import OwnPeer, wait_for
 from harness.runner import copy, parser_of, run
 from namespaces_hosts import Host, behind_nat, internet, lan, why_no_nat
 
@@ -93,7 +97,40 @@ def relay_to_a_node_behind_nat(network):
     copy(own, reader, file)
 
 
+def silent_peer_is_dropped(network):
+    kubo, own = network.kubo(), network.own()
+    own.connect(kubo)
+    wait_for("a ping", lambda: own.json("swarm", "peers")[0]["latency_ms"] is not None)
+    kubo.process.send_signal(signal.SIGSTOP)
+    network.callback(kubo.kill)
+    wait_for("the peer is dropped", lambda: not peers_of(own), seconds=150, pause=1)
+
+
+def silent_addresses_behind_a_name(network):
+    """The script's own namespace has the name server, and only the node sees its resolv.conf."""
+    kubo, settings = network.kubo(), network.path()
+    server, silent = (network.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(2))
+    server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    server.bind(("127.0.0.1", 53))
+    silent.bind(("127.0.0.1", 0))
+    dropped = f"/ip4/127.0.0.1/udp/{silent.getsockname()[1]}/quic-v1/p2p/{kubo.id}"
+    zone = {
+        "_dnsaddr.all.example.org": (60, [f"dnsaddr=/dnsaddr/one.example.org/p2p/{kubo.id}"]),
+        "_dnsaddr.one.example.org": (60, [f"dnsaddr={it}" for it in (dropped, kubo.address(), dropped)]),
+    }
+    threading.Thread(target=serve, args=(server, zone), daemon=True).start()
+    settings.write_text("nameserver 127.0.0.1\n")
+    mounted = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"', str(settings)]
+    for suffix in (f"/p2p/{kubo.id}", ""):
+        own = network.keep(OwnPeer(network.options.program, network.path()))
+        own.command = mounted + own.command
+        own.up().run("swarm", "connect", f"/dnsaddr/all.example.org{suffix}")
+        assert peers_of(own) == [kubo.id]
+
+
 CASES = [
+    silent_peer_is_dropped,
+    silent_addresses_behind_a_name,
     mdns_finds_kubo,
     mdns_finds_a_local_node,
     public_dht,

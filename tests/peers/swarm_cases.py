@@ -5,8 +5,9 @@ import select
 import sys
 
 import swarm_dht
-from harness.nodes import TIMEOUT_SECONDS, wait_for
+from harness.nodes import TIMEOUT_SECONDS, OwnPeer, wait_for
 from harness.runner import HAMT_SUFFIX, copy, parser_of, run
+from servers import self_signed, tls_proxy
 
 
 def blocks_over_tcp(network):
@@ -88,6 +89,32 @@ def tls_or_noise_alone(network):
         copy(dialled, kubo, network.file(3_000_000))
 
 
+def websocket_with_and_without_tls(network):
+    for is_secure in (False, True):
+        kubo = network.kubo(settings={"Addresses.Swarm": ["/ip4/127.0.0.1/tcp/0/ws"]})
+        own, address = network.keep(OwnPeer(network.options.program, network.path())), kubo.address()
+        if is_secure:
+            certificate, context = self_signed(network)
+            port = tls_proxy(network, context, int(address.split("/")[4]))
+            address = f"/dns4/localhost/tcp/{port}/wss/p2p/{kubo.id}"
+            assert "certificate" in network.own().error("swarm", "connect", address)
+            own.environment["SSL_CERT_FILE"] = str(certificate)
+        own.up().run("swarm", "connect", address)
+        copy(kubo, own, network.file(6_000_000))
+        copy(own, kubo, network.file(6_000_000))
+
+
+def unsupported_content_is_named_and_its_peer_stays(network):
+    own, kubo, key = network.own(timeout="10s"), network.kubo(), network.path()
+    own.connect(kubo)
+    large = kubo.text("block", "put", "--allow-big-block", network.file((2 << 20) + 14))
+    assert "E_TOO_LARGE" in own.error("cat", large)
+    assert "more than 2097152 bytes" in own.error("pin", "add", large)
+    copy(kubo, own, network.file(10))
+    key.write_bytes(b"\x08\x02\x12\x20" + os.urandom(32))
+    assert "secp256k1" in own.error("name", "resolve", kubo.text("key", "import", "--allow-any-key-type", "k", key))
+
+
 def ipns_both_directions(network):
     """IPNS publish and resolve, both directions."""
     own, kubo = network.own(), network.kubo()
@@ -127,6 +154,8 @@ CASES = [
     pubsub,
     private_network,
     tls_or_noise_alone,
+    websocket_with_and_without_tls,
+    unsupported_content_is_named_and_its_peer_stays,
     ipns_both_directions,
     *swarm_dht.CASES,
 ]

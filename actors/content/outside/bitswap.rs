@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use ipfs_kit_content::cid::Cid;
 use ipfs_kit_core::content::fetch::FOUND_BYTES_MAX;
+use ipfs_kit_core::limits::BLOCK_BYTES_MAX;
 use tokio::time::{Instant, timeout};
 
 use crate::api::Failure;
@@ -41,7 +42,7 @@ impl Bitswap {
         Self { swarm, timeout, idle: Shared::default() }
     }
 
-    /// The first of these blocks if it comes in time, and those of the others that come along.
+    /// The first of these blocks if it comes in time, and those of the others that come along. They may be too large.
     pub(super) async fn blocks(&self, cids: Vec<Cid>) -> Vec<(Cid, Bytes)> {
         let mut found = Vec::new();
         if let Err(failure) = self.read(cids, &mut found).await {
@@ -136,6 +137,11 @@ impl Source for Peers {
                 false => session.next().now_or_never(),
             };
             let Some(block) = next.transpose().map_err(unavailable(*root))? else { break };
+            if block.1.len() > BLOCK_BYTES_MAX {
+                return Err(TransferError::Invalid {
+                    reason: format!("{} has more than {BLOCK_BYTES_MAX} bytes", block.0),
+                });
+            }
             batch_bytes += block.1.len();
             batch.push(block);
         }

@@ -83,8 +83,11 @@ impl<'a> Roots<'a> {
         }
     }
 
-    pub(super) async fn within(&self, region: Region) -> Result<Vec<Cid>, Failure> {
-        self.with_keys(move |keys| keys.within(region).cloned().collect()).await
+    pub(super) async fn within(&self, slices: Vec<Region>) -> Result<Vec<Cid>, Failure> {
+        self.with_keys(move |keys| {
+            slices.into_iter().flat_map(|it| keys.within(it)).cloned().collect()
+        })
+        .await
     }
 
     pub(super) async fn at(&self, positions: Vec<u64>) -> Result<Vec<Cid>, Failure> {

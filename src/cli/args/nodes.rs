@@ -40,6 +40,9 @@ pub struct InitArgs {
     /// Join the public IPFS network and announce every pin; anyone can then find and fetch the pinned content
     #[arg(long)]
     pub public: bool,
+    /// Peers through which to join it, separated by commas; auto means the well-known ones
+    #[arg(long, value_name = "auto|MULTIADDR", requires = "public")]
+    pub bootstrap: Option<String>,
 }
 
 impl InitArgs {
@@ -57,6 +60,7 @@ impl InitArgs {
             ("pins.replicas_max", "--replicas", replicas(|r| r.max)),
             ("ipfs.network", "--public", self.public.then(|| "public".into())),
             ("ipfs.announce", "--public", self.public.then(|| "all".into())),
+            ("ipfs.bootstrap", "--bootstrap", self.bootstrap.clone()),
         ];
         let flags = given.into_iter();
         flags.filter_map(|(path, name, value)| Some(Flag { path, name, value: value? })).collect()

@@ -38,7 +38,8 @@ const FILES: &[(&str, &str)] = &[
 ];
 
 const GENERAL: &str = "no setting is imported; see ipfs.network, ipfs.listen, kubo.listen, \
-                       gateway.listen and storage.max in ipfs-kit help config";
+                       gateway.listen and storage.max in ipfs-kit help config. Kubo's default peers \
+                       and routers are auto in ipfs.bootstrap and ipfs.routers";
 
 /// Always reported, because Kubo may run as another user or on another machine.
 const BLOCKING: &str = "no denylist is imported; use ipfs-kit deny import for those in the \

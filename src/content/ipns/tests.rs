@@ -17,9 +17,13 @@ fn signer(seed: u8) -> (Ed25519KeyPair, Name, Vec<u8>) {
 }
 
 fn signed(pair: &Ed25519KeyPair) -> Vec<u8> {
+    signed_with(pair, VALUE, VALIDITY)
+}
+
+fn signed_with(pair: &Ed25519KeyPair, value: &[u8], validity: &[u8]) -> Vec<u8> {
     let fields = [
-        ("Value", Ipld::Bytes(VALUE.into())),
-        ("Validity", Ipld::Bytes(VALIDITY.into())),
+        ("Value", Ipld::Bytes(value.into())),
+        ("Validity", Ipld::Bytes(validity.into())),
         ("ValidityType", Ipld::Integer(0)),
         ("Sequence", Ipld::Integer(7)),
         ("TTL", Ipld::Integer(60_000_000_000)),
@@ -78,4 +82,13 @@ fn every_spelling_of_a_name_is_the_same_name() {
         assert_eq!(Name::parse(&text), Some(name), "{text}");
     }
     assert_eq!([Name::parse("bafkqaaa"), Name::parse("example.com")], [None, None]);
+}
+
+#[test]
+fn a_time_may_have_an_offset_and_a_value_may_be_a_binary_cid() {
+    let (pair, name, _) = signer(1);
+    for validity in [b"2100-01-01T02:00:00.123+02:00", b"2099-12-31T20:30:00.123-03:30"] {
+        let record = Record::verified(&name, &signed_with(&pair, &[1, 0x55, 0, 0], validity));
+        assert_eq!(record.unwrap(), Record::verified(&name, &signed(&pair)).unwrap());
+    }
 }

@@ -3,7 +3,8 @@
 //! Provider records expire, so every key is announced once per interval. The schedule sweeps the key space in
 //! [`SLICES`] equal slices, evenly spread over the interval. The keys of a slice are stored by the same few peers, so
 //! the number of lookups depends on the size of the network and not on the number of keys ([`keyspace`]). New keys are
-//! announced at once, concurrently with the sweep.
+//! announced at once, concurrently with the sweep. Overdue slices are announced together, because each lookup
+//! waits for silent peers.
 //!
 //! The caller owns the set of keys, and lists those of a slice when it is due. Queued keys are not saved, so the caller
 //! asks for a full sweep if it stopped before the schedule had settled.
@@ -23,6 +24,8 @@ pub const SLICES: u64 = 1 << u8::BITS;
 pub const DEFAULT_INTERVAL_MS: u64 = 22 * 3_600_000;
 /// New keys that may be queued. Beyond this, a full sweep is cheaper than a lookup for each.
 pub const MAX_QUEUED_KEYS: usize = 4096;
+/// About how many keys of overdue slices are listed at once.
+const BATCH_KEYS: u64 = 65_536;
 const FIRST_RETRY_MS: u64 = 1_000;
 const MAX_RETRY_MS: u64 = 300_000;
 
@@ -46,7 +49,7 @@ pub enum Input<K> {
     SweepAll,
     /// [`Effect::Sweep`] succeeded.
     Swept {
-        /// How many keys the slice had.
+        /// How many keys the slices had.
         keys: usize,
     },
     /// [`Effect::Sweep`] reached no peer.
@@ -60,8 +63,8 @@ pub enum Input<K> {
 /// Work for the caller. At most one sweep and one announcement are in progress at a time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect<K> {
-    /// Announce all keys whose position is in this region.
-    Sweep(Region),
+    /// Announce all keys whose position is in these slices.
+    Sweep(Vec<Region>),
     /// Announce these new keys.
     Announce(Vec<K>),
     /// Persist the cursor.
@@ -96,6 +99,8 @@ pub struct Providing<K> {
     slice_ms: u64,
     cursor: Cursor,
     is_sweeping: bool,
+    /// The slices in progress, or else the most that the next batch may have. After a change or a failure it is 1.
+    batch_slices: u64,
     /// A full sweep starts after the slice in progress, whose keys may have been listed too early.
     is_full_sweep_wanted: bool,
     sweep_retry: Retry,
@@ -112,6 +117,7 @@ impl<K: Clone> Providing<K> {
             slice_ms: (interval_ms / SLICES).max(1),
             cursor,
             is_sweeping: false,
+            batch_slices: 1,
             is_full_sweep_wanted: false,
             sweep_retry: Retry::default(),
             queued: Vec::new(),
@@ -153,7 +159,7 @@ impl<K: Clone> Providing<K> {
             Input::Swept { .. } | Input::SweepFailed if !self.is_sweeping => {}
             Input::Swept { keys } => self.swept(keys, effects),
             Input::SweepFailed => {
-                self.is_sweeping = false;
+                (self.is_sweeping, self.batch_slices) = (false, 1);
                 self.sweep_retry.failed(now_ms);
             }
             Input::Announced | Input::AnnounceFailed if self.announcing.is_empty() => {}
@@ -182,8 +188,9 @@ impl<K: Clone> Providing<K> {
     fn swept(&mut self, keys: usize, effects: &mut Vec<Effect<K>>) {
         self.is_sweeping = false;
         self.sweep_retry = Retry::default();
-        self.cursor.slice = self.cursor.slice.wrapping_add(1);
-        self.cursor.due_ms += self.slice_ms;
+        self.cursor.slice = self.cursor.slice.wrapping_add(self.batch_slices as u8);
+        self.cursor.due_ms += self.slice_ms * self.batch_slices;
+        self.batch_slices = (BATCH_KEYS * self.batch_slices / keys.max(1) as u64).clamp(1, SLICES);
         // Repeating an empty slice after a restart costs less than a write.
         if keys > 0 {
             effects.push(Effect::Save(self.cursor));
@@ -214,7 +221,7 @@ impl<K: Clone> Providing<K> {
         // The upper limit applies when the clock was set back.
         self.cursor.due_ms = self.cursor.due_ms.clamp(earliest_ms, now_ms + self.slice_ms);
         if std::mem::take(&mut self.is_full_sweep_wanted) {
-            self.cursor.due_ms = earliest_ms;
+            (self.cursor.due_ms, self.batch_slices) = (earliest_ms, 1);
             effects.push(Effect::Save(self.cursor));
         }
         let ready_ms = self.cursor.due_ms.max(self.sweep_retry.ready_ms(now_ms));
@@ -222,8 +229,11 @@ impl<K: Clone> Providing<K> {
             return Some(ready_ms);
         }
         self.is_sweeping = true;
-        let start = u64::from(self.cursor.slice) << (u64::BITS - u8::BITS);
-        effects.push(Effect::Sweep(Region::around(start, u8::BITS)));
+        self.batch_slices =
+            self.batch_slices.min((now_ms - self.cursor.due_ms) / self.slice_ms + 1);
+        let starts = (0..self.batch_slices)
+            .map(|nth| (u64::from(self.cursor.slice) + nth) << (u64::BITS - u8::BITS));
+        effects.push(Effect::Sweep(starts.map(|start| Region::around(start, u8::BITS)).collect()));
         None
     }
 }

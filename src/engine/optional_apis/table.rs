@@ -126,7 +126,7 @@ fn kubo_spec(node: &Settings, context: Context) -> Result<Option<Spec>, EngineEr
             gateway: node.gateway.listen.clone(),
             swarm: node.ipfs.listen.clone(),
             announce: node.ipfs.advertise.clone(),
-            bootstrap: node.ipfs.bootstrap.clone(),
+            bootstrap: node.ipfs.bootstrap_peers(),
             is_offline: node.ipfs.network == NetworkMode::Off && node.gateways.is_empty(),
         },
     };

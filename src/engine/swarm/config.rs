@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use ipfs_kit_adapters::http_client::trust;
 use ipfs_kit_adapters::swarm::{RecordValidator, ServedBlocks};
 use ipfs_kit_config::IpfsSettings;
 use ipfs_kit_core::ops::NetworkMode;
@@ -20,7 +21,7 @@ pub(super) fn wrong(key: &'static str, reason: &dyn Display) -> EngineError {
     EngineError::ListenerSetting { section: "ipfs", key, reason: reason.to_string() }
 }
 
-fn parse_all<T: FromStr<Err: Display>>(
+pub(super) fn parse_all<T: FromStr<Err: Display>>(
     key: &'static str,
     texts: &[String],
 ) -> Result<Vec<T>, EngineError> {
@@ -33,6 +34,14 @@ fn swarm_key(settings: &IpfsSettings) -> Result<Option<PreSharedKey>, EngineErro
     let path = &settings.swarm_key;
     if path.as_os_str().is_empty() {
         return Ok(None);
+    }
+    if settings.bootstrap_peers() != settings.bootstrap
+        || settings.router_urls() != settings.routers
+    {
+        return Err(wrong(
+            "swarm_key",
+            &"a private network cannot have auto in ipfs.bootstrap or ipfs.routers",
+        ));
     }
     let unusable = |why| wrong("swarm_key", &format!("{} {why}", path.display()));
     let text = read_text(path)?.ok_or_else(|| unusable("does not exist"))?;
@@ -54,7 +63,7 @@ pub(super) fn of(
     Ok(Config {
         listen: parse_all("listen", &settings.listen)?,
         announce: parse_all("advertise", &settings.advertise)?,
-        bootstrap: parse_all("bootstrap", &settings.bootstrap)?,
+        bootstrap: parse_all("bootstrap", &settings.bootstrap_peers())?,
         peering: parse_all("peering", &settings.peering)?,
         limits: Limits {
             low_water: settings.peers / 3,
@@ -63,6 +72,7 @@ pub(super) fn of(
             ..Limits::default()
         },
         swarm_key: swarm_key(settings)?,
+        tls: trust::config(&[]).ok().map(Arc::new),
         mdns: settings.mdns,
         loopback_on_lan: settings.loopback_dht,
         ..Config::new(mode, key, bitswap, Arc::new(RecordValidator))

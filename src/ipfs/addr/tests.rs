@@ -38,3 +38,12 @@ fn each_dht_keeps_only_its_addresses() {
         assert_eq!(kept, (on_public, on_lan), "{host}");
     }
 }
+
+#[test]
+fn other_transports_do_not_displace_an_address_that_we_can_dial() {
+    let others =
+        (0..MAX_ADDRS).map(|port| format!("/ip4/127.0.0.1/udp/{port}/quic-v1/webtransport"));
+    let all = others.chain(["/ip4/127.0.0.1/tcp/1/ws".to_owned()]);
+    let all: Vec<Multiaddr> = all.map(|it| it.parse().unwrap()).collect();
+    assert_eq!(normalized(&all).first(), all.last());
+}

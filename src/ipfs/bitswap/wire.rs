@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ipfs_kit_content::WireError;
 use ipfs_kit_content::cid::{Cid, Codec, Multihash};
 use ipfs_kit_content::hash::{self, SHA2_256};
-use ipfs_kit_content::limits::{MAX_BLOCK_LEN_BYTES, MAX_DIGEST_LEN_BYTES};
+use ipfs_kit_content::limits::MAX_DIGEST_LEN_BYTES;
 use ipfs_kit_content::protobuf::{
     Fields, Value, bytes_field_len, put_bytes, put_bytes_head, put_number, put_varint,
 };
@@ -65,9 +65,6 @@ pub enum DecodeError {
     /// The message, or its length prefix, is too long.
     #[error("a message exceeds the limit of {MESSAGE_BYTES_MAX} bytes")]
     MessageTooLarge,
-    /// A block of this size is too large.
-    #[error("a block of {0} bytes exceeds the limit of {MAX_BLOCK_LEN_BYTES}")]
-    BlockTooLarge(usize),
     /// The message has too many blocks.
     #[error("a message has more than {BLOCKS_MAX} blocks")]
     TooManyBlocks,
@@ -211,9 +208,6 @@ impl Message {
     }
 
     fn add_block(&mut self, prefix: Prefix, data: Bytes) -> Result<(), DecodeError> {
-        if data.len() > MAX_BLOCK_LEN_BYTES {
-            return Err(DecodeError::BlockTooLarge(data.len()));
-        }
         if self.blocks.len() == BLOCKS_MAX {
             return Err(DecodeError::TooManyBlocks);
         }

@@ -1,7 +1,9 @@
 //! DHT queries and their results.
 
-use libp2p::PeerId;
+use std::collections::BTreeMap;
+
 use libp2p::kad::{self, GetRecordOk, PutRecordError, QueryId, QueryResult};
+use libp2p::{Multiaddr, PeerId};
 use tokio::sync::mpsc;
 
 use crate::addr::PeerAddr;
@@ -39,6 +41,8 @@ pub(super) struct Query {
     pub(super) results: mpsc::Sender<Progress>,
     /// Whether the next response is reported as [`Progress::Answered`].
     pub(super) reports_answer: bool,
+    /// The peers of a record's lookup. libp2p-kad forgets their addresses before it stores the record.
+    pub(super) found: BTreeMap<PeerId, Vec<Multiaddr>>,
 }
 
 impl Query {

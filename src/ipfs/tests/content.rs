@@ -93,3 +93,42 @@ async fn a_message_reaches_remote_and_local_subscribers() {
     drop(remote);
     until(async || a.handle.topic_peers(Some(topic())).await == Ok(Vec::new())).await;
 }
+
+#[tokio::test]
+async fn a_provider_that_has_moved_is_looked_up() {
+    let blocks = [block(1)];
+    let server = Node::start(config(Mode::Public)).await;
+    let client = || Config { dht: DhtMode::Client, ..config(Mode::Public) };
+    let provider = Node::join(&server, serving(&blocks, client())).await;
+    let other = Node::start(config(Mode::Local)).await;
+    let stale = Fixed(PeerAddr { peer: provider.addr.peer, ..other.addr.clone() });
+    let node = Node::join(&server, Config { router: Some(Arc::new(stale)), ..client() }).await;
+    fetch(&node, Vec::new(), &blocks).await;
+}
+
+/// Never answers, and records what it was asked for.
+#[derive(Default)]
+struct Silent(std::sync::Mutex<Vec<Cid>>);
+
+impl Router for Silent {
+    fn find_providers(&self, cid: Cid) -> BoxFuture<'static, Vec<PeerAddr>> {
+        self.0.lock().unwrap().push(cid);
+        Box::pin(std::future::pending())
+    }
+}
+
+#[tokio::test]
+async fn repeated_searches_do_not_delay_a_first_one() {
+    let router = Arc::new(Silent::default());
+    let node = Node::start(Config { router: Some(router.clone()), ..config(Mode::Public) }).await;
+    tokio::time::pause();
+    let mut sessions = Vec::new();
+    for (numbers, seconds) in [(0..40, 20), (40..41, 3)] {
+        for number in numbers {
+            sessions.push(node.handle.session(Vec::new()).await.unwrap());
+            sessions.last_mut().unwrap().want(vec![block(number).cid]).await.unwrap();
+        }
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+    }
+    assert!(router.0.lock().unwrap().contains(&block(40).cid));
+}

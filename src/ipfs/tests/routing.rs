@@ -3,6 +3,7 @@
 use super::*;
 use crate::addr::Scope;
 use crate::dht::{Dht, protocol};
+use crate::resolver::{Resolver, Trust};
 use crate::{DhtMode, Error, Multiaddr};
 
 fn dht_client(mode: Mode) -> Config {
@@ -21,6 +22,9 @@ async fn a_batch_is_provided_with_one_lookup() {
         (provided.keys, provided.lan, provided.public, provided.lookups),
         (1000, 1000, 0, 1)
     );
+    let alone =
+        Node::start(dht_client(Mode::Public)).await.handle.provide(vec![cids[0]]).await.unwrap();
+    assert_eq!((provided.missed, alone.missed), (vec![], vec![crate::position(&cids[0])]));
     let seeker = Node::join(&server, dht_client(Mode::Public)).await;
     let expected = Ok(vec![provider.addr.clone()]);
     for cid in cids.into_iter().step_by(100) {
@@ -99,7 +103,8 @@ async fn dropping_a_future_cancels_its_query() {
 /// The table is not part of a swarm, so none of these addresses is dialled.
 #[tokio::test]
 async fn the_public_table_limits_a_network_by_the_address_of_the_connection() {
-    let mut dht = Dht::new(Scope::Public, &config(Mode::Public)).unwrap();
+    let config = config(Mode::Public);
+    let mut dht = Dht::new(Scope::Public, &config, &Resolver::new(&config).unwrap()).unwrap();
     let addr = |network: u8| format!("/ip4/11.{network}.0.1/tcp/1").parse::<Multiaddr>().unwrap();
     let mut admits = |key: u8, observed: u8, listed: u8| {
         let public_key = Keypair::ed25519_from_bytes([key; 32]).unwrap().public();
@@ -120,4 +125,15 @@ async fn the_public_table_limits_a_network_by_the_address_of_the_connection() {
     assert!(admits(1, 1, 2), "an entry does not count against itself");
     assert!(admits(5, 2, 2), "listing a network does not use up its entries");
     assert!(admits(1, 3, 3) && admits(4, 1, 1), "a peer that moves frees its entry");
+}
+
+/// The resolver answers for `localhost` without a server.
+#[tokio::test]
+async fn a_name_from_the_public_network_leads_to_no_private_address() {
+    let resolver = Resolver::new(&config(Mode::Public)).unwrap();
+    let addrs = ["/dns4/localhost/tcp/1/wss".parse::<Multiaddr>().unwrap()];
+    assert!(resolver.resolve(addrs[0].clone()).await.unwrap_err().contains("not public"));
+    resolver.trust(&addrs, Trust::Private);
+    let resolved = resolver.resolve(addrs[0].clone()).await.unwrap();
+    assert_eq!(resolved, ["/ip4/127.0.0.1/tcp/1/sni/localhost/wss".parse().unwrap()]);
 }

@@ -114,6 +114,8 @@ pub struct Client<P> {
     /// Where the round robin over sessions continues.
     last_served: SessionId,
     counters: Counters,
+    /// Until then, a block that was not requested is no proof of misbehaviour.
+    excused_until_ms: u64,
 }
 
 impl<P> Default for Client<P> {
@@ -127,11 +129,19 @@ impl<P> Default for Client<P> {
             departed: VecDeque::new(),
             last_served: SessionId(0),
             counters: Counters::default(),
+            excused_until_ms: 0,
         }
     }
 }
 
 impl<P: Copy + Ord> Client<P> {
+    /// For a node whose last run may have left wants at peers. Kubo answers those on the new connection, for as long as a
+    /// window of blocks takes on a slow link.
+    #[must_use]
+    pub fn after_restart() -> Self {
+        Self { excused_until_ms: 180_000, ..Self::default() }
+    }
+
     /// Applies one input and appends its effects.
     pub fn step(&mut self, now_ms: u64, input: Input<P>, effects: &mut Vec<Effect<P>>) {
         match input {

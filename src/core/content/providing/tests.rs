@@ -42,8 +42,12 @@ impl Node {
                 match effect {
                     Effect::Sweep(_) if !self.is_online => inputs.push(Input::SweepFailed),
                     Effect::Announce(_) if !self.is_online => inputs.push(Input::AnnounceFailed),
-                    Effect::Sweep(region) => {
-                        self.swept.push((self.now_ms, region.range().start().to_be_bytes()[0]));
+                    Effect::Sweep(slices) => {
+                        self.swept.extend(
+                            slices
+                                .iter()
+                                .map(|it| (self.now_ms, it.range().start().to_be_bytes()[0])),
+                        );
                         inputs.push(Input::Swept { keys: 1 });
                     }
                     Effect::Announce(keys) => {
@@ -84,6 +88,24 @@ fn too_many_new_keys_start_a_full_sweep() {
     node.swept.clear();
     node.send(Input::Added(vec![0; MAX_QUEUED_KEYS + 1]));
     assert_eq!((node.swept.len() as u64, node.announced.len()), (SLICES, 0));
+}
+
+#[test]
+fn overdue_slices_are_swept_together_within_a_limit_on_keys() {
+    for (keys_per_slice, expected) in [(200, 2), (6_000, 27), (400_000, 256)] {
+        let mut schedule = Providing::<u32>::new(INTERVAL_MS, Cursor::default());
+        let (mut effects, mut batches) = (Vec::new(), 0);
+        schedule.step(START_MS, Input::Wake, &mut effects);
+        while let Some(Effect::Sweep(slices)) = effects.pop() {
+            batches += 1;
+            schedule.step(
+                START_MS,
+                Input::Swept { keys: keys_per_slice * slices.len() },
+                &mut effects,
+            );
+        }
+        assert_eq!(batches, expected);
+    }
 }
 
 #[test]

@@ -58,6 +58,7 @@ impl<P: Copy + Ord> Client<P> {
                     self.add_source(session, from, false);
                 }
             }
+            Unwanted::Wrong if now_ms < self.excused_until_ms => self.counters.wrong_blocks += 1,
             Unwanted::Wrong => {
                 self.counters.wrong_blocks += 1;
                 self.remove_peer(from);

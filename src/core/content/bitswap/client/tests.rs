@@ -202,3 +202,11 @@ fn providers_of_a_closed_session_are_forgotten() {
     driver.run([Input::Provider(B, 1)]);
     assert_eq!(driver.client.sessions(), 1);
 }
+
+#[test]
+fn a_peer_is_not_blamed_for_answering_the_last_run() {
+    let mut driver = Driver { client: Client::after_restart(), now_ms: 60_000 };
+    assert!(!accuses(&driver.run([Input::Connected(1), block(1, 7)])));
+    driver.now_ms = 180_000;
+    assert!(accuses(&driver.run([block(1, 8)])));
+}
