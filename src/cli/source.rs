@@ -3,14 +3,18 @@
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use ipfs_kit_client::Unsent;
 use ipfs_kit_core::error_code::Code;
+use tokio::time::Instant;
 
 use super::error::CliError;
 
 /// Bytes read from a source at once.
 const READ_LEN_BYTES: usize = 256 * 1024;
+/// A slow source would not fill a buffer before the node takes the upload for stalled.
+const FLUSH_EVERY: Duration = Duration::from_millis(100);
 
 /// A local file or standard input.
 pub(super) struct Source {
@@ -83,7 +87,7 @@ impl Source {
         on_bytes: &mut dyn FnMut(u64),
     ) -> Result<(), Unsent<CliError>> {
         let mut buffer = vec![0; READ_LEN_BYTES];
-        let mut copied_bytes = 0;
+        let (mut copied_bytes, mut flushed) = (0, Instant::now());
         loop {
             let read = match self.input.read(&mut buffer) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
@@ -96,8 +100,15 @@ impl Source {
                 return Ok(out.flush()?);
             }
             out.write_all(&buffer[..read])?;
+            if flushed.elapsed() >= FLUSH_EVERY {
+                out.flush()?;
+                flushed = Instant::now();
+            }
             copied_bytes += read as u64;
             on_bytes(copied_bytes);
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
