@@ -63,6 +63,7 @@ def adding(network, ctl, own):
 def pinning(network, ctl, own, peers, root):
     first, second, third = (ctl.text("add", "-Q", "--no-pin", network.file(100)) for _ in range(3))
     assert ctl.json("pin", "ls", first, status=API_ERROR)[0]["code"] == 404
+    assert first not in ctl.text("pin", "ls", first, status=API_ERROR)
     assert states(ctl.json("status", first)[0]) == ["unpinned"] * 3
 
     (status,) = ctl.json("pin", "add", "--wait", "-r", "-1", "--name", "all", first)
@@ -112,6 +113,7 @@ def health(ctl, peers):
 def removing(ctl, members, peers):
     assert ctl.json("peers", "rm", peers[2], status=API_ERROR)[0]["code"] == 403
     assert ctl.json("--force-http", "--basic-auth", "admin:wrong", "id", status=API_ERROR)[0]["code"] == 401
+    assert "unauthorized" in ctl.text("--force-http", "--basic-auth", "admin:wrong", "id", status=API_ERROR)
     ctl.text("--force-http", "--basic-auth", f"admin:{members[0].token()}", "peers", "rm", peers[2])
     wait_for("the peer is gone", lambda: len(ctl.json("peers", "ls")) == 2)
 

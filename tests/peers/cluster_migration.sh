@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Follows docs/guides/from-ipfs-cluster.md: moves 1,000 pins from ipfs-cluster on two Kubo nodes, stops those, and reads
-# everything back. It runs in a network namespace that has only loopback.
+# everything back. Then ipfs-cluster uses a node in Kubo's place. It runs in a network namespace that has only loopback.
 #
 # Usage: tests/peers/cluster_migration.sh --program FILE [--rounds N] [--only PATTERN]
 source "$(dirname "$0")/../harness/lib.sh"

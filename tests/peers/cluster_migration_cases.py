@@ -1,4 +1,4 @@
-"""The case of cluster_migration.sh. It runs the code blocks of the manual whose fence names a step: `sh export`."""
+"""The cases of cluster_migration.sh. The first runs the manual's code blocks whose fence names a step: `sh export`."""
 
 import json
 import os
@@ -6,12 +6,13 @@ import random
 import re
 import subprocess
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from pathlib import Path
 
-from cluster_nodes import ClusterPeer, own_cluster
-from harness.nodes import wait_for
+from cluster_nodes import ClusterPeer, Ctl, own_cluster
+from harness.nodes import OwnPeer, wait_for
 from harness.runner import parser_of, run
 from kubo_nodes import stopped_kubo
 
@@ -130,5 +131,29 @@ def migration(network):
     assert names == {cid: fields[0] for cid, (fields, _) in before.items()}
 
 
+def in_place_of_kubo(network):
+    """Garbage is collected throughout the upload, whose blocks ipfs-cluster pins only at its end."""
+    own = network.keep(OwnPeer(network.options.program, network.path()))
+    own.environment |= {"IPFS_KIT_KUBO_LISTEN": "127.0.0.1:0", "IPFS_KIT_STORAGE_GC": "1s"}
+    peer = ClusterPeer(network, api=f"/ip4/127.0.0.1/tcp/{own.up().port_of('kubo')}").up()
+    ctl, kubo = Ctl(network.options.ctl, peer), stopped_kubo(network)
+    pieces, file, car = [os.urandom(300_000) for _ in range(10)], network.file(3_000_000), network.path()
+
+    def body():
+        yield b'--b\r\nContent-Disposition: form-data; name="file"; filename="f"\r\n\r\n'
+        for piece in pieces:
+            time.sleep(1)
+            yield piece
+        yield b"\r\n--b--\r\n"
+
+    wait_for("a metric", lambda: ctl.text("health", "metrics", "freespace"))
+    slow = peer.rest.values("POST", "/add", None, body(), {"Content-Type": "multipart/form-data; boundary=b"})[-1]
+    car.write_bytes(kubo.run("dag", "export", kubo.add(file)))
+    imported = ctl.text("add", "-Q", "--wait", "--format", "car", car)
+    wait_for("both are pinned", peer.rest.is_complete)
+    own.run("store", "gc")
+    assert own.run("cat", slow["cid"]) == b"".join(pieces) and own.run("cat", imported) == file.read_bytes()
+
+
 if __name__ == "__main__":
-    sys.exit(run(parser_of("cluster_migration.sh", "--kubo", "--ctl", "--service"), [migration]))
+    sys.exit(run(parser_of("cluster_migration.sh", "--kubo", "--ctl", "--service"), [migration, in_place_of_kubo]))

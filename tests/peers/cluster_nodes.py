@@ -89,7 +89,7 @@ class ClusterPeer(Node):
     """`ipfs-cluster-service` in CRDT mode. It asks the local network for port mappings, which no setting turns off,
     so it must run in a network namespace."""
 
-    def __init__(self, network, kubo):
+    def __init__(self, network, kubo=None, api=None):
         directory = network.path()
         super().__init__([str(network.options.service)], directory)
         self.environment |= {"IPFS_CLUSTER_PATH": str(directory), "CLUSTER_SECRET": "3c" * 32}
@@ -99,7 +99,7 @@ class ClusterPeer(Node):
         self.multiaddr = f"{listen}/p2p/{json.loads((directory / 'identity.json').read_text())['id']}"
         config = json.loads((directory / "service.json").read_text())
         config["cluster"] |= {"listen_multiaddress": listen, "mdns_interval": "0s"}
-        config["ipfs_connector"]["ipfshttp"]["node_multiaddress"] = (kubo.directory / "api").read_text().strip()
+        config["ipfs_connector"]["ipfshttp"]["node_multiaddress"] = api or (kubo.directory / "api").read_text().strip()
         # An API without a section is off.
         config["api"] = {"restapi": config["api"]["restapi"] | {"http_listen_multiaddress": self.rest.multiaddr}}
         (directory / "service.json").write_text(json.dumps(config))

@@ -86,7 +86,9 @@ pub(crate) async fn unpin(call: &Call, path: &str) -> Outcome {
 
 pub(crate) async fn allocation(call: &Call, cid: &str) -> Outcome {
     let request = CidRequest { cid: parse_cid(cid)? };
-    let info = call.run::<ops::PinStatus>(request).await?;
+    // ipfs-cluster's text. Its client prints errors to standard output, where scripts search for the CID.
+    let absent = || Failure::new(Code::NotFound, "pin is not part of the pinset");
+    let info = call.find::<ops::PinStatus>(request).await?.ok_or_else(absent)?;
     Reply::json(&describe(call, &info).await?)
 }
 

@@ -91,7 +91,8 @@ fn describe(failure: &Failure) -> String {
     let Failure { code, message, hint, .. } = failure;
     let hint = hint.as_ref().map(|hint| format!("; {hint}")).unwrap_or_default();
     let retry = if code.is_retryable() { "retryable" } else { "not retryable" };
-    format!("{message}{hint} ({code}, {retry})")
+    let prefix = if *code == Code::Unauthorised { "unauthorized: " } else { "" };
+    format!("{prefix}{message}{hint} ({code}, {retry})")
 }
 
 pub(crate) fn error(failure: &Failure) -> Response {
