@@ -230,6 +230,21 @@ impl Dht {
         }
     }
 
+    /// The peers that are likely to get a record when its lookup ends. They are idle until then, and a request on a closing
+    /// connection is lost.
+    pub(crate) fn recipients(&self) -> Vec<PeerId> {
+        let mut recipients = Vec::new();
+        for query in &self.queries {
+            let Request::PutRecord(key, _) = &query.request else { continue };
+            let key = kad::KBucketKey::new(key.clone());
+            let mut found =
+                Vec::from_iter(query.found.keys().filter(|it| self.connected.contains_key(it)));
+            found.sort_by_cached_key(|peer| key.distance(&kad::KBucketKey::from(**peer)));
+            recipients.extend(found.into_iter().take(kad::K_VALUE.get()));
+        }
+        recipients
+    }
+
     pub(crate) fn running_queries(&self) -> usize {
         self.queries.len()
     }

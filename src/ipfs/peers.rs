@@ -58,6 +58,10 @@ impl Peers {
         self.connected.len()
     }
 
+    pub(crate) fn is_almost_full(&self) -> bool {
+        self.count() * 10 >= self.limits.connections as usize * 9
+    }
+
     pub(crate) fn opened(&mut self, peer: PeerId, id: ConnectionId, endpoint: ConnectedPoint) {
         let entry = self.connected.entry(peer).or_insert_with(|| Peer {
             connections: BTreeMap::new(),

@@ -241,6 +241,9 @@ impl State {
         if let Some(gossip) = self.swarm.behaviour().pubsub.as_ref() {
             protected.extend(gossip.all_mesh_peers().copied());
         }
+        if !self.peers.is_almost_full() {
+            protected.extend(self.swarm.behaviour_mut().dhts().flat_map(|dht| dht.recipients()));
+        }
         for peer in self.peers.surplus(now, &protected) {
             let _ = self.swarm.disconnect_peer_id(peer);
         }
