@@ -207,6 +207,15 @@ class Operations:
         """
 
     @forwarded
+    def alerts_test(self, *, correlation_id: str | None = None) -> Result:
+        """Send a test notification to each of this node's webhooks.
+
+        Runs ``alerts.test``.
+
+        :return: A result with ``items``.
+        """
+
+    @forwarded
     def api_token_create(
         self,
         name: str,

@@ -42,6 +42,9 @@ pub enum WebhookError {
     /// The line with this number has something else before its URL.
     #[error("line {} names an unknown format; use one of {}", .0, Format::ALL.map(Format::name).join(", "))]
     UnknownFormat(usize),
+    /// The line with this number is a list.
+    #[error("line {0} has several URLs; put each on its own line")]
+    SeveralUrls(usize),
     /// The machine has no certificates, for example.
     #[error("no HTTP client can be created: {0}")]
     Client(String),
@@ -59,24 +62,38 @@ struct HttpWebhook {
 /// The distinct URLs of a file, each with the number of its line.
 fn parse(text: &str) -> Result<Vec<(usize, Url, Format)>, WebhookError> {
     let mut urls: Vec<(usize, Url, Format)> = Vec::new();
-    for (line, text) in (1..).zip(text.lines().map(str::trim)) {
+    let lines = text.lines().flat_map(|line| line.split('\r'));
+    for (line, text) in (1..)
+        .zip(lines.map(|it| it.trim_matches(|it: char| it.is_whitespace() || it == '\u{200b}')))
+    {
         if text.is_empty() || text.starts_with('#') {
             continue;
         }
-        let (format, text) = match text.split_once(char::is_whitespace) {
-            Some((name, url)) if !name.contains('/') => {
-                let format =
-                    Format::ALL.into_iter().find(|it| name.eq_ignore_ascii_case(it.name()));
-                (Some(format.ok_or(WebhookError::UnknownFormat(line))?), url)
-            }
-            _ => (None, text),
-        };
         // Neither a comment nor a fragment is sent, but the space before it would be.
         let text = text
             .split_once('#')
             .map(|it| it.0)
             .filter(|it| it.ends_with([' ', '\t']))
             .unwrap_or(text);
+        let named = |name: &str| {
+            Format::ALL.into_iter().find(|it| name.trim().eq_ignore_ascii_case(it.name()))
+        };
+        let (format, text) = match text.split_once(char::is_whitespace) {
+            Some((name, url)) if !name.contains('/') => {
+                (Some(named(name).ok_or(WebhookError::UnknownFormat(line))?), url)
+            }
+            Some((url, name)) if named(name).is_some() => (named(name), url),
+            _ => (None, text),
+        };
+        let text = text.trim();
+        let text = text
+            .strip_prefix(['"', '\''])
+            .and_then(|it| it.strip_suffix(['"', '\'']))
+            .unwrap_or(text);
+        // The first server would get the second one's secret.
+        if [",http://", ",https://", " http://", " https://"].iter().any(|it| text.contains(it)) {
+            return Err(WebhookError::SeveralUrls(line));
+        }
         let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
         let url = url.ok_or(WebhookError::NoUrl(line))?;
         if urls.iter().all(|(_, known, _)| *known != url) {

@@ -102,8 +102,7 @@ pub async fn run<W: Write>(session: &mut Session<W>, command: AlertsCommand) -> 
             if failed > 0 {
                 let message =
                     format!("{failed} of {} webhooks did not accept the test", tests.len());
-                let hint =
-                    "check their URLs and formats in alerts.webhooks_file, and restart the node";
+                let hint = "check those servers, and their lines in alerts.webhooks_file, which the node reads when it starts";
                 return Err(CliError::new(Code::Unavailable, message).hint(hint).into());
             }
         }

@@ -29,7 +29,7 @@ impl Format {
 
     /// For a line that names none.
     pub(super) fn of(url: &Url) -> Self {
-        let path = url.path();
+        let path = url.path().trim_end_matches('/');
         match url.host_str().unwrap_or_default() {
             _ if path.ends_with("/api/v2/alerts") => Self::Alertmanager,
             // A workflow has another path, and may read any field.

@@ -40,6 +40,7 @@ fn a_format_is_named_or_follows_from_the_url() {
     for (line, format) in [
         ("Discord\thttp://127.0.0.1/a", Format::Discord),
         ("http://127.0.0.1/api/v2/alerts  # on call", Format::Alertmanager),
+        ("'http://127.0.0.1/a' slack\u{200b}\r# a", Format::Slack),
         ("json http://127.0.0.1/api/v2/alerts", Format::Json),
         ("https://hooks.slack.com/services/a", Format::Slack),
         ("https://discord.com/api/webhooks/1/a", Format::Discord),
@@ -47,6 +48,10 @@ fn a_format_is_named_or_follows_from_the_url() {
         assert_eq!(parse(line).unwrap()[0].2, format, "{line}");
     }
     assert!(matches!(parse("teams http://127.0.0.1/a"), Err(WebhookError::UnknownFormat(1))));
+    assert!(matches!(
+        parse("http://127.0.0.1/a,http://127.0.0.1/b"),
+        Err(WebhookError::SeveralUrls(1))
+    ));
 }
 
 fn notification() -> Notification {
