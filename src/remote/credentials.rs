@@ -128,10 +128,19 @@ fn check_mode(mode: u32, owner: u32) -> Result<(), String> {
     ))
 }
 
-/// The section of one remote. Unknown keys are ignored, because AWS's files also hold settings.
+/// The section of one remote. Unknown keys are ignored, because AWS's files also hold settings, but a misspelt
+/// option would silently turn encryption off.
 pub(crate) fn parse(text: &str, remote: &str) -> Result<Credentials, String> {
     let mut values = BTreeMap::new();
     for entry in ini::entries(text)?.iter().filter(|entry| entry.section == remote) {
+        let is_near =
+            |option: &&&str| option.len() > 10 && strsim::levenshtein(option, entry.key) <= 2;
+        if let (None, Some(option)) = (known_key(entry.key), S3_OPTIONS.iter().find(is_near)) {
+            return Err(format!(
+                "has an unknown key in line {}; did you mean {option}?",
+                entry.line
+            ));
+        }
         if let Some(key) = known_key(entry.key)
             && values.insert(key.to_owned(), entry.value.to_owned()).is_some()
         {
@@ -144,7 +153,7 @@ pub(crate) fn parse(text: &str, remote: &str) -> Result<Credentials, String> {
 fn known_key(key: &str) -> Option<&'static str> {
     let key = key.to_ascii_lowercase().replace('-', "_");
     match key.strip_prefix("aws_") {
-        Some(key) => S3_KEYS.into_iter().find(|known| *known == key),
+        Some(key) => S3_KEYS.into_iter().chain(S3_OPTIONS).find(|known| *known == key),
         None => S3_KEYS.into_iter().chain(S3_OPTIONS).chain(OTHER_KEYS).find(|known| *known == key),
     }
 }

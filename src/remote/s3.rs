@@ -19,9 +19,10 @@ use object_store::aws::AmazonS3;
 use object_store::list::{PaginatedListOptions, PaginatedListStore};
 use object_store::path::Path;
 use object_store::{Attributes, GetOptions, ObjectStore, ObjectStoreExt};
+use reqwest::StatusCode;
 
 use crate::credentials::{Credentials, variable};
-use crate::http::endpoint_error;
+use crate::http::{endpoint_error, status_error};
 
 mod auth;
 mod connector;
@@ -65,7 +66,7 @@ fn open_in(
 ) -> Result<Store, RemoteError> {
     let environment = Environment::load(credentials, variable, Some("default"))?;
     let options = Options::find(credentials, &environment)?.ok_or_else(|| {
-        let reason = "there are no S3 credentials in the credentials file, in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in the AWS profile";
+        let reason = "there are no S3 credentials in the credentials file, in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or as static keys in the AWS profile";
         RemoteError::new(RemoteFault::Credentials, reason)
     })?;
     // The variables describe their own keys' server, which must not get those of a remote.
@@ -97,6 +98,14 @@ pub fn is_about_object(error: &RemoteError) -> bool {
     error.fault == RemoteFault::Permission
         || error.reason.contains("InvalidObjectState")
         || error.reason == connector::NO_LENGTH
+}
+
+/// Whether the server may have rejected a request for a header that it does not know.
+pub fn is_not_understood(failure: &object_store::Error) -> bool {
+    let RemoteError { fault, reason } = error(failure);
+    let has_status = |status| reason.starts_with(&status_error(status, "").reason);
+    fault == RemoteFault::Endpoint
+        && (has_status(StatusCode::BAD_REQUEST) || has_status(StatusCode::NOT_IMPLEMENTED))
 }
 
 /// What went wrong in a request to a bucket from [`open`].

@@ -55,7 +55,8 @@ class Bucket:
 
     def write(self, request):
         if request.command == "DELETE":
-            self.objects.pop(request.key, None)
+            if "uploadId" not in request.query:
+                self.objects.pop(request.key, None)
         elif "partNumber" in request.query:
             self.parts[int(request.query["partNumber"])] = request.body
         elif "uploadId" in request.query:
@@ -109,6 +110,33 @@ def writes_have_checksums_and_types(network):
     bucket.node.run("remote", "check", "r")
 
 
+def an_export_replaces_no_object_that_appears_meanwhile(network):
+    def race(request):
+        if request.command == "PUT":
+            bucket.objects[request.key] = b"other"
+        return request.headers["If-None-Match"] == "*" and error(412, "PreconditionFailed")
+
+    bucket = Bucket(network, intercept=race)
+    for size in (9 << 20, 10):
+        cid = bucket.node.add(network.file(size))
+        assert "E_DESTINATION" in bucket.node.error("remote", "export", cid, f"s3://b/{size}", "--endpoint", bucket.url)
+        assert bucket.objects[str(size)] == b"other"
+    bucket.intercept = lambda it: "If-None-Match" in it.headers and error(501, "NotImplemented")
+    assert bucket.remote("export", cid, "s3://b/plain")["written"] == 1
+
+
+def mistakes_and_retries_are_reported(network):
+    refusals = [error(503, "SlowDown")]
+    bucket = Bucket(network, {"a": b"1"}, lambda _: refusals and refusals.pop())
+    command = ["remote", "import", "s3://b", "--endpoint", bucket.url, "--credentials", "r"]
+    warnings = bucket.node.execute(*command).stderr.decode()
+    assert "stored as [r]" in warnings and "SlowDown; retrying" in warnings, warnings
+    file = bucket.node.directory / "remotes.credentials"
+    file.touch(0o600)
+    file.write_text("[r]\nserver_side_encrytion = AES256\n")
+    assert "did you mean server_side_encryption" in bucket.node.error(*command)
+
+
 def variables_apply_to_commands_but_move_no_remote(network):
     bucket, (certificate, context) = Bucket(network, {"a": b"1"}), self_signed(network)
     node, url = bucket.node, f"https://localhost:{tls_proxy(network, context, urlsplit(bucket.url).port)}"
@@ -148,6 +176,8 @@ CASES = [
     odd_objects_are_listed_and_skipped,
     transfers_outlast_throttling,
     writes_have_checksums_and_types,
+    an_export_replaces_no_object_that_appears_meanwhile,
+    mistakes_and_retries_are_reported,
     variables_apply_to_commands_but_move_no_remote,
     everything_completes_at_4_mbit,
 ]

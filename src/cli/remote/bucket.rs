@@ -18,6 +18,7 @@ use object_store::{GetOptions, GetResult};
 
 use crate::args::BucketArgs;
 use crate::error::{CliError, Done, VerbResult};
+use crate::plain::say;
 
 #[cfg(test)]
 pub(super) mod tests;
@@ -92,6 +93,11 @@ impl Bucket {
         let name = name.as_deref().unwrap_or(NO_REMOTE);
         let mut credentials =
             Credentials::load(&settings.credentials_file(), name).map_err(failed)?;
+        if name != NO_REMOTE && credentials == Credentials::default() {
+            say(&format!(
+                "warning: no credentials are stored as [{name}]; trying AWS's variables and profile"
+            ));
+        }
         s3_options.iter().for_each(|(key, value)| credentials.set(key, value));
         if *anonymous {
             credentials.set("auth", "anonymous");
@@ -99,6 +105,7 @@ impl Bucket {
         let store =
             s3::open(&location.bucket, endpoint.as_deref(), region.as_deref(), &credentials)
                 .map_err(failed)?;
+        store.on_retry(|error| say(&format!("warning: {error}; retrying")));
         Ok(Self { store, location })
     }
 
@@ -121,10 +128,10 @@ impl Bucket {
 pub(super) fn remote_error(what: String, error: &RemoteError) -> CliError {
     let hint = match error.fault {
         RemoteFault::Endpoint | RemoteFault::Missing => {
-            "check the URL and --endpoint, and that the service is up"
+            "check the URL, --endpoint and the S3 options, and that the service is up"
         }
         RemoteFault::Credentials => {
-            "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, select a section of remotes.credentials_file with --credentials, or pass --anonymous"
+            "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, select a section of remotes.credentials_file with --credentials, or pass --anonymous; for auth=role, check the role's variables"
         }
         RemoteFault::Region => "pass the bucket's region with --region",
         RemoteFault::Permission => "check what these credentials may do in the bucket",

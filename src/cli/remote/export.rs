@@ -57,6 +57,9 @@ pub async fn run<W: Write>(session: &mut Session<W>, args: RemoteExportArgs) -> 
     let mut report = export(&session.client, &mut walk, &uploader, progress).await?;
     (report.url, report.left_out) = (bucket.location.url(), walk.left_out.lines());
     session.print(&report, FIELDS, "/url")?;
+    if report.unchanged > 0 && !args.bucket.s3_options.is_empty() {
+        session.say("unchanged objects keep their encryption and storage class; delete them to write them again");
+    }
     with_left_out(Done::Fully, &walk.left_out, "exported")
 }
 

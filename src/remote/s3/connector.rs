@@ -2,6 +2,7 @@
 //! echo credentials, into its errors. Here a failure becomes a [`RemoteError`] in the chain of an error's sources.
 
 use std::fmt;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::stream;
@@ -17,6 +18,7 @@ use object_store::client::{
 };
 use reqwest::header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderValue, RANGE};
 use reqwest::{Body, Client, Method, Request, RequestBuilder, Response, StatusCode};
+use tokio::time::Instant;
 
 use super::keys::Keys;
 use super::responses::{Rejection, check_listing, without_odd_keys};
@@ -26,6 +28,7 @@ use crate::http::{endpoint_error, read_body, transport_error};
 pub(super) const DOCUMENT_BYTES_MAX: usize = 8 << 20;
 const ERROR_BYTES_MAX: usize = 64 << 10;
 pub(super) const NO_LENGTH: &str = "the server sent an object without its length";
+const REPORT_EVERY: Duration = Duration::from_secs(10);
 const REGION_HEADER: &str = "x-amz-bucket-region";
 
 /// What responses have shown that `object_store` cannot pass on.
@@ -34,6 +37,8 @@ pub(super) struct Observed {
     /// Requests that were rejected as [`Rejection::is_not_understood`].
     pub not_understood: u64,
     pub unlisted: LeftOut,
+    pub on_retry: Option<fn(&RemoteError)>,
+    reported_at: Option<Instant>,
 }
 
 /// Why an attempt failed.
@@ -129,6 +134,18 @@ impl Connector {
         Ok(response)
     }
 
+    fn is_retried(&self, failed: &Failed) -> bool {
+        self.observed.write(|it| {
+            if let Some(report) = it.on_retry.filter(|_| failed.is_transient)
+                && it.reported_at.is_none_or(|at| at.elapsed() >= REPORT_EVERY)
+            {
+                it.reported_at = Some(Instant::now());
+                report(&failed.error);
+            }
+        });
+        failed.is_transient
+    }
+
     /// The error for an unsuccessful response. It is `Ok` for those that `object_store` has an error of its own for.
     async fn reject(&self, response: Response, purpose: &Purpose) -> Result<(), Failed> {
         let status = response.status();
@@ -169,7 +186,7 @@ impl Connector {
             let rejection = Rejection::new(status, &text, None);
             return Err(Failed {
                 error: rejection.error(&self.region, &self.keys),
-                is_transient: true,
+                is_transient: rejection.is_transient(),
             });
         }
         if let Purpose::List { token } = purpose {
@@ -220,7 +237,7 @@ impl HttpService for Connector {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let attempts = self.policy.retry(
             || self.attempt(request.clone()),
-            |it| it.as_ref().is_err_and(|it| it.is_transient),
+            |it| it.as_ref().is_err_and(|it| self.is_retried(it)),
         );
         attempts.await.map_err(|Failed { mut error, .. }| {
             if self.is_issuer {

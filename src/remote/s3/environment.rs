@@ -24,10 +24,11 @@ impl<'a> Environment<'a> {
         variable: Variables<'a>,
         default_profile: Option<&str>,
     ) -> Result<Self, RemoteError> {
-        // Whoever gives keys has always been independent of these files.
-        let implied = variable("AWS_PROFILE")
-            .or(default_profile.map(str::to_owned))
-            .filter(|_| variable("AWS_ACCESS_KEY_ID").is_none());
+        // Whoever gives keys in variables needs no readable profile, and has not asked for the default one.
+        let has_keys =
+            variable("AWS_ACCESS_KEY_ID").is_some() && credentials.get("profile").is_none();
+        let implied =
+            variable("AWS_PROFILE").or(default_profile.filter(|_| !has_keys).map(str::to_owned));
         let name = credentials.get("profile").or(implied.as_deref());
         let Some(name) = name.filter(|_| credentials.get(S3_KEYS[0]).is_none()) else {
             return Ok(Self { variable, profile: Vec::new() });
@@ -44,9 +45,12 @@ impl<'a> Environment<'a> {
             let invalid = |reason| {
                 RemoteError::new(RemoteFault::Credentials, format!("{} {reason}", file.display()))
             };
-            let text = ini::read(&file, |_| Ok(())).map_err(invalid)?;
-            let entries = ini::entries(&text).map_err(invalid)?;
-            profile.extend(settings_of(&entries, name));
+            match ini::read(&file, |_| Ok(()))
+                .and_then(|text| Ok(settings_of(&ini::entries(&text)?, name)))
+            {
+                Err(_) if has_keys => {}
+                settings => profile.extend(settings.map_err(invalid)?),
+            }
         }
         Ok(Self { variable, profile })
     }

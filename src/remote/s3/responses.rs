@@ -37,12 +37,19 @@ impl Rejection {
         self.code == "NoSuchKey"
     }
 
-    /// The codes are those of a body that stalled or was changed on its way.
+    /// The codes are those of a body that stalled or was changed on its way, of a race, and of a failure after status 200.
     pub fn is_transient(&self) -> bool {
         is_transient(self.status)
             || matches!(
                 &*self.code,
-                "RequestTimeout" | "IncompleteBody" | "BadDigest" | "XAmzContentSHA256Mismatch"
+                "InternalError"
+                    | "SlowDown"
+                    | "ServiceUnavailable"
+                    | "ConditionalRequestConflict"
+                    | "RequestTimeout"
+                    | "IncompleteBody"
+                    | "BadDigest"
+                    | "XAmzContentSHA256Mismatch"
             )
     }
 

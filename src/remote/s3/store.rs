@@ -63,6 +63,11 @@ impl Store {
         plain.or(result)
     }
 
+    /// Has `report` called, at most every 10 s, with a failure that is being retried.
+    pub fn on_retry(&self, report: fn(&RemoteError)) {
+        self.observed.write(|it| it.on_retry = Some(report));
+    }
+
     /// The objects that listings have omitted since the last call, because their keys are not paths.
     pub fn take_unlisted(&self) -> LeftOut {
         self.observed.write(|it| std::mem::take(&mut it.unlisted))

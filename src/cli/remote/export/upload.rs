@@ -3,11 +3,13 @@
 use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use ipfs_kit_core::error_code::Code;
-use object_store::{Attribute, Attributes, MultipartUpload, ObjectStore};
+use ipfs_kit_remote::s3;
+use object_store::{Attribute, Attributes, MultipartUpload, ObjectStore, PutMode, PutOptions};
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 use tokio::task::{JoinSet, block_in_place};
@@ -44,6 +46,7 @@ pub(super) enum Outcome {
 pub(super) struct Uploader<'a> {
     bucket: &'a Bucket,
     overwrite: bool,
+    is_conditional: AtomicBool,
     /// Allows one multipart upload at a time, which limits memory.
     multipart: Mutex<()>,
 }
@@ -51,7 +54,12 @@ pub(super) struct Uploader<'a> {
 impl<'a> Uploader<'a> {
     /// Without `overwrite`, an object with other content is an error.
     pub(super) fn new(bucket: &'a Bucket, overwrite: bool) -> Self {
-        Self { bucket, overwrite, multipart: Mutex::new(()) }
+        Self {
+            bucket,
+            overwrite,
+            is_conditional: AtomicBool::new(!overwrite),
+            multipart: Mutex::new(()),
+        }
     }
 
     /// Writes `file`, whose bytes come from `read`, unless it is there already.
@@ -61,18 +69,8 @@ impl<'a> Uploader<'a> {
         read: impl Fn(Range<u64>) -> F,
     ) -> Result<Outcome, CliError> {
         let (key, cid) = (&file.key, file.cid.to_string());
-        if let Some(found) =
-            self.bucket.head(key).await.map_err(|it| self.bucket.error("inspect", key, &it))?
-        {
-            let has_cid = found.attributes.get(&CID_ATTRIBUTE).is_some_and(|it| **it == *cid);
-            if has_cid && found.meta.size == file.size_bytes {
-                return Ok(Outcome::Unchanged);
-            }
-            if !self.overwrite {
-                let message = format!("{} already exists", self.bucket.location.url_of(key));
-                return Err(CliError::new(Code::Destination, message)
-                    .hint("export to another prefix, or pass --overwrite to replace it"));
-            }
+        if self.is_exported(file).await? {
+            return Ok(Outcome::Unchanged);
         }
         let media_type = mime_guess::from_path(key.as_ref() as &str)
             .first_raw()
@@ -84,12 +82,61 @@ impl<'a> Uploader<'a> {
             if file.size_bytes > PART_BYTES {
                 return self.upload_parts(&*store, file, attributes, read).await;
             }
-            let bytes = read(0..file.size_bytes).await?;
-            let written = store.put_opts(key, bytes.into(), attributes.into()).await;
-            written.map(drop).map_err(|error| self.bucket.error("write", key, &error))
+            self.put(&*store, file, read(0..file.size_bytes).await?, attributes).await
         };
         self.bucket.store.write(write).await?;
         Ok(Outcome::Written)
+    }
+
+    /// Whether the file's object exists. Fails if there is another one, which may not be replaced.
+    async fn is_exported(&self, file: &File) -> Result<bool, CliError> {
+        let found = self
+            .bucket
+            .head(&file.key)
+            .await
+            .map_err(|it| self.bucket.error("inspect", &file.key, &it))?;
+        let Some(found) = found else { return Ok(false) };
+        let has_cid =
+            found.attributes.get(&CID_ATTRIBUTE).is_some_and(|it| **it == file.cid.to_string());
+        let is_same = has_cid && found.meta.size == file.size_bytes;
+        if is_same || self.overwrite {
+            return Ok(is_same);
+        }
+        let message = format!("{} already exists", self.bucket.location.url_of(&file.key));
+        Err(CliError::new(Code::Destination, message)
+            .hint("export to another prefix, or pass --overwrite to replace it"))
+    }
+
+    /// With a condition, if the server knows them, because another client may have written the key meanwhile.
+    async fn put(
+        &self,
+        store: &dyn ObjectStore,
+        file: &File,
+        bytes: Bytes,
+        attributes: Attributes,
+    ) -> Result<(), CliError> {
+        let failed = |error| self.bucket.error("write", &file.key, &error);
+        let put = |mode| {
+            store.put_opts(
+                &file.key,
+                bytes.clone().into(),
+                PutOptions { mode, ..attributes.clone().into() },
+            )
+        };
+        if self.is_conditional.load(Ordering::Relaxed) {
+            match put(PutMode::Create).await {
+                Err(object_store::Error::AlreadyExists { .. })
+                    if self.is_exported(file).await? =>
+                {
+                    return Ok(());
+                }
+                Err(error) if s3::is_not_understood(&error) => {}
+                written => return written.map(drop).map_err(failed),
+            }
+        }
+        put(PutMode::Overwrite).await.map_err(failed)?;
+        self.is_conditional.store(false, Ordering::Relaxed);
+        Ok(())
     }
 
     async fn upload_parts<F: Future<Output = Result<Bytes, CliError>>>(
@@ -124,6 +171,10 @@ impl<'a> Uploader<'a> {
                 CliError::new(Code::Internal, "an upload stopped unexpectedly").because(&error)
             };
             joined.map_err(stopped)?.map_err(failed)?;
+        }
+        // `object_store` cannot make this conditional.
+        if self.is_exported(file).await? {
+            return Ok(());
         }
         guard.upload.complete().await.map_err(failed)?;
         guard.is_complete = true;

@@ -55,6 +55,7 @@ async fn keys_come_from_the_section_the_variables_or_a_profile() {
         (&[], &[("AWS_PROFILE", "work")], Some(("work", "eu-1"))),
         (&[], &[("AWS_PROFILE", "work"), ("AWS_REGION", "eu-2")], Some(("work", "eu-2"))),
         (&[], &KEYS, Some(("variable", "us-east-1"))),
+        (&[], &[KEYS[0], KEYS[1], ("AWS_PROFILE", "work")], Some(("variable", "eu-1"))),
         (&[("profile", "work")], &KEYS, Some(("work", "eu-1"))),
         (
             &[id, secret],
