@@ -17,6 +17,7 @@ use ipfs_kit_supervision::{ChildSpec, Fault};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::error::EngineError;
+use super::files::read_ipfs_seed;
 use super::own_runtime::OwnRuntime;
 
 mod config;
@@ -51,6 +52,7 @@ impl Swarm {
         }
         let routers = Routers::new(&config::parse_all("routers", &settings.router_urls())?)
             .map_err(|error| config::wrong("routers", &error))?;
+        let is_new_key = read_ipfs_seed(&node.folder)?.is_none();
         let swarm = Self {
             port: Libp2pSwarm::new(settings.network, settings.serve, routers.clone()),
             routers,
@@ -61,7 +63,7 @@ impl Swarm {
             opened: RefCell::default(),
             threads: OwnRuntime::start("ipfs")?,
         };
-        let opened = swarm.open().await?;
+        let opened = swarm.open(is_new_key).await?;
         swarm.opened.replace(Some(opened));
         Ok(Some(Rc::new(swarm)))
     }
@@ -76,9 +78,10 @@ impl Swarm {
         }
     }
 
-    async fn open(&self) -> Result<(Handle, Driver), EngineError> {
+    async fn open(&self, is_new_key: bool) -> Result<(Handle, Driver), EngineError> {
         let mut config = config::of(&self.settings, self.key.clone(), &self.served)?;
         config.router = self.routers.clone().map(|it| Arc::new(it) as Arc<dyn ipfs::Router>);
+        config.is_new_key = is_new_key;
         config.known_peers = stored::known_peers(&*self.disk);
         let started = self.threads.handle.spawn(ipfs::start(config)).await;
         let started = started.map_err(|error| EngineError::Threads(error.into()))?;
@@ -113,7 +116,7 @@ impl Swarm {
                     swarm.served.attach(reader);
                     let (handle, driver) = match swarm.opened.take() {
                         Some(opened) => opened,
-                        None => swarm.open().await?,
+                        None => swarm.open(false).await?,
                     };
                     let mut driver = AbortOnDropHandle::new(swarm.threads.handle.spawn(driver));
                     ctx.ready();

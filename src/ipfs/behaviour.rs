@@ -70,10 +70,11 @@ pub(crate) fn swarm(
         .with_cache_size(0);
     let mdns = config.mdns.then(|| mdns::tokio::Behaviour::new(mdns::Config::default(), local));
     let mdns = mdns.transpose().map_err(|error| StartError::setup("mDNS", error))?;
+    let bitswap = bitswap::Behaviour::new(config.bitswap.clone());
     let protocols = Protocols {
         gate: Gate::new(config.mode),
         limits: limits(config),
-        bitswap: bitswap::Behaviour::new(config.bitswap.clone()).after_restart(),
+        bitswap: if config.is_new_key { bitswap } else { bitswap.after_restart() },
         identify: identify::Behaviour::new(identify),
         ping: ping::Behaviour::new(ping::Config::new()),
         public_dht: Toggle::from(Dht::new(Scope::Public, config, resolver)),

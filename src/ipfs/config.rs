@@ -71,6 +71,8 @@ pub struct Config {
     pub mode: Mode,
     /// The node's identity on the IPFS network. It must differ from the cluster key.
     pub key: Keypair,
+    /// Whether no swarm has run with `key`. Otherwise peers may still answer the wants of that run.
+    pub is_new_key: bool,
     /// TCP and QUIC addresses, such as `/ip4/0.0.0.0/udp/4001/quic-v1`. May be empty.
     pub listen: Vec<Multiaddr>,
     /// Addresses that are announced in addition to the listeners', such as a forwarded port.
@@ -116,6 +118,7 @@ impl Config {
         Self {
             mode,
             key,
+            is_new_key: false,
             listen: Vec::new(),
             announce: Vec::new(),
             bootstrap: Vec::new(),
