@@ -4,7 +4,6 @@ import asyncio
 import sys
 
 import aioipfs
-
 from harness.nodes import TIMEOUT_SECONDS, OwnPeer
 from harness.runner import parser_of, run
 from kubo_nodes import on_both
