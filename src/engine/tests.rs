@@ -22,8 +22,7 @@ impl ImportSource for Sevens {
 }
 
 fn settings(directory: &std::path::Path, role: &str) -> Settings {
-    let address =
-        std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let address = ipfs_kit_launcher::free_address().unwrap();
     let flags = [
         ("folder", directory.to_str().unwrap()),
         ("role", role),
