@@ -94,7 +94,7 @@ def pinning(network, ctl, own, peers, root):
     assert states(ctl.json("pin", "rm", "--wait", third)[0]) == ["unpinned"] * 3
     assert ctl.json("pin", "rm", third, status=API_ERROR)[0]["code"] == 404
     own.run("pin", "add", "--name", "native", first)
-    ctl.text("pin", "rm", "--no-status", first)
+    assert '"native"' in ctl.text("pin", "rm", "--wait", "--wait-timeout", "20s", first)
     assert [claim["name"] for claim in own.json("pin", "status", first)["claims"]] == ["native"]
     return second
 

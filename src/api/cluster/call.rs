@@ -8,12 +8,14 @@ use ipfs_kit_model::ops::Operation;
 
 use crate::directory::Directory;
 use crate::query::Query;
+use crate::removals::Removals;
 
 pub(crate) struct Call {
     /// Acts as the caller.
     pub(crate) node: Arc<dyn Node>,
     pub(crate) directory: Arc<Directory>,
     pub(crate) query: Query,
+    pub(crate) removals: Removals,
     pub(crate) wall_ms: fn() -> u64,
 }
 

@@ -54,7 +54,24 @@ pub(crate) async fn update(
 pub(crate) async fn unpin(call: &Call, cid: &Cid) -> Result<(), Failure> {
     let request =
         PinRmRequest { source: Some(Source::IpfsCluster), ..PinRmRequest::of(cid.clone()) };
-    call.find::<ops::PinRm>(request).await?.map(drop).ok_or_else(|| not_own(cid))
+    if call.find::<ops::PinRm>(request).await?.ok_or_else(|| not_own(cid))?.claims_left > 0 {
+        call.removals.note(cid.clone(), call.run::<ops::Whoami>(ops::Nothing {}).await?.owner);
+    }
+    Ok(())
+}
+
+/// If the caller has just removed its claim: what still keeps the pin.
+pub(crate) async fn kept_by_others(call: &Call, info: &PinInfo) -> Result<Option<String>, Failure> {
+    let owners = call.removals.owners(&info.cid);
+    if owners.is_empty()
+        || !owners.contains(&call.run::<ops::Whoami>(ops::Nothing {}).await?.owner)
+        || own(call, &info.cid).await?.is_some()
+    {
+        return Ok(None);
+    }
+    let claims =
+        Vec::from_iter(info.claims.iter().map(|it| format!("{:?} of {}", it.name, it.owner)));
+    Ok(Some(format!("other claims keep the content: {}", claims.join(", "))))
 }
 
 /// A pin with the options of the caller's claim or, if there is none, with the union of all claims.

@@ -36,6 +36,7 @@ mod options;
 mod peers;
 mod pins;
 mod query;
+mod removals;
 mod reply;
 mod route;
 mod status;
@@ -72,6 +73,7 @@ pub struct Options {
 }
 
 struct Served {
+    removals: removals::Removals,
     authenticator: Authenticator,
     tokens: Arc<Tokens>,
     origins: Origins,
@@ -93,6 +95,7 @@ pub fn handler(
     let anonymous = if requires_token { Anonymous::Refused } else { Anonymous::if_local(address) };
     let origins = Origins::new(address, &origins);
     let served = Arc::new(Served {
+        removals: Default::default(),
         authenticator: Authenticator::new(Arc::clone(&node), Arc::clone(&tokens), anonymous),
         tokens,
         cors: Cors::new(origins.all(), METHODS, REQUEST_HEADERS, EXPOSED_HEADERS),
@@ -146,7 +149,8 @@ impl Served {
         let route = route?;
         let query = Query::parse(head.uri.query().unwrap_or_default(), route.options())?;
         let directory = Arc::clone(&self.directory);
-        let call = Call { node, directory, query, wall_ms: self.wall_ms };
+        let call =
+            Call { node, directory, query, removals: self.removals.clone(), wall_ms: self.wall_ms };
         match route {
             Route::Id => peers::id(&call).await,
             Route::Version => Reply::json(&json!({ "version": peers::VERSION })),

@@ -129,6 +129,14 @@ pub(crate) async fn status(call: &Call, cid: &str) -> Outcome {
     let (cid, mut text) = (parse_cid(cid)?, Vec::new());
     let filter = Filter::any_state(&call.query)?;
     let found = call.find::<ops::PinStatus>(CidRequest { cid: cid.clone() }).await?;
+    if let Some(info) = &found
+        && let Some(note) = claims::kept_by_others(call, info).await?
+    {
+        let peers = call.directory.peers(&[]).await?;
+        return Reply::json(
+            &Status::unpinned(&cid, call.now_ms(), &peers, &filter).with_error(&note),
+        );
+    }
     write_status(call, &mut text, &cid, found, &filter).await?;
     Ok(Reply::Json(text))
 }

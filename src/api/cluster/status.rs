@@ -141,6 +141,11 @@ impl<'a> Status<'a> {
         status.finish(peers, filter)
     }
 
+    pub(crate) fn with_error(mut self, error: &'a str) -> Self {
+        self.peer_map.values_mut().for_each(|it| it.error = error);
+        self
+    }
+
     /// Whether the filter has left no peer.
     pub(crate) fn is_empty(&self) -> bool {
         self.peer_map.is_empty()
